@@ -34,7 +34,8 @@ static const struct cli_command commands[] = {
      "Clients, HTTP (/status.json, /metrics, /health) and other nodes all use the one port.\n"
      "SIGINT and SIGTERM stop the node cleanly.",
      serve_main, serve_help},
-    {"init", "[--wait TIME] [--address HOST:PORT]", "founds the cluster of new nodes that were all started with --join",
+    {"init", "[--wait TIME] [--if-needed] [--address HOST:PORT]",
+     "founds the cluster of new nodes that were all started with --join",
      "Run it once. It founds a cluster only if every node in the --join list answers that it is empty.", init_main,
      init_help},
     {"local", "--nodes N [--port P] [--dir D] [--fresh] [-- SETTING …]", "runs a cluster of N nodes on this machine",
@@ -50,8 +51,10 @@ static const struct cli_command commands[] = {
      alerts_main, alerts_help},
     {"hot", "[--watch] [--json] [--address HOST:PORT]", "shows the busiest keys and partitions",
      "Covers all nodes over about the last ten seconds, and suggests a remedy for uneven load.", hot_main, hot_help},
-    {"node", "list | drain ID | undrain ID | decommission ID  [--force] [--no-wait] [--address HOST:PORT]",
+    {"node",
+     "list | ready | drain ID | undrain ID | decommission ID  [--force] [--wait | --no-wait] [--address HOST:PORT]",
      "lists, drains and removes nodes",
+     "ready succeeds if the node at --address serves and its replicas have caught up, so that another may restart.\n"
      "drain moves a node's leaders and replicas to other nodes; it stays a member, and undrain "
      "reverses this.\n"
      "decommission (or remove) drains a node and ends it permanently. A change that would break a placement\n"

@@ -12,11 +12,13 @@
 static struct {
     const char *address;
     uint64_t wait_ns;
+    bool if_needed;
 } options = {DEFAULT_ADDRESS, 10 * NS_PER_S};
 static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT",
      "address of a node in the --join list [" DEFAULT_ADDRESS "]"},
     {"wait", CLI_DURATION, &options.wait_ns, "TIME", "how long to wait for nodes that do not answer yet [10s]"},
+    {"if-needed", CLI_FLAG, &options.if_needed, NULL, "also succeeds if the node serves in a cluster that exists"},
 };
 
 void init_help(void)
@@ -26,8 +28,8 @@ void init_help(void)
 }
 
 /* Repeats a request while the node is not there, or says "not now". The pauses vary, so that two commands that have stopped each
- * other do not meet again. Returns false after printing an error. */
-static bool ask(struct env *env, const char *method, const char *path, uint64_t wait_ns)
+ * other do not meet again. Returns the last HTTP status, after printing the node's reason if that is not 200. */
+static int ask(struct env *env, const char *method, const char *path, uint64_t wait_ns)
 {
     for (uint64_t until_ns = env_now_ns(env) + wait_ns;; usleep((useconds_t)(20000 + env_random_u64(env) % 200000))) {
         struct buf body = {0};
@@ -39,7 +41,7 @@ static bool ask(struct env *env, const char *method, const char *path, uint64_t 
                 "only a node's certificate or an administrator may ask for this: give --tls the directory of a node, and no --user");
         else if (status != 200 && !again) cli_refusal(options.address, status, buf_view(&body), &err);
         buf_deinit(&body);
-        if (!again) return status == 200;
+        if (!again) return status;
     }
 }
 
@@ -47,12 +49,13 @@ int init_main(int argc, char **argv)
 {
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
     struct env *env = env_real_new();
-    bool done = ask(env, "POST", "/api/init", options.wait_ns);
-    if (done)
+    int status = ask(env, "POST", "/api/init", options.wait_ns);
+    if (status == 200)
         printf(
             "founded the cluster at %s: the other nodes join by themselves, and cairn status says when it is healthy\n",
             options.address);
-    done = done && ask(env, "GET", "/health", READY_NS);
+    bool may_serve = status == 200 || (status == 409 && options.if_needed);
+    bool done = may_serve && ask(env, "GET", "/health", READY_NS) == 200;
     env_real_free(env);
     return done ? EXIT_OK : EXIT_FAILED;
 }

@@ -8,17 +8,18 @@
 #include <time.h>
 
 #include "base/units.h"
-#include "cli/status.h"
+#include "cli/readiness.h"
 
 static struct {
     const char *address;
-    bool force, no_wait, explain, json;
+    bool force, wait, no_wait, explain, json;
 } options;
 static const struct cli_option node_options_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"force", CLI_FLAG, &options.force, NULL,
      "accepts fewer replicas, or replicas that share a zone, but never a loss of data", 0, 0},
     {"no-wait", CLI_FLAG, &options.no_wait, NULL, "does not wait until a drained node is empty", 0, 0},
+    {"wait", CLI_FLAG, &options.wait, NULL, "waits until a decommissioned node is empty", 0, 0},
 };
 static const struct cli_option rebalance_options_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
@@ -48,11 +49,34 @@ static int list_nodes(void)
     return code;
 }
 
-#define WATCH_NS    500000000
-#define HEARD_TRIES 10u /* so often the node asked may not have heard of the drain yet */
+#define WATCH_NS          500000000
+#define HEARD_TRIES       10u /* so often the node asked may not have heard of the drain yet */
+
+#define ALL_REPLICAS_PATH STATUS_PATH "?replicas=all"
+#define APPLY_NS          (300 * NS_PER_MS) /* for a current replica to hear of a commit, and apply it */
+
+static int check_ready(void)
+{
+    struct cluster earlier = {0};
+    struct error err = {0};
+    int code = load_cluster(options.address, &earlier);
+    if (code != EXIT_OK) return code;
+    ask_all(&earlier, ALL_REPLICAS_PATH);
+    index_copies(&earlier);
+    nanosleep(&(struct timespec){.tv_nsec = APPLY_NS}, NULL);
+    json_t *own = ask_leader(options.address, "GET", ALL_REPLICAS_PATH); /* every node answers this itself */
+    bool ready = own != NULL && readiness_check(&earlier, own, &err) == ST_OK;
+    if (ready) printf("node %" PRIu64 " is ready: its replicas have caught up\n", num(own, "node"));
+    else if (own != NULL && report_refusals(&earlier) == EXIT_OK)
+        cli_error("the node at %s is not ready: %s", options.address, err.text);
+    json_decref(own);
+    forget_copies(&earlier);
+    free_cluster(&earlier);
+    return ready ? EXIT_OK : EXIT_FAILED;
+}
 
 /* Says how many copies are left, whenever that changes; the drain goes on if this ends. */
-static int watch_drain(uint64_t id)
+static int watch_drain(uint64_t id, bool removed)
 {
     uint64_t said = UINT64_MAX;
     for (unsigned tries = 0;; tries++) {
@@ -61,7 +85,9 @@ static int watch_drain(uint64_t id)
         if (code != EXIT_OK) return code;
         const json_t *n = find(json_object_get(c.seen, "nodes"), "id", id);
         uint64_t copies = num(n, "copies");
-        bool draining = json_is_true(json_object_get(n, "draining"));
+        bool draining = removed ? strcmp(text(n, "state"), "removed") == 0
+                                : json_is_true(json_object_get(n, "draining"));
+        bool files_left = removed && !readiness_files_are_placed(c.seen);
         free_cluster(&c);
         if (!draining && said == UINT64_MAX && tries < HEARD_TRIES) {
             nanosleep(&(struct timespec){.tv_nsec = WATCH_NS}, NULL);
@@ -71,14 +97,18 @@ static int watch_drain(uint64_t id)
             cli_error("node %" PRIu64 " is not being drained any more: somebody else changed that", id);
             return EXIT_FAILED;
         }
-        if (copies == 0) break;
-        if (copies != said) printf("node %" PRIu64 ": %" PRIu64 " replicas left\n", id, copies);
+        if (copies == 0 && !files_left) break;
+        if (copies != said && copies == 0) printf("node %" PRIu64 ": waiting for the fragments of files\n", id);
+        else if (copies != said) printf("node %" PRIu64 ": %" PRIu64 " replicas left\n", id, copies);
         fflush(stdout);
         said = copies;
         nanosleep(&(struct timespec){.tv_nsec = WATCH_NS}, NULL);
     }
-    printf("node %" PRIu64 " is empty: it may be stopped. cairn node undrain %" PRIu64 " gives it its share again\n",
-           id, id);
+    if (removed) printf("node %" PRIu64 " is empty: its data directory may be deleted\n", id);
+    else
+        printf("node %" PRIu64 " is empty: it may be stopped. cairn node undrain %" PRIu64
+               " gives it its share again\n",
+               id, id);
     return EXIT_OK;
 }
 
@@ -95,7 +125,8 @@ static int change_node(const char *what, uint64_t id)
                                                : "undrained",
            text(answer, "text"));
     json_decref(answer);
-    return drain && !options.no_wait ? watch_drain(id) : EXIT_OK;
+    bool waits = drain ? !options.no_wait : options.wait;
+    return waits ? watch_drain(id, !drain) : EXIT_OK;
 }
 
 int node_main(int argc, char **argv)
@@ -103,17 +134,22 @@ int node_main(int argc, char **argv)
     static const char *const changes[] = {"drain", "undrain", "decommission"};
     uint64_t id;
     options.address = DEFAULT_ADDRESS;
-    options.force = options.no_wait = false;
+    options.force = options.wait = options.no_wait = false;
     if (!cli_options(node_options_table, ARRAY_COUNT(node_options_table), &argc, argv, 2)) return EXIT_USAGE;
-    if (argc == 2 && strcmp(argv[1], "list") == 0) return list_nodes();
     const char *what = argc == 3 && strcmp(argv[1], "remove") == 0 ? "decommission" : argv[1]; /* as others call it */
+    if (options.wait && (options.no_wait || argc != 3 || strcmp(what, "decommission") != 0)) {
+        cli_error("--wait is for cairn node decommission ID, without --no-wait");
+        return EXIT_USAGE;
+    }
+    if (argc == 2 && strcmp(what, "list") == 0) return list_nodes();
+    if (argc == 2 && strcmp(what, "ready") == 0) return check_ready();
     for (size_t i = 0; i < ARRAY_COUNT(changes) && argc == 3; i++) {
         if (strcmp(what, changes[i]) != 0) continue;
         if (parse_number(argv[2], &id) && id != 0) return change_node(changes[i], id);
         cli_error("'%.40s' is not the id of a node: give a number from cairn node list", argv[2]);
         return EXIT_USAGE;
     }
-    cli_error("usage: cairn node list, or cairn node drain, undrain or decommission, and the node's ID");
+    cli_error("usage: cairn node list or ready, or cairn node drain, undrain or decommission, and the node's ID");
     return EXIT_USAGE;
 }
 

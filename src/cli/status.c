@@ -264,7 +264,13 @@ void print_nodes(const struct cluster *c)
     }
 }
 
-static void index_copies(struct cluster *c)
+void forget_copies(struct cluster *c)
+{
+    map_deinit(&c->listed);
+    map_deinit(&c->leaders);
+}
+
+void index_copies(struct cluster *c)
 {
     size_t k;
     json_t *r;
@@ -942,8 +948,7 @@ void print_status(struct cluster *c)
     print_partitions(c);
     status_print_files(json_object_get(c->seen, "files"));
     if (print_problems(c) == 0) printf("\nHealthy.\n");
-    map_deinit(&c->listed);
-    map_deinit(&c->leaders);
+    forget_copies(c);
 }
 
 /* Otherwise SQL might keep the status waiting, just when it is needed most. */

@@ -28,7 +28,7 @@ struct cluster {
     json_t *seen; /* the status of the node that was asked first */
     struct asked *nodes;
     size_t count, missing;
-    struct map listed;  /* within print_status: replica id → the copy, as its own node tells */
+    struct map listed;  /* after index_copies: replica id → the copy, as its own node tells */
     struct map leaders; /* … partition id → the one that leads */
 };
 int load_cluster(const char *address, struct cluster *c); /* the exit code; an error was printed */
@@ -37,6 +37,8 @@ void ask_all(struct cluster *c, const char *path);        /* once */
 int report_refusals(const struct cluster *c);
 const char *why_missing(const struct asked *a); /* "does not answer", or what a refusal means */
 void free_cluster(struct cluster *c);
+void index_copies(struct cluster *c); /* after ask_all: fills `listed` and `leaders`, until forget_copies */
+void forget_copies(struct cluster *c);
 bool has_parts(const json_t *table); /* round-robin or salted: each key lies in all partitions */
 /* A partition's slots, 0-99, or its borders, "a"–"m". Returns how many columns that takes. */
 #define INTERVAL_TEXT_MAX 64

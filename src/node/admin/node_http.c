@@ -1,7 +1,7 @@
 /* node_http.c - the HTTP names that a node answers: health, status, metrics, admin.
  * SPDX-License-Identifier: Apache-2.0
  *
- * GET  /health              200, or 503 with the reason; JSON
+ * GET  /health              200, or 503 with the reason; JSON. With ?leaving=fail also 503 on a drained or removed node
  * GET  /metrics             Prometheus
  * GET  /status.json          with ?replicas=all of all copies here, however many there are
  * GET  /hot.json            the keys and partitions that this node is asked for most
@@ -130,9 +130,23 @@ static void health_reported(void *ctx, struct shard *s, const struct node_report
     buf_deinit(&body);
 }
 
+/* A removed node ends as soon as it is empty, so a load balancer has to give it up before. */
+static void health_unless_leaving_reported(void *ctx, struct shard *s, const struct node_report *r)
+{
+    struct node_report shown = *r;
+    const struct catalog_node *self = r->unhealthy[0] == 0 && s->catalog != NULL ? catalog_node(s->catalog, s->node_id)
+                                                                                 : NULL;
+    if (self != NULL && self->state != NODE_UP)
+        snprintf(shown.unhealthy, sizeof shown.unhealthy, "the node is drained or removed");
+    health_reported(ctx, s, &shown);
+}
+
 static void get_health(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    node_report(s, REPORT_HEALTH, health_reported, x);
+    char leaving[PARAMETER_BYTES];
+    if (!http_query(r->query, "leaving", leaving, sizeof leaving)) node_report(s, REPORT_HEALTH, health_reported, x);
+    else if (strcmp(leaving, "fail") == 0) node_report(s, REPORT_HEALTH, health_unless_leaving_reported, x);
+    else answer_error(x, 400, "the only value of leaving is fail");
 }
 
 /* ---- a change of the catalog ---- */
