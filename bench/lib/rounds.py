@@ -18,7 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Callable, Iterator, Sequence, TypeVar
 
@@ -43,6 +43,10 @@ class System:
     name: str
     ports: Sequence[int] = ()
     pids: Callable[[], Sequence[int]] = tuple  # its servers; their descendants count too
+    hosts: dict[int, str] = field(default_factory=dict, kw_only=True)  # by port; the default is loopback
+
+    def host_of(self, port: int) -> str:
+        return self.hosts.get(port, "127.0.0.1")
 
     @property
     def port(self) -> int:
@@ -50,7 +54,7 @@ class System:
 
     @property
     def addresses(self) -> str:
-        return ",".join(f"127.0.0.1:{port}" for port in self.ports)
+        return ",".join(f"{self.host_of(port)}:{port}" for port in self.ports)
 
     def named(self: S, name: str) -> S:
         """The same servers, for a comparison with themselves."""

@@ -104,7 +104,8 @@ class Cairn(System):
 
 def cairn_of(cluster: Cluster, name: str = "Cairn") -> Cairn:
     return Cairn(name, [node.port for node in cluster.nodes],
-                 lambda: [node.process.pid for node in cluster.nodes if node.process], cluster=cluster)
+                 lambda: [node.process.pid for node in cluster.nodes if node.process], cluster=cluster,
+                 hosts={node.port: node.host for node in cluster.nodes})
 
 
 @contextmanager

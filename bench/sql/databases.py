@@ -13,6 +13,7 @@ from typing import Iterator, Sequence
 
 from cluster import wait_until
 from figures import Sample
+from network import Host
 from postgres import BIN, Postgres
 from rounds import Failed, Stopwatch, System, arguments
 from servers import cairn, output
@@ -31,26 +32,34 @@ def variant(options: argparse.Namespace) -> str:
     return ", ".join(["one node"] * (options.nodes == 1) + ["alone"] * options.alone)
 
 
-def tool(name: str, port: int, *words: object, text: str = "") -> str:
-    return output(BIN / name, "-h", "127.0.0.1", "-p", port, "-U", "cairn", *words, "cairn", text=text)
+def tool(name: str, port: int, *words: object, text: str = "", host: str = "127.0.0.1") -> str:
+    return output(BIN / name, "-h", host, "-p", port, "-U", "cairn", *words, "cairn", text=text)
 
 
-def sql(port: int, statements: str) -> str:
-    return tool("psql", port, "-XAtq", "-v", "ON_ERROR_STOP=1", text=statements).strip()
+def sql(port: int, statements: str, host: str = "127.0.0.1") -> str:
+    return tool("psql", port, "-XAtq", "-v", "ON_ERROR_STOP=1", text=statements, host=host).strip()
 
 
 @contextmanager
-def postgres(nodes: int, settings: Sequence[str] = POSTGRES_SETTINGS) -> Iterator[System]:
+def postgres(nodes: int, settings: Sequence[str] = POSTGRES_SETTINGS, hosts: Sequence[Host] = ()) -> Iterator[System]:
     if not (BIN / "postgres").exists():
         raise Failed("postgresql-15 is not installed")
     with ExitStack() as stack:
-        primary = stack.enter_context(Postgres(settings))
-        servers = [primary, *(stack.enter_context(Postgres(settings, primary)) for _ in range(nodes - 1))]
+        def start(number: int, standby_of: Postgres | None) -> Postgres:
+            if not hosts:
+                return stack.enter_context(Postgres(settings, standby_of))
+            with hosts[number].entered():
+                return stack.enter_context(Postgres(settings, standby_of, host=hosts[number].ip))
+
+        primary = start(0, None)
+        port, host = primary.port, primary.host
+        servers = [primary, *(start(number, primary) for number in range(1, nodes))]
         if nodes > 1:
-            sql(primary.port, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'; SELECT pg_reload_conf()")
+            sql(port, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'; SELECT pg_reload_conf()", host)
             in_quorum = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
-            wait_until(lambda: sql(primary.port, in_quorum) == str(nodes - 1), "all standbys confirm commits")
-        yield System("PostgreSQL", [primary.port], lambda: [each.process.pid for each in servers if each.process])
+            wait_until(lambda: sql(port, in_quorum, host) == str(nodes - 1), "all standbys confirm commits")
+        yield System("PostgreSQL", [port], lambda: [each.process.pid for each in servers if each.process],
+                     hosts={port: host})
 
 
 @contextmanager
@@ -81,7 +90,8 @@ def pgbench(system: System, ports: Sequence[int], clients: int, *words: object, 
 
     Their rates add up if they run equally long. With `to_end` they need not, and the slowest one's time counts."""
     def run(share: tuple[int, int]) -> tuple[float, int]:
-        return pgbench_totals(tool("pgbench", share[0], "-M", "prepared", "-c", share[1], *words, text=script))
+        return pgbench_totals(tool("pgbench", share[0], "-M", "prepared", "-c", share[1], *words, text=script,
+                                   host=system.host_of(share[0])))
 
     with Stopwatch(system, rests) as watch, ThreadPoolExecutor(len(ports)) as pool:
         totals = list(pool.map(run, shares(ports, clients)))

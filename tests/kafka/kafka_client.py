@@ -46,11 +46,11 @@ def records_in(data: bytes) -> list[Any]:
 
 
 class Connection:
-    def __init__(self, port: int, authority: str | None = None) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), PATIENCE_SECONDS)
+    def __init__(self, port: int, authority: str | None = None, host: str = "127.0.0.1") -> None:
+        self.socket = socket.create_connection((host, port), PATIENCE_SECONDS)
         if authority:
             context = ssl.create_default_context(cafile=authority)
-            self.socket = context.wrap_socket(self.socket, server_hostname="127.0.0.1")
+            self.socket = context.wrap_socket(self.socket, server_hostname=host)
         self.input = self.socket.makefile("rb")
 
     def send_body(self, call: int, version: int, body: bytes) -> None:

@@ -19,7 +19,8 @@ ACCOUNT = "postgres" if os.geteuid() == 0 else None  # PostgreSQL refuses to run
 
 class Postgres:
     def __init__(self, settings: Sequence[str] = ("fsync=off",), standby_of: "Postgres | None" = None,
-                 programs: Path = BIN) -> None:
+                 programs: Path = BIN, host: str = "127.0.0.1") -> None:
+        self.host = host  # another one is that of a Host of network.py
         self.programs = programs  # of another version
         self.port = free_port()
         self.settings = settings
@@ -31,7 +32,7 @@ class Postgres:
         return subprocess.run([self.programs / name, *arguments], user=ACCOUNT, cwd=self.directory, capture_output=True)
 
     def address(self) -> list[str]:
-        return ["-h", "127.0.0.1", "-p", str(self.port), "-U", "cairn"]
+        return ["-h", self.host, "-p", str(self.port), "-U", "cairn"]
 
     def __enter__(self) -> "Postgres":
         try:
@@ -50,12 +51,14 @@ class Postgres:
             locale = ["--locale=C", "--lc-ctype=C.UTF-8", "-E", "UTF8"]  # that of a new database of Cairn
             made = self.tool("initdb", "-D", "data", "-U", "cairn", "-A", "trust", *locale, "-N")
         assert made.returncode == 0, made.stderr
+        if self.host != "127.0.0.1":
+            (self.directory / "data" / "pg_hba.conf").write_text("host all,replication all samenet trust\n")
         self.serve()
         if not self.standby_of:
             self.tool("createdb", *self.address(), "cairn").check_returncode()
 
     def serve(self) -> None:
-        settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "timezone=UTC", *self.settings]
+        settings = [f"listen_addresses={self.host}", "unix_socket_directories=", "timezone=UTC", *self.settings]
         command = [str(self.programs / "postgres"), "-D", "data", "-p", str(self.port),
                    *(f"--{item}" for item in settings)]
         self.process = subprocess.Popen(command, user=ACCOUNT, cwd=self.directory, stderr=subprocess.DEVNULL)

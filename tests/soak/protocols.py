@@ -162,7 +162,7 @@ class Kafka:
     INIT_PRODUCER_ID = 22
 
     def __init__(self, node: Node) -> None:
-        self.client = kafka_client.Connection(node.port)
+        self.client = kafka_client.Connection(node.port, host=node.host)
 
     def close(self) -> None:
         self.client.input.close()

@@ -255,12 +255,16 @@ def holds_marker(node: Node) -> bool:
     return False
 
 
+def stream_clients() -> list[Client]:
+    """Writers of a table and a topic, and all that reports on them or follows changes."""
+    moves, topic = Moves(), Topic()
+    return [moves, Reports(), ContinuousView(), Replication(moves), Undo(), topic, TopicView(topic), ChangeStream()]
+
+
 class Soak(Run):
     def __init__(self, cluster: Cluster, accounts: int, key_file: Path) -> None:
-        moves, topic = Moves(), Topic()
         self.archiver = Archiver(cluster.binary, cluster.directory / "backups", key_file)
-        super().__init__(cluster, accounts, [moves, Reports(), ContinuousView(), Replication(moves), Undo(), topic,
-                                             TopicView(topic), ChangeStream(), self.archiver])
+        super().__init__(cluster, accounts, [*stream_clients(), self.archiver])
 
     def kill(self) -> None:
         node = random.choice([node for node in self.members if node is not self.survivor])
