@@ -1,5 +1,5 @@
-# Three nodes on one machine, on its loopback ports 7000 to 7002. This file has not been tested.
-# From the root of the repository:  docker compose -f packaging/compose.yaml up --build
+# Three nodes on one machine, on its loopback ports 7000 to 7002. This file has not been run.
+# From the root of the repository:  ./dev package && docker compose -f packaging/compose.yaml up --build
 # The first time, also:             docker compose -f packaging/compose.yaml exec node1 cairn init
 name: cairn
 

@@ -1,0 +1,31 @@
+{{- if or .Release.IsInstall .Values.initAgain }}
+# It is not a post-install hook, because `helm install --wait` runs those only once the pods are ready.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ .Release.Name }}-init-{{ .Release.Revision }}
+  labels: {{- include "cairn.labels" . | nindent 4 }}
+spec:
+  backoffLimit: 20
+  template:
+    metadata:
+      labels: {{- include "cairn.labels" . | nindent 8 }}
+    spec:
+      {{- include "cairn.pod" . | nindent 6 }}
+      restartPolicy: OnFailure
+      containers:
+        - name: init
+          {{- include "cairn.script" (list . "init") | nindent 10 }}
+          env:
+            - {name: CAIRN_ADDRESS, value: {{ include "cairn.joinList" . | quote }}}
+            - {name: CAIRN_TLS, value: /run/tls}
+          volumeMounts:
+            - {name: tls, mountPath: /run/tls, readOnly: true}
+            - {name: admin, mountPath: /run/admin, readOnly: true}
+      volumes:
+        {{- include "cairn.tlsVolume" . | nindent 8 }}
+        - name: admin
+          secret:
+            secretName: {{ .Values.adminSecret | default (printf "%s-admin" .Release.Name) }}
+            defaultMode: 0440
+{{- end }}

@@ -1,0 +1,67 @@
+# docs/operations/kubernetes.md explains how to install, update and resize a cluster.
+
+# Change it with `helm upgrade`, and not with `kubectl scale`: only the chart moves the data off the pods that go.
+replicas: 3
+
+image:
+  # Required. Build the image from packaging/Containerfile.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# A secret with ca.crt, tls.crt and tls.key. The default is RELEASE-tls.
+tlsSecret: ""
+# A secret with the username and password of the first user. The default is RELEASE-admin.
+adminSecret: ""
+
+storage:
+  size: 100Gi
+  # The default is the cluster's default class.
+  className: ""
+
+# A node runs a shard for each core that it may use, and sizes its caches by the memory limit.
+resources:
+  requests: {cpu: 2, memory: 4Gi}
+  limits: {cpu: 2, memory: 4Gi}
+
+# Settings of `cairn serve`, by name.
+settings:
+  # Polling would use up a CPU limit.
+  idle-poll: 0s
+
+# The labels of a pod's Kubernetes node that give its --zone and --region. Reading them takes a ClusterRole.
+# If both are empty, the chart creates nothing outside its namespace.
+zoneLabel: topology.kubernetes.io/zone
+regionLabel: ""
+
+# Two pods on one Kubernetes node fail together. Set it to false only for a trial.
+onePodPerNode: true
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# The init job runs at `helm install`. This runs it at an upgrade too, to finish an installation that failed.
+initAgain: false
+# Before an upgrade or a rollback, a hook decommissions the pods beyond `replicas`.
+shrinkHook: true
+
+clusterDomain: cluster.local
+# It must exceed the setting stop-grace by 25 seconds.
+terminationGracePeriodSeconds: 60
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+# For files that settings name, such as encryption-key-file.
+extraVolumes: []
+extraVolumeMounts: []
