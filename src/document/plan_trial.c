@@ -156,8 +156,8 @@ static void enter(struct trial *trial, struct planner planner, struct plan_list 
 struct race {
     struct trial *trial;
     struct planner planner;
-    unsigned depth;                          /* of the $ors around its filter */
-    const struct filter *unions[UNIONS_MAX]; /* the $ors that may yet contend */
+    unsigned depth;                          /* how often $or encloses its filter */
+    const struct filter *unions[UNIONS_MAX]; /* each $or that may yet contend */
     size_t union_count;
 };
 
