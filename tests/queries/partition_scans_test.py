@@ -94,6 +94,8 @@ def check_pruning(cairn):
                                      ("t4", "b = 3 AND a < 15 AND a >= 0", "3")]:
         size = sum(int(run(cairn, f"SELECT count(*) FROM {table}_{i}")[0][0]) for i in partitions.split())
         assert rows_read(cairn, f"SELECT * FROM {table} WHERE {where}") == size, (table, where)
+        plan = json.loads(run(cairn, f"EXPLAIN (FORMAT JSON) SELECT * FROM {table} WHERE {where}")[0][0])[0]["Plan"]
+        assert sorted(plan["Partitions"].split(", ")) == [f"{table}_{i}" for i in partitions.split()], plan
     run(cairn, "RESET enable_indexscan")
 
 

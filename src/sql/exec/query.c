@@ -277,8 +277,10 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     builder.column_count = query->column_count;
     struct buf text = {0}, reach = {0};
     struct explain_options options = query->explain;
-    reach_explain(txn, (struct planned_run){&query->description, &query->plan, execution->evaluator.parameters},
-                  &reach);
+    struct planned_run run = {&query->description, &query->plan, execution->evaluator.parameters};
+    reach_explain(txn, run, &reach);
+    options.put_partitions = reach_put_partitions;
+    options.run = &run;
     options.leaves_region = buf_view(&reach);
     options.times = &times;
     bool ok = plan_explain(&builder, &query->plan, &options, execution->counts, sql_txn_clock_ns(txn) - began_ns,

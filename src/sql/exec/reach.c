@@ -479,3 +479,37 @@ void reach_explain(struct sql_txn *txn, struct planned_run run, struct buf *out)
     buf_deinit(&verdict.sure);
     buf_deinit(&verdict.unsure);
 }
+
+static void put_leaves(struct walk *walk, struct table_scan_options options, struct buf *out)
+{
+    const struct relation **tables;
+    size_t count;
+    if (!relation_is_partitioned(options.relation)) {
+        if (out->n != 0) buf_put_text(out, ", ");
+        sql_quote_identifier(bytes_str(options.relation->name), out);
+    } else if (prune_partitions(&walk->txn->names, &options, &walk->arena, &tables, &count)) {
+        for (size_t i = 0; i < count; i++) {
+            options.relation = tables[i];
+            put_leaves(walk, options, out);
+        }
+    }
+}
+
+void reach_put_partitions(struct sql_txn *txn, const void *run, const struct scan *scan, struct buf *out)
+{
+    if (!relation_is_partitioned(scan->relation) || scan->relation->partitioning->by_region) return;
+    struct walk walk = {txn, *(const struct planned_run *)run};
+    struct column_limit *limits = ARENA_ARRAY(&walk.arena, struct column_limit, scan->column_test_count);
+    struct value *values = ARENA_ARRAY(&walk.arena, struct value, scan->column_test_count);
+    struct table_scan_options options = {scan->relation, .limits = limits};
+    bool prunes_later = false;
+    for (size_t i = 0; i < scan->column_test_count; i++) {
+        const struct column_test *test = &scan->column_tests[i];
+        if (!compute_early(&walk, test->value, &values[i])) prunes_later = true;
+        else if (scan_limit_of(&walk.arena, test, &values[i], &limits[options.limit_count])) options.limit_count++;
+    }
+    for (size_t k = 0; k < scan->key_count; k++) prunes_later |= scan->keys[k].kind == SCAN_KEY_JOIN;
+    put_leaves(&walk, options, out);
+    buf_put_text(out, out->n == 0 ? "none" : prunes_later ? " (before pruning at run time)" : "");
+    arena_deinit(&walk.arena);
+}

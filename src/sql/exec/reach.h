@@ -1,4 +1,4 @@
-/* reach.h - which regions a statement will have to ask.
+/* reach.h - which regions and partitions a statement will have to ask.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   finds the tables that a plan reads with these parameters, so that its snapshot asks only them, and tells EXPLAIN
@@ -13,6 +13,9 @@ struct buf;
 struct finished_plan;
 struct plan;
 struct query;
+struct scan;
+struct column_limit;
+struct column_test;
 
 struct planned_run {
     const struct query_description *description;
@@ -27,5 +30,10 @@ bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool *o
 const struct column *reach_random_column(struct sql_txn *txn, const struct plan *plan);
 /* Appends "no", "yes (why)" or "perhaps (why)"; nothing if none of its tables has a home. */
 void reach_explain(struct sql_txn *txn, struct planned_run run, struct buf *out);
+/* Appends the names of the partitions that are left after pruning, or "none"; nothing for a table without PARTITION BY.
+ * `run` is a struct planned_run. A value that only the run computes may prune more. */
+void reach_put_partitions(struct sql_txn *txn, const void *run, const struct scan *scan, struct buf *out);
+/* What a test with this value demands of its column. False for a list that is too long, and is left to the filter (scan.c). */
+bool scan_limit_of(struct arena *arena, const struct column_test *test, struct value *value, struct column_limit *out);
 
 #endif

@@ -7,6 +7,7 @@
 #include "sql/exec/distribution.h"
 #include "sql/exec/inverted.h"
 #include "sql/exec/lookahead.h"
+#include "sql/exec/reach.h"
 #include "sql/exec/segment_rows.h"
 #include "sql/storage/pruning.h"
 #include "sql/storage/segment_scan.h"
@@ -142,6 +143,13 @@ static struct column_limit limit_of(struct arena *arena, const struct column_tes
     return limit;
 }
 
+bool scan_limit_of(struct arena *arena, const struct column_test *test, struct value *value, struct column_limit *out)
+{
+    if (test->any && !value->null && array_count(*value) > LIMIT_VALUES_MAX) return false;
+    *out = limit_of(arena, test, value);
+    return true;
+}
+
 static bool compute_limits(struct exec_operator *op, struct table_scan_options *options)
 {
     const struct scan *scan = op->plan->scan;
@@ -151,8 +159,7 @@ static bool compute_limits(struct exec_operator *op, struct table_scan_options *
     for (size_t i = 0; i < scan->column_test_count; i++) {
         const struct column_test *test = &scan->column_tests[i];
         if (!expr_eval_once(exec_evaluator(op), test->value, &op->scratch, &values[i])) return false;
-        if (!test->any || values[i].null || array_count(values[i]) <= LIMIT_VALUES_MAX)
-            limits[options->limit_count++] = limit_of(&op->scratch, test, &values[i]);
+        if (scan_limit_of(&op->scratch, test, &values[i], &limits[options->limit_count])) options->limit_count++;
     }
     return true;
 }

@@ -147,6 +147,9 @@ static void print_properties(struct printer *printer, const struct plan *plan)
         expr_print_column(printer->builder, plan->layout.ids[i], &printer->text);
     }
     end_property(printer, "Output");
+    if (plan->kind == PLAN_SCAN && printer->options->put_partitions != NULL)
+        printer->options->put_partitions(printer->builder->txn, printer->options->run, plan->scan, &printer->text);
+    end_property(printer, "Partitions");
     if (plan->kind == PLAN_SCAN) print_index_conditions(printer, plan);
     for (size_t i = 0; plan->kind == PLAN_JOIN && i < plan->exprs.count; i++)
         add_item(printer, i % 2 == 0 ? " AND " : " = ", plan->exprs.items[i]);

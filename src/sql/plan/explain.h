@@ -12,6 +12,9 @@ struct explain_options {
     struct bytes leaves_region;                             /* see exec/reach.h; empty: it is not shown */
     const struct fiber_times *times;                        /* of the run, for the summary; may be NULL */
     void (*mask)(struct bytes expression, struct buf *out); /* rewrites what is shown of it; may be NULL */
+    /* Appends the partitions that a scan of a table with PARTITION BY can read. May be NULL. */
+    void (*put_partitions)(struct sql_txn *txn, const void *run, const struct scan *scan, struct buf *out);
+    const void *run;
 };
 
 /* What one operator did while the statement ran, in all its runs together. */
