@@ -89,6 +89,12 @@ static bool begins_lookaround(struct bytes rest)
     return at < rest.n && rest.p[1] == '?' && (rest.p[at] == '=' || rest.p[at] == '!');
 }
 
+/* PCRE2 would apply such options from here on. PostgreSQL takes them only at the start. */
+static bool begins_options(struct bytes rest)
+{
+    return rest.n > 2 && rest.p[0] == '(' && rest.p[1] == '?' && strchr("imnsxJU^-", rest.p[2]) != NULL;
+}
+
 /* In every locale, PostgreSQL's digits are those of ASCII. Returns the bytes of the class that `rest` begins with, or 0. */
 static size_t put_digits(struct bytes rest, bool in_brackets, struct buf *out)
 {
@@ -136,6 +142,8 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
             while (i + 1 < pattern.n && pattern.p[i + 1] != '\n') i++;
             continue;
         }
+        if (i >= brackets_end && begins_options(text_from(pattern, i)))
+            return fail_pattern(context, "quantifier operand invalid");
         if (pattern.p[i] == '[' && i >= brackets_end) {
             brackets_start = i;
             brackets_end = regex_skip_brackets(pattern, i);
@@ -271,6 +279,18 @@ static bool build_exhaustive(struct sql_context *context, struct regex *regex, s
     return regex->exhaustive != NULL || fail_pattern(context, "regular expression is too complex");
 }
 
+static bool check_references(struct sql_context *context, struct bytes pattern, bool expanded)
+{
+    size_t at = 1;
+    while (at < pattern.n && (pattern.p[at - 1] != '\\' || !ascii_is_digit(pattern.p[at]))) at++;
+    if (at >= pattern.n) return true;
+    struct regex_outline outline = regex_outline_of(context->arena, pattern, expanded);
+    if (outline.early_reference) return fail_pattern(context, "invalid backreference number");
+    return !outline.references_differ ||
+           sql_unsupported(context->error,
+                           "a back reference with a repetition that may be empty or leave its group unset");
+}
+
 static bool build(struct sql_context *context, struct arena *arena, struct regex *regex)
 {
     struct bytes pattern = regex->pattern;
@@ -300,6 +320,9 @@ static bool build(struct sql_context *context, struct arena *arena, struct regex
         pcre2_get_error_message(problem, message, sizeof message);
         return fail_pattern(context, (const char *)message);
     }
+    if ((flags & REGEX_LITERAL) == 0 &&
+        !check_references(context, value_view(translated), (flags & REGEX_EXPANDED) != 0))
+        return false;
     regex->match = pcre2_match_data_create_from_pattern(regex->code, memory);
     regex->limits = pcre2_match_context_create(memory);
     pcre2_set_heap_limit(regex->limits, HEAP_KIB_MAX);

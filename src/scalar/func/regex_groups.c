@@ -50,6 +50,23 @@ struct regex_part {
 
 /* ---- reading the pattern ---- */
 
+/* PCRE2 and PostgreSQL treat a back reference alike, except in three cases, which all have a repetition:
+ *
+ * - `(a)?\1*`: PostgreSQL fails if the group is unset, even where no repetition is needed.
+ * - `(a*)*\1`, `(a)(?:\1?){2}`: the two have other rules for repetitions that match nothing.
+ * - `(?:(a)|\1)+`: PostgreSQL forgets what an earlier repetition has captured.
+ *
+ * The sets have a bit for each group. */
+struct references {
+    uint64_t closed, may_be_empty, may_be_unset; /* at the place that is being read */
+    uint64_t repeated_empty, may_be_stale;
+    uint64_t used, used_unset, last;
+    size_t count;
+    bool too_early, differ;
+};
+
+static uint64_t group_bit(size_t group) { return UINT64_C(1) << MIN(group, (size_t)63); }
+
 struct reading {
     struct arena *arena;
     struct bytes pattern;
@@ -60,6 +77,8 @@ struct reading {
     bool has_alternatives, repeats_groups, nests_groups, stale_groups, refers_back, has_long_runs;
     bool has_compound_parts; /* groups in parentheses that do not capture, or a repeated atom with groups or choices */
     bool foreign;            /* it has syntax that only PCRE2 knows */
+    bool may_be_empty;       /* of the atom, sequence or choice that was read last */
+    struct references references;
 };
 
 static bool takes(struct reading *r, const char *text)
@@ -140,11 +159,43 @@ static struct quantifier read_quantifier(struct reading *r)
     return q;
 }
 
+/* Several digits that name no group are an octal code. */
+static void read_reference(struct reading *r)
+{
+    struct references *references = &r->references;
+    size_t start = r->at, group = read_count(r);
+    if (group > 9 && group > r->group_count) {
+        r->at = start + 1;
+        return;
+    }
+    references->last = group_bit(group);
+    references->count++;
+    references->too_early |= (references->closed & references->last) == 0;
+    references->used |= references->last;
+    references->used_unset |= references->last & references->may_be_unset;
+    r->may_be_empty = (references->may_be_empty & references->last) != 0;
+}
+
+/* `before` is from before the atom that has the quantifier. */
+static void note_repetition(struct reading *r, const struct references *before, bool is_escape, struct quantifier q)
+{
+    struct references *references = &r->references;
+    uint64_t inner = references->closed & ~before->closed;
+    if (references->count != before->count)
+        references->differ |= is_escape ? q.least == 0 && (references->last & references->may_be_unset) != 0
+                                        : r->may_be_empty;
+    if (r->may_be_empty) references->repeated_empty |= inner;
+    if (q.most > 1) references->may_be_stale |= inner & references->may_be_unset;
+    if (q.least == 0) references->may_be_unset |= inner;
+}
+
 static void skip_escape(struct reading *r)
 {
     static const char hex[] = "0123456789abcdefABCDEF";
     r->refers_back |= sees_one_of(r, "123456789");
-    if (takes(r, "x")) skip_some(r, hex, 2);
+    r->may_be_empty = sees_one_of(r, "AbBz");
+    if (sees_one_of(r, "123456789")) read_reference(r);
+    else if (takes(r, "x")) skip_some(r, hex, 2);
     else if (takes(r, "u")) skip_some(r, hex, 4);
     else if (takes(r, "0")) skip_some(r, "01234567", 2);
     else if (takes(r, "c") || r->at < r->pattern.n) r->at += utf8_width(r->pattern.p[r->at]);
@@ -158,6 +209,7 @@ static struct regex_part *read_atom(struct reading *r)
     size_t start = r->at;
     if (takes(r, "(?=") || takes(r, "(?!") || takes(r, "(?<=") || takes(r, "(?<!")) {
         read_choice(r);
+        r->may_be_empty = true;
         return NULL;
     }
     if (takes(r, "(?:")) return read_choice(r);
@@ -166,12 +218,15 @@ static struct regex_part *read_atom(struct reading *r)
         size_t group = ++r->group_count;
         struct regex_part *inner = read_choice(r),
                           *part = part_new(r, PART_GROUP, inner->traits, source_from(r, start));
+        r->references.closed |= group_bit(group);
+        if (r->may_be_empty) r->references.may_be_empty |= group_bit(group);
         r->nests_groups |= inner->traits.captures;
         part->traits.captures = true;
         part->group = group;
         part->first = inner;
         return part;
     }
+    r->may_be_empty = sees_one_of(r, "^$");
     if (takes(r, "\\")) skip_escape(r);
     else if (r->pattern.p[r->at] == '[') r->at = regex_skip_brackets(r->pattern, r->at);
     else r->at += utf8_width(r->pattern.p[r->at]);
@@ -217,13 +272,17 @@ static bool count_is_forced(const struct reading *r, size_t atom_start)
 static struct regex_part *read_sequence(struct reading *r)
 {
     size_t start = r->at, run_choices = 0;
+    bool may_be_empty = true;
     struct regex_part *sequence = part_new(r, PART_SEQUENCE, (struct traits){0}, (struct bytes){0});
     struct regex_part **link = &sequence->first, *run = NULL; /* of plain atoms, which the next one may join */
     for (skip_blanks(r); r->at < r->pattern.n && !sees_one_of(r, "|)"); skip_blanks(r)) {
         size_t atom_start = r->at, choices = r->free_choices;
+        struct references before = r->references;
         struct regex_part *atom = read_atom(r), *part;
         struct quantifier q = read_quantifier(r);
         bool repeats = q.least != 1 || q.most != 1, captures = atom != NULL && atom->traits.captures;
+        if (repeats) note_repetition(r, &before, r->pattern.p[atom_start] == '\\', q);
+        may_be_empty &= r->may_be_empty || q.least == 0;
         r->has_compound_parts |= (repeats && (captures || r->free_choices != choices)) ||
                                  (captures && atom->kind != PART_GROUP);
         r->free_choices += q.preference != PREFER_NONE && !count_is_forced(r, atom_start);
@@ -248,6 +307,7 @@ static struct regex_part *read_sequence(struct reading *r)
         *link = part;
         link = &part->next;
     }
+    r->may_be_empty = may_be_empty;
     sequence->own.source = source_from(r, start);
     for (struct regex_part *part = sequence->first; part != NULL && part->next != NULL; part = part->next)
         part->rest.source = source_from(r, (size_t)(part->next->own.source.p - r->pattern.p));
@@ -258,15 +318,20 @@ static struct regex_part *read_sequence(struct reading *r)
 static struct regex_part *read_choice(struct reading *r)
 {
     size_t start = r->at;
+    uint64_t closed_before = r->references.closed;
     struct regex_part *whole = read_sequence(r), *last = whole;
     if (sees_one_of(r, "|")) {
         whole = part_new(r, PART_CHOICE, combined((struct traits){PREFER_LONGEST}, last->traits), (struct bytes){0});
         whole->first = last;
         r->has_alternatives = true;
         for (; takes(r, "|"); r->choices += 2) {
+            bool may_be_empty = r->may_be_empty;
+            r->references.may_be_unset |= r->references.closed & ~closed_before;
             last = last->next = read_sequence(r);
+            r->may_be_empty |= may_be_empty;
             whole->traits = combined(whole->traits, last->traits);
         }
+        r->references.may_be_unset |= r->references.closed & ~closed_before;
         whole->own.source = source_from(r, start);
     }
     takes(r, ")");
@@ -285,7 +350,11 @@ struct regex_outline regex_outline_of(struct arena *arena, struct bytes pattern,
     enum grouping grouping = !whole->traits.captures || r.foreign || is_simple ? GROUPS_AS_FOUND
                              : r.refers_back                                   ? GROUPS_IF_UNIQUE
                                                                                : GROUPS_DIVIDED;
-    return (struct regex_outline){whole, whole->traits.preference, grouping, r.choices, r.stale_groups};
+    struct references found = r.references;
+    bool differ = found.differ || (found.used & found.repeated_empty) != 0 ||
+                  (found.used_unset & found.may_be_stale) != 0;
+    return (struct regex_outline){whole,          whole->traits.preference, grouping, r.choices,
+                                  r.stale_groups, found.too_early,          differ};
 }
 
 /* ---- where a piece can end ---- */

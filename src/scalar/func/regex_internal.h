@@ -30,8 +30,10 @@ struct regex_outline {
     struct regex_part *whole;
     enum preference preference;
     enum grouping grouping;
-    size_t choices;    /* a quantifier counts as one, and an alternative as two */
-    bool stale_groups; /* a group inside a repeated one, where PCRE2 keeps what an earlier repetition has captured */
+    size_t choices;       /* a quantifier counts as one, and an alternative as two */
+    bool stale_groups;    /* a group inside a repeated one, where PCRE2 keeps what an earlier repetition has captured */
+    bool early_reference; /* to a group that has not ended */
+    bool references_differ; /* PCRE2 may find another match than PostgreSQL */
 };
 
 struct regex {
