@@ -54,6 +54,10 @@ LARGE = {
     "citext": [f"repeat('{unit}', {size // 2})" for size in SIZES for unit in ("É", "%A")],
     "hstore": [f"(SELECT hstore(v::text[], v::text[]) FROM (SELECT {numbers(size)}) t(v))" for size in SIZES],
     "vector": ["array_fill(1.1::real / 3, ARRAY[16000])"],
+    **dict.fromkeys(["polygon", "path"], [
+        f"(SELECT string_agg(point(i + {shift}, i % 2 + {shift})::text, ',') FROM generate_series(1, {size // 16}) i)"
+        for size in SIZES for shift in (0, 5)]),
+    "xml": [f"repeat('<a b=\"c\"/>', {size // 10})" for size in SIZES],
     "integer": ["30000", "100000000", "2147483647"],
     "bigint": ["30000", "9223372036854775807"],
 }
@@ -72,10 +76,15 @@ SMALL = {
 }
 SMALL |= {"bit": ["1"], "int4range": ["[5,)"], "int4multirange": ["{[1,3),[7,)}"]}
 SMALL |= {"citext": ["a", r"\w+\s"], "hstore": ["1=>1"], "vector": ["[1]"], "real[]": ["{1}"]}
+SMALL |= dict.fromkeys(["lseg", "line", "box", "path", "polygon"], ["0,0,9,1"])
+SMALL |= {"point": ["1,2"], "circle": ["1,2,3"], "xml": ["<a/>"], "money": ["1"], "macaddr": ["08002b010203"]}
 ELEMENTS = {"anyelement", "anycompatible", "anynonarray", '"any"'}
 ARRAYS = {"anyarray", "anycompatiblearray"}
 SAME_AS = {"character": "bpchar", "character varying": "text", "anyrange": "int4range",
            "anymultirange": "int4multirange"}
+# The functions that SQL can't call, and those that are tested through their comparison operators.
+ONLY_A_NAME = ("('internal'::regtype = ANY (proargtypes) "
+               "OR oid IN (SELECT oprcode::oid FROM pg_operator WHERE oprnegate <> 0))")
 WAITS = re.compile("pg_sleep|pg_terminate_backend|pg_cancel_backend")  # or ends this session
 
 # Statements that are hard on the parser, the planner or the client's connection, each with the error that it must give.
@@ -136,7 +145,7 @@ def store_large_values(watched, cursor):
 def templates(cursor):
     """Gives a name, a query with {} for each argument, and the argument types."""
     for name, kind, types in rows_of(cursor, "SELECT proname, prokind, pg_get_function_arguments(oid) FROM pg_proc "
-                                             "WHERE pronamespace IN (11, 2200)"):
+                                             "WHERE pronamespace IN (11, 2200) AND NOT " + ONLY_A_NAME):
         types = types.replace("VARIADIC ", "").split(", ") if types else []
         call = f"\"{name}\"({', '.join(['{}'] * len(types))})"
         if name.startswith("percentile") or name == "mode":

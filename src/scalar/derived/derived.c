@@ -87,6 +87,8 @@ static const struct {
     {"date_subtract", "-", {TYPE_TIMESTAMPTZ, TYPE_INTERVAL}},
     {"range_intersect_agg_transfn", "*", {TYPE_ANYRANGE, TYPE_ANYRANGE}},
     {"multirange_intersect_agg_transfn", "*", {TYPE_ANYMULTIRANGE, TYPE_ANYMULTIRANGE}},
+    {"timestamptz", "+", {TYPE_DATE, TYPE_TIMETZ}},
+    {"casefold", "lower", {TYPE_TEXT}},
     {"uuidv4", "gen_random_uuid"},
 };
 

@@ -59,9 +59,10 @@ static struct recipe of_ordered_set(const struct function *aggregate)
     struct name stem = strcmp(aggregate->name, "percentile_cont") == 0
                            ? name_from("percentile_cont_%", type_stem(aggregate->parameters[1]))
                            : plain(aggregate->name);
-    return (struct recipe){plain("ordered_set_transition"),
-                           name_from(type_is_array(aggregate->parameters[0]) ? "%_multi_final" : "%_final", stem.text),
-                           .state_type = TYPE_INTERNAL};
+    return (struct recipe){
+        name_from("ordered_set_transition%", (aggregate->flags & FUNCTION_VARIADIC) != 0 ? "_multi" : ""),
+        name_from(type_is_array(aggregate->parameters[0]) ? "%_multi_final" : "%_final", stem.text),
+        .state_type = TYPE_INTERNAL};
 }
 
 static struct recipe recipe_of(const struct function *aggregate)

@@ -8,6 +8,8 @@
 #include "scalar/derived/derived_internal.h"
 #include "scalar/func/type_functions.h"
 
+enum { LTREE_ARRAY = TYPE_LTREE + 1, LQUERY_ARRAY = TYPE_LQUERY + 1 };
+
 static const char usual_words[] =
     "= eq <> ne < lt <= le > gt >= ge + pl - mi * mul / div % mod & and | or # xor << shl >> shr || cat ~~ like !~~ nlike "
     "~~* iclike !~~* icnlike ~ regexeq !~ regexne ~* icregexeq !~* icregexne ~<~ _pattern_lt ~<=~ _pattern_le "
@@ -114,8 +116,18 @@ static const struct naming {
      "|| :hs_concat @> :hs_contains <@ :hs_contained - :delete #<# lt #<=# le #># gt #>=# ge"},
     {TYPE_HSTORE, TYPE_TEXT, "%", "-> fetchval ? exist - delete"},
     {TYPE_HSTORE, TYPE_TEXT_ARRAY, "%", "-> slice_array ?& exists_all ?| exists_any - delete"},
-    {TYPE_VECTOR, TYPE_VECTOR, NULL, "+ add - sub <-> :l2_distance <=> :cosine_distance <#> negative_inner_product"},
+    {TYPE_ANYELEMENT, TYPE_HSTORE, "populate_record"},
+    {TYPE_VECTOR, TYPE_VECTOR, NULL,
+     "+ add - sub <-> :l2_distance <=> :cosine_distance <#> negative_inner_product <+> :l1_distance"},
     {TYPE_LTREE, TYPE_LTREE, NULL, "@> isparent <@ risparent || addltree"},
+    {TYPE_LTREE, TYPE_LQUERY, "ltq_regex"},
+    {TYPE_LQUERY, TYPE_LTREE, "ltq_rregex"},
+    {TYPE_LTREE, LQUERY_ARRAY, "lt_q_regex"},
+    {LQUERY_ARRAY, TYPE_LTREE, "lt_q_rregex"},
+    {LTREE_ARRAY, LQUERY_ARRAY, "_lt_q_regex"},
+    {LQUERY_ARRAY, LTREE_ARRAY, "_lt_q_rregex"},
+    {LTREE_ARRAY, TYPE_LTREE, "_ltree_%", "@> isparent <@ risparent ?@> extract_isparent ?<@ extract_risparent"},
+    {LTREE_ARRAY, TYPE_LQUERY, "_ltq_%", "~ regex ?~ extract_regex"},
 };
 
 /* The word for a sign in a list, which may be NULL. */
@@ -227,7 +239,8 @@ static bool smaller(struct call *call, const struct value *args, struct value *o
 
 struct name extreme_name(uint32_t type, bool is_larger)
 {
-    struct name pattern = name_from(type_category(type) == 'N' && type != TYPE_NUMERIC ? "%%" : "%_%",
+    struct name pattern = name_from((type_category(type) == 'N' && type != TYPE_NUMERIC) || type == TYPE_TID ? "%%"
+                                                                                                             : "%_%",
                                     type == TYPE_INET ? "network" : type_stem(type));
     return name_from(pattern.text, is_larger ? "larger" : "smaller");
 }
@@ -257,6 +270,7 @@ static void derive_from_order(const struct function *less)
     if (by_bytes || type != less->parameters[1] || FUNCTION_WITH("max", type) == NULL) return;
     for (int is_larger = 0; is_larger < 2; is_larger++) {
         name = extreme_name(type, is_larger);
+        model.name = name.text;
         model.scalar = is_larger ? larger : smaller;
         model.result = type;
         function_add(model, function_extension(less));
@@ -265,22 +279,38 @@ static void derive_from_order(const struct function *less)
 
 /* ---- related operators ---- */
 
-/* How the names of the estimators of its selectivity begin. Cairn's planner has its own, so these can't be called. */
-static bool find_estimator(const struct function *operation, struct name *out)
+/* How the name of an estimator of its selectivity begins. Cairn's planner has its own, so these can't be called. */
+static bool find_estimator(const struct function *operation, bool of_join, struct name *out)
 {
     static const char usual[] =
         "= eq <> neq < scalarlt <= scalarle > scalargt >= scalarge ~<~ scalarlt ~<=~ scalarle "
         "~>~ scalargt ~>=~ scalarge ~~ like !~~ nlike ~~* iclike !~~* icnlike ~ regexeq !~ regexne ~* icregexeq "
         "!~* icregexne ^@ prefix";
-    uint32_t type = operation->parameters[0];
-    if (operation->result != TYPE_BOOL || is_of_shapes(operation) || is_of_ranges(operation)) return false;
-    if (find_word(usual, operation->name, out)) return true;
-    bool searches = type == TYPE_TSVECTOR || operation->parameters[1] == TYPE_TSVECTOR;
-    *out = name_from("%", type == TYPE_INET       ? "network"
+    static const char of_ranges[] = "&< scalarlt << scalarlt &> scalargt >> scalargt && area <@ cont @> cont";
+    static const char of_shapes[] = "= eq ~= eq <> neq < area <= area > area >= area && area ?# area <@ cont @> cont";
+    uint32_t type = operation->parameters[0], other = operation->parameters[1];
+    const char *sign = operation->name;
+    bool searches = type == TYPE_TSVECTOR || other == TYPE_TSVECTOR;
+    if (operation->result != TYPE_BOOL || other == TYPE_NONE) return false;
+    *out = name_from("%", is_of_shapes(operation) ? "position"
+                          : type == TYPE_INET     ? "network"
                           : type == TYPE_ANYARRAY ? "arraycont"
                           : searches              ? "tsmatch"
                                                   : "matching");
+    if (is_of_shapes(operation)) return find_word(of_shapes, sign, out) || sign[0] != '?';
+    if (!find_word(usual, sign, out) && is_of_ranges(operation)) find_word(of_ranges, sign, out);
+    if (is_of_ranges(operation) && !of_join && strcmp(sign, "-|-") != 0 && operation->comparison != COMPARE_EQ &&
+        operation->comparison != COMPARE_NE)
+        *out = name_from("%range", type == TYPE_ANYMULTIRANGE || other == TYPE_ANYMULTIRANGE ? "multi" : "");
     return true;
+}
+
+/* Empty if it has none. */
+static struct name estimator_name(const struct function *operation, bool of_join)
+{
+    struct name stem;
+    return find_estimator(operation, of_join, &stem) ? name_from(of_join ? "%joinsel" : "%sel", stem.text)
+                                                     : (struct name){0};
 }
 
 static const struct function *commutator_of(const struct function *operation)
@@ -311,18 +341,21 @@ static const struct function *negator_of(const struct function *operation)
 /* json_extract_path, for one, takes the elements of its operator's array. */
 static const struct function *spreading_function(const char *name)
 {
-    const struct function *function = function_named(name);
-    return function != NULL && (function->flags & FUNCTION_VARIADIC) != 0 ? function : NULL;
+    struct function_cursor cursor = {0};
+    const struct function *function;
+    do function = function_next_named(&cursor, name);
+    while (function != NULL && (function->flags & FUNCTION_VARIADIC) == 0);
+    return function;
 }
 
 struct operator_parts operator_parts_of(const struct function *operation)
 {
-    struct name name = function_name(operation), stem;
+    struct name name = function_name(operation);
     struct operator_parts parts = {function_with(name.text, operation->parameters), commutator_of(operation),
                                    negator_of(operation)};
     if (parts.function == NULL) parts.function = spreading_function(name.text);
-    if (!find_estimator(operation, &stem)) return parts;
-    struct name restriction = name_from("%sel", stem.text), join = name_from("%joinsel", stem.text);
+    struct name restriction = estimator_name(operation, false), join = estimator_name(operation, true);
+    if (join.text[0] == '\0') return parts;
     parts.restriction_estimator = function_named(restriction.text);
     parts.join_estimator = function_named(join.text);
     return parts;
@@ -330,17 +363,18 @@ struct operator_parts operator_parts_of(const struct function *operation)
 
 void derive_from_operator(const struct function *operation)
 {
-    struct name name = function_name(operation), stem;
+    struct name name = function_name(operation);
     if (name.text[0] != '\0' && spreading_function(name.text) == NULL) add_alias(name.text, operation);
     if ((strcmp(operation->name, "<") == 0 || strcmp(operation->name, "~<~") == 0) && !is_of_shapes(operation))
         derive_from_order(operation);
-    if (!find_estimator(operation, &stem)) return;
+    name = estimator_name(operation, false);
+    if (name.text[0] == '\0') return;
     struct function estimator = SQL_FUNCTION(name.text, NULL, TYPE_FLOAT8,
                                              (TYPE_INTERNAL, TYPE_OID, TYPE_INTERNAL, TYPE_INT4),
                                              .flags = FUNCTION_REFUSED | FUNCTION_STABLE);
-    name = name_from("%sel", stem.text);
     function_add(estimator, NULL);
-    name = name_from("%joinsel", stem.text);
+    name = estimator_name(operation, true);
+    estimator.name = name.text;
     estimator.parameters[3] = TYPE_INT2;
     estimator.parameters[4] = TYPE_INTERNAL;
     function_add(estimator, NULL);

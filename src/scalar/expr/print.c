@@ -34,7 +34,7 @@ static void print_constant(struct builder *builder, const struct expr *expr, str
 {
     if (expr->value.null) buf_printf(out, "NULL");
     else if (expr->type == TYPE_BOOL) buf_printf(out, "%s", expr->value.i != 0 ? "true" : "false");
-    else if (expr->type != TYPE_UNKNOWN && type_category(expr->type) == 'N')
+    else if (expr->type != TYPE_UNKNOWN && expr->type != TYPE_MONEY && type_category(expr->type) == 'N')
         buf_printf(out, "%s", value_describe(&builder->context, expr->type, expr->value));
     else sql_quote_literal(bytes_str(value_describe(&builder->context, expr->type, expr->value)), out);
 }

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
 
+#include "scalar/func/registry.h"
 #include "scalar/func/type_functions.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/loops.h"
@@ -9,6 +10,7 @@
 
 /* Most states start with the number of rows, and a result so far. */
 enum { ROWS, RESULT };
+enum { TYPE_INTERVAL_ARRAY = 1187 };
 
 static void keep(struct call *call, struct value *slot, struct value value)
 {
@@ -205,7 +207,8 @@ static bool exact_sum_combine(struct call *call, struct value *state, const stru
 
 static bool fold_finish(struct call *call, const struct value *state, struct value *out)
 {
-    if (call->result_type == TYPE_INT8 && state[RESULT].n != 0) return fail_integer_range(call->context, TYPE_INT8);
+    if ((call->result_type == TYPE_INT8 || call->result_type == TYPE_MONEY) && state[RESULT].n != 0)
+        return fail_integer_range(call->context, call->result_type);
     return give(out, state[ROWS].i == 0 ? value_null() : state[RESULT]);
 }
 
@@ -217,6 +220,17 @@ static bool average_finish(struct call *call, const struct value *state, struct 
     return interval_scale(call->context, interval_of(state[RESULT]), (double)state[ROWS].i, true, out);
 }
 
+static bool first_step(struct call *call, struct value *state, const struct value *args)
+{
+    return state[ROWS].i != 0 || fold_step(call, state, args);
+}
+
+static bool first_combine(struct call *call, struct value *state, const struct value *other)
+{
+    return state[ROWS].i != 0 || fold_combine(call, state, other);
+}
+
+static const struct aggregate first_seen = {2, first_step, first_combine, fold_finish};
 const struct aggregate folding = {2, fold_step, fold_combine, fold_finish, fold_step_all};
 static const struct aggregate exact_sum = {2, exact_sum_step, exact_sum_combine, fold_finish, exact_sum_step_all};
 static const struct aggregate average = {2, fold_step, fold_combine, average_finish, fold_step_all};
@@ -482,5 +496,26 @@ const struct function aggregate_functions[] = {
     WINDOW("first_value", WINDOW_FIRST_VALUE, TYPE_ANYELEMENT, TYPE_ANYELEMENT),
     WINDOW("last_value", WINDOW_LAST_VALUE, TYPE_ANYELEMENT, TYPE_ANYELEMENT),
     WINDOW("nth_value", WINDOW_NTH_VALUE, TYPE_ANYELEMENT, TYPE_ANYELEMENT, TYPE_INT4),
+    {0},
+};
+
+/* These entries are only for the catalogs: the binder turns such a call into counts. */
+#define HYPOTHETICAL(name, result)                   \
+    SQL_AGGREGATE(name, counter, result, (TYPE_ANY), \
+                  .flags = FUNCTION_ORDERED_SET | FUNCTION_VARIADIC | FUNCTION_REFUSED)
+
+const struct function added_aggregate_functions[] = {
+    SQL_AGGREGATE("any_value", first_seen, TYPE_ANYELEMENT, (TYPE_ANYELEMENT)),
+    SQL_AGGREGATE("sum", exact_sum, TYPE_MONEY, (TYPE_MONEY), .variant = FOLD_SUM),
+    MIN_AND_MAX(TYPE_MONEY),
+    MIN_AND_MAX(TYPE_BYTEA),
+    SQL_AGGREGATE("min", folding, TYPE_TID, (TYPE_TID), .flags = FUNCTION_REFUSED),
+    SQL_AGGREGATE("max", folding, TYPE_TID, (TYPE_TID), .flags = FUNCTION_REFUSED),
+    SQL_AGGREGATE("percentile_cont", percentile, TYPE_INTERVAL_ARRAY, (TYPE_FLOAT8_ARRAY, TYPE_INTERVAL),
+                  .flags = FUNCTION_ORDERED_SET, .variant = true),
+    HYPOTHETICAL("rank", TYPE_INT8),
+    HYPOTHETICAL("dense_rank", TYPE_INT8),
+    HYPOTHETICAL("percent_rank", TYPE_FLOAT8),
+    HYPOTHETICAL("cume_dist", TYPE_FLOAT8),
     {0},
 };

@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/hex.h"
 #include "base/status.h"
+#include "scalar/func/encodings.h"
 #include "scalar/func/func_internal.h"
 #include "scalar/func/pgcrypto.h"
 
@@ -86,15 +87,6 @@ static bool decode(struct call *call, const struct value *args, struct value *ou
     return sql_fail(call->context->error, "22023", "unrecognized encoding: \"%.*s\"", SHOWN(format));
 }
 
-static bool convert_encoding(struct call *call, const struct value *args, struct value *out)
-{
-    struct bytes name = value_view(args[1]);
-    if (!bytes_equal_nocase(name, "utf8") && !bytes_equal_nocase(name, "utf-8") &&
-        !bytes_equal_nocase(name, "sql_ascii"))
-        return sql_fail(call->context->error, "0A000", "encoding \"%.*s\" is not supported", SHOWN(name));
-    return sql_check_utf8(value_view(args[0]), call->context->error) && give(out, args[0]);
-}
-
 /* get_byte, get_bit, set_byte and set_bit. The variant is the width in bits. */
 static bool access_bits(struct call *call, const struct value *args, struct value *out)
 {
@@ -119,6 +111,25 @@ static bool bit_count(struct call *call, const struct value *args, struct value 
     return give(out, value_int(count));
 }
 
+static bool reverse(struct call *call, const struct value *args, struct value *out)
+{
+    uint8_t *data = arena_alloc(call->context->arena, args[0].n);
+    for (size_t i = 0; i < args[0].n; i++) data[i] = args[0].p[args[0].n - 1 - i];
+    return give(out, value_bytes(bytes_of(data, args[0].n)));
+}
+
+/* to_bin and to_oct. The variant is the number of bits in a digit. */
+static bool to_digits(struct call *call, const struct value *args, struct value *out)
+{
+    int bits = call->function->variant;
+    uint64_t number = call->argument_types[0] == TYPE_INT4 ? (uint32_t)args[0].i : (uint64_t)args[0].i;
+    uint8_t digits[64];
+    size_t start = sizeof digits;
+    do digits[--start] = (uint8_t)('0' + number % (1u << bits));
+    while ((number >>= bits) != 0);
+    return give(out, value_copy(call->context->arena, value_bytes(bytes_of(digits + start, sizeof digits - start))));
+}
+
 const struct function binary_functions[] = {
     SQL_FUNCTION("md5", digest, TYPE_TEXT, (TYPE_TEXT), .variant = MD5_BITS),
     SQL_FUNCTION("md5", digest, TYPE_TEXT, (TYPE_BYTEA), .variant = MD5_BITS),
@@ -128,12 +139,21 @@ const struct function binary_functions[] = {
     SQL_FUNCTION("sha512", digest, TYPE_BYTEA, (TYPE_BYTEA), .variant = 512),
     SQL_FUNCTION("encode", encode, TYPE_TEXT, (TYPE_BYTEA, TYPE_TEXT)),
     SQL_FUNCTION("decode", decode, TYPE_BYTEA, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("convert_from", convert_encoding, TYPE_TEXT, (TYPE_BYTEA, TYPE_NAME)),
-    SQL_FUNCTION("convert_to", convert_encoding, TYPE_BYTEA, (TYPE_TEXT, TYPE_NAME)),
+    SQL_FUNCTION("convert_from", text_from_encoding, TYPE_TEXT, (TYPE_BYTEA, TYPE_NAME)),
+    SQL_FUNCTION("convert_to", text_to_encoding, TYPE_BYTEA, (TYPE_TEXT, TYPE_NAME)),
     SQL_FUNCTION("get_byte", access_bits, TYPE_INT4, (TYPE_BYTEA, TYPE_INT4), .variant = 8),
     SQL_FUNCTION("set_byte", access_bits, TYPE_BYTEA, (TYPE_BYTEA, TYPE_INT4, TYPE_INT4), .variant = 8),
     SQL_FUNCTION("get_bit", access_bits, TYPE_INT4, (TYPE_BYTEA, TYPE_INT8), .variant = 1),
     SQL_FUNCTION("set_bit", access_bits, TYPE_BYTEA, (TYPE_BYTEA, TYPE_INT8, TYPE_INT4), .variant = 1),
     SQL_FUNCTION("bit_count", bit_count, TYPE_INT8, (TYPE_BYTEA)),
+    {0},
+};
+
+const struct function added_binary_functions[] = {
+    SQL_FUNCTION("reverse", reverse, TYPE_BYTEA, (TYPE_BYTEA)),
+    SQL_FUNCTION("to_bin", to_digits, TYPE_TEXT, (TYPE_INT4), .variant = 1),
+    SQL_FUNCTION("to_bin", to_digits, TYPE_TEXT, (TYPE_INT8), .variant = 1),
+    SQL_FUNCTION("to_oct", to_digits, TYPE_TEXT, (TYPE_INT4), .variant = 3),
+    SQL_FUNCTION("to_oct", to_digits, TYPE_TEXT, (TYPE_INT8), .variant = 3),
     {0},
 };

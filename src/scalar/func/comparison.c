@@ -1,5 +1,6 @@
 /* comparison.c - the six comparison operators of every ordered type.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/func/registry.h"
 #include "scalar/func/type_functions.h"
 #include "scalar/value/array.h"
 #include "scalar/value/row_types.h"
@@ -77,6 +78,18 @@ static bool compare_containers(struct call *call, const struct value *args, stru
     return check_fields(call->context, call->argument_types[0], args[0], args[1]) && compare(call, args, out);
 }
 
+/* Of two different ones among date, timestamp and timestamp with time zone. Only the functions of these operators, such as
+ * date_lt_timestamp, come here: for a sign the binder finds a cast and an older operator first. */
+static bool compare_moments(struct call *call, const struct value *args, struct value *out)
+{
+    const uint32_t *types = call->argument_types;
+    uint32_t common = types[0] == TYPE_TIMESTAMPTZ || types[1] == TYPE_TIMESTAMPTZ ? TYPE_TIMESTAMPTZ : TYPE_TIMESTAMP;
+    struct value moments[2];
+    for (size_t i = 0; i < 2; i++)
+        if (!value_cast(call->context, types[i], common, -1, CAST_IMPLICIT, args[i], &moments[i])) return false;
+    return give(out, outcome(call->function->variant, value_compare(common, moments[0], moments[1])));
+}
+
 #define CONTAINER_COMPARISON(name, kind, outcomes, type) \
     SQL_OPERATOR(name, compare_containers, TYPE_BOOL, (type, type), .comparison = (kind), .variant = (outcomes))
 #define CONTAINER_COMPARISONS(type)                                         \
@@ -145,5 +158,24 @@ const struct function comparison_functions[] = {
     CONTAINER_COMPARISONS(TYPE_RECORD),
     BYTE_COMPARISONS(TYPE_TEXT),
     BYTE_COMPARISONS(TYPE_BPCHAR),
+    {0},
+};
+
+#define PLAIN_COMPARISON(name, outcomes, how, types, all_flags) \
+    SQL_OPERATOR(name, how, TYPE_BOOL, types, .variant = (outcomes), .flags = (all_flags))
+#define PLAIN_COMPARISONS(...)                                                                                \
+    PLAIN_COMPARISON("=", IF_EQUAL, __VA_ARGS__), PLAIN_COMPARISON("<>", IF_LESS | IF_GREATER, __VA_ARGS__),  \
+        PLAIN_COMPARISON("<", IF_LESS, __VA_ARGS__), PLAIN_COMPARISON("<=", IF_LESS | IF_EQUAL, __VA_ARGS__), \
+        PLAIN_COMPARISON(">", IF_GREATER, __VA_ARGS__), PLAIN_COMPARISON(">=", IF_GREATER | IF_EQUAL, __VA_ARGS__)
+#define MOMENT_COMPARISONS(a, b, flags) \
+    PLAIN_COMPARISONS(compare_moments, (a, b), flags), PLAIN_COMPARISONS(compare_moments, (b, a), flags)
+
+const struct function added_comparison_functions[] = {
+    MOMENT_COMPARISONS(TYPE_DATE, TYPE_TIMESTAMP, 0),
+    MOMENT_COMPARISONS(TYPE_DATE, TYPE_TIMESTAMPTZ, FUNCTION_STABLE),
+    MOMENT_COMPARISONS(TYPE_TIMESTAMP, TYPE_TIMESTAMPTZ, FUNCTION_STABLE),
+    COMPARISONS(TYPE_OIDVECTOR),
+    COMPARISON("=", COMPARE_EQ, IF_EQUAL, TYPE_CID, TYPE_CID),
+    PLAIN_COMPARISONS(NULL, (TYPE_TID, TYPE_TID), FUNCTION_REFUSED),
     {0},
 };

@@ -268,6 +268,46 @@ static bool date_at_time(struct call *call, const struct value *args, struct val
                             (__int128)args[at].i * DAY_US + timetz_time(time) - timetz_offset(time) * SECOND_US, out);
 }
 
+static bool date_and_time_in_zone(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    if (!timestamp_of_date(context, args[0].i, out)) return false;
+    return !timestamp_is_finite(out->i) || (timestamp_result(context, (__int128)out->i + args[1].i, out) &&
+                                            timestamp_to_utc(context, context->time_zone, out->i, out));
+}
+
+/* date_add and date_subtract, whose sign is the variant. */
+static bool add_in_zone(struct call *call, const struct value *args, struct value *out)
+{
+    struct time_zone zone;
+    struct sql_context context = *call->context;
+    context.time_zone = &zone;
+    return find_zone(call, args[2], &zone) &&
+           timestamp_add(&context, TYPE_TIMESTAMPTZ, args[0].i, interval_of(args[1]), call->function->variant, out);
+}
+
+static bool series_in_zone(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    struct time_zone zone;
+    struct sql_context context = *call->context;
+    struct call inner = *call;
+    context.time_zone = &zone;
+    inner.context = &context;
+    return find_zone(call, args[3], &zone) && timestamp_series(&inner, args, state, row);
+}
+
+/* What AT LOCAL stands for. */
+static bool at_session_zone(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    if (call->result_type != TYPE_TIMETZ)
+        return value_cast(context, call->argument_types[0], call->result_type, -1, CAST_EXPLICIT, args[0], out);
+    int32_t offset_s = time_zone_at(context->time_zone, context->transaction_time_us).offset_s;
+    return give(
+        out, timetz_value(floor_modulo(timetz_time(args[0]) + (offset_s - timetz_offset(args[0])) * SECOND_US, DAY_US),
+                          offset_s));
+}
+
 #define OVERLAPS(start, first_end, second_end, more_flags)                               \
     SQL_FUNCTION("overlaps", overlaps, TYPE_BOOL, (start, first_end, start, second_end), \
                  .flags = FUNCTION_TAKES_NULL | (more_flags))
@@ -371,5 +411,20 @@ const struct function datetime_functions[] = {
     SQL_SET("generate_series", timestamp_series, TYPE_TIMESTAMP, (TYPE_TIMESTAMP, TYPE_TIMESTAMP, TYPE_INTERVAL)),
     SQL_SET("generate_series", timestamp_series, TYPE_TIMESTAMPTZ, (TYPE_TIMESTAMPTZ, TYPE_TIMESTAMPTZ, TYPE_INTERVAL),
             .flags = FUNCTION_STABLE),
+    {0},
+};
+
+const struct function added_datetime_functions[] = {
+    OVERLAPS(TYPE_TIMETZ, TYPE_TIMETZ, TYPE_TIMETZ, 0),
+    SQL_FUNCTION("timestamptz", date_and_time_in_zone, TYPE_TIMESTAMPTZ, (TYPE_DATE, TYPE_TIME),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("date_add", add_in_zone, TYPE_TIMESTAMPTZ, (TYPE_TIMESTAMPTZ, TYPE_INTERVAL, TYPE_TEXT), .variant = 1),
+    SQL_FUNCTION("date_subtract", add_in_zone, TYPE_TIMESTAMPTZ, (TYPE_TIMESTAMPTZ, TYPE_INTERVAL, TYPE_TEXT),
+                 .variant = -1),
+    SQL_SET("generate_series", series_in_zone, TYPE_TIMESTAMPTZ,
+            (TYPE_TIMESTAMPTZ, TYPE_TIMESTAMPTZ, TYPE_INTERVAL, TYPE_TEXT)),
+    SQL_FUNCTION("timezone", at_session_zone, TYPE_TIMESTAMP, (TYPE_TIMESTAMPTZ), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("timezone", at_session_zone, TYPE_TIMESTAMPTZ, (TYPE_TIMESTAMP), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("timezone", at_session_zone, TYPE_TIMETZ, (TYPE_TIMETZ), .flags = FUNCTION_STABLE),
     {0},
 };

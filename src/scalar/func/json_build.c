@@ -172,6 +172,19 @@ static bool object_of_arrays(struct call *call, const struct value *args, struct
     return make_object(call, (struct items){values, count * arrays, true}, out);
 }
 
+enum { SKIPS_NULLS = 1, UNIQUE_KEYS = 2 }; /* the variant of an aggregate */
+
+/* jsonb keeps one member for each key. */
+static bool check_keys(struct call *call, struct items items)
+{
+    struct call as_jsonb = *call;
+    struct value object;
+    as_jsonb.result_type = TYPE_JSONB;
+    if (!make_object(&as_jsonb, items, &object)) return false;
+    return (call->function->variant & UNIQUE_KEYS) == 0 || jsonb_count(value_view(object)) == items.count / 2 ||
+           sql_fail(call->context->error, "22030", "duplicate JSON object key value");
+}
+
 static bool aggregate_finish(struct call *call, const struct value *state, struct value *out)
 {
     size_t count;
@@ -179,7 +192,14 @@ static bool aggregate_finish(struct call *call, const struct value *state, struc
     if (rows == NULL) return false;
     if (count == 0) return give(out, value_null());
     struct items items = {rows, count * call->argument_count, false};
-    return call->argument_count == 1 ? make_array(call, items, out) : make_object(call, items, out);
+    size_t width = call->argument_count;
+    if (call->function->variant != 0 && width == 2 && !check_keys(call, items)) return false;
+    if ((call->function->variant & SKIPS_NULLS) != 0) {
+        items.count = 0;
+        for (const struct value *row = rows; row < rows + count * width; row += width)
+            for (size_t i = 0; i < width && !row[width - 1].null; i++) rows[items.count++] = row[i];
+    }
+    return width == 1 ? make_array(call, items, out) : make_object(call, items, out);
 }
 
 static const struct aggregate gather = {COLLECTED_STATE_COUNT, collect_step, collect_combine, aggregate_finish};
@@ -368,6 +388,15 @@ static bool to_json_lines(struct call *call, const struct value *args, struct va
     return value_from_buf(call->context, true, &lines, out);
 }
 
+static bool delete_keys(struct call *call, const struct value *args, struct value *out)
+{
+    struct call with_array = {call->context, call->function, (uint32_t[]){TYPE_JSONB, TYPE_TEXT_ARRAY}, 2, TYPE_JSONB};
+    struct value pair[2] = {args[0]};
+    if (args[0].null) return give(out, value_null());
+    return array_make(call->context, TYPE_TEXT, args + 1, call->argument_count - 1, &pair[1]) &&
+           delete_members(&with_array, pair, out);
+}
+
 const struct function json_build_functions[] = {
     SQL_FUNCTION("to_json", to_json, TYPE_JSON, (TYPE_ANYELEMENT), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("to_jsonb", to_json, TYPE_JSONB, (TYPE_ANYELEMENT), .flags = FUNCTION_STABLE),
@@ -381,16 +410,20 @@ const struct function json_build_functions[] = {
                  .flags = FUNCTION_TAKES_NULL),
     SQL_FUNCTION("jsonb_set_lax", set_lax, TYPE_JSONB, (TYPE_JSONB, TYPE_TEXT_ARRAY, TYPE_JSONB, TYPE_BOOL, TYPE_TEXT),
                  .flags = FUNCTION_TAKES_NULL),
-    SQL_FUNCTION("json_build_array", build_array, TYPE_JSON, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("json_build_array", build_array, TYPE_JSON, (TYPE_NONE),
+                 .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE),
     SQL_FUNCTION("json_build_array", build_array, TYPE_JSON, (TYPE_ANY),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_VARIADIC),
-    SQL_FUNCTION("jsonb_build_array", build_array, TYPE_JSONB, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("jsonb_build_array", build_array, TYPE_JSONB, (TYPE_NONE),
+                 .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE),
     SQL_FUNCTION("jsonb_build_array", build_array, TYPE_JSONB, (TYPE_ANY),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_VARIADIC),
-    SQL_FUNCTION("json_build_object", build_object, TYPE_JSON, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("json_build_object", build_object, TYPE_JSON, (TYPE_NONE),
+                 .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE),
     SQL_FUNCTION("json_build_object", build_object, TYPE_JSON, (TYPE_ANY),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_VARIADIC),
-    SQL_FUNCTION("jsonb_build_object", build_object, TYPE_JSONB, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("jsonb_build_object", build_object, TYPE_JSONB, (TYPE_NONE),
+                 .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE),
     SQL_FUNCTION("jsonb_build_object", build_object, TYPE_JSONB, (TYPE_ANY),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_VARIADIC),
     SQL_FUNCTION("json_object", object_of_arrays, TYPE_JSON, (TYPE_TEXT_ARRAY)),
@@ -415,5 +448,21 @@ const struct function json_build_functions[] = {
                  .variant = EDIT_INSERT_BEFORE),
     SQL_FUNCTION("jsonb_insert", edit_path, TYPE_JSONB, (TYPE_JSONB, TYPE_TEXT_ARRAY, TYPE_JSONB, TYPE_BOOL),
                  .variant = EDIT_INSERT_BEFORE),
+    {0},
+};
+
+#define GATHER(name, result, types, how) \
+    SQL_AGGREGATE(name, gather, result, types, .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE, .variant = (how))
+#define CHOOSY_AGGREGATES(prefix, type)                                               \
+    GATHER(prefix "_agg_strict", type, (TYPE_ANYELEMENT), SKIPS_NULLS),               \
+        GATHER(prefix "_object_agg_strict", type, (TYPE_ANY, TYPE_ANY), SKIPS_NULLS), \
+        GATHER(prefix "_object_agg_unique", type, (TYPE_ANY, TYPE_ANY), UNIQUE_KEYS), \
+        GATHER(prefix "_object_agg_unique_strict", type, (TYPE_ANY, TYPE_ANY), UNIQUE_KEYS | SKIPS_NULLS)
+
+const struct function added_json_build_functions[] = {
+    CHOOSY_AGGREGATES("json", TYPE_JSON),
+    CHOOSY_AGGREGATES("jsonb", TYPE_JSONB),
+    SQL_FUNCTION("jsonb_delete", delete_keys, TYPE_JSONB, (TYPE_JSONB, TYPE_TEXT),
+                 .flags = FUNCTION_VARIADIC | FUNCTION_TAKES_NULL),
     {0},
 };

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/func/json_populate.h"
 
+#include "scalar/func/registry.h"
 #include "scalar/func/support.h"
 #include "scalar/value/jsonb.h"
 
@@ -150,6 +151,17 @@ static bool populate_set(struct call *call, const struct value *args, struct set
     return record_fields_for(call, args[0], &row) && populate(call->context, row, args[0], member, out);
 }
 
+/* The classes 22 and 23 are those of bad data and of a domain's constraints. */
+static bool can_populate(struct call *call, const struct value *args, struct value *out)
+{
+    struct call inner = *call;
+    struct value record;
+    const char *sqlstate = call->context->error->sqlstate;
+    inner.result_type = call->argument_types[0];
+    *out = value_bool(populate_record(&inner, args, &record));
+    return out->i != 0 || strncmp(sqlstate, "22", 2) == 0 || strncmp(sqlstate, "23", 2) == 0;
+}
+
 #define FLAGS (FUNCTION_TAKES_NULL | FUNCTION_STABLE)
 
 const struct function json_populate_functions[] = {
@@ -159,5 +171,20 @@ const struct function json_populate_functions[] = {
                  .flags = FLAGS),
     SQL_SET("json_populate_recordset", populate_set, TYPE_ANYELEMENT, (TYPE_ANYELEMENT, TYPE_JSON), .flags = FLAGS),
     SQL_SET("jsonb_populate_recordset", populate_set, TYPE_ANYELEMENT, (TYPE_ANYELEMENT, TYPE_JSONB), .flags = FLAGS),
+    {0},
+};
+
+const struct function added_json_populate_functions[] = {
+    SQL_FUNCTION("jsonb_populate_record_valid", can_populate, TYPE_BOOL, (TYPE_ANYELEMENT, TYPE_JSONB), .flags = FLAGS),
+    /* The third argument has no effect in PostgreSQL either. */
+    SQL_FUNCTION("json_populate_record", populate_record, TYPE_ANYELEMENT, (TYPE_ANYELEMENT, TYPE_JSON, TYPE_BOOL),
+                 .flags = FLAGS),
+    SQL_SET("json_populate_recordset", populate_set, TYPE_ANYELEMENT, (TYPE_ANYELEMENT, TYPE_JSON, TYPE_BOOL),
+            .flags = FLAGS),
+    /* These work only in FROM with a list of columns, where the binder takes them over. */
+    SQL_FUNCTION("json_to_record", NULL, TYPE_RECORD, (TYPE_JSON), .flags = FUNCTION_STABLE | FUNCTION_REFUSED),
+    SQL_SET("json_to_recordset", NULL, TYPE_RECORD, (TYPE_JSON), .flags = FLAGS | FUNCTION_REFUSED),
+    SQL_FUNCTION("jsonb_to_record", NULL, TYPE_RECORD, (TYPE_JSONB), .flags = FUNCTION_STABLE | FUNCTION_REFUSED),
+    SQL_SET("jsonb_to_recordset", NULL, TYPE_RECORD, (TYPE_JSONB), .flags = FLAGS | FUNCTION_REFUSED),
     {0},
 };

@@ -230,7 +230,7 @@ static bool pretty(struct call *call, const struct value *args, struct value *ou
     return value_from_buf(call->context, jsonb_format_pretty(call->context, value_view(args[0]), &text), &text, out);
 }
 
-static void put_without_nulls(struct bytes text, struct buf *out)
+static void put_without_nulls(struct bytes text, bool in_arrays, struct buf *out)
 {
     enum json_kind kind = json_text_kind(text);
     if (kind < JSON_KIND_ARRAY) {
@@ -240,11 +240,11 @@ static void put_without_nulls(struct bytes text, struct buf *out)
     buf_put_u8(out, text.p[0]);
     struct bytes key, member;
     for (size_t position = 0, start = out->n; json_text_next(text, &position, &key, &member);) {
-        if (kind == JSON_KIND_OBJECT && json_text_kind(member) == JSON_KIND_NULL) continue;
+        if ((kind == JSON_KIND_OBJECT || in_arrays) && json_text_kind(member) == JSON_KIND_NULL) continue;
         if (out->n > start) buf_put_u8(out, ',');
         buf_put_bytes(out, key);
         if (kind == JSON_KIND_OBJECT) buf_put_u8(out, ':');
-        put_without_nulls(member, out);
+        put_without_nulls(member, in_arrays, out);
     }
     buf_put_u8(out, text.p[text.n - 1]);
 }
@@ -254,7 +254,7 @@ static bool strip_nulls(struct call *call, const struct value *args, struct valu
     struct value json;
     struct buf text = {0};
     if (!value_cast(call->context, call->result_type, TYPE_JSON, -1, CAST_EXPLICIT, args[0], &json)) return false;
-    put_without_nulls(text_trim(value_view(json)), &text);
+    put_without_nulls(text_trim(value_view(json)), call->argument_count > 1 && args[1].i != 0, &text);
     return value_from_buf(call->context, true, &text, &json) &&
            value_cast(call->context, TYPE_JSON, call->result_type, -1, CAST_EXPLICIT, json, out);
 }
@@ -312,5 +312,11 @@ const struct function json_read_functions[] = {
     SQL_SET("jsonb_each", members, TYPE_RECORD, (TYPE_JSONB), .variant = JSON_KIND_OBJECT, .columns = jsonb_pair),
     SQL_SET("json_each_text", members, TYPE_RECORD, (TYPE_JSON), .variant = JSON_KIND_OBJECT, .columns = text_pair),
     SQL_SET("jsonb_each_text", members, TYPE_RECORD, (TYPE_JSONB), .variant = JSON_KIND_OBJECT, .columns = text_pair),
+    {0},
+};
+
+const struct function added_json_read_functions[] = {
+    SQL_FUNCTION("json_strip_nulls", strip_nulls, TYPE_JSON, (TYPE_JSON, TYPE_BOOL)),
+    SQL_FUNCTION("jsonb_strip_nulls", strip_nulls, TYPE_JSONB, (TYPE_JSONB, TYPE_BOOL)),
     {0},
 };

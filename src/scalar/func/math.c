@@ -204,6 +204,21 @@ static bool integer_series(struct call *call, const struct value *args, struct s
     return give(row, value_int((int64_t)next));
 }
 
+/* The variant tells whether its complement is wanted. */
+static bool error_function(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_float(call->function->variant != 0 ? erfc(args[0].f) : erf(args[0].f)));
+}
+
+/* The variant tells whether its logarithm is wanted. A pole counts as an overflow. */
+static bool gamma_function(struct call *call, const struct value *args, struct value *out)
+{
+    int sign;
+    double x = args[0].f, result = call->function->variant != 0 ? lgamma_r(x, &sign) : tgamma(x);
+    bool is_pole = isnan(result) && !isnan(x);
+    return float_result(call, is_pole ? INFINITY : result, isinf(x) && !is_pole, call->function->variant != 0, out);
+}
+
 #define UNARY(name, which) SQL_FUNCTION(name, unary, TYPE_FLOAT8, (TYPE_FLOAT8), .variant = (which))
 
 const struct function math_functions[] = {
@@ -259,5 +274,13 @@ const struct function math_functions[] = {
     SQL_SET("generate_series", integer_series, TYPE_INT4, (TYPE_INT4, TYPE_INT4, TYPE_INT4)),
     SQL_SET("generate_series", integer_series, TYPE_INT8, (TYPE_INT8, TYPE_INT8)),
     SQL_SET("generate_series", integer_series, TYPE_INT8, (TYPE_INT8, TYPE_INT8, TYPE_INT8)),
+    {0},
+};
+
+const struct function added_math_functions[] = {
+    SQL_FUNCTION("erf", error_function, TYPE_FLOAT8, (TYPE_FLOAT8)),
+    SQL_FUNCTION("erfc", error_function, TYPE_FLOAT8, (TYPE_FLOAT8), .variant = true),
+    SQL_FUNCTION("gamma", gamma_function, TYPE_FLOAT8, (TYPE_FLOAT8)),
+    SQL_FUNCTION("lgamma", gamma_function, TYPE_FLOAT8, (TYPE_FLOAT8), .variant = true),
     {0},
 };

@@ -12,6 +12,21 @@ static bool cast(struct call *call, const struct value *args, struct value *out)
     return value_cast(call->context, call->argument_types[0], call->result_type, -1, CAST_EXPLICIT, args[0], out);
 }
 
+/* Ids never wrap around, so datfrozenxid and relfrozenxid, which are 0, never age. A row's xmin has no order. */
+static bool transaction_age(struct call *call, const struct value *args, struct value *out)
+{
+    return args[0].i == 0 ? give(out, value_int(0))
+                          : sql_unsupported(call->context->error, "the age of a transaction id");
+}
+
+/* The name is cut so that the oid fits. */
+static bool name_with_oid(struct call *call, const struct value *args, struct value *out)
+{
+    const char *suffix = arena_printf(call->context->arena, "_%u", (uint32_t)args[1].i);
+    struct bytes name = utf8_clip(value_view(args[0]), SQL_NAME_MAX - strlen(suffix));
+    return give(out, value_string(arena_printf(call->context->arena, "%.*s%s", SHOWN(name), suffix)));
+}
+
 /* The names are no identifiers, so only function_resolve's own rule finds these. */
 const struct function cast_functions[] = {
     SQL_FUNCTION("", cast, TYPE_ANY, (TYPE_ANY)),
@@ -190,5 +205,11 @@ const struct function misc_functions[] = {
     SQL_FUNCTION("network", cast, TYPE_CIDR, (TYPE_INET)),
     SQL_FUNCTION("set_masklen", inet_set_mask_length, TYPE_INET, (TYPE_INET, TYPE_INT4)),
     SQL_FUNCTION("set_masklen", inet_set_mask_length, TYPE_CIDR, (TYPE_CIDR, TYPE_INT4)),
+    {0},
+};
+
+const struct function added_misc_functions[] = {
+    SQL_FUNCTION("age", transaction_age, TYPE_INT4, (TYPE_XID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("nameconcatoid", name_with_oid, TYPE_NAME, (TYPE_NAME, TYPE_OID)),
     {0},
 };

@@ -172,8 +172,9 @@ static bool similar_to_regex(struct call *call, struct bytes pattern, struct byt
 
 static bool similar_escape(struct call *call, const struct value *args, struct value *out)
 {
-    return similar_to_regex(call, value_view(args[0]), call->argument_count > 1 ? value_view(args[1]) : BYTES_LIT("\\"),
-                            out);
+    if (args[0].null) return give(out, args[0]);
+    return similar_to_regex(call, value_view(args[0]),
+                            call->argument_count > 1 && !args[1].null ? value_view(args[1]) : BYTES_LIT("\\"), out);
 }
 
 /* ---- regular expressions ---- */
@@ -365,6 +366,7 @@ static bool regexp_find(struct call *call, const struct value *args, struct valu
         return sql_fail(call->context->error, "22023", "invalid value for parameter \"endoption\": %d", (int)at_end);
     while (matches.count < (size_t)wanted && next_match(&matches)) {
     }
+    if (number == 1 && regex_group_count(matches.regex) == 0) number = 0; /* the whole match stands in for a group */
     struct bytes found = matches.count == (size_t)wanted ? group(&matches, (size_t)number) : (struct bytes){0};
     if (!wants_position) *out = text_or_null(found);
     else if (found.p == NULL) *out = value_int(0);
@@ -488,3 +490,8 @@ const struct function pattern_functions[] = {
 };
 
 const struct function unicode_pattern_functions[] = {OF_LETTERS(BY_UNICODE), {0}};
+
+const struct function added_pattern_functions[] = {
+    SQL_FUNCTION("similar_escape", similar_escape, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT), .flags = FUNCTION_TAKES_NULL),
+    {0},
+};

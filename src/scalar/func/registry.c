@@ -186,6 +186,23 @@ static const struct named_parameters {
     {"jsonb_set_lax",
      {"jsonb_in", "path", "replacement", "create_if_missing", "null_value_treatment"},
      {[3] = "true", "use_json_null"}},
+    {"random", {"min", "max"}},
+    {"random_normal", {"mean", "stddev"}, {"0", "1"}},
+    {"uuidv7", {"shift"}},
+    {"array_sort", {"array", "descending", "nulls_first"}},
+    {"json_strip_nulls", {"target", "strip_in_arrays"}},
+    {"jsonb_strip_nulls", {"target", "strip_in_arrays"}},
+    {"json_populate_record", {"base", "from_json", "use_json_as_text"}},
+    {"json_populate_recordset", {"base", "from_json", "use_json_as_text"}},
+    {"pg_input_error_info", {"value", "type_name"}},
+    {"json_each", {"from_json"}},
+    {"json_each_text", {"from_json"}},
+    {"json_array_elements", {"from_json"}},
+    {"json_array_elements_text", {"from_json"}},
+    {"jsonb_each", {"from_json"}},
+    {"jsonb_each_text", {"from_json"}},
+    {"jsonb_array_elements", {"from_json"}},
+    {"jsonb_array_elements_text", {"from_json"}},
     {"parse_ident", {"str", "strict"}, {[1] = "true"}},
     {"jsonb_insert", {"jsonb_in", "path", "replacement", "insert_after"}, {[3] = "false"}},
     {"cairn.produce", {"topic", "key", "value", "headers", "partition"}, {[1] = "NULL", [3] = "NULL"}},
@@ -235,6 +252,38 @@ const char *function_parameter_default(const char *function, size_t position)
     return found != NULL && position < FUNCTION_PARAMETERS_MAX ? found->defaults[position] : NULL;
 }
 
+/* Whether it is the word, a member of the list, and one of the endings, in that order. The lists have a space after each. */
+static bool is_made_of(const char *name, const char *word, const char *list, const char *endings)
+{
+    if (strncmp(name, word, strlen(word)) != 0) return false;
+    name += strlen(word);
+    for (size_t length; *list != '\0'; list += length + 1) {
+        length = strcspn(list, " ");
+        if (strncmp(name, list, length) == 0 &&
+            (endings == NULL ? name[length] == '\0' : is_made_of(name + length, "", endings, NULL)))
+            return true;
+    }
+    return false;
+}
+
+/* The parts of PostgreSQL's own storage and executor. These are exact, as a user's hash_password must simply not exist. */
+static bool is_of_internals(const char *name)
+{
+    return is_made_of(name, "hash", "bpchar char enum float4 float8 inet macaddr macaddr8 name oidvector tid ",
+                      " extended ") ||
+           is_made_of(name, "hash_", "array multirange numeric range record ", " _extended ") ||
+           is_made_of(name, "", "interval jsonb time timestamp timetz uuid ", "_hash _hash_extended ") ||
+           is_made_of(name, "", "int4 int8 num date ts tstz ", "range_canonical range_subdiff ") ||
+           is_made_of(name, "", "fmgr_c fmgr_internal fmgr_sql plpgsql postgresql_fdw ", "_validator ") ||
+           is_made_of(name, "", "event_trigger_ shell_ gtsvector ", "in out ") ||
+           is_made_of(name, "record_image_", "eq ne lt le gt ge ", NULL) ||
+           is_made_of(name, "RI_FKey_", "cascade check noaction restrict setdefault setnull ", "_ins _upd _del ") ||
+           is_made_of(name, "",
+                      "btequalimage btvarstrequalimage btrecordimagecmp in_range interval_accum_inv "
+                      "spg_poly_quad_compress suppress_redundant_updates_trigger unique_key_recheck ",
+                      NULL);
+}
+
 bool function_is_unsupported(const char *name)
 {
     /* How the names of PostgreSQL's other functions begin. */
@@ -248,27 +297,14 @@ bool function_is_unsupported(const char *name)
                                              "xpath",
                                              "lo_",
                                              "txid_",
-                                             "json_to_record",
-                                             "jsonb_to_record",
                                              "range_",
                                              "to_ascii",
                                              "to_regoper",
                                              "to_regcollation",
                                              "regcollation",
                                              "setseed",
-                                             "timestamptz",
                                              "satisfies_hash_partition",
-                                             "float8_",
-                                             "int4_sum",
-                                             "int4_avg_accum",
-
-                                             "booland_statefunc",
-                                             "boolor_statefunc",
                                              "inet_",
-                                             "point",
-                                             "box",
-                                             "circle",
-                                             "polygon",
                                              "query_to_",
                                              "table_to_",
                                              "cursor_to_xml",
@@ -280,5 +316,5 @@ bool function_is_unsupported(const char *name)
                                              "mxid_age"};
     for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++)
         if (strncmp(name, beginnings[i], strlen(beginnings[i])) == 0) return true;
-    return false;
+    return is_of_internals(name);
 }

@@ -115,6 +115,62 @@ static const struct aggregate exact_spread = {3, exact_step, exact_combine, exac
 static const struct aggregate float_spread = {MOMENT_COUNT, moments_step, moments_combine, spread_finish};
 static const struct aggregate regression = {MOMENT_COUNT, moments_step, moments_combine, regression_finish};
 
+/* ---- the same steps as functions, for users' aggregates. The state is an array of three moments, or of six. ---- */
+
+enum { SINGLE_MOMENTS = 3, OF_PAIRS = 1 << 8 }; /* OF_PAIRS is added to the variant */
+static const int array_order[] = {COUNT, SUM_X, DEVIATION_XX, SUM_Y, DEVIATION_YY, DEVIATION_XY};
+
+static size_t moments_in_array(const struct call *call)
+{
+    return (call->function->variant & OF_PAIRS) != 0 ? MOMENT_COUNT : SINGLE_MOMENTS;
+}
+
+static bool read_moments(struct call *call, struct value array, struct value *state)
+{
+    static const size_t single_source[] = {0, 1, 2, 1, 2, 2};
+    size_t count = moments_in_array(call);
+    for (size_t i = 0; i < MOMENT_COUNT; i++)
+        if (array_count(array) != count ||
+            (state[array_order[i]] = array_at(array, count == MOMENT_COUNT ? i : single_source[i])).null)
+            return sql_fail(call->context->error, "22023", "%s: expected %zu-element float8 array",
+                            call->function->name, count);
+    return true;
+}
+
+/* Takes in a row, or another state. */
+static bool array_step(struct call *call, const struct value *args, struct value *out)
+{
+    struct value state[MOMENT_COUNT], other[MOMENT_COUNT], elements[MOMENT_COUNT];
+    struct call of_row = {call->context, .argument_count = call->argument_count - 1};
+    if (!read_moments(call, args[0], state)) return false;
+    bool ok = call->argument_types[1] == TYPE_FLOAT8_ARRAY
+                  ? read_moments(call, args[1], other) && moments_combine(call, state, other)
+                  : moments_step(&of_row, state, args + 1);
+    for (size_t i = 0; i < MOMENT_COUNT; i++) elements[i] = state[array_order[i]];
+    return ok && array_make(call->context, TYPE_FLOAT8, elements, moments_in_array(call), out);
+}
+
+static bool array_finish(struct call *call, const struct aggregate *aggregate, struct value array, struct value *out)
+{
+    struct value state[MOMENT_COUNT];
+    struct function measure = {.variant = call->function->variant & ~OF_PAIRS};
+    return read_moments(call, array, state) && aggregate->finish(&(struct call){call->context, &measure}, state, out);
+}
+
+static bool array_spread(struct call *call, const struct value *args, struct value *out)
+{
+    return array_finish(call, &float_spread, args[0], out);
+}
+
+static bool array_regression(struct call *call, const struct value *args, struct value *out)
+{
+    return array_finish(call, &regression, args[0], out);
+}
+
+#define STEP(name, kind, ...) \
+    SQL_FUNCTION(name, array_step, TYPE_FLOAT8_ARRAY, (TYPE_FLOAT8_ARRAY, __VA_ARGS__), .variant = (kind))
+#define FINISH(name, how, measure) \
+    SQL_FUNCTION("float8_" name, how, TYPE_FLOAT8, (TYPE_FLOAT8_ARRAY), .variant = (measure))
 #define SPREAD_OF(name, measure, aggregate, result_type, type) \
     SQL_AGGREGATE(name, aggregate, result_type, (type), .variant = (measure))
 #define SPREAD(name, measure)                                               \
@@ -142,5 +198,36 @@ const struct function statistics_functions[] = {
     SQL_AGGREGATE("regr_slope", regression, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = SLOPE),
     SQL_AGGREGATE("regr_intercept", regression, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = INTERCEPT),
     SQL_AGGREGATE("regr_r2", regression, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = R_SQUARED),
+    {0},
+};
+
+const struct function added_statistics_functions[] = {
+    SPREAD_OF("var_pop", 0, float_spread, TYPE_FLOAT8, TYPE_FLOAT4),
+    SPREAD_OF("var_samp", OF_SAMPLE, float_spread, TYPE_FLOAT8, TYPE_FLOAT4),
+    SPREAD_OF("stddev_pop", ROOT, float_spread, TYPE_FLOAT8, TYPE_FLOAT4),
+    SPREAD_OF("stddev_samp", ROOT | OF_SAMPLE, float_spread, TYPE_FLOAT8, TYPE_FLOAT4),
+    SPREAD_OF("variance", OF_SAMPLE, float_spread, TYPE_FLOAT8, TYPE_FLOAT4),
+    SPREAD_OF("stddev", ROOT | OF_SAMPLE, float_spread, TYPE_FLOAT8, TYPE_FLOAT4),
+    STEP("float4_accum", 0, TYPE_FLOAT4),
+    STEP("float8_accum", 0, TYPE_FLOAT8),
+    STEP("float8_combine", 0, TYPE_FLOAT8_ARRAY),
+    STEP("float8_regr_accum", OF_PAIRS, TYPE_FLOAT8, TYPE_FLOAT8),
+    STEP("float8_regr_combine", OF_PAIRS, TYPE_FLOAT8_ARRAY),
+    FINISH("avg", array_regression, AVERAGE_X),
+    FINISH("var_pop", array_spread, 0),
+    FINISH("var_samp", array_spread, OF_SAMPLE),
+    FINISH("stddev_pop", array_spread, ROOT),
+    FINISH("stddev_samp", array_spread, ROOT | OF_SAMPLE),
+    FINISH("covar_pop", array_spread, OF_PAIRS),
+    FINISH("covar_samp", array_spread, OF_PAIRS | OF_SAMPLE),
+    FINISH("corr", array_regression, OF_PAIRS | CORRELATION),
+    FINISH("regr_avgx", array_regression, OF_PAIRS | AVERAGE_X),
+    FINISH("regr_avgy", array_regression, OF_PAIRS | AVERAGE_Y),
+    FINISH("regr_sxx", array_regression, OF_PAIRS | DEVIATION_XX),
+    FINISH("regr_syy", array_regression, OF_PAIRS | DEVIATION_YY),
+    FINISH("regr_sxy", array_regression, OF_PAIRS | DEVIATION_XY),
+    FINISH("regr_slope", array_regression, OF_PAIRS | SLOPE),
+    FINISH("regr_intercept", array_regression, OF_PAIRS | INTERCEPT),
+    FINISH("regr_r2", array_regression, OF_PAIRS | R_SQUARED),
     {0},
 };

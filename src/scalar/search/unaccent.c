@@ -1,4 +1,4 @@
-/* unaccent.c - the extension unaccent, and the type regdictionary by which calls name it.
+/* unaccent.c - the extension unaccent, the type regdictionary by which calls name it, and ts_lexize.
  * SPDX-License-Identifier: Apache-2.0
  *
  * PostgreSQL's rules are made from Unicode's decompositions and from CLDR's transliteration Latin-ASCII. ICU has both. */
@@ -11,7 +11,7 @@
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 
-enum { OID_UNACCENT_DICTIONARY = 13099, UNITS_MAX = 32 };
+enum { OID_SIMPLE_DICTIONARY = 3765, OID_UNACCENT_DICTIONARY = 13099, UNITS_MAX = 32 };
 
 /* It is opened once, which takes some 50 ms, and is then shared by all threads. */
 static UTransliterator *_Atomic to_ascii;
@@ -80,18 +80,61 @@ const struct function unaccent_functions[] = {
     {0},
 };
 
+/* Each configuration has one dictionary: `simple`, or its language's stemmer, which shares its oid. NULL past the end. */
+static const char *dictionary_at(struct arena *arena, size_t number, uint32_t *out_oid)
+{
+    const struct configuration *configuration = configuration_at(number, out_oid);
+    if (configuration == NULL) return NULL;
+    if (*out_oid != OID_SIMPLE_CONFIGURATION) return arena_printf(arena, "%s_stem", configuration->name);
+    *out_oid = OID_SIMPLE_DICTIONARY;
+    return configuration->name;
+}
+
+/* NULL if the dictionary does not know the word, and no lexeme for a stop word. */
+static bool lexize(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    struct bytes word = value_view(args[1]), lexeme = word;
+    if (args[0].i == OID_UNACCENT_DICTIONARY) {
+        struct value plain;
+        if (!unaccent(call, args, &plain)) return false;
+        return bytes_equal(value_view(plain), word) ? give(out, value_null())
+                                                    : array_make(context, TYPE_TEXT, &plain, 1, out);
+    }
+    const struct configuration *configuration = configuration_of(
+        context, args[0].i == OID_SIMPLE_DICTIONARY ? value_int(OID_SIMPLE_CONFIGURATION) : args[0]);
+    if (configuration == NULL) return false;
+    if (word.n > LEXEME_BYTES_MAX) return sql_fail(context->error, "54000", "word is too long");
+    bool found = word.n != 0 &&
+                 word_of_token(context->arena, configuration, (struct token){TOKEN_WORD, word}, &lexeme) == WORD_LEXEME;
+    return array_make(context, TYPE_TEXT, (struct value[]){value_bytes(lexeme)}, found, out);
+}
+
+const struct function dictionary_functions[] = {
+    SQL_FUNCTION("ts_lexize", lexize, TYPE_TEXT_ARRAY, (TYPE_REGDICTIONARY, TYPE_TEXT)),
+    {0},
+};
+
 static bool parse(struct sql_context *context, uint32_t type, struct bytes text, struct value *out)
 {
     const char *name = arena_string(context->arena, text_trim(text)), *dot = strrchr(name, '.');
     if (ascii_is_digit(*name)) return integer_parse(context, TYPE_OID, text, out);
     if (bytes_equal_nocase(bytes_str(dot != NULL ? dot + 1 : name), "unaccent"))
         return give(out, value_int(OID_UNACCENT_DICTIONARY));
+    const char *known;
+    uint32_t oid;
+    for (size_t i = 0; (known = dictionary_at(context->arena, i, &oid)) != NULL; i++)
+        if (bytes_equal_nocase(bytes_str(dot != NULL ? dot + 1 : name), known)) return give(out, value_int(oid));
     return sql_fail(context->error, "0A000", "text search dictionary \"%.*s\" is not supported", SHOWN(text));
 }
 
 static bool format(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
 {
-    if (value.i == OID_UNACCENT_DICTIONARY) buf_put_text(out, "unaccent");
+    const char *name = value.i == OID_UNACCENT_DICTIONARY ? "unaccent" : NULL, *known;
+    uint32_t oid;
+    for (size_t i = 0; name == NULL && (known = dictionary_at(context->arena, i, &oid)) != NULL; i++)
+        if (oid == value.i) name = known;
+    if (name != NULL) buf_put_text(out, name);
     else integer_format(value.i, out);
     return true;
 }

@@ -17,7 +17,7 @@ static inline bool type_is_addition(uint32_t type)
 {
     if (type_is_array(type)) type = type_element(type);
     return type == TYPE_MONEY || type == TYPE_MACADDR || type == TYPE_MACADDR8 || type == TYPE_XML ||
-           type_category(type) == 'G';
+           type == TYPE_REGCOLLATION || type_category(type) == 'G';
 }
 
 /* What stands between the elements of an array of this type. */

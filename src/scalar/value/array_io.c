@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "scalar/value/added_types.h"
 #include "scalar/value/array.h"
 #include "scalar/value/composite.h"
 #include "scalar/value/scalar.h"
@@ -60,7 +61,8 @@ static bool parse_element(struct parser *parser)
 {
     bool quoted = take(parser, '"'), escaped = false;
     char *start = parser->at, *next = start, *end = start;
-    while (quoted ? *parser->at != '"' : *parser->at != ',' && *parser->at != '}') {
+    while (quoted ? *parser->at != '"'
+                  : *parser->at != type_delimiter(parser->shape.element_type) && *parser->at != '}') {
         bool literal = *parser->at == '\\';
         parser->at += literal;
         escaped |= literal;
@@ -84,7 +86,8 @@ static bool parse_list(struct parser *parser, int level)
     struct array_shape *shape = &parser->shape;
     int32_t length = 0;
     for (; !take(parser, '}'); length++) {
-        if (length > 0 && !take(parser, ',')) return fail_literal(parser, "Expected \",\" or \"}\".");
+        if (length > 0 && !take(parser, type_delimiter(shape->element_type)))
+            return fail_literal(parser, "Expected \",\" or \"}\".");
         bool nested = take(parser, '{');
         if (!nested && shape->dimensions == 0) shape->dimensions = level + 1;
         if (!nested && shape->dimensions != level + 1) return fail_literal(parser, uneven);
@@ -157,7 +160,8 @@ static bool format_part(struct sql_context *context, uint32_t type, struct value
     for (size_t i = start; i < out->n; i++) {
         uint8_t c = out->p[i];
         escapes += c == '"' || c == '\\';
-        quoted |= c == ',' || ascii_is_space(c) || (in_record ? c == '(' || c == ')' : c == '{' || c == '}');
+        quoted |= ascii_is_space(c) || (in_record ? c == ',' || c == '(' || c == ')'
+                                                  : (char)c == type_delimiter(type) || c == '{' || c == '}');
     }
     if (!quoted && escapes == 0) return true;
     if (length + escapes > VALUE_BYTES_MAX) return value_check_size(context, length + escapes);
@@ -179,7 +183,7 @@ static bool format_level(struct sql_context *context, struct value array, const 
     size_t start = out->n;
     buf_put_u8(out, '{');
     for (int32_t i = 0; i < shape->length[level]; i++) {
-        if (i > 0) buf_put_u8(out, ',');
+        if (i > 0) buf_put_u8(out, (uint8_t)type_delimiter(shape->element_type));
         if (out->n - start > VALUE_BYTES_MAX) return value_check_size(context, out->n - start);
         if (level + 1 < shape->dimensions) {
             if (!format_level(context, array, shape, level + 1, position, out)) return false;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
 
+#include "scalar/value/added_types.h"
 #include "scalar/value/array.h"
 #include "scalar/value/composite.h"
 #include "scalar/value/datetime.h"
@@ -86,6 +87,28 @@ static const struct {
     {TYPE_TEXT_ARRAY, TYPE_HSTORE, CAST_EXPLICIT},
     {TYPE_HSTORE, TYPE_JSON, CAST_EXPLICIT},
     {TYPE_HSTORE, TYPE_JSONB, CAST_EXPLICIT},
+    {TYPE_MACADDR, TYPE_MACADDR8, CAST_IMPLICIT},
+    {TYPE_MACADDR8, TYPE_MACADDR, CAST_IMPLICIT},
+    {TYPE_REGOPER, TYPE_REGOPERATOR, CAST_IMPLICIT},
+    {TYPE_REGOPERATOR, TYPE_REGOPER, CAST_IMPLICIT},
+    {TYPE_INT4, TYPE_MONEY, CAST_ASSIGNMENT},
+    {TYPE_INT8, TYPE_MONEY, CAST_ASSIGNMENT},
+    {TYPE_NUMERIC, TYPE_MONEY, CAST_ASSIGNMENT},
+    {TYPE_MONEY, TYPE_NUMERIC, CAST_ASSIGNMENT},
+    {TYPE_POINT, TYPE_BOX, CAST_ASSIGNMENT},
+    {TYPE_BOX, TYPE_POLYGON, CAST_ASSIGNMENT},
+    {TYPE_PATH, TYPE_POLYGON, CAST_ASSIGNMENT},
+    {TYPE_POLYGON, TYPE_PATH, CAST_ASSIGNMENT},
+    {TYPE_LSEG, TYPE_POINT, CAST_EXPLICIT},
+    {TYPE_BOX, TYPE_POINT, CAST_EXPLICIT},
+    {TYPE_BOX, TYPE_LSEG, CAST_EXPLICIT},
+    {TYPE_BOX, TYPE_CIRCLE, CAST_EXPLICIT},
+    {TYPE_POLYGON, TYPE_POINT, CAST_EXPLICIT},
+    {TYPE_POLYGON, TYPE_BOX, CAST_EXPLICIT},
+    {TYPE_POLYGON, TYPE_CIRCLE, CAST_EXPLICIT},
+    {TYPE_CIRCLE, TYPE_POINT, CAST_EXPLICIT},
+    {TYPE_CIRCLE, TYPE_BOX, CAST_EXPLICIT},
+    {TYPE_CIRCLE, TYPE_POLYGON, CAST_EXPLICIT},
 };
 
 static int weakest_context(uint32_t from, uint32_t to)
@@ -213,13 +236,13 @@ static bool convert_jsonb(struct sql_context *context, uint32_t to, struct bytes
 static bool convert_through_text(struct sql_context *context, uint32_t from, uint32_t to, int32_t modifier,
                                  struct value value, struct value *out)
 {
-    /* Three types have a cast to the string types that differs from their output. */
+    /* Four types have a cast to the string types that differs from their output. */
     bool own_cast = is_string(to) && to != TYPE_NAME;
     if (from == TYPE_BPCHAR && is_string(to)) {
         value = value_bytes(text_without_padding(value_view(value)));
     } else if (from == TYPE_BOOL && own_cast) {
         value = value_string(value.i != 0 ? "true" : "false");
-    } else if (!is_string(from) && from != TYPE_UNKNOWN) {
+    } else if (!is_string(from) && from != TYPE_UNKNOWN && !(from == TYPE_XML && own_cast)) {
         struct buf text = {0};
         bool with_bits = from == TYPE_INET && own_cast;
         if (with_bits) inet_format(inet_of(value), true, &text);

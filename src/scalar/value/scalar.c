@@ -141,7 +141,7 @@ bool fail_division_by_zero(struct sql_context *context)
 bool type_is_object_name(uint32_t type)
 {
     return type == TYPE_REGPROC || (type >= TYPE_REGPROCEDURE && type <= TYPE_REGTYPE) || type == TYPE_REGNAMESPACE ||
-           type == TYPE_REGROLE;
+           type == TYPE_REGROLE || type == TYPE_REGCOLLATION;
 }
 
 bool bool_parse(struct sql_context *context, struct bytes text, struct value *out)

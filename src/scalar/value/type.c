@@ -3,6 +3,7 @@
 #include "scalar/value/type.h"
 
 #include "base/status.h"
+#include "scalar/value/added_types.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/ltree.h"
 #include "scalar/value/numeric.h"
@@ -99,6 +100,18 @@ static const struct type_info types[] = {
     {TYPE_ANYCOMPATIBLENONARRAY, 0, "anycompatiblenonarray", "anycompatiblenonarray", 4, 'P', false, REPR_BYTES},
     {TYPE_ANYCOMPATIBLERANGE, 0, "anycompatiblerange", "anycompatiblerange", -1, 'P', false, REPR_RANGE},
     {TYPE_ANYCOMPATIBLEMULTIRANGE, 0, "anycompatiblemultirange", "anycompatiblemultirange", -1, 'P', false, REPR_RANGE},
+    {TYPE_REGCOLLATION, 4192, "regcollation", "regcollation", 4, 'N', false, REPR_INTEGER},
+    {TYPE_MONEY, 791, "money", "money", 8, 'N', false, REPR_INTEGER, &money_io},
+    {TYPE_XML, 143, "xml", "xml", -1, 'U', false, REPR_BYTES, &xml_io},
+    {TYPE_MACADDR, 1040, "macaddr", "macaddr", 6, 'U', false, REPR_BYTES, &mac_address_io},
+    {TYPE_MACADDR8, 775, "macaddr8", "macaddr8", 8, 'U', false, REPR_BYTES, &mac_address_io},
+    {TYPE_POINT, 1017, "point", "point", 16, 'G', false, REPR_BYTES, &shape_io},
+    {TYPE_LSEG, 1018, "lseg", "lseg", 32, 'G', false, REPR_BYTES, &shape_io},
+    {TYPE_LINE, 629, "line", "line", 24, 'G', false, REPR_BYTES, &shape_io},
+    {TYPE_BOX, 1020, "box", "box", 32, 'G', false, REPR_BYTES, &shape_io},
+    {TYPE_PATH, 1019, "path", "path", -1, 'G', false, REPR_BYTES, &shape_io},
+    {TYPE_POLYGON, 1027, "polygon", "polygon", -1, 'G', false, REPR_BYTES, &shape_io},
+    {TYPE_CIRCLE, 719, "circle", "circle", 24, 'G', false, REPR_BYTES, &shape_io},
 };
 enum { TYPE_COUNT = sizeof types / sizeof *types, CHARACTERS_MAX = 10485760 };
 
@@ -138,12 +151,14 @@ const char *type_extension(uint32_t type)
 
 bool type_name_is_unsupported(const char *name)
 {
-    static const char *const missing[] = {"money",     "xml",          "point",       "line",          "lseg",
-                                          "box",       "path",         "polygon",     "circle",        "macaddr",
-                                          "macaddr8",  "pg_lsn",       "pg_snapshot", "txid_snapshot", "regcollation",
-                                          "ltxtquery", "event_trigger"};
+    static const char *const missing[] = {"gtsvector",        "pg_ndistinct",          "pg_dependencies",
+                                          "pg_mcv_list",      "pg_brin_bloom_summary", "pg_brin_minmax_multi_summary",
+                                          "pg_ddl_command",   "fdw_handler",           "index_am_handler",
+                                          "language_handler", "table_am_handler",      "tsm_handler",
+                                          "pg_lsn",           "pg_snapshot",           "txid_snapshot",
+                                          "ltxtquery",        "event_trigger"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
-        if (strcmp(missing[i], name) == 0) return true;
+        if (strcmp(missing[i], name + (name[0] == '_')) == 0) return true;
     return false;
 }
 

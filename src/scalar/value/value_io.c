@@ -53,7 +53,7 @@ static bool object_parse(struct sql_context *context, uint32_t type, struct byte
 
 static void object_format(struct sql_context *context, uint32_t type, uint32_t oid, struct buf *out)
 {
-    const char *name = oid == 0 ? "-" : NULL;
+    const char *name = oid != 0 ? NULL : type == TYPE_REGOPER || type == TYPE_REGOPERATOR ? "0" : "-";
     if (name == NULL && context->hooks != NULL && context->hooks->object_name != NULL)
         name = context->hooks->object_name(context, type, oid);
     if (name != NULL) buf_put_text(out, name);
@@ -91,6 +91,7 @@ static bool parse(struct sql_context *context, uint32_t type, int32_t modifier, 
     case TYPE_FLOAT8: return float_parse(context, type, text, out);
     case TYPE_NUMERIC: return numeric_parse(context, text, out);
     case TYPE_NAME: *out = value_bytes(utf8_clip(text, SQL_NAME_MAX)); return true;
+    case TYPE_VOID: *out = value_string(""); return true;
     case TYPE_CHAR: return char_parse(context, text, out);
     case TYPE_BYTEA: return bytea_parse(context, text, out);
     case TYPE_UUID: return uuid_parse_text(context, text, out);

@@ -4,6 +4,8 @@
 
 #include "base/cluster_version.h"
 #include "router/gate/gate.h"
+#include "scalar/func/collator.h"
+#include "scalar/func/encodings.h"
 #include "scalar/func/registry.h"
 #include "scalar/value/added_types.h"
 #include "sql/bind/bind_collation.h"
@@ -53,9 +55,25 @@ static bool append_keys(struct binder *binder, struct plan_call *call, int locat
     return true;
 }
 
+/* The call is one of lower by now. Where that would use a locale of ICU, ICU's folding takes its place. */
+static bool choose_folding(struct binder *binder, struct plan_call *call)
+{
+    struct resolved_call lower = call->resolved;
+    struct expr *args[2] = {call->args.items[0]};
+    size_t count = 1;
+    if (!bind_collate_call(binder, &lower, args, &count)) return false;
+    if (lower.function != &collated_functions[COLLATED_LOWER]) return true;
+    call->resolved = (struct resolved_call){&encoding_functions[0], TYPE_TEXT, lower.argument_types};
+    expr_list_add(binder->builder, &call->args, args[1]);
+    call->argument_count = count;
+    return true;
+}
+
 bool bind_collate_addition(struct binder *binder, struct plan_call *call, int location)
 {
     const struct function *function = call->resolved.function;
     if ((function->flags & FUNCTION_ALIAS) != 0) call->resolved.function = function_at((size_t)function->variant);
+    if ((function->flags & FUNCTION_ALIAS) != 0 && strcmp(function->name, "casefold") == 0)
+        return choose_folding(binder, call);
     return (function->flags & FUNCTION_TAKES_KEYS) == 0 || append_keys(binder, call, location);
 }

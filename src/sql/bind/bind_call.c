@@ -464,7 +464,7 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
 static struct expr *within_domain(struct binder *binder, const struct plan_call *call, struct expr *result)
 {
     const struct function *function = call->resolved.function;
-    if (result == NULL || (function->flags & FUNCTION_ROUTINE) != 0 ||
+    if (result == NULL || (function->flags & FUNCTION_ROUTINE) != 0 || function->result == TYPE_BOOL ||
         strstr(function->name, "_populate_record") == NULL || !modifier_is_domain(call->args.items[0]->typmod))
         return result;
     return bind_coerce(binder, result, result->type, call->args.items[0]->typmod, CAST_ASSIGNMENT);

@@ -179,6 +179,7 @@ struct expr *bind_assign_part(struct binder *binder, struct expr *old, PgQuery__
     while (subscripts < count && NODE_IS(steps[subscripts], A_INDICES) && !steps[subscripts]->a_indices->is_slice)
         subscripts++;
     if (old->type == TYPE_JSONB) return assign_in_jsonb(binder, old, steps, count, value, name);
+    if (type_category(old->type) == 'G') return bind_unsupported(binder, -1, "assigning to a part of a shape");
     if (old->type == TYPE_HSTORE && count == 1 && subscripts == 1)
         return assign_key(binder, old, steps[0]->a_indices->uidx, value, name);
     if (!type_is_array(old->type))

@@ -1,6 +1,7 @@
 /* bind_expr.c - expressions other than operators, calls and subqueries.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/func/row_functions.h"
+#include "scalar/geometry/shape_functions.h"
 #include "scalar/value/array.h"
 #include "scalar/value/stacking.h"
 #include "sql/bind/bind_collation.h"
@@ -349,6 +350,15 @@ static struct expr *bind_element(struct binder *binder, struct expr *container, 
             container, bind_operator(binder, "+", bind_subscript(binder, indices[0]->a_indices->uidx, 0), one, -1),
             one};
         return bind_cast(binder, bind_plain_call(binder, "substr", args, 3, -1), TYPE_CHAR, -1, -1);
+    }
+    const struct function *of_shape = shape_subscript_function(container->type);
+    if (of_shape != NULL) {
+        if (slice || count != 1)
+            return bind_unsupported(binder, container->location, "a slice or a second subscript of a shape");
+        struct expr *args[] = {container, bind_subscript(binder, indices[0]->a_indices->uidx, 0)};
+        uint32_t *types = arena_copy(binder->arena, of_shape->parameters, sizeof of_shape->parameters);
+        return expr_call(binder->builder, EXPR_CALL, &(struct resolved_call){of_shape, of_shape->result, types}, args,
+                         2);
     }
     uint32_t element = type_element(container->type);
     if (element == TYPE_NONE)

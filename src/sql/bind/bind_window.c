@@ -63,7 +63,7 @@ static struct expr *bind_range_edge(struct binder *binder, const PgQuery__Node *
     char category = type_category(value->type);
     bool is_integer = category == 'N' && type_representation(value->type) == REPR_INTEGER;
     bool is_typed = offset->type != TYPE_UNKNOWN;
-    if ((category != 'N' && category != 'D' && category != 'T') ||
+    if ((category != 'N' && category != 'D' && category != 'T') || value->type == TYPE_MONEY ||
         (is_typed && !cast_allowed(offset->type,
                                    category != 'N'               ? TYPE_INTERVAL
                                    : value->type == TYPE_NUMERIC ? TYPE_NUMERIC

@@ -5,11 +5,13 @@
 #include "scalar/derived/derived.h"
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
+#include "scalar/func/encodings.h"
 #include "scalar/func/extension.h"
 #include "scalar/func/json_populate.h"
 #include "scalar/func/row_functions.h"
 #include "scalar/func/time_windows.h"
 #include "scalar/func/variadic.h"
+#include "scalar/geometry/shape_functions.h"
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 #include "sql/procedure/runner.h"
@@ -28,6 +30,13 @@ extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary
 /* Of sql/system, sql/session and sql/models. */
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[];
+
+/* The additions of those folders. */
+extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
+    array_order_functions[], checksum_functions[], transition_functions[], dictionary_functions[],
+    input_check_functions[], added_binary_functions[], added_math_functions[], added_comparison_functions[],
+    added_aggregate_functions[], added_statistics_functions[], added_datetime_functions[], added_json_build_functions[],
+    added_json_read_functions[], added_json_populate_functions[], added_pattern_functions[], added_misc_functions[];
 
 /* A function's place in this list gives its number, which is in its oid and in the plans that nodes send each other. NULL
  * keeps the place of the front end's table. The tables after model_functions hold additions (func/registry.h). */
@@ -74,6 +83,29 @@ static const struct function *tables[] = {
     row_functions,
     model_functions,
     branch_functions,
+    shape_functions,
+    encoding_functions,
+    money_functions,
+    mac_functions,
+    xml_functions,
+    uuid_functions,
+    random_functions,
+    array_order_functions,
+    checksum_functions,
+    transition_functions,
+    dictionary_functions,
+    input_check_functions,
+    added_binary_functions,
+    added_math_functions,
+    added_comparison_functions,
+    added_aggregate_functions,
+    added_statistics_functions,
+    added_datetime_functions,
+    added_json_build_functions,
+    added_json_read_functions,
+    added_json_populate_functions,
+    added_pattern_functions,
+    added_misc_functions,
 };
 
 static const struct extension extensions[] = {

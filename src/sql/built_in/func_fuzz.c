@@ -3,7 +3,7 @@
  *
  * The input's lines are the arguments. A line that is no value of its parameter's type is replaced by a plain one. */
 #include "base/status.h"
-#include "scalar/func/func.h"
+#include "scalar/func/registry.h"
 #include "sql/built_in/built_in.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -38,7 +38,7 @@ static void try_function(struct sql_context *context, const struct function *fun
     bool takes_text = false;
     for (size_t i = 0; i < call.argument_count; i++) {
         types[i] = function->parameters[i] == TYPE_ANY ? TYPE_TEXT : function->parameters[i];
-        takes_text |= types[i] == TYPE_TEXT || types[i] == TYPE_TEXT_ARRAY;
+        takes_text |= types[i] == TYPE_TEXT || types[i] == TYPE_TEXT_ARRAY || type_category(types[i]) == 'G';
     }
     if (!takes_text) return;
     for (size_t i = 0; i < call.argument_count; i++)
@@ -66,7 +66,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     arena_init(&arena, ARENA_BYTES_MAX);
     const struct function *function;
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
-        if ((function->flags & FUNCTION_SESSION) == 0 && function->comparison == COMPARE_NONE)
+        if ((function->flags & (FUNCTION_SESSION | FUNCTION_REFUSED | FUNCTION_ALIAS)) == 0 &&
+            function->comparison == COMPARE_NONE)
             try_function(&context, function, lines);
         arena_reset(&arena);
     }

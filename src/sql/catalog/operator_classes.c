@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/operator_classes.h"
 
+#include "scalar/value/added_types.h"
 #include "scalar/value/type_io.h"
 
 enum { OID_FIRST_CLASS = 10000, TYPES_MAX = 256 };
@@ -56,7 +57,9 @@ static bool default_class(struct arena *arena, enum index_method method, const s
     bool is_search = type->oid == TYPE_TSVECTOR || type->oid == TYPE_HSTORE;
     bool is_simple = type_is_ordered(type->oid) && !is_range && !is_array && !is_search && type->oid != TYPE_JSONB &&
                      type->oid != TYPE_RECORD;
-    const char *stem = is_range                                ? "range"
+    bool is_shape = type->oid == TYPE_POINT || type->oid == TYPE_BOX || type->oid == TYPE_POLYGON;
+    const char *stem = type->oid == TYPE_POLYGON               ? "poly"
+                       : is_range                              ? "range"
                        : is_array || type->oid == TYPE_ANYENUM ? type->name + strlen("any")
                                                                : type->name;
     const char *prefix = "", *middle = "", *extension = type->extension;
@@ -66,9 +69,9 @@ static bool default_class(struct arena *arena, enum index_method method, const s
         return false;
     if (method == INDEX_GIN) exists = is_simple || is_array || is_search || type->oid == TYPE_JSONB;
     if (method == INDEX_GIST)
-        exists = is_simple || is_range || is_search || type->oid == TYPE_TSQUERY || type->oid == TYPE_POINT;
-    if (method == INDEX_SPGIST)
-        exists = is_range || type->oid == TYPE_TEXT || type->oid == TYPE_INET || type->oid == TYPE_POINT;
+        exists = is_simple || is_range || is_search || type->oid == TYPE_TSQUERY || is_shape ||
+                 type->oid == TYPE_CIRCLE;
+    if (method == INDEX_SPGIST) exists = is_range || type->oid == TYPE_TEXT || type->oid == TYPE_INET || is_shape;
     if (method == INDEX_BRIN) exists = is_simple || is_range;
     if (method == INDEX_BRIN) middle = is_range || type->oid == TYPE_INET ? "_inclusion" : "_minmax";
     if ((method == INDEX_GIN || method == INDEX_GIST) && extension != NULL)

@@ -37,7 +37,7 @@ void accumulator_init(struct accumulator *accumulator, const struct resolved_cal
     else if (is_named(accumulator, "min")) accumulator->kind = ACCUMULATE_MIN;
     else if (is_named(accumulator, "max")) accumulator->kind = ACCUMULATE_MAX;
     else if (removes && (is_named(accumulator, "sum") || is_named(accumulator, "avg")) &&
-             resolved->argument_types[0] != TYPE_INTERVAL)
+             resolved->argument_types[0] != TYPE_INTERVAL && resolved->argument_types[0] != TYPE_MONEY)
         accumulator->kind = ACCUMULATE_SUM;
 }
 

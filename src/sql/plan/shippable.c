@@ -15,6 +15,7 @@ static bool needs_schema(uint32_t type)
     case TYPE_REGOPERATOR:
     case TYPE_REGCLASS:
     case TYPE_REGTYPE:
+    case TYPE_REGCOLLATION:
     case TYPE_REGNAMESPACE:
     case TYPE_REGROLE: return true;
     default: return type >= TYPE_FIRST_USER;

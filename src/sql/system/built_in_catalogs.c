@@ -236,16 +236,18 @@ bool pg_operator_rows(struct system_scan *scan)
 void row_built_in_aggregate(struct system_scan *scan, const struct function *aggregate)
 {
     struct aggregate_parts parts = aggregate_parts_of(aggregate);
+    bool is_hypothetical = (aggregate->flags & FUNCTION_VARIADIC) != 0;
     if ((aggregate->flags & FUNCTION_ORDERED_SET) != 0) {
-        row_char(scan, "aggkind", 'o');
-        row_int(scan, "aggnumdirectargs", (int64_t)function_parameter_count(aggregate) - 1);
-        row_char(scan, "aggfinalmodify", 's');
-        row_char(scan, "aggmfinalmodify", 's');
+        row_char(scan, "aggkind", is_hypothetical ? 'h' : 'o');
+        row_int(scan, "aggnumdirectargs", (int64_t)function_parameter_count(aggregate) - !is_hypothetical);
+        row_char(scan, "aggfinalmodify", is_hypothetical ? 'w' : 's');
+        row_char(scan, "aggmfinalmodify", is_hypothetical ? 'w' : 's');
     }
     row_function(scan, "aggtransfn", parts.step);
     row_function(scan, "aggfinalfn", parts.finish);
     row_function(scan, "aggcombinefn", parts.combine);
-    row_int(scan, "aggfinalextra", parts.finish != NULL && type_category(aggregate->result) == 'P');
+    row_int(scan, "aggfinalextra",
+            is_hypothetical || (parts.finish != NULL && type_category(aggregate->result) == 'P'));
     row_function(scan, "aggsortop", parts.sort_operator);
     row_int(scan, "aggtranstype", parts.state_type);
     row_text(scan, "agginitval", parts.initial_state);

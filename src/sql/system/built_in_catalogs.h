@@ -8,6 +8,9 @@
 uint32_t built_in_oid(const struct function *function); /* also of an operator; 0 for NULL */
 const struct function *built_in_by_oid(uint32_t oid);   /* or NULL */
 
+/* Reads the name of a type with its modifier (names.c). */
+bool parse_type_use(struct sql_context *context, struct bytes name, struct type_use *out);
+
 /* How PostgreSQL lays values out, for pg_type and pg_attribute. Tools estimate the size of a row by these. */
 bool type_is_by_value(uint32_t type);
 int type_alignment(uint32_t type);

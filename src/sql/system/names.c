@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/func/extension.h"
 #include "sql/bind/qualified.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/query.h"
 #include "sql/system/built_in_catalogs.h"
@@ -106,7 +107,7 @@ static bool split_name(struct sql_context *context, struct bytes text, const cha
 }
 
 /* A type's name can be several words with numbers among them, so the SQL parser reads it. */
-static bool parse_type(struct sql_context *context, struct bytes name, uint32_t *out)
+bool parse_type_use(struct sql_context *context, struct bytes name, struct type_use *out)
 {
     const struct row_expression *expression;
     struct row_expression_options options = {.clause = "a type name", .typmod = -1};
@@ -118,7 +119,15 @@ static bool parse_type(struct sql_context *context, struct bytes name, uint32_t 
         context->error->position = 0;
         return false;
     }
-    *out = type_declared(row_expression_describe(expression)->type, row_expression_describe(expression)->typmod);
+    *out = (struct type_use){row_expression_describe(expression)->type, row_expression_describe(expression)->typmod};
+    return true;
+}
+
+static bool parse_type(struct sql_context *context, struct bytes name, uint32_t *out)
+{
+    struct type_use use;
+    if (!parse_type_use(context, name, &use)) return false;
+    *out = type_declared(use.type, use.modifier);
     return true;
 }
 
@@ -181,6 +190,11 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
         return *out != 0 ||
                sql_fail(context->error, "42P01", "relation \"%s%s%s\" does not exist",
                         namespace_name != NULL ? namespace_name : "", namespace_name != NULL ? "." : "", name);
+    case TYPE_REGCOLLATION:
+        if (!check_namespace(context, namespace_name)) return false;
+        *out = collation_find(&context->txn->names, namespace_name, name);
+        return *out != 0 ||
+               sql_fail(context->error, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist", name);
     case TYPE_REGNAMESPACE:
         *out = schema_find_namespace(&context->txn->names, name);
         return *out != 0 || sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
@@ -209,6 +223,17 @@ const char *system_object_name(struct sql_context *context, uint32_t type, uint3
     case TYPE_REGNAMESPACE:
         name = schema_namespace_name(&context->txn->names, oid);
         return name != NULL ? quoted_name(context, name) : NULL;
+    case TYPE_REGCOLLATION: {
+        struct collation collation;
+        if (!collation_describe(context->txn, context->arena, oid, &collation)) return NULL;
+        /* Any large oid spells a name, which ICU may not know. */
+        if (collation.namespace_oid == OID_NAMESPACE_CATALOG &&
+            collation_find(&context->txn->names, "pg_catalog", collation.name) != oid)
+            return NULL;
+        return collation_find(&context->txn->names, NULL, collation.name) == oid
+                   ? quoted_name(context, collation.name)
+                   : qualified_name(context, collation.namespace_oid, collation.name);
+    }
     case TYPE_REGROLE: {
         const char *role = role_name(context, oid);
         return role != NULL ? quoted_name(context, role) : NULL;
