@@ -81,12 +81,13 @@ set(LAYERS base env mesh consensus store table model replica cluster router data
 set(LIBRARIES_OF_base Threads::Threads PkgConfig::COMPRESSION snappy isal xxhash m)
 set(LIBRARIES_OF_env PkgConfig::UV PkgConfig::OPENSSL ${BOOST_CONTEXT})
 set(LIBRARIES_OF_store PkgConfig::ROCKSDB)
-set(LIBRARIES_OF_data PkgConfig::ICU)
+set(LIBRARIES_OF_data PkgConfig::ICU jansson)
 set(LIBRARIES_OF_scalar cairn_time_zones PkgConfig::PCRE2 PkgConfig::EXPAT icui18n stemmer crypt)
 set(LIBRARIES_OF_format PkgConfig::YAJL brotlidec)
 set(LIBRARIES_OF_sql pg_query) # it brings its own protobuf-c; only the header is Debian's
 set(LIBRARIES_OF_wire llhttp PkgConfig::JANSSON PkgConfig::LUA)
 set(LIBRARIES_OF_node cairn_console)
+set(LIBRARIES_OF_cli edit)
 
 set(BELOW "")
 foreach(layer IN LISTS LAYERS)

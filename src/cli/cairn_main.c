@@ -116,7 +116,8 @@ static const struct cli_command commands[] = {
      "The first user locks the cluster, and must have --role admin. A grant is a role, or read, write or admin on one\n"
      "table, database or bucket. 'key' makes an access key for S3 and a bearer token for HTTP, and shows them once.",
      user_main, user_help},
-    {"cert", "HOST[,NAME …] …  [--dir DIR] [--days N]", "makes a certificate authority and the certificates of nodes",
+    {"cert", "HOST[,NAME …] … | --user NAME  [--dir DIR] [--days N]",
+     "makes a certificate authority, and certificates of nodes and users",
      "Each argument is one node: the host names and IP addresses by which clients reach it. The node's files go to\n"
      "DIR/HOST. Run it again to add a node or to renew a certificate; a running node notices new files by itself.",
      cert_main, cert_help},

@@ -276,8 +276,7 @@ void cli_refusal(const char *address, int status, struct bytes body, const struc
         cli_error("no node answers at %s (%s): is it running there? --address HOST:PORT asks another one", address,
                   err->text);
     else if (status == 200) cli_error("the answer of %s can't be read", address);
-    else if (why != NULL)
-        cli_error("%s%s", why, status == 401 && connection_user() == NULL ? " (--user NAME logs in)" : "");
+    else if (why != NULL) cli_error("%s%s", why, status == 401 ? connection_login_hint() : "");
     else
         cli_error("%s answered with HTTP status %d: %.*s", address, status, (int)MIN(body.n, 300u),
                   body.n != 0 ? (const char *)body.p : "");

@@ -2,25 +2,32 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/connection.h"
 
+#include <errno.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/base64.h"
-#include "data/access/access.h"
+#include "data/access/external.h"
 #include "env/tls.h"
 #include "node/address_list.h"
 #include "wire/http/http.h"
 
 #define PROBE_NS (2 * NS_PER_S)
+#define LOGIN_NS (10 * NS_PER_S)
 
-static const char *tls_directory, *user;
-static char password[SCRAM_MESSAGE_BYTES_MAX / 2], login_header[SCRAM_MESSAGE_BYTES_MAX];
+static const char *tls_directory, *user, *token_file;
+static char password[TOKEN_BYTES_MAX + 1], login_header[2 * TOKEN_BYTES_MAX];
+static bool has_token;          /* in place of the password */
 static struct tls_context *tls; /* lives as long as the process */
 
 static const struct cli_option option_table[] = {
-    {"tls", CLI_TEXT, &tls_directory, "DIR", "connects with TLS, trusting DIR/ca.crt [$CAIRN_TLS]"},
+    {"tls", CLI_TEXT, &tls_directory, "DIR",
+     "connects with TLS, trusting DIR/ca.crt; DIR/tls.crt may log in [$CAIRN_TLS]"},
     {"user", CLI_TEXT, &user, "NAME", "logs in, with $CAIRN_PASSWORD or after asking for the password [$CAIRN_USER]"},
+    {"token-file", CLI_TEXT, &token_file, "FILE",
+     "logs in with the signed token in this file [or that in $CAIRN_TOKEN]"},
 };
 
 const struct cli_option *connection_options(size_t *out_count)
@@ -36,7 +43,8 @@ static const char *given_or_variable(const char *given, const char *variable)
 }
 
 const char *connection_user(void) { return user; }
-const char *connection_password(void) { return user != NULL ? password : NULL; }
+const char *connection_password(void) { return login_header[0] != 0 ? password : NULL; }
+bool connection_has_token(void) { return has_token; }
 
 const char *connection_ask_secret(const char *prompt)
 {
@@ -44,41 +52,120 @@ const char *connection_ask_secret(const char *prompt)
     return secret != NULL ? secret : "";
 }
 
-static bool prepare_login(void)
+static bool use_secret(struct bytes secret)
 {
-    const char *given = getenv("CAIRN_PASSWORD");
-    if (given == NULL && isatty(STDIN_FILENO)) given = connection_ask_secret("Password: ");
-    if (given == NULL || strlen(given) > PASSWORD_BYTES_MAX || strlen(user) > ROLE_NAME_MAX) {
-        cli_error(given == NULL ? "--user needs a password: set CAIRN_PASSWORD"
-                                : "the user name or the password is too long");
+    if (secret.n > (has_token ? TOKEN_BYTES_MAX : PASSWORD_BYTES_MAX) ||
+        (user != NULL && strlen(user) > ROLE_NAME_MAX)) {
+        cli_error("the user name or the %s is too long", has_token ? "token" : "password");
         return false;
     }
     struct buf pair = {0}, encoded = {0};
-    snprintf(password, sizeof password, "%s", given);
-    buf_printf(&pair, "%s:%s", user, password);
+    memcpy(password, secret.p, secret.n);
+    buf_printf(&pair, "%s:%s", user != NULL ? user : "", password);
     base64_encode(buf_view(&pair), &encoded);
-    snprintf(login_header, sizeof login_header, "Authorization: Basic %.*s\r\n", (int)encoded.n,
-             (const char *)encoded.p);
+    snprintf(login_header, sizeof login_header, "Authorization: %s %s\r\n", user != NULL ? "Basic" : "Bearer",
+             user != NULL ? (const char *)encoded.p : password);
     http_use_login(login_header);
     buf_deinit(&pair);
     buf_deinit(&encoded);
     return true;
 }
 
-/* A node's certificate is itself a login, so it is presented only where no user is named. */
+static bool use_token(const char *text, const char *source)
+{
+    static const char blanks[] = " \t\r\n";
+    if (strncmp(text, "\xef\xbb\xbf", 3) == 0) text += 3;
+    text += strspn(text, blanks);
+    struct bytes token = bytes_of(text, strcspn(text, blanks));
+    has_token = token_is_likely(token) && text[token.n + strspn(text + token.n, blanks)] == 0;
+    if (!has_token) cli_error("%s must hold one signed token (JWT), and nothing else", source);
+    return has_token && use_secret(token);
+}
+
+/* The file may be a pipe. */
+static bool use_token_file(void)
+{
+    char text[2 * TOKEN_BYTES_MAX];
+    FILE *file = fopen(token_file, "re");
+    if (file == NULL) {
+        cli_error("--token-file: '%s': %s", token_file, strerror(errno));
+        return false;
+    }
+    text[fread(text, 1, sizeof text - 1, file)] = 0;
+    fclose(file);
+    return use_token(text, "--token-file");
+}
+
+static bool has_certificate_of_user(void)
+{
+    struct tls_context *context = NULL;
+    struct tls_user named;
+    struct error ignored;
+    bool found = tls_directory != NULL &&
+                 tls_context_open(tls_directory, TLS_CLIENT_CERTIFICATE, &context, &ignored) == ST_OK &&
+                 tls_context_user(context, &named) && strcmp(named.name, user) == 0;
+    tls_context_close(context);
+    return found;
+}
+
+static bool prepare_login(void)
+{
+    const char *given = user != NULL ? getenv("CAIRN_PASSWORD") : NULL, *token = given_or_variable(NULL, "CAIRN_TOKEN");
+    if (token_file != NULL) return use_token_file();
+    if (given == NULL && token != NULL) return use_token(token, "CAIRN_TOKEN");
+    if (user == NULL || (given == NULL && has_certificate_of_user())) return true;
+    if (given == NULL && isatty(STDIN_FILENO)) given = connection_ask_secret("Password: ");
+    if (given == NULL) {
+        cli_error("--user needs a password: set CAIRN_PASSWORD");
+        return false;
+    }
+    has_token = strlen(given) > PASSWORD_BYTES_MAX && token_is_likely(bytes_str(given));
+    return use_secret(bytes_str(given));
+}
+
+/* A certificate is itself a login, so it is presented only where there is no password or token. */
 bool connection_prepare(void)
 {
     struct error err = {0};
     user = given_or_variable(user, "CAIRN_USER");
-    if (user != NULL && login_header[0] == 0 && !prepare_login()) return false;
     tls_directory = given_or_variable(tls_directory, "CAIRN_TLS");
+    if (login_header[0] == 0 && !prepare_login()) return false;
     if (tls_directory == NULL || tls != NULL) return true;
-    if (tls_context_open(tls_directory, user != NULL ? TLS_CLIENT : TLS_CLIENT_CERTIFICATE, &tls, &err) != ST_OK) {
+    if (tls_context_open(tls_directory, login_header[0] != 0 ? TLS_CLIENT : TLS_CLIENT_CERTIFICATE, &tls, &err) !=
+        ST_OK) {
         cli_error("%s", err.text);
         return false;
     }
     tls_use_for_connections(tls);
     return true;
+}
+
+enum status connection_sql_user(const char *address, char out[ROLE_NAME_MAX + 1], struct error *err)
+{
+    struct tls_user named;
+    snprintf(out, ROLE_NAME_MAX + 1, "%s", user != NULL ? user : "cairn");
+    if (user != NULL || !(has_token || (tls != NULL && tls_context_user(tls, &named)))) return ST_OK;
+    struct buf body = {0};
+    struct error failure = {0};
+    int status = cli_http(address, "GET", "/api/users/self", (struct bytes){0}, LOGIN_NS, &body, &failure);
+    json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL);
+    const char *text = json_string_value(json_object_get(answer, status == 200 ? "name" : "error"));
+    if (status != 200)
+        error_set(err, ST_UNAVAILABLE, "%s%s", text != NULL ? text : failure.text,
+                  status == 401 ? connection_login_hint() : "");
+    else if (text != NULL) snprintf(out, ROLE_NAME_MAX + 1, "%s", text);
+    json_decref(answer);
+    buf_deinit(&body);
+    return status == 200 ? ST_OK : ST_UNAVAILABLE;
+}
+
+const char *connection_login_hint(void)
+{
+    struct tls_user named;
+    if (connection_password() != NULL) return "";
+    return tls != NULL && tls_context_user(tls, &named)
+               ? " (the certificate names no user, or the node lacks --certificate-logins)"
+               : " (--user NAME logs in)";
 }
 
 /* A node that answers but is not healthy is better than none: `cairn recover` may have only such nodes. */

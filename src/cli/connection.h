@@ -4,6 +4,7 @@
 #define CAIRN_CLI_CONNECTION_H
 
 #include "cli/cli.h"
+#include "data/access/policy.h"
 
 const struct cli_option *connection_options(size_t *out_count);
 /* Applies those options, or their environment variables, to all later connections. False: an error was printed. */
@@ -12,9 +13,12 @@ bool connection_has_tls(void);
 /* The node that a command talks to: the first healthy one of a list of addresses, else the first that answers, else the first. */
 const char *connection_choose(const char *list);
 
-/* NULL without --user. */
-const char *connection_user(void);
-const char *connection_password(void);
+const char *connection_user(void);     /* NULL without --user */
+const char *connection_password(void); /* or the token; NULL if there is neither */
+bool connection_has_token(void);
+const char *connection_login_hint(void); /* to append when a node asks for a login; may be empty */
+/* The name for PostgreSQL's protocol, which always needs one. Only a node knows whom a token names, so it may be asked. */
+enum status connection_sql_user(const char *address, char out[ROLE_NAME_MAX + 1], struct error *err);
 const char *connection_ask_secret(const char *prompt); /* on the terminal, without echo; valid until the next call */
 
 #endif

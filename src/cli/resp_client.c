@@ -86,12 +86,12 @@ static void on_connected(struct env_stream *s, void *ctx, enum status st)
 void resp_client_open(struct resp_client *c, struct env_loop *loop, const char *address)
 {
     c->stream = env_connect(loop, address, &events, c, on_connected);
-    c->logging_in = connection_user() != NULL;
+    c->logging_in = connection_password() != NULL;
     if (!c->logging_in) return;
     struct buf login = {0};
     command_begin(&login, 3);
     command_word(&login, BYTES_LIT("AUTH"));
-    command_word(&login, bytes_str(connection_user()));
+    command_word(&login, bytes_str(connection_user() != NULL ? connection_user() : "default"));
     command_word(&login, bytes_str(connection_password()));
     env_stream_write(c->stream, buf_view(&login));
     buf_deinit(&login);

@@ -152,6 +152,19 @@ static void hide_cluster_key(int argc, char **argv, const char *key)
     }
 }
 
+static enum status open_token_keys(struct settings *s, struct error *err)
+{
+    enum status st = expand_home(s->token_keys, sizeof s->token_keys, err);
+    if (st == ST_OK) st = watched_file_open(s->token_keys, token_keys_check, &s->logins.token_keys, err);
+    return st == ST_OK ? st : error_prefix(err, st, "--token-keys: ");
+}
+
+static void close_credentials(struct settings *s)
+{
+    tls_context_close(s->node.tls);
+    watched_file_close(s->logins.token_keys);
+}
+
 /* File, environment, flags, the later winning; the first look is only for --config. */
 static enum status read_settings(struct env *env, int argc, char **argv, struct settings *s, struct error *err)
 {
@@ -174,6 +187,8 @@ static enum status read_settings(struct env *env, int argc, char **argv, struct 
     if (st == ST_OK) hide_cluster_key(argc, argv, s->cluster_key);
     if (st == ST_OK) st = expand_home(s->tls, sizeof s->tls, err);
     if (st == ST_OK && s->tls[0] != 0) st = tls_context_open(s->tls, TLS_NODE, &s->node.tls, err);
+    if (st == ST_OK && s->token_keys[0] != 0) st = open_token_keys(s, err);
+    if (st != ST_OK) close_credentials(s);
     return st;
 }
 
@@ -357,7 +372,7 @@ int serve_main(int argc, char **argv)
     latency_log_slow_requests();
     if (budget_descriptors(&s.settings, &err) != ST_OK) {
         cli_error("can't start: %s", err.text);
-        tls_context_close(s.settings.node.tls);
+        close_credentials(&s.settings);
         env_real_free(s.env);
         return EXIT_FAILED;
     }
@@ -378,7 +393,7 @@ int serve_main(int argc, char **argv)
     s.settings.node.ctx = &s;
     struct tls_context *tls = s.settings.node.tls;
     tls_use_for_connections(tls);
-    struct certificate_watch *certificates = tls != NULL ? certificate_watch_new(s.loops[0], tls) : NULL;
+    struct certificate_watch *certificates = certificate_watch_new(s.loops[0], tls, s.settings.logins.token_keys);
     struct env_audit_file *audit = NULL;
     enum status st = open_encryption(s.env, &s.settings, &err);
     if (st == ST_OK && s.settings.audit_log[0] != 0) st = env_real_audit_open(s.settings.audit_log, &audit, &err);
@@ -399,7 +414,7 @@ int serve_main(int argc, char **argv)
     for (uint16_t i = 0; i < count; i++) env_real_loop_free(s.loops[i]);
     certificate_watch_free(certificates);
     tls_use_for_connections(NULL);
-    tls_context_close(tls);
+    close_credentials(&s.settings);
     mem_free(s.loops);
     env_real_free(s.env);
     return st == ST_OK ? EXIT_OK : EXIT_FAILED;

@@ -83,17 +83,26 @@ static void take_error(struct sql_client *client, struct bytes body)
 
 static void take_authentication(struct sql_client *client, struct reader *reader)
 {
-    enum { AUTHENTICATION_OK = 0, SASL_BEGIN = 10, SASL_CONTINUE = 11, SASL_FINAL = 12 };
+    enum { AUTHENTICATION_OK = 0, CLEAR_PASSWORD = 3, SASL_BEGIN = 10, SASL_CONTINUE = 11, SASL_FINAL = 12 };
     uint32_t step = reader_be32(reader);
     struct bytes data = reader_bytes(reader, reader_left(reader));
     struct buf answer = {0}, message = {0};
     uint8_t random[SCRAM_NONCE_BYTES];
     bool valid = step == AUTHENTICATION_OK && !client->awaits_signature;
-    if (!valid && connection_user() == NULL) {
-        lose(client, "this cluster needs a login (--user NAME logs in)");
+    if (!valid && connection_password() == NULL) {
+        char why[160];
+        snprintf(why, sizeof why, "this cluster needs a login%s", connection_login_hint());
+        lose(client, why);
         return;
     }
-    if (step == SASL_BEGIN) {
+    if (step == CLEAR_PASSWORD && !connection_has_token()) { /* a password is never sent as it is */
+        lose(client, "this user has no password, and logs in with a token (--token-file)");
+        return;
+    }
+    if (step == CLEAR_PASSWORD) {
+        pg_put_string(&answer, connection_password());
+        valid = true;
+    } else if (step == SASL_BEGIN) {
         env_random(client->env, random, sizeof random);
         scram_client_first(&client->scram, random, &message);
         pg_put_string(&answer, "SCRAM-SHA-256");
@@ -191,7 +200,8 @@ static enum status exchange(struct sql_client *client, struct error *err)
 }
 
 /* Returns the client also if it has failed. */
-static struct sql_client *log_in(const char *address, const char *database, struct bytes password, struct error *err)
+static struct sql_client *log_in(const char *address, const char *user, const char *database, struct bytes password,
+                                 struct error *err)
 {
     static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
     struct sql_client *client = mem_zalloc(sizeof *client);
@@ -199,16 +209,12 @@ static struct sql_client *log_in(const char *address, const char *database, stru
     client->env = env_real_new();
     client->loop = env_real_loop_new(client->env);
     client->stream = env_connect(client->loop, address, &events, client, on_connected);
-    const char *parameters[] = {"user",
-                                connection_user() != NULL ? connection_user() : "cairn",
-                                "database",
-                                database,
-                                "application_name",
-                                "cairn",
-                                ""};
+    const char *parameters[] = {"user", user, "database", database, "application_name", "cairn"};
     size_t begun = pg_message_begin(&client->out, 0);
     buf_put_be32(&client->out, PG_PROTOCOL_3);
     for (size_t i = 0; i < ARRAY_COUNT(parameters); i++) pg_put_string(&client->out, parameters[i]);
+    if (connection_has_token()) buf_put_bytes(&client->out, BYTES_LIT("cairn.login\0token\0"));
+    buf_put_u8(&client->out, 0);
     pg_message_end(&client->out, begun);
     env_timer_init(client->loop, &client->connect_timer, on_connect_timeout);
     env_timer_start(&client->connect_timer, CONNECT_TIMEOUT_NS);
@@ -219,14 +225,16 @@ static struct sql_client *log_in(const char *address, const char *database, stru
 
 enum status sql_client_open(const char *address, const char *database, struct sql_client **out, struct error *err)
 {
+    char user[ROLE_NAME_MAX + 1];
+    if (connection_sql_user(address, user, err) != ST_OK) return ST_UNAVAILABLE;
     struct buf storage = {0};
-    struct bytes typed = bytes_str(connection_user() != NULL ? connection_password() : "");
+    struct bytes typed = bytes_str(connection_password() != NULL ? connection_password() : "");
     struct bytes prepared = saslprep(typed, &storage);
-    struct sql_client *client = log_in(address, database, prepared, err);
+    struct sql_client *client = log_in(address, user, database, prepared, err);
     /* A password that was set below cluster version 3 is stored as it was typed. */
     if (strcmp(sql_client_sqlstate(client), "28P01") == 0 && !bytes_equal(prepared, typed)) {
         sql_client_close(client);
-        client = log_in(address, database, typed, err);
+        client = log_in(address, user, database, typed, err);
     }
     buf_deinit(&storage);
     enum status st = client->error.status;

@@ -466,6 +466,11 @@ enum tls_state tls_stream_state(const struct env_stream *s)
     return encrypted ? tls_session_state(stream_of(s)->tls) : TLS_PLAIN;
 }
 
+const struct tls_user *tls_stream_user(const struct env_stream *s)
+{
+    return tls_stream_state(s) == TLS_ENCRYPTED ? tls_session_user(stream_of(s)->tls) : NULL;
+}
+
 void real_stream_set_events(struct env_stream *s, const struct env_stream_events *events, void *ctx)
 {
     struct real_stream *r = stream_of(s);

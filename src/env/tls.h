@@ -6,16 +6,19 @@
  * Files:      a directory holds ca.crt (the authorities to trust), tls.crt (this side's chain) and tls.key, all in PEM.
  * Nodes:      a peer is a node if ca.crt vouches for its certificate and the subject has OU=cairn-node. Nodes do not
  *             check each other's host names, because all nodes have the same rights. Clients do check them.
+ * Users:      any other valid certificate names a user, by its one common name. A node's directory may also hold
+ *             users-ca.crt, with authorities that vouch for users and never for nodes.
  * Threading:  a context may be used and reloaded from any thread. */
 #ifndef CAIRN_ENV_TLS_H
 #define CAIRN_ENV_TLS_H
 
 #include "env/env.h"
 
-#define TLS_AUTHORITY_FILE   "ca.crt"
-#define TLS_CERTIFICATE_FILE "tls.crt"
-#define TLS_KEY_FILE         "tls.key"
-#define TLS_NODE_UNIT        "cairn-node"
+#define TLS_AUTHORITY_FILE       "ca.crt"
+#define TLS_CERTIFICATE_FILE     "tls.crt"
+#define TLS_KEY_FILE             "tls.key"
+#define TLS_USERS_AUTHORITY_FILE "users-ca.crt"
+#define TLS_NODE_UNIT            "cairn-node"
 
 struct tls_context;
 
@@ -56,6 +59,15 @@ void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes 
 enum tls_state { TLS_PLAIN, TLS_HANDSHAKING, TLS_ENCRYPTED, TLS_FROM_NODE };
 enum tls_state tls_stream_state(const struct env_stream *s); /* of any stream, simulated ones too */
 
+struct tls_user {
+    char name[65];     /* the common name */
+    char subject[512]; /* as in RFC 2253; empty if it is longer */
+};
+/* NULL unless the stream's client has presented a user's certificate. Valid while the stream is open. */
+const struct tls_user *tls_stream_user(const struct env_stream *s);
+/* False unless the certificate that this side presents is a user's. */
+bool tls_context_user(struct tls_context *context, struct tls_user *out);
+
 /* ---- making certificates ---- */
 
 struct tls_identity {
@@ -65,5 +77,8 @@ enum status tls_make_authority(unsigned days, struct tls_identity *out, struct e
 /* A node's certificate for these host names and IP addresses. */
 enum status tls_make_node(const struct tls_identity *authority, const char *const *hosts, size_t host_count,
                           unsigned days, struct tls_identity *out, struct error *err);
+/* A user's certificate, which no server can use. */
+enum status tls_make_user(const struct tls_identity *authority, const char *name, unsigned days,
+                          struct tls_identity *out, struct error *err);
 
 #endif

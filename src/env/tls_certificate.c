@@ -1,4 +1,4 @@
-/* tls_certificate.c - makes a certificate authority and the certificates of nodes, with P-256 keys.
+/* tls_certificate.c - makes a certificate authority and the certificates of nodes and users, with P-256 keys.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -101,29 +101,32 @@ static enum status list_hosts(const char *const *hosts, size_t count, struct buf
     return ST_OK;
 }
 
-enum status tls_make_node(const struct tls_identity *authority, const char *const *hosts, size_t host_count,
-                          unsigned days, struct tls_identity *out, struct error *err)
+struct profile {
+    const char *unit, *name, *usage;
+    const char *hosts; /* NULL: none */
+};
+
+static enum status issue(const struct tls_identity *authority, struct profile profile, unsigned days,
+                         struct tls_identity *out, struct error *err)
 {
-    ASSERT(host_count > 0);
     BIO *issuer_text = BIO_new_mem_buf(authority->certificate.p, (int)authority->certificate.n);
     BIO *issuer_key_text = BIO_new_mem_buf(authority->key.p, (int)authority->key.n);
     X509 *issuer = issuer_text != NULL ? PEM_read_bio_X509(issuer_text, NULL, NULL, "") : NULL;
     EVP_PKEY *issuer_key = issuer_key_text != NULL ? PEM_read_bio_PrivateKey(issuer_key_text, NULL, NULL, "") : NULL;
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *certificate = X509_new();
-    struct buf names = {0};
-    enum status st = list_hosts(hosts, host_count, &names, err);
-    if (st == ST_OK && (issuer == NULL || issuer_key == NULL || X509_check_private_key(issuer, issuer_key) != 1))
+    enum status st = ST_OK;
+    if (issuer == NULL || issuer_key == NULL || X509_check_private_key(issuer, issuer_key) != 1)
         st = error_set(err, ST_INVALID, "the authority's certificate and key are not a matching pair in PEM format");
-    if (st == ST_OK && !(begin(certificate, key, days) && add_name(certificate, "OU", TLS_NODE_UNIT) &&
-                         add_name(certificate, "CN", hosts[0]) &&
-                         add_extension(certificate, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
-                         add_extension(certificate, issuer, NID_key_usage, "critical,digitalSignature") &&
-                         add_extension(certificate, issuer, NID_ext_key_usage, "serverAuth,clientAuth") &&
-                         add_extension(certificate, issuer, NID_subject_alt_name, (const char *)names.p) &&
-                         sign_and_encode(certificate, key, issuer, issuer_key, out)))
+    if (st == ST_OK &&
+        !(begin(certificate, key, days) && add_name(certificate, "OU", profile.unit) &&
+          add_name(certificate, "CN", profile.name) &&
+          add_extension(certificate, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
+          add_extension(certificate, issuer, NID_key_usage, "critical,digitalSignature") &&
+          add_extension(certificate, issuer, NID_ext_key_usage, profile.usage) &&
+          (profile.hosts == NULL || add_extension(certificate, issuer, NID_subject_alt_name, profile.hosts)) &&
+          sign_and_encode(certificate, key, issuer, issuer_key, out)))
         st = error_set(err, ST_IO, "the certificate can't be made: %s", tls_last_error());
-    buf_deinit(&names);
     X509_free(certificate);
     X509_free(issuer);
     EVP_PKEY_free(key);
@@ -131,4 +134,23 @@ enum status tls_make_node(const struct tls_identity *authority, const char *cons
     BIO_free(issuer_text);
     BIO_free(issuer_key_text);
     return st;
+}
+
+enum status tls_make_node(const struct tls_identity *authority, const char *const *hosts, size_t host_count,
+                          unsigned days, struct tls_identity *out, struct error *err)
+{
+    ASSERT(host_count > 0);
+    struct buf names = {0};
+    enum status st = list_hosts(hosts, host_count, &names, err);
+    struct profile profile = {TLS_NODE_UNIT, hosts[0], "serverAuth,clientAuth", (const char *)names.p};
+    if (st == ST_OK) st = issue(authority, profile, days, out, err);
+    buf_deinit(&names);
+    return st;
+}
+
+enum status tls_make_user(const struct tls_identity *authority, const char *name, unsigned days,
+                          struct tls_identity *out, struct error *err)
+{
+    ASSERT(strlen(name) <= COMMON_NAME_MAX);
+    return issue(authority, (struct profile){"cairn-user", name, "clientAuth"}, days, out, err);
 }

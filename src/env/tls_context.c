@@ -1,21 +1,20 @@
 /* tls_context.c - reads and checks the certificates of a directory, and replaces them while connections run.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
-#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "env/tls_internal.h"
+#include "env/watched_file.h"
 
-enum { FILE_BYTES_MAX = 1 << 20 };
-enum file { AUTHORITY, CERTIFICATE, KEY, FILE_COUNT };
-static const char *const file_names[FILE_COUNT] = {TLS_AUTHORITY_FILE, TLS_CERTIFICATE_FILE, TLS_KEY_FILE};
+enum file { AUTHORITY, CERTIFICATE, KEY, USERS_AUTHORITY, FILE_COUNT };
+static const char *const file_names[FILE_COUNT] = {TLS_AUTHORITY_FILE, TLS_CERTIFICATE_FILE, TLS_KEY_FILE,
+                                                   TLS_USERS_AUTHORITY_FILE};
 
 struct files {
     struct buf content[FILE_COUNT];
@@ -58,26 +57,52 @@ bool tls_certificate_is_node(const X509 *certificate)
     return false;
 }
 
+bool tls_certificate_user(const X509 *certificate, struct tls_user *out)
+{
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (tls_certificate_is_node(certificate) || at < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0)
+        return false;
+    uint8_t *name = NULL;
+    int size = ASN1_STRING_to_UTF8(&name, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    bool is_name = size > 0 && (size_t)size < sizeof out->name && memchr(name, 0, (size_t)size) == NULL;
+    *out = (struct tls_user){0};
+    if (is_name) memcpy(out->name, name, (size_t)size);
+    OPENSSL_free(name);
+    BIO *text = BIO_new(BIO_s_mem());
+    size = text != NULL ? X509_NAME_print_ex(text, subject, 0, XN_FLAG_RFC2253) : 0;
+    if (size > 0 && (size_t)size < sizeof out->subject) BIO_read(text, out->subject, size);
+    BIO_free(text);
+    return is_name;
+}
+
+/* With users-ca.crt, the handshake has used a store of all authorities. The context's own store has only ca.crt. */
+bool tls_peer_has_node_authority(SSL *connection)
+{
+    X509_STORE *all = NULL;
+    if (SSL_get0_verify_cert_store(connection, &all) == 1 && all == NULL) return true;
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    bool valid = check != NULL &&
+                 X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(SSL_get_SSL_CTX(connection)),
+                                     SSL_get0_peer_certificate(connection), SSL_get_peer_cert_chain(connection)) &&
+                 X509_verify_cert(check) == 1;
+    X509_STORE_CTX_free(check);
+    return valid;
+}
+
 /* ---- files ---- */
 
 static int read_file(const char *directory, const char *name, struct buf *out)
 {
     char path[512];
-    uint8_t piece[4096];
     snprintf(path, sizeof path, "%s%s%s", directory, *name != 0 ? "/" : "", name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0) return errno;
-    ssize_t n = 0;
-    while (out->n <= FILE_BYTES_MAX && (n = read(fd, piece, sizeof piece)) > 0) buf_put(out, piece, (size_t)n);
-    int error = n < 0 ? errno : out->n > FILE_BYTES_MAX ? EFBIG : out->n == 0 ? ENODATA : 0;
-    close(fd);
-    return error;
+    return small_file_read(path, out);
 }
 
 static void files_read(const struct tls_context *context, struct files *out, uint8_t digest[SHA256_DIGEST_LENGTH])
 {
     uint8_t digests[FILE_COUNT][SHA256_DIGEST_LENGTH] = {0};
-    *out = (struct files){.error = {ENOENT, ENOENT, ENOENT}};
+    *out = (struct files){.error = {ENOENT, ENOENT, ENOENT, ENOENT}};
     bool is_file = context->role == TLS_CLIENT_OF_FILE;
     size_t count = context->directory[0] == 0 ? 0 : context->role == TLS_CLIENT || is_file ? 1 : FILE_COUNT;
     for (size_t i = 0; i < count; i++) {
@@ -104,18 +129,30 @@ static BIO *file_reader(const struct files *files, enum file which, struct error
 
 /* ---- building OpenSSL's context ---- */
 
-static enum status load_authorities(SSL_CTX *ssl, const struct files *files, struct error *err)
+/* With `ssl`, they are also named to its clients, which choose their certificates by that. */
+static enum status load_authorities(SSL_CTX *ssl, X509_STORE *store, const struct files *files, enum file which,
+                                    struct error *err)
 {
-    BIO *in = file_reader(files, AUTHORITY, err);
+    BIO *in = file_reader(files, which, err);
     if (in == NULL) return ST_INVALID;
     size_t count = 0;
     for (X509 *authority; (authority = PEM_read_bio_X509(in, NULL, NULL, "")) != NULL; count++) {
-        X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), authority);
-        SSL_CTX_add_client_CA(ssl, authority);
+        X509_STORE_add_cert(store, authority);
+        if (ssl != NULL) SSL_CTX_add_client_CA(ssl, authority);
         X509_free(authority);
     }
     BIO_free(in);
-    return count != 0 ? ST_OK : error_set(err, ST_INVALID, TLS_AUTHORITY_FILE " holds no certificate in PEM format");
+    return count != 0 ? ST_OK : error_set(err, ST_INVALID, "%s holds no certificate in PEM format", file_names[which]);
+}
+
+static enum status load_users_authorities(SSL_CTX *ssl, const struct files *files, struct error *err)
+{
+    if (files->error[USERS_AUTHORITY] == ENOENT) return ST_OK;
+    X509_STORE *all = X509_STORE_new();
+    ASSERT(all != NULL);
+    SSL_CTX_set0_verify_cert_store(ssl, all);
+    enum status st = load_authorities(NULL, all, files, AUTHORITY, err);
+    return st == ST_OK ? load_authorities(ssl, all, files, USERS_AUTHORITY, err) : st;
 }
 
 static enum status load_identity(SSL_CTX *ssl, const struct files *files, struct error *err)
@@ -206,7 +243,8 @@ static enum status install(struct tls_context *context, const struct files *file
     uint64_t expiry_ms = UINT64_MAX;
     if (context->role == TLS_CLIENT_UNVERIFIED) SSL_CTX_set_verify(ssl, SSL_VERIFY_NONE, NULL);
     else if (context->directory[0] == 0) SSL_CTX_set_default_verify_paths(ssl);
-    else st = load_authorities(ssl, files, err);
+    else st = load_authorities(ssl, SSL_CTX_get_cert_store(ssl), files, AUTHORITY, err);
+    if (st == ST_OK && context->role == TLS_NODE) st = load_users_authorities(ssl, files, err);
     bool has_identity = files->error[CERTIFICATE] == 0 && files->error[KEY] == 0;
     if (st == ST_OK && (context->role == TLS_NODE || has_identity)) st = load_identity(ssl, files, err);
     if (st == ST_OK && context->role == TLS_NODE) st = check_node_certificate(ssl, &expiry_ms, &context->is_early, err);
@@ -268,6 +306,15 @@ bool tls_context_names_host(struct tls_context *context, struct bytes host)
     bool named = certificate != NULL && X509_check_host(certificate, (const char *)host.p, host.n, 0, NULL) == 1;
     pthread_mutex_unlock(&context->mutex);
     return named;
+}
+
+bool tls_context_user(struct tls_context *context, struct tls_user *out)
+{
+    pthread_mutex_lock(&context->mutex);
+    const X509 *certificate = SSL_CTX_get0_certificate(context->current);
+    bool is_user = certificate != NULL && tls_certificate_user(certificate, out);
+    pthread_mutex_unlock(&context->mutex);
+    return is_user;
 }
 
 SSL *tls_context_new_connection(struct tls_context *context)

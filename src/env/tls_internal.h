@@ -14,6 +14,8 @@ struct ssl_st *tls_context_new_connection(struct tls_context *context);
 enum tls_role tls_context_role(const struct tls_context *context);
 struct tls_context *tls_context_for_connections(void);
 bool tls_certificate_is_node(const struct x509_st *certificate);
+bool tls_certificate_user(const struct x509_st *certificate, struct tls_user *out); /* false: it is no user's */
+bool tls_peer_has_node_authority(struct ssl_st *connection); /* of a peer that the handshake has verified */
 const char *tls_last_error(void); /* OpenSSL's reason; empties this thread's queue of errors */
 
 /* tls_session.c. Each call appends what has to be sent to `wire`. */
@@ -29,6 +31,7 @@ void tls_session_send(struct tls_session *session, struct bytes plain, struct bu
 void tls_session_end(struct tls_session *session, struct buf *wire);
 size_t tls_session_waiting(const struct tls_session *session); /* bytes that wait for the handshake */
 enum tls_state tls_session_state(const struct tls_session *session);
+const struct tls_user *tls_session_user(const struct tls_session *session);
 const char *tls_session_failure(const struct tls_session *session); /* NULL: none */
 
 #endif

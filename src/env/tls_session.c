@@ -16,6 +16,7 @@ struct tls_session {
     struct bytes received; /* what OpenSSL has yet to read, during a call */
     struct buf *wire;      /* where OpenSSL writes, during a call */
     struct buf waiting;    /* written before the handshake ended */
+    struct tls_user *user; /* NULL unless the client has presented a user's certificate */
     char failure[160];
 };
 
@@ -79,6 +80,7 @@ void tls_session_free(struct tls_session *session)
     if (session == NULL) return;
     SSL_free(session->ssl);
     buf_deinit(&session->waiting);
+    mem_free(session->user);
     mem_free(session);
 }
 
@@ -107,8 +109,15 @@ static enum status continue_handshake(struct tls_session *session)
     int result = SSL_do_handshake(session->ssl);
     if (result != 1) return status_after(session, result);
     const X509 *peer = SSL_get0_peer_certificate(session->ssl);
-    bool is_node = peer != NULL && SSL_get_verify_result(session->ssl) == X509_V_OK && tls_certificate_is_node(peer);
+    bool is_verified = peer != NULL && SSL_get_verify_result(session->ssl) == X509_V_OK;
+    bool is_node = is_verified && tls_certificate_is_node(peer);
+    if (is_node && !tls_peer_has_node_authority(session->ssl))
+        return fail(session,
+                    "the other side's certificate has OU=" TLS_NODE_UNIT ", but its authority is only for users");
     if (session->needs_node && !is_node) return fail(session, "the other side's certificate lacks OU=" TLS_NODE_UNIT);
+    struct tls_user user;
+    if (is_verified && SSL_is_server(session->ssl) && tls_certificate_user(peer, &user))
+        session->user = mem_copy(&user, sizeof user);
     session->state = is_node ? TLS_FROM_NODE : TLS_ENCRYPTED;
     tls_session_send(session, buf_view(&session->waiting), session->wire);
     buf_deinit(&session->waiting);
@@ -182,6 +191,7 @@ void tls_session_end(struct tls_session *session, struct buf *wire)
 }
 
 size_t tls_session_waiting(const struct tls_session *session) { return session->waiting.n; }
+const struct tls_user *tls_session_user(const struct tls_session *session) { return session->user; }
 enum tls_state tls_session_state(const struct tls_session *session) { return session->state; }
 
 const char *tls_session_failure(const struct tls_session *session)

@@ -1,4 +1,4 @@
-/* certificates.c - makes a running node use its renewed certificates.
+/* certificates.c - makes a running node use its renewed certificates and keys of tokens.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "node/certificates.h"
 
@@ -7,6 +7,7 @@
 
 struct certificate_watch {
     struct tls_context *context;
+    struct watched_file *token_keys;
     struct env_worker *worker; /* NULL: stopped */
     struct env_timer timer;
     struct env_job job;
@@ -17,6 +18,10 @@ static void reload(struct env_job *job)
     struct certificate_watch *watch = CONTAINER_OF(job, struct certificate_watch, job);
     struct error err = {0};
     bool changed = false;
+    if (watch->token_keys != NULL && watched_file_reload(watch->token_keys, &changed, &err) != ST_OK)
+        diag(DIAG_WARN, "token_keys.not_reloaded why=\"%s\"", err.text);
+    if (changed) diag(DIAG_INFO, "token_keys.reloaded");
+    if (watch->context == NULL) return;
     if (tls_context_reload(watch->context, &changed, &err) != ST_OK)
         diag(DIAG_WARN, "tls.not_reloaded why=\"%s\"", err.text);
     if (changed)
@@ -36,10 +41,13 @@ static void on_timer(struct env_timer *timer)
     env_worker_submit(watch->worker, timer->loop, &watch->job);
 }
 
-struct certificate_watch *certificate_watch_new(struct env_loop *loop, struct tls_context *context)
+struct certificate_watch *certificate_watch_new(struct env_loop *loop, struct tls_context *context,
+                                                struct watched_file *token_keys)
 {
+    if (context == NULL && token_keys == NULL) return NULL;
     struct certificate_watch *watch = mem_zalloc(sizeof *watch);
     watch->context = context;
+    watch->token_keys = token_keys;
     watch->worker = env_worker_new(env_loop_env(loop), "certificates", 1);
     env_timer_init(loop, &watch->timer, on_timer);
     env_timer_start(&watch->timer, NS_PER_S);

@@ -18,6 +18,7 @@
 #include "replica/host/host.h"
 
 struct node;
+struct external_logins;
 struct storage;
 struct tls_context;
 
@@ -62,12 +63,13 @@ struct node_options {
     uint64_t idle_poll_ns;           /* for whoever makes the loops: env_real_loop_poll */
     uint64_t accept_loss;            /* host_options.accept_loss */
     uint16_t newest_cluster_version; /* only tests lower it, to play an older binary */
-    uint8_t log_level;           /* enum diag_level; told to the process's sink only when it is changed while running */
-    struct tls_context *tls;     /* NULL: the port is not encrypted */
-    const char *cluster_key;     /* shown to peers until the catalog has one; NULL: none */
-    bool alerts;                 /* are watched for; off in the simulator, whose runs they would disturb */
-    bool always_locked;          /* access_options.always_locked */
-    uint64_t column_cache_bytes; /* 0: as cache_bytes */
+    uint8_t log_level;       /* enum diag_level; told to the process's sink only when it is changed while running */
+    struct tls_context *tls; /* NULL: the port is not encrypted */
+    const struct external_logins *logins; /* by certificates and tokens; NULL: none */
+    const char *cluster_key;              /* shown to peers until the catalog has one; NULL: none */
+    bool alerts;                          /* are watched for; off in the simulator, whose runs they would disturb */
+    bool always_locked;                   /* access_options.always_locked */
+    uint64_t column_cache_bytes;          /* 0: as cache_bytes */
     uint64_t column_files_bytes;
     struct host_limits limits;
     struct blob_limits files;

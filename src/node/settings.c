@@ -80,6 +80,16 @@ static const struct setting rows[] = {
      SETTING_DURATION, false, NODE(replace_after_ns), 0, 400ull * 24 * 3600 * NS_PER_S},
     {"tls", NULL, "DIR", "none", "encrypts all connections, with ca.crt, tls.crt and tls.key of this directory",
      SETTING_TEXT, false, OWN(tls)},
+    {"certificate-logins", NULL, NULL, NULL, "logs a client in as the user whom its certificate names", SETTING_FLAG,
+     false, OWN(logins.by_certificate), 0, 1},
+    {"token-keys", NULL, "FILE", "none", "takes tokens (JWT) that these public keys have signed as logins; JWKS or PEM",
+     SETTING_TEXT, false, OWN(token_keys)},
+    {"token-issuer", NULL, "TEXT", "none", "the issuer (iss) that a token must have", SETTING_TEXT, false,
+     OWN(token_issuer)},
+    {"token-audience", NULL, "TEXT", "none", "the audience (aud) that a token must have", SETTING_TEXT, false,
+     OWN(token_audience)},
+    {"token-user-claim", NULL, "NAME", "sub", "the claim of a token that holds the user's name", SETTING_TEXT, false,
+     OWN(token_user_claim)},
     {"mongo-replica-set", NULL, "NAME", "none",
      "presents the cluster to MongoDB drivers as a replica set of this name, not as routers", SETTING_TEXT, false,
      NODE(mongo_replica_set)},
@@ -409,7 +419,7 @@ static bool unquote(struct bytes value, struct bytes *out)
     return true;
 }
 
-static enum status file_line(struct settings *s, struct bytes line, const char *path, unsigned number, uint64_t *seen,
+static enum status file_line(struct settings *s, struct bytes line, const char *path, unsigned number, bool *seen,
                              struct error *err)
 {
     char name[64], value[400], from[420];
@@ -432,13 +442,11 @@ static enum status file_line(struct settings *s, struct bytes line, const char *
     snprintf(from, sizeof from, "'%.200s', line %u: %s", path, number, name);
     const struct setting *row = find_own(name);
     if (row != NULL) {
-        uint64_t bit = 1ull << (row - rows);
-        _Static_assert(ARRAY_COUNT(rows) <= 64, "seen is a set of rows");
-        if (*seen & bit) return error_set(err, ST_INVALID, "%s is set twice: remove one of the two lines", from);
+        if (seen[row - rows]) return error_set(err, ST_INVALID, "%s is set twice: remove one of the two lines", from);
         if (row->offset == offsetof(struct settings, config))
             return error_set(err, ST_INVALID, "%s: a file can't name another one: use the flag or the environment",
                              from);
-        *seen |= bit;
+        seen[row - rows] = true;
     }
     enum status st = settings_set(s, name, value, from, err);
     if (st == ST_OK && quoted && strcmp(name, "data") == 0)
@@ -448,7 +456,7 @@ static enum status file_line(struct settings *s, struct bytes line, const char *
 
 enum status settings_file(struct settings *s, struct bytes text, const char *path, struct error *err)
 {
-    uint64_t seen = 0;
+    bool seen[ARRAY_COUNT(rows)] = {0};
     unsigned number = 0;
     if (text.n > SETTINGS_FILE_MAX)
         return error_set(err, ST_INVALID, "'%.200s' is larger than %u KiB: it is not a file of settings", path,
@@ -460,7 +468,7 @@ enum status settings_file(struct settings *s, struct bytes text, const char *pat
     while (text.n != 0) {
         size_t n = 0;
         while (n < text.n && text.p[n] != '\n' && text.p[n] != '\r') n++;
-        enum status st = file_line(s, bytes_of(text.p, n), path, ++number, &seen, err);
+        enum status st = file_line(s, bytes_of(text.p, n), path, ++number, seen, err);
         if (st != ST_OK) return st;
         n += n + 1 < text.n && text.p[n] == '\r' && text.p[n + 1] == '\n' ? 2 : n < text.n;
         text = bytes_of(text.p + n, text.n - n);
@@ -534,8 +542,24 @@ static bool is_loopback(const char *address)
 
 static bool is_any(const char *address) { return host_is(address, "0.0.0.0") || host_is(address, "[::]"); }
 
+static enum status check_logins(struct settings *s, struct error *err)
+{
+    int given = (s->token_keys[0] != 0) + (s->token_issuer[0] != 0) + (s->token_audience[0] != 0);
+    bool has_claim = s->token_user_claim[0] != 0;
+    if (given != 3 && (given != 0 || has_claim))
+        return error_set(err, ST_INVALID,
+                         "logins by token need all of --token-keys, --token-issuer and --token-audience");
+    if (s->logins.by_certificate && s->tls[0] == 0)
+        return error_set(err, ST_INVALID, "--certificate-logins needs --tls");
+    s->logins.token_rules = (struct token_rules){s->token_issuer, s->token_audience,
+                                                 has_claim ? s->token_user_claim : "sub"};
+    s->node.logins = &s->logins;
+    return ST_OK;
+}
+
 enum status settings_check(struct settings *s, struct error *err)
 {
+    if (check_logins(s, err) != ST_OK) return ST_INVALID;
     s->node.always_locked = !is_loopback(s->listen) && !s->insecure;
     if (s->node.always_locked && s->tls[0] == 0)
         return error_set(err, ST_DENIED,

@@ -17,6 +17,7 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "data/access/external.h"
 #include "node/address_list.h"
 #include "node/node.h"
 
@@ -27,6 +28,8 @@ struct settings {
     char dir[360], listen[272], advertise[272], join[ADDRESS_LIST_BYTES], config[360];
     char dir_as_written[400]; /* with its quotes, if the file had it in quotes; else empty */
     char tls[360], cluster_key[64], cluster_key_file[360], audit_log[360], encryption_key_file[360];
+    char token_keys[360], token_issuer[256], token_audience[256], token_user_claim[128];
+    struct external_logins logins;
     char accept_loss[24];
     uint16_t shards; /* 0: as many as there are cores */
     bool insecure;

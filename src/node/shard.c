@@ -10,6 +10,7 @@
 #include "base/mutation.h"
 #include "cluster/control/move.h"
 #include "cql/exec/cql_engine.h"
+#include "data/access/external.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
 #include "data/data_node.h"
@@ -939,6 +940,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     s->access = access_new(
         s->data, (struct access_options){.always_locked = n->options.always_locked,
                                          .expects_users = n->options.tls != NULL || n->options.cluster_key != NULL});
+    if (n->options.logins != NULL) access_allow_external(s->access, n->options.logins);
     if (n->options.cluster_key != NULL) mesh_set_key(s->mesh, n->options.cluster_key);
     struct blob_options blobs = {s->data, s->mesh, index, n->dir, n->options.files, n->options.replace_after_ns};
     blobs.limits.reserve_bytes += n->options.limits.log.reserve_bytes;

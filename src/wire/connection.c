@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/access/access.h"
+#include "data/access/external.h"
 
 enum {
     READ_AHEAD_BYTES = 1 << 20, /* beyond the message that is awaited */
@@ -346,7 +347,10 @@ static void open_connection(struct connections *all, enum protocol protocol, str
     c->was_moved = was_moved;
     front_end->open_count++;
     c->stream = stream;
-    c->principal = access_principal_of(stream);
+    /* A PostgreSQL client has yet to say which user it wants to be. */
+    c->principal = protocol == PROTOCOL_POSTGRESQL
+                       ? access_principal_of(stream)
+                       : access_identify(data_access(all->data), stream, protocol_name(protocol));
     c->holder.evict = on_evict;
     c->opened_in = all->phase;
     list_init(&c->requests);

@@ -23,6 +23,7 @@ void access_free(struct access *access)
 {
     if (access == NULL) return;
     access_forget_passwords(access);
+    token_keys_deinit(&access->token_keys);
     policy_deinit(&access->policy);
     mem_free(access);
 }

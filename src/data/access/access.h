@@ -54,10 +54,10 @@ struct login {
     struct bytes user;           /* a name, or the id of an access key */
 };
 
-/* Blocks. */
+/* Blocks. A signed token may stand in place of the password (external.h). */
 enum status access_login_password(struct access *access, const struct login *login, struct bytes password,
                                   struct principal *out, struct error *err);
-/* Blocks. `header` is the value of Authorization: "Basic …" with a password, or "Bearer KEY.SECRET". */
+/* Blocks. `header` is the value of Authorization. On entry, *out is the principal of the connection. */
 enum status access_login_http(struct access *access, const char *peer, struct bytes header, struct principal *out,
                               struct error *err);
 /* For a challenge. An unknown user gets a verifier that no password fits, with a salt that stays the same. */

@@ -4,7 +4,7 @@
 #define CAIRN_DATA_ACCESS_ACCESS_INTERNAL_H
 
 #include "base/map.h"
-#include "data/access/access.h"
+#include "data/access/external.h"
 
 enum { FAILURE_SLOTS = 2048, AUDITED_SLOTS = 512 };
 
@@ -24,8 +24,24 @@ struct access {
     uint64_t forgiven_ns[2][FAILURE_SLOTS];
     uint64_t failures, failures_logged, logged_ns;
     uint64_t audited[AUDITED_SLOTS]; /* hashes of the recent logins over HTTP that are in the audit log */
+
+    struct external_logins external;
+    struct token_keys token_keys; /* this shard's copy */
+    uint64_t token_keys_version;
 };
 
+/* login.c */
 void access_forget_passwords(struct access *access);
+/* `method` is NULL for a password or an access key. */
+void access_audit_login(struct access *access, const struct login *login, struct principal principal,
+                        const char *method);
+/* Blocks. Logs and delays a failure whose reason the client may know. */
+enum status access_refuse_login(struct access *access, const struct login *login, const char *why, struct error *err);
+
+/* external.c */
+struct principal access_user_named(const struct access *access, struct bytes name); /* nobody, unless it can log in */
+/* As access_login_token, but a failure is neither logged nor delayed. */
+enum status access_try_token(struct access *access, const struct login *login, struct bytes token,
+                             struct principal *out, struct error *err);
 
 #endif

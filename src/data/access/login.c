@@ -7,6 +7,7 @@
 #include <openssl/crypto.h>
 
 #include "base/audit.h"
+#include "base/base64.h"
 #include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
@@ -47,28 +48,32 @@ const char *access_audited_name(const struct access *access, struct principal pr
     return name != NULL || !principal.is_node ? name : "(certificate)";
 }
 
-static void audit_login(const char *event, const struct login *login, const char *user, uint64_t more_like_it)
+static void audit_login(const char *event, const struct login *login, const char *user, const char *method,
+                        uint64_t more_like_it)
 {
     struct audit audit;
     if (!audit_begin(&audit, event, user, ST_OK)) return;
     json_put_text(&audit.json, "protocol", login->protocol);
     json_put_text(&audit.json, "client", login->peer);
+    if (method != NULL) json_put_text(&audit.json, "method", method);
     if (more_like_it != 0) json_put_u64(&audit.json, "more_like_it", more_like_it);
     audit_end(&audit);
 }
 
 /* The protocols on HTTP log in with every request, so a client of theirs is recorded once a minute. */
-static void audit_success(struct access *access, const struct login *login, struct principal principal)
+void access_audit_login(struct access *access, const struct login *login, struct principal principal,
+                        const char *method)
 {
     const char *protocol = login->protocol;
     if (!audit_is_on()) return;
     if (strcmp(protocol, "http") == 0 || strcmp(protocol, "s3") == 0 || strcmp(protocol, "dynamodb") == 0) {
         uint64_t minute = env_now_ns(access->env) / (60 * NS_PER_S);
         uint64_t mark = hash64(bytes_str(protocol), client_hash(access, login) + minute);
+        if (method != NULL) mark = hash64(bytes_str(method), mark);
         if (access->audited[mark % AUDITED_SLOTS] == mark) return;
         access->audited[mark % AUDITED_SLOTS] = mark;
     }
-    audit_login("login", login, access_name(access, principal), 0);
+    audit_login("login", login, access_name(access, principal), method, 0);
 }
 
 /* ---- failures ---- */
@@ -84,44 +89,64 @@ static bool is_throttled(struct access *access, const struct login *login, struc
 }
 
 /* An unknown name is not logged: it may be a password that was typed into the wrong field. */
-static void log_failure(struct access *access, const struct login *login, struct principal principal)
+static void log_failure(struct access *access, const struct login *login, struct principal principal, const char *why)
 {
     uint64_t now = env_now_ns(access->env);
     const char *name = access_name(access, principal);
     access->failures++;
     if (access->logged_ns != 0 && now - access->logged_ns < NS_PER_S / 10) return;
-    diag(DIAG_WARN, "login.failed protocol=%s address=%s user=%s more_like_it=%llu", login->protocol, login->peer,
-         name != NULL ? name : "(unknown)", (unsigned long long)(access->failures - access->failures_logged - 1));
-    audit_login("login_failed", login, name, access->failures - access->failures_logged - 1);
+    diag(DIAG_WARN, "login.failed protocol=%s address=%s user=%s more_like_it=%llu%s%s%s", login->protocol, login->peer,
+         name != NULL ? name : "(unknown)", (unsigned long long)(access->failures - access->failures_logged - 1),
+         why != NULL ? " why=\"" : "", why != NULL ? why : "", why != NULL ? "\"" : "");
+    audit_login("login_failed", login, name, NULL, access->failures - access->failures_logged - 1);
     access->logged_ns = now;
     access->failures_logged = access->failures;
 }
 
-static enum status finish(struct access *access, const struct login *login, struct principal principal, bool proven,
-                          uint64_t began_ns, struct error *err)
+static void delay_failure(struct access *access, uint64_t began_ns)
 {
-    if (!access->known) return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster's users yet");
+    uint64_t now = env_now_ns(access->env);
+    if (access->delayed >= DELAYED_MAX || now >= began_ns + DELAY_NS) return;
+    access->delayed++;
+    fiber_sleep(began_ns + DELAY_NS - now);
+    access->delayed--;
+}
+
+static enum status users_unknown(struct error *err)
+{
+    return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster's users yet");
+}
+
+enum status access_refuse_login(struct access *access, const struct login *login, const char *why, struct error *err)
+{
+    if (!access->known) return users_unknown(err);
+    log_failure(access, login, access_user_named(access, login->user), why);
+    delay_failure(access, env_now_ns(access->env));
+    return error_set(err, ST_DENIED, "%s", why);
+}
+
+/* `why` is NULL, unless the password was refused as a token too. */
+static enum status finish(struct access *access, const struct login *login, struct principal principal, bool proven,
+                          const char *why, uint64_t began_ns, struct error *err)
+{
+    if (!access->known) return users_unknown(err);
     bool throttled = is_throttled(access, login, principal);
     if (proven && !throttled && access_name(access, principal) != NULL) {
-        audit_success(access, login, principal);
+        access_audit_login(access, login, principal, NULL);
         return ST_OK;
     }
     uint64_t now = env_now_ns(access->env), *forgiven_ns = failure_slot(access, login, principal);
     if (!throttled) *forgiven_ns = MAX(*forgiven_ns, now) + FAILURE_NS;
-    log_failure(access, login, principal);
-    if (access->delayed < DELAYED_MAX && now < began_ns + DELAY_NS) {
-        access->delayed++;
-        fiber_sleep(began_ns + DELAY_NS - now);
-        access->delayed--;
-    }
+    log_failure(access, login, principal, why);
+    delay_failure(access, began_ns);
     if (throttled) return error_set(err, ST_OVERLOADED, "too many failed logins: try again in a few seconds");
-    return error_set(err, ST_DENIED, "the user name or the password is wrong");
+    return error_set(err, ST_DENIED, "%s", why != NULL ? why : "the user name or the password is wrong");
 }
 
 enum status access_login_finish(struct access *access, const struct login *login, struct principal principal,
                                 bool proven, struct error *err)
 {
-    return finish(access, login, principal, proven, env_now_ns(access->env), err);
+    return finish(access, login, principal, proven, NULL, env_now_ns(access->env), err);
 }
 
 /* ---- passwords ---- */
@@ -239,8 +264,12 @@ enum status access_login_password(struct access *access, const struct login *log
     uint64_t began_ns = env_now_ns(access->env);
     struct principal principal;
     bool proven;
+    struct error refusal;
+    bool is_token = token_is_likely(password);
+    if (is_token && access_try_token(access, login, password, out, &refusal) == ST_OK) return ST_OK;
+    /* A password may look like a token. */
     enum status st = check_password(access, login, password, &principal, &proven, err);
-    if (st == ST_OK) st = finish(access, login, principal, proven, began_ns, err);
+    if (st == ST_OK) st = finish(access, login, principal, proven, is_token ? refusal.text : NULL, began_ns, err);
     if (st == ST_OK) *out = principal;
     return st;
 }
@@ -256,22 +285,39 @@ static bool split(struct bytes text, char separator, struct bytes *out_before, s
     return true;
 }
 
+static enum status refuse_header(struct error *err)
+{
+    return error_set(err, ST_DENIED, "the Authorization header must hold a basic login or a bearer token");
+}
+
+static enum status log_in_basic(struct access *access, struct login *login, struct bytes encoded, struct principal *out,
+                                struct error *err)
+{
+    uint8_t *decoded = mem_alloc(encoded.n + 1);
+    struct bytes password;
+    size_t size = 0;
+    bool is_pair = base64_parse_lenient(encoded, decoded, &size) &&
+                   split(bytes_of(decoded, size), ':', &login->user, &password);
+    enum status st = is_pair ? access_login_password(access, login, password, out, err) : refuse_header(err);
+    OPENSSL_cleanse(decoded, size);
+    mem_free(decoded);
+    return st;
+}
+
 enum status access_login_http(struct access *access, const char *peer, struct bytes header, struct principal *out,
                               struct error *err)
 {
     struct login login = {.protocol = "http", .peer = peer};
     struct bytes scheme = {0}, value = {0}, secret = {0};
-    uint8_t decoded[SCRAM_MESSAGE_BYTES_MAX];
-    size_t size = 0;
     (void)split(header, ' ', &scheme, &value);
-    if (bytes_equal_nocase(scheme, "basic") && secret_base64_get(value, decoded, sizeof decoded, &size) &&
-        split(bytes_of(decoded, size), ':', &login.user, &secret)) {
-        enum status st = access_login_password(access, &login, secret, out, err);
-        OPENSSL_cleanse(decoded, size);
-        return st;
+    if (bytes_equal_nocase(scheme, "basic")) return log_in_basic(access, &login, value, out, err);
+    if (bytes_equal_nocase(scheme, FORWARDED_USER_SCHEME) && out->is_node) {
+        *out = access_user_named(access, value);
+        return ST_OK;
     }
-    if (!bytes_equal_nocase(scheme, "bearer") || !split(value, '.', &login.user, &secret))
-        return error_set(err, ST_DENIED, "the Authorization header must hold a basic login or a bearer token");
+    if (!bytes_equal_nocase(scheme, "bearer")) return refuse_header(err);
+    if (token_is_likely(value)) return access_login_token(access, &login, value, out, err);
+    if (!split(value, '.', &login.user, &secret)) return refuse_header(err);
     const struct access_key *key = policy_key(&access->policy, login.user);
     struct principal principal = {.role_id = key != NULL ? key->role_id : 0};
     bool proven = key != NULL && secret_equal(bytes_str(key->secret), secret);

@@ -9,6 +9,8 @@
 #include <stdio.h>
 
 #include "backup/http_wait.h"
+#include "base/cluster_version.h"
+#include "data/access/external.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/node_transfer.h"
 #include "node/console/console_internal.h"
@@ -108,12 +110,13 @@ static void serve_history(struct shard *s, struct http_transfer *t, const char *
 
 /* ---- other nodes' pages ---- */
 
-/* `route` is "ID/PAGE". The other node checks the same login. */
-static int fetch_page(struct shard *s, const struct http_head *head, const char *route, struct buf *out,
-                      struct error *err)
+/* `route` is "ID/PAGE". The other node checks the same login. A user's certificate can't be passed on, so this
+ * node names the user: otherwise the page would be made with the rights of a node. */
+static int fetch_page(struct shard *s, const struct http_head *head, struct principal principal, const char *route,
+                      struct buf *out, struct error *err)
 {
     const char *page = route + strcspn(route, "/"), *authorization = pairs_get(head->headers, "authorization");
-    char address[CATALOG_NAME_MAX + 1], header[HTTP_FIELD_MAX + 32] = "";
+    char address[CATALOG_NAME_MAX + 1];
     uint64_t id = 0;
     bool is_page = is_history(page, &(struct history_page){0}) || strcmp(page, "/hot.json") == 0 ||
                    strcmp(page, "/moves.json") == 0;
@@ -124,11 +127,21 @@ static int fetch_page(struct shard *s, const struct http_head *head, const char 
         return 404;
     }
     snprintf(address, sizeof address, "%s", node->address);
-    if (authorization != NULL)
-        snprintf(header, sizeof header, "Authorization: %.*s\r\n", HTTP_FIELD_MAX, authorization);
+    struct buf header = {0};
+    if (authorization != NULL) {
+        buf_printf(&header, "Authorization: %s\r\n", authorization);
+    } else if (principal.role_id != 0) {
+        const char *user = access_name(s->access, principal);
+        if (gate_require_version(s->gate, FEATURE_OUTSIDE_LOGINS, "reading another node's page by a certificate",
+                                 err) != ST_OK)
+            return 503;
+        buf_printf(&header, "Authorization: " FORWARDED_USER_SCHEME " %s\r\n", user != NULL ? user : "");
+    }
+    buf_put_u8(&header, 0);
     struct http_call_options call = {
-        address, "GET", page, header, .answer_max = PEER_ANSWER_MAX, .timeout_ns = PEER_NS};
+        address, "GET", page, (const char *)header.p, .answer_max = PEER_ANSWER_MAX, .timeout_ns = PEER_NS};
     int status = http_call_wait(s->loop, call, out, err);
+    buf_deinit(&header);
     if (status != 0 && status != 200)
         error_set(err, ST_UNAVAILABLE, "%s answered with HTTP status %d", address, status);
     return status == 200 ? 200 : 503;
@@ -140,7 +153,7 @@ static void serve_peer_page(struct shard *s, struct http_transfer *t, const char
     struct error err = {0};
     struct buf page = {0};
     int status = transfer_admit(s, t, peer, MAY_MONITOR, &principal, &err);
-    if (status == 200) status = fetch_page(s, http_transfer_head(t), route, &page, &err);
+    if (status == 200) status = fetch_page(s, http_transfer_head(t), principal, route, &page, &err);
     transfer_finish(t, status, "text/plain; charset=utf-8", buf_view(&page), &err);
     buf_deinit(&page);
 }

@@ -20,6 +20,7 @@
 #include "base/latency.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "data/access/external.h"
 #include "wire/http/http_internal.h"
 #include "wire/http/http_text.h"
 
@@ -110,6 +111,11 @@ struct http_door {
     struct list conns;
     struct http_door_stats stats;
 };
+
+static struct principal identify(const struct http_conn *c)
+{
+    return access_identify(data_access(c->door->o.data), c->stream, "http");
+}
 
 static uint64_t now_ns(const struct http_conn *c) { return env_now_ns(env_loop_env(c->door->o.loop)); }
 
@@ -222,6 +228,7 @@ static bool begin_transfer(struct http_conn *c, struct bytes query)
     }
     t.path = c->path;
     t.headers = c->headers;
+    t.principal = identify(c);
     c->path = c->headers = (struct buf){0};
     t.keep_alive = llhttp_should_keep_alive(p) && !p->upgrade;
     t.owes_continue = c->expects_continue && p->http_minor > 0;
@@ -528,11 +535,15 @@ static void handle(struct http_conn *c)
     r.fetch_site = field_of(c, FIELD_FETCH_SITE);
     r.last_event_id = field_of(c, FIELD_LAST_EVENT_ID);
     r.authorization = field_of(c, FIELD_AUTHORIZATION);
+    if (r.authorization.count != 0) { /* a token is longer than the fields that are kept */
+        const char *whole = pairs_get(buf_view(&c->headers), "authorization");
+        if (whole != NULL) r.authorization.value = bytes_str(whole);
+    }
     r.user_agent = field_of(c, FIELD_USER_AGENT);
     r.accept_language = field_of(c, FIELD_ACCEPT_LANGUAGE);
     r.fetch_mode = field_of(c, FIELD_FETCH_MODE);
     r.peer = env_stream_peer(c->stream);
-    r.principal = access_principal_of(c->stream);
+    r.principal = identify(c);
     x->conn = c;
     x->began_ns = now_ns(c);
     backend_request_begin(&x->listed, &c->backend);

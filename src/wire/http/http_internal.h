@@ -15,6 +15,7 @@ struct http_transfer {
     /* Set by the connection. */
     struct http_conn *conn; /* NULL: the client is gone */
     struct env_stream *stream;
+    struct principal principal; /* by its certificate */
     uint64_t idle_ns;
     struct env *env;
     struct http_head head;

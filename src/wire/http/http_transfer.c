@@ -36,7 +36,7 @@ struct http_request http_transfer_request(const struct http_transfer *t)
                                  .accept_language = field_of(t, "accept-language"),
                                  .fetch_mode = field_of(t, "sec-fetch-mode"),
                                  .peer = t->conn != NULL ? env_stream_peer(t->stream) : "",
-                                 .principal = access_principal_of(t->conn != NULL ? t->stream : NULL)};
+                                 .principal = t->principal};
 }
 
 struct backend_request *http_transfer_listed(struct http_transfer *t) { return &t->listed; }

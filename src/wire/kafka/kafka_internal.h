@@ -23,7 +23,7 @@ struct kafka_server {
     uint64_t others_stay_until_ns;
 };
 
-enum login_step { LOGIN_NONE, LOGIN_PLAIN, LOGIN_SCRAM_FIRST, LOGIN_SCRAM_FINAL };
+enum login_step { LOGIN_NONE, LOGIN_PLAIN, LOGIN_BEARER, LOGIN_SCRAM_FIRST, LOGIN_SCRAM_FINAL };
 
 struct kafka_login {
     enum login_step step; /* what the next token is */

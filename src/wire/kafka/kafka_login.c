@@ -1,42 +1,44 @@
-/* kafka_login.c - logins by SASL: PLAIN and SCRAM-SHA-256.
+/* kafka_login.c - logins by SASL: PLAIN, SCRAM-SHA-256 and OAUTHBEARER.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/access/external.h"
+#include "data/access/sasl.h"
 #include "wire/kafka/kafka_internal.h"
+
+static struct access *access_of(const struct kafka_request *request) { return data_access(request->server->data); }
+
+static void offer(struct kafka_request *request, const char *mechanism, enum login_step first_step)
+{
+    KAFKA_ADD(kafka_name, &request->arena, request->message.names)->name = bytes_str(mechanism);
+    if (bytes_equal(request->message.mechanism, bytes_str(mechanism))) request->login->step = first_step;
+}
 
 void kafka_sasl_handshake(struct kafka_request *request)
 {
     struct kafka_message *message = &request->message;
-    const struct bytes plain = BYTES_LIT("PLAIN"), scram = BYTES_LIT("SCRAM-SHA-256");
-    KAFKA_ADD(kafka_name, &request->arena, message->names)->name = plain;
-    KAFKA_ADD(kafka_name, &request->arena, message->names)->name = scram;
-    request->login->step = bytes_equal(message->mechanism, plain)   ? LOGIN_PLAIN
-                           : bytes_equal(message->mechanism, scram) ? LOGIN_SCRAM_FIRST
-                                                                    : LOGIN_NONE;
+    request->login->step = LOGIN_NONE;
+    offer(request, "PLAIN", LOGIN_PLAIN);
+    offer(request, "SCRAM-SHA-256", LOGIN_SCRAM_FIRST);
+    if (access_takes_tokens(access_of(request))) offer(request, "OAUTHBEARER", LOGIN_BEARER);
     if (request->login->step == LOGIN_NONE) message->error = KAFKA_UNSUPPORTED_SASL_MECHANISM;
     else request->login->has_bare_tokens = message->version == 0;
 }
 
-static struct access *access_of(const struct kafka_request *request) { return data_access(request->server->data); }
-
-/* Takes the bytes before the next zero, and that zero. */
-static struct bytes take_part(struct reader *in)
-{
-    const uint8_t *zero = reader_left(in) != 0 ? memchr(in->p, 0, reader_left(in)) : NULL;
-    struct bytes part = reader_bytes(in, zero != NULL ? (size_t)(zero - in->p) : SIZE_MAX);
-    reader_u8(in);
-    return part;
-}
-
-/* The token is the user to act as, the user and the password, with zero bytes between them (RFC 4616). */
 static enum status check_password(struct kafka_request *request)
 {
-    struct reader in = reader_of(request->message.token);
-    struct bytes acts_as = take_part(&in);
-    struct login login = {"kafka", request->connection->backend.peer, take_part(&in)};
-    if (in.failed) return error_set(&request->err, ST_DENIED, "the token holds no user and password");
-    if (acts_as.n != 0 && !bytes_equal(acts_as, login.user))
-        return error_set(&request->err, ST_DENIED, "a user can't log in as another");
-    return access_login_password(access_of(request), &login, reader_bytes(&in, reader_left(&in)),
-                                 &request->connection->principal, &request->err);
+    struct login login = {"kafka", request->connection->backend.peer};
+    struct bytes password;
+    enum status st = sasl_read_plain(request->message.token, &login.user, &password, &request->err);
+    if (st != ST_OK) return st;
+    return access_login_password(access_of(request), &login, password, &request->connection->principal, &request->err);
+}
+
+static enum status check_bearer(struct kafka_request *request)
+{
+    struct login login = {"kafka", request->connection->backend.peer};
+    struct bytes token;
+    enum status st = sasl_read_bearer(request->message.token, &login.user, &token, &request->err);
+    if (st != ST_OK) return st;
+    return access_login_token(access_of(request), &login, token, &request->connection->principal, &request->err);
 }
 
 static enum status challenge(struct kafka_request *request, struct buf *answer)
@@ -92,6 +94,7 @@ void kafka_sasl_authenticate(struct kafka_request *request)
     struct buf answer = {0};
     enum login_step step = login->step;
     enum status st = step == LOGIN_PLAIN         ? check_password(request)
+                     : step == LOGIN_BEARER      ? check_bearer(request)
                      : step == LOGIN_SCRAM_FIRST ? challenge(request, &answer)
                      : step == LOGIN_SCRAM_FINAL ? check_proof(request, &answer)
                                                  : error_set(&request->err, ST_DENIED, "SaslHandshake must come first");

@@ -110,6 +110,7 @@ static const struct command_kind {
     {"hello isMaster ismaster", mongo_hello, ANONYMOUS, 0, NULL},
     {"buildInfo buildinfo", build_info, ANONYMOUS, 0, ""},
     {"ping endSessions", acknowledge, ANONYMOUS, 0, ""},
+    {"authenticate", mongo_authenticate, ANONYMOUS, 0, "mechanism user"},
     {"saslStart", mongo_sasl_start, ANONYMOUS, 0, "mechanism payload autoAuthorize options"},
     {"saslContinue", mongo_sasl_continue, ANONYMOUS, 0, "conversationId payload"},
 };

@@ -41,6 +41,7 @@ struct mongo_login {
     uint64_t connection_id; /* unique in the node */
     bool under_way;         /* between saslStart and the proof */
     bool proven;            /* the client has yet to send an empty last message */
+    bool awaits_token;      /* MONGODB-OIDC has named the issuer */
     bool skips_last_message;
     char user[ROLE_NAME_MAX + 1];
     struct scram scram;
@@ -234,6 +235,8 @@ void mongo_list_indexes(struct mongo_command *command);
 void mongo_list_collections(struct mongo_command *command);
 void mongo_list_databases(struct mongo_command *command);
 
+struct bson mongo_login_mechanisms(struct mongo_command *command);
+void mongo_authenticate(struct mongo_command *command);
 void mongo_sasl_start(struct mongo_command *command);
 void mongo_sasl_continue(struct mongo_command *command);
 bool mongo_require(struct mongo_command *command, const char *database, unsigned privileges);

@@ -1,5 +1,7 @@
-/* mongo_login.c - logins by SCRAM-SHA-256, and privileges on databases.
+/* mongo_login.c - logins by passwords, certificates and tokens, and privileges on databases.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/access/external.h"
+#include "data/access/sasl.h"
 #include "wire/mongo/mongo_internal.h"
 
 static struct access *access_of(const struct mongo_command *command)
@@ -71,15 +73,81 @@ static void refuse(struct mongo_command *command)
     doc_fail(&command->context, DOC_AUTHENTICATION_FAILED, "Authentication failed.");
 }
 
-void mongo_sasl_start(struct mongo_command *command)
+/* ---- certificates and tokens ---- */
+
+struct bson mongo_login_mechanisms(struct mongo_command *command)
 {
-    struct mongo_login *login = command->login;
+    struct doc_builder names = doc_begin(&command->context, BSON_ARRAY);
+    doc_put_text(&names, "", "SCRAM-SHA-256");
+    if (access_takes_certificates(access_of(command))) doc_put_text(&names, "", "MONGODB-X509");
+    if (access_takes_tokens(access_of(command))) {
+        doc_put_text(&names, "", "MONGODB-OIDC");
+        doc_put_text(&names, "", "PLAIN");
+    }
+    return doc_end(&names);
+}
+
+static bool check_outcome(struct mongo_command *command, enum status st, struct error *err)
+{
+    if (st == ST_DENIED) doc_fail(&command->context, DOC_AUTHENTICATION_FAILED, "Authentication failed: %s", err->text);
+    else doc_check_status(&command->context, st, err);
+    return st == ST_OK;
+}
+
+void mongo_authenticate(struct mongo_command *command)
+{
+    struct connection *connection = &command->login->base;
     const char *mechanism = bson_text(command_field(command, "mechanism"));
-    login->under_way = login->proven = false;
-    if (strcmp(mechanism, "SCRAM-SHA-256") != 0) {
+    struct login login = {"mongodb", connection->backend.peer, bytes_str(bson_text(command_field(command, "user")))};
+    struct error err;
+    if (strcmp(mechanism, "MONGODB-X509") != 0 || access_of(command) == NULL) {
         doc_unsupported(&command->context, "authentication mechanism", mechanism);
         return;
     }
+    enum status st = access_login_certificate(access_of(command), &login, connection->stream, &connection->principal,
+                                              &err);
+    if (!check_outcome(command, st, &err)) return;
+    doc_put_text(&command->reply, "dbname", "$external");
+    doc_put_text(&command->reply, "user", access_name(access_of(command), connection->principal));
+}
+
+static void check_plain(struct mongo_command *command)
+{
+    struct connection *connection = &command->login->base;
+    struct login login = {"mongodb", connection->backend.peer};
+    struct bytes password;
+    struct error err;
+    enum status st = sasl_read_plain(payload_of(command), &login.user, &password, &err);
+    if (st == ST_OK) st = access_login_password(access_of(command), &login, password, &connection->principal, &err);
+    if (check_outcome(command, st, &err)) put_step(command, BYTES_LIT(""), true);
+}
+
+/* The payload of MONGODB-OIDC is a document. A client that has no token yet first asks who issues them. */
+static void step_oidc(struct mongo_command *command, bool is_first)
+{
+    struct connection *connection = &command->login->base;
+    struct bson payload = {BSON_DOCUMENT, payload_of(command)};
+    struct error err;
+    if (!bson_check(payload.data, 2)) {
+        refuse(command);
+    } else if (is_first && bson_get(payload, "jwt").type == BSON_MISSING) {
+        struct doc_builder provider = doc_begin(&command->context, BSON_DOCUMENT);
+        doc_put_text(&provider, "issuer", access_token_issuer(access_of(command)));
+        put_step(command, doc_end(&provider).data, false);
+        command->login->awaits_token = true;
+    } else {
+        enum status st = access_login_token(access_of(command), &(struct login){"mongodb", connection->backend.peer},
+                                            bytes_str(bson_text(bson_get(payload, "jwt"))), &connection->principal,
+                                            &err);
+        if (check_outcome(command, st, &err)) put_step(command, BYTES_LIT(""), true);
+    }
+}
+
+/* ---- SCRAM ---- */
+
+static void challenge(struct mongo_command *command)
+{
+    struct mongo_login *login = command->login;
     if (access_of(command) == NULL || !scram_read_user(payload_of(command), login->user, sizeof login->user)) {
         refuse(command);
         return;
@@ -124,12 +192,27 @@ static void check_proof(struct mongo_command *command)
     buf_deinit(&answer);
 }
 
+/* ---- SASL's commands ---- */
+
+void mongo_sasl_start(struct mongo_command *command)
+{
+    struct mongo_login *login = command->login;
+    const char *mechanism = bson_text(command_field(command, "mechanism"));
+    bool takes_tokens = access_takes_tokens(access_of(command));
+    login->under_way = login->proven = login->awaits_token = false;
+    if (strcmp(mechanism, "SCRAM-SHA-256") == 0) challenge(command);
+    else if (takes_tokens && strcmp(mechanism, "PLAIN") == 0) check_plain(command);
+    else if (takes_tokens && strcmp(mechanism, "MONGODB-OIDC") == 0) step_oidc(command, true);
+    else doc_unsupported(&command->context, "authentication mechanism", mechanism);
+}
+
 void mongo_sasl_continue(struct mongo_command *command)
 {
     struct mongo_login *login = command->login;
-    bool under_way = login->under_way, proven = login->proven;
-    login->under_way = login->proven = false;
+    bool under_way = login->under_way, proven = login->proven, awaits_token = login->awaits_token;
+    login->under_way = login->proven = login->awaits_token = false;
     if (under_way) check_proof(command);
+    else if (awaits_token) step_oidc(command, false);
     else if (proven) put_step(command, BYTES_LIT(""), true);
     else refuse(command);
 }

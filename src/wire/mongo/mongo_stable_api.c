@@ -5,7 +5,7 @@
 #define STABLE_COMMANDS                                                                                                   \
     "abortTransaction aggregate bulkWrite collMod commitTransaction count create createIndexes delete drop dropDatabase " \
     "dropIndexes endSessions explain find findAndModify getMore hello insert killCursors listCollections "                \
-    "listDatabases listIndexes ping refreshSessions saslContinue saslStart update"
+    "listDatabases listIndexes ping refreshSessions saslContinue saslStart authenticate update"
 #define UNSTABLE_STAGES "$currentOp $indexStats $listLocalSessions"
 
 void mongo_check_api_version(struct mongo_command *command)

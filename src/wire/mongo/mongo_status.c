@@ -66,11 +66,11 @@ void mongo_command_line(struct mongo_command *command)
     doc_put(&command->reply, "parsed", parsed);
 }
 
-static struct bson parameters(struct doc_context *context)
+static struct bson parameters(struct mongo_command *command)
 {
-    struct doc_builder all = doc_begin(context, BSON_DOCUMENT), mechanisms = doc_begin(context, BSON_ARRAY);
-    doc_put_text(&mechanisms, "", "SCRAM-SHA-256");
-    doc_put(&all, "authenticationMechanisms", doc_end(&mechanisms));
+    struct doc_context *context = &command->context;
+    struct doc_builder all = doc_begin(context, BSON_DOCUMENT);
+    doc_put(&all, "authenticationMechanisms", mongo_login_mechanisms(command));
     doc_put_integer(&all, "cursorTimeoutMillis", MONGO_CURSOR_IDLE_S * 1000);
     doc_put(&all, "enableTestCommands", bson_bool(false));
     doc_put(&all, "featureCompatibilityVersion", doc_of(context, "version", text(context, "8.0")));
@@ -85,7 +85,7 @@ void mongo_get_parameter(struct mongo_command *command)
     struct bson wanted = bson_first(command->message.body).value;
     bool all = strcmp(bson_text(wanted), "*") == 0 || bson_is_true(bson_get(wanted, "allParameters"));
     if (bson_is_true(bson_get(wanted, "showDetails"))) doc_unsupported(&command->context, "option", "showDetails");
-    for (struct bson_field field = bson_fields(parameters(&command->context)); bson_next(&field);)
+    for (struct bson_field field = bson_fields(parameters(command)); bson_next(&field);)
         if (all || command_field(command, field.name).type != BSON_MISSING)
             doc_put(&command->reply, field.name, field.value);
     if (command->reply.count == 0) doc_fail(&command->context, DOC_INVALID_OPTIONS, "no option found to get");

@@ -453,7 +453,8 @@ void mongo_change_user(struct mongo_command *command)
     struct changes changes = {command};
     const char *name = subject_of(command), *self = access_name(access_of(command), command->principal);
     bool creates = strcmp(command->name, "createUser") == 0;
-    bool sets_password = creates || command_field(command, "pwd").type != BSON_MISSING;
+    bool is_external = strcmp(command->message.database, "$external") == 0; /* it has a certificate or tokens */
+    bool sets_password = (creates && !is_external) || command_field(command, "pwd").type != BSON_MISSING;
     /* access_change refuses anything beyond the user's own password. */
     if (!may_change(command, self != NULL && strcmp(self, name) == 0 && sets_password)) return;
     if (strcmp(command->name, "dropAllUsersFromDatabase") == 0) {

@@ -39,7 +39,7 @@ void pg_close(struct pg_connection *connection, const struct sql_error *cause);
 /* ---- pg_startup.c, pg_protocol.c, pg_output.c ---- */
 
 /* pg_login.c. Blocks. The message that the caller was handling is not valid afterwards. */
-bool pg_log_in(struct pg_connection *connection, const char *user, struct sql_error *err);
+bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_token, struct sql_error *err);
 void pg_handle_startup(struct pg_connection *connection, struct bytes body);
 void pg_handle_message(struct pg_connection *connection, const struct pg_message *message);
 

@@ -1,11 +1,12 @@
-/* pg_login.c - the login of a PostgreSQL client, by SCRAM-SHA-256.
+/* pg_login.c - the login of a PostgreSQL client: by SCRAM-SHA-256, a certificate or a token.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "data/access/external.h"
 #include "wire/pg/pg_internal.h"
 
 #define MECHANISM "SCRAM-SHA-256"
-enum authentication { AUTHENTICATION_OK = 0, SASL_BEGIN = 10, SASL_CONTINUE = 11, SASL_FINAL = 12 };
+enum authentication { AUTHENTICATION_OK = 0, CLEAR_PASSWORD = 3, SASL_BEGIN = 10, SASL_CONTINUE = 11, SASL_FINAL = 12 };
 
 static void put_authentication(struct pg_connection *connection, enum authentication step, struct bytes data)
 {
@@ -71,11 +72,46 @@ static bool check_password(struct pg_connection *connection, struct access *acce
     return ok;
 }
 
-bool pg_log_in(struct pg_connection *connection, const char *user, struct sql_error *err)
+static bool check_token(struct pg_connection *connection, struct access *access, const char *user,
+                        struct principal *out, struct sql_error *err)
+{
+    struct pg_message message;
+    struct error refusal;
+    char peer[64];
+    snprintf(peer, sizeof peer, "%s", env_stream_peer(connection->base.stream));
+    put_authentication(connection, CLEAR_PASSWORD, BYTES_LIT(""));
+    if (!pg_wait_for_message(connection, &message, err)) return false;
+    struct reader in = reader_of(message.body);
+    const char *token = pg_read_string(&in);
+    if (message.type != 'p' || !reader_done(&in)) return sql_fail(err, "08P01", "malformed password message");
+    enum status st = access_login_token(access, &(struct login){"postgresql", peer, bytes_str(user)}, bytes_str(token),
+                                        out, &refusal);
+    return st == ST_OK || sql_fail(err, st == ST_DENIED ? "28P01" : "57P03",
+                                   "token authentication failed for user \"%s\": %s", user, refusal.text);
+}
+
+/* The server chooses the method before it sees the secret, and SCRAM can't carry a token. An unknown user gets SCRAM, so
+ * that a mistyped name does not make a client send its password. */
+static bool authenticate(struct pg_connection *connection, struct access *access, const char *user, bool offers_token,
+                         struct principal *out, struct sql_error *err)
+{
+    const struct role *role = policy_role_named(access_policy(access), bytes_str(user));
+    if (offers_token) return check_token(connection, access, user, out, err);
+    if (role != NULL && role->id == access_identify(access, connection->base.stream, NULL).role_id) {
+        *out = access_identify(access, connection->base.stream, "postgresql");
+        return true;
+    }
+    if (access_takes_tokens(access) && role != NULL && role->can_log_in && role->password.iterations == 0)
+        return check_token(connection, access, user, out, err);
+    return check_password(connection, access, user, out, err);
+}
+
+bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_token, struct sql_error *err)
 {
     struct access *access = data_access(connection->base.all->data);
     struct principal principal = connection->base.principal;
-    if (!access_is_logged_in(access, principal) && !check_password(connection, access, user, &principal, err))
+    if (!access_is_logged_in(access, principal) &&
+        !authenticate(connection, access, user, offers_token, &principal, err))
         return false;
     sql_session_set_principal(connection->session, principal);
     put_authentication(connection, AUTHENTICATION_OK, BYTES_LIT(""));

@@ -4,6 +4,7 @@
 #include "wire/pg/pg_replication.h"
 
 struct startup {
+    bool offers_token;
     const char *user, *database;
     struct buf unknown_options; /* the names of protocol extensions, each with its zero */
     uint32_t unknown_count;
@@ -22,7 +23,16 @@ static char *next_word(char **text)
     return *word != 0 ? word : NULL;
 }
 
-static bool apply_options(struct pg_connection *connection, const char *options, struct sql_error *err)
+static bool configure(struct pg_connection *connection, struct startup *startup, const char *name, const char *value,
+                      struct sql_error *err)
+{
+    if (strcmp(name, "cairn.login") != 0) return sql_session_configure(connection->session, name, value, err);
+    startup->offers_token = true;
+    return strcmp(value, "token") == 0 || sql_fail(err, "22023", "the only value of cairn.login is \"token\"");
+}
+
+static bool apply_options(struct pg_connection *connection, struct startup *startup, const char *options,
+                          struct sql_error *err)
 {
     char *text = arena_strdup(&connection->scratch, options);
     for (char *word; (word = next_word(&text)) != NULL;) {
@@ -33,7 +43,7 @@ static bool apply_options(struct pg_connection *connection, const char *options,
         if (equals == NULL) return sql_fail(err, "42601", "invalid command-line argument for server process: %s", word);
         *equals = 0;
         for (char *dash; (dash = strchr(setting, '-')) != NULL;) *dash = '_';
-        if (!sql_session_configure(connection->session, setting, equals + 1, err)) return false;
+        if (!configure(connection, startup, setting, equals + 1, err)) return false;
     }
     return true;
 }
@@ -53,8 +63,8 @@ static bool read_parameters(struct pg_connection *connection, struct reader *in,
             startup->unknown_count++;
         } else if (strcmp(name, "replication") == 0) {
             if (!pg_replication_begin(connection, value, err)) return false;
-        } else if (strcmp(name, "options") == 0 ? !apply_options(connection, value, err)
-                                                : !sql_session_configure(connection->session, name, value, err)) {
+        } else if (strcmp(name, "options") == 0 ? !apply_options(connection, startup, value, err)
+                                                : !configure(connection, startup, name, value, err)) {
             return false;
         }
     }
@@ -83,7 +93,7 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
         pg_message_end(out, begun);
     }
     buf_deinit(&startup.unknown_options);
-    if (!ok || !pg_log_in(connection, startup.user, err)) return false;
+    if (!ok || !pg_log_in(connection, startup.user, startup.offers_token, err)) return false;
     const char *database = startup.database != NULL && *startup.database != 0 ? startup.database : startup.user;
     if (!sql_session_start(connection->session, startup.user, database, err)) {
         if (strcmp(err->sqlstate, "3D000") == 0)

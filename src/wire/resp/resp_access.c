@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/access/external.h"
 #include "data/data.h"
 #include "data/shares.h"
 #include "wire/resp/cmd/cmd_door.h"
@@ -191,7 +192,7 @@ static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct
         login->conn = c;
         login->access = access_of(c->door);
         buf_put(&login->user, user.p, MIN(user.n, (size_t)ROLE_NAME_MAX + 1));
-        buf_put(&login->password, password.p, MIN(password.n, (size_t)SCRAM_MESSAGE_BYTES_MAX));
+        buf_put(&login->password, password.p, MIN(password.n, (size_t)TOKEN_BYTES_MAX + 1));
         snprintf(login->peer, sizeof login->peer, "%s", env_stream_peer(c->stream));
         data_spawn(c->door->config.data, check_login, login);
     }
@@ -200,13 +201,21 @@ static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct
     if (st == ST_OK) {
         c->identity.principal = login->principal;
         refresh(c);
-    } else if (st == ST_DENIED) {
+    } else if (st == ST_DENIED && !token_is_likely(password)) {
         resp_put_errorf(resp_conn_out(c), "WRONGPASS invalid username-password pair or user is disabled.");
     } else {
-        resp_put_errorf(resp_conn_out(c), "%s %s", st == ST_OVERLOADED ? "WRONGPASS" : "UNAVAILABLE", login->err.text);
+        resp_put_errorf(resp_conn_out(c), "%s %s", st == ST_DENIED || st == ST_OVERLOADED ? "WRONGPASS" : "UNAVAILABLE",
+                        login->err.text);
     }
     end_login(c);
     return st == ST_OK ? RESP_ADMITTED : RESP_ANSWERED;
+}
+
+/* Until a client logs in, its certificate says who it is. */
+static void identify(struct resp_conn *c)
+{
+    if (c->identity.principal.role_id == 0)
+        c->identity.principal = access_identify(access_of(c->door), c->stream, "redis");
 }
 
 enum resp_admission resp_access_admit(struct resp_conn *c, const struct command *command, const struct bytes *argv,
@@ -214,7 +223,7 @@ enum resp_admission resp_access_admit(struct resp_conn *c, const struct command 
 {
     struct bytes user, password;
     if (c->identity.login == NULL && !resp_access_locked(c->door)) return RESP_ADMITTED;
-    if (c->identity.principal.role_id == 0) c->identity.principal = access_principal_of(c->stream);
+    identify(c);
     if (!c->identity.current || c->identity.table != c->table) refresh(c);
     enum resp_admission admission = RESP_ANSWERED;
     if (find_credentials(command, argv, argc, &user, &password)) admission = log_in(c, user, password);
@@ -232,7 +241,7 @@ void resp_door_access_changed(struct resp_door *d)
         struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
         struct resp_identity before = c->identity, *now = &c->identity;
         bool busy = c->txn != NULL || resp_conn_blocked(c) || c->subscriber != NULL;
-        if (now->principal.role_id == 0) now->principal = access_principal_of(c->stream);
+        identify(c);
         refresh(c);
         now->current = false;
         bool lost = (before.on_table & ~now->on_table) != 0 || (before.on_channels & ~now->on_channels) != 0 ||
