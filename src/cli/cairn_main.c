@@ -123,8 +123,8 @@ static const struct cli_command commands[] = {
      cert_main, cert_help},
     {"query", "[--address HOST:PORT] COMMAND [ARGUMENT …]", "sends one Redis command and prints its reply", NULL,
      query_main, query_help},
-    {"sql", "[--address HOST:PORT] [--database NAME] [--csv] [STATEMENT]", "runs SQL and prints its result", NULL,
-     sql_main, sql_help},
+    {"sql", "[--address HOST:PORT] [--database NAME] [--csv] [STATEMENT]", "runs SQL, or is a SQL shell at a terminal",
+     NULL, sql_main, sql_help},
     {"check", "[NAME] [--database NAME] [--json] [--address HOST:PORT]",
      "compares indexes and constraints with the rows, and names what to rebuild",
      "Covers the tables of SQL, CQL and DynamoDB and the collections of MongoDB, or only the one that is named. It reads\n"

@@ -65,6 +65,7 @@ struct local {
     enum phase phase;
     uint64_t started_ns, phase_ns, reported_ns;
     bool asking_status, spread, kill_sent, signalled, failed;
+    bool has_tls;
 };
 
 static struct {
@@ -454,9 +455,15 @@ static void print_table(struct local *l)
         if (!l->children[i].removed)
             printf("  %4u  %-18s %-9d %s\n", i + 1, l->children[i].address, (int)l->children[i].pid,
                    l->children[i].dir);
-    printf("\nConnect to any of them: redis-cli -p %u. Look: %s status --address %s\nCtrl-C stops all nodes; the "
-           "same command%s starts them again with their data.\n",
-           l->port + first_member(l)->number - 1, program_invocation_name, first_member(l)->address, without_fresh());
+    const char *address = first_member(l)->address;
+    unsigned port = l->port + first_member(l)->number - 1;
+    printf("\nConnect to any of them:\n");
+    printf("  SQL      psql -h 127.0.0.1 -p %u cairn, or %s sql --address %s\n", port, program_invocation_name,
+           address);
+    printf("  Redis    redis-cli -p %u\n", port);
+    printf("  console  %s://%s/console/\n", l->has_tls ? "https" : "http", address);
+    printf("  status   %s status --address %s\n", program_invocation_name, address);
+    printf("Ctrl-C stops all nodes; the same command%s starts them again with their data.\n", without_fresh());
     fflush(stdout);
 }
 
@@ -620,6 +627,7 @@ int local_main(int argc, char **argv)
     if (code == EXIT_OK) {
         init_children(l);
         struct tls_context *tls = use_tls_of_nodes(l);
+        l->has_tls = tls != NULL;
         run(l);
         tls_use_for_connections(NULL);
         tls_context_close(tls);

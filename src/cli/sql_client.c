@@ -12,7 +12,8 @@
 #include "format/pg_message.h"
 
 #define CONNECT_TIMEOUT_NS (10 * NS_PER_S)
-enum { COPY_PIECE_BYTES = 1 << 20 };
+#define INTERRUPT_POLL_NS  (50 * NS_PER_MS)
+enum { COPY_PIECE_BYTES = 1 << 20, INTERRUPTS_MAX = 3 };
 
 enum client_state { CLIENT_WAITING, CLIENT_READY, CLIENT_COPYING, CLIENT_LOST };
 
@@ -25,7 +26,15 @@ struct sql_client {
     enum client_state state;
     struct sql_client_handler handler;
     struct error error; /* of the statement that runs, or why the connection was lost */
-    char sqlstate[6];
+    char sqlstate[6], hint[256];
+    uint64_t error_position, began_ns;
+    uint8_t transaction_status; /* of ReadyForQuery */
+    char *address;
+    uint8_t cancel_key[8];
+    struct env_stream *cancel_stream;
+    struct env_timer interrupt_timer;
+    const volatile sig_atomic_t *interrupts;
+    int interrupts_seen;
     struct scram scram;
     struct bytes password; /* borrowed while it logs in */
     bool awaits_signature; /* the server has yet to prove that it knows the password */
@@ -76,6 +85,8 @@ static void take_error(struct sql_client *client, struct bytes body)
 {
     const char *detail = field_or_empty(body, 'D'), *where = field_or_empty(body, 'W');
     snprintf(client->sqlstate, sizeof client->sqlstate, "%s", field_or_empty(body, 'C'));
+    snprintf(client->hint, sizeof client->hint, "%s", field_or_empty(body, 'H'));
+    if (!bytes_to_u64(bytes_str(field_or_empty(body, 'P')), &client->error_position)) client->error_position = 0;
     error_set(&client->error, ST_INVALID, "%s%s%s%s%s", field_or_empty(body, 'M'), *detail != 0 ? ": " : "", detail,
               *where != 0 ? "; in " : "", where);
     if (client->state == CLIENT_COPYING) client->state = CLIENT_WAITING;
@@ -133,7 +144,11 @@ static void take_message(struct sql_client *client, const struct pg_message *mes
     case 'D': take_row(client, &reader); break;
     case 'E': take_error(client, message->body); break;
     case 'G': client->state = CLIENT_COPYING; break;
-    case 'Z': client->state = CLIENT_READY; break;
+    case 'K': reader_take(&reader, client->cancel_key, sizeof client->cancel_key); break;
+    case 'Z':
+        client->transaction_status = reader_u8(&reader);
+        client->state = CLIENT_READY;
+        break;
     case 'C':
         if (handler->complete != NULL) handler->complete(handler->ctx, pg_read_string(&reader));
         break;
@@ -144,7 +159,7 @@ static void take_message(struct sql_client *client, const struct pg_message *mes
         if (handler->notice != NULL)
             handler->notice(handler->ctx, field_or_empty(message->body, 'S'), field_or_empty(message->body, 'M'));
         break;
-    default: break; /* settings, the cancel key, the ends of COPY */
+    default: break; /* settings, and the ends of COPY */
     }
     if (reader.failed) lose(client, "the server sent a malformed message");
 }
@@ -187,14 +202,48 @@ static void on_connect_timeout(struct env_timer *timer)
     lose(CONTAINER_OF(timer, struct sql_client, connect_timer), "the node did not answer in time");
 }
 
+/* The request to cancel has a connection of its own, and gets no answer. */
+static void ignore_data(struct env_stream *stream, void *ctx, struct bytes data) {}
+static void ignore_close(struct env_stream *stream, void *ctx, enum status st, const char *text) {}
+static void ignore_connect(struct env_stream *stream, void *ctx, enum status st) {}
+
+static void end_cancel(struct sql_client *client)
+{
+    if (client->cancel_stream != NULL) env_stream_close(client->cancel_stream);
+    client->cancel_stream = NULL;
+}
+
+static void on_interrupt_timer(struct env_timer *timer)
+{
+    static const struct env_stream_events events = {.data = ignore_data, .closed = ignore_close};
+    struct sql_client *client = CONTAINER_OF(timer, struct sql_client, interrupt_timer);
+    env_timer_start(timer, INTERRUPT_POLL_NS);
+    if (*client->interrupts == client->interrupts_seen) return;
+    client->interrupts_seen = *client->interrupts;
+    if (client->interrupts_seen >= INTERRUPTS_MAX) {
+        lose(client, "stopped waiting for the node; the statement may still take effect");
+        return;
+    }
+    uint8_t request[8 + sizeof client->cancel_key];
+    put_be32(request, sizeof request);
+    put_be32(request + 4, PG_CANCEL_REQUEST);
+    memcpy(request + 8, client->cancel_key, sizeof client->cancel_key);
+    end_cancel(client);
+    client->cancel_stream = env_connect(client->loop, client->address, &events, NULL, ignore_connect);
+    env_stream_write(client->cancel_stream, bytes_of(request, sizeof request));
+}
+
 /* Sends what is in `out`, and waits until the node wants more. */
 static enum status exchange(struct sql_client *client, struct error *err)
 {
     if (client->state != CLIENT_LOST) env_stream_write(client->stream, buf_view(&client->out));
     buf_clear(&client->out);
+    if (client->interrupts != NULL) env_timer_start(&client->interrupt_timer, INTERRUPT_POLL_NS);
     while (client->state == CLIENT_WAITING ||
            (client->state == CLIENT_COPYING && env_stream_queued(client->stream) > 0))
         env_real_loop_run(client->loop);
+    env_timer_stop(&client->interrupt_timer);
+    end_cancel(client);
     if (client->error.status != ST_OK && err != NULL) *err = client->error;
     return client->error.status;
 }
@@ -206,6 +255,7 @@ static struct sql_client *log_in(const char *address, const char *user, const ch
     static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
     struct sql_client *client = mem_zalloc(sizeof *client);
     client->password = password;
+    client->address = mem_strdup(address);
     client->env = env_real_new();
     client->loop = env_real_loop_new(client->env);
     client->stream = env_connect(client->loop, address, &events, client, on_connected);
@@ -216,6 +266,7 @@ static struct sql_client *log_in(const char *address, const char *user, const ch
     if (connection_has_token()) buf_put_bytes(&client->out, BYTES_LIT("cairn.login\0token\0"));
     buf_put_u8(&client->out, 0);
     pg_message_end(&client->out, begun);
+    env_timer_init(client->loop, &client->interrupt_timer, on_interrupt_timer);
     env_timer_init(client->loop, &client->connect_timer, on_connect_timeout);
     env_timer_start(&client->connect_timer, CONNECT_TIMEOUT_NS);
     (void)exchange(client, err);
@@ -253,6 +304,7 @@ void sql_client_close(struct sql_client *client)
     scram_deinit(&client->scram);
     buf_deinit(&client->in);
     buf_deinit(&client->out);
+    mem_free(client->address);
     mem_free(client);
 }
 
@@ -265,12 +317,32 @@ enum status sql_client_query(struct sql_client *client, const char *sql, const s
         client->error.status = ST_OK;
         client->sqlstate[0] = 0;
     }
+    client->hint[0] = 0;
+    client->error_position = 0;
+    client->interrupts_seen = 0;
+    client->began_ns = env_now_ns(client->env);
     client->handler = handler != NULL ? *handler : (struct sql_client_handler){0};
     pg_message_put(&client->out, 'Q', bytes_of(sql, strlen(sql) + 1));
     return exchange(client, err);
 }
 
 const char *sql_client_sqlstate(const struct sql_client *client) { return client->sqlstate; }
+const char *sql_client_error_hint(const struct sql_client *client) { return client->hint; }
+size_t sql_client_error_position(const struct sql_client *client) { return client->error_position; }
+uint64_t sql_client_elapsed_ns(const struct sql_client *client) { return env_now_ns(client->env) - client->began_ns; }
+
+enum sql_client_state sql_client_state(const struct sql_client *client)
+{
+    if (client->state == CLIENT_LOST) return SQL_CLIENT_LOST;
+    return client->transaction_status == 'T'   ? SQL_CLIENT_IN_TRANSACTION
+           : client->transaction_status == 'E' ? SQL_CLIENT_FAILED
+                                               : SQL_CLIENT_IDLE;
+}
+
+void sql_client_cancel_when(struct sql_client *client, const volatile sig_atomic_t *interrupts)
+{
+    client->interrupts = interrupts;
+}
 
 bool sql_client_copying(const struct sql_client *client) { return client->state == CLIENT_COPYING; }
 

@@ -8,6 +8,8 @@
 #ifndef CAIRN_CLI_SQL_CLIENT_H
 #define CAIRN_CLI_SQL_CLIENT_H
 
+#include <signal.h>
+
 #include "base/bytes.h"
 #include "base/status.h"
 
@@ -34,7 +36,16 @@ void sql_client_close(struct sql_client *client); /* NULL is fine */
 /* Runs one statement or several, until all have ended or one begins COPY FROM STDIN. The handler may be NULL. */
 enum status sql_client_query(struct sql_client *client, const char *sql, const struct sql_client_handler *handler,
                              struct error *err);
-const char *sql_client_sqlstate(const struct sql_client *client); /* of the last error; "" if there was none */
+const char *sql_client_sqlstate(const struct sql_client *client);   /* of the last error; "" if there was none */
+const char *sql_client_error_hint(const struct sql_client *client); /* likewise */
+size_t sql_client_error_position(const struct sql_client *client);  /* in characters of the query, from 1; 0: none */
+uint64_t sql_client_elapsed_ns(const struct sql_client *client);    /* since the last query was sent */
+
+enum sql_client_state { SQL_CLIENT_IDLE, SQL_CLIENT_IN_TRANSACTION, SQL_CLIENT_FAILED, SQL_CLIENT_LOST };
+enum sql_client_state sql_client_state(const struct sql_client *client);
+/* A query is canceled whenever a signal handler counts *interrupts up. At three, the client gives the connection up. The
+ * caller sets it back to 0 between queries. It may be NULL. */
+void sql_client_cancel_when(struct sql_client *client, const volatile sig_atomic_t *interrupts);
 
 /* While sql_client_copying: send the data in pieces of any size, then end it. With a `failure`, nothing is kept. */
 bool sql_client_copying(const struct sql_client *client);

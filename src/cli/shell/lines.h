@@ -1,0 +1,31 @@
+/* lines.h - the lines of a script, or of what was typed.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a line ends in LF, CRLF or CR, and keeps that ending. A byte-order mark is dropped, and UTF-16 that has one is
+ *            decoded. All other bytes stay as they are, because they may be inside a string.
+ * Ownership: a line is borrowed until the next is taken. */
+#ifndef CAIRN_CLI_SHELL_LINES_H
+#define CAIRN_CLI_SHELL_LINES_H
+
+#include <stdio.h>
+
+#include "format/text.h"
+
+/* Zeroed, it gives the lines that the caller puts into `buffer`. */
+struct lines {
+    struct buf buffer;
+    size_t at;
+    uint64_t number;    /* of the line that was taken last */
+    bool keeps_all;     /* the buffer keeps the lines that were taken, for lines_rewind */
+    struct error fault; /* why the lines have ended early */
+    FILE *file;         /* NULL once it has ended */
+    bool is_utf16;
+    struct text decoder;
+};
+
+void lines_init(struct lines *lines, FILE *file); /* the caller closes the file */
+void lines_deinit(struct lines *lines);
+bool lines_next(struct lines *lines, struct bytes *out);
+void lines_rewind(struct lines *lines); /* and keeps no more */
+
+#endif

@@ -1,0 +1,30 @@
+/* output.h - prints results as tables or as CSV.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_CLI_SHELL_OUTPUT_H
+#define CAIRN_CLI_SHELL_OUTPUT_H
+
+#include "cli/sql_client.h"
+
+/* A result is kept until it is whole, because a column is as wide as its widest value. */
+struct output {
+    bool csv;
+    bool expanded;          /* each value has a line of its own */
+    bool omits_count;       /* of rows, below a table */
+    bool has_copied;        /* standard output holds rows of COPY */
+    bool has_changed_roles; /* or grants, which a rollback may not undo */
+    size_t completed_count; /* of the statements of this query */
+
+    bool open;
+    size_t column_count, row_count;
+    struct buf numeric; /* a byte for each column: 1 if it is aligned to the right */
+    struct buf widths;  /* a uint32_t for each column */
+    struct buf cells;   /* the header, then the rows; each cell with its length before it */
+};
+
+struct sql_client_handler output_begin(struct output *output); /* for one query */
+void output_deinit(struct output *output);
+/* Control characters are shown escaped, so that a value can't steer the terminal. */
+void output_put_printable(struct buf *out, struct bytes text);
+void output_complain(const char *format, ...) __attribute__((format(printf, 1, 2))); /* one printable line, to stderr */
+
+#endif

@@ -1,0 +1,43 @@
+/* splitter.h - finds the statements and the backslash commands in lines of SQL.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a semicolon ends a statement unless it is in quotes, a comment, parentheses or BEGIN ATOMIC … END. The node's
+ *            parser can't do this job, because it needs whole and valid statements.
+ * Ownership: a zeroed splitter is empty. splitter_reset frees it, and makes it empty again.
+ * Threading: pure. */
+#ifndef CAIRN_CLI_SHELL_SPLITTER_H
+#define CAIRN_CLI_SHELL_SPLITTER_H
+
+#include "base/bytes.h"
+
+enum split_place { IN_CODE, IN_STRING, IN_NAME, IN_DOLLAR_STRING, IN_COMMENT };
+enum split_event { SPLIT_NEEDS_LINE, SPLIT_STATEMENT, SPLIT_COMMAND };
+
+struct splitter {
+    struct buf text; /* the statement so far, from its first token */
+    uint64_t line;   /* of that token */
+    enum split_place place;
+    size_t parentheses;
+
+    size_t comments, blocks; /* that are open */
+    bool has_escapes;        /* the string that is open, or is the last token, began with E */
+    struct buf delimiter;    /* of the open dollar-quoted string */
+    char previous[16];       /* the last token, in lower case */
+    char outline[512];       /* the first tokens outside parentheses, in lower case, each followed by a space */
+    bool is_concurrent;      /* it has the option CONCURRENTLY, in parentheses */
+    bool declines_slot;      /* it has the option create_slot or connect */
+};
+
+/* Takes bytes from the front of a whole line, up to the next event. After SPLIT_STATEMENT the caller resets the splitter.
+ * After SPLIT_COMMAND the line begins with the backslash. */
+enum split_event splitter_feed(struct splitter *splitter, struct bytes *line, uint64_t line_number);
+/* At the end of the input. Returns whether a statement without a semicolon is left. */
+bool splitter_finish(struct splitter *splitter);
+void splitter_reset(struct splitter *splitter);
+
+/* Of the statement that has ended. */
+bool splitter_copies_from_client(const struct splitter *splitter);
+bool splitter_must_run_alone(const struct splitter *splitter); /* no transaction block may hold it */
+bool splitter_ends_transaction(const struct splitter *splitter);
+
+#endif

@@ -1,0 +1,40 @@
+/* splitter_fuzz.c - arbitrary bytes as a script: each statement that is found is one statement by itself too.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/shell/lines.h"
+#include "cli/shell/splitter.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void split_again(struct bytes statement)
+{
+    struct lines lines = {0};
+    struct splitter again = {0};
+    enum split_event event = SPLIT_NEEDS_LINE;
+    buf_put_bytes(&lines.buffer, statement);
+    for (struct bytes line; event == SPLIT_NEEDS_LINE && lines_next(&lines, &line);)
+        event = splitter_feed(&again, &line, 0);
+    ASSERT(event == SPLIT_STATEMENT && bytes_equal(buf_view(&again.text), statement));
+    ASSERT(splitter_must_run_alone(&again) + splitter_copies_from_client(&again) + splitter_ends_transaction(&again) <=
+           1);
+    splitter_reset(&again);
+    lines_deinit(&lines);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    FILE *file = size != 0 ? fmemopen((void *)data, size, "r") : NULL;
+    if (file == NULL) return 0;
+    struct lines lines;
+    struct splitter splitter = {0};
+    lines_init(&lines, file);
+    for (struct bytes line; lines_next(&lines, &line);) {
+        enum split_event event;
+        for (; (event = splitter_feed(&splitter, &line, lines.number)) == SPLIT_STATEMENT; splitter_reset(&splitter))
+            split_again(buf_view(&splitter.text));
+        if (event == SPLIT_COMMAND) splitter_reset(&splitter);
+    }
+    splitter_reset(&splitter);
+    lines_deinit(&lines);
+    fclose(file);
+    return 0;
+}
