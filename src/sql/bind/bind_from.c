@@ -268,8 +268,8 @@ static struct plan *bind_subquery_item(struct binder *binder, const PgQuery__Ran
     struct scope *scope = binder->scope;
     struct bound_query query;
     scope->items_hidden = !syntax->lateral;
-    bool ok = bind_query(binder, syntax->subquery,
-                         (struct select_options){bind_lock_of(scope, syntax->alias->aliasname)}, &query);
+    const char *name = syntax->alias != NULL ? syntax->alias->aliasname : "";
+    bool ok = bind_query(binder, syntax->subquery, (struct select_options){bind_lock_of(scope, name)}, &query);
     scope->items_hidden = false;
     if (!ok) return NULL;
     *out = ARENA_NEW(binder->arena, struct from_item);

@@ -5,6 +5,7 @@
  * applies (enum merge_expr). */
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/grammar.h"
 #include "sql/catalog/routine.h"
 
 #define COMMAND(kind) PG_QUERY__CMD_TYPE__CMD_##kind
@@ -34,8 +35,8 @@ static bool bind_when(struct binder *binder, struct merge *merge, const PgQuery_
     struct expr_list conditions = {0};
     struct expr *unmatched = expr_node(builder, EXPR_IS_NULL, TYPE_BOOL, &merge->key, 1);
     expr_list_add(builder, &conditions,
-                  syntax->matched ? expr_node(builder, EXPR_NOT, TYPE_BOOL, &unmatched, 1) : unmatched);
-    if (!syntax->matched) {
+                  grammar_when_matched(syntax) ? expr_node(builder, EXPR_NOT, TYPE_BOOL, &unmatched, 1) : unmatched);
+    if (!grammar_when_matched(syntax)) {
         merge->table->columns_hidden = true;
         merge->table->name = NULL;
     }
@@ -150,9 +151,9 @@ static bool bind_merge_in_scope(struct binder *binder, const PgQuery__MergeStmt 
     bool closed[2] = {false, false}; /* by a clause without a condition */
     for (size_t i = 0; condition != NULL && i < syntax->n_merge_when_clauses; i++) {
         const PgQuery__MergeWhenClause *clause = syntax->merge_when_clauses[i]->merge_when_clause;
-        if (closed[clause->matched != 0])
+        if (closed[grammar_when_matched(clause)])
             return bind_false(binder, -1, "42601", "unreachable WHEN clause specified after unconditional WHEN clause");
-        closed[clause->matched != 0] = clause->condition == NULL;
+        closed[grammar_when_matched(clause)] = clause->condition == NULL;
         if (!bind_when(binder, &merge, clause, i)) return false;
     }
     if (condition == NULL) return false;

@@ -18,8 +18,9 @@ void scope_add_item(struct binder *binder, struct from_item *item)
     if (scope->item_count != 0) memcpy(items, scope->items, scope->item_count * sizeof item);
     items[scope->item_count++] = item;
     scope->items = items;
-    item->alias = item->name;
-    for (size_t i = 0; i < item->columns.count && item->name != NULL; i++) {
+    /* The query can't use this name, but its stored text needs one. */
+    item->alias = item->name == NULL && item->is_subquery ? "unnamed_subquery" : item->name;
+    for (size_t i = 0; i < item->columns.count && item->alias != NULL; i++) {
         item->columns.items[i].owner = item;
         item->columns.items[i].ordinal = (int)i;
     }

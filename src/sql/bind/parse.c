@@ -6,8 +6,10 @@
 #include <stdatomic.h>
 
 #include "env/fiber.h"
+#include "sql/bind/grammar.h"
 #include "sql/bind/locality.h"
 #include "sql/bind/nesting.h"
+#include "sql/bind/tokens.h"
 #include "sql/bind/unpack.h"
 
 /* Stack that the library needs, with a margin: parse_test runs the deepest statements that these allow. */
@@ -19,6 +21,11 @@
 #define HEAP_BYTES_PER_BYTE   4
 #define HEAP_BYTES_UNCOUNTED  ((size_t)8 << 20)
 
+/* Version 15 stops at a subquery without an alias. The text then gets this one, which is no UTF-8 and so nobody's name,
+ * and is parsed again. That is why their number is limited, with every version alike. */
+#define STAND_IN_ALIAS        "\xff"
+enum { UNNAMED_MAX = 100, UNNAMED_IN_LONG_TEXT_MAX = 10, LONG_TEXT_BYTES = 1 << 20 };
+
 static bool stack_holds(size_t bytes) { return bytes + LIBRARY_BYTES <= MIN(fiber_stack_left(), FIBER_STACK_BYTES); }
 
 static bool too_deep(struct sql_error *err)
@@ -27,20 +34,128 @@ static bool too_deep(struct sql_error *err)
     return sql_hint(err, "The statement is nested too deeply.");
 }
 
-/* The library counts characters from 1, and gives no SQLSTATE. */
-static bool syntax_error(struct bytes text, const PgQueryError *error, struct sql_error *err)
+/* The library counts characters from 1. */
+static size_t error_offset(struct edited_text *edited, const PgQueryError *error)
 {
-    bool unsupported = strstr(error->message, "not implemented") != NULL ||
-                       strstr(error->message, "not yet implemented") != NULL;
-    bool frame = strncmp(error->message, "frame ", strlen("frame ")) == 0;
-    sql_error_set(err, unsupported ? "0A000" : frame ? "42P20" : "42601", "%s", error->message);
-    if (error->cursorpos <= 0) return false;
+    struct bytes text = edited_text_peek(edited);
     size_t at = 0;
     for (int characters = 1; characters < error->cursorpos && at < text.n; characters++) {
         at++;
         while (at < text.n && (text.p[at] & 0xc0) == 0x80) at++;
     }
+    return edited_text_origin(edited, at);
+}
+
+/* The library gives none. */
+static const char *sqlstate_of(const char *message)
+{
+    if (strstr(message, "not implemented") != NULL || strstr(message, "not yet implemented") != NULL) return "0A000";
+    if (strstr(message, "unrecognized partitioning strategy") == message) return "22023";
+    return strstr(message, "frame ") == message ? "42P20" : "42601";
+}
+
+static bool syntax_error(struct edited_text *edited, const PgQueryError *error, struct sql_error *err)
+{
+    sql_error_set(err, sqlstate_of(error->message), "%s", error->message);
+    if (error->cursorpos <= 0) return false;
+    size_t at = error_offset(edited, error), end = at;
+    const char *near = strstr(error->message, " at or near \"\"");
+    struct sql_token token;
+    if (near != NULL && sql_next_token(edited->original, &end, &token) && token.kind == SQL_WORD) /* our quotes */
+        sql_error_set(err, "42601", "%.*s at or near \"%.*s\"", (int)(near - error->message), error->message,
+                      (int)token.text.n, (const char *)token.text.p);
     return sql_at(err, (int)at);
+}
+
+static bool check_unnamed_count(struct bytes text, size_t count, struct sql_error *err)
+{
+    size_t max = text.n <= LONG_TEXT_BYTES ? UNNAMED_MAX : UNNAMED_IN_LONG_TEXT_MAX;
+    if (count <= max) return true;
+    sql_error_set(err, "54000", "more than %zu subqueries in FROM have no alias", max);
+    return sql_hint(err, "Give them aliases, or send the statements one by one.");
+}
+
+/* Returns false if the error is another. It points at the subquery's opening parenthesis. */
+static bool add_stand_in_alias(struct edited_text *edited, const PgQueryError *error)
+{
+    if (strcmp(error->message, "subquery in FROM must have an alias") != 0 &&
+        strcmp(error->message, "VALUES in FROM must have an alias") != 0)
+        return false;
+    struct sql_token token;
+    int depth = 0;
+    for (size_t at = error_offset(edited, error); sql_next_token(edited->original, &at, &token);) {
+        depth += (token.text.p[0] == '(') - (token.text.p[0] == ')');
+        /* It has a list of columns, so that none can follow. */
+        if (depth <= 0) return edited_text_replace(edited, at, 0, " \"" STAND_IN_ALIAS "\"(a) ");
+    }
+    return false;
+}
+
+static void restore_locations(const struct edited_text *edited, ProtobufCMessage *message)
+{
+    if (message->descriptor == &pg_query__node__descriptor) return;
+    if (message->descriptor == &pg_query__raw_stmt__descriptor) {
+        PgQuery__RawStmt *statement = (PgQuery__RawStmt *)message;
+        size_t end = edited_text_origin(edited, (size_t)statement->stmt_location + (size_t)statement->stmt_len);
+        statement->stmt_location = (int32_t)edited_text_origin(edited, (size_t)statement->stmt_location);
+        statement->stmt_len = (int32_t)end - statement->stmt_location;
+    }
+    const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field_by_name(message->descriptor,
+                                                                                            "location");
+    if (field == NULL || field->type != PROTOBUF_C_TYPE_INT32) return;
+    int32_t *location = (int32_t *)((uint8_t *)message + field->offset);
+    if (*location > 0) *location = (int32_t)edited_text_origin(edited, (size_t)*location);
+}
+
+/* Takes the traces of the edits out of a tree, and refuses what not every grammar has. */
+static bool finish_tree(const struct edited_text *edited, ProtobufCMessage **messages, size_t count,
+                        struct sql_error *err)
+{
+    size_t unnamed = 0;
+    for (size_t i = 0; edited_text_differs(edited) && i < count; i++) restore_locations(edited, messages[i]);
+    for (size_t i = 0; i < count; i++) {
+        if (messages[i]->descriptor != &pg_query__node__descriptor) continue;
+        const PgQuery__Node *node = (const PgQuery__Node *)messages[i];
+        const char *newer = grammar_newer_syntax(node, edited->original);
+        if (newer != NULL) return sql_unsupported(err, newer);
+        if (node->node_case != PG_QUERY__NODE__NODE_RANGE_SUBSELECT) continue;
+        PgQuery__RangeSubselect *subquery = node->range_subselect;
+        if (subquery->alias != NULL && strcmp(subquery->alias->aliasname, STAND_IN_ALIAS) == 0) subquery->alias = NULL;
+        unnamed += subquery->alias == NULL;
+    }
+    return check_unnamed_count(edited->original, unnamed, err);
+}
+
+static bool parse_edited(struct edited_text *edited, struct arena *arena, PgQuery__ParseResult **out,
+                         struct sql_error *err)
+{
+    PgQueryProtobufParseResult result;
+    for (size_t unnamed = 1;; unnamed++) {
+        result = pg_query_parse_protobuf((const char *)edited_text_peek(edited).p);
+        if (result.error == NULL || !add_stand_in_alias(edited, result.error)) break;
+        pg_query_free_protobuf_parse_result(result);
+        if (!check_unnamed_count(edited->original, unnamed, err)) return false;
+    }
+    bool ok = result.error == NULL || syntax_error(edited, result.error, err);
+    if (ok) {
+        struct buf messages = {0};
+        *out = sql_unpack(&pg_query__parse_result__descriptor, bytes_of(result.parse_tree.data, result.parse_tree.len),
+                          arena, grammar_is_newer() || edited_text_differs(edited) ? &messages : NULL);
+        ok = finish_tree(edited, (ProtobufCMessage **)messages.p, messages.n / sizeof(void *), err);
+        buf_deinit(&messages);
+    }
+    pg_query_free_protobuf_parse_result(result);
+    return ok;
+}
+
+/* After a syntax error. With its own keywords, a newer grammar may be able to name what was meant. */
+static void name_newer_syntax(struct bytes text, struct arena *arena, struct sql_error *err)
+{
+    struct edited_text unedited = {text};
+    struct sql_error named = {0};
+    PgQuery__ParseResult *ignored;
+    if (!parse_edited(&unedited, arena, &ignored, &named) && strcmp(named.sqlstate, "0A000") == 0) *err = named;
+    edited_text_deinit(&unedited);
 }
 
 static void unreserve(struct arena *arena, size_t bytes)
@@ -65,13 +180,14 @@ static bool parse_plain(struct bytes text, struct arena *arena, PgQuery__ParseRe
     size_t tokens, reserved, depth = sql_nesting_bound(text, &tokens);
     if (depth > SQL_NESTING_MAX || !stack_holds(depth * PARSE_BYTES_PER_TOKEN)) return too_deep(err);
     if (!reserve(arena, tokens * HEAP_BYTES_PER_TOKEN + text.n * HEAP_BYTES_PER_BYTE, &reserved, err)) return false;
-    PgQueryProtobufParseResult result = pg_query_parse_protobuf(arena_string(arena, text));
-    bool ok = result.error == NULL || syntax_error(text, result.error, err);
-    if (ok) {
-        struct bytes packed = bytes_of(result.parse_tree.data, result.parse_tree.len);
-        *out = sql_unpack(&pg_query__parse_result__descriptor, packed, arena, &depth);
+    struct edited_text edited = {text};
+    bool ok = grammar_keep_old_tokens(&edited, err);
+    if (ok && !parse_edited(&edited, arena, out, err)) {
+        ok = false;
+        if (grammar_is_newer() && edited_text_differs(&edited) && strcmp(err->sqlstate, "42601") == 0)
+            name_newer_syntax(text, arena, err);
     }
-    pg_query_free_protobuf_parse_result(result);
+    edited_text_deinit(&edited);
     unreserve(arena, reserved);
     return ok;
 }

@@ -8,7 +8,6 @@
 struct unread {
     ProtobufCMessage *message;
     struct bytes packed;
-    size_t depth;
 };
 
 /* Where the next value of a field goes. */
@@ -35,9 +34,9 @@ static void read_scalar(struct arena *arena, ProtobufCType type, struct reader *
 }
 
 static void *add_message(struct arena *arena, struct buf *unread, const ProtobufCMessageDescriptor *descriptor,
-                         struct bytes packed, size_t depth)
+                         struct bytes packed)
 {
-    struct unread added = {arena_alloc(arena, descriptor->sizeof_message), packed, depth};
+    struct unread added = {arena_alloc(arena, descriptor->sizeof_message), packed};
     descriptor->message_init(added.message);
     buf_put(unread, &added, sizeof added);
     return added.message;
@@ -53,22 +52,21 @@ static void read_fields(struct arena *arena, struct buf *unread, struct unread c
         ASSERT(field != NULL);
         void *place = field_place(arena, (uint8_t *)current.message, field);
         if (field->type != PROTOBUF_C_TYPE_MESSAGE) read_scalar(arena, field->type, &in, place);
-        else *(void **)place = add_message(arena, unread, field->descriptor, reader_lp(&in), current.depth + 1);
+        else *(void **)place = add_message(arena, unread, field->descriptor, reader_lp(&in));
     }
     ASSERT(reader_done(&in));
 }
 
 void *sql_unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes packed, struct arena *arena,
-                 size_t *out_depth)
+                 struct buf *out_messages)
 {
     struct buf unread = {0};
-    void *root = add_message(arena, &unread, descriptor, packed, 1);
-    *out_depth = 0;
+    void *root = add_message(arena, &unread, descriptor, packed);
     while (unread.n != 0) {
         struct unread next;
         unread.n -= sizeof next;
         memcpy(&next, unread.p + unread.n, sizeof next);
-        *out_depth = MAX(*out_depth, next.depth);
+        if (out_messages != NULL) buf_put(out_messages, &next.message, sizeof(void *));
         read_fields(arena, &unread, next);
     }
     buf_deinit(&unread);

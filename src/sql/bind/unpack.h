@@ -10,8 +10,8 @@
 
 #include "base/arena.h"
 
-/* *out_depth is how deep messages are nested. */
+/* Unless out_messages is NULL, it gets a pointer to each message, parents before their children. */
 void *sql_unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes packed, struct arena *arena,
-                 size_t *out_depth);
+                 struct buf *out_messages);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "scalar/value/scalar.h"
 #include "scalar/value/type_io.h"
+#include "sql/bind/grammar.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/partition_ddl.h"
 
@@ -65,12 +66,13 @@ bool partition_read_key(struct ddl *ddl, struct relation *table, const PgQuery__
 {
     struct partitioning *partitioning = partitioning_of(table);
     if (!ddl_require_version_3(ddl, "PARTITION BY")) return false;
-    partitioning->strategy = strcasecmp(spec->strategy, "hash") == 0    ? BY_HASH
-                             : strcasecmp(spec->strategy, "list") == 0  ? BY_LIST
-                             : strcasecmp(spec->strategy, "range") == 0 ? BY_RANGE
-                                                                        : BY_NOTHING;
+    const char *strategy = grammar_partition_strategy(spec);
+    partitioning->strategy = strcasecmp(strategy, "hash") == 0    ? BY_HASH
+                             : strcasecmp(strategy, "list") == 0  ? BY_LIST
+                             : strcasecmp(strategy, "range") == 0 ? BY_RANGE
+                                                                  : BY_NOTHING;
     if (partitioning->strategy == BY_NOTHING)
-        return sql_fail(ddl->err, "22023", "unrecognized partitioning strategy \"%s\"", spec->strategy);
+        return sql_fail(ddl->err, "22023", "unrecognized partitioning strategy \"%s\"", strategy);
     if (partitioning->strategy == BY_LIST && spec->n_part_params != 1)
         return sql_fail(ddl->err, "42P17", "cannot use \"list\" partition strategy with more than one column");
     if (spec->n_part_params > INDEX_KEYS_MAX)

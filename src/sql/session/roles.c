@@ -6,6 +6,7 @@
 #include "data/access/role_options.h"
 #include "document/collection.h"
 #include "router/gate/gate.h"
+#include "sql/bind/grammar.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/setting_rights.h"
@@ -206,7 +207,7 @@ static bool drop_roles(struct role_statement *statement, const PgQuery__DropRole
 static bool grant_roles(struct role_statement *statement, const PgQuery__GrantRoleStmt *node)
 {
     statement->tag = node->is_grant ? "GRANT ROLE" : "REVOKE ROLE";
-    if (node->admin_opt) return sql_unsupported(statement->err, "ADMIN OPTION");
+    if (grammar_admin_option(node)) return sql_unsupported(statement->err, "ADMIN OPTION");
     for (size_t i = 0; i < node->n_granted_roles; i++)
         for (size_t k = 0; k < node->n_grantee_roles; k++)
             if (!add_membership(statement, node->is_grant, role_name(statement, node->grantee_roles[k]->role_spec),

@@ -1,0 +1,28 @@
+/* grammar.h - all that differs between the grammars of libpg_query 15, 16 and 17.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   Cairn's SQL is that of PostgreSQL 15, and a subquery in FROM needs no alias. That must hold with every
+ *            version of the library, since nodes parse what other nodes have stored. No other file asks for the version.
+ * Threading: pure. */
+#ifndef CAIRN_SQL_BIND_GRAMMAR_H
+#define CAIRN_SQL_BIND_GRAMMAR_H
+
+#include "sql/bind/edited_text.h"
+#include "sql/bind/parse.h"
+
+/* Fields that have another form in each version. */
+bool grammar_when_matched(const PgQuery__MergeWhenClause *clause);
+bool grammar_admin_option(const PgQuery__GrantRoleStmt *grant);
+const char *grammar_partition_strategy(const PgQuery__PartitionSpec *spec);
+
+/* The rest is for parse.c. */
+bool grammar_is_newer(void); /* than 15 */
+
+/* Makes a newer scanner give the tokens that version 15 gives: quotes the words that have become keywords, and refuses
+ * the new forms of numbers and white space with 42601. */
+bool grammar_keep_old_tokens(struct edited_text *edited, struct sql_error *err);
+
+/* The name of the syntax, if version 15 could not have made this node of `text`; else NULL. Children are not searched. */
+const char *grammar_newer_syntax(const PgQuery__Node *node, struct bytes text);
+
+#endif
