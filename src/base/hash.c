@@ -43,8 +43,12 @@ uint32_t crc32c(uint32_t crc, const void *p, size_t n)
     return ~crc;
 }
 
+#ifdef __x86_64__
 /* In libxxhash; takes the widest vectors that the processor has, which this code, built for all of them, can't. */
 uint64_t XXH3_64bits_withSeed_dispatch(const void *p, size_t n, uint64_t seed);
+#else
+#define XXH3_64bits_withSeed_dispatch XXH3_64bits_withSeed
+#endif
 
 uint64_t hash64(struct bytes b, uint64_t seed)
 {

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/extended.h"
 #include "base/status.h"
 #include "scalar/value/value.h"
 
@@ -189,16 +190,10 @@ static const char *decimal_text(struct decimal decimal, char text[DECIMAL_TEXT_B
     return text;
 }
 
-/* strtold rounds correctly, in the thread's rounding direction. */
 static long double decimal_rounded(struct decimal decimal, int direction)
 {
     char text[DECIMAL_TEXT_BYTES];
-    int before = fegetround();
-    decimal_text(decimal, text);
-    fesetround(direction);
-    long double number = strtold(text, NULL);
-    fesetround(before);
-    return number;
+    return extended_parse(decimal_text(decimal, text), NULL, direction);
 }
 
 /* The nearest long double, but neither zero nor infinite unless the decimal is. */
@@ -208,7 +203,7 @@ static long double decimal_number(const uint8_t *data)
     long double sign = decimal.is_negative ? -1 : 1;
     if (!decimal.is_finite) return (data[15] & 4) != 0 ? NAN : sign * INFINITY;
     long double number = decimal_rounded(decimal, FE_TONEAREST);
-    if (isinf(number)) return sign * LDBL_MAX;
+    if (isinf(number)) return sign * EXTENDED_MAX;
     return number == 0 && decimal.coefficient != 0 ? sign * LDBL_MIN : number;
 }
 

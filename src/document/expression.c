@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
 
+#include "base/extended.h"
 #include "document/convert.h"
 #include "document/expression_internal.h"
 #include "document/group.h"
@@ -20,14 +21,15 @@ void running_sum_add(struct doc_context *context, struct running_sum *sum, struc
         sum->count++;
         return;
     }
-    long double number = bson_number(value), real = sum->real, next = real + number;
+    long double number = bson_number(value), real = sum->real, next = extended_add(real, number);
     sum->count++;
     if (bson_is_integer(value)) {
         sum->whole += (int64_t)number;
         sum->has_long |= value.type == BSON_INT64;
         return;
     }
-    if (isfinite(next)) sum->lost += fabsl(real) >= fabsl(number) ? real - next + number : number - next + real;
+    if (isfinite(next))
+        sum->lost = extended_add(sum->lost, fabsl(real) >= fabsl(number) ? real - next + number : number - next + real);
     sum->real = next;
     sum->has_double = true;
 }
@@ -36,11 +38,13 @@ struct bson running_sum_result(struct doc_context *context, const struct running
 {
     if (sum->has_decimal) {
         struct doc_decimal total = decimal_compute('+', sum->decimal, decimal_of_whole(sum->whole));
-        total = decimal_compute('+', total,
-                                decimal_of(doc_double(context, (double)(sum->real + sum->lost)), DECIMAL_DIGITS_MAX));
+        total = decimal_compute(
+            '+', total,
+            decimal_of(doc_double(context, (double)extended_add(sum->real, sum->lost)), DECIMAL_DIGITS_MAX));
         return decimal_value(context, average ? decimal_compute('/', total, decimal_of_whole(sum->count)) : total);
     }
-    double total = (double)((long double)sum->whole + sum->real + sum->lost);
+    long double rounded_whole = extended_add((long double)sum->whole, 0);
+    double total = (double)extended_add(extended_add(rounded_whole, sum->real), sum->lost);
     if (average) return sum->count != 0 ? doc_double(context, total / (double)sum->count) : BSON_NULL_VALUE;
     if (sum->has_double || sum->whole < INT64_MIN || sum->whole > INT64_MAX) return doc_double(context, total);
     int64_t whole = (int64_t)sum->whole;

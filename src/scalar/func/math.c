@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
 
+#include "base/extended.h"
 #include "scalar/func/func_internal.h"
 
 #define RADIANS_PER_DEGREE (M_PI / 180)
@@ -192,7 +193,8 @@ static bool width_bucket(struct call *call, const struct value *args, struct val
     if (low == high) return sql_fail(call->context->error, "2201G", "lower bound cannot equal upper bound");
     if (low < high ? x < low : x > low) return give(out, value_int(0));
     if (low < high ? x >= high : x <= high) return integer_result(call->context, TYPE_INT4, count + 1, out);
-    return give(out, value_int((int64_t)((long double)count * ((long double)x - low) / ((long double)high - low)) + 1));
+    long double scaled = extended_multiply(count, extended_add(x, -low));
+    return give(out, value_int((int64_t)extended_divide(scaled, extended_add(high, -low)) + 1));
 }
 
 static bool integer_series(struct call *call, const struct value *args, struct set_state *state, struct value *row)

@@ -4,11 +4,13 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fenv.h>
 #include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/extended.h"
 #include "model/kv/kv_build_types.h"
 
 enum status command_fail(struct command_op *out, const char *fmt, ...)
@@ -50,7 +52,7 @@ bool command_float_valid(struct bytes arg, bool *out_infinite)
     copy[arg.n] = 0;
     char *end;
     errno = 0;
-    long double v = strtold(copy, &end);
+    long double v = extended_parse(copy, &end, FE_TONEAREST);
     *out_infinite = isinf(v) != 0;
     return (size_t)(end - copy) == arg.n && !isnan(v) && !(errno == ERANGE && (isinf(v) || fpclassify(v) == FP_ZERO));
 }

@@ -2,13 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * INCR_FLOAT and HINCR_FLOAT are computed in long double and printed as Redis 7 prints them (%.17Lf without trailing
- * zeros). That differs between machines, so only the leader does it: what is logged sets the text. */
+ * zeros) on x86-64. That depends on the C library, so only the leader does it: what is logged sets the text. */
 #include <ctype.h>
 #include <errno.h>
+#include <fenv.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/extended.h"
 #include "model/kv/types/kv_hash.h"
 
 bool kv_float_parse(struct bytes text, long double *out)
@@ -19,7 +21,7 @@ bool kv_float_parse(struct bytes text, long double *out)
     copy[text.n] = 0;
     char *end;
     errno = 0;
-    long double v = strtold(copy, &end);
+    long double v = extended_parse(copy, &end, FE_TONEAREST);
     if ((size_t)(end - copy) != text.n || isnan(v)) return false;
     if (errno == ERANGE && (v == HUGE_VALL || v == -HUGE_VALL || fpclassify(v) == FP_ZERO)) return false;
     *out = v;
@@ -67,7 +69,7 @@ static bool add(long double value, struct bytes increment, const char *overflow,
         evaluated_error(out_result, "ERR value is not a valid float");
         return false;
     }
-    value += delta;
+    value = extended_add(value, delta);
     if (isnan(value) || isinf(value)) {
         evaluated_error(out_result, overflow);
         return false;
