@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "replica/host/host.h"
+#include "store/engine/engine_version.h"
 
 #define MAGIC  0x44495243u /* "CRID" */
 #define FORMAT 1
@@ -107,7 +108,8 @@ static enum status check_store(struct env *env, const char *dir, uint16_t store,
                 "was, or (cairn node decommission) remove this node and join a new one with an empty directory",
                 path);
     }
-    return ST_OK;
+    snprintf(path, sizeof path, "%s/store-%u/engine", dir, store);
+    return engine_check_version(env, path, err);
 }
 
 enum status identity_open(struct env *env, const char *dir, uint16_t stores, struct identity *out, struct error *err)

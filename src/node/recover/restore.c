@@ -12,6 +12,7 @@
 #include "node/identity.h"
 #include "node/recover/checkpoint.h"
 #include "replica/repair/restore.h"
+#include "store/engine/engine_version.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
 
@@ -233,6 +234,9 @@ enum status checkpoint_restore(struct env *env, const char *from, const char *to
     enum status st = checkpoint_info_load(env, from, &r.info, err);
     if (st == ST_OK) st = control_load(env, from, &r.old, err);
     if (st == ST_NOT_FOUND && r.old == NULL && err->status == ST_OK) error_set(err, st, "'%s' has no catalog", from);
+    char first_engine[700];
+    snprintf(first_engine, sizeof first_engine, "%s/engine-0", from);
+    if (st == ST_OK) st = engine_check_version(env, first_engine, err);
     if (st == ST_OK) st = check_empty(env, to, err);
     if (st == ST_OK) st = env_dir_create(env, to, err);
     if (st == ST_OK) st = encryption_save(env, to, err);

@@ -1,7 +1,7 @@
 /* engine_rocks.c - the engine on RocksDB; only this and engine_rocks_*.cc see it.
  * SPDX-License-Identifier: Apache-2.0
  *
- * What is relied upon, beside RocksDB's documentation (version 7.8):
+ * What is relied upon, beside RocksDB's documentation (versions 7.8 to 9):
  *  - One column family and no write-ahead log: a batch goes into one memtable as a whole, memtables reach the disk in
  * the order in which they were filled, so a crash leaves the state between two batches.
  *  - no_slowdown: a write that would have to wait fails with Incomplete and has done nothing.
@@ -200,11 +200,12 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     rocksdb_options_set_block_based_table_factory(p, t);
     rocksdb_block_based_options_destroy(t);
 
-    /* What the C interface has no function for. With fallocate, each new file would at once take the room of the largest. */
+    /* What the C interface has no function for. With fallocate, each new file would at once take the room of the largest.
+     * A full disk may refuse the file OPTIONS, which is an error by default from version 8.6 on. */
     char *text = NULL, more[256];
     snprintf(more, sizeof more,
              "avoid_flush_during_shutdown=true;memtable_whole_key_filtering=true;strict_bytes_per_sync=true;"
-             "allow_fallocate=false;memtable=%s",
+             "allow_fallocate=false;fail_if_options_file_error=false;memtable=%s",
              rocks_memtable());
     rocksdb_options_t *full = rocksdb_options_create();
     rocksdb_get_options_from_string(p, more, full, &text);

@@ -12,7 +12,6 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
-#include <rocksdb/version.h>
 #include <xxhash.h>
 
 #include <cstring>
@@ -20,10 +19,10 @@
 #include <string>
 
 #include "store/engine/engine_rocks_extra.h"
+#include "store/engine/engine_rocks_version.h"
 
 namespace
 {
-constexpr bool ITERATORS_LOSE_ERRORS = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR < 807;
 constexpr size_t TRAILER_BYTES = 5;
 
 thread_local bool watching;
@@ -93,11 +92,11 @@ class CheckedFileSystem : public rocksdb::FileSystemWrapper
 };
 } // namespace
 
-extern "C" bool rocks_checks_blocks(void) { return ITERATORS_LOSE_ERRORS; }
+extern "C" bool rocks_checks_blocks(void) { return ROCKS_ITERATORS_LOSE_ERRORS; }
 
 extern "C" void rocks_check_blocks(rocksdb_options_t *options)
 {
-    if (!ITERATORS_LOSE_ERRORS) return;
+    if (!ROCKS_ITERATORS_LOSE_ERRORS) return;
     auto *o = reinterpret_cast<rocksdb::Options *>(options); /* its only member (db/c.cc) */
     static rocksdb::Env *const env =
         rocksdb::NewCompositeEnv(std::make_shared<CheckedFileSystem>(o->env->GetFileSystem())).release();

@@ -15,6 +15,10 @@
 #include <cstring>
 #include <memory>
 
+#include "store/engine/engine_rocks_version.h"
+
+extern "C" unsigned rocks_version(void) { return ROCKS_VERSION; }
+
 extern "C" void rocks_count_misses(bool on)
 {
     if (on) {

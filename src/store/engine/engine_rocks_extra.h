@@ -15,6 +15,8 @@
 extern "C" {
 #endif
 
+unsigned rocks_version(void); /* 708 for 7.8 */
+
 void rocks_count_misses(bool on);
 uint64_t rocks_misses(void); /* while counting was on; rises only */
 

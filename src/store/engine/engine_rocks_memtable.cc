@@ -4,20 +4,10 @@
  * An entry is: length (varint32), user key, sequence and type (8 bytes), the value. RocksDB inserts from one thread at a time and reads from any.
  * A reader locks only to copy the pointers of one leaf. It may miss what is inserted afterwards, which is above its sequence number.
  *
- * Two things that a memtable needs are not in RocksDB's public headers, Arena and LookupKey. The ways around them hold for version 7; other
- * versions keep their skip list.
+ * Two things that a memtable needs are not in RocksDB's public headers, Arena and LookupKey. The ways around them hold for the
+ * versions that engine_rocks_version.h allows.
  *
  * The tree costs 25 to 54 bytes for each entry, and a mutex. Files on disk are the same as with the skip list. */
-#include <rocksdb/version.h>
-
-#include "store/engine/engine_rocks_extra.h"
-
-#if ROCKSDB_MAJOR != 7
-
-extern "C" const char *rocks_memtable(void) { return "skip_list"; }
-
-#else
-
 #include <rocksdb/memtablerep.h>
 #include <rocksdb/utilities/object_registry.h>
 
@@ -25,6 +15,8 @@ extern "C" const char *rocks_memtable(void) { return "skip_list"; }
 #include <new>
 #include <string>
 #include <utility>
+
+#include "store/engine/engine_rocks_extra.h"
 
 extern "C" {
 #include "store/engine/btree.h"
@@ -207,5 +199,3 @@ extern "C" const char *rocks_memtable(void)
         once, [] { rocksdb::ObjectLibrary::Default()->AddFactory<rocksdb::MemTableRepFactory>(NAME, factory_new); });
     return NAME;
 }
-
-#endif
