@@ -122,7 +122,8 @@ static void check_batch_in(struct check *check, size_t position)
 static void check_batch(struct check *check)
 {
     struct doc_context *context = check->collection->context;
-    for (size_t i = 1; i < check->collection->index_count; i++) check_batch_in(check, i);
+    for (size_t i = 1; i < check->collection->index_count; i++)
+        if (!index_is_outdated(&check->collection->indexes[i])) check_batch_in(check, i);
     if (doc_ok(context)) arena_release(&context->arena, check->batch_start);
     check->batch = (struct doc_list){0};
     check->batch_bytes = 0;
@@ -175,6 +176,10 @@ void collection_check(struct collection *collection, struct findings *out)
     check->batch_start = arena_mark(&context->arena);
     if (stored_each(context, collection->table, documents, 0, visit_document, check)) check_batch(check);
     for (size_t i = 1; i < collection->index_count; i++) {
+        if (index_is_outdated(&collection->indexes[i])) {
+            findings_note(out, check->entries[i].name, true, PROBLEM_OTHER_ICU, 0);
+            continue;
+        }
         count_keys(check, i, INDEX_ENTRIES, &check->entries[i]);
         count_keys(check, i, INDEX_MULTIKEY_MARKS, &check->marks[i]);
     }

@@ -229,6 +229,16 @@ static void tell_streams(struct collection *collection, struct bytes key, struct
         doc_check_status(context, journal_add(context->session, collection->table, &entry, &err), &err);
 }
 
+/* Under any version of ICU, since the strings are compared by their bytes. */
+static bool entries_stay(struct doc_context *context, struct collection_index index, struct bson before,
+                         struct bson after, struct bytes id_key)
+{
+    struct key_writes writes = {0};
+    index.collation = NULL;
+    add_index_writes(context, &index, before, after, id_key, &writes);
+    return writes.count == 0;
+}
+
 void collection_write(struct collection *collection, struct bson before, struct bson after, bool deferred)
 {
     struct doc_context *context = collection->context;
@@ -245,7 +255,8 @@ void collection_write(struct collection *collection, struct bson before, struct 
               (struct key_write){key, after.data, before.type == BSON_MISSING ? collection->indexes : NULL,
                                  doc_of(context, "_id", id)});
     for (size_t i = 1; i < collection->index_count; i++) {
-        if (index_is_outdated(&collection->indexes[i]))
+        if (index_is_outdated(&collection->indexes[i]) &&
+            !entries_stay(context, collection->indexes[i], before, after, id_key))
             doc_fail(context, DOC_OPERATION_FAILED, "the index %s was built with another version of ICU; run reIndex",
                      bson_text(bson_get(collection->indexes[i].definition, "name")));
         add_index_writes(context, &collection->indexes[i], before, after, id_key, &writes);

@@ -21,6 +21,7 @@ enum problem {
     PROBLEM_WRONG_VALUES,    /* a generated column is not what its expression gives */
     PROBLEM_WRONG_KEYS,      /* rows are stored under other keys than their own */
     PROBLEM_NOT_COMPUTABLE,  /* an expression fails */
+    PROBLEM_OTHER_ICU,       /* another version of ICU made the keys, so the entries were not compared */
 };
 const char *problem_name(enum problem problem);
 

@@ -182,7 +182,11 @@ bool collator_exists(const char *locale)
     return collator != NULL;
 }
 
-uint32_t collator_version(void) { return U_ICU_VERSION_MAJOR_NUM; }
+static UVersionInfo loaded_version;
+
+__attribute__((constructor)) static void read_loaded_version(void) { u_getVersion(loaded_version); }
+
+uint32_t collator_version(void) { return loaded_version[0]; }
 
 const char *collator_locale_at(size_t number)
 {

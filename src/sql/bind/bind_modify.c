@@ -8,6 +8,7 @@
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/view_triggers.h"
+#include "sql/storage/outdated.h"
 
 struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action)
 {
@@ -466,6 +467,11 @@ static bool bind_arbiters(struct binder *binder, const PgQuery__InferClause *syn
     for (size_t i = 0; exprs != NULL && i < relation->index_count; i++)
         if (index_arbitrates(builder, &relation->indexes[i], &exprs[i], keys, conditions))
             insert->arbiters[insert->arbiter_count++] = &relation->indexes[i];
+    for (size_t i = 0; exprs != NULL && insert->arbiter_count == 0 && i < relation->index_count; i++) {
+        if (index_check_icu(&relation->indexes[i], builder->error)) continue;
+        bind_failed_at(binder, -1);
+        return false;
+    }
     return insert->arbiter_count != 0 ||
            bind_false(binder, -1, "42P10",
                       "there is no unique or exclusion constraint matching the ON CONFLICT specification");

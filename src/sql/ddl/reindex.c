@@ -7,12 +7,16 @@
  *
  * CONCURRENTLY builds a replacement beside the index, as CREATE INDEX CONCURRENTLY would. One transaction then gives the
  * replacement's storage id to the index and removes the replacement. So the index answers queries and enforces uniqueness
- * all the while, and keeps its oid, by which constraints name it. */
+ * all the while, and keeps its oid, by which constraints name it.
+ *
+ * An index that another version of ICU has made refuses writers (storage/outdated.h). If it enforces nothing, CONCURRENTLY
+ * makes it its own replacement, so that they can go on at once. If it is the primary key, the table is rewritten. */
 #include "base/mutation.h"
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
+#include "sql/storage/outdated.h"
 
 struct reindex {
     bool concurrently, verbose;
@@ -55,7 +59,67 @@ static bool rebuild_locked(struct ddl *ddl, void *ctx)
     return true;
 }
 
+/* ---- another version of ICU ---- */
+
+static bool must_rewrite(const struct relation *table, uint32_t index_oid)
+{
+    const struct index *primary = table != NULL ? relation_primary(table) : NULL;
+    return primary != NULL && (index_oid == 0 || index_oid == primary->oid) && index_has_other_icu(primary);
+}
+
+static bool rewrite_rows(struct ddl *ddl, void *ctx)
+{
+    const struct rebuild *rebuild = ctx;
+    if (!must_rewrite(ddl_object(ddl, rebuild->table_oid), rebuild->index_oid)) return true;
+    struct relation *table = ddl_edit(ddl, rebuild->table_oid);
+    if (table == NULL) return false;
+    for (size_t i = 0; i < table->index_count; i++) index_keep_sort_keys(table, &table->indexes[i]);
+    return table_rewrite(ddl, table, NULL);
+}
+
+/* A query of a partition's parent expects a valid index. */
+static bool replaces_itself(const struct relation *table, const struct index *index)
+{
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (table->constraints[i].index_oid == index->oid) return false;
+    return index_has_other_icu(index) && !index->unique && partition_parent_oid(table) == 0;
+}
+
+static bool lags_behind_partitions(struct ddl *ddl, const struct relation *parent, const struct index *index)
+{
+    if (!relation_is_partitioned(parent) || !index_has_other_icu(index)) return false;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = partition_at(&ddl->txn->names, parent, i);
+        const struct index *own = partition != NULL ? partition_index(partition, index) : NULL;
+        if (own != NULL && index_has_other_icu(own)) return false;
+    }
+    return true;
+}
+
+/* The index of a table with PARTITION BY has no entries, and gets the new version once all its partitions have it. */
+static bool renew_parents(struct ddl *ddl, void *ctx)
+{
+    const struct relation *table = ddl_object(ddl, ((const struct rebuild *)ctx)->table_oid);
+    for (; table != NULL; table = partition_parent(&ddl->txn->names, table)) {
+        for (size_t i = 0; i < table->index_count; i++) {
+            if (!lags_behind_partitions(ddl, table, &table->indexes[i])) continue;
+            struct relation *edited = ddl_edit(ddl, table->oid);
+            if (edited == NULL) return false;
+            index_keep_sort_keys(edited, &edited->indexes[i]);
+            if (!ddl_store(ddl, edited)) return false;
+        }
+    }
+    return true;
+}
+
 /* ---- CONCURRENTLY ---- */
+
+static bool empty_index(struct ddl *ddl, struct relation *table, struct index *index)
+{
+    index->valid = false;
+    index_keep_sort_keys(table, index);
+    return catalog_new_oid(ddl->txn, &index->storage_id, ddl->err) && ddl_store(ddl, table);
+}
 
 /* It leaves replacement_oid 0 if the index has been dropped meanwhile. */
 static bool add_replacement(struct ddl *ddl, void *ctx)
@@ -66,6 +130,10 @@ static bool add_replacement(struct ddl *ddl, void *ctx)
     rebuild->replacement_oid = 0;
     if (index == NULL) return true;
     struct relation *table = ddl_edit(ddl, current->oid);
+    if (table != NULL && replaces_itself(current, index)) {
+        rebuild->replacement_oid = index->oid;
+        return empty_index(ddl, table, &table->indexes[index - current->indexes]);
+    }
     struct index *replacement = table != NULL ? index_append(ddl, table) : NULL;
     if (replacement == NULL) return false;
     rebuild->replacement_oid = replacement->oid;
@@ -75,6 +143,8 @@ static bool add_replacement(struct ddl *ddl, void *ctx)
         table, ddl_choose_name(ddl, table->namespace_oid, index->name, NULL, INDEX_REPLACEMENT_LABEL));
     replacement->comment = NULL;
     replacement->valid = replacement->clustered = false;
+    replacement->keys = arena_copy(object_arena(table), replacement->keys, index->key_count * sizeof *index->keys);
+    index_keep_sort_keys(table, replacement);
     index_choose_included(ddl, replacement);
     return ddl_store(ddl, table);
 }
@@ -92,7 +162,8 @@ static bool swap_in_replacement(struct ddl *ddl, void *ctx)
     table->indexes[index - current->indexes].storage_id = replacement->storage_id;
     table->indexes[index - current->indexes].stores_included = replacement->stores_included;
     table->indexes[index - current->indexes].valid = true;
-    OBJECT_REMOVE(table->indexes, table->index_count, replacement - current->indexes);
+    index_keep_sort_keys(table, &table->indexes[index - current->indexes]);
+    if (replacement != index) OBJECT_REMOVE(table->indexes, table->index_count, replacement - current->indexes);
     return ddl_store(ddl, table);
 }
 
@@ -110,12 +181,17 @@ static bool rebuild_concurrently(struct ddl *ddl, uint32_t index_oid)
     bool filled = MUTATION("sql_replacement_not_filled") || index_fill_online(ddl, rebuild.replacement_oid);
     if (filled && ddl_commit_step(ddl, swap_in_replacement, &rebuild)) return true;
     struct sql_error *err = ddl->err, cause = *err;
-    if (ddl_abort_step(ddl)) ddl_commit_step(ddl, drop_replacement, &rebuild);
+    if (rebuild.replacement_oid != index_oid && ddl_abort_step(ddl)) ddl_commit_step(ddl, drop_replacement, &rebuild);
     *err = cause;
     return false;
 }
 
 /* ---- the statement ---- */
+
+static bool run_step(struct ddl *ddl, bool commits, bool (*step)(struct ddl *ddl, void *ctx), struct rebuild *rebuild)
+{
+    return commits ? ddl_commit_step(ddl, step, rebuild) : step(ddl, rebuild);
+}
 
 /* `commits` says that the statement may commit each table by itself. */
 static bool reindex_table(struct ddl *ddl, const struct reindex *options, struct rebuild rebuild, bool commits)
@@ -123,8 +199,10 @@ static bool reindex_table(struct ddl *ddl, const struct reindex *options, struct
     const struct relation *table = ddl_object(ddl, rebuild.table_oid); /* it stays readable until the statement ends */
     if (table == NULL) return true;
     bool concurrently = options->concurrently && !table->temporary; /* which no other session writes */
-    if (!concurrently && !(commits ? ddl_commit_step(ddl, rebuild_locked, &rebuild) : rebuild_locked(ddl, &rebuild)))
-        return false;
+    commits |= concurrently;
+    if (must_rewrite(table, rebuild.index_oid)) /* which builds all its indexes */
+        return run_step(ddl, commits, rewrite_rows, &rebuild) && run_step(ddl, commits, renew_parents, &rebuild);
+    if (!concurrently && !run_step(ddl, commits, rebuild_locked, &rebuild)) return false;
     for (const struct index *index = table->indexes; index < table->indexes + table->index_count; index++) {
         if (rebuild.index_oid == 0 && index_is_replacement(index))
             sql_txn_notice(ddl->txn, "WARNING", "0A000", "skipping \"%s\", which REINDEX CONCURRENTLY has not finished",
@@ -133,7 +211,7 @@ static bool reindex_table(struct ddl *ddl, const struct reindex *options, struct
         if (concurrently && !rebuild_concurrently(ddl, index->oid)) return false;
         if (options->verbose) sql_txn_notice(ddl->txn, "INFO", "00000", "index \"%s\" was reindexed", index->name);
     }
-    return true;
+    return partition_parent_oid(table) == 0 || run_step(ddl, commits, renew_parents, &rebuild);
 }
 
 /* A table with PARTITION BY has its entries in its partitions. */
@@ -152,7 +230,7 @@ static bool reindex_tree(struct ddl *ddl, const struct reindex *options, struct 
     }
     for (size_t i = 0; i < count; i++)
         if (!reindex_tree(ddl, options, parts[i])) return false;
-    return true;
+    return count != 0 || renew_parents(ddl, &rebuild);
 }
 
 /* Namespace 0 is the whole database. Each table has transactions of its own, so that only one is locked at a time. */

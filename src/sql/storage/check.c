@@ -8,10 +8,13 @@
  * stray. */
 #include "sql/storage/check.h"
 
+#include <math.h>
+
 #include "scalar/value/scalar.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/storage/across.h"
 #include "sql/storage/buckets.h"
+#include "sql/storage/outdated.h"
 #include "sql/storage/rules.h"
 #include "sql/storage/storage_internal.h"
 
@@ -54,9 +57,9 @@ static void note_row(struct check *check, const char *object, enum problem probl
 /* After an expression has failed. Returns false if that came of the moment, such as a cancel, and not of the data. */
 static bool note_failure(struct check *check, const char *object, bool of_index)
 {
-    static const char *const classes[] = {"22", "23", "42", "54", "0A", "3F", "P0"};
+    static const char *const classes[] = {"22", "23", "42", "54", "55000", "0A", "3F", "P0"};
     for (size_t i = 0; i < ARRAY_COUNT(classes); i++) {
-        if (strncmp(check->err->sqlstate, classes[i], 2) != 0) continue;
+        if (strncmp(check->err->sqlstate, classes[i], strlen(classes[i])) != 0) continue;
         struct check_finding *finding = findings_note(check->findings, object, of_index, PROBLEM_NOT_COMPUTABLE, 1);
         if (finding->example == NULL) finding->example = arena_strdup(check->findings->arena, check->err->message);
         return true;
@@ -115,6 +118,8 @@ static const struct constraint *foreign_key_of(const struct check *check, size_t
 
 static bool same_stored_value(uint32_t type, struct value a, struct value b)
 {
+    /* The sign of a computed NaN depends on the processor. */
+    if (type_representation(type) == REPR_FLOAT && !a.null && !b.null && isnan(a.f)) return isnan(b.f);
     struct buf first = {0}, second = {0};
     value_encode(type, a, &first);
     value_encode(type, b, &second);
@@ -145,7 +150,7 @@ static bool check_row(struct check *check, const struct table_row *row)
             return false;
     const struct index *primary = relation_primary(table);
     enum entry_kind kind;
-    if (primary == NULL) return true;
+    if (primary == NULL || index_has_other_icu(primary)) return true;
     if (!index_entry(check->txn, table, primary, row->values, row->key, arena, &check->scratch.key, &kind, check->err))
         return note_failure(check, primary->name, false);
     if (!bytes_equal(buf_view(&check->scratch.key), row->key)) note_row(check, primary->name, PROBLEM_WRONG_KEYS, row);
@@ -343,7 +348,10 @@ static bool check_other_regions(struct check *check, const struct relation *pare
 /* ---- the pass ---- */
 
 /* The replacement that REINDEX CONCURRENTLY fills is expected to be incomplete. */
-static bool is_compared(const struct index *index) { return !index->primary && !index_is_replacement(index); }
+static bool is_compared(const struct index *index)
+{
+    return !index->primary && !index_is_replacement(index) && !index_has_other_icu(index);
+}
 
 static bool check_rows(struct check *check, const struct table_row *rows, size_t count)
 {
@@ -418,6 +426,8 @@ bool storage_check_table(struct sql_txn *txn, const struct relation *table, stru
     for (size_t i = 0; i < table->index_count; i++) {
         check.audits[i] = (struct index_audit){out, table->indexes[i].name};
         if (!table->indexes[i].valid) findings_note(out, table->indexes[i].name, true, PROBLEM_NOT_VALID, 0);
+        if (index_has_other_icu(&table->indexes[i]))
+            findings_note(out, table->indexes[i].name, true, PROBLEM_OTHER_ICU, 0);
     }
     bool ok = check_all(&check);
     for (size_t i = 0; i < table->index_count; i++) index_audit_end(&check.audits[i]);

@@ -31,6 +31,7 @@
 #include "sql/storage/as_owner.h"
 #include "sql/storage/exclusion.h"
 #include "sql/storage/following.h"
+#include "sql/storage/outdated.h"
 #include "sql/storage/row_change.h"
 #include "sql/storage/storage_internal.h"
 #include "sql/storage/triggers.h"
@@ -320,6 +321,7 @@ static bool locate_parent(struct sql_txn *txn, const struct reference *reference
             return sql_fail(err, "42830", "partition \"%s\" has no unique index for foreign key \"%s\"", table->name,
                             reference->constraint->name);
     }
+    if (table != NULL && !index_check_icu(index, err)) return false;
     *out_table = table;
     *out_primary = index->primary;
     if (table != NULL) put_parent_key(reference, table, index, values, out_key);

@@ -13,6 +13,7 @@
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/storage/inverted.h"
+#include "sql/storage/outdated.h"
 #include "sql/storage/pruning.h"
 #include "sql/storage/routing.h"
 #include "sql/storage/storage_internal.h"
@@ -93,7 +94,9 @@ static bool open_part(struct routed_scan *scan, struct table_scan_options own, c
     if (own.ordered && !partition_has_order(parent, own.index, table)) return sql_txn_stale(scan->txn, err);
     own.relation = table;
     own.authorized = true;
+    bool uses_sort_keys = own.index != NULL && !index_has_other_icu(own.index);
     if (own.index != NULL) own.index = partition_index(table, own.index);
+    if (own.index != NULL && uses_sort_keys && !index_check_icu(own.index, err)) return false;
     /* After CREATE INDEX ON ONLY a partition may lack the index. The scan's filter then does its work. */
     if (own.index != NULL &&
         placement_leading_keys(table, own.index) > (own.range_count > 0 ? own.ranges[0].equal_count : 0))

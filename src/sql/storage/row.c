@@ -13,6 +13,7 @@
 #include "sql/catalog/regional.h"
 #include "sql/catalog/table_group.h"
 #include "sql/storage/buckets.h"
+#include "sql/storage/outdated.h"
 #include "sql/storage/storage_internal.h"
 
 typedef const struct row_expression *expression_pointer;
@@ -173,12 +174,8 @@ bool index_key_values(struct sql_txn *txn, const struct relation *table, const s
     if (bound->predicate != NULL && !row_expression_eval(txn, bound->predicate, values, scratch, &included, err))
         return false;
     *out_included = value_is_true(included);
+    if (*out_included && !index_check_icu(index, err)) return false;
     for (size_t i = 0; *out_included && i < index->key_count; i++) {
-        if (index->keys[i].sort_locale != NULL && index->keys[i].sort_key_version != collator_version()) {
-            sql_error_set(err, "55000", "index \"%s\" was built with version %u of ICU, and this node has version %u",
-                          index->name, index->keys[i].sort_key_version, collator_version());
-            return sql_hint(err, "Give all nodes the same version, and then run REINDEX.");
-        }
         if (bound->keys[i] == NULL) out[i] = values[index->keys[i].column];
         else if (!row_expression_eval(txn, bound->keys[i], values, scratch, &out[i], err)) return false;
     }

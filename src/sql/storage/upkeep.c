@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "scalar/value/array.h"
 #include "sql/storage/inverted.h"
+#include "sql/storage/outdated.h"
 #include "sql/storage/storage_internal.h"
 
 /* ---- from a row to its entries ---- */
@@ -121,6 +122,7 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
     struct upkeep upkeep = {txn, index, new_row != NULL, err};
     upkeep.taken_at = taken_at;
     struct entry_list before, after;
+    if (index_has_other_icu(index) && index_entry_stays(table, index, old_row, new_row)) return true;
     /* A build that failed on a row has left the index behind. That row has no entry, and may go. */
     if (!row_entries(txn, table, index, old_row, scratch, &before, err)) {
         if (index->valid || strncmp(err->sqlstate, "22", 2) != 0) return false;
