@@ -3,7 +3,7 @@
 
 # mold links cairn in a fraction of a second.
 find_program(MOLD mold)
-if(MOLD AND NOT CAIRN_LTO)
+if(MOLD AND NOT CAIRN_LTO AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
 endif()
 

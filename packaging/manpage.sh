@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# manpage.sh CAIRN: prints the man page, made from the binary's help.
+# manpage.sh [EMULATOR …] CAIRN: prints the man page, made from the binary's help.
 # SPDX-License-Identifier: Apache-2.0
 set -euo pipefail
-cairn=${1:?name the cairn binary}
+cairn=("${@:?name the cairn binary}")
 
 # The first line is the usage, indented options become a list, and examples keep their lines.
 to_roff() {
@@ -23,7 +23,7 @@ to_roff() {
 }
 
 cat <<END
-.TH CAIRN 1 "" "$("$cairn" version)" "User Commands"
+.TH CAIRN 1 "" "$("${cairn[@]}" version)" "User Commands"
 .nh
 .ad l
 .SH NAME
@@ -34,9 +34,9 @@ cairn \\- a distributed data system in one binary
 .RI [ OPTION ...]
 .SH COMMANDS
 END
-for command in $("$cairn" help | awk '/^  cairn / { print $2 }'); do
+for command in $("${cairn[@]}" help | awk '/^  cairn / { print $2 }'); do
     echo ".SS $command"
-    "$cairn" help "$command" | to_roff
+    "${cairn[@]}" help "$command" | to_roff
 done
 cat <<'END'
 .SH EXIT STATUS

@@ -13,6 +13,7 @@ cd "$work"
 dpkg-deb --extract "$package" root
 cairn=$work/root/usr/bin/cairn
 [[ $(dpkg-deb --field "$package" Depends) == *librocksdb* ]]
+[[ -s root/usr/share/cairn/prometheus-rules.yml && -s root/usr/share/cairn/grafana-dashboard.json ]]
 
 sed "s|/usr/bin/cairn|$cairn|" root/lib/systemd/system/cairn.service >cairn.service
 grep -qx OOMPolicy=continue cairn.service # a job's program that runs out of memory must not stop the node

@@ -11,6 +11,9 @@
 #include "blob/files/names.h"
 #include "wire/s3/s3_text.h"
 
+/* Newer versions of Expat deprecate two of these calls, and older ones lack their successors. */
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
 struct parse {
     XML_Parser parser;
     struct s3_element *root;

@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# In a Debian 13 root, './dev run' installs, builds and serves. That build passes the protocols' quick tests, and takes over
+# the data of this machine's build, which has older versions of RocksDB and ICU.
+# test-kind: alone
+# SPDX-License-Identifier: Apache-2.0
+source tests/portable/roots.sh
+use_private_mounts "$@"
+root=$roots/trixie
+open_debian_13 "$root"
+copy_tree "$root/cairn"
+inside=(chroot "$root" env -i -C /cairn HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin "OMP_NUM_THREADS=$(nproc)"
+    "CAIRN_TEST_PORTS=${CAIRN_TEST_PORTS:-20000-32000}")
+
+run_until 'Metrics: ' "${inside[@]}" ./dev run --fresh --port "$(tests/lib/first_port.sh 3)" | tee "$roots/run.log"
+grep -q 'libc6 .*GNU C Library' "$roots/run.log"
+"${inside[@]}" ./dev test --quick unit/store/engine/ unit/sql/bind/ unit/wire/http/
+
+cairn=$(wrapper_in_root "$root" /cairn/build/cairn)
+/usr/bin/python3 tests/portable/icu_test.py "$1" "$cairn"
+/usr/bin/python3 tests/portable/newer_rocksdb_test.py "$1" "$cairn"
+quick_tests "$cairn" upgrade sql sql_values sql_catalog redis mongo cql dynamo kafka files
