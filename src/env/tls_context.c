@@ -234,11 +234,25 @@ static void set_policy(SSL_CTX *ssl)
     SSL_CTX_set_alpn_select_cb(ssl, select_protocol, NULL);
 }
 
+/* The tarball's OpenSSL looks for the system's authorities where Debian has them. Other systems have no such directory. */
+static void load_other_systems_authorities(SSL_CTX *ssl)
+{
+    static const char *const bundles[] = {"/etc/ssl/certs/ca-certificates.crt", "/etc/ssl/ca-bundle.pem",
+                                          "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"};
+    if (getenv(X509_get_default_cert_file_env()) != NULL || getenv(X509_get_default_cert_dir_env()) != NULL ||
+        access(X509_get_default_cert_dir(), F_OK) == 0)
+        return;
+    for (size_t i = 0; i < ARRAY_COUNT(bundles); i++)
+        if (SSL_CTX_load_verify_file(ssl, bundles[i]) == 1) break;
+    ERR_clear_error();
+}
+
 static enum status install(struct tls_context *context, const struct files *files, struct error *err)
 {
     SSL_CTX *ssl = SSL_CTX_new(TLS_method());
     if (ssl == NULL) return error_set(err, ST_IO, "OpenSSL can't start: %s", tls_last_error());
     set_policy(ssl);
+    if (context->role != TLS_CLIENT_UNVERIFIED && context->directory[0] == 0) load_other_systems_authorities(ssl);
     enum status st = ST_OK;
     uint64_t expiry_ms = UINT64_MAX;
     if (context->role == TLS_CLIENT_UNVERIFIED) SSL_CTX_set_verify(ssl, SSL_VERIFY_NONE, NULL);
