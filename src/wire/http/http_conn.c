@@ -508,7 +508,8 @@ static void parse_failed(struct http_conn *c, llhttp_errno_t e)
         return;
     }
     if (e == HPE_INVALID_METHOD) status = 501;
-    if (e == HPE_INVALID_TRANSFER_ENCODING) status = 501;
+    /* llhttp 9 also gives this code for a known encoding that follows a Content-Length. */
+    if (e == HPE_INVALID_TRANSFER_ENCODING && (c->parser.flags & F_CONTENT_LENGTH) == 0) status = 501;
     if (e == HPE_INVALID_VERSION) status = 505;
     const char *reason = llhttp_get_error_reason(&c->parser);
     snprintf(text, sizeof text, "the request can't be understood: %s", reason != NULL ? reason : llhttp_errno_name(e));
