@@ -91,6 +91,7 @@ def check(page, cluster):
                              timeout=3 * PATIENCE_SECONDS).stdout
     if "kill -9 $PID" in script:
         assert cluster.nodes[1].wait_for_end() == -9
+    printed = re.sub(r"(?m)^\(\d+\.\d\ds\)\n", "", printed)  # redis-cli adds the time of a slow command
     results = re.findall(rf"(.*?){SEPARATOR} (\d+)\n", printed, flags=re.S)
     assert len(results) == len(steps), f"the shell ended early:\n{printed}"
     # A command may fail only where the page shows its message.

@@ -16,7 +16,7 @@ qemu-aarch64 -L "$roots/sysroot" "$build/extended_test"
 unpack_tarball "$build" "$roots/arm64-tarball"
 emulator="qemu-aarch64 -cpu cortex-a53 -L /usr/aarch64-linux-gnu"
 cairn=$(wrapper arm64 "$emulator '$roots/arm64-tarball/bin/cairn'")
-export CAIRN_REQUEST_TIMEOUT=60s
+export CAIRN_REQUEST_TIMEOUT=60s CAIRN_SHARDS=1 # an emulated node is many times slower
 /usr/bin/python3 tests/portable/mixed_cluster.py "$1" "$cairn"
 large_pages=$(wrapper large-pages "$emulator -p 65536 '$roots/arm64-tarball/bin/cairn'")
 /usr/bin/python3 tests/docs/examples_test.py "$large_pages" quick-start
