@@ -550,7 +550,7 @@ static void compaction_leaves_room_after_runs(void **state)
     }
     assert_int_equal(compact_within(f->e, UINT64_MAX), ST_OK);
     engine_stats(f->e, &stats);
-    assert_int_equal(stats.files, 3);
+    assert_in_range(stats.files, 3, 4); /* ag, p, z; RocksDB 9 keeps the runs as they are: a, g, p, z */
     assert_all(f, "a=1 g=1 p=1 z=1");
 }
 
