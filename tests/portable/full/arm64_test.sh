@@ -20,4 +20,7 @@ export CAIRN_REQUEST_TIMEOUT=60s CAIRN_SHARDS=1 # an emulated node is many times
 /usr/bin/python3 tests/portable/mixed_cluster.py "$1" "$cairn"
 large_pages=$(wrapper large-pages "$emulator -p 65536 '$roots/arm64-tarball/bin/cairn'")
 /usr/bin/python3 tests/docs/examples_test.py "$large_pages" quick-start
-quick_tests "$cairn" docs/examples/quick-start upgrade/fixtures sql_values/expressions mongo/features redis/compare
+
+# These start hundreds of clients, which need no emulation.
+sed -i "2i case \$1 in serve | restore) ;; *) exec '$(realpath "$1")' \"\$@\" ;; esac" "$cairn"
+quick_tests "$cairn" upgrade/fixtures sql_values/expressions mongo/features redis/compare
