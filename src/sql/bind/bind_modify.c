@@ -5,10 +5,10 @@
 #include "sql/bind/bind_composite.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/bind_rows.h"
+#include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/view_triggers.h"
-#include "sql/storage/outdated.h"
 
 struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action)
 {

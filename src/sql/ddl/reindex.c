@@ -9,14 +9,14 @@
  * replacement's storage id to the index and removes the replacement. So the index answers queries and enforces uniqueness
  * all the while, and keeps its oid, by which constraints name it.
  *
- * An index that another version of ICU has made refuses writers (storage/outdated.h). If it enforces nothing, CONCURRENTLY
+ * An index that another version of ICU has made refuses writers (catalog/outdated.h). If it enforces nothing, CONCURRENTLY
  * makes it its own replacement, so that they can go on at once. If it is the primary key, the table is rewritten. */
 #include "base/mutation.h"
+#include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
-#include "sql/storage/outdated.h"
 
 struct reindex {
     bool concurrently, verbose;

@@ -12,9 +12,9 @@
 
 #include "scalar/value/scalar.h"
 #include "sql/catalog/old_snapshot.h"
+#include "sql/catalog/outdated.h"
 #include "sql/storage/across.h"
 #include "sql/storage/buckets.h"
-#include "sql/storage/outdated.h"
 #include "sql/storage/rules.h"
 #include "sql/storage/storage_internal.h"
 

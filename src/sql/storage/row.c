@@ -9,11 +9,11 @@
 #include "sql/bind/print.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/covering.h"
+#include "sql/catalog/outdated.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/table_group.h"
 #include "sql/storage/buckets.h"
-#include "sql/storage/outdated.h"
 #include "sql/storage/storage_internal.h"
 
 typedef const struct row_expression *expression_pointer;

@@ -6,8 +6,8 @@
  * Its other keys are columns. It is never unique or partial, and the planner does not use it. */
 #include "base/mutation.h"
 #include "scalar/value/array.h"
+#include "sql/catalog/outdated.h"
 #include "sql/storage/inverted.h"
-#include "sql/storage/outdated.h"
 #include "sql/storage/storage_internal.h"
 
 /* ---- from a row to its entries ---- */
@@ -113,6 +113,32 @@ static bool add_pending(void *ctx, const struct index_entry *entry)
     struct pending *addition = matters ? pending_find(upkeep->txn, entry->key) : NULL;
     if (addition != NULL) addition->is_entry = true;
     return true;
+}
+
+static void put_indexed_values(const struct relation *table, const struct index *index, const struct table_row *row,
+                               struct buf *out)
+{
+    buf_put_lp(out, row->key);
+    for (size_t i = 0; i < index->key_count; i++)
+        value_encode(table->columns[index->keys[i].column].type, row->values[index->keys[i].column], out);
+    for (size_t i = 0; i < index->included_count; i++)
+        value_encode(table->columns[index->included[i]].type, row->values[index->included[i]], out);
+}
+
+/* Under any version of ICU. In doubt, no. */
+static bool index_entry_stays(const struct relation *table, const struct index *index, const struct table_row *old_row,
+                              const struct table_row *new_row)
+{
+    if (old_row == NULL || new_row == NULL || index->predicate_sql != NULL) return false;
+    for (size_t i = 0; i < index->key_count; i++)
+        if (index->keys[i].column < 0) return false;
+    struct buf before = {0}, after = {0};
+    put_indexed_values(table, index, old_row, &before);
+    put_indexed_values(table, index, new_row, &after);
+    bool stays = bytes_equal(buf_view(&before), buf_view(&after));
+    buf_deinit(&before);
+    buf_deinit(&after);
+    return stays;
 }
 
 bool index_keep(struct sql_txn *txn, const struct relation *table, const struct index *index,

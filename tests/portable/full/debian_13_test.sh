@@ -18,4 +18,5 @@ grep -q 'libc6 .*GNU C Library' "$roots/run.log"
 cairn=$(wrapper_in_root "$root" /cairn/build/cairn)
 /usr/bin/python3 tests/portable/icu_test.py "$1" "$cairn"
 /usr/bin/python3 tests/portable/newer_rocksdb_test.py "$1" "$cairn"
-quick_tests "$cairn" upgrade sql sql_values sql_catalog redis mongo cql dynamo kafka files
+# Not upgrade/collated_keys, which writes to indexes that the ICU of Debian 12 has made.
+quick_tests "$cairn" upgrade/{fixtures,stored_sql,transcript} sql sql_values sql_catalog redis mongo cql dynamo kafka files
