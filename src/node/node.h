@@ -81,6 +81,7 @@ struct node_options {
     char backup_places
         [1024]; /* the directories and S3 endpoints that backups may use from this node, separated by commas */
     char password_dir[1024];        /* holds the files that subscriptions may take their passwords from */
+    char extension_dir[1024];       /* holds the control files and scripts of extensions */
     struct storage *backup_storage; /* the simulator's; NULL: real ones */
     /* All partitions of the default table have a leader and this node can serve. Once. May be NULL. */
     void (*ready)(void *ctx);

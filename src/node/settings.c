@@ -102,6 +102,8 @@ static const struct setting rows[] = {
      NODE(backup_places)},
     {"password-dir", NULL, "DIR", "none", "the directory whose files subscriptions may name as their password_file",
      SETTING_TEXT, false, NODE(password_dir)},
+    {"extension-dir", NULL, "DIR", "none", "the directory with the control files and SQL scripts of extensions",
+     SETTING_TEXT, false, NODE(extension_dir)},
     {"free-deleted-after", NULL, "TIME", NULL,
      "the space of a deleted file is freed after this time; a download that is under way puts it off", SETTING_DURATION,
      false, NODE(files.free_after_ns), NS_PER_S, 30ull * 24 * 3600 * NS_PER_S},

@@ -827,6 +827,7 @@ void shard_open_doors(struct shard *s)
                                      .cql_row_at = cql_row_at,
                                      .check_item = dynamo_check_item,
                                      .password_dir = n->options.password_dir,
+                                     .extension_dir = n->options.extension_dir,
                                      .clients_max = s->options.clients_max,
                                      .broadcast = signal_sql,
                                      .ctx = s};

@@ -78,6 +78,7 @@ def remove_data(cluster: Cluster) -> None:
                         "WHERE nspname !~ '^(pg_.*|information_schema|cairn|public)$'"):
         cairn("sql", f"DROP SCHEMA {schema} CASCADE")
     cairn("sql", "DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+    cairn("sql", "SELECT lo_unlink(oid) FROM pg_largeobject_metadata")
     cairn("query", "FLUSHALL")
     for line in cairn("bucket", "list")[1:]:
         cairn("bucket", "drop", line.split()[0], "--force")

@@ -7,7 +7,6 @@ After the line `-- accepted`, each statement must succeed on Cairn, whatever Pos
 `-- refused`, which comes last, Cairn must answer each statement with 0A000. Further arguments choose scripts by name.
 """
 # SPDX-License-Identifier: Apache-2.0
-import re
 import sys
 from pathlib import Path
 
@@ -16,6 +15,7 @@ import psycopg2
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster  # noqa: E402
 from postgres import Postgres  # noqa: E402
+from scripts import statements  # noqa: E402
 
 
 def connect(port):
@@ -35,12 +35,6 @@ def outcome(connection, statement):
         columns = [(column.name, column.type_code) for column in cursor.description or ()]
         rows = cursor.fetchall() if cursor.description is not None else []
         return (cursor.statusmessage, columns, repr(rows), connection.info.transaction_status), ""
-
-
-def statements(text):
-    lines = [line for line in text.splitlines() if not line.startswith("--")]
-    found = re.findall(r"((?:\$\$.*?\$\$|.)*?);\n", "\n".join(lines + [""]), re.DOTALL)
-    return [statement.strip() for statement in found if statement.strip()]
 
 
 def differences(script, ports, postgres_port):

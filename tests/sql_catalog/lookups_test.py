@@ -21,6 +21,8 @@ CREATE TABLE part (a serial CONSTRAINT same UNIQUE, b twin.pair);
 CREATE FUNCTION twin.noop() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
 CREATE CONSTRAINT TRIGGER late AFTER INSERT ON part FOR EACH ROW EXECUTE FUNCTION twin.noop();
 CREATE POLICY few ON part USING (a < 5);
+SELECT lo_from_bytea(5, 'a'), lo_from_bytea(6, 'b');
+COMMENT ON LARGE OBJECT 5 IS 'five';
 CREATE MATERIALIZED VIEW twin.kept AS SELECT a FROM part;
 CREATE TEMPORARY TABLE part (a int NOT NULL DEFAULT 2);
 """

@@ -1,9 +1,12 @@
 """Reads workloads/*.txt: what is written into a fixture, and how it is read back (README.md has the format)."""
 # SPDX-License-Identifier: Apache-2.0
+import os
 from dataclasses import dataclass
 from pathlib import Path
 
 ROUNDS = ("engine", "log")  # where the data of a round lies when the nodes are killed
+# For the nodes that run workloads. It is no option, as an earlier release would refuse that.
+os.environ["CAIRN_EXTENSION_DIR"] = str(Path(__file__).resolve().with_name("extensions"))
 
 
 @dataclass(frozen=True)

@@ -295,7 +295,6 @@ bool function_is_unsupported(const char *name)
                                              "ts_",
                                              "xml",
                                              "xpath",
-                                             "lo_",
                                              "txid_",
                                              "range_",
                                              "to_ascii",

@@ -45,6 +45,17 @@ void sql_error_hint(struct sql_error *error, const char *format, ...)
     va_end(arguments);
 }
 
+void sql_error_context(struct sql_error *error, const char *format, ...)
+{
+    size_t used = strlen(error->context);
+    if (used + 16 > sizeof error->context) return;
+    if (used > 0) error->context[used++] = '\n';
+    va_list arguments;
+    va_start(arguments, format);
+    format_field(error->context + used, sizeof error->context - used, format, arguments);
+    va_end(arguments);
+}
+
 enum error_class sql_error_class(const struct sql_error *error)
 {
     if (strcmp(error->sqlstate, "40003") == 0) return ERROR_OUTCOME_UNKNOWN;

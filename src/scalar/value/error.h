@@ -21,10 +21,13 @@ struct sql_error {
     char message[512];
     char detail[512];
     char hint[256];
-    char context[256];
+    char context[1024];        /* one line for each thing that was under way, the innermost first */
+    char internal_query[512];  /* a statement that is not the client's, such as one of a function */
+    int32_t internal_position; /* as `position`, in that */
     char schema[SQL_NAME_MAX + 1];
     char table[SQL_NAME_MAX + 1];
     char column[SQL_NAME_MAX + 1];
+    char data_type[SQL_NAME_MAX + 1];
     char constraint[SQL_NAME_MAX + 1];
     char routine[24]; /* the function of PostgreSQL that raises this error, where drivers tell errors apart by it */
 };
@@ -34,6 +37,9 @@ void sql_error_set(struct sql_error *error, const char *sqlstate, const char *fo
     __attribute__((format(printf, 3, 4)));
 void sql_error_detail(struct sql_error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void sql_error_hint(struct sql_error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Adds a line to the context. */
+void sql_error_context(struct sql_error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 static inline bool sql_failed(void) { return false; }
 

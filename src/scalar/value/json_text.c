@@ -1,6 +1,9 @@
 /* json_text.c - parses and prints JSON text (RFC 8259), with exact numbers.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <ctype.h>
+
 #include "base/hex.h"
+#include "base/status.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/scalar.h"
@@ -26,13 +29,47 @@ static void skip_space(struct parser *parser)
     for (int c = peek(parser); c == ' ' || c == '\n' || c == '\t' || c == '\r'; c = peek(parser)) parser->at++;
 }
 
-static bool fail_syntax(struct parser *parser)
+static bool is_in_word(int c) { return c >= 0x80 || c == '_' || isalnum(c); }
+
+/* A word, a string or one character. */
+static struct bytes token_at(const struct parser *parser)
+{
+    struct bytes rest = utf8_clip(text_from(parser->text, MIN(parser->at, parser->text.n)), 100);
+    size_t length = rest.n > 0;
+    while (length < rest.n && (rest.p[0] == '"' ? length == 1 || rest.p[length - 1] != '"'
+                                                : is_in_word(rest.p[0]) && is_in_word(rest.p[length])))
+        length++;
+    return bytes_of(rest.p, length);
+}
+
+/* The line up to `end`, or its last part. */
+static void add_context(const struct parser *parser, size_t end)
+{
+    enum { SHOWN_BYTES_MAX = 49 };
+    struct bytes text = parser->text;
+    size_t line = 1, line_start = 0;
+    for (size_t i = 0; i < MIN(parser->at, end); i++) {
+        line += text.p[i] == '\n';
+        if (text.p[i] == '\n') line_start = i + 1;
+    }
+    size_t start = end - line_start > SHOWN_BYTES_MAX + 3 ? end - SHOWN_BYTES_MAX : line_start;
+    while (start < end && (text.p[start] & 0xc0) == 0x80) start++;
+    sql_error_context(parser->context->error, "JSON data, line %zu: %s%.*s%s", line, start > line_start ? "..." : "",
+                      (int)(end - start), end > 0 ? (const char *)text.p + start : "",
+                      end < text.n && text.p[end] != '\n' ? "..." : "");
+}
+
+static bool fail_syntax(struct parser *parser, const char *expected)
 {
     struct sql_error *error = parser->context->error;
+    struct bytes token = token_at(parser);
     sql_error_set(error, "22P02", "invalid input syntax for type json");
-    if (parser->at >= parser->text.n) return sql_detail(error, "The input string ended unexpectedly.");
-    struct bytes rest = utf8_clip(text_from(parser->text, parser->at), 20);
-    return sql_detail(error, "The text at \"%.*s\" is invalid.", SHOWN(rest));
+    add_context(parser, MIN(parser->at + token.n, parser->text.n));
+    if (token.n == 0) return sql_detail(error, "The input string ended unexpectedly.");
+    if (token.p[0] < ' ') return sql_detail(error, "Character with value 0x%02x must be escaped.", token.p[0]);
+    if (strchr("{}[],:\"-0123456789", token.p[0]) == NULL)
+        return sql_detail(error, "Token \"%.*s\" is invalid.", SHOWN(token));
+    return sql_detail(error, "Expected %s, but found \"%.*s\".", expected, SHOWN(token));
 }
 
 static bool read_hex4(struct bytes text, size_t at, uint32_t *out)
@@ -51,14 +88,14 @@ static bool scan_string(struct parser *parser, struct bytes *out)
 {
     size_t start = parser->at;
     *out = BYTES_LIT("\"\"");
-    if (!take(parser, '"')) return fail_syntax(parser);
+    if (!take(parser, '"')) return fail_syntax(parser, "string");
     for (; !take(parser, '"'); parser->at++) {
         uint32_t unused;
-        if (peek(parser) < ' ') return fail_syntax(parser);
+        if (peek(parser) < ' ') return fail_syntax(parser, "string");
         if (!take(parser, '\\')) continue;
         int c = peek(parser);
         if (c == 'u' ? !read_hex4(parser->text, parser->at + 1, &unused) : c <= 0 || strchr("\"\\/bfnrt", c) == NULL)
-            return fail_syntax(parser);
+            return fail_syntax(parser, "escape sequence");
     }
     *out = bytes_of(parser->text.p + start, parser->at - start);
     return true;
@@ -135,7 +172,7 @@ static bool parse_number(struct parser *parser)
         if (!take(parser, '+')) take(parser, '-');
         valid = take_digits(parser);
     }
-    if (!valid) return fail_syntax(parser);
+    if (!valid) return fail_syntax(parser, "JSON value");
     if (parser->writer == NULL) return true;
     struct value number;
     if (!numeric_parse(parser->context, bytes_of(parser->text.p + start, parser->at - start), &number)) return false;
@@ -147,7 +184,7 @@ static bool parse_constant(struct parser *parser, const char *word, enum json_ki
 {
     size_t length = strlen(word);
     if (parser->text.n - parser->at < length || memcmp(parser->text.p + parser->at, word, length) != 0)
-        return fail_syntax(parser);
+        return fail_syntax(parser, "JSON value");
     parser->at += length;
     if (parser->writer != NULL) jsonb_put_constant(parser->writer, kind);
     return true;
@@ -165,12 +202,12 @@ static bool parse_container(struct parser *parser, int depth)
     skip_space(parser);
     for (bool first = true; !take(parser, object ? '}' : ']'); first = false) {
         struct bytes key = {0};
-        if (!first && !take(parser, ',')) return fail_syntax(parser);
+        if (!first && !take(parser, ',')) return fail_syntax(parser, object ? "\",\" or \"}\"" : "\",\" or \"]\"");
         if (object) {
             skip_space(parser);
             if (!parse_string(parser, &key)) return false;
             skip_space(parser);
-            if (!take(parser, ':')) return fail_syntax(parser);
+            if (!take(parser, ':')) return fail_syntax(parser, "\":\"");
         }
         if (parser->writer != NULL) jsonb_member(parser->writer, key);
         if (!parse_value(parser, depth + 1)) return false;
@@ -203,7 +240,7 @@ static bool parse_value(struct parser *parser, int depth)
 bool jsonb_put_parsed(struct sql_context *context, struct jsonb_writer *writer, struct bytes text)
 {
     struct parser parser = {context, text, 0, writer};
-    return parse_value(&parser, 0) && (parser.at == text.n || fail_syntax(&parser));
+    return parse_value(&parser, 0) && (parser.at == text.n || fail_syntax(&parser, "end of input"));
 }
 
 bool json_validate(struct sql_context *context, struct bytes text) { return jsonb_put_parsed(context, NULL, text); }

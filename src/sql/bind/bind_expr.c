@@ -210,8 +210,11 @@ static struct expr *bind_array(struct binder *binder, const PgQuery__AArrayExpr 
                                           model.number ? typmod : modifier_of_element(typmod), syntax->location);
         return expr_make(binder->builder, &model, elements.items, elements.count);
     }
-    if (elements.count == 0)
-        return bind_fail(binder, syntax->location, "42P18", "cannot determine type of empty array");
+    if (elements.count == 0) {
+        bind_error(binder, syntax->location, "42P18", "cannot determine type of empty array");
+        sql_error_hint(binder->builder->error, "Explicitly cast to the desired type, for example ARRAY[]::integer[].");
+        return NULL;
+    }
     if (!bind_unify(binder, "ARRAY", elements.items, elements.count, &type, &model.typmod)) return NULL;
     model.type = model.number ? type : type_array_of(type);
     model.typmod = modifier_of_array(model.number ? modifier_of_element(model.typmod) : model.typmod);
@@ -491,6 +494,8 @@ static struct expr *bind_node(struct binder *binder, const PgQuery__Node *node)
 struct expr *bind_expr(struct binder *binder, const PgQuery__Node *node)
 {
     struct expr *expr = bind_shaped(binder, bind_node(binder, node));
+    if (expr != NULL && NODE_IS(node, FUNC_CALL) && (expr->kind == EXPR_CALL || expr->location < 0))
+        expr->location = node->func_call->location;
     return binder->notes == NULL ? expr : bind_note_expr(binder, node, expr);
 }
 

@@ -137,6 +137,11 @@ static const bool *assigned_columns(struct binder *binder, const struct relation
     return assigned;
 }
 
+static const char *generated_kind(const struct column *column)
+{
+    return column->identity != 0 ? "an identity column defined as GENERATED ALWAYS" : "a generated column";
+}
+
 bool bind_assignments(struct binder *binder, const struct from_item *table, PgQuery__Node **targets, size_t count,
                       struct expr_list *out)
 {
@@ -159,8 +164,10 @@ bool bind_assignments(struct binder *binder, const struct from_item *table, PgQu
         ASSERT(row != NULL);
         bind_note_changed_column(binder, relation->oid, position, false);
         bool is_default = NODE_IS(node, SET_TO_DEFAULT), part = target->n_indirection != 0;
-        if (!is_default && (column->generated_sql != NULL || column->identity == 'a'))
-            return bind_false(binder, -1, "428C9", "column \"%s\" can only be updated to DEFAULT", column->name);
+        if (!is_default && (column->generated_sql != NULL || column->identity == 'a')) {
+            bind_error(binder, -1, "428C9", "column \"%s\" can only be updated to DEFAULT", column->name);
+            return sql_detail(binder->builder->error, "Column \"%s\" is %s.", column->name, generated_kind(column));
+        }
         if (row[position] != table->columns.items[position].value && (!part || !in_parts[position]))
             return bind_false(binder, -1, "42601", "multiple assignments to same column \"%s\"", column->name);
         if (value == NULL)
@@ -255,6 +262,7 @@ static struct expr *bind_inserted_value(struct binder *binder, const struct inse
         (column->identity != 'a' || overriding == PG_QUERY__OVERRIDING_KIND__OVERRIDING_SYSTEM_VALUE))
         return bind_assign(binder, value, column->type, column->typmod, column->name);
     bind_error(binder, -1, "428C9", "cannot insert a non-DEFAULT value into column \"%s\"", column->name);
+    sql_error_detail(binder->builder->error, "Column \"%s\" is %s.", column->name, generated_kind(column));
     if (column->identity != 0) sql_error_hint(binder->builder->error, "Use OVERRIDING SYSTEM VALUE to override.");
     return NULL;
 }
@@ -518,9 +526,11 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
     if (table->view_barriers.count != 0)
         return bind_false(binder, -1, "0A000",
                           "ON CONFLICT DO UPDATE on a view with security_barrier is not supported");
-    if (syntax->infer == NULL)
-        return bind_false(binder, syntax->location, "42601",
-                          "ON CONFLICT DO UPDATE requires inference specification or constraint name");
+    if (syntax->infer == NULL) {
+        bind_error(binder, syntax->location, "42601",
+                   "ON CONFLICT DO UPDATE requires inference specification or constraint name");
+        return sql_hint(binder->builder->error, "For example, ON CONFLICT (column_name).");
+    }
     bind_depend_on(binder, table->relation)->updated = true;
     bind_note_view_write(binder, table, PLAN_UPDATE);
     PgQuery__Node **targets = table->view != NULL

@@ -5,6 +5,7 @@
 #include "scalar/value/scalar.h"
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/similar_columns.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
@@ -89,10 +90,18 @@ static const struct from_item *find_qualifier(struct binder *binder, const PgQue
     for (const struct scope *scope = binder->scope; scope != NULL; scope = scope->parent) {
         for (size_t i = 0; i < scope->item_count; i++) {
             const struct from_item *item = scope->items[i];
-            if ((item->name != NULL && strcmp(item->name, name) == 0) ||
-                (item->relation != NULL && strcmp(item->relation->name, name) == 0))
-                return bind_fail(binder, ref->location, "42P01",
-                                 "invalid reference to FROM-clause entry for table \"%s\"", name);
+            bool is_named = item->name != NULL && strcmp(item->name, name) == 0;
+            if (!is_named && (item->relation == NULL || strcmp(item->relation->name, name) != 0)) continue;
+            bind_error(binder, ref->location, "42P01", "invalid reference to FROM-clause entry for table \"%s\"", name);
+            if (!is_named && item->name != NULL)
+                sql_error_hint(binder->builder->error, "Perhaps you meant to reference the table alias \"%s\".",
+                               item->name);
+            else
+                sql_error_hint(
+                    binder->builder->error,
+                    "There is an entry for table \"%s\", but it cannot be referenced from this part of the query.",
+                    name);
+            return NULL;
         }
     }
     return bind_fail(binder, ref->location, "42P01", "missing FROM-clause entry for table \"%s\"", name);
@@ -214,8 +223,11 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
             if (strcmp(name, lacking[i]) == 0)
                 return bind_fail(binder, location, "0A000", "system column \"%s\" is not supported", name);
     }
-    if (qualifier != NULL) return bind_fail(binder, location, "42703", "column %s.%s does not exist", qualifier, name);
-    return bind_fail(binder, location, "42703", "column \"%s\" does not exist", name);
+    if (binder->builder->failed) return NULL;
+    if (qualifier != NULL) bind_error(binder, location, "42703", "column %s.%s does not exist", qualifier, name);
+    else bind_error(binder, location, "42703", "column \"%s\" does not exist", name);
+    hint_at_similar_columns(binder, qualifier, name);
+    return NULL;
 }
 
 static struct named_column resolve_bare_name(struct binder *binder, const PgQuery__ColumnRef *ref)

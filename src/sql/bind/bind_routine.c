@@ -263,9 +263,12 @@ bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, b
     match = matches[out->resolved.function - functions];
     const struct routine *routine = match.object->routine;
     if (match.ambiguous) return bind_false(binder, syntax->location, "42725", "function %s is not unique", name);
-    if (routine->is_procedure != is_call)
-        return bind_false(binder, syntax->location, "42809", "%s is %sa procedure",
-                          routine_signature(&binder->builder->context, match.object), is_call ? "not " : "");
+    if (routine->is_procedure != is_call) {
+        bind_error(binder, syntax->location, "42809", "%s is %sa procedure",
+                   routine_signature(&binder->builder->context, match.object), is_call ? "not " : "");
+        return sql_hint(binder->builder->error,
+                        is_call ? "To call a function, use SELECT." : "To call a procedure, use CALL.");
+    }
     if (routine->result == TYPE_TRIGGER)
         return bind_false(binder, syntax->location, "0A000", "trigger functions can only be called as triggers");
     struct note *note = bind_note(binder, syntax);

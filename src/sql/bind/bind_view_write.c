@@ -118,6 +118,8 @@ int bind_view_column(struct binder *binder, const struct from_item *table, size_
         if (expr_equal(binder->builder, table->columns.items[i].value, shown->value)) return (int)i;
     bind_error(binder, -1, "0A000", "cannot change column \"%s\" of view \"%s\"", shown->name,
                table->view->relation->name);
+    sql_error_detail(binder->builder->error,
+                     "View columns that are not columns of their base relation are not updatable.");
     return -1;
 }
 

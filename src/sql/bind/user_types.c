@@ -71,8 +71,10 @@ static bool check_domain(struct sql_context *context, uint32_t asked_oid, const 
     const struct column *base = &domain->columns[0];
     const struct relation *below = schema_domain(&context->txn->names, base->typmod);
     if (!sql_check_stack(error)) return false;
-    if (value->null && base->not_null)
-        return sql_fail(error, "23502", "domain %s does not allow null values", type_format(context, asked_oid, -1));
+    if (value->null && base->not_null) {
+        sql_error_set(error, "23502", "domain %s does not allow null values", type_format(context, asked_oid, -1));
+        return blame_domain(&context->txn->names, asked_oid, NULL, error);
+    }
     if (below != NULL ? !check_domain(context, asked_oid, below, is_explicit, value)
                       : !value_cast(context, base->type, base->type, base->typmod,
                                     is_explicit ? CAST_EXPLICIT : CAST_ASSIGNMENT, *value, value))
@@ -86,8 +88,7 @@ static bool check_domain(struct sql_context *context, uint32_t asked_oid, const 
         if (holds.null || holds.i != 0) continue;
         sql_error_set(error, "23514", "value for domain %s violates check constraint \"%s\"",
                       type_format(context, asked_oid, -1), checks[i].name);
-        snprintf(error->constraint, sizeof error->constraint, "%s", checks[i].name);
-        return false;
+        return blame_domain(&context->txn->names, asked_oid, checks[i].name, error);
     }
     return true;
 }

@@ -29,7 +29,8 @@ extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary
 
 /* Of sql/system, sql/session and sql/models. */
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
-    default_search_functions[], trigram_functions[], model_functions[], branch_functions[];
+    default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
+    extension_script_functions[];
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -106,6 +107,8 @@ static const struct function *tables[] = {
     added_json_populate_functions,
     added_pattern_functions,
     added_misc_functions,
+    large_object_functions,
+    extension_script_functions,
 };
 
 static const struct extension extensions[] = {

@@ -33,6 +33,8 @@ enum key_prefix {
     PREFIX_DEFAULTS,         /* + enum default_kind: see defaults.c */
     PREFIX_SUBSCRIPTION,     /* see subscription.c */
     PREFIX_DROPPED_DATABASE, /* + oid: see dropped_databases.c; in the table of the default database alone */
+    PREFIX_LARGE_OBJECT,     /* + oid: see storage/large_objects.c */
+    PREFIX_LARGE_PAGE,       /* + oid, page number: likewise */
 };
 
 struct catalog_key {

@@ -62,7 +62,8 @@ struct sql_engine_options {
     /* The rule for the items of a DynamoDB table; it passes any other table's rows. Fails with 23514. May be NULL. */
     bool (*check_item)(struct sql_txn *txn, const struct relation *table, const struct value *row,
                        struct arena *scratch, struct sql_error *err);
-    const char *password_dir; /* holds the files that subscriptions may name; NULL or empty: none */
+    const char *password_dir;  /* holds the files that subscriptions may name; NULL or empty: none */
+    const char *extension_dir; /* holds the files of extensions; NULL or empty: none */
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */
     void *ctx;
 };
@@ -97,6 +98,8 @@ struct sql_callbacks {
     bool (*inner_start)(struct inner_query *query, struct sql_error *err);
     bool (*inner_next)(struct inner_query *query, const struct value **out_row, struct sql_error *err); /* NULL: end */
     void (*inner_close)(struct inner_query *query);
+    /* Runs statements inside the running one, and discards their rows. */
+    bool (*run_script)(struct sql_txn *txn, struct bytes text, struct sql_error *err);
 
     /* session/. Starts to remove the counts of what was dropped (usage.h). It does not block. */
     void (*sweep_usage)(struct sql_engine *engine);

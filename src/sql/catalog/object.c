@@ -18,6 +18,7 @@
 
 #include "base/mem.h"
 #include "data/data.h"
+#include "sql/catalog/extensions.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/routine.h"
@@ -645,6 +646,24 @@ static void transfer_table_group(struct transfer *transfer, struct relation *obj
     NUMBER(object->move.placement.member_id);
 }
 
+static bool is_extension_member(const struct relation *object) { return object->extension_oid != 0; }
+static void transfer_membership(struct transfer *transfer, struct relation *object) { NUMBER(object->extension_oid); }
+
+static bool is_sql_extension(const struct relation *object) { return object->sql_extension != NULL; }
+
+static void transfer_sql_extension(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->sql_extension = ARENA_NEW(transfer->arena, struct sql_extension);
+    struct sql_extension *extension = object->sql_extension;
+    TEXT(extension->version);
+    NUMBER(extension->is_relocatable);
+    ARRAY(extension->dumped, extension->dumped_count);
+    for (size_t i = 0; i < extension->dumped_count; i++) {
+        NUMBER(extension->dumped[i].oid);
+        TEXT(extension->dumped[i].condition);
+    }
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -677,6 +696,8 @@ static const struct section {
     {'j', has_sinks_off, transfer_sinks_off},
     {'L', has_recipes, transfer_recipes},
     {'M', is_in_table_group, transfer_table_group},
+    {'e', is_extension_member, transfer_membership},
+    {'E', is_sql_extension, transfer_sql_extension},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

@@ -154,6 +154,7 @@ unsigned privileges_all_on(enum object_kind kind)
     case OBJECT_VIEW: return MAY_WRITE | MAY_TRUNCATE | MAY_REFERENCE | MAY_TRIGGER;
     case OBJECT_SEQUENCE: return MAY_READ | MAY_INSERT | MAY_UPDATE; /* MAY_INSERT is USAGE */
     case OBJECT_ROUTINE: return MAY_EXECUTE;
+    case OBJECT_LARGE: return MAY_READ | MAY_UPDATE;
     case OBJECT_NAMESPACE: return MAY_USE_SCHEMA | MAY_CREATE;
     default: return 0;
     }

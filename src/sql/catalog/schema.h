@@ -50,6 +50,7 @@ enum object_kind {
     OBJECT_COMPOSITE = 'c', /* has columns alone */
     OBJECT_EXTENSION = 'E', /* extensions.h */
     OBJECT_PUBLICATION = 'U', /* publication.h */
+    OBJECT_LARGE = 'B',       /* storage/large_objects.h; it is in no view */
     OBJECT_VIRTUAL = 'x',     /* a relation whose rows a function computes: pg_catalog and the like */
 };
 
@@ -308,6 +309,9 @@ struct relation {
     uint32_t identity_index_oid;
     /* From cluster version 3, how often a table got new storage for these reasons. Any other change of storage keeps its rows. */
     uint32_t truncations, loads;
+
+    uint32_t extension_oid;              /* of the extension that it is a member of, or 0 */
+    struct sql_extension *sql_extension; /* of OBJECT_EXTENSION; NULL: it is built in */
 
     struct sequence sequence;
     struct collation_definition collation;

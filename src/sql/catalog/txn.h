@@ -60,6 +60,7 @@ struct sql_txn {
     struct routine_session *routines; /* procedure/'s own; NULL until a routine runs */
     struct buf sequences;             /* see sequence.c */
     uint32_t last_sequence;
+    uint32_t creating_extension;          /* the oid of the one whose script is running, or 0 */
     unsigned open_handlers;               /* blocks of any running routine that would catch an error */
     const struct relation *computed_view; /* the continuous view that may call functions now; or NULL */
 

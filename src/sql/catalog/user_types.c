@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/user_types.h"
 
+#include <stdio.h>
+
 #include "scalar/value/added_types.h"
 #include "scalar/value/type_io.h"
 #include "sql/catalog/extensions.h"
@@ -114,4 +116,14 @@ uint32_t domain_collation(struct sql_names *names, int32_t modifier)
 {
     const struct relation *domain = schema_domain(names, modifier % 2 != 0 ? modifier_of_element(modifier) : modifier);
     return domain != NULL ? domain->columns[0].collation : 0;
+}
+
+bool blame_domain(struct sql_names *names, uint32_t oid, const char *constraint, struct sql_error *err)
+{
+    const struct relation *domain = schema_object(names, oid);
+    const char *schema = domain != NULL ? schema_namespace_name(names, domain->namespace_oid) : NULL;
+    snprintf(err->schema, sizeof err->schema, "%s", schema != NULL ? schema : "");
+    snprintf(err->data_type, sizeof err->data_type, "%s", domain != NULL ? domain->name : "");
+    snprintf(err->constraint, sizeof err->constraint, "%s", constraint != NULL ? constraint : "");
+    return false;
 }

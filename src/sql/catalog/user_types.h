@@ -47,4 +47,7 @@ bool column_has_type_of(const struct column *column, const struct relation *obje
 /* The expression for a column that is given no value, or NULL. That of a domain must be checked even if it is NULL. */
 const char *column_default_sql(struct sql_names *names, const struct column *column);
 
+/* Names the domain and, if not NULL, its constraint in the error's fields. Returns false. */
+bool blame_domain(struct sql_names *names, uint32_t oid, const char *constraint, struct sql_error *err);
+
 #endif

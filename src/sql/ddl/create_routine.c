@@ -8,6 +8,7 @@
 #include "sql/bind/routine_body.h"
 #include "sql/catalog/links.h"
 #include "sql/catalog/setting_rights.h"
+#include "sql/ddl/extension.h"
 #include "sql/ddl/grants.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/routine.h"
@@ -351,7 +352,12 @@ bool routine_define(struct ddl *ddl, struct relation *object, bool replace)
         names, ddl->arena, schema_namespace_name(names, object->namespace_oid), object->name, types, count);
     if (old != NULL && !replace)
         return sql_fail(ddl->err, "42723", "function \"%s\" already exists with same argument types", object->name);
-    return (old == NULL || take_place_of(ddl, object, old)) && routine_store(ddl, object);
+    if (old != NULL) object->extension_oid = old->extension_oid;
+    if (old == NULL || (extension_may_reuse(ddl, old) && take_place_of(ddl, object, old)))
+        return routine_store(ddl, object);
+    return strcmp(ddl->err->sqlstate, "42P13") == 0 &&
+           sql_hint(ddl->err, "Use DROP %s %s first.", old->routine->is_procedure ? "PROCEDURE" : "FUNCTION",
+                    routine_signature(&ddl->txn->context, old));
 }
 
 bool create_routine(struct ddl *ddl, const PgQuery__CreateFunctionStmt *node)

@@ -326,7 +326,7 @@ static bool begin_table(struct ddl *ddl, const PgQuery__RangeVar *name, bool if_
 {
     uint32_t namespace_oid;
     *out = NULL;
-    if (!ddl_creation_namespace(ddl, name, &namespace_oid)) return false;
+    if (!ddl_creation_namespace(ddl, name, &namespace_oid)) return sql_at(ddl->err, name->location);
     if (if_not_exists && ddl_already_there(ddl, namespace_oid, name->relname)) return true;
     struct relation *table = ddl_new(ddl, OBJECT_TABLE, namespace_oid, name->relname);
     if (table == NULL) return false;

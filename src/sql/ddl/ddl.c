@@ -1,5 +1,6 @@
 /* ddl.c - finds the code for a DDL statement; names, and temporary tables.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -10,6 +11,7 @@
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/grants.h"
+#include "sql/ddl/large_object_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/policy.h"
 #include "sql/ddl/prove.h"
@@ -87,6 +89,7 @@ struct relation *ddl_edit(struct ddl *ddl, uint32_t oid)
 
 bool ddl_store(struct ddl *ddl, struct relation *object)
 {
+    extension_adopt(ddl, object);
     prove_note_change(ddl, object->oid);
     return catalog_store(ddl->txn, object, ddl->err);
 }
@@ -120,6 +123,7 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_COLLATION: return "collation";
     case OBJECT_ROUTINE: return "function";
     case OBJECT_EXTENSION: return "extension";
+    case OBJECT_LARGE: return "large object";
     default: return "table";
     }
 }
@@ -170,8 +174,12 @@ static bool find_of_kind(struct ddl *ddl, const PgQuery__RangeVar *name, enum ob
     if (*out == NULL) return true;
     if ((*out)->cache == NULL)
         return sql_fail(ddl->err, "42501", "permission denied: \"%s\" is a system catalog", name->relname);
-    return kind == 0 || relation_shown_kind(*out) == kind ||
-           sql_fail(ddl->err, "42809", "\"%s\" is not a %s", name->relname, ddl_kind_name(kind));
+    if (kind == 0 || relation_shown_kind(*out) == kind) return true;
+    sql_error_set(ddl->err, "42809", "\"%s\" is not a %s", name->relname, ddl_kind_name(kind));
+    const char *actual = ddl_kind_name(relation_shown_kind(*out));
+    char *keyword = arena_strdup(ddl->arena, actual);
+    for (char *c = keyword; *c != 0; c++) *c = (char)toupper(*c);
+    return ddl->drops && sql_hint(ddl->err, "Use DROP %s to remove a %s.", keyword, actual);
 }
 
 bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, bool missing_ok,
@@ -211,7 +219,8 @@ bool ddl_find_column(struct ddl *ddl, const struct relation *table, const char *
 
 bool ddl_already_there(struct ddl *ddl, uint32_t namespace_oid, const char *name)
 {
-    if (schema_view_find(ddl->txn->names.view, namespace_oid, name) == NULL) return false;
+    const struct relation *holder = schema_view_find(ddl->txn->names.view, namespace_oid, name);
+    if (holder == NULL || !extension_may_reuse(ddl, holder)) return false;
     sql_txn_notice(ddl->txn, "NOTICE", namespace_oid == 0 ? "42P06" : "42P07", "%s \"%s\" already exists, skipping",
                    namespace_oid == 0 ? "schema" : "relation", name);
     return true;
@@ -498,6 +507,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
 {
     if (tag_of_idle_drop(node) != NULL) return tag_of_idle_drop(node);
     if (defines_collation(node)) return "CREATE COLLATION";
+    if (large_object_statement_tag(node) != NULL) return large_object_statement_tag(node);
     if (publication_statement_tag(node) != NULL) return publication_statement_tag(node);
     if (subscription_statement_tag(node) != NULL) return subscription_statement_tag(node);
     if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
@@ -522,6 +532,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return "CREATE TYPE";
     case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return "ALTER TYPE";
     case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return "CREATE EXTENSION";
+    case PG_QUERY__NODE__NODE_ALTER_EXTENSION_CONTENTS_STMT:
     case PG_QUERY__NODE__NODE_ALTER_EXTENSION_STMT: return "ALTER EXTENSION";
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return "CREATE DATABASE";
     case PG_QUERY__NODE__NODE_ALTER_DATABASE_STMT: return "ALTER DATABASE";
@@ -555,6 +566,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
     if (tag_of_idle_drop(node) != NULL) return true;
     if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
+    if (large_object_statement_tag(node) != NULL) return large_object_statement_run(ddl, node);
     if (publication_statement_tag(node) != NULL)
         return ddl_check_administrator(ddl) && publication_statement_run(ddl, node);
     if (subscription_statement_tag(node) != NULL) return subscription_statement_run(ddl, node);
@@ -578,6 +590,8 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return alter_enum(ddl, node->alter_enum_stmt);
     case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return create_extension(ddl, node->create_extension_stmt);
     case PG_QUERY__NODE__NODE_ALTER_EXTENSION_STMT: return update_extension(ddl, node->alter_extension_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_EXTENSION_CONTENTS_STMT:
+        return change_extension_members(ddl, node->alter_extension_contents_stmt);
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(ddl, node->createdb_stmt);
     case PG_QUERY__NODE__NODE_ALTER_DATABASE_STMT: return database_home_alter(ddl, node->alter_database_stmt);
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(ddl, node->dropdb_stmt);
@@ -618,8 +632,8 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
     bool ok = (txn->run->fresh && !database_is_cut_off(txn->database)) || catalog_refresh(txn, err);
     struct catalog_mark began = catalog_mark(txn);
     struct schema_view *before = ok ? schema_view_ref(txn->names.view) : NULL;
-    ok = ok && dispatch(&ddl, node) && cache_new_table(&ddl, node) && prove_changes(&ddl) &&
-         regions_finish_statement(&ddl, before, began);
+    ok = ok && dispatch(&ddl, node) && drop_incomplete_extensions(&ddl) && cache_new_table(&ddl, node) &&
+         prove_changes(&ddl) && regions_finish_statement(&ddl, before, began);
     schema_view_unref(before);
     ddl_end(&ddl);
     return ok;

@@ -251,9 +251,13 @@ bool create_enum(struct ddl *ddl, const PgQuery__CreateEnumStmt *node);
 bool alter_enum(struct ddl *ddl, const PgQuery__AlterEnumStmt *node);
 bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node);
 bool drop_database(struct ddl *ddl, const PgQuery__DropdbStmt *node);
+/* *out_part names the column, constraint or index, if that is meant. */
+bool find_commented(struct ddl *ddl, const PgQuery__CommentStmt *node, const struct relation **out,
+                    const char **out_part);
 bool comment_on(struct ddl *ddl, const PgQuery__CommentStmt *node);
 bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node);
 bool alter_owner(struct ddl *ddl, const PgQuery__AlterOwnerStmt *node);
+bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name);
 bool move_to_schema(struct ddl *ddl, const PgQuery__AlterObjectSchemaStmt *node);
 
 #endif

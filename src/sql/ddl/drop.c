@@ -4,6 +4,7 @@
  * Dependencies are not stored apart; the view finds them by links (catalog/links.h). Whoever makes an object depend on
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
 #include "sql/bind/routine_body.h"
+#include "sql/catalog/extensions.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/index_method.h"
@@ -34,7 +35,9 @@ const char *ddl_describe(struct ddl *ddl, const struct relation *object) { retur
 
 bool may_cascade(struct ddl *ddl, const char *target, const char *dependent, uint32_t owner_oid)
 {
-    if (is_listed(&ddl->dropping, owner_oid)) return true;
+    const struct relation *extension = extension_of(&ddl->txn->names, ddl_object(ddl, owner_oid));
+    if (is_listed(&ddl->dropping, owner_oid) || (extension != NULL && is_listed(&ddl->dropping, extension->oid)))
+        return true;
     if (ddl->cascade) {
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "drop cascades to %s", dependent);
         return true;
@@ -391,17 +394,35 @@ static bool drop_dependents(struct ddl *ddl, const struct relation *object)
     return true;
 }
 
+static bool drop_members(struct ddl *ddl, const struct relation *extension)
+{
+    if (extension->oid == ddl->txn->creating_extension)
+        return sql_fail(ddl->err, "55000", "cannot drop extension \"%s\" because it is being modified",
+                        extension->name);
+    size_t count;
+    const uint32_t *oids = extension_members(ddl, extension->oid, &count);
+    buf_put(&ddl->dropping, oids, count * sizeof *oids);
+    while (count-- > 0)
+        if (!sql_txn_poll(ddl->txn, ddl->err) || !drop_object(ddl, oids[count])) return false;
+    return true;
+}
+
 bool drop_object(struct ddl *ddl, uint32_t oid)
 {
     const struct relation *object = ddl_object(ddl, oid);
     if (object == NULL) return true;
     if (ddl->unchecked && !ddl_check_administrator(ddl)) return false;
     if (fiber_stack_left() < FIBER_STACK_BYTES / 4) return sql_fail(ddl->err, "54001", "stack depth limit exceeded");
+    if (!is_listed(&ddl->dropping, object->extension_oid) && !extension_lets_drop(ddl, object)) {
+        if (!ddl->cascade) return false;
+        buf_put(&ddl->dropping, &object->extension_oid, sizeof oid); /* for drop_incomplete_extensions */
+    }
     if (!ddl_check_nothing_pending(ddl, object, "DROP TABLE")) return false;
     if (object->kind == OBJECT_SEQUENCE) sequence_settle(ddl->txn, object);
     buf_put(&ddl->dropping, &oid, sizeof oid);
     return lock_for_drop(ddl, object) && policies_before_drop(ddl, object) && partitions_before_drop(ddl, object) &&
-           drop_dependents(ddl, object) && catalog_remove(ddl->txn, object, ddl->err) &&
+           drop_dependents(ddl, object) && (object->sql_extension == NULL || drop_members(ddl, object)) &&
+           catalog_remove(ddl->txn, object, ddl->err) &&
            (object->kind != OBJECT_TABLE || drop_owned_sequences(ddl, oid, 0));
 }
 
@@ -425,8 +446,9 @@ static bool find_index_to_drop(struct ddl *ddl, const PgQuery__RangeVar *name, b
     if (!ddl_check_owner(ddl, table)) return false;
     if (constraint == NULL || constraint->index_oid != index->oid || constraint->kind == CONSTRAINT_FOREIGN)
         return true;
-    return sql_fail(ddl->err, "2BP01", "cannot drop index %s because constraint %s on table %s requires it",
-                    index->name, constraint->name, table->name);
+    sql_error_set(ddl->err, "2BP01", "cannot drop index %s because constraint %s on table %s requires it", index->name,
+                  constraint->name, table->name);
+    return sql_hint(ddl->err, "You can drop constraint %s on table %s instead.", constraint->name, table->name);
 }
 
 /* *out stays 0 if it is missing and that is fine. */
@@ -486,7 +508,8 @@ bool drop_objects(struct ddl *ddl, const PgQuery__DropStmt *node)
     uint32_t *oids = ARENA_ARRAY(ddl->arena, uint32_t, node->n_objects);
     ddl->cascade = node->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
     for (size_t i = 0; i < node->n_objects; i++)
-        if (!find_to_drop(ddl, node, node->objects[i], &oids[i])) return false;
+        if (!find_to_drop(ddl, node, node->objects[i], &oids[i]) || !extension_lets_drop(ddl, ddl_object(ddl, oids[i])))
+            return false;
     buf_put(&ddl->dropping, oids, node->n_objects * sizeof *oids);
     add_partitions(ddl, 0);
     for (size_t i = 0; i < node->n_objects; i++)

@@ -12,13 +12,13 @@ static bool is_plpgsql(const char *name) { return strcmp(name, "plpgsql") == 0; 
 
 static bool check_version(struct ddl *ddl, const struct extension *extension, const char *version)
 {
-    if (strcmp(version, extension->version) == 0) return true;
+    if (version == NULL || strcmp(version, extension->version) == 0) return true;
     sql_error_set(ddl->err, "0A000", "version \"%s\" of extension \"%s\" is not supported", version, extension->name);
     return sql_hint(ddl->err, "The version that is built in is \"%s\".", extension->version);
 }
 
 /* Its types must not hide those that the schema has, nor be hidden by them. */
-static bool set_schema(struct ddl *ddl, struct relation *object, const char *schema)
+bool extension_store_in(struct ddl *ddl, struct relation *object, const char *schema)
 {
     uint32_t oid = OID_NAMESPACE_CATALOG;
     PgQuery__RangeVar name = ddl_name_of(NULL, 0);
@@ -33,35 +33,45 @@ static bool set_schema(struct ddl *ddl, struct relation *object, const char *sch
         if (type->extension != NULL && strcmp(type->extension, object->name) == 0 &&
             schema_view_find(ddl->txn->names.view, oid, type->name) != NULL)
             return sql_fail(ddl->err, "42710", "type \"%s\" already exists", type->name);
-    object->depends_on_count = 0;
-    uint32_t *added = OBJECT_APPEND(object, object->depends_on, object->depends_on_count);
-    *added = oid;
+    if (object->depends_on_count == 0)
+        object->depends_on = object_grow(object, NULL, object->depends_on_count++, sizeof oid);
+    object->depends_on[0] = oid;
     return ddl_store(ddl, object);
+}
+
+bool extension_is_installed(struct ddl *ddl, const char *name)
+{
+    return is_plpgsql(name) || schema_find_extension(&ddl->txn->names, name) != NULL;
+}
+
+bool install_extension(struct ddl *ddl, const struct extension_request *request)
+{
+    const struct extension *extension = extension_named(request->name);
+    if (extension == NULL) return install_sql_extension(ddl, request);
+    if (!check_version(ddl, extension, request->version) || !ddl_require_version_3(ddl, "CREATE EXTENSION") ||
+        !ddl_check_in_database(ddl, MAY_CREATE))
+        return false;
+    struct relation *object = ddl_new(ddl, OBJECT_EXTENSION, OID_NAMESPACE_EXTENSIONS, request->name);
+    if (object != NULL) object->comment = object_text(object, extension->comment);
+    return object != NULL && extension_store_in(ddl, object, request->schema);
 }
 
 bool create_extension(struct ddl *ddl, const PgQuery__CreateExtensionStmt *node)
 {
-    const char *name = node->extname, *schema = "";
-    if (is_plpgsql(name) || schema_find_extension(&ddl->txn->names, name) != NULL) {
-        if (!node->if_not_exists) return sql_fail(ddl->err, "42710", "extension \"%s\" already exists", name);
-        sql_txn_notice(ddl->txn, "NOTICE", "42710", "extension \"%s\" already exists, skipping", name);
+    struct extension_request request = {node->extname, ""};
+    if (extension_is_installed(ddl, request.name)) {
+        if (!node->if_not_exists) return sql_fail(ddl->err, "42710", "extension \"%s\" already exists", request.name);
+        sql_txn_notice(ddl->txn, "NOTICE", "42710", "extension \"%s\" already exists, skipping", request.name);
         return true;
     }
-    const struct extension *extension = extension_named(name);
-    if (extension == NULL) {
-        sql_error_set(ddl->err, "0A000", "extension \"%s\" is not available", name);
-        return sql_hint(ddl->err, "pg_available_extensions lists the extensions that are built in.");
-    }
+    if (ddl->txn->creating_extension != 0) return sql_unsupported(ddl->err, "nested CREATE EXTENSION");
     for (size_t i = 0; i < node->n_options; i++) {
         const PgQuery__DefElem *option = node->options[i]->def_elem;
-        if (strcmp(option->defname, "schema") == 0) schema = string_of(option->arg);
-        if (strcmp(option->defname, "new_version") == 0 && !check_version(ddl, extension, string_of(option->arg)))
-            return false;
+        if (strcmp(option->defname, "schema") == 0) request.schema = string_of(option->arg);
+        if (strcmp(option->defname, "new_version") == 0) request.version = string_of(option->arg);
+        request.cascade |= strcmp(option->defname, "cascade") == 0;
     }
-    if (!ddl_require_version_3(ddl, "CREATE EXTENSION") || !ddl_check_in_database(ddl, MAY_CREATE)) return false;
-    struct relation *object = ddl_new(ddl, OBJECT_EXTENSION, OID_NAMESPACE_EXTENSIONS, name);
-    if (object != NULL) object->comment = object_text(object, extension->comment);
-    return object != NULL && set_schema(ddl, object, schema);
+    return install_extension(ddl, &request);
 }
 
 bool ddl_find_extension(struct ddl *ddl, const char *name, bool missing_ok, const struct relation **out)
@@ -79,9 +89,14 @@ bool update_extension(struct ddl *ddl, const PgQuery__AlterExtensionStmt *node)
     const struct relation *object;
     if (!ddl_find_extension(ddl, node->extname, false, &object)) return false;
     const struct extension *extension = extension_named(node->extname);
-    if (node->n_options > 0 && !check_version(ddl, extension, string_of(node->options[0]->def_elem->arg))) return false;
+    const char *version = node->n_options > 0 ? string_of(node->options[0]->def_elem->arg) : NULL;
+    bool is_built_in = object->sql_extension == NULL, changed = false;
+    if (ddl->txn->creating_extension != 0) return sql_unsupported(ddl->err, "nested ALTER EXTENSION");
+    if (is_built_in ? !check_version(ddl, extension, version) : !update_sql_extension(ddl, object, version, &changed))
+        return false;
+    if (changed) return true;
     sql_txn_notice(ddl->txn, "NOTICE", "00000", "version \"%s\" of extension \"%s\" is already installed",
-                   extension->version, extension->name);
+                   is_built_in ? extension->version : object->sql_extension->version, object->name);
     return true;
 }
 
@@ -91,8 +106,9 @@ bool move_extension(struct ddl *ddl, const char *name, const char *schema)
     if (!ddl_find_extension(ddl, name, false, &found)) return false;
     const char *from = extension_schema(&ddl->txn->names, name);
     struct relation *object = ddl_edit(ddl, found->oid);
-    return object != NULL && catalog_refresh(ddl->txn, ddl->err) && set_schema(ddl, object, schema) &&
-           texts_move_extension(ddl, name, from, schema);
+    return object != NULL && catalog_refresh(ddl->txn, ddl->err) && extension_store_in(ddl, object, schema) &&
+           (found->sql_extension != NULL ? move_extension_members(ddl, found, schema)
+                                         : texts_move_extension(ddl, name, from, schema));
 }
 
 bool ddl_lock_extension(struct ddl *ddl, const char *name)

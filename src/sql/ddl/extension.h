@@ -13,6 +13,36 @@ bool ddl_find_extension(struct ddl *ddl, const char *name, bool missing_ok, cons
 /* Keeps others from dropping or moving the extension of this name, which may be NULL, until they can see its new user. */
 bool ddl_lock_extension(struct ddl *ddl, const char *name);
 
+struct extension_request {
+    const char *name;
+    const char *schema;  /* "": the default */
+    const char *version; /* NULL: the default */
+    bool cascade;
+    const struct extension_request *required_by; /* or NULL */
+};
+bool install_extension(struct ddl *ddl, const struct extension_request *request);
+bool extension_is_installed(struct ddl *ddl, const char *name);
+bool extension_store_in(struct ddl *ddl, struct relation *object, const char *schema);
+
+/* ---- extension_script.c ---- */
+
+bool install_sql_extension(struct ddl *ddl, const struct extension_request *request);
+bool update_sql_extension(struct ddl *ddl, const struct relation *extension, const char *version, bool *out_changed);
+
+/* ---- extension_members.c ---- */
+
+const uint32_t *extension_members(struct ddl *ddl, uint32_t extension_oid, size_t *out_count);
+void extension_adopt(struct ddl *ddl, struct relation *object); /* if it is new, and a script is running */
+/* For OR REPLACE and IF NOT EXISTS. A script must not build on an object that some other user has put in its way. */
+bool extension_may_reuse(struct ddl *ddl, const struct relation *object);
+bool extension_lets_drop(struct ddl *ddl, const struct relation *object); /* NULL passes */
+/* Drops those that have lost a member to CASCADE. This comes last, as the statement may still be at work on other members. */
+bool drop_incomplete_extensions(struct ddl *ddl);
+bool move_extension_members(struct ddl *ddl, const struct relation *extension, const char *schema);
+bool change_extension_members(struct ddl *ddl, const PgQuery__AlterExtensionContentsStmt *node);
+
+/* ---- the members of built-in extensions ---- */
+
 /* A name in stored text: of a function, an operator or a type, with its schema. */
 struct member_name {
     PgQuery__Node **schema; /* NULL: the message has no such name */

@@ -136,6 +136,16 @@ static bool is_on_column_of(const struct stored_grant *grant, struct stored_gran
            same_name(grant->grantor, of_table.grantor);
 }
 
+bool grants_apply(struct sql_txn *txn, struct relation *object, struct stored_grant grant, struct grant_change change,
+                  struct sql_error *err)
+{
+    grants_change(object, grant, change.add);
+    if (change.add) return check_limits(object, err);
+    for (size_t i = 0; i < object->grant_count; i++) /* revoke_dependents removes those that are left empty */
+        if (is_on_column_of(&object->grants[i], grant)) object->grants[i].privileges &= ~grant.privileges;
+    return revoke_dependents(txn, object, change.cascade, err);
+}
+
 static bool store_change(struct sql_txn *txn, const struct relation *object, struct stored_grant grant,
                          struct grant_change change, struct sql_error *err)
 {
@@ -143,28 +153,38 @@ static bool store_change(struct sql_txn *txn, const struct relation *object, str
         !sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock(txn, object, DATA_EXCLUSIVE, err))
         return false;
     struct relation *copy = object_copy(object);
-    grants_change(copy, grant, change.add);
-    for (size_t i = 0; !change.add && i < copy->grant_count;
-         i++) /* revoke_dependents removes those that are left empty */
-        if (is_on_column_of(&copy->grants[i], grant)) copy->grants[i].privileges &= ~grant.privileges;
-    bool ok = (change.add ? check_limits(copy, err) : revoke_dependents(txn, copy, change.cascade, err)) &&
-              catalog_store(txn, copy, err);
+    bool ok = grants_apply(txn, copy, grant, change, err) && catalog_store(txn, copy, err);
     object_unref(copy);
     return ok;
+}
+
+/* The grant has no privileges if there is nothing to change. */
+static bool grant_for(struct sql_txn *txn, const char *grantee, struct grant_change change, struct stored_grant *out,
+                      struct sql_error *err)
+{
+    *out = (struct stored_grant){privileges_role_id(txn, grantee), grantee, grant_change_bits(change), change.grantor,
+                                 change.column};
+    if (*grantee == 0 && change.add && change.option)
+        return sql_fail(err, "0LP01", "grant options can only be granted to roles");
+    if (*grantee == 0 || out->role_id != 0) return true;
+    out->privileges = 0; /* without users, the one that logged in is no role, and may do everything */
+    return strcmp(grantee, sql_settings_get(txn->settings, "cairn.login", NULL)) == 0 ||
+           sql_fail(err, "42704", "role \"%s\" does not exist", grantee);
+}
+
+bool grants_change_edited(struct sql_txn *txn, struct relation *object, const char *grantee, struct grant_change change,
+                          struct sql_error *err)
+{
+    struct stored_grant grant;
+    return grant_for(txn, grantee, change, &grant, err) && grants_apply(txn, object, grant, change, err);
 }
 
 bool grants_change_stored(struct sql_txn *txn, uint32_t oid, const char *grantee, struct grant_change change,
                           struct sql_error *err)
 {
     const struct relation *object = schema_object(&txn->names, oid);
-    struct stored_grant grant = {privileges_role_id(txn, grantee), grantee, grant_change_bits(change), change.grantor,
-                                 change.column};
-    if (*grantee == 0 && change.add && change.option)
-        return sql_fail(err, "0LP01", "grant options can only be granted to roles");
-    if (*grantee != 0 &&
-        grant.role_id == 0) /* without users, the one that logged in is no role, and may do everything */
-        return strcmp(grantee, sql_settings_get(txn->settings, "cairn.login", NULL)) == 0 ||
-               sql_fail(err, "42704", "role \"%s\" does not exist", grantee);
+    struct stored_grant grant;
+    if (!grant_for(txn, grantee, change, &grant, err)) return false;
     size_t at = find_grant(object, grant);
     unsigned held = at < object->grant_count ? object->grants[at].privileges : 0;
     for (size_t i = 0; i < object->grant_count; i++)

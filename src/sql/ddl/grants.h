@@ -22,6 +22,11 @@ bool grants_begin_change(struct sql_txn *txn, const struct relation *object, con
 /* The grantee "" is PUBLIC. Does nothing if that would change nothing. */
 bool grants_change_stored(struct sql_txn *txn, uint32_t oid, const char *grantee, struct grant_change change,
                           struct sql_error *err);
+/* The same for an object that the caller stores, by the grantee's name or by its grant. */
+bool grants_change_edited(struct sql_txn *txn, struct relation *object, const char *grantee, struct grant_change change,
+                          struct sql_error *err);
+bool grants_apply(struct sql_txn *txn, struct relation *object, struct stored_grant grant, struct grant_change change,
+                  struct sql_error *err);
 unsigned grant_change_bits(struct grant_change change); /* that it sets or clears */
 bool grants_revoke_all(struct sql_txn *txn, uint32_t oid, const char *role, struct sql_error *err);
 /* Removes the default privileges and the grants on this database that name the role. */

@@ -69,9 +69,13 @@ bool index_set_class(struct ddl *ddl, struct relation *table, const struct index
         key->operator_class = class.is_default ? NULL : object_text(table, name);
         return ddl_lock_extension(ddl, class.extension);
     }
-    if (name == NULL)
-        return sql_fail(ddl->err, "42704", "data type %s has no default operator class for access method \"%s\"",
-                        type_format(&context, key->type, -1), method);
+    if (name == NULL) {
+        sql_error_set(ddl->err, "42704", "data type %s has no default operator class for access method \"%s\"",
+                      type_format(&context, key->type, -1), method);
+        return sql_hint(
+            ddl->err,
+            "You must specify an operator class for the index or define a default operator class for the data type.");
+    }
     if (class_exists(ddl, index->method, name))
         return sql_fail(ddl->err, "42804", "operator class \"%s\" does not accept data type %s", name,
                         type_format(&context, key->type, -1));

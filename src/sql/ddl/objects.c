@@ -75,7 +75,10 @@ bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node)
 {
     const char *name = *node->schemaname != 0 ? node->schemaname : ddl_role_name(ddl->txn, node->authrole);
     if (!ddl_check_in_database(ddl, MAY_CREATE)) return false;
-    if (strncmp(name, "pg_", 3) == 0) return sql_fail(ddl->err, "42939", "unacceptable schema name \"%s\"", name);
+    if (strncmp(name, "pg_", 3) == 0) {
+        sql_error_set(ddl->err, "42939", "unacceptable schema name \"%s\"", name);
+        return sql_detail(ddl->err, "The prefix \"pg_\" is reserved for system schemas.");
+    }
     if (node->if_not_exists && ddl_already_there(ddl, 0, name)) return true;
     if (schema_find_namespace(&ddl->txn->names, name) != 0)
         return sql_fail(ddl->err, "42P06", "schema \"%s\" already exists", name);
@@ -170,7 +173,7 @@ static bool define_view(struct ddl *ddl, const PgQuery__ViewStmt *node, const st
                                                : NULL;
     if (old != NULL && old->kind != OBJECT_VIEW)
         return sql_fail(ddl->err, "42809", "\"%s\" is not a view", name.relname);
-    if (!ddl_check_owner(ddl, old)) return false;
+    if (!ddl_check_owner(ddl, old) || (old != NULL && !extension_may_reuse(ddl, old))) return false;
     struct relation *view = old != NULL ? ddl_edit(ddl, old->oid)
                                         : ddl_new(ddl, OBJECT_VIEW, namespace_oid, name.relname);
     if (view == NULL || !renew_domains(ddl, view, description)) return false;
@@ -329,8 +332,8 @@ bool drop_database(struct ddl *ddl, const PgQuery__DropdbStmt *node)
 
 /* ---- comments ---- */
 
-static bool find_commented(struct ddl *ddl, const PgQuery__CommentStmt *node, const struct relation **out,
-                           const char **out_part)
+bool find_commented(struct ddl *ddl, const PgQuery__CommentStmt *node, const struct relation **out,
+                    const char **out_part)
 {
     const PgQuery__Node *target = node->object;
     if (node->objtype == OBJECT_TYPE(SCHEMA)) {

@@ -5,6 +5,7 @@
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/ddl/grants.h"
+#include "sql/ddl/large_object_ddl.h"
 #include "sql/ddl/routine.h"
 #include "sql/storage/as_owner.h"
 
@@ -117,9 +118,15 @@ void object_take_owner_of(struct relation *object, const struct relation *from)
     set_owner(object, from->owner, grant != NULL ? grant->role_id : 0);
 }
 
-static bool is_owned_by(const struct relation *object, const char *role)
+bool object_is_owned_by(const struct relation *object, const char *role)
 {
     return object->owner != NULL && strcmp(object->owner, role) == 0;
+}
+
+void object_set_owner(struct ddl *ddl, struct relation *object, const char *name)
+{
+    uint64_t role_id = privileges_role_id(ddl->txn, name);
+    set_owner(object, role_id != 0 ? name : NULL, privileges_role_administers(ddl->txn, name) ? 0 : role_id);
 }
 
 /* A name that is no role stands for the administrators. */
@@ -130,7 +137,7 @@ static bool give(struct ddl *ddl, uint32_t oid, const char *name)
     if (current == NULL || (role_id == 0 && current->owner == NULL)) return true;
     struct relation *object = ddl_edit(ddl, oid);
     if (object == NULL) return false;
-    set_owner(object, role_id != 0 ? name : NULL, privileges_role_administers(ddl->txn, name) ? 0 : role_id);
+    object_set_owner(ddl, object, name);
     if (object->routine != NULL) {
         object->routine->owner = object_text(object, name);
         object->routine->owner_role = role_id;
@@ -170,9 +177,10 @@ static bool fail_unknown(struct ddl *ddl, const char *role)
     return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", role);
 }
 
-bool object_change_owner(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec *role)
+bool object_choose_owner(struct ddl *ddl, const struct relation *object, const PgQuery__RoleSpec *role,
+                         const char **out)
 {
-    const struct relation *object = ddl_object(ddl, oid);
+    *out = NULL;
     const char *name = ddl_role_name(ddl->txn, role);
     if (role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) return fail_unknown(ddl, name);
     if (!is_known(ddl, name)) { /* dumps name the roles of the server that they come from */
@@ -186,10 +194,18 @@ bool object_change_owner(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec 
     }
     if (ddl_cluster_version(ddl) < CLUSTER_VERSION_3) return true;
     const struct relation *table = ddl_object(ddl, object->sequence.owner_oid);
-    if (table != NULL && !is_owned_by(table, name) && (table->owner != NULL || privileges_role_id(ddl->txn, name) != 0))
+    if (table != NULL && !object_is_owned_by(table, name) &&
+        (table->owner != NULL || privileges_role_id(ddl->txn, name) != 0))
         return sql_fail(ddl->err, "0A000", "cannot change owner of sequence \"%s\", which belongs to table \"%s\"",
                         object->name, table->name);
-    return (is_owned_by(object, name) || check_can_give(ddl, object, name)) && give(ddl, oid, name);
+    *out = name;
+    return object_is_owned_by(object, name) || check_can_give(ddl, object, name);
+}
+
+bool object_change_owner(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec *role)
+{
+    const char *name;
+    return object_choose_owner(ddl, ddl_object(ddl, oid), role, &name) && (name == NULL || give(ddl, oid, name));
 }
 
 /* ---- REASSIGN OWNED and DROP OWNED ---- */
@@ -224,10 +240,11 @@ bool reassign_owned(struct ddl *ddl, const PgQuery__ReassignOwnedStmt *node)
     const uint32_t *oids = all_objects(ddl, &count);
     for (size_t r = 0; r < node->n_roles; r++) {
         const char *from = ddl_role_name(ddl->txn, node->roles[r]->role_spec);
-        if (!check_old_owner(ddl, from) || !check_role(ddl, to)) return false;
+        if (!check_old_owner(ddl, from) || !check_role(ddl, to) || !large_objects_leave_role(ddl, from, to))
+            return false;
         for (size_t i = 0; i < count; i++) {
             const struct relation *object = ddl_object(ddl, oids[i]);
-            if (object != NULL && is_owned_by(object, from) &&
+            if (object != NULL && object_is_owned_by(object, from) &&
                 (!ddl_check_owner(ddl, object) || !give(ddl, oids[i], to)))
                 return false;
         }
@@ -257,7 +274,7 @@ static bool drop_owned_by(struct ddl *ddl, const char *role)
     const uint32_t *oids = all_objects(ddl, &count);
     for (size_t i = 0; i < count; i++) {
         const struct relation *object = ddl_object(ddl, oids[i]);
-        if (!is_owned_by(object, role)) continue;
+        if (!object_is_owned_by(object, role)) continue;
         if (!ddl_check_owner(ddl, object)) return false;
         buf_put(&ddl->dropping, &oids[i], sizeof oids[i]);
     }
@@ -269,7 +286,7 @@ static bool drop_owned_by(struct ddl *ddl, const char *role)
                                                        : grants_revoke_all(ddl->txn, oids[i], role, ddl->err)))
             return false;
     }
-    return grants_forget_defaults(ddl->txn, role, ddl->err);
+    return large_objects_leave_role(ddl, role, NULL) && grants_forget_defaults(ddl->txn, role, ddl->err);
 }
 
 bool drop_owned(struct ddl *ddl, const PgQuery__DropOwnedStmt *node)

@@ -22,6 +22,11 @@ void object_take_creator(struct ddl *ddl, struct relation *object); /* of a new 
 void object_take_owner_of(struct relation *object, const struct relation *from);
 /* OWNER TO. It does nothing below cluster version 3. */
 bool object_change_owner(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec *role);
+/* Its two steps, for an object that is in no view. *out is NULL if the owner stays. */
+bool object_choose_owner(struct ddl *ddl, const struct relation *object, const PgQuery__RoleSpec *role,
+                         const char **out);
+void object_set_owner(struct ddl *ddl, struct relation *object, const char *name);
+bool object_is_owned_by(const struct relation *object, const char *role);
 bool reassign_owned(struct ddl *ddl, const PgQuery__ReassignOwnedStmt *node);
 bool drop_owned(struct ddl *ddl, const PgQuery__DropOwnedStmt *node);
 

@@ -139,9 +139,17 @@ static bool check_parent(struct ddl *ddl, const struct relation *parent)
             while (k < index->key_count &&
                    (index->keys[k].column != partition_key_column(parent, i) || index->keys[k].sort_key_version != 0))
                 k++;
-            if (k == index->key_count)
-                return sql_fail(ddl->err, "0A000",
-                                "unique constraint on partitioned table must include all partitioning columns");
+            if (k < index->key_count) continue;
+            const char *kind = index->primary ? "PRIMARY KEY" : "UNIQUE";
+            size_t column = (size_t)partition_key_column(parent, i);
+            sql_error_set(ddl->err, "0A000",
+                          "unique constraint on partitioned table must include all partitioning columns");
+            if (column >= parent->column_count)
+                return sql_detail(ddl->err, "%s constraints cannot be used when partition keys include expressions.",
+                                  kind);
+            return sql_detail(ddl->err,
+                              "%s constraint on table \"%s\" lacks column \"%s\" which is part of the partition key.",
+                              kind, parent->name, parent->columns[column].name);
         }
     }
     return true;

@@ -7,7 +7,7 @@
 #include "sql/ddl/publication_ddl.h"
 #include "sql/ddl/types.h"
 
-static bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
+bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
 {
     if (!found->temporary && !ddl_check_privilege(ddl, ddl_object(ddl, namespace_oid), MAY_CREATE)) return false;
     struct relation *object = ddl_edit(ddl, found->oid);

@@ -25,7 +25,8 @@ static bool check_type_can_change(struct ddl *ddl, const struct relation *table,
                         "cannot alter type of a column used by a publication's row filter or column list");
     if (view != NULL) {
         sql_error_set(ddl->err, "0A000", "cannot alter type of a column used by a view or rule");
-        return sql_detail(ddl->err, "View %s depends on column \"%s\".", view->name, table->columns[position].name);
+        return sql_detail(ddl->err, "rule _RETURN on %s depends on column \"%s\"", ddl_describe(ddl, view),
+                          table->columns[position].name);
     }
     for (size_t i = 0; i < table->column_count; i++) {
         bool used;

@@ -3,6 +3,7 @@
 #include "sql/ddl/routine.h"
 
 #include "sql/catalog/privileges.h"
+#include "sql/ddl/extension.h"
 #include "sql/ddl/grants.h"
 #include "sql/ddl/owners.h"
 
@@ -56,8 +57,8 @@ static bool takes(const struct routine *routine, const uint32_t *types, size_t c
 }
 
 /* *out is NULL if it is missing and that is fine. */
-static bool find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__ObjectWithArgs *syntax,
-                         bool missing_ok, const struct relation **out)
+bool ddl_find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__ObjectWithArgs *syntax, bool missing_ok,
+                      const struct relation **out)
 {
     PgQuery__RangeVar name = ddl_name_of(syntax->objname, syntax->n_objname);
     uint32_t *types = ARENA_ARRAY(ddl->arena, uint32_t, syntax->n_objargs + 1);
@@ -77,8 +78,10 @@ static bool find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuer
     for (size_t i = 0; i < count; i++) {
         if (!syntax->args_unspecified && !takes(objects[i]->routine, types, syntax->n_objargs)) continue;
         if (*out == NULL) *out = objects[i];
-        else if ((*out)->namespace_oid == objects[i]->namespace_oid)
-            return sql_fail(ddl->err, "42725", "%s name \"%s\" is not unique", kind, name.relname);
+        else if ((*out)->namespace_oid == objects[i]->namespace_oid) {
+            sql_error_set(ddl->err, "42725", "%s name \"%s\" is not unique", kind, name.relname);
+            return sql_hint(ddl->err, "Specify the argument list to select the %s unambiguously.", kind);
+        }
     }
     if (*out == NULL && missing_ok)
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "%s %s() does not exist, skipping", kind, name.relname);
@@ -96,8 +99,8 @@ static bool find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuer
 static struct relation *edit_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__ObjectWithArgs *syntax)
 {
     const struct relation *found;
-    return find_routine(ddl, type, syntax, false, &found) && ddl_check_owner(ddl, found) ? ddl_edit(ddl, found->oid)
-                                                                                         : NULL;
+    return ddl_find_routine(ddl, type, syntax, false, &found) && ddl_check_owner(ddl, found) ? ddl_edit(ddl, found->oid)
+                                                                                             : NULL;
 }
 
 static bool edit_listed_trigger(struct ddl *ddl, const PgQuery__List *names, bool missing_ok,
@@ -124,11 +127,13 @@ static bool run_drop(struct ddl *ddl, const PgQuery__DropStmt *node)
     }
     for (size_t i = 0; i < node->n_objects; i++) {
         const struct relation *object;
-        if (!find_routine(ddl, node->remove_type, node->objects[i]->object_with_args, node->missing_ok, &object) ||
-            !ddl_check_owner(ddl, object))
+        if (!ddl_find_routine(ddl, node->remove_type, node->objects[i]->object_with_args, node->missing_ok, &object) ||
+            !ddl_check_owner(ddl, object) || !extension_lets_drop(ddl, object))
             return false;
-        if (object != NULL && object->routine->step_oid != 0 && node->remove_type == OBJECT_TYPE(FUNCTION))
-            return sql_fail(ddl->err, "42809", "\"%s\" is an aggregate function", object->name);
+        if (object != NULL && object->routine->step_oid != 0 && node->remove_type == OBJECT_TYPE(FUNCTION)) {
+            sql_error_set(ddl->err, "42809", "\"%s\" is an aggregate function", object->name);
+            return sql_hint(ddl->err, "Use DROP AGGREGATE to drop aggregate functions.");
+        }
         if (object != NULL) buf_put(&ddl->dropping, &object->oid, sizeof object->oid);
     }
     for (size_t i = 0, count = BUF_COUNT(ddl->dropping, uint32_t); i < count; i++)
@@ -160,7 +165,7 @@ static bool run_alter(struct ddl *ddl, const PgQuery__AlterFunctionStmt *node)
 }
 
 /* A NULL schema or name stays as it is. */
-static bool move_routine(struct ddl *ddl, struct relation *object, const char *schema, const char *name)
+bool move_routine(struct ddl *ddl, struct relation *object, const char *schema, const char *name)
 {
     struct sql_names *names = &ddl->txn->names;
     uint32_t types[FUNCTION_ARGUMENTS_MAX];
@@ -248,7 +253,7 @@ static bool grant_in_schema(struct ddl *ddl, const PgQuery__GrantStmt *node, con
 static bool grant_on_named(struct ddl *ddl, const PgQuery__GrantStmt *node, const PgQuery__ObjectWithArgs *syntax)
 {
     const struct relation *found;
-    if (find_routine(ddl, node->objtype, syntax, false, &found)) return grant_on(ddl, node, found->oid);
+    if (ddl_find_routine(ddl, node->objtype, syntax, false, &found)) return grant_on(ddl, node, found->oid);
     if (strcmp(ddl->err->sqlstate, "42883") != 0 ||
         function_named(string_of(syntax->objname[syntax->n_objname - 1])) == NULL)
         return false;

@@ -11,6 +11,10 @@
 /* The command tag if the statement is about a routine or a trigger; else NULL. */
 const char *routine_statement_tag(struct ddl *ddl, const PgQuery__Node *node);
 bool routine_statement_run(struct ddl *ddl, const PgQuery__Node *node);
+/* *out is NULL if it is missing and that is fine. */
+bool ddl_find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__ObjectWithArgs *syntax, bool missing_ok,
+                      const struct relation **out);
+bool move_routine(struct ddl *ddl, struct relation *object, const char *schema, const char *name); /* NULL: it stays */
 /* Drops another object, or its triggers, if they need this one, which is being dropped. */
 bool drop_routine_users(struct ddl *ddl, const struct relation *object, uint32_t user_oid);
 

@@ -561,7 +561,7 @@ static bool text_calls(struct ddl *ddl, const struct relation *owner, const char
 bool text_names_object(struct ddl *ddl, const char *text, const struct relation *object, bool *out)
 {
     *out = object->routine != NULL && text_calls(ddl, ddl->examined, text, object, NULL);
-    if (object->routine != NULL) return true;
+    if (object->routine != NULL || object->sql_extension != NULL) return true;
     bool is_extension = object->kind == OBJECT_EXTENSION;
     if (object->kind == OBJECT_NAMESPACE || text == NULL || (!is_extension && !may_spell(ddl, text, object->name)))
         return true;

@@ -77,6 +77,7 @@ static struct compiled *compile(struct sql_txn *txn, const struct relation *obje
     if (!program_parse(routine, object != NULL ? object->name : "inline_code_block", &compiled->arena, program, err) ||
         (routine->language == LANGUAGE_SQL && !nested_parse(txn, bytes_str(routine->body), &compiled->arena,
                                                             &compiled->statements, &compiled->statement_count, err))) {
+        if (nested_blame_in_statement(txn, err, routine->body, 0)) err->context[0] = 0;
         compiled_unref(compiled);
         return NULL;
     }
@@ -255,6 +256,7 @@ static bool run_sql_body(struct routine_frame *frame)
     const struct compiled *compiled = frame->compiled;
     struct typed_value value = {0};
     struct query_column column = {0};
+    frame->statement_number = 1;
     if (compiled->statement_count == 1 && !type_is_row(frame->result_type.type) &&
         !nested_evaluate(frame->txn, compiled->statements[0], &frame->source, enter_source, frame->scratch, &column,
                          &value.value, frame->err))
@@ -264,6 +266,7 @@ static bool run_sql_body(struct routine_frame *frame)
         return (frame->result_type.type == TYPE_VOID && value.type != TYPE_VOID) || frame_add_result(frame, value);
     for (size_t i = 0; i < compiled->statement_count; i++) {
         struct portal *portal = NULL;
+        frame->statement_number = i + 1;
         bool gives_result = i + 1 == compiled->statement_count && frame->result_type.type != TYPE_VOID;
         struct nested_options options = {.stored = !gives_result || compiled->routine->returns_set};
         options.first_row_only = !options.stored;
@@ -378,6 +381,7 @@ static bool frame_run_body(struct routine_frame *frame)
 {
     if (run_as_definer(frame)) return true;
     frame_add_context(frame);
+    if (frame->statement_number != 0) nested_blame(frame->err, frame->compiled->routine->body, 0);
     frame->err->position = 0;
     return false;
 }
@@ -547,8 +551,14 @@ static bool check_final_statement(struct routine_frame *frame, const uint32_t *t
         uint32_t wanted = layout != NULL ? layout->shape.types[i] : routine->result;
         fits = types[i] == wanted || cast_allowed(types[i], wanted, CAST_ASSIGNMENT);
     }
-    return fits || sql_fail(frame->err, "42P13", "return type mismatch in function declared to return %s",
-                            type_format(&frame->context, routine->result, -1));
+    if (fits) return true;
+    sql_error_set(frame->err, "42P13", "return type mismatch in function declared to return %s",
+                  type_format(&frame->context, routine->result, -1));
+    if (count == SIZE_MAX)
+        return sql_detail(frame->err, "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.");
+    if (layout != NULL || types == NULL) return false;
+    if (count != 1) return sql_detail(frame->err, "Final statement must return exactly one column.");
+    return sql_detail(frame->err, "Actual return type is %s.", type_format(&frame->context, types[0], -1));
 }
 
 static bool check_body(struct routine_frame *frame)
@@ -557,8 +567,11 @@ static bool check_body(struct routine_frame *frame)
     const struct program *program = &compiled->program;
     struct statement *statement;
     struct full_type type;
-    for (const struct sql_text *text = program->texts; text != NULL; text = text->next_in_program)
-        if (!frame_statement(frame, text, &statement) || !sql_txn_poll(frame->txn, frame->err)) return false;
+    for (const struct sql_text *text = program->texts; text != NULL; text = text->next_in_program) {
+        if (frame_statement(frame, text, &statement) && sql_txn_poll(frame->txn, frame->err)) continue;
+        nested_blame_in_statement(frame->txn, frame->err, text->text, text->added_bytes);
+        return false;
+    }
     for (size_t i = 0; i < program->variable_count; i++) {
         enum type_source source = program->variables[i].source;
         if ((source == TYPE_FROM_NAME || source == TYPE_FROM_TABLE) && !variable_find_type(frame, (int)i, &type))
@@ -573,7 +586,9 @@ static bool check_body(struct routine_frame *frame)
     for (size_t i = 0; ok && i < compiled->statement_count; i++)
         ok = nested_describe(frame->txn, compiled->statements[i], &frame->source, frame->scratch, &types, &count,
                              frame->err);
-    return ok && check_final_statement(frame, types, count);
+    if (ok && check_final_statement(frame, types, count)) return true;
+    if (!nested_blame_in_statement(frame->txn, frame->err, compiled->routine->body, 0)) frame_add_context(frame);
+    return false;
 }
 
 static bool routine_validate(struct sql_txn *txn, const struct relation *object, struct sql_error *err)

@@ -78,7 +78,8 @@ struct routine_frame {
     unsigned open_handlers;         /* blocks with an EXCEPTION clause whose bodies run */
     const struct sql_error *caught; /* in a handler */
     const struct step *step, *leaving;
-    bool has_context; /* the error names this frame already */
+    size_t statement_number; /* of a body in SQL, from 1, once it runs */
+    bool has_context;        /* the error names this frame already */
     uint64_t row_count;
 
     struct full_type result_type;

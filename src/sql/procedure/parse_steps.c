@@ -92,6 +92,7 @@ static void parse_branches(struct body_parser *parser, struct step *step)
         branch->condition = body_sql(
             parser, arena_printf(parser->arena, step->value != NULL ? "SELECT \"case value\" IN (%s)" : "SELECT %s",
                                  body_text_until(parser, "then")));
+        branch->condition->added_bytes = strlen("SELECT ");
         body_expect(parser, "then");
         branch->body = parse_steps(parser);
     } while (body_accept(parser, is_if ? "elsif elseif" : "when"));

@@ -19,8 +19,9 @@ void body_fail(struct body_parser *parser, const char *sqlstate, const char *for
     vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
     sql_error_set(parser->err, sqlstate, "%s", message);
-    snprintf(parser->err->context, sizeof parser->err->context, "compilation of PL/pgSQL function near line %d",
-             parser->token->line);
+    sql_error_context(parser->err, "compilation of PL/pgSQL function \"%s\" near line %d", parser->name,
+                      parser->token->line);
+    sql_at(parser->err, (int)parser->token->start);
     parser->failed = true;
     parser->token = &end;
 }
@@ -107,7 +108,9 @@ struct sql_text *body_sql(struct body_parser *parser, const char *text)
 
 struct sql_text *body_expression(struct body_parser *parser, const char *until)
 {
-    return body_sql(parser, arena_printf(parser->arena, "SELECT %s", body_text_until(parser, until)));
+    struct sql_text *sql = body_sql(parser, arena_printf(parser->arena, "SELECT %s", body_text_until(parser, until)));
+    sql->added_bytes = strlen("SELECT ");
+    return sql;
 }
 
 struct sql_text *body_expressions(struct body_parser *parser, const char *until)
@@ -331,7 +334,7 @@ static void parse_options(struct body_parser *parser)
 bool program_parse(const struct routine *routine, const char *name, struct arena *arena, struct program *out,
                    struct sql_error *err)
 {
-    struct body_parser parser = {routine, routine->body, .program = out, .arena = arena, .err = err};
+    struct body_parser parser = {routine, routine->body, .program = out, .arena = arena, .err = err, .name = name};
     *out = (struct program){.conflict = routine->language == LANGUAGE_SQL ? VARIABLE_CONFLICT_COLUMN
                                                                           : VARIABLE_CONFLICT_ERROR};
     body_add_name(&parser, name, NO_VARIABLE);

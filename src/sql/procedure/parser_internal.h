@@ -26,6 +26,7 @@ struct body_parser {
     bool failed;
     struct arena *arena;
     struct sql_error *err;
+    const char *name; /* of the routine */
 };
 
 /* ---- parser.c ---- */

@@ -26,6 +26,7 @@ struct sql_text {
     size_t number;         /* in its program */
     struct sql_text *next; /* in a list of arguments */
     struct sql_text *next_in_program;
+    size_t added_bytes; /* at its start, which errors leave out */
 };
 
 enum type_source {

@@ -45,6 +45,16 @@ bool frame_run(struct routine_frame *frame, struct statement *statement, struct 
     return nested_run(frame->txn, statement, options, out, frame->err);
 }
 
+static bool fail_in(struct routine_frame *frame, const char *text, size_t added_bytes)
+{
+    enum { SHOWN_BYTES_MAX = 400 }; /* which leaves room in the context for the lines that name the routines */
+    struct bytes whole = bytes_str(text + added_bytes), shown = utf8_clip(whole, SHOWN_BYTES_MAX);
+    if (!nested_blame(frame->err, text, added_bytes))
+        sql_error_context(frame->err, "SQL %s \"%.*s%s\"", added_bytes != 0 ? "expression" : "statement", (int)shown.n,
+                          (const char *)shown.p, shown.n < whole.n ? "..." : "");
+    return false;
+}
+
 /* ---- expressions ---- */
 
 static bool read_lone_value(struct routine_frame *frame, struct portal *portal, struct typed_value *out)
@@ -69,13 +79,14 @@ static bool evaluate_by_plan(struct routine_frame *frame, const struct sql_text 
     if (!frame_statement(frame, text, &statement) ||
         !nested_evaluate(frame->txn, statement, &frame->source, enter_source, frame->scratch, &column, &out->value,
                          frame->err))
-        return false;
+        return frame->err->position != 0 && fail_in(frame, text->text, text->added_bytes);
     out->type = column.type;
     out->field_collations = column.field_collations;
     if (type_is_integer(out->type) || out->type == TYPE_BOOL) formula_learn(frame, text);
     if (out->type != TYPE_NONE) return true;
-    bool ok = frame_run(frame, statement, (struct nested_options){.stored = true}, &portal) &&
-              read_lone_value(frame, portal, out);
+    if (!frame_run(frame, statement, (struct nested_options){.stored = true}, &portal))
+        return fail_in(frame, text->text, text->added_bytes);
+    bool ok = read_lone_value(frame, portal, out);
     nested_close(frame->txn, portal);
     return ok;
 }
@@ -159,7 +170,8 @@ static bool run_dynamic(struct routine_frame *frame, const struct row_source *qu
     }
     struct statement **statements;
     size_t count;
-    if (!nested_parse(frame->txn, value_view(text), frame->scratch, &statements, &count, frame->err)) return false;
+    if (!nested_parse(frame->txn, value_view(text), frame->scratch, &statements, &count, frame->err))
+        return fail_in(frame, arena_string(frame->scratch, value_view(text)), 0);
     bool ok = count == 1 || options.cursor == NULL ||
               sql_fail(frame->err, "42P11", "cannot open multi-query plan as cursor");
     options.variables = &arguments.source;
@@ -171,7 +183,7 @@ static bool run_dynamic(struct routine_frame *frame, const struct row_source *qu
         ok = ok && frame_run(frame, statements[i], options, out);
         nested_release(statements[i]);
     }
-    return ok;
+    return ok || fail_in(frame, arena_string(frame->scratch, value_view(text)), 0);
 }
 
 static bool run_query(struct routine_frame *frame, const struct row_source *query, struct nested_options options,
@@ -179,7 +191,8 @@ static bool run_query(struct routine_frame *frame, const struct row_source *quer
 {
     struct statement *statement;
     if (query->dynamic) return run_dynamic(frame, query, options, out);
-    return frame_statement(frame, query->text, &statement) && frame_run(frame, statement, options, out);
+    return (frame_statement(frame, query->text, &statement) && frame_run(frame, statement, options, out)) ||
+           fail_in(frame, query->text->text, 0);
 }
 
 /* ---- statements ---- */
@@ -208,7 +221,10 @@ static bool read_into(struct routine_frame *frame, const struct step *step, stru
     bool changes = !step->query.dynamic && description != NULL && description->kind != QUERY_SELECT &&
                    description->kind != QUERY_EXPLAIN;
     if ((step->strict || changes) && !nested_step(frame->txn, portal, true, &second, frame->err)) return false;
-    if (second != NULL) return sql_fail(frame->err, "P0003", "query returned more than one row");
+    if (second != NULL) {
+        sql_error_set(frame->err, "P0003", "query returned more than one row");
+        return sql_hint(frame->err, "Make sure the query returns a single row, or use LIMIT 1.");
+    }
     frame->row_count = row != NULL;
     return assign_row(frame, step->into, portal, row);
 }

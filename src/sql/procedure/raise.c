@@ -1,6 +1,7 @@
 /* raise.c - RAISE, ASSERT, GET DIAGNOSTICS, and the context of errors.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
+#include <strings.h>
 
 #include "scalar/value/scalar.h"
 #include "sql/procedure/frame_internal.h"
@@ -16,8 +17,7 @@ static void copy_text(char *to, size_t size, const char *text)
 
 static const char *describe_frame(const struct routine_frame *frame, struct sql_context *context)
 {
-    static const char *const names[] = {[STEP_BLOCK] = "statement block",
-                                        [STEP_ASSIGN] = "assignment",
+    static const char *const names[] = {[STEP_ASSIGN] = "assignment",
                                         [STEP_IF] = "IF",
                                         [STEP_CASE] = "CASE",
                                         [STEP_LOOP] = "LOOP",
@@ -43,21 +43,27 @@ static const char *describe_frame(const struct routine_frame *frame, struct sql_
                                         [STEP_NOTHING] = "NULL"};
     const struct relation *object = frame->compiled->object;
     const struct step *step = frame->step;
+    if (frame->statement_number != 0)
+        return arena_printf(context->arena, "SQL function \"%s\" statement %zu", object->name, frame->statement_number);
     if (frame->compiled->routine->language == LANGUAGE_SQL)
         return arena_printf(context->arena, "SQL function \"%s\"", object->name);
     const char *name = object != NULL ? routine_signature(context, object) : "inline_code_block";
     if (step == NULL) return arena_printf(context->arena, "PL/pgSQL function %s", name);
-    return arena_printf(context->arena, "PL/pgSQL function %s line %d at %s", name, step->line,
-                        step->kind == STEP_SQL && step->query.dynamic ? "EXECUTE" : names[step->kind]);
+    if (step->kind == STEP_BLOCK)
+        return arena_printf(context->arena,
+                            "PL/pgSQL function %s line %d during statement block local variable initialization", name,
+                            step->line);
+    const char *kind = names[step->kind];
+    if (step->kind == STEP_SQL && strncasecmp(step->query.text->text, "call", 4) == 0) kind = "CALL";
+    if (step->kind == STEP_SQL && step->query.dynamic) kind = "EXECUTE";
+    if (step->kind == STEP_FOR_ROWS && step->query.dynamic) kind = "FOR over EXECUTE statement";
+    if (step->kind == STEP_LOOP && step->value != NULL) kind = "WHILE";
+    return arena_printf(context->arena, "PL/pgSQL function %s line %d at %s", name, step->line, kind);
 }
 
 void frame_add_context(struct routine_frame *frame)
 {
-    char *context = frame->err->context;
-    if (!frame->has_context)
-        copy_text(context, sizeof frame->err->context,
-                  arena_printf(frame->scratch, "%s%s%s", context, *context != 0 ? "\n" : "",
-                               describe_frame(frame, &frame->context)));
+    if (!frame->has_context) sql_error_context(frame->err, "%s", describe_frame(frame, &frame->context));
     frame->has_context = true;
 }
 
@@ -105,6 +111,7 @@ static const struct error_field {
     ERROR_FIELD("", "pg_exception_context", context),
     ERROR_FIELD("column", "column_name", column),
     ERROR_FIELD("constraint", "constraint_name", constraint),
+    ERROR_FIELD("datatype", "pg_datatype_name", data_type),
     ERROR_FIELD("table", "table_name", table),
     ERROR_FIELD("schema", "schema_name", schema),
 };
@@ -122,7 +129,7 @@ static bool apply_option(struct routine_frame *frame, const struct option *optio
 {
     const struct error_field *field = field_named(option->name);
     const char *text;
-    if (field == NULL) return sql_unsupported(frame->err, "the DATATYPE option of RAISE");
+    ASSERT(field != NULL); /* the parser takes no other option */
     if (!evaluate_text(frame, option->value, &text)) return false;
     if (text == NULL) return sql_fail(frame->err, "22004", "RAISE statement option cannot be null");
     char *to = (char *)raised + field->offset;
@@ -158,6 +165,7 @@ bool run_raise_step(struct routine_frame *frame, const struct step *step)
     if (step->value == NULL && raised->message[0] == 0)
         copy_text(raised->message, sizeof raised->message, condition != NULL ? condition : raised->sqlstate);
     struct sql_txn *txn = frame->txn;
+    if (!is_error) sql_error_context(raised, "%s", describe_frame(frame, &frame->context));
     if (is_error) *frame->err = *raised;
     else if (is_warning && txn->settings->warnings) txn->notice(txn, "WARNING", raised);
     else if (strcmp(level, "notice") == 0 && txn->settings->notices) txn->notice(txn, "NOTICE", raised);

@@ -162,8 +162,10 @@ static bool require_field(const struct routine_frame *frame, int number, const c
     const char *row_name = frame->compiled->program.variables[number].name;
     if (find_field(row, name, out)) return true;
     if (!type_is_row(row->is.type)) return sql_fail(err, "42601", "\"%s.%s\" is not a known variable", row_name, name);
-    if (row->is.layout == NULL && row->value.null)
-        return sql_fail(err, "55000", "record \"%s\" is not assigned yet", row_name);
+    if (row->is.layout == NULL && row->value.null) {
+        sql_error_set(err, "55000", "record \"%s\" is not assigned yet", row_name);
+        return sql_detail(err, "The tuple structure of a not-yet-assigned record is indeterminate.");
+    }
     return sql_fail(err, "42703", "record \"%s\" has no field \"%s\"", row_name, name);
 }
 

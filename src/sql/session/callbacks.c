@@ -8,6 +8,7 @@
 #include "sql/distribute/service.h"
 #include "sql/files/file_scan.h"
 #include "sql/lake/lake.h"
+#include "sql/session/nested.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/usage_views.h"
 #include "sql/system/system.h"
@@ -161,5 +162,6 @@ const struct sql_callbacks session_callbacks = {
     .inner_start = inner_start,
     .inner_next = inner_next,
     .inner_close = inner_close,
+    .run_script = nested_run_script,
     .sweep_usage = usage_sweep,
 };

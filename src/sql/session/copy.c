@@ -15,6 +15,7 @@
 #include "sql/ddl/ddl.h"
 #include "sql/files/export.h"
 #include "sql/session/session_internal.h"
+#include "sql/storage/copy_lines.h"
 #include "sql/storage/row_change.h"
 
 enum header_mode { HEADER_NONE, HEADER_PRESENT, HEADER_MATCH };
@@ -216,6 +217,9 @@ struct copy_in {
     const struct row_expression *filter;
     const bool *force_null, *force_not_null;
     const char *failed_column;
+    const struct bytes *failed_text; /* of that column; NULL: it is null */
+    struct copy_lines *lines;
+    struct bytes line_text; /* p == NULL: none is at hand */
 };
 
 static bool bind_expressions(struct copy_in *in, struct sql_error *err)
@@ -279,6 +283,7 @@ static bool insert_row(struct copy_in *in, const struct copy_field *fields, size
                                        fields[i].text, value))
             continue;
         in->failed_column = column->name;
+        in->failed_text = is_null ? NULL : &fields[i].text;
         return false;
     }
     for (size_t i = 0; i < table->column_count; i++)
@@ -295,6 +300,36 @@ static bool insert_row(struct copy_in *in, const struct copy_field *fields, size
     return true;
 }
 
+/* Keeps the text that the reader has just passed. As in PostgreSQL, a row of several lines has the number of its last. */
+static void take_line(struct copy_in *in, const struct copy_reader *reader, size_t start)
+{
+    in->line_text = (struct bytes){0};
+    if (reader->format.encoding == COPY_BINARY || reader->row_start <= start) return;
+    struct bytes text = bytes_of(reader->input.p + start, reader->row_start - start);
+    text.n -= !reader->in_quotes && text.p[text.n - 1] == '\n';
+    text.n -= text.n > 0 && text.p[text.n - 1] == '\r';
+    in->line_text = text;
+    if (reader->format.encoding != COPY_CSV || in->copy->line == 1) return;
+    for (const uint8_t *at = text.p; (at = memchr(at, '\n', (size_t)(text.p + text.n - at))) != NULL; at++)
+        in->copy->line++;
+}
+
+static void add_context(const struct copy_in *in, struct sql_error *err)
+{
+    enum { SHOWN_BYTES_MAX = 100 };
+    struct copy *copy = in->copy;
+    const struct bytes *text = in->failed_column != NULL ? in->failed_text : &in->line_text;
+    struct bytes shown = text != NULL ? utf8_clip(*text, SHOWN_BYTES_MAX) : (struct bytes){0};
+    struct sql_error ignored;
+    const char *data = text == NULL ? ": null input" : "";
+    if (shown.p != NULL && sql_check_utf8(shown, &ignored))
+        data = arena_printf(&copy->scratch, ": \"%.*s%s\"", (int)shown.n, (const char *)shown.p,
+                            shown.n < text->n ? "..." : "");
+    sql_error_context(err, "COPY %s, line %" PRIu64 "%s%s%s", copy->table->name, copy->line,
+                      in->failed_column != NULL ? ", column " : "", in->failed_column != NULL ? in->failed_column : "",
+                      copy->format.encoding != COPY_BINARY ? data : "");
+}
+
 static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql_error *err)
 {
     struct copy *copy = in->copy;
@@ -303,7 +338,11 @@ static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql
         const struct copy_field *fields;
         size_t count;
         struct bytes data;
-        switch (copy_reader_next(reader, &fields, &count, err)) {
+        size_t start = reader->row_start;
+        enum copy_step step = copy_reader_next(reader, &fields, &count, err);
+        take_line(in, reader, start);
+        in->lines->line = copy->line;
+        switch (step) {
         case COPY_END: return true;
         case COPY_FAILED: return false;
         case COPY_NEED_INPUT:
@@ -343,10 +382,10 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
     session->frontend->copy_begin(session->frontend_ctx, true, copy->format.encoding == COPY_BINARY,
                                   copy->column_count);
     struct copy_reader reader = {.format = copy->format};
+    in.lines = copy_lines_begin(session->txn, copy->table->name);
     bool ok = read_rows(&in, &reader, err);
-    if (!ok && strcmp(err->sqlstate, "23505") != 0) /* duplicates are found in batches, at a later line */
-        snprintf(err->context, sizeof err->context, "COPY %s, line %" PRIu64 "%s%s", copy->table->name, copy->line,
-                 in.failed_column != NULL ? ", column " : "", in.failed_column != NULL ? in.failed_column : "");
+    if (!ok && !in.lines->has_blamed) add_context(&in, err);
+    in.lines->line = 0;
     ok = ok && table_writer_finish(in.writer, err);
     copy_reader_deinit(&reader);
     table_writer_close(in.writer);

@@ -12,7 +12,10 @@
 #include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/session/large_object_functions.h"
 #include "sql/session/session_internal.h"
+#include "sql/storage/copy_lines.h"
+#include "sql/system/call_by_oid.h"
 
 enum { ATTEMPTS_MAX = 30, FAILURES_BEFORE_KEEPING_LOCKS = 2 };
 
@@ -81,6 +84,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         if (!transaction_enter(session, err) || !catalog_begin_statement(session->txn, err)) return false;
         uint64_t view_version = session->txn->catalog.version;
         *out_mark = transaction_mark(session);
+        descriptors_begin_statement(session);
         if (run_attempt(session, portal, retry.failures == 0, err)) return true;
         storage_blame_drawn_key(session->txn, err);
         portal_rewind(portal);
@@ -94,6 +98,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         portal->state = PORTAL_READY;
         session->engine->stats.retries++;
         sequence_repeat_statement(session->txn);
+        descriptors_repeat_statement(session);
     }
 }
 
@@ -172,6 +177,7 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     portal->in_use = true;
     bool ok = run_portal(session, portal, execute, err);
     portal->in_use = false;
+    copy_lines_end(session->txn);
     /* Programs expect this code from a snapshot that lacks a placed table, at every cluster version. */
     if (!ok && session->settings.isolation != SQL_READ_COMMITTED && strcmp(err->sqlstate, "57P03") == 0 &&
         storage_uses_table_that_is_down(session->txn))
@@ -248,10 +254,16 @@ static bool read_parameter(struct sql_context *context, uint32_t type, const str
 }
 
 static bool bind_parameters(struct sql_session *session, struct portal *portal, const struct sql_bind *bind,
-                            struct sql_error *err)
+                            const uint32_t *types, struct sql_error *err)
 {
+    size_t count = portal->parameter_count = bind->parameter_count;
+    portal->parameters = ARENA_ARRAY(&portal->arena, struct value, count);
+    if (count > 0) portal->parameter_types = arena_copy(&portal->arena, types, count * sizeof *types);
+    portal->binary_result_count = bind->binary_result_count;
+    if (bind->binary_result_count > 0)
+        portal->binary_results = arena_copy(&portal->arena, bind->binary_results, bind->binary_result_count);
     struct sql_context context = sql_txn_local_context(session->txn, &portal->arena, err);
-    for (size_t i = 0; i < bind->parameter_count; i++) {
+    for (size_t i = 0; i < count; i++) {
         uint32_t type = portal->parameter_types[i];
         if (read_parameter(&context, type, &bind->parameters[i], &portal->parameters[i])) continue;
         bool names_object = type >= TYPE_FIRST_USER || type == TYPE_REGCLASS || type == TYPE_REGTYPE ||
@@ -259,7 +271,9 @@ static bool bind_parameters(struct sql_session *session, struct portal *portal, 
         if (names_object && catalog_refresh_if_reachable(session->txn, err) &&
             read_parameter(&context, type, &bind->parameters[i], &portal->parameters[i]))
             continue;
-        snprintf(err->context, sizeof err->context, "portal parameter $%zu", i + 1);
+        const char *value = bind->parameters[i].binary ? "" : " = '...'";
+        if (portal->name[0] == 0) sql_error_context(err, "unnamed portal parameter $%zu%s", i + 1, value);
+        else sql_error_context(err, "portal \"%s\" parameter $%zu%s", portal->name, i + 1, value);
         return false;
     }
     return true;
@@ -295,14 +309,9 @@ bool sql_session_bind(struct sql_session *session, const struct sql_bind *bind, 
     struct portal *portal;
     if (!portal_new(session, bind->portal, prepared->statement, &portal, err)) return false;
     portal->shape_hash = prepared->shape_hash;
-    portal->parameter_count = count;
-    portal->parameters = ARENA_ARRAY(&portal->arena, struct value, count);
-    if (count > 0)
-        portal->parameter_types = arena_copy(&portal->arena, prepared->parameter_types, count * sizeof(uint32_t));
-    portal->binary_result_count = bind->binary_result_count;
-    if (bind->binary_result_count > 0)
-        portal->binary_results = arena_copy(&portal->arena, bind->binary_results, bind->binary_result_count);
-    if (bind_parameters(session, portal, bind, err) && check_result_type(session, prepared, portal, err)) return true;
+    if (bind_parameters(session, portal, bind, prepared->parameter_types, err) &&
+        check_result_type(session, prepared, portal, err))
+        return true;
     portal_free(session, portal);
     return false;
 }
@@ -366,4 +375,30 @@ bool sql_session_execute(struct sql_session *session, const struct sql_execute *
 {
     struct portal *portal = find_portal(session, execute->portal, err);
     return portal != NULL && run_and_release(session, portal, execute, err);
+}
+
+/* ---- the function call message ---- */
+
+bool sql_session_call(struct sql_session *session, uint32_t oid, const struct sql_bind *call, struct sql_error *err)
+{
+    struct call_by_oid query;
+    struct statement *statement;
+    struct source *source = NULL;
+    struct portal *portal;
+    session_begin_message(session, err);
+    if (!call_by_oid_find(session->txn, oid, &query, err)) return false;
+    if (call->parameter_count != query.count)
+        return sql_fail(err, "08P01", "function call message contains %zu arguments but function requires %zu",
+                        call->parameter_count, query.count);
+    if (!statement_get(session, bytes_str(query.text), query.types, query.count, false, &statement, &source, err))
+        return false;
+    ASSERT(statement != NULL);
+    bool ok = portal_new(session, NULL, statement, &portal, err);
+    statement_unref(statement);
+    if (!ok) return false;
+    portal->dropped = true;
+    if (bind_parameters(session, portal, call, query.types, err))
+        return run_and_release(session, portal, &(struct sql_execute){.then_sync = true}, err);
+    portal_free(session, portal);
+    return false;
 }

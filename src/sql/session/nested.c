@@ -13,12 +13,14 @@
  * it checks at once, so that no trigger fires for a row that is refused, and a handler can catch the error. */
 #include "sql/session/nested.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mutation.h"
 #include "scalar/expr/eval.h"
 #include "sql/continuous/routines.h"
 #include "sql/session/session_internal.h"
+#include "sql/storage/triggers.h"
 
 typedef struct statement *statement_pointer;
 
@@ -28,12 +30,33 @@ static struct source *hold_blame(struct sql_session *session)
     return session->error_source;
 }
 
-static bool restore_blame(struct sql_session *session, struct source *blamed, bool ok, struct sql_error *err)
+static bool restore_blame(struct sql_session *session, struct source *blamed, bool ok)
 {
     source_blame(session, blamed);
     source_unref(blamed);
-    if (!ok) err->position = 0;
     return ok;
+}
+
+bool nested_blame(struct sql_error *err, const char *text, size_t skipped)
+{
+    bool has_position = err->position > (int32_t)skipped && strlen(text + skipped) < sizeof err->internal_query;
+    if (has_position) {
+        snprintf(err->internal_query, sizeof err->internal_query, "%s", text + skipped);
+        err->internal_position = err->position - (int32_t)skipped;
+    }
+    err->position = 0;
+    return has_position;
+}
+
+bool nested_blame_in_statement(struct sql_txn *txn, struct sql_error *err, const char *text, size_t skipped)
+{
+    struct bytes outer = sql_session_error_text(session_of_txn(txn));
+    bool may_be_inside = err->position > (int32_t)skipped && txn->run == &txn->bottom && !txn->run->is_query &&
+                         outer.n > 0;
+    const uint8_t *found = may_be_inside ? memmem(outer.p, outer.n, text + skipped, strlen(text + skipped)) : NULL;
+    if (found == NULL) return nested_blame(err, text, skipped);
+    err->position += (int32_t)(found - outer.p) - (int32_t)skipped;
+    return true;
 }
 
 bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, struct statement ***out,
@@ -41,7 +64,7 @@ bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, s
 {
     struct sql_session *session = session_of_txn(txn);
     struct source *blamed = hold_blame(session), *source;
-    if (!restore_blame(session, blamed, source_parse(session, text, &source, err), err)) return false;
+    if (!restore_blame(session, blamed, source_parse(session, text, &source, err))) return false;
     *out_count = source->tree->n_stmts;
     *out = ARENA_ARRAY(arena, statement_pointer, *out_count);
     for (size_t i = 0; i < *out_count; i++)
@@ -74,10 +97,7 @@ static bool plan_expression(struct sql_session *session, struct statement *state
         statement->node->select_stmt->n_from_clause != 0 || !statement_is_query(statement->node) ||
         statement->node == statement->source->misnamed)
         return true;
-    if (!statement_plan(session, statement, variables, &plan, err)) {
-        err->position = 0;
-        return false;
-    }
+    if (!statement_plan(session, statement, variables, &plan, err)) return false;
     plan->expression = query_lone_expression(plan->query);
     *out_parameters = arena_alloc(arena, plan->description->parameter_count * sizeof(struct value));
     if (plan->expression != NULL && variables_read(variables, plan->description, *out_parameters)) *out = plan;
@@ -185,7 +205,28 @@ bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_
     sql_txn_pop(txn, &run);
     if (ok) *out = portal;
     else portal_free(session, portal);
-    return restore_blame(session, blamed, ok, err);
+    return restore_blame(session, blamed, ok);
+}
+
+bool nested_run_script(struct sql_txn *txn, struct bytes text, struct sql_error *err)
+{
+    struct suspended_statement suspended;
+    struct statement **statements = NULL;
+    size_t count = 0, undo_count = txn->settings->undo_count;
+    if (!storage_suspend(txn, true, &suspended, err)) return false;
+    bool ok = nested_parse(txn, text, &txn->arena, &statements, &count, err);
+    for (size_t i = 0; i < count; i++) {
+        struct portal *portal = NULL;
+        ok = ok && sql_txn_poll(txn, err) &&
+             nested_run(txn, statements[i], (struct nested_options){.stored = true}, &portal, err);
+        nested_close(txn, portal);
+        nested_release(statements[i]);
+    }
+    if (!ok) err->position = 0;
+    storage_resume(txn, &suspended);
+    sql_settings_roll_back(txn->settings, undo_count);
+    nested_settings_changed(txn);
+    return ok;
 }
 
 bool nested_describe(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
@@ -196,10 +237,8 @@ bool nested_describe(struct sql_txn *txn, struct statement *statement, struct va
     if (!statement_is_query(statement->node)) return true;
     if (!statement_check_names(session_of_txn(txn), statement, err) ||
         !query_prepare(txn, statement->node, &(struct query_options){.describe_only = true, .variables = variables},
-                       &query, err)) {
-        err->position = 0;
+                       &query, err))
         return false;
-    }
     const struct query_description *description = query_describe(query);
     if (description->returns_rows) *out_count = description->column_count;
     *out_types = ARENA_ARRAY(arena, uint32_t, description->column_count);

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Ownership: the caller releases each statement and closes each portal. A named portal is the session's, as a cursor is.
- * Errors:    they have no position, as that would be taken for one in the client's text. */
+ * Errors:    their positions are in the nested text, and would be taken for the client's. The caller passes them to nested_blame. */
 #ifndef CAIRN_SQL_SESSION_NESTED_H
 #define CAIRN_SQL_SESSION_NESTED_H
 
@@ -12,6 +12,12 @@
 struct expr;
 struct portal;
 struct statement;
+
+/* Makes the text, without its first `skipped` bytes, the error's internal query. False if the error has no position there, or the
+ * text is too long. Either way it has no other position afterwards. */
+bool nested_blame(struct sql_error *err, const char *text, size_t skipped);
+/* For a routine that is being defined: if the client's statement holds the text, the error gets a position in that instead. */
+bool nested_blame_in_statement(struct sql_txn *txn, struct sql_error *err, const char *text, size_t skipped);
 
 /* The array lies in the arena. */
 bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, struct statement ***out,
@@ -39,6 +45,7 @@ struct nested_options {
 
 bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_options options, struct portal **out,
                 struct sql_error *err);
+bool nested_run_script(struct sql_txn *txn, struct bytes text, struct sql_error *err); /* discards the rows */
 /* Binds a query without running it, and gives the types of its results; *out_count is SIZE_MAX if it has none. */
 bool nested_describe(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
                      struct arena *arena, uint32_t **out_types, size_t *out_count, struct sql_error *err);

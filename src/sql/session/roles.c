@@ -13,6 +13,7 @@
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/ddl.h"
 #include "sql/ddl/grants.h"
+#include "sql/ddl/large_object_ddl.h"
 #include "sql/session/connection_limits.h"
 #include "sql/session/session_internal.h"
 
@@ -185,7 +186,7 @@ static bool check_owns_nothing(struct role_statement *statement, const char *rol
         return sql_detail(statement->err, "It is %s \"%s\".", policy != NULL ? "a target of policy" : "the owner of",
                           objects[i]->name);
     }
-    return true;
+    return large_objects_check_none_owned(txn, role, statement->err);
 }
 
 static bool drop_roles(struct role_statement *statement, const PgQuery__DropRoleStmt *node)
@@ -259,8 +260,8 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
         while (row < ARRAY_COUNT(rows) && (rows[row].type != node->objtype || strcmp(rows[row].name, name) != 0)) row++;
         if (row == ARRAY_COUNT(rows))
             return *name == 0 || node->objtype == OBJECT_TYPE(TABLESPACE) ||
-                           node->objtype == OBJECT_TYPE(PARAMETER_ACL) || node->objtype == OBJECT_TYPE(LARGEOBJECT) ||
-                           node->objtype == OBJECT_TYPE(FDW) || node->objtype == OBJECT_TYPE(FOREIGN_SERVER)
+                           node->objtype == OBJECT_TYPE(PARAMETER_ACL) || node->objtype == OBJECT_TYPE(FDW) ||
+                           node->objtype == OBJECT_TYPE(FOREIGN_SERVER)
                        ? sql_unsupported(statement->err, "a privilege on this kind of object")
                        : sql_fail(statement->err, "0LP01", "invalid privilege type %s for this kind of object", name);
         *out |= rows[row].privileges;
@@ -883,6 +884,7 @@ static bool is_about_database(const PgQuery__Node *node)
 
 bool roles_handles(const PgQuery__Node *node)
 {
+    if (large_object_statement_tag(node) != NULL) return false;
     return node->node_case == PG_QUERY__NODE__NODE_CREATE_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_ALTER_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_DROP_ROLE_STMT ||

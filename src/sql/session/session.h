@@ -113,6 +113,8 @@ bool sql_session_describe_portal(struct sql_session *session, const char *name, 
 bool sql_session_execute(struct sql_session *session, const struct sql_execute *execute, struct sql_error *err);
 void sql_session_close_statement(struct sql_session *session, const char *name);
 void sql_session_close_portal(struct sql_session *session, const char *name);
+/* Calls a function by its oid, with the parameters and the result's format of `call`. It gives one row, and then syncs. */
+bool sql_session_call(struct sql_session *session, uint32_t oid, const struct sql_bind *call, struct sql_error *err);
 /* Commits, unless BEGIN opened the transaction. */
 bool sql_session_sync(struct sql_session *session, struct sql_error *err);
 

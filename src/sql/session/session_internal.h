@@ -117,6 +117,7 @@ struct savepoint {
     uint64_t data;
     struct catalog_mark catalog;
     size_t deferred_bytes, deferred_trigger_bytes, timing_bytes, key_change_bytes, settings_undo, listen_bytes;
+    uint64_t descriptors_opened;
     bool read_only;
 };
 
@@ -130,9 +131,10 @@ struct sql_transaction {
     bool several; /* it is that of a simple query with several statements */
     int64_t id;   /* txid_current; 0: not asked for */
     struct buf savepoints;
-    hlc_t imported_snapshot;       /* by SET TRANSACTION SNAPSHOT; or 0 */
-    struct buf exported_snapshots; /* of hlc_t */
-    struct gathered_usage *usage;  /* usage_views.c's; NULL unless the running statement has asked for it */
+    struct descriptors *descriptors; /* of large objects; NULL until one is opened */
+    hlc_t imported_snapshot;         /* by SET TRANSACTION SNAPSHOT; or 0 */
+    struct buf exported_snapshots;   /* of hlc_t */
+    struct gathered_usage *usage;    /* usage_views.c's; NULL unless the running statement has asked for it */
 };
 
 struct sql_session {

@@ -7,6 +7,7 @@
 #include "data/txn/snapshot.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
+#include "sql/session/large_object_functions.h"
 #include "sql/session/listen.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
@@ -91,6 +92,7 @@ static void end_transaction(struct sql_session *session, bool committed)
     if (!committed) sql_settings_roll_back(&session->settings, 0);
     sql_settings_end_transaction(&session->settings);
     advisory_end_transaction(session);
+    descriptors_close_all(session);
     data_set_patient(session->txn->data, false);
     data_set_patient(session->txn->side, false);
     buf_deinit(&session->transaction.savepoints);
@@ -145,6 +147,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     if (!commit) sql_settings_roll_back(&session->settings, 0);
     sql_settings_end_transaction(&session->settings);
     advisory_end_transaction(session);
+    descriptors_close_all(session);
     session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
     session->transaction.id = 0;
     for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
@@ -157,6 +160,7 @@ struct savepoint transaction_mark(struct sql_session *session)
                               .catalog = catalog_mark(session->txn),
                               .deferred_bytes = session->txn->storage->deferred.n,
                               .listen_bytes = session->listen_requests.n,
+                              .descriptors_opened = descriptors_mark(session),
                               .deferred_trigger_bytes = session->txn->storage->deferred_triggers.n,
                               .timing_bytes = session->txn->storage->timings.n,
                               .key_change_bytes = session->txn->storage->key_changes.n,
@@ -176,6 +180,7 @@ void transaction_roll_back(struct sql_session *session, const struct savepoint *
     session->txn->storage->timings.n = MIN(session->txn->storage->timings.n, mark->timing_bytes);
     session->txn->storage->key_changes.n = MIN(session->txn->storage->key_changes.n, mark->key_change_bytes);
     catalog_roll_back(session->txn, mark->catalog);
+    descriptors_close_since(session, mark->descriptors_opened);
     sql_settings_roll_back(&session->settings, mark->settings_undo);
 }
 

@@ -229,7 +229,8 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
                           const char *name, struct portal **out, struct sql_error *err)
 {
     size_t count = outer->parameter_count;
-    if (!statement_is_query(query)) return sql_unsupported(err, "this kind of statement in place of a query");
+    if (!statement_is_query(query) && query->node_case != PG_QUERY__NODE__NODE_EXECUTE_STMT)
+        return sql_unsupported(err, "this kind of statement in place of a query");
     struct statement *statement = statement_new(outer->statement->source, query, outer->parameter_types, count,
                                                 count == 0);
     struct portal *portal;
@@ -245,6 +246,8 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
         portal->parameter_types[i] = outer->parameter_types[i];
     }
     ok = (session->txn->run->fresh || catalog_refresh(session->txn, err)) && portal_plan(session, portal, true, err);
+    if (ok && !statement_is_query(query) && query_describe(portal->plan->query)->kind != QUERY_SELECT)
+        ok = sql_fail(err, "42809", "prepared statement is not a SELECT");
     if (ok) *out = portal;
     else portal_free(session, portal);
     return ok;

@@ -14,6 +14,7 @@
 #include "data/changes/journal.h"
 #include "data/txn/writers.h"
 #include "sql/storage/across.h"
+#include "sql/storage/copy_lines.h"
 #include "sql/storage/locking.h"
 #include "sql/storage/past.h"
 #include "sql/storage/storage_internal.h"
@@ -60,6 +61,7 @@ struct pending *pending_remove(struct sql_txn *txn, struct bytes key)
 
 bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool unique, struct sql_error *err)
 {
+    if (unique && txn->storage->copy_lines != NULL) copy_lines_note(txn, key);
     bool loaded = false;
     if (txn->storage->load != NULL && !load_add(txn, key, value, &loaded, err)) return false;
     if (loaded) return true;
@@ -389,6 +391,7 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
 {
     past_scans_close(txn->storage);
     storage_discard_statement(txn);
+    copy_lines_end(txn);
     write_sampling_end(txn, &txn->storage->sampling, committed);
     buf_deinit(&txn->storage->deferred);
     buf_deinit(&txn->storage->deferred_triggers);

@@ -3,7 +3,10 @@
 #include "sql/storage/routing.h"
 
 #include "scalar/expr/builder.h"
+#include "sql/bind/print.h"
+#include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
+#include "sql/storage/row.h"
 #include "sql/storage/storage_internal.h"
 
 const struct relation *table_of_key(struct sql_txn *txn, struct bytes key)
@@ -52,6 +55,29 @@ static bool fail_unknown_region(struct sql_txn *txn, const struct relation *pare
                     "After a region has joined the cluster, run ALTER TABLE ... SET LOCALITY REGIONAL BY ROW again.");
 }
 
+static bool fail_no_partition(struct sql_txn *txn, const struct relation *parent, const struct value *keyed,
+                              struct arena *arena, struct sql_error *err)
+{
+    catalog_guard(txn, parent);
+    if (table_is_by_region(parent)) return fail_unknown_region(txn, parent, keyed, err);
+    struct sql_context context = sql_txn_local_context(txn, arena, err);
+    const char *names = "", *values = "";
+    for (size_t i = 0; i < parent->partitioning->key_count; i++) {
+        size_t at = (size_t)partition_key_column(parent, i);
+        const struct partition_expression *computed = at >= parent->column_count ? &parent->partitioning->expressions[i]
+                                                                                 : NULL;
+        const char *name = computed != NULL ? sql_show_expression(&context, computed->sql, true)
+                                            : parent->columns[at].name;
+        uint32_t type = computed != NULL ? computed->type : parent->columns[at].type;
+        names = arena_printf(arena, "%s%s%s", names, i > 0 ? ", " : "", name);
+        values = arena_printf(arena, "%s%s%s", values, i > 0 ? ", " : "", value_describe(&context, type, keyed[at]));
+    }
+    sql_error_set(err, "23514", "no partition of relation \"%s\" found for row", parent->name);
+    if (privileges_show_values(txn, parent))
+        sql_error_detail(err, "Partition key of the failing row contains (%s) = (%s).", names, values);
+    return blame_constraint(txn, parent, NULL, err);
+}
+
 bool partition_route(struct sql_txn *txn, const struct relation *table, const struct value *row, struct buf *scratch,
                      const struct relation **out, struct sql_error *err)
 {
@@ -61,11 +87,9 @@ bool partition_route(struct sql_txn *txn, const struct relation *table, const st
         struct arena arena = {0};
         bool ok = with_key_values(txn, parent, row, &arena, &keyed, err);
         if (ok) *out = partition_for_row(&txn->names, parent, keyed, scratch);
+        if (*out == NULL) fail_no_partition(txn, parent, keyed, &arena, err);
         arena_deinit(&arena);
-        if (!ok) return false;
-        if (*out == NULL) catalog_guard(txn, parent);
-        if (*out == NULL && table_is_by_region(parent)) return fail_unknown_region(txn, parent, row, err);
-        if (*out == NULL) return sql_fail(err, "23514", "no partition of relation \"%s\" found for row", parent->name);
+        if (!ok || *out == NULL) return false;
     }
     return true;
 }
@@ -88,7 +112,21 @@ void partition_guard_ancestors(struct sql_txn *txn, const struct relation *table
         catalog_guard(txn, table);
 }
 
-bool partition_check_row(struct sql_txn *txn, const struct relation *table, const struct value *row,
+static bool fail_bound(struct sql_txn *txn, const struct relation *table, const struct value *row, bool existing,
+                       struct sql_error *err)
+{
+    struct arena scratch = {0};
+    if (existing) {
+        sql_error_set(err, "23514", "partition constraint of relation \"%s\" is violated by some row", table->name);
+    } else {
+        sql_error_set(err, "23514", "new row for relation \"%s\" violates partition constraint", table->name);
+        describe_failing_row(txn, table, row, &scratch, err);
+    }
+    arena_deinit(&scratch);
+    return blame_constraint(txn, table, NULL, err);
+}
+
+bool partition_check_row(struct sql_txn *txn, const struct relation *table, const struct value *row, bool existing,
                          struct buf *scratch, struct sql_error *err)
 {
     for (const struct relation *part = table, *parent; partition_parent_oid(part) != 0; part = parent) {
@@ -105,7 +143,7 @@ bool partition_check_row(struct sql_txn *txn, const struct relation *table, cons
         if (!ok) return false;
         if (routed != NULL ? routed->oid != part->oid
                            : !partition_bound_holds(parent->partitioning->strategy, bound, buf_view(scratch), whole))
-            return sql_fail(err, "23514", "a row of relation \"%s\" violates its partition constraint", table->name);
+            return fail_bound(txn, table, row, existing, err);
     }
     return true;
 }

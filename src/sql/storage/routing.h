@@ -25,7 +25,7 @@ bool partition_route(struct sql_txn *txn, const struct relation *table, const st
 
 /* For the writer of any table. What a partition may hold depends on the definitions above it. */
 void partition_guard_ancestors(struct sql_txn *txn, const struct relation *table);
-bool partition_check_row(struct sql_txn *txn, const struct relation *table, const struct value *row,
+bool partition_check_row(struct sql_txn *txn, const struct relation *table, const struct value *row, bool existing,
                          struct buf *scratch, struct sql_error *err);
 uint32_t partition_root_oid(struct sql_txn *txn, const struct relation *table); /* its own, if it is no partition */
 

@@ -14,6 +14,7 @@
 #include "sql/catalog/regional.h"
 #include "sql/catalog/table_group.h"
 #include "sql/storage/buckets.h"
+#include "sql/storage/copy_lines.h"
 #include "sql/storage/storage_internal.h"
 
 typedef const struct row_expression *expression_pointer;
@@ -244,14 +245,18 @@ bool blame_constraint(struct sql_txn *txn, const struct relation *table, const c
     return false;
 }
 
-static void describe_failing_row(struct sql_txn *txn, const struct relation *table, const struct value *values,
-                                 struct arena *scratch, struct sql_error *err)
+void describe_failing_row(struct sql_txn *txn, const struct relation *table, const struct value *values,
+                          struct arena *scratch, struct sql_error *err)
 {
     if (!privileges_show_values(txn, table)) return;
     struct sql_context context = sql_txn_local_context(txn, scratch, err);
     struct buf text = {0};
-    for (size_t i = 0; i < table->column_count; i++)
-        buf_printf(&text, "%s%s", i > 0 ? ", " : "", value_describe(&context, table->columns[i].type, values[i]));
+    for (size_t i = 0; i < table->column_count; i++) {
+        struct bytes whole = bytes_str(value_describe(&context, table->columns[i].type, values[i]));
+        struct bytes shown = utf8_clip(whole, 64);
+        buf_printf(&text, "%s%.*s%s", i > 0 ? ", " : "", (int)shown.n, (const char *)shown.p,
+                   shown.n < whole.n ? "..." : "");
+    }
     buf_put_u8(&text, 0);
     sql_error_detail(err, "Failing row contains (%s).", (const char *)text.p);
     buf_deinit(&text);
@@ -331,9 +336,9 @@ static void describe_duplicate(struct sql_txn *txn, const struct relation *table
         ok = type_key_is_decodable(type) && part->sort_locale == NULL &&
              value_decode_key(context.arena, type, index_key_flags(part), &in, &value);
         if (!ok) break;
-        buf_printf(&names, "%s%s", i > 0 ? ", " : "",
-                   part->column >= 0 ? table->columns[part->column].name
-                                     : sql_show_expression(&context, part->expression_sql, true));
+        if (i > 0) buf_put_text(&names, ", ");
+        if (part->column >= 0) sql_quote_identifier(bytes_str(table->columns[part->column].name), &names);
+        else buf_put_text(&names, sql_show_expression(&context, part->expression_sql, true));
         buf_printf(&values, "%s%s", i > 0 ? ", " : "", value_describe(&context, type, value));
     }
     if (ok && privileges_show_values(txn, table))
@@ -378,5 +383,6 @@ bool storage_report_duplicate(struct sql_txn *txn, struct bytes key, struct sql_
     }
     sql_error_set(err, "23505", "duplicate key value violates unique constraint \"%s\"", index->name);
     describe_duplicate(txn, table, index, key, err);
+    copy_lines_blame(txn, key, err);
     return blame_constraint(txn, table, index->name, err);
 }

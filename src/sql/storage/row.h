@@ -104,6 +104,8 @@ bool row_check_constraint(struct sql_txn *txn, const struct relation *table, siz
 bool row_check_item(struct sql_txn *txn, const struct relation *table, const struct value *values,
                     struct arena *scratch,
                     struct sql_error *err); /* of a DynamoDB table; it passes the rows of others */
+void describe_failing_row(struct sql_txn *txn, const struct relation *table, const struct value *values,
+                          struct arena *scratch, struct sql_error *err);
 /* Names the table and, if not NULL, the constraint in the error's fields. Returns false. */
 bool blame_constraint(struct sql_txn *txn, const struct relation *table, const char *constraint, struct sql_error *err);
 

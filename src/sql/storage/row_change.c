@@ -87,7 +87,7 @@ static bool generate_columns(struct table_writer *holder, struct row_change *cha
 static bool check_bound(struct table_writer *holder, const struct row_change *change, struct sql_error *err)
 {
     return !runs(holder, ROW_STEP_PARTITION_BOUND) ||
-           partition_check_row(holder->txn, holder->table, change->values, &holder->row, err);
+           partition_check_row(holder->txn, holder->table, change->values, false, &holder->row, err);
 }
 
 /* Sets *out to the partition that an updated row moves to, or to NULL. */

@@ -147,15 +147,17 @@ static bool fail_domain(const struct domain_test *test, const struct domain_rule
 {
     struct sql_error *err = test->err;
     bool is_null = rule->kind == DOMAIN_NOT_NULL;
-    if (test->column != NULL)
-        return sql_fail(err, is_null ? "23502" : "23514", "column \"%s\" of table \"%s\" contains %s", test->column,
-                        test->table->name, is_null ? "null values" : "values that violate the new constraint");
+    if (test->column != NULL) {
+        sql_error_set(err, is_null ? "23502" : "23514", "column \"%s\" of table \"%s\" contains %s", test->column,
+                      test->table->name, is_null ? "null values" : "values that violate the new constraint");
+        snprintf(err->column, sizeof err->column, "%s", test->column);
+        return blame_constraint(test->txn, test->table, NULL, err);
+    }
     struct sql_context context = sql_txn_local_context(test->txn, test->scratch, err);
     const char *domain = type_format(&context, rule->domain, -1);
-    if (is_null) return sql_fail(err, "23502", "domain %s does not allow null values", domain);
-    sql_error_set(err, "23514", "value for domain %s violates check constraint \"%s\"", domain, rule->name);
-    snprintf(err->constraint, sizeof err->constraint, "%s", rule->name);
-    return false;
+    if (is_null) sql_error_set(err, "23502", "domain %s does not allow null values", domain);
+    else sql_error_set(err, "23514", "value for domain %s violates check constraint \"%s\"", domain, rule->name);
+    return blame_domain(&test->txn->names, rule->domain, is_null ? NULL : rule->name, err);
 }
 
 static bool test_value(const struct domain_test *test, const struct domain_rule *rule, struct value value)
@@ -237,7 +239,7 @@ static bool test_row(const struct rules *rules, const struct rule *rule, const s
     case RULE_ITEM: return row_check_item(txn, table, row->values, scratch, err);
     case RULE_BOUND: {
         struct buf key = {0};
-        bool ok = partition_check_row(txn, table, row->values, &key, err);
+        bool ok = partition_check_row(txn, table, row->values, true, &key, err);
         buf_deinit(&key);
         return ok;
     }

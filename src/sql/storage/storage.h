@@ -39,16 +39,17 @@ struct storage_session {
     struct load *load;       /* not NULL: they are being written as bulk runs (load.c) */
     struct progress_report progress;
     struct progress_reporter *reporter;
-    struct buf renewed;        /* references to the definitions that the transaction's loads have stored */
-    struct buf awaited;        /* the storage ids that nobody can begin to load until the transaction ends */
-    bool has_loaded;           /* the transaction may have left garbage in that way */
-    bool checks_now;           /* routines see its rows, so uniqueness is not left to the commit */
-    bool nested;               /* statements that may write have run inside it */
-    bool outer_checks;         /* a statement that waits for this one has written rows that are not checked yet */
-    struct buf routine_writes; /* see locking.c */
-    struct buf key_changes;    /* of the transaction; see following.c */
-    struct buf drawn_keys;     /* unique keys from sequences, which routines saw before they were checked (pending.c) */
-    hlc_t ctids_read_at;       /* by the last statement of the transaction that has read any; 0: it is not known */
+    struct copy_lines *copy_lines; /* see copy_lines.h; NULL unless COPY FROM runs */
+    struct buf renewed;            /* references to the definitions that the transaction's loads have stored */
+    struct buf awaited;            /* the storage ids that nobody can begin to load until the transaction ends */
+    bool has_loaded;               /* the transaction may have left garbage in that way */
+    bool checks_now;               /* routines see its rows, so uniqueness is not left to the commit */
+    bool nested;                   /* statements that may write have run inside it */
+    bool outer_checks;             /* a statement that waits for this one has written rows that are not checked yet */
+    struct buf routine_writes;     /* see locking.c */
+    struct buf key_changes;        /* of the transaction; see following.c */
+    struct buf drawn_keys; /* unique keys from sequences, which routines saw before they were checked (pending.c) */
+    hlc_t ctids_read_at;   /* by the last statement of the transaction that has read any; 0: it is not known */
     uint64_t rows_removed, rows_deleted; /* by the transaction. An update removes its old row too */
     struct statement_triggers *triggers; /* see triggers.c; NULL: it has met none */
     struct buf deferred_triggers;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #define VIEW_SCHEMA OID_NAMESPACE_CATALOG
 #include "sql/system/column_statistics.h"
+#include "sql/system/large_object_catalogs.h"
 #include "sql/system/views_internal.h"
 
 enum { TYPE_REGTYPE_ARRAY = 2211 };
@@ -52,7 +53,7 @@ EMPTY(12209, pg_ident_file_mappings, pg_ident_file_mappings_columns);
 
 static struct column pg_largeobject_columns[] = {
     C(1, loid, OID), C(2, pageno, INT4), C(3, data, BYTEA)};
-EMPTY(2613, pg_largeobject, pg_largeobject_columns);
+VIEW(2613, pg_largeobject, pg_largeobject_columns, .produce = produce_large_pages);
 
 static struct column pg_locks_columns[] = {
     C(1, locktype, TEXT), C(2, database, OID), C(3, relation, OID), C(4, page, INT4), C(5, tuple, INT2),

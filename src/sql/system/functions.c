@@ -11,6 +11,7 @@
 #include "sql/system/bucket_functions.h"
 #include "sql/system/built_in_catalogs.h"
 #include "sql/system/key_descriptions.h"
+#include "sql/system/large_object_catalogs.h"
 #include "sql/system/past_functions.h"
 #include "sql/system/replication_catalogs.h"
 #include "sql/system/routine_catalogs.h"
@@ -249,6 +250,8 @@ static bool to_object(struct call *call, const struct value *args, struct value 
 
 static bool object_description(struct call *call, const struct value *args, struct value *out)
 {
+    if (call->argument_count == 2 && bytes_equal(value_view(args[1]), BYTES_LIT("pg_largeobject")))
+        return large_object_description(call->context, oid_of(args[0]), out);
     struct sql_txn *txn = call->context->txn;
     const struct relation *object;
     const struct index *index = schema_index(&txn->names, oid_of(args[0]), &object);

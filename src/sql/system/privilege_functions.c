@@ -259,6 +259,7 @@ static bool default_privileges(struct call *call, const struct value *args, stru
     const char *letters = kind == 'r'   ? "arwdDxt"
                           : kind == 's' ? "rwU"
                           : kind == 'n' ? "UC"
+                          : kind == 'L' ? "rw"
                           : kind == 'd' ? "CTc"
                           : kind == 'f' ? "X"
                                         : "U";

@@ -10,6 +10,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/txn.h"
+#include "sql/system/large_object_catalogs.h"
 #include "sql/system/routine_catalogs.h"
 #include "sql/system/system_internal.h"
 
@@ -357,6 +358,10 @@ void row_routine_grants(struct system_scan *scan, const struct relation *object)
 void row_schema_grants(struct system_scan *scan, const struct relation *object)
 {
     row_grants(scan, "nspacl", NULL, object, 0);
+}
+void row_large_object_grants(struct system_scan *scan, const struct relation *definition)
+{
+    row_grants(scan, "lomacl", NULL, definition, 0);
 }
 void row_column_grants(struct system_scan *scan, const struct relation *table, int number)
 {

@@ -12,6 +12,7 @@
 #include "sql/catalog/txn.h"
 #include "sql/system/built_in_catalogs.h"
 #include "sql/system/collation_catalogs.h"
+#include "sql/system/large_object_catalogs.h"
 #include "sql/system/lookup.h"
 #include "sql/system/policy_catalogs.h"
 #include "sql/system/routine_catalogs.h"
@@ -571,6 +572,7 @@ static void add_description(struct system_scan *scan, struct address of, const c
 
 bool pg_description_rows(struct system_scan *scan)
 {
+    if (!add_large_object_descriptions(scan)) return false;
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
         uint32_t catalog = object->kind == OBJECT_NAMESPACE   ? OID_PG_NAMESPACE

@@ -15,6 +15,7 @@ struct pg_connection {
 
     bool skipping;     /* after an error in the extended protocol, until Sync */
     bool simple;       /* the message being handled is a simple query */
+    bool is_call;      /* … or a function call */
     bool has_streamed; /* it has started a stream of changes, whose duration is no latency */
     struct arena scratch;
 };

@@ -16,16 +16,21 @@ static size_t character_position(struct bytes text, size_t byte_position)
 
 void pg_put_error(struct pg_connection *connection, char type, const char *severity, const struct sql_error *error)
 {
-    char position[24] = "";
+    char position[24] = "", internal_position[24] = "";
     struct bytes text = connection->session != NULL ? sql_session_error_text(connection->session) : (struct bytes){0};
     if (error->position > 0 && (size_t)error->position <= text.n + 1)
         snprintf(position, sizeof position, "%zu", character_position(text, (size_t)error->position));
+    if (error->internal_position > 0)
+        snprintf(internal_position, sizeof internal_position, "%zu",
+                 character_position(bytes_str(error->internal_query), (size_t)error->internal_position));
     const struct {
         char code;
         const char *value;
-    } fields[] = {{'S', severity},      {'V', severity},     {'C', error->sqlstate}, {'M', error->message},
-                  {'D', error->detail}, {'H', error->hint},  {'P', position},        {'W', error->context},
-                  {'s', error->schema}, {'t', error->table}, {'c', error->column},   {'n', error->constraint},
+    } fields[] = {{'S', severity},         {'V', severity},          {'C', error->sqlstate},
+                  {'M', error->message},   {'D', error->detail},     {'H', error->hint},
+                  {'P', position},         {'W', error->context},    {'s', error->schema},
+                  {'t', error->table},     {'c', error->column},     {'n', error->constraint},
+                  {'d', error->data_type}, {'p', internal_position}, {'q', error->internal_query},
                   {'R', error->routine}};
     struct buf *out = &connection->base.output;
     size_t begun = pg_message_begin(out, type);
@@ -125,8 +130,8 @@ static bool put_row(struct pg_connection *connection, const struct sql_result_sh
     struct sql_hooks hooks = *context.hooks;
     context.hooks = &hooks;
     hooks.keep_going = NULL; /* nothing else may write to `out` while the message is open */
-    size_t start = out->n, begun = pg_message_begin(out, 'D');
-    buf_put_be16(out, (uint16_t)shape->column_count);
+    size_t start = out->n, begun = pg_message_begin(out, connection->is_call ? 'V' : 'D');
+    if (!connection->is_call) buf_put_be16(out, (uint16_t)shape->column_count);
     for (size_t i = 0; i < shape->column_count; i++) {
         buf_put_be32(out, UINT32_MAX);
         if (values[i].null) continue;
@@ -175,6 +180,7 @@ static bool on_row(void *ctx, const struct sql_result_shape *shape, const struct
 static void on_complete(void *ctx, const char *tag)
 {
     struct pg_connection *connection = ctx;
+    if (connection->is_call) return;
     if (tag == NULL) pg_message_put(&connection->base.output, 'I', (struct bytes){0});
     else pg_message_put(&connection->base.output, 'C', bytes_of(tag, strlen(tag) + 1));
 }

@@ -55,27 +55,47 @@ static bool read_formats(struct pg_connection *connection, struct reader *in, co
     return true;
 }
 
-static bool handle_bind(struct pg_connection *connection, struct reader *in, struct sql_error *err)
+static bool read_parameters(struct pg_connection *connection, struct reader *in, struct sql_bind *bind,
+                            struct sql_error *err)
 {
-    struct sql_bind bind = {.portal = pg_read_string(in)};
-    bind.statement = pg_read_string(in);
     const bool *binary;
     size_t format_count;
     if (!read_formats(connection, in, &binary, &format_count, err)) return false;
-    bind.parameter_count = read_count(in, 4);
-    if (format_count > 1 && format_count != bind.parameter_count)
+    bind->parameter_count = read_count(in, 4);
+    if (format_count > 1 && format_count != bind->parameter_count)
         return sql_fail(err, "08P01", "bind message has %zu parameter formats but %zu parameters", format_count,
-                        bind.parameter_count);
-    struct sql_parameter *parameters = ARENA_ARRAY(&connection->scratch, struct sql_parameter, bind.parameter_count);
-    for (size_t i = 0; i < bind.parameter_count; i++) {
+                        bind->parameter_count);
+    struct sql_parameter *parameters = ARENA_ARRAY(&connection->scratch, struct sql_parameter, bind->parameter_count);
+    for (size_t i = 0; i < bind->parameter_count; i++) {
         uint32_t length = reader_be32(in);
         parameters[i].null = length == UINT32_MAX;
         parameters[i].binary = format_count > 0 && binary[format_count > 1 ? i : 0];
         if (!parameters[i].null) parameters[i].data = reader_bytes(in, length);
     }
-    bind.parameters = parameters;
+    bind->parameters = parameters;
+    return true;
+}
+
+static bool handle_bind(struct pg_connection *connection, struct reader *in, struct sql_error *err)
+{
+    struct sql_bind bind = {.portal = pg_read_string(in)};
+    bind.statement = pg_read_string(in);
+    if (!read_parameters(connection, in, &bind, err)) return false;
     return read_formats(connection, in, &bind.binary_results, &bind.binary_result_count, err) && well_formed(in, err) &&
            sql_session_bind(connection->session, &bind, err) && reply(connection, '2');
+}
+
+static bool handle_function_call(struct pg_connection *connection, struct reader *in, struct sql_error *err)
+{
+    uint32_t oid = reader_be32(in);
+    struct sql_bind call = {.binary_result_count = 1};
+    if (connection->replication != NULL)
+        return sql_fail(err, "08P01", "fastpath function calls not supported in a replication connection");
+    if (!read_parameters(connection, in, &call, err)) return false;
+    uint16_t format = reader_be16(in);
+    if (format > 1) return sql_fail(err, "22023", "unsupported format code: %u", format);
+    call.binary_results = &(bool){format == 1};
+    return well_formed(in, err) && sql_session_call(connection->session, oid, &call, err);
 }
 
 static bool handle_execute(struct pg_connection *connection, struct reader *in, bool describe, struct sql_error *err)
@@ -143,7 +163,7 @@ static bool dispatch(struct pg_connection *connection, const struct pg_message *
     case 'D': return handle_describe_or_close(connection, &in, false, err);
     case 'C': return handle_describe_or_close(connection, &in, true, err);
     case 'S': return sql_session_sync(connection->session, err);
-    case 'F': return sql_unsupported(err, "the function call message, which large objects use,");
+    case 'F': return handle_function_call(connection, &in, err);
     case 'H': connection_flush(&connection->base); return true;
     case 'd':
     case 'c':
@@ -165,6 +185,7 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
     if (connection->skipping && type != 'S') return;
     struct sql_error err;
     connection->simple = type == 'Q';
+    connection->is_call = type == 'F';
     arena_reset(&connection->scratch);
     connection->skipping = !dispatch(connection, message, &err);
     if (connection->skipping) {

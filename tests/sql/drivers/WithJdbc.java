@@ -1,4 +1,4 @@
-// JDBC: batches, generated keys, server-side statements, fetch sizes and savepoints.
+// JDBC: batches, generated keys, server-side statements, fetch sizes, savepoints and large objects.
 // SPDX-License-Identifier: Apache-2.0
 import java.math.BigDecimal;
 import java.sql.*;
@@ -50,6 +50,18 @@ public class WithJdbc {
             check(connection.getTransactionIsolation() == Connection.TRANSACTION_REPEATABLE_READ, "isolation");
             ResultSet primary = connection.getMetaData().getPrimaryKeys(null, "public", "invoice");
             check(primary.next() && primary.getString("COLUMN_NAME").equals("id"), "metadata");
+
+            // Hibernate's @Lob makes these calls.
+            String text = "large ".repeat(9000);
+            connection.createStatement().execute("CREATE TABLE scan (image oid, words oid)");
+            PreparedStatement store = connection.prepareStatement("INSERT INTO scan VALUES (?, ?)");
+            store.setBlob(1, new java.io.ByteArrayInputStream(text.getBytes()));
+            store.setClob(2, new javax.sql.rowset.serial.SerialClob(text.toCharArray()));
+            store.execute();
+            connection.commit();
+            ResultSet scan = connection.createStatement().executeQuery("SELECT * FROM scan");
+            check(scan.next() && scan.getBlob(1).length() == text.length(), "a blob");
+            check(scan.getClob(2).getSubString(1, text.length()).equals(text), "a clob");
         }
     }
 }

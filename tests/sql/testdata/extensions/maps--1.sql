@@ -1,0 +1,1 @@
+CREATE OR REPLACE FUNCTION @extschema@.scale() RETURNS factor LANGUAGE sql AS 'SELECT 5';

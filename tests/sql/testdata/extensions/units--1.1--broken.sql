@@ -1,0 +1,2 @@
+CREATE TABLE unfinished ();
+SELECT 1 / 0;
