@@ -120,9 +120,12 @@ bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct va
     if (!description->calls_routines || txn->run->fresh) {
         struct evaluator evaluator = {.txn = txn, .context = txn->context, .parameters = parameters};
         evaluator.context.error = err;
-        ok = (!description->calls_routines || prepare(variables)) &&
-             expr_eval_once(&evaluator, plan->expression, arena, out);
+        ok = !description->calls_routines || prepare(variables);
+        bool may_mark = description->calls_routines && !txn->storage->marked;
+        ok = ok && expr_eval_once(&evaluator, plan->expression, arena, out);
         if (ok) *out = value_copy(arena, *out);
+        /* A function that writes has left a mark, which would hide its writes from the next statement. */
+        if (ok && may_mark && txn->storage->marked) ok = storage_finish_statement(txn, err);
         out_column->type = description->columns[0].type;
         out_column->field_collations = field_collations_copy(arena, description->columns[0].field_collations);
     }

@@ -9,3 +9,16 @@ SELECT * FROM nothing;
 CREATE TABLE bad AS EXECUTE missing;
 PREPARE removal AS DELETE FROM have RETURNING n;
 CREATE TABLE bad AS EXECUTE removal;
+
+-- It fills tables by functions that it calls in expressions. The next statement sees the rows.
+CREATE FUNCTION add_row() RETURNS int LANGUAGE plpgsql AS $$ BEGIN INSERT INTO nothing VALUES (1); RETURN 1; END $$;
+CREATE FUNCTION add_and_count() RETURNS int[] LANGUAGE plpgsql AS $$
+DECLARE added int := add_row(); seen int;
+BEGIN
+  SELECT count(*) INTO seen FROM nothing;
+  IF add_row() = 1 THEN UPDATE nothing SET n = n + 1; END IF;
+  added := add_row() + add_row();
+  RETURN ARRAY[seen, (SELECT sum(n) FROM nothing)];
+END $$;
+SELECT add_and_count();
+SELECT add_and_count() FROM nothing;
