@@ -72,7 +72,8 @@ static void put_headers(const struct s3_storage *s3, const struct s3_call *call,
     buf_deinit(&path);
 }
 
-static enum status refusal(struct s3_storage *s3, int status, struct bytes answer, struct error *err)
+static enum status refusal(struct s3_storage *s3, const struct s3_call *call, int status, struct bytes answer,
+                           struct error *err)
 {
     struct s3_element *error = NULL;
     (void)s3_xml_parse(answer, "Error", 0, &error, NULL);
@@ -80,6 +81,7 @@ static enum status refusal(struct s3_storage *s3, int status, struct bytes answe
     const char *message = error != NULL ? s3_xml_child_text(error, "Message") : NULL;
     enum status st = code != NULL && strcmp(code, "NoSuchKey") == 0 ? ST_NOT_FOUND
                      : status == 412                                ? ST_CONFLICT
+                     : status == 403 && call->fetch != NULL         ? ST_DENIED
                                                                     : ST_IO;
     st = error_set(err, st, "%s: HTTP status %d %s: %s", s3->storage.location, status, code != NULL ? code : "",
                    message != NULL ? message : "the answer is not one of S3");
@@ -144,7 +146,7 @@ static enum status send_call(struct s3_storage *s3, struct s3_call *call, struct
     if (status == 0) return ST_IO;
     if (status == 200 && call->fetch != NULL && call->fetch->headers[0] != 0)
         return error_set(err, ST_IO, "%s: the service does not answer with ranges", s3->storage.location);
-    return status / 100 == 2 ? ST_OK : refusal(s3, status, buf_view(answer), err);
+    return status / 100 == 2 ? ST_OK : refusal(s3, call, status, buf_view(answer), err);
 }
 
 /* `out` may be NULL. */

@@ -65,6 +65,21 @@ def reads(sql: Sql) -> None:
     sql.fails("COPY (SELECT 1) TO 's3://far/new.csv'", "0A000", "outside bucket")
 
 
+def key_for_one_prefix(sql: Sql, far: Sql) -> None:
+    def deny_others(request, *answer):
+        denied = "prefix=" in request.path and "prefix=team%2Fours%2F" not in request.path
+        return (403, b"<Error><Code>AccessDenied</Code></Error>") if denied else answer
+
+    far.put("/far/team/ours/a.parquet", parquet_table(STORED, [(7,)]))
+    Relay.fault = deny_others
+    for path in ["team/ours", "team/ours/", "team/ours/*.parquet"]:
+        assert "may not list" in sql.told(f"SELECT * FROM read_parquet('s3://far/{path}')", [(7,)])
+    sql.fails("SELECT * FROM read_parquet('s3://far/team')", "58030", "AccessDenied")
+    far.put("/far/team/ours/_delta_log/00000000000000000000.json", "{}")
+    sql.fails("SELECT * FROM read_parquet('s3://far/team/ours')", "0A000", "Delta Lake")
+    Relay.fault = None
+
+
 def faults(sql: Sql, far: Sql) -> None:
     def late(change):
         """Only for a file's last bytes, which a sample does not reach."""
@@ -134,6 +149,7 @@ def main() -> None:
         reads(sql)
         sql.rows("SET cairn.distribute = always")
         reads(sql)
+        key_for_one_prefix(sql, far)
         faults(sql, far)
         keys(sql, far)
         relay.shutdown()

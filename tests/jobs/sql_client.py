@@ -24,6 +24,13 @@ class Sql:
     def one(self, statement: str) -> Any:
         return self.rows(statement)[0][0]
 
+    def told(self, statement: str, expected: list[tuple[Any, ...]]) -> str:
+        """Checks the rows of a statement, and returns its notices."""
+        self.connection.notices.clear()
+        found = self.rows(statement)
+        assert found == expected, (statement, found)
+        return "".join(self.connection.notices)
+
     def columns(self, source: str) -> list[str]:
         with self.connection.cursor() as cursor:
             cursor.execute(f"SELECT * FROM {source} LIMIT 0")

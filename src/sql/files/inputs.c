@@ -96,6 +96,13 @@ bool files_list(struct input_client *client, struct listing *listing, struct sql
            outside_ok(client, outside->list(outside, request, listing), err);
 }
 
+/* After files_list has failed: whether an outside bucket's key may not list that prefix. */
+static bool listing_is_denied(const struct input_client *client, const char *bucket, const struct sql_error *err)
+{
+    return name_is_outside((struct file_name){bucket}) && client->files.err.status == ST_DENIED &&
+           strcmp(err->sqlstate, "58030") == 0;
+}
+
 struct look_up {
     const char *path;
     struct file *file;
@@ -237,7 +244,9 @@ bool inputs_find(struct input_client *client, struct arena *arena, struct file_n
     bool is_file = false, may_be_pattern = true, ok = true; /* a name that exists is no pattern */
     enum status st = ST_OK;
     if (name_is_outside(pattern)) {
-        ok = look_up_outside(client, pattern, &entry.file, &is_file, err);
+        /* A key that may list "folder/" need not be allowed "folder". */
+        ok = look_up_outside(client, pattern, &entry.file, &is_file, err) ||
+             listing_is_denied(client, pattern.bucket, err);
         may_be_pattern = !is_file;
     } else {
         st = tree_get(&client->files, pattern, &entry);
@@ -284,12 +293,15 @@ bool inputs_check_no_table(struct input_client *client, struct arena *arena, str
     const char *directory = inputs->directory;
     if (directory == NULL || inputs->count == 0) return true;
     struct search search = {arena, inputs->items[0].name.bucket, .found = inputs};
+    bool is_denied = false;
     for (size_t length = 0; length <= strlen(directory); length += strcspn(directory + length, "/") + 1) {
         for (size_t i = 0; i < ARRAY_COUNT(table_marks); i++) {
             const char *prefix = arena_printf(arena, "%.*s%s", (int)length, directory, table_marks[i].directory);
             size_t max = table_marks[i].file_part[0] != 0 ? MANIFESTS_LISTED_MAX : 1;
             struct listing listing = {search.bucket, prefix, "/", "", max, note_table, &search};
-            if (!files_list(client, &listing, err)) return false;
+            if (files_list(client, &listing, err)) continue;
+            if (!listing_is_denied(client, search.bucket, err)) return false;
+            is_denied = true;
         }
     }
     for (size_t i = 0; i < inputs->table_count; i++) {
@@ -300,6 +312,11 @@ bool inputs_check_no_table(struct input_client *client, struct arena *arena, str
                       NAME_ARGS(name), table->kind);
         return sql_hint(err, "Use read_delta or read_iceberg. Export any other table as plain Parquet.");
     }
+    if (is_denied)
+        sql_txn_notice(
+            client->txn, "NOTICE", "00000",
+            "%s/%s is read as plain Parquet: the key may not list the folders above it, which would show whether it belongs to a lake table",
+            search.bucket, directory);
     return true;
 }
 
