@@ -34,7 +34,8 @@ static const char *unsupported_format(struct bytes start)
     if (begins_with(start, BYTES_LIT("PK\x03\x04")))
         return "a ZIP archive or an Excel workbook: unpack it, or save it as CSV";
     if (begins_with(start, BYTES_LIT("\xd0\xcf\x11\xe0"))) return "an Excel workbook: save it as CSV";
-    if (begins_with(start, BYTES_LIT("PAR1\x15"))) return "a Parquet file: export it as CSV";
+    if (begins_with(start, BYTES_LIT("PAR1\x15")))
+        return "a Parquet file: use read_parquet, or cairn load --format parquet";
     if (begins_with(start, BYTES_LIT("\xfd\x37zXZ"))) return "compressed with xz: pipe it through xzcat";
     if (begins_with(start, BYTES_LIT("BZh")) && start.n >= MAGIC_BYTES && memcmp(start.p + 4, "1AY&SY", 6) == 0)
         return "compressed with bzip2: pipe it through bzcat";

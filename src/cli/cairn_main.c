@@ -146,7 +146,7 @@ static const struct cli_command commands[] = {
      "It can be interrupted and run again. The password may be in PGPASSWORD. It runs pg_dump to read the schema.",
      import_main, import_help},
     {"load", "FILE|- [--key COLUMN] [--table NAME] [--prefix TEXT] [--sql TABLE] …",
-     "loads a CSV, TSV, JSON, JSON Lines or deb822 file",
+     "loads a CSV, TSV, JSON, JSON Lines, Parquet or deb822 file",
      "Stores each record as a hash, or with --sql as a row of an SQL table. The format, the encoding and gzip or zstd\n"
      "compression are detected. A hash replaces whatever its key held, so the last record with a key wins.",
      load_main, load_help},

@@ -9,8 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "cli/cli.h"
 #include "env/real.h"
+#include "format/parquet/parquet_records.h"
 
 #define REDRAW_NS (100 * NS_PER_MS)
 #define LINE_NS   (5 * NS_PER_S) /* between lines of progress where there is no terminal */
@@ -30,10 +32,11 @@ static const struct cli_option option_table[] = {
     {"sql", CLI_TEXT, &options.sql_table, "TABLE", "load into this SQL table instead, and create it if necessary"},
     {"database", CLI_TEXT, &options.database, "NAME", "with --sql, the database [cairn]"},
     {"decimal", CLI_TEXT, &given.decimal, "CHARACTER", "with --sql, the decimal separator: ',' or '.' [detected]"},
+    {"null", CLI_TEXT, &options.null_text, "TEXT", "with --sql, the text that means NULL, such as NA [the empty text]"},
     {"date-format", CLI_TEXT, &options.types.date_format, "FORMAT", "with --sql, such as DD/MM/YYYY [detected]"},
     {"timestamp-format", CLI_TEXT, &options.types.timestamp_format, "FORMAT",
      "with --sql, such as 'DD/MM/YYYY HH24:MI' [detected]"},
-    {"format", CLI_TEXT, &given.format, "FORMAT", "csv, tsv, json, jsonl or deb822 [detected]"},
+    {"format", CLI_TEXT, &given.format, "FORMAT", "csv, tsv, json, jsonl, parquet or deb822 [detected]"},
     {"encoding", CLI_TEXT, &given.encoding, "NAME", "utf-8, utf-16le, utf-16be, windows-1252 or bytes [detected]"},
     {"delimiter", CLI_TEXT, &given.delimiter, "CHARACTER", "CSV: the field separator, or 'tab' [detected]"},
     {"header-line", CLI_NUMBER, &options.format.header_line, "N", "CSV: the line of the header [detected]", 1, 0},
@@ -112,15 +115,79 @@ enum status load_input_make_seekable(struct load_input *input, struct error *err
     return st;
 }
 
-enum status load_input_start(struct load_input *input, const struct record_options *format, struct error *err)
+static bool read_range(void *ctx, uint64_t offset, uint64_t length, struct buf *out, struct sql_error *err)
+{
+    const struct load_input *input = ctx;
+    uint8_t *to = buf_extend(out, length);
+    for (uint64_t done = 0; done < length;) {
+        ssize_t size = pread(input->fd, to + done, length - done, (off_t)(input->start + offset + done));
+        if (size > 0) done += (uint64_t)size;
+        else if (size == 0 || errno != EINTR)
+            return sql_fail(err, "58030", "can't read it: %s", size == 0 ? "it has become shorter" : strerror(errno));
+    }
+    return true;
+}
+
+static bool ends_like_parquet(const struct load_input *input)
+{
+    char end[5]; /* the highest byte of the footer's length, and the magic number */
+    return pread(input->fd, end, sizeof end, (off_t)(input->start + input->size - sizeof end)) == sizeof end &&
+           memcmp(end, "\0PAR1", sizeof end) == 0;
+}
+
+/* A page usually follows the magic number. A CSV file may still have a first column named PAR1. */
+static bool is_parquet(const struct load_input *input, enum record_format stated)
+{
+    char start[5];
+    if (stated != FORMAT_DETECT) return stated == FORMAT_PARQUET;
+    return pread(input->fd, start, sizeof start, (off_t)input->start) == sizeof start &&
+           memcmp(start, "PAR1", 4) == 0 && (start[4] == 0x15 || ends_like_parquet(input));
+}
+
+static enum status start_parquet(struct load_input *input, const struct record_options *format, struct error *err)
+{
+    if (record_options_are_for_csv(format) || format->array != NULL || given.encoding != NULL ||
+        given.decimal != NULL || options.null_text != NULL || options.types.date_format != NULL ||
+        options.types.timestamp_format != NULL)
+        return error_set(err, ST_INVALID,
+                         "Parquet states its columns and types, so the options of CSV and JSON do not apply");
+    enum status st = load_input_make_seekable(input, err);
+    if (st != ST_OK) return st;
+    input->format = FORMAT_PARQUET;
+    input->parquet = mem_alloc(sizeof *input->parquet);
+    return parquet_records_open(input->parquet, (struct parquet_source){read_range, input, input->size}, err);
+}
+
+static void stop_reading(struct load_input *input)
 {
     record_reader_free(input->reader);
+    if (input->parquet != NULL) parquet_records_close(input->parquet);
+    mem_free(input->parquet);
     input->reader = NULL;
+    input->parquet = NULL;
+}
+
+enum status load_input_start(struct load_input *input, const struct record_options *format, struct error *err)
+{
+    stop_reading(input);
     if (input->position != 0 && lseek(input->fd, (off_t)input->start, SEEK_SET) < 0)
         return error_set(err, ST_IO, "can't read it a second time: %s", strerror(errno));
     input->position = 0;
     input->started_ns = input->reported_ns = env_now_ns(input->env);
-    return record_reader_new((struct byte_source){read_input, input}, format, &input->reader, err);
+    if (is_parquet(input, format->format)) return start_parquet(input, format, err);
+    enum status st = record_reader_new((struct byte_source){read_input, input}, format, &input->reader, err);
+    if (st == ST_OK) input->format = record_reader_format(input->reader);
+    return st;
+}
+
+enum status load_input_next(struct load_input *input, struct record *out, struct error *err)
+{
+    struct parquet_records *parquet = input->parquet;
+    if (parquet == NULL) return record_reader_next(input->reader, out, err);
+    double share = parquet->rows_read < parquet->file.rows ? (double)parquet->rows_read / (double)parquet->file.rows
+                                                           : 1;
+    input->position = (uint64_t)(share * (double)input->size);
+    return parquet_records_next(parquet, out, err);
 }
 
 size_t load_key_columns(const char *key, const struct record *first, struct bytes out[LOAD_KEY_COLUMNS_MAX])
@@ -178,15 +245,27 @@ void load_progress_end(struct load_input *input)
     input->line_open = false;
 }
 
+static void print_notices(struct notices *notices)
+{
+    char text[NOTICE_BYTES];
+    for (enum notice_kind kind = 0; kind < NOTICE_KIND_COUNT; kind++) {
+        if (!notices_take(notices, kind, STYLE_COMMAND, text)) continue;
+        if (notices->first[kind].line == 0) printf("Notice: %s\n", text);
+        else printf("Notice: line %llu: %s\n", (unsigned long long)notices->first[kind].line, text);
+    }
+}
+
 void load_summary(struct load_input *input, uint64_t records)
 {
     char count[48], size[32], took[32], rate[32];
     struct buf layout = {0};
     uint64_t elapsed_ns = env_now_ns(input->env) - input->started_ns;
-    record_reader_describe(input->reader, &layout);
+    if (input->parquet != NULL) buf_printf(&layout, "Parquet");
+    else record_reader_describe(input->reader, &layout);
     printf("%s (%s) stored in %s: %s a second\n", load_count(records, count), cli_bytes(input->position, size),
            cli_time(elapsed_ns, took), rate_text(records, elapsed_ns, rate));
     printf("Read as %.*s\n", (int)layout.n, (const char *)layout.p);
+    print_notices(input->parquet != NULL ? input->parquet->file.notices : record_reader_notices(input->reader));
     buf_deinit(&layout);
 }
 
@@ -209,7 +288,7 @@ static bool parse_character(const char *text, uint8_t *out)
 static const char *check_type_options(void)
 {
     const char *date = options.types.date_format, *timestamp = options.types.timestamp_format;
-    options.types.lossless = true;
+    if (options.sql_table == NULL && options.null_text != NULL) return "--null needs --sql";
     if (options.sql_table == NULL && (given.decimal != NULL || date != NULL || timestamp != NULL))
         return "--decimal, --date-format and --timestamp-format need --sql";
     if (given.decimal != NULL && strcmp(given.decimal, ",") != 0 && strcmp(given.decimal, ".") != 0)
@@ -226,7 +305,7 @@ static const char *check_options(int argc)
     if (argc < 2 && given.deb822 == NULL) return "name a file: cairn load FILE, or - for the standard input";
     if (given.deb822 != NULL && (argc > 1 || given.format != NULL)) return "give either FILE or --deb822 FILE";
     if (given.format != NULL && !record_format_parse(given.format, &options.format.format))
-        return "--format must be csv, tsv, json, jsonl or deb822";
+        return "--format must be csv, tsv, json, jsonl, parquet or deb822";
     if (given.encoding != NULL && !text_encoding_parse(given.encoding, &options.format.encoding))
         return "--encoding must be utf-8, utf-16le, utf-16be, windows-1252 or bytes; convert others with iconv";
     if (given.delimiter != NULL && !parse_delimiter(given.delimiter, &options.format.delimiter))
@@ -255,7 +334,7 @@ int load_main(int argc, char **argv)
     options.format.file_name = given.deb822 != NULL ? given.deb822 : argv[1];
     if (!open_input(&input, options.format.file_name)) return EXIT_FAILED;
     int code = options.sql_table != NULL ? load_sql(&input, &options) : load_hashes(&input, &options);
-    record_reader_free(input.reader);
+    stop_reading(&input);
     env_real_free(input.env);
     close(input.fd);
     return code;

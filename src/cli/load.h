@@ -16,6 +16,7 @@ struct load_options {
     const char *sql_table, *database;
     struct record_options format;
     struct type_options types; /* of an SQL table */
+    const char *null_text;     /* of an SQL table; or NULL */
 };
 
 struct load_input {
@@ -23,7 +24,9 @@ struct load_input {
     int fd;
     uint64_t start;          /* the file's offset when it was opened */
     uint64_t size, position; /* bytes as stored; size 0: not known */
-    struct record_reader *reader;
+    enum record_format format;
+    struct record_reader *reader; /* this one, or the next */
+    struct parquet_records *parquet;
     struct env *env;
     uint64_t started_ns, reported_ns;
     bool terminal, line_open; /* progress is drawn in place; it has been drawn */
@@ -31,13 +34,15 @@ struct load_input {
 
 /* Begins to read records. A second call starts again from the top, which needs load_input_make_seekable first. */
 enum status load_input_start(struct load_input *input, const struct record_options *format, struct error *err);
+/* ST_NOT_FOUND at the end. */
+enum status load_input_next(struct load_input *input, struct record *out, struct error *err);
 /* Copies a pipe to a temporary file. */
 enum status load_input_make_seekable(struct load_input *input, struct error *err);
 
 /* Shows progress on stderr if it is time to. `verb` says what was done with the records: "stored". */
 void load_progress(struct load_input *input, uint64_t records, const char *verb);
 void load_progress_end(struct load_input *input);
-/* Prints "3 records (1.2 KiB) stored in …" and how the file was read. */
+/* Prints "3 records (1.2 KiB) stored in …", how the file was read, and the reader's notices. */
 void load_summary(struct load_input *input, uint64_t records);
 /* "1 record", "1,200 records". */
 const char *load_count(uint64_t records, char out[48]);

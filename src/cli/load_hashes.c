@@ -99,14 +99,14 @@ static enum status unknown_column(const struct record *record, struct bytes name
 
 static enum status choose_key(struct loader *l, const struct record *first, struct error *err)
 {
-    enum record_format format = record_reader_format(l->input->reader);
+    enum record_format format = l->input->format;
     const char *key = l->options->key == NULL && format == FORMAT_DEB822 ? "Package" : l->options->key;
     l->prefix = l->options->prefix != NULL ? l->options->prefix : format == FORMAT_DEB822 ? "package:" : "";
     if (key == NULL) {
         const struct record_field *field = record_find(first, BYTES_LIT("id"));
         if (field == NULL) field = record_find(first, BYTES_LIT("key"));
         for (size_t i = 0; field == NULL && i < first->count; i++) /* an unnamed, empty first column is no key */
-            if (first->fields[i].kind != FIELD_NULL || format == FORMAT_JSON || format == FORMAT_JSONL)
+            if (first->fields[i].kind != FIELD_NULL || (format != FORMAT_CSV && format != FORMAT_TSV))
                 field = &first->fields[i];
         if (field == NULL) return ST_OK; /* an empty object: the next record decides */
         buf_reserve(&l->default_key, 1);
@@ -259,7 +259,7 @@ static void read_record(struct loader *l)
 {
     struct record record;
     struct error err;
-    enum status st = record_reader_next(l->input->reader, &record, &err);
+    enum status st = load_input_next(l->input, &record, &err);
     l->input_ended = st != ST_OK;
     if (st == ST_OK && l->key_column_count == 0) st = choose_key(l, &record, &err);
     if (st == ST_OK) st = build_key(l, &record, &err);
@@ -396,7 +396,7 @@ static void print_summary(struct loader *l)
     printf(" in table '%s'\n", l->options->table != NULL ? l->options->table : "default");
     if (l->replaced != 0) printf("%s replaced an earlier one with the same key\n", load_count(l->replaced, count));
     /* With --table or --prefix, the user has asked for hashes. */
-    bool has_columns = record_reader_delimiter(l->input->reader) != 0;
+    bool has_columns = l->input->parquet != NULL || record_reader_delimiter(l->input->reader) != 0;
     if (has_columns && l->options->table == NULL && l->options->prefix == NULL)
         puts("The records are Redis hashes. To get an SQL table instead, add --sql TABLE");
 }
@@ -422,7 +422,7 @@ static int report(struct loader *l)
     else if (l->stored == 0)
         cli_error("'%s': nothing was stored%s", name, l->keyless + l->refused == 0 ? ": it has no records" : "");
     /* In deb822 it is normal that some paragraphs describe no package. */
-    bool lost = l->refused != 0 || (l->keyless != 0 && record_reader_format(l->input->reader) != FORMAT_DEB822);
+    bool lost = l->refused != 0 || (l->keyless != 0 && l->input->format != FORMAT_DEB822);
     return complete && l->stored != 0 && !lost ? EXIT_OK : EXIT_FAILED;
 }
 

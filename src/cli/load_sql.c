@@ -7,39 +7,48 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/hash.h"
-#include "base/map.h"
+#include "base/bytes_map.h"
 #include "base/mem.h"
 #include "cli/cli.h"
 #include "cli/load.h"
 #include "cli/sql_client.h"
+#include "format/column_names.h"
+#include "format/parquet/parquet_records.h"
 #include "format/text.h"
+#include "scalar/value/jsonb.h"
 
 #define COLUMNS_MAX    1600u /* as in PostgreSQL */
 #define COPY_BYTES     (256u << 10)
 #define PROGRESS_EVERY 1024u /* records */
 
-enum { OID_NAME = 19, OID_TEXT = 25, OID_BPCHAR = 1042, OID_VARCHAR = 1043 };
-
 struct column {
-    struct buf name, sql_name; /* in the file; in the table */
+    struct bytes name, sql_name; /* in the file; in the table */
     struct column_survey survey;
     struct column_reading reading;
-    bool is_text;                     /* in the table: an empty string is a value */
+    const char *type_name; /* in a new table */
+    enum column_type type; /* the kind of its type in the table */
+    enum notation notation;
+    bool is_unnamed;
     const struct record_field *field; /* of the current record, or NULL */
 };
 
 struct sql_loader {
     const struct load_options *options;
+    struct record_options format;
+    struct bytes null_text;
     struct load_input *input;
     struct sql_client *client;
+    struct arena arena;
     struct buf table; /* quoted for SQL */
-    struct column columns[COLUMNS_MAX];
+    bool exists;
+    struct sql_client_column *existing; /* the columns of that table */
+    size_t existing_count;
+    struct column *columns[RECORD_FIELDS_MAX];
     size_t count;
-    struct map by_name; /* from the hash of a name to its column */
+    size_t left_out;          /* columns with neither a name nor a value */
+    struct bytes_map by_name; /* also has those */
     uint64_t records;
     struct buf plain; /* one value, rewritten in the notation that SQL reads */
-    bool created;
 };
 
 /* ---- names ---- */
@@ -88,36 +97,31 @@ static bool same_but_for_case(struct bytes a, struct bytes b)
 
 static struct column *find_column(struct sql_loader *l, struct bytes name, size_t likely)
 {
-    if (likely < l->count && bytes_equal(buf_view(&l->columns[likely].name), name)) return &l->columns[likely];
-    struct column *column = map_get(&l->by_name, hash64(name, 0));
-    if (column == NULL || bytes_equal(buf_view(&column->name), name)) return column;
-    for (size_t i = 0; i < l->count; i++) /* two names with one hash */
-        if (bytes_equal(buf_view(&l->columns[i].name), name)) return &l->columns[i];
-    return NULL;
+    if (likely < l->count && bytes_equal(l->columns[likely]->name, name)) return l->columns[likely];
+    return bytes_map_get(&l->by_name, name);
 }
 
 static struct column *add_column(struct sql_loader *l, struct bytes name)
 {
-    struct column *column = &l->columns[l->count++];
-    buf_put_bytes(&column->name, name);
-    put_folded(&column->sql_name, name);
-    map_set(&l->by_name, hash64(name, 0), column);
+    struct column *column = l->columns[l->count++] = ARENA_NEW(&l->arena, struct column);
+    column->name = bytes_of(arena_string(&l->arena, name), name.n);
+    bytes_map_add(&l->by_name, column->name, column);
     return column;
 }
 
 static enum status survey_record(struct sql_loader *l, const struct record *record, struct error *err)
 {
-    enum record_format format = record_reader_format(l->input->reader);
     for (size_t i = 0; i < record->count; i++) {
         const struct record_field *field = &record->fields[i];
         struct column *column = find_column(l, field->name, i);
-        /* A trailing delimiter makes a column without name or values. */
-        if (column == NULL && field->kind == FIELD_NULL && (format == FORMAT_CSV || format == FORMAT_TSV)) continue;
-        if (column == NULL && l->count == COLUMNS_MAX)
+        if (column == NULL && l->count == ARRAY_COUNT(l->columns))
             return error_set(err, ST_TOO_LARGE, "line %llu: a table can have at most %u columns",
                              (unsigned long long)record->line, COLUMNS_MAX);
-        if (column == NULL) column = add_column(l, field->name);
-        column_survey_add(&column->survey, &l->options->types, field);
+        if (column == NULL) {
+            column = add_column(l, field->name);
+            column->is_unnamed = record_reader_is_unnamed(l->input->reader, i);
+        }
+        if (!field_is_null(field, l->null_text)) column_survey_add(&column->survey, &l->options->types, field);
     }
     return ST_OK;
 }
@@ -125,23 +129,57 @@ static enum status survey_record(struct sql_loader *l, const struct record *reco
 static void decide_readings(struct sql_loader *l)
 {
     struct number_evidence evidence = {record_reader_delimiter(l->input->reader)};
-    for (size_t i = 0; i < l->count; i++) number_evidence_add(&evidence, &l->columns[i].survey);
-    for (size_t i = 0; i < l->count; i++)
-        l->columns[i].reading = column_survey_decide(&l->columns[i].survey, &l->options->types, evidence);
+    size_t kept = 0;
+    for (size_t i = 0; i < l->count; i++) number_evidence_add(&evidence, &l->columns[i]->survey);
+    for (size_t i = 0; i < l->count; i++) {
+        struct column *column = l->columns[i];
+        if (column->is_unnamed && column->survey.values == 0) continue; /* as a trailing delimiter makes it */
+        column->reading = column_survey_decide(&column->survey, &l->options->types, evidence);
+        column->type = column->reading.type != COLUMN_UNKNOWN ? column->reading.type : COLUMN_TEXT;
+        column->type_name = column_type_name(column->type);
+        l->columns[kept++] = column;
+    }
+    l->left_out = l->count - kept;
+    l->count = kept;
 }
 
-static enum status survey(struct sql_loader *l, struct error *err)
+static enum status survey_records(struct sql_loader *l, struct error *err)
 {
     struct record record;
-    enum status st = load_input_make_seekable(l->input, err);
-    if (st == ST_OK) st = load_input_start(l->input, &l->options->format, err);
-    while (st == ST_OK && (st = record_reader_next(l->input->reader, &record, err)) == ST_OK) {
+    enum status st = ST_OK;
+    while (st == ST_OK && (st = load_input_next(l->input, &record, err)) == ST_OK) {
         st = survey_record(l, &record, err);
         if (++l->records % PROGRESS_EVERY == 0) load_progress(l->input, l->records, "examined");
     }
     if (st != ST_NOT_FOUND) return st;
     decide_readings(l);
     return l->count != 0 ? ST_OK : error_set(err, ST_INVALID, "it has no records");
+}
+
+/* The footer states the types, so the rows are read only once. */
+static void survey_parquet(struct sql_loader *l, const struct parquet_records *parquet)
+{
+    l->records = parquet->file.rows;
+    for (size_t i = 0; i < parquet->file.column_count; i++) {
+        struct column *column = add_column(l, parquet->names[i]);
+        column->type = column_type_of_sql(parquet->file.columns[i].type);
+        column->type_name = arena_strdup(&l->arena, parquet->type_names[i]);
+        if (column_type_is_time(column->type)) column->reading.type = column->type;
+    }
+}
+
+static enum status survey(struct sql_loader *l, struct error *err)
+{
+    l->format = l->options->format;
+    l->format.as_rows = true;
+    l->format.allows_empty_rows = !l->exists && l->options->key == NULL;
+    enum status st = load_input_make_seekable(l->input, err);
+    if (st == ST_OK) st = load_input_start(l->input, &l->format, err);
+    if (st != ST_OK) return st;
+    if (l->input->parquet != NULL) survey_parquet(l, l->input->parquet);
+    else st = survey_records(l, err);
+    if (st != ST_OK || l->count <= COLUMNS_MAX) return st;
+    return error_set(err, ST_TOO_LARGE, "it has %zu columns, and a table can have at most %u", l->count, COLUMNS_MAX);
 }
 
 /* ---- the table ---- */
@@ -155,24 +193,53 @@ static enum status run(struct sql_loader *l, struct buf *sql, const struct sql_c
     return st;
 }
 
-/* Takes the spelling and the types of an existing table's columns. An exact name goes before one in another case. */
 static void on_table_columns(void *ctx, const struct sql_client_column *existing, size_t count)
 {
     struct sql_loader *l = ctx;
+    l->existing = ARENA_ARRAY(&l->arena, struct sql_client_column, count);
+    l->existing_count = count;
+    for (size_t i = 0; i < count; i++)
+        l->existing[i] = (struct sql_client_column){arena_strdup(&l->arena, existing[i].name), existing[i].type};
+}
+
+static enum status look_up_table(struct sql_loader *l, struct error *err)
+{
+    struct buf sql = {0};
+    buf_printf(&sql, "SELECT * FROM %.*s LIMIT 0", (int)l->table.n, (const char *)l->table.p);
+    enum status st = run(l, &sql, &(struct sql_client_handler){.columns = on_table_columns, .ctx = l}, err);
+    l->exists = st == ST_OK;
+    return st == ST_INVALID && strcmp(sql_client_sqlstate(l->client), "42P01") == 0 ? ST_OK : st;
+}
+
+/* Takes the spelling and the type of an existing table's column. An exact name goes before one in another case. COPY
+ * reports a column that the table lacks. */
+static void match_column(const struct sql_loader *l, struct column *column, struct bytes wanted)
+{
+    const struct sql_client_column *match = NULL;
+    for (size_t i = 0; i < l->existing_count; i++) {
+        struct bytes name = bytes_str(l->existing[i].name);
+        if (bytes_equal(name, wanted) || (match == NULL && same_but_for_case(name, wanted))) match = &l->existing[i];
+    }
+    if (match == NULL) return;
+    column->sql_name = bytes_str(match->name);
+    column->type = column_type_of_sql(match->type);
+}
+
+/* Names that differ only in case keep it. */
+static void settle_columns(struct sql_loader *l)
+{
+    struct bytes *names = ARENA_ARRAY(&l->arena, struct bytes, l->count);
+    for (size_t i = 0; i < l->count; i++) names[i] = l->columns[i]->name;
+    column_names_make_distinct(&l->arena, names, l->count, SQL_NAME_MAX);
     for (size_t i = 0; i < l->count; i++) {
-        struct column *column = &l->columns[i];
-        const struct sql_client_column *match = NULL;
-        for (size_t k = 0; k < count; k++) {
-            struct bytes name = bytes_str(existing[k].name);
-            if (bytes_equal(name, buf_view(&column->name)) ||
-                (match == NULL && same_but_for_case(name, buf_view(&column->name))))
-                match = &existing[k];
-        }
-        if (match == NULL) continue; /* COPY reports it */
-        buf_clear(&column->sql_name);
-        buf_put_bytes(&column->sql_name, bytes_str(match->name));
-        column->is_text = match->type == OID_TEXT || match->type == OID_VARCHAR || match->type == OID_BPCHAR ||
-                          match->type == OID_NAME;
+        struct column *column = l->columns[i];
+        size_t alike = 0;
+        for (size_t k = 0; k < l->count; k++) alike += same_but_for_case(names[i], names[k]);
+        buf_clear(&l->plain);
+        put_folded(&l->plain, names[i]);
+        column->sql_name = alike > 1 ? names[i] : bytes_of(arena_string(&l->arena, buf_view(&l->plain)), l->plain.n);
+        match_column(l, column, names[i]);
+        column->notation = column_notation_as(column->reading, &l->options->types, column->type);
     }
 }
 
@@ -183,12 +250,12 @@ static enum status put_primary_key(struct sql_loader *l, struct buf *sql, struct
     struct record_field *fields = mem_zalloc(l->count * sizeof *fields);
     struct record header = {.fields = fields, .count = l->count};
     enum status st = ST_OK;
-    for (size_t i = 0; i < l->count; i++) fields[i].name = buf_view(&l->columns[i].name);
+    for (size_t i = 0; i < l->count; i++) fields[i].name = l->columns[i]->name;
     size_t count = load_key_columns(l->options->key, &header, names);
     for (size_t i = 0; i < count && st == ST_OK; i++) {
         const struct record_field *field = record_find(&header, names[i]);
         buf_printf(sql, i == 0 ? ", PRIMARY KEY (" : ", ");
-        if (field != NULL) put_identifier(sql, buf_view(&l->columns[field - fields].sql_name));
+        if (field != NULL) put_identifier(sql, l->columns[field - fields]->sql_name);
         else st = error_set(err, ST_INVALID, "--key: there is no column '%s'", text_excerpt(names[i], excerpt));
     }
     buf_printf(sql, ")");
@@ -201,29 +268,24 @@ static enum status create_table(struct sql_loader *l, struct error *err)
     struct buf sql = {0};
     buf_printf(&sql, "CREATE TABLE %.*s (", (int)l->table.n, (const char *)l->table.p);
     for (size_t i = 0; i < l->count; i++) {
-        struct column *column = &l->columns[i];
-        column->is_text = column->reading.type == COLUMN_TEXT || column->reading.type == COLUMN_UNKNOWN;
+        struct column *column = l->columns[i];
         if (i != 0) buf_printf(&sql, ", ");
-        put_identifier(&sql, buf_view(&column->sql_name));
-        buf_printf(&sql, " %s", column_type_name(column->reading.type));
+        put_identifier(&sql, column->sql_name);
+        buf_printf(&sql, " %s", column->type_name);
     }
     enum status st = l->options->key != NULL ? put_primary_key(l, &sql, err) : ST_OK;
     buf_printf(&sql, ")");
     if (st == ST_OK) st = run(l, &sql, NULL, err);
     buf_deinit(&sql);
-    l->created = st == ST_OK;
     return st;
 }
 
 /* Leaves a transaction open in which the table exists. */
 static enum status prepare_table(struct sql_loader *l, struct error *err)
 {
-    struct buf sql = {0};
-    buf_printf(&sql, "SELECT * FROM %.*s LIMIT 0", (int)l->table.n, (const char *)l->table.p);
-    enum status st = run(l, &sql, &(struct sql_client_handler){.columns = on_table_columns, .ctx = l}, err);
-    bool missing = st == ST_INVALID && strcmp(sql_client_sqlstate(l->client), "42P01") == 0;
-    if (st == ST_OK || missing) st = sql_client_query(l->client, "BEGIN", NULL, err);
-    return st == ST_OK && missing ? create_table(l, err) : st;
+    settle_columns(l);
+    enum status st = sql_client_query(l->client, "BEGIN", NULL, err);
+    return st == ST_OK && !l->exists ? create_table(l, err) : st;
 }
 
 /* A value that could mean two things may only be stored as text. */
@@ -231,10 +293,10 @@ static enum status check_doubts(const struct sql_loader *l, struct error *err)
 {
     char excerpt[48];
     for (size_t i = 0; i < l->count; i++) {
-        const struct column *column = &l->columns[i];
-        if (column->is_text || column->reading.doubt == DOUBT_NONE) continue;
+        const struct column *column = l->columns[i];
+        if (column->type == COLUMN_TEXT || column->reading.doubt == DOUBT_NONE) continue;
         return error_set(
-            err, ST_INVALID, "column '%s': %s", text_excerpt(buf_view(&column->name), excerpt),
+            err, ST_INVALID, "column '%s': %s", text_excerpt(column->name, excerpt),
             column->reading.doubt == DOUBT_DECIMAL
                 ? "a number such as 1.200 could have decimals or thousands: give --decimal . or --decimal ,"
                 : "its dates could begin with the day or the month: give --date-format, such as DD/MM/YYYY");
@@ -248,16 +310,19 @@ static enum status check_doubts(const struct sql_loader *l, struct error *err)
 static void put_value(struct sql_loader *l, struct buf *out, const struct column *column)
 {
     const struct record_field *field = column->field;
-    bool empty_string = field != NULL && column->is_text &&
-                        (field->kind == FIELD_QUOTED || field->kind == FIELD_STRING);
-    if (field == NULL || (field->value.n == 0 && !empty_string)) {
+    bool is_json_string = field != NULL && field->kind == FIELD_STRING && column->type == COLUMN_JSONB &&
+                          column->reading.type == COLUMN_JSONB;
+    if (field == NULL || field_is_null(field, l->null_text) ||
+        (field->value.n == 0 && column->type != COLUMN_TEXT && !is_json_string)) {
         buf_put_bytes(out, BYTES_LIT("\\N"));
         return;
     }
     struct bytes text = field->value;
     buf_clear(&l->plain);
-    if (!column->is_text && column->reading.notation != NOTATION_PLAIN &&
-        notation_read(column->reading.notation, &l->options->types, text, &l->plain) != COLUMN_TEXT)
+    if (is_json_string) json_quote(text, &l->plain);
+    if (is_json_string ||
+        (column->notation != NOTATION_PLAIN && field->kind != FIELD_NUMBER &&
+         notation_read(column->notation, &l->options->types, text_trim_blanks(text), &l->plain).type != COLUMN_TEXT))
         text = buf_view(&l->plain);
     for (size_t i = 0; i < text.n; i++) {
         uint8_t byte = text.p[i];
@@ -274,9 +339,9 @@ static void put_row(struct sql_loader *l, const struct record *record, struct bu
         if (column != NULL) column->field = &record->fields[i];
     }
     for (size_t i = 0; i < l->count; i++) {
-        put_value(l, out, &l->columns[i]);
+        put_value(l, out, l->columns[i]);
         buf_put_u8(out, i + 1 < l->count ? '\t' : '\n');
-        l->columns[i].field = NULL;
+        l->columns[i]->field = NULL;
     }
 }
 
@@ -288,12 +353,12 @@ static enum status copy_rows(struct sql_loader *l, struct error *err)
     buf_printf(&sql, "COPY %.*s", (int)l->table.n, (const char *)l->table.p);
     for (size_t i = 0; i < l->count; i++) {
         buf_printf(&sql, i == 0 ? " (" : ", ");
-        put_identifier(&sql, buf_view(&l->columns[i].sql_name));
+        put_identifier(&sql, l->columns[i]->sql_name);
     }
     buf_printf(&sql, ") FROM STDIN");
     enum status st = run(l, &sql, NULL, err);
-    if (st == ST_OK) st = load_input_start(l->input, &l->options->format, err);
-    while (st == ST_OK && (st = record_reader_next(l->input->reader, &record, err)) == ST_OK) {
+    if (st == ST_OK) st = load_input_start(l->input, &l->format, err);
+    while (st == ST_OK && (st = load_input_next(l->input, &record, err)) == ST_OK) {
         put_row(l, &record, &rows);
         sent++;
         if (rows.n < COPY_BYTES) continue;
@@ -309,21 +374,45 @@ static enum status copy_rows(struct sql_loader *l, struct error *err)
 
 /* ---- the whole ---- */
 
-static void print_summary(struct sql_loader *l)
+static void print_name(struct bytes name)
 {
     char excerpt[48];
+    for (size_t at = 0, size; at < name.n; at += size) { /* a character at a time, as an excerpt is short */
+        for (size = 1; at + size < name.n && (name.p[at + size] & 0xc0) == 0x80;) size++;
+        printf("%s", text_excerpt(bytes_of(name.p + at, size), excerpt));
+    }
+}
+
+static void explain_column(const struct sql_loader *l, const struct column *column)
+{
+    char text[NOTICE_BYTES];
+    if (!same_but_for_case(column->name, column->sql_name)) {
+        printf("Column ");
+        print_name(column->sql_name);
+        printf(" stands for \"");
+        print_name(column->name);
+        printf("\"\n");
+    }
+    if (l->exists ? !column_explain_cast(&column->survey, column->reading, column->type, text)
+                  : !column_explain_text(&column->survey, column->reading, STYLE_COMMAND, text))
+        return;
+    printf("Column ");
+    print_name(column->sql_name);
+    printf(" %s\n", text);
+}
+
+static void print_summary(struct sql_loader *l)
+{
     load_summary(l->input, l->records);
-    if (!l->created) return;
-    printf("Created table %s", l->options->sql_table);
-    for (size_t i = 0; i < l->count; i++)
-        printf("%s%s %s", i == 0 ? " (" : ", ", text_excerpt(buf_view(&l->columns[i].sql_name), excerpt),
-               column_type_name(l->columns[i].reading.type));
-    printf(")\n");
-    for (size_t i = 0; i < l->count; i++)
-        if (l->columns[i].reading.doubt == DOUBT_DAY_ORDER)
-            printf("Column %s is text, as its dates could begin with the day or the month: give --date-format, such as "
-                   "DD/MM/YYYY\n",
-                   text_excerpt(buf_view(&l->columns[i].sql_name), excerpt));
+    if (l->left_out != 0)
+        printf("Notice: %zu column%s with neither a name nor a value left out\n", l->left_out,
+               l->left_out == 1 ? "" : "s");
+    if (!l->exists) printf("Created table %s (", l->options->sql_table);
+    for (size_t i = 0; !l->exists && i < l->count; i++) {
+        print_name(l->columns[i]->sql_name);
+        printf(" %s%s", l->columns[i]->type_name, i + 1 < l->count ? ", " : ")\n");
+    }
+    for (size_t i = 0; i < l->count; i++) explain_column(l, l->columns[i]);
 }
 
 int load_sql(struct load_input *input, const struct load_options *options)
@@ -334,8 +423,10 @@ int load_sql(struct load_input *input, const struct load_options *options)
     const char *database = options->database != NULL ? options->database : "cairn";
     l->options = options;
     l->input = input;
+    l->null_text = bytes_str(options->null_text != NULL ? options->null_text : "");
     put_table_name(&l->table, options->sql_table);
     enum status st = sql_client_open(options->address, database, &l->client, &err);
+    if (st == ST_OK) st = look_up_table(l, &err);
     if (st == ST_OK) st = survey(l, &err);
     if (st == ST_OK) st = prepare_table(l, &err);
     if (st == ST_OK) st = check_doubts(l, &err);
@@ -351,11 +442,8 @@ int load_sql(struct load_input *input, const struct load_options *options)
     else cli_error("'%s': %s; %s", input->name, err.text, outcome);
 
     sql_client_close(l->client); /* rolls back what was not committed */
-    for (size_t i = 0; i < l->count; i++) {
-        buf_deinit(&l->columns[i].name);
-        buf_deinit(&l->columns[i].sql_name);
-    }
-    map_deinit(&l->by_name);
+    bytes_map_deinit(&l->by_name);
+    arena_deinit(&l->arena);
     buf_deinit(&l->table);
     buf_deinit(&l->plain);
     mem_free(l);

@@ -16,13 +16,22 @@ enum column_type {
     COLUMN_BOOLEAN,
     COLUMN_BIGINT,
     COLUMN_NUMERIC,
-    COLUMN_DOUBLE,
+    COLUMN_DOUBLE, /* only as a cast_type, or where the user chooses it */
     COLUMN_DATE,
     COLUMN_TIMESTAMP,
     COLUMN_TIMESTAMPTZ,
     COLUMN_JSONB,
     COLUMN_TEXT,
 };
+
+static inline bool column_type_is_number(enum column_type type)
+{
+    return type >= COLUMN_BIGINT && type <= COLUMN_DOUBLE;
+}
+static inline bool column_type_is_time(enum column_type type)
+{
+    return type >= COLUMN_DATE && type <= COLUMN_TIMESTAMPTZ;
+}
 
 enum notation {
     NOTATION_PLAIN,         /* 1234.5 and ISO 8601, as SQL reads them */
@@ -37,12 +46,21 @@ enum notation {
 struct type_options {
     uint8_t decimal;                            /* ',' or '.'; 0: detected */
     const char *date_format, *timestamp_format; /* NULL or "": none */
-    /* The values will be stored in place of the file, so a type must keep every digit, and no time zone is assumed. */
-    bool lossless;
 };
+
+enum { SURVEY_CANDIDATES = 8 }; /* booleans, and numbers or dates in each of their notations */
 
 struct column_survey {
     uint16_t forms[NOTATION_COUNT]; /* for each notation, a bit for each form that some value has in it */
+    /* The rest serves to explain why a column is text. */
+    uint64_t values, null_words, lookalikes; /* all; those such as NA; those that people take for numbers or dates */
+    struct survey_candidate {
+        uint64_t fits;
+        uint16_t first_form;
+        bool has_misfit;
+        enum field_kind misfit_kind;
+        char misfit[48]; /* the first value that does not fit */
+    } candidates[SURVEY_CANDIDATES];
 };
 
 /* What all columns of a file show about its numbers. Set the delimiter and zero the rest. */
@@ -61,6 +79,10 @@ struct column_reading {
     enum column_type type;
     enum notation notation;
     enum column_doubt doubt;
+    /* What SQL's casts could make of all values, though they may change some. Views that were stored before cluster
+     * version 4 were defined on this type. */
+    enum column_type cast_type;
+    enum notation cast_notation; /* for a column that is given a type although it would be text */
 };
 
 void column_survey_add(struct column_survey *survey, const struct type_options *options,
@@ -69,10 +91,25 @@ void number_evidence_add(struct number_evidence *evidence, const struct column_s
 struct column_reading column_survey_decide(const struct column_survey *survey, const struct type_options *options,
                                            struct number_evidence evidence);
 
-/* The narrowest type of one value in a notation; COLUMN_TEXT if it is not written that way. Unless the notation is plain
- * or `out` is NULL, the value is appended to `out` in plain notation. */
-enum column_type notation_read(enum notation notation, const struct type_options *options, struct bytes text,
-                               struct buf *out);
+/* The notation in which to read the column as `type`, which the user or a stored definition may have chosen. */
+enum notation column_notation_as(struct column_reading reading, const struct type_options *options,
+                                 enum column_type type);
+
+/* These two give what to tell the user after "column NAME", or false. The first is for an inferred type: why a column
+ * that looks like numbers, dates or booleans is text. The second is for a declared type whose cast changes values. */
+bool column_explain_text(const struct column_survey *survey, struct column_reading reading, enum option_style style,
+                         char out[NOTICE_BYTES]);
+bool column_explain_cast(const struct column_survey *survey, struct column_reading reading, enum column_type type,
+                         char out[NOTICE_BYTES]);
+
+struct value_reading {
+    enum column_type type; /* the narrowest that a cast accepts; COLUMN_TEXT if the value is not in the notation */
+    bool may_change;       /* that cast may change its meaning: it is like 12E3, or has nanoseconds */
+};
+
+/* Unless the notation is plain or `out` is NULL, the value is appended to `out` in plain notation. */
+struct value_reading notation_read(enum notation notation, const struct type_options *options, struct bytes text,
+                                   struct buf *out);
 
 /* Whether a double would lose digits of a number that is written without an exponent. */
 bool number_exceeds_double(struct bytes text, uint8_t point);
@@ -80,5 +117,7 @@ bool number_exceeds_double(struct bytes text, uint8_t point);
 /* Whether a format such as "DD/MM/YYYY" or "%d/%m/%Y %H:%M" has a year, a month and a day, and no unknown field. */
 bool date_format_is_valid(const char *format);
 const char *column_type_name(enum column_type type);
+uint32_t column_type_to_sql(enum column_type type);
+enum column_type column_type_of_sql(uint32_t oid); /* the type of the same kind, or COLUMN_UNKNOWN */
 
 #endif

@@ -21,10 +21,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     number_evidence_add(&evidence, &survey);
     struct column_reading reading = column_survey_decide(&survey, &options, evidence);
     if (reading.notation != NOTATION_PLAIN) {
-        ASSERT(notation_read(reading.notation, &options, field.value, &plain) == reading.type);
-        if (reading.type == COLUMN_BIGINT || reading.type == COLUMN_DOUBLE || reading.type == COLUMN_DATE)
-            ASSERT(notation_read(NOTATION_PLAIN, &options, buf_view(&plain), NULL) == reading.type);
+        ASSERT(notation_read(reading.notation, &options, field.value, &plain).type == reading.cast_type);
+        if (reading.type == COLUMN_BIGINT || reading.cast_type == COLUMN_DOUBLE || reading.type == COLUMN_DATE)
+            ASSERT(notation_read(NOTATION_PLAIN, &options, buf_view(&plain), NULL).type == reading.cast_type);
     }
+    char text[NOTICE_BYTES];
+    if (column_explain_text(&survey, reading, STYLE_SQL, text)) ASSERT(strlen(text) + 1 < sizeof text);
     buf_deinit(&format);
     buf_deinit(&plain);
     return 0;

@@ -11,7 +11,7 @@
 
 static enum column_type stored_type(const struct record_field *first, const struct record_field *second)
 {
-    const struct type_options options = {.lossless = true};
+    const struct type_options options = {0};
     struct column_survey survey = {0};
     column_survey_add(&survey, &options, first);
     column_survey_add(&survey, &options, second);
@@ -31,6 +31,12 @@ static void test_types(void **state)
         {"numeric", "1.5e10", "1e-7"},
         {"numeric", "1e3", "", FIELD_NUMBER},
         {"text", "1e3", ""},
+        {"text", "12E3", "2310"},
+        {"numeric", "12E3", ".5"},
+        {"timestamp", "2024-01-02 03:04:05.123456000", "2024-01-02 03:04 PM"},
+        {"timestamptz", "2024-01-02 03:04 UTC", "2024-01-02 03:04 Europe/Oslo"},
+        {"text", "2024-01-02 03:04 CST", ""},
+        {"text", "2016-12-31 23:59:60", ""},
         {"text", "1", "007"},
         {"text", "+4930123", ""},
         {"text", "1,234", ""},
@@ -38,7 +44,8 @@ static void test_types(void **state)
         {"text", "12", "", FIELD_STRING},
         {"boolean", "TRUE", "false"},
         {"text", "true", "1"},
-        {"date", "2024-02-29", "", FIELD_STRING},
+        {"date", "2024-02-29", "2024-03-01", FIELD_STRING},
+        {"text", "2024-02-29", "", FIELD_STRING},
         {"text", "2023-02-29", ""},
         {"text", "01/02/2024", ""},
         {"timestamp", "2024-01-02", "2024-01-02T03:04:05.678"},
@@ -63,7 +70,7 @@ static void test_notations(void **state)
     static const struct {
         uint8_t delimiter;
         const char *first, *second, *beside;
-        const char *expected; /* the type, then the first value as SQL is given it if that differs */
+        const char *expected; /* the cast type, then the first value as SQL is given it if that differs */
         struct type_options options;
     } cases[] = {
         {';', "1.200", "950", "3,50", "bigint 1200"},
@@ -75,11 +82,11 @@ static void test_notations(void **state)
         {';', "1.200", "0.950", "3,50", "numeric"},
         {';', "192.168.100.200", "", "3,50", "text"},
         {',', "1.200", "950", "x", "numeric"},
-        {',', "12345678901234567891", "1e5", "x", "numeric"},
-        {',', "-9007199254740993", "1e5", "x", "numeric"},
-        {',', "0.123456789012345678", "1e5", "x", "numeric"},
-        {',', "9007199254740992", "1e5", "x", "double precision"},
-        {',', "0.30000000000000004", "1e5", "x", "double precision"},
+        {',', "12345678901234567891", "1e+5", "x", "numeric"},
+        {',', "-9007199254740993", "1e+5", "x", "numeric"},
+        {',', "0.123456789012345678", "1e+5", "x", "numeric"},
+        {',', "9007199254740992", "1e+5", "x", "double precision"},
+        {',', "0.30000000000000004", "1e+5", "x", "double precision"},
         {',', "1,2", "3", "x", "text"},
         {'\t', "1.200", "950", "3,50", "doubt"},
         {'\t', "1.200", "950", "x", "bigint 1200", {.decimal = ','}},
@@ -111,7 +118,7 @@ static void test_notations(void **state)
         number_evidence_add(&evidence, &column);
         number_evidence_add(&evidence, &beside);
         struct column_reading reading = column_survey_decide(&column, options, evidence);
-        buf_printf(&found, "%s%s", reading.doubt != DOUBT_NONE ? "doubt" : column_type_name(reading.type),
+        buf_printf(&found, "%s%s", reading.doubt != DOUBT_NONE ? "doubt" : column_type_name(reading.cast_type),
                    reading.notation != NOTATION_PLAIN ? " " : "");
         notation_read(reading.notation, options, bytes_str(cases[i].first), &found);
         buf_put_u8(&found, 0);

@@ -6,8 +6,6 @@
 
 #include "base/mem.h"
 
-#define SURVEY_ROWS 100u
-
 struct row_shape {
     uint64_t line;
     const uint8_t *start;
@@ -15,12 +13,13 @@ struct row_shape {
     bool comment;       /* it begins with '#' */
     bool has_gap;       /* a blank field lies between two that are not */
     bool all_words;     /* no field is blank or a number */
+    bool padded;        /* a space follows each delimiter */
     bool blank_follows; /* a blank row comes next */
 };
 
 struct survey {
     struct csv_dialect dialect;
-    struct row_shape rows[SURVEY_ROWS]; /* without blank ones */
+    struct row_shape rows[CSV_SURVEY_ROWS]; /* without blank ones */
     size_t count;
     size_t width, matching; /* the commonest width above one, and how many rows have it */
 };
@@ -52,6 +51,7 @@ static void measure_row(const struct csv_row *row, struct row_shape *shape)
     shape->width = row->count;
     shape->extent = csv_row_extent(row);
     shape->all_words = true;
+    shape->padded = csv_row_is_padded(row);
     for (size_t i = 0; i < shape->extent; i++) {
         struct bytes value = text_trim_blanks(row->fields[i].value);
         shape->has_gap |= value.n == 0 && filled != 0;
@@ -64,7 +64,7 @@ static void survey_rows(struct survey *s, struct csv_dialect dialect, struct byt
 {
     struct csv_row row = {0};
     *s = (struct survey){.dialect = dialect};
-    while (text.n != 0 && s->count < SURVEY_ROWS) {
+    while (text.n != 0 && s->count < CSV_SURVEY_ROWS) {
         enum status st = csv_row_parse(&row, dialect, text, whole, line, NULL);
         if (st == ST_NOT_READY) break;
         struct row_shape shape = {.line = line, .start = text.p, .width = 1, .extent = 1, .comment = text.p[0] == '#'};
@@ -148,7 +148,7 @@ enum { HAS_NUMBER = 1, HAS_WORD = 2 };
 static void survey_columns(struct csv_dialect dialect, struct bytes text, bool whole, uint8_t *out, size_t columns)
 {
     struct csv_row row = {0};
-    for (size_t count = 0; count < SURVEY_ROWS && text.n != 0; count++) {
+    for (size_t count = 0; count < CSV_SURVEY_ROWS && text.n != 0; count++) {
         if (csv_row_parse(&row, dialect, text, whole, 1, NULL) != ST_OK) break;
         for (size_t i = 0; i < MIN(row.count, columns); i++) {
             struct bytes value = text_trim_blanks(row.fields[i].value);
@@ -213,8 +213,7 @@ static enum csv_first_row judge_first_row(struct csv_dialect dialect, struct byt
 
 /* ---- the layout ---- */
 
-/* Excel's first line "sep=;". Returns the delimiter, or 0. */
-static uint8_t declared_delimiter(struct bytes text)
+uint8_t csv_declared_delimiter(struct bytes text)
 {
     size_t at = text.n != 0 && text.p[0] == '"';
     if (text.n < at + 5 || !bytes_equal_nocase(bytes_of(text.p + at, 4), "sep=")) return 0;
@@ -222,24 +221,26 @@ static uint8_t declared_delimiter(struct bytes text)
     return delimiter > 0x7f || delimiter == '\n' || delimiter == '\r' || delimiter == '"' ? 0 : delimiter;
 }
 
-enum status csv_layout_detect(struct bytes sample, bool whole, const struct record_options *options, bool prefer_tab,
+/* "name" above "Lee, Ann" and "Ray, Bob" is the header of one column whose values lack quotes. That is likely if nothing
+ * sets the title apart, and either the user has said that the file begins with a header, or the rows are spaced as prose. */
+static bool title_may_be_header(const struct survey *s, size_t header, const struct csv_options *options)
+{
+    const struct row_shape *row = &s->rows[header], *above = row - 1;
+    return !above->blank_follows && !above->comment && above->width < row->width &&
+           (options->header == HEADER_PRESENT || row->padded);
+}
+
+enum status csv_layout_detect(struct bytes sample, bool whole, uint64_t first_line, const struct csv_options *options,
                               struct csv_layout *out, struct error *err)
 {
     struct survey survey;
-    uint8_t declared = declared_delimiter(sample);
-    uint8_t delimiter = options->delimiter != 0 ? options->delimiter : declared;
-    uint64_t first_line = options->header_line != 0 ? options->header_line : declared != 0 ? 2 : 1;
     enum status st = ST_OK;
-    const uint8_t *start = sample.p;
-    for (uint64_t line = 1; line < first_line && sample.n != 0; line++) sample = drop_front(sample, line_size(sample));
-    if (delimiter == 0 && options->format == FORMAT_TSV) delimiter = '\t';
-    struct csv_dialect dialect = {delimiter, options->no_quotes, options->quote, options->escape, options->comment};
-    if (delimiter != 0) survey_rows(&survey, dialect, sample, whole, first_line);
-    else st = choose_delimiter(sample, whole, first_line, dialect, prefer_tab, &survey, err);
+    if (options->dialect.delimiter != 0) survey_rows(&survey, options->dialect, sample, whole, first_line);
+    else st = choose_delimiter(sample, whole, first_line, options->dialect, options->prefer_tab, &survey, err);
     if (st != ST_OK) return st;
-    *out = (struct csv_layout){survey.dialect, first_line, (size_t)(sample.p - start)};
+    *out = (struct csv_layout){survey.dialect, first_line};
     if (survey.count == 0) return ST_OK;
-    bool stated = options->header_line != 0 || options->columns != NULL;
+    bool stated = options->skip_stated || options->header == HEADER_ABSENT;
     size_t header = stated ? 0 : find_header(&survey);
     const struct row_shape *row = &survey.rows[header];
     out->first_row = judge_first_row(survey.dialect, drop_front(sample, (size_t)(row->start - sample.p)), whole,
@@ -247,7 +248,11 @@ enum status csv_layout_detect(struct bytes sample, bool whole, const struct reco
     if (header != 0) { /* what was taken for a title may be a header with few names */
         out->first_row = out->first_row == FIRST_ROW_NAMES ? FIRST_ROW_NAMES : FIRST_ROW_UNCLEAR;
         out->header_line = row->line;
-        out->header_offset = (size_t)(row->start - start);
+        out->header_offset = (size_t)(row->start - sample.p);
+        struct bytes title = drop_front(sample, (size_t)(survey.rows[0].start - sample.p));
+        out->title = text_trim_blanks(bytes_of(title.p, line_size(title)));
+        out->title_line = survey.rows[0].line;
+        out->title_may_be_header = out->names_are_guess && title_may_be_header(&survey, header, options);
     }
     if (!stated && out->first_row != FIRST_ROW_DATA) out->rival_line = find_rival(&survey, header);
     return ST_OK;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <yajl/yajl_parse.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "format/record_builder.h"
 
@@ -15,6 +16,12 @@
 #define PIECE_BYTES 4096u /* of text for one call of yajl; this bounds the queue */
 
 enum value_type { VALUE_SCALAR, VALUE_OBJECT, VALUE_ARRAY };
+
+/* A member's name, in the bytes of the current record. */
+struct member {
+    uint32_t at, size;
+    unsigned depth;
+};
 
 /* Depths count the containers that are open: 1 is inside a top-level one. 0 means none. */
 struct json_reader {
@@ -32,6 +39,11 @@ struct json_reader {
     bool found_array, found_empty_array, key_is_wanted;
     bool comma; /* the nested value being written needs one before its next element */
     char key[48], array_name[48];
+
+    struct notices *notices;
+    struct member *members; /* of the record's objects that are open */
+    size_t member_count, member_capacity;
+    struct buf slots; /* a hash table of one object's members */
 
     struct record_builder *queue;
     size_t queue_capacity, complete, delivered;
@@ -106,6 +118,42 @@ static void put_value(struct json_reader *json, enum field_kind kind, struct byt
     json->comma = kind != FIELD_NESTED;
 }
 
+static void add_member(struct json_reader *json, size_t at, size_t end)
+{
+    if (json->member_count == json->member_capacity) {
+        json->member_capacity = MAX(16u, 2 * json->member_capacity);
+        json->members = mem_realloc(json->members, json->member_capacity * sizeof *json->members);
+    }
+    json->members[json->member_count++] = (struct member){(uint32_t)at, (uint32_t)(end - at), json->depth};
+}
+
+static struct bytes member_name(struct json_reader *json, struct member member)
+{
+    return bytes_of(current(json)->bytes.p + member.at, member.size);
+}
+
+/* Finds the repeated members of the object that ends. A nested value keeps them, and jsonb then takes the last. */
+static void end_members(struct json_reader *json)
+{
+    size_t count = 0, capacity = 4;
+    for (; json->member_count != 0 && json->members[json->member_count - 1].depth == json->depth; count++)
+        json->member_count--;
+    if (count < 2) return;
+    const struct member *members = json->members + json->member_count;
+    while (capacity < 2 * count) capacity *= 2;
+    buf_clear(&json->slots);
+    uint32_t *slots = memset(buf_extend(&json->slots, capacity * sizeof *slots), 0, capacity * sizeof *slots);
+    for (uint32_t i = 0; i < count; i++) {
+        struct bytes name = member_name(json, members[i]);
+        size_t at = hash64(name, 0) & (capacity - 1);
+        while (slots[at] != 0 && !bytes_equal(name, member_name(json, members[slots[at] - 1])))
+            at = (at + 1) & (capacity - 1);
+        if (slots[at] != 0) notices_add(json->notices, NOTICE_REPEATED_MEMBER, current(json)->line, name);
+        if (slots[at] != 0 && json->depth == json->record_depth) record_builder_drop(current(json), slots[at] - 1);
+        slots[at] = i + 1;
+    }
+}
+
 /* ---- around the records ---- */
 
 static void adopt_array(struct json_reader *json, unsigned depth)
@@ -121,6 +169,8 @@ static void adopt_array(struct json_reader *json, unsigned depth)
 
 static void find_records(struct json_reader *json, enum value_type type)
 {
+    if (type == VALUE_SCALAR && json->depth != 0 && json->array_depth == 0 && json->wanted == NULL)
+        notices_add(json->notices, NOTICE_OUTSIDE_ARRAY, current_line(json), bytes_str(json->key));
     if (json->candidate_depth != 0) {
         if (type == VALUE_OBJECT) adopt_array(json, json->candidate_depth);
         else json->skip_depth = json->candidate_depth;
@@ -164,6 +214,7 @@ static int on_value(struct json_reader *json, enum value_type type, enum field_k
 
 static int on_close(struct json_reader *json, uint8_t bracket)
 {
+    end_members(json);
     if (json->depth == json->record_depth) {
         json->record_depth = 0;
         json->complete += !json->surveying;
@@ -188,8 +239,11 @@ static int on_key(void *ctx, const unsigned char *text, size_t size)
         json->key_is_wanted = json->wanted != NULL && bytes_equal(key, bytes_str(json->wanted));
     } else if (json->depth == json->record_depth) {
         record_builder_add(current(json), key);
+        add_member(json, current(json)->bytes.n - key.n, current(json)->bytes.n);
     } else {
+        size_t quote_at = current(json)->bytes.n + json->comma;
         put_nested(json, key, true);
+        add_member(json, quote_at + 1, current(json)->bytes.n - 1);
         buf_put_u8(&current(json)->bytes, ':');
         json->comma = false;
     }
@@ -220,7 +274,7 @@ static void *parser_alloc(void *ctx, size_t size) { return mem_alloc(size); }
 static void *parser_realloc(void *ctx, void *block, size_t size) { return mem_realloc(block, size); }
 static void parser_free(void *ctx, void *block) { mem_free(block); }
 
-struct json_reader *json_reader_new(enum record_format format, const char *array)
+struct json_reader *json_reader_new(enum record_format format, const char *array, struct notices *notices)
 {
     static const yajl_callbacks callbacks = {.yajl_null = on_null,
                                              .yajl_boolean = on_boolean,
@@ -233,7 +287,8 @@ struct json_reader *json_reader_new(enum record_format format, const char *array
                                              .yajl_end_array = on_array_end};
     yajl_alloc_funcs memory = {.malloc = parser_alloc, .realloc = parser_realloc, .free = parser_free};
     struct json_reader *json = mem_alloc(sizeof *json);
-    *json = (struct json_reader){.lines = format == FORMAT_JSONL && array == NULL, .wanted = array, .line = 1};
+    *json = (struct json_reader){
+        .lines = format == FORMAT_JSONL && array == NULL, .wanted = array, .notices = notices, .line = 1};
     json->parser = yajl_alloc(&callbacks, &memory, json);
     yajl_config(json->parser, yajl_allow_multiple_values, 1);
     yajl_config(json->parser, yajl_dont_validate_strings, 1); /* text.c has checked the encoding */
@@ -246,6 +301,8 @@ void json_reader_free(struct json_reader *json)
     yajl_free(json->parser);
     for (size_t i = 0; i < json->queue_capacity; i++) record_builder_deinit(&json->queue[i]);
     mem_free(json->queue);
+    mem_free(json->members);
+    buf_deinit(&json->slots);
     buf_deinit(&json->mended);
     mem_free(json);
 }
@@ -296,6 +353,9 @@ static struct bytes mend_surrogates(struct json_reader *json, struct bytes text,
         enum surrogate first = surrogate_at(text, at);
         bool paired = first == SURROGATE_HIGH && surrogate_at(text, at + ESCAPE_BYTES) == SURROGATE_LOW;
         if (first != SURROGATE_NONE && !paired) {
+            if (json->mended.n == 0)
+                notices_add(json->notices, NOTICE_SURROGATE, json->line + text_count_lines(bytes_of(text.p, at)),
+                            bytes_of(backslash, ESCAPE_BYTES));
             buf_put(&json->mended, text.p + json->mended.n, at - json->mended.n);
             buf_put_bytes(&json->mended, BYTES_LIT("\\ufffd"));
         }
@@ -367,8 +427,10 @@ enum status json_reader_next(struct json_reader *json, struct text *text, struct
     return ST_OK;
 }
 
-enum status json_reader_line(struct json_reader *json, struct bytes line, struct record *out, struct error *err)
+enum status json_reader_line(struct json_reader *json, struct bytes line, uint64_t number, struct record *out,
+                             struct error *err)
 {
+    json->line = number;
     restart_queue(json);
     parse_piece(json, mend_surrogates(json, line, line.n, true));
     if (json->fault.status != ST_OK) return error_set(err, json->fault.status, "%s", json->fault.text);
@@ -380,7 +442,8 @@ enum status json_reader_line(struct json_reader *json, struct bytes line, struct
 
 enum status json_reader_survey(struct bytes sample, bool whole, enum record_format *out, struct error *err)
 {
-    struct json_reader *json = json_reader_new(FORMAT_JSON, NULL);
+    struct notices ignored = {0};
+    struct json_reader *json = json_reader_new(FORMAT_JSON, NULL, &ignored);
     json->surveying = true;
     parse_piece(json, sample);
     bool first_value_ended = json->depth == 0 && (whole || json->fault.status != ST_OK);

@@ -7,12 +7,14 @@
 void record_builder_deinit(struct record_builder *builder)
 {
     buf_deinit(&builder->bytes);
+    buf_deinit(&builder->dropped);
     mem_free(builder->fields);
 }
 
 void record_builder_clear(struct record_builder *builder)
 {
     buf_clear_keep(&builder->bytes, 64u << 10);
+    buf_clear(&builder->dropped);
     builder->count = 0;
 }
 
@@ -34,6 +36,12 @@ void record_builder_add(struct record_builder *builder, struct bytes name)
     builder->value_start = builder->bytes.n;
 }
 
+void record_builder_drop(struct record_builder *builder, size_t field)
+{
+    while (builder->dropped.n <= field) buf_put_u8(&builder->dropped, false);
+    builder->dropped.p[field] = true;
+}
+
 enum status record_builder_check(const struct record_builder *builder, struct error *err)
 {
     unsigned long long line = builder->line;
@@ -48,12 +56,14 @@ enum status record_builder_check(const struct record_builder *builder, struct er
 struct record record_builder_finish(struct record_builder *builder)
 {
     const uint8_t *at = builder->bytes.p;
+    size_t kept = 0;
     end_value(builder);
     for (size_t i = 0; i < builder->count; i++) {
         struct record_field *field = &builder->fields[i];
         field->name.p = at;
         field->value.p = at + field->name.n;
         at += field->name.n + field->value.n;
+        if (i >= builder->dropped.n || !builder->dropped.p[i]) builder->fields[kept++] = *field;
     }
-    return (struct record){.fields = builder->fields, .count = builder->count, .line = builder->line};
+    return (struct record){.fields = builder->fields, .count = kept, .line = builder->line};
 }

@@ -7,7 +7,7 @@
 
 #include "base/decompress.h"
 #include "base/mem.h"
-#include "format/csv.h"
+#include "format/csv_table.h"
 #include "format/deb822.h"
 #include "format/json_records.h"
 
@@ -15,7 +15,10 @@ struct record_reader {
     enum record_format format;
     struct decompressor *decompressor;
     struct text text;
-    struct csv_reader csv;
+    struct notices notices;
+    bool as_rows, detects_encoding;
+    struct csv_table csv;
+    struct record_field *fields; /* CSV: one for each column */
     struct json_reader *json;
     struct record_builder deb822;
 };
@@ -36,7 +39,7 @@ static enum record_format format_named(struct bytes name)
 
 bool record_format_parse(const char *name, enum record_format *out)
 {
-    *out = format_named(bytes_str(name));
+    *out = strcasecmp(name, "parquet") == 0 ? FORMAT_PARQUET : format_named(bytes_str(name));
     return *out != FORMAT_DETECT;
 }
 
@@ -57,8 +60,7 @@ bool text_encoding_parse(const char *name, enum text_encoding *out)
     return false;
 }
 
-/* "orders.csv.gz" gives FORMAT_CSV. */
-static enum record_format format_of_file(const char *file_name)
+enum record_format record_format_of_file(const char *file_name)
 {
     struct bytes name = bytes_str(file_name != NULL ? file_name : "");
     for (;;) {
@@ -83,6 +85,75 @@ const struct record_field *record_find(const struct record *record, struct bytes
     return other_case;
 }
 
+/* ---- CSV and TSV ---- */
+
+static enum status start_csv(struct record_reader *reader, const struct record_options *options, struct error *err)
+{
+    struct csv_table *csv = &reader->csv;
+    struct csv_options stated = {
+        .dialect = {options->delimiter, options->no_quotes, options->quote, options->escape, options->comment},
+        .header = options->header_line != 0  ? HEADER_PRESENT
+                  : options->columns != NULL ? HEADER_ABSENT
+                                             : HEADER_DETECT,
+        .empty_rows = options->allows_empty_rows ? EMPTY_ROWS_DEFAULT : EMPTY_ROWS_SKIPPED,
+        .skip = MAX(options->header_line, 1u) - 1,
+        .skip_stated = options->header_line != 0,
+        .short_rows = options->short_rows,
+        .prefer_tab = reader->format == FORMAT_TSV,
+        .names = options->columns};
+    if (options->delimiter == 0 && options->format == FORMAT_TSV &&
+        csv_declared_delimiter(text_peek(&reader->text)) == 0)
+        stated.dialect.delimiter = '\t';
+    enum status st = csv_table_read_head(csv, &reader->text, &stated, &reader->notices, err);
+    unsigned long long line = csv->layout.header_line;
+    if (csv->doubt == CSV_DOUBT_HEADER_LINE)
+        return error_set(err, ST_INVALID, "line %llu or line %llu could be the header: choose with --header-line N",
+                         line, (unsigned long long)csv->layout.rival_line);
+    if (csv->doubt == CSV_DOUBT_HEADER || (!csv->has_header && options->columns == NULL && !options->as_rows))
+        return error_set(err, ST_INVALID,
+                         "line %llu looks like data, not like a header: name the columns with --columns A,B,... or "
+                         "confirm the header with --header-line %llu",
+                         line, line);
+    reader->fields = ARENA_ARRAY(&csv->arena, struct record_field, csv->columns);
+    return st;
+}
+
+static enum status wrong_width(const struct csv_table *csv, unsigned long long line, bool too_many, struct error *err)
+{
+    size_t count = csv->row.count;
+    return error_set(err, ST_INVALID, "line %llu has %zu field%s, but there %s %zu column%s: %s", line, count,
+                     count == 1 ? "" : "s", csv->required == 1 ? "is" : "are", csv->required,
+                     csv->required == 1 ? "" : "s",
+                     too_many ? "put quotes around values that contain the delimiter, or check --delimiter and "
+                                "--header-line"
+                              : "remove the line if it is not data, or give --short-rows to accept it");
+}
+
+static enum status next_csv(struct record_reader *reader, struct record *out, struct error *err)
+{
+    struct csv_table *csv = &reader->csv;
+    enum csv_verdict verdict = ROW_IS_SKIPPED;
+    uint64_t line = 0;
+    while (verdict == ROW_IS_SKIPPED) {
+        enum status st = csv_row_peek(&csv->row, csv->layout.dialect, &reader->text, 0, err);
+        if (st != ST_OK) return st;
+        line = reader->text.line;
+        text_consume(&reader->text, csv->row.size, csv->row.lines);
+        verdict = csv_table_judge_row(csv, line);
+    }
+    if (verdict != ROW_IS_RECORD) return wrong_width(csv, line, verdict == ROW_IS_TOO_LONG, err);
+    if (csv->row.has_line_ends && reader->text.line_ends != LINE_ENDS_LF)
+        notices_add(&reader->notices, NOTICE_LINE_ENDS, line, BYTES_LIT(""));
+    for (size_t i = 0; i < csv->columns; i++) {
+        struct record_field *field = &reader->fields[i];
+        *field = i < csv->row.count ? csv->row.fields[i] : (struct record_field){.value = BYTES_LIT(""), FIELD_NULL};
+        field->name = csv->names[i];
+        if (csv->unnamed[i] && field->value.n == 0 && !reader->as_rows) field->kind = FIELD_NULL;
+    }
+    *out = (struct record){.fields = reader->fields, .count = csv->columns, .line = line};
+    return ST_OK;
+}
+
 /* ---- detection ---- */
 
 static bool begins_like_json(struct bytes start) { return start.n != 0 && (start.p[0] == '{' || start.p[0] == '['); }
@@ -95,7 +166,7 @@ static bool is_surely_json(struct bytes start)
     return rest.n != 0 && rest.p[0] == (start.p[0] == '{' ? '"' : '{');
 }
 
-static bool has_table_options(const struct record_options *options)
+bool record_options_are_for_csv(const struct record_options *options)
 {
     return options->delimiter != 0 || options->no_quotes || options->short_rows || options->header_line != 0 ||
            options->columns != NULL || options->quote != 0 || options->escape != 0 || options->comment != 0;
@@ -103,12 +174,13 @@ static bool has_table_options(const struct record_options *options)
 
 static enum record_format choose_format(struct bytes sample, const struct record_options *options)
 {
-    enum record_format named = format_of_file(options->file_name);
+    enum record_format named = record_format_of_file(options->file_name);
     struct bytes start = text_trim_blanks(sample);
     if (options->format != FORMAT_DETECT) return options->format;
-    if (is_surely_json(start) && !has_table_options(options)) return named == FORMAT_JSONL ? named : FORMAT_JSON;
+    if (is_surely_json(start) && !record_options_are_for_csv(options))
+        return named == FORMAT_JSONL ? named : FORMAT_JSON;
     if (named != FORMAT_DETECT) return named;
-    if (has_table_options(options)) return FORMAT_CSV;
+    if (record_options_are_for_csv(options)) return FORMAT_CSV;
     if (begins_like_json(start)) return FORMAT_JSON;
     return deb822_recognise(sample) ? FORMAT_DEB822 : FORMAT_CSV;
 }
@@ -129,7 +201,7 @@ static enum status check_content(const struct record_reader *reader, struct byte
     if (table && options->format == FORMAT_DETECT && start.n > 1 && start.p[0] == '<' &&
         (start.p[1] == '?' || start.p[1] == '!' || start.p[start.n - 1] == '>'))
         return error_set(err, ST_UNSUPPORTED, "line 1: this looks like XML or HTML; give --format csv if it is CSV");
-    if (!table && has_table_options(options))
+    if (!table && record_options_are_for_csv(options))
         return error_set(
             err, ST_INVALID,
             "--delimiter, --quote, --escape, --comment, --no-quotes, --short-rows, --header-line and --columns apply "
@@ -145,11 +217,10 @@ static enum status start_format(struct record_reader *reader, const struct recor
     reader->format = choose_format(sample, options);
     enum status st = check_content(reader, sample, options, err);
     if (st != ST_OK || reader->format == FORMAT_DEB822) return st;
-    if (reader->format == FORMAT_CSV || reader->format == FORMAT_TSV)
-        return csv_reader_init(&reader->csv, &reader->text, options, reader->format == FORMAT_TSV, err);
+    if (reader->format == FORMAT_CSV || reader->format == FORMAT_TSV) return start_csv(reader, options, err);
     if (reader->format == FORMAT_JSON && options->array == NULL)
         st = json_reader_survey(sample, whole, &reader->format, err);
-    if (st == ST_OK) reader->json = json_reader_new(reader->format, options->array);
+    if (st == ST_OK) reader->json = json_reader_new(reader->format, options->array, &reader->notices);
     return st;
 }
 
@@ -158,11 +229,15 @@ static enum status start_format(struct record_reader *reader, const struct recor
 enum status record_reader_new(struct byte_source source, const struct record_options *options,
                               struct record_reader **out, struct error *err)
 {
+    ASSERT(options->format != FORMAT_PARQUET);
     struct record_reader *reader = mem_zalloc(sizeof *reader);
+    reader->as_rows = options->as_rows;
+    reader->detects_encoding = options->encoding == ENCODING_DETECT;
     enum status st = decompressor_new(source, &reader->decompressor, err);
     if (st == ST_OK) {
         text_init(&reader->text, decompressor_source(reader->decompressor), options->encoding);
         reader->text.keep_invalid = options->format == FORMAT_DEB822 && options->encoding == ENCODING_DETECT;
+        if (options->as_rows && options->format != FORMAT_DEB822) reader->text.line_ends = LINE_ENDS_LF;
         st = start_format(reader, options, err);
     }
     if (st == ST_OK) *out = reader;
@@ -175,7 +250,7 @@ void record_reader_free(struct record_reader *reader)
     if (reader == NULL) return;
     record_builder_deinit(&reader->deb822);
     json_reader_free(reader->json);
-    csv_reader_deinit(&reader->csv);
+    csv_table_deinit(&reader->csv);
     text_deinit(&reader->text);
     decompressor_free(reader->decompressor);
     mem_free(reader);
@@ -185,14 +260,27 @@ enum status record_reader_next(struct record_reader *reader, struct record *out,
 {
     if (reader->json != NULL) return json_reader_next(reader->json, &reader->text, out, err);
     if (reader->format == FORMAT_DEB822) return deb822_next(&reader->deb822, &reader->text, out, err);
-    return csv_reader_next(&reader->csv, &reader->text, out, err);
+    return next_csv(reader, out, err);
 }
 
 enum record_format record_reader_format(const struct record_reader *reader) { return reader->format; }
 
 uint8_t record_reader_delimiter(const struct record_reader *reader) { return reader->csv.layout.dialect.delimiter; }
 
-static void describe_table(const struct csv_reader *csv, struct buf *out)
+bool record_reader_is_unnamed(const struct record_reader *reader, size_t column)
+{
+    return column < reader->csv.columns && reader->csv.unnamed[column];
+}
+
+struct notices *record_reader_notices(struct record_reader *reader)
+{
+    if (reader->csv.last_is_total) notices_add(&reader->notices, NOTICE_TOTAL, 0, BYTES_LIT(""));
+    if (reader->detects_encoding && reader->text.encoding == ENCODING_WINDOWS_1252)
+        notices_add(&reader->notices, NOTICE_WINDOWS_1252, 0, BYTES_LIT(""));
+    return &reader->notices;
+}
+
+static void describe_table(const struct csv_table *csv, struct buf *out)
 {
     uint8_t delimiter = csv->layout.dialect.delimiter;
     buf_printf(out, delimiter == '\t' ? "TSV" : "CSV");
@@ -200,11 +288,6 @@ static void describe_table(const struct csv_reader *csv, struct buf *out)
     buf_printf(out, ", %zu column%s", csv->required, csv->required == 1 ? "" : "s");
     if (csv->has_header && csv->layout.header_line > 1)
         buf_printf(out, ", header on line %llu", (unsigned long long)csv->layout.header_line);
-    else if (csv->has_header && csv->layout.names_are_guess) buf_printf(out, ", first row taken as the header");
-    if (csv->last_is_total) buf_printf(out, ", including a last row that looks like a total");
-    if (csv->repeated_headers != 0)
-        buf_printf(out, ", %llu repeated header%s skipped", (unsigned long long)csv->repeated_headers,
-                   csv->repeated_headers == 1 ? "" : "s");
 }
 
 void record_reader_describe(const struct record_reader *reader, struct buf *out)

@@ -11,11 +11,20 @@
 #define CAIRN_FORMAT_RECORDS_H
 
 #include "base/byte_source.h"
+#include "format/notices.h"
 
 #define RECORD_BYTES_MAX  (32u << 20)
 #define RECORD_FIELDS_MAX 16384u
 
-enum record_format { FORMAT_DETECT, FORMAT_CSV, FORMAT_TSV, FORMAT_JSON, FORMAT_JSONL, FORMAT_DEB822 };
+enum record_format {
+    FORMAT_DETECT,
+    FORMAT_CSV,
+    FORMAT_TSV,
+    FORMAT_JSON,
+    FORMAT_JSONL,
+    FORMAT_DEB822,
+    FORMAT_PARQUET, /* only by parquet/parquet_records.h, as it can't be read as a stream */
+};
 
 enum text_encoding {
     ENCODING_DETECT,
@@ -40,7 +49,12 @@ struct record_options {
     uint64_t header_line; /* CSV, TSV: counted from 1 */
     const char *columns;  /* CSV, TSV: names separated by commas, for a file without a header */
     const char *array;    /* JSON: the name of the member that holds the records */
+    /* The records become rows of SQL, as with read_csv: columns need no names, and values keep their carriage returns. */
+    bool as_rows;
+    bool allows_empty_rows; /* the destination can hold a record without any value */
 };
+
+bool record_options_are_for_csv(const struct record_options *options); /* some of them apply only to CSV and TSV */
 
 enum field_kind {
     FIELD_BARE,   /* text without quotes; its type is not stated */
@@ -63,6 +77,14 @@ struct record {
     uint64_t line; /* where it begins */
 };
 
+/* `null_text` is NULL where CSV has it without quotes, and, unless it is empty, as a string of JSON. */
+static inline bool field_is_null(const struct record_field *field, struct bytes null_text)
+{
+    if (field->kind == FIELD_BARE || (field->kind == FIELD_STRING && null_text.n != 0))
+        return bytes_equal(field->value, null_text);
+    return field->kind == FIELD_NULL;
+}
+
 struct record_reader;
 
 /* Reads the start of the input to find its layout. */
@@ -73,13 +95,17 @@ void record_reader_free(struct record_reader *reader);
 enum status record_reader_next(struct record_reader *reader, struct record *out, struct error *err);
 
 enum record_format record_reader_format(const struct record_reader *reader);
-uint8_t record_reader_delimiter(const struct record_reader *reader); /* 0 unless it is CSV or TSV */
+uint8_t record_reader_delimiter(const struct record_reader *reader);              /* 0 unless it is CSV or TSV */
+bool record_reader_is_unnamed(const struct record_reader *reader, size_t column); /* CSV: its header's field is empty */
+struct notices *record_reader_notices(struct record_reader *reader);              /* so far */
 /* Appends what was detected so far, for people: "CSV, separated by ';', header on line 3, Windows-1252". */
 void record_reader_describe(const struct record_reader *reader, struct buf *out);
 
 /* The field with this name, or else with this name in another case; NULL if there is none. */
 const struct record_field *record_find(const struct record *record, struct bytes name);
 
+/* "orders.csv.gz" gives FORMAT_CSV. The name may be NULL. */
+enum record_format record_format_of_file(const char *file_name);
 /* From names such as "jsonl" and "utf-16le"; false if unknown. */
 bool record_format_parse(const char *name, enum record_format *out);
 bool text_encoding_parse(const char *name, enum text_encoding *out);

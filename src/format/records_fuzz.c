@@ -12,6 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         {.format = FORMAT_TSV, .header_line = 2},
         {.format = FORMAT_JSON, .array = "a"},
         {.format = FORMAT_JSONL},
+        {.as_rows = true, .allows_empty_rows = true},
         {.format = FORMAT_DEB822},
     };
     struct buf whole = {0}, pieces = {0};

@@ -89,7 +89,9 @@ static void test_csv_values_and_errors(void **state)
         {"a,b;c\nx,y;z\n", "error: line 1: both ',' and ';' could be the delimiter"},
         {"a,b;c\nx,y;z\n", "a,b=x,y|c=z\n", {.delimiter = ';'}},
         {"Who,,What\nid,name,sum\n1,a,2\n", "error: line 1 or line 2 could be the header"},
-        {"a,a\nx,y\n", "error: line 1: two columns are named 'a'"},
+        {"a,a\nx,y\n", "a=x|a_2=y\n"},
+        {"a_3,a,a,,column4\nv,w,x,y,z\n", "a_3=v|a=w|a_8=x|column4=y|column4_5=z\n"},
+        {"name\nLee, Ann\nRay, Bob\nFox, Cy\n", "error: line 1 or line 2 could be the header"},
         {"a,a\n1,a\n2,b\n", TWO, {.columns = "id,name", .header_line = 1}},
         {"1,a\n2,b\n", "error: line 1 looks like data"},
         {"Ada,3.5\nAlan,4\n", "error: line 1 looks like data"},
@@ -129,6 +131,7 @@ static void test_json(void **state)
         {"{\"tags\":[1,[{}]],\"r\":{\"rows\":[{\"id\":1,\"name\":\"a\"},{\"id\":2,\"name\":\"b\"}]},\"n\":2}", TWO},
         {"{\"id\":1,\"name\":\"a\"}", "id=1|name=a\n"},
         {"{\"rows\":[]}", ""},
+        {"{\"a\":1,\"b\":{\"a\":5},\"a\":2,\"c\":3,\"c\":null}", "b={\"a\":5}|a=2\n"},
         {"{\"s\":\"\\ud83dx\\ude00\\ud83d\\u0041\\uD83D\\uDE00\\\\ud83d\"}", "s=\xef\xbf\xbdx\xef\xbf\xbd\xef\xbf\xbd"
                                                                              "A\xf0\x9f\x98\x80\\ud83d\n"},
         {"{\"id\":1,\"of\":[{\"x\":1}]}\n{\"id\":2}\n", "id=1|of=[{\"x\":1}]\nid=2\n"},

@@ -39,19 +39,6 @@ struct bytes text_trim_blanks(struct bytes text)
     return text;
 }
 
-const char *text_excerpt(struct bytes text, char out[48])
-{
-    size_t size = MIN(text.n, 40u);
-    while (size != 0 && size < text.n && (text.p[size] & 0xc0) == 0x80) size--;
-    for (size_t i = 0; i < size; i++) {
-        bool c1_control = text.p[i] == 0xc2 && i + 1 < size && text.p[i + 1] < 0xa0;
-        out[i] = (char)(text.p[i] < ' ' || text.p[i] == 0x7f || c1_control ? '?' : text.p[i]);
-        if (c1_control) out[++i] = '?';
-    }
-    memcpy(out + size, size < text.n ? "..." : "\0\0\0", 4);
-    return out;
-}
-
 /* ---- encodings: each decoder appends to the window and returns how many raw bytes it used ---- */
 
 static void put_code_point(struct buf *out, uint32_t code)
@@ -81,6 +68,21 @@ static size_t utf8_length(const uint8_t *p, size_t size)
     for (size_t i = 2; i < length; i++)
         if ((p[i] & 0xc0) != 0x80) return 0;
     return length;
+}
+
+const char *text_excerpt(struct bytes text, char out[48])
+{
+    size_t size = MIN(text.n, 40u);
+    while (size != 0 && size < text.n && (text.p[size] & 0xc0) == 0x80) size--;
+    for (size_t i = 0, length; i < size; i += length) {
+        const uint8_t *p = text.p + i;
+        length = p[0] < 0x80 ? 1 : utf8_length(p, size - i);
+        bool is_shown = length != 0 && p[0] >= ' ' && p[0] != 0x7f && (p[0] != 0xc2 || p[1] >= 0xa0);
+        if (!is_shown) length = 1;
+        memcpy(out + i, is_shown ? p : (const uint8_t *)"?", length);
+    }
+    memcpy(out + size, size < text.n ? "..." : "\0\0\0", 4);
+    return out;
 }
 
 static size_t decode_utf8(struct text *t, struct bytes raw)

@@ -25,6 +25,7 @@ struct text {
     struct buf raw;    /* read and not yet decoded */
     struct buf window; /* decoded */
     size_t at;         /* of window: what the parser has consumed */
+    uint64_t consumed; /* bytes of decoded text before `at` */
     uint64_t line;     /* of `at`, from 1; the parser maintains it */
     bool ended;        /* the window holds all that remains */
     struct error fault;
@@ -40,6 +41,7 @@ static inline struct bytes text_peek(const struct text *t)
 static inline void text_consume(struct text *t, size_t size, uint64_t lines)
 {
     t->at += size;
+    t->consumed += size;
     t->line += lines;
 }
 /* Lengthens the window or sets `ended`. It grows in proportion, so that parsing a long record again stays linear.
@@ -50,7 +52,7 @@ struct bytes text_sample(struct text *t, bool *out_whole);
 
 uint64_t text_count_lines(struct bytes text);
 struct bytes text_trim_blanks(struct bytes text); /* without spaces, tabs and line ends around it */
-/* The start of a value for an error message, without control characters. */
+/* The start of a value for an error message, without control characters and invalid UTF-8. */
 const char *text_excerpt(struct bytes text, char out[48]);
 
 #endif

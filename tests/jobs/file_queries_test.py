@@ -20,10 +20,10 @@ from sql_client import Sql
 
 def infers_types(sql: Sql) -> None:
     sql.put("/data/types.csv", "\ufeffid;Price;zip;day;at;ok;ratio;;id\r\n"
-            "1;2;01234;2024-02-29;2024-01-01T10:00:00Z;true;1e3;;a\r\n\r\n2;2.50;;2024-03-01;;FALSE;1;\"\";b\r\n")
+            "1;2;01234;2024-02-29;2024-01-01T10:00:00Z;true;1e+3;;a\r\n\r\n2;2.50;;2024-03-01;;FALSE;1;\"\";b\r\n")
     assert sql.columns("read_csv('/data/types.csv')") == [
         "id bigint", "Price numeric", "zip text", "day date", "at timestamp with time zone", "ok boolean",
-        "ratio double precision", "column8 text", "id_9 text"]
+        "ratio numeric", "column8 text", "id_9 text"]
     assert sql.rows("""SELECT "Price", zip, ok, column8 FROM read_csv('/data/types.csv') ORDER BY id""") == [
         (2, "01234", True, None), (Decimal("2.50"), None, False, "")]
     assert sql.one("SELECT sum(price) FROM read_csv('/data/types.csv') AS t (price numeric(5, 0))") == 5
@@ -41,10 +41,11 @@ def infers_types(sql: Sql) -> None:
         sql.rows(f"SELECT * FROM read_csv('/data/guess.csv'{options})")
         assert [notice in found for found in sql.connection.notices] == ([True] if notice else []), (text, options)
     long = 12345678901234567891
-    sql.put("/data/long.csv", f"n\n1e5\n{long}\n")
+    sql.put("/data/long.csv", f"n\n1e+5\n{long}\n")
     assert sql.rows("SELECT n FROM read_csv('/data/long.csv') ORDER BY n") == [(100000,), (long,)]
-    sql.put("/data/long.csv", "n\n" + "1e5\n" * 400 + f"{long}\n")
-    sql.fails("SELECT n FROM read_csv('/data/long.csv', sample_size => '1KiB')", "22003", "line 402")
+    sql.put("/data/long.csv", "n\n" + "1e+5\n" * 400 + f"{long}\n")
+    assert sql.one("SELECT max(n) FROM read_csv('/data/long.csv', sample_size => '1KiB')") == long
+    sql.fails("""SELECT n FROM read_csv('/data/long.csv', types => '{"n": "double precision"}')""", "22003", "line 402")
     sql.put("/data/a.json", '[{"n": 1, "tags": ["a"], "s": "12"},\n {"n": 1.5, "tags": "none", "late": true}]')
     assert sql.rows("SELECT * FROM read_json('/data/a.json')") == [
         (1, ["a"], "12", None), (Decimal("1.5"), "none", None, True)]

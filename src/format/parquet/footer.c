@@ -345,6 +345,7 @@ bool parquet_open(struct sql_context *context, struct parquet_source source, str
     struct reader in = reader_of(footer);
     *out = (struct parquet_file){source};
     struct annotations annotations = {ARENA_NEW(context->arena, struct parquet_origin)};
+    out->notices = annotations.origin->notices = ARENA_NEW(context->arena, struct notices);
     for (struct thrift_field field = {0}; ok && thrift_next(&in, &field);) {
         if (field.id == 5) read_keys(context->arena, &in, thrift_struct_list(&in, field), &annotations);
         else if (field.id == 6) annotations.origin->is_duckdb = begins_with(thrift_binary(&in, field), "DuckDB");

@@ -9,6 +9,7 @@
 #ifndef CAIRN_FORMAT_PARQUET_PARQUET_H
 #define CAIRN_FORMAT_PARQUET_PARQUET_H
 
+#include "format/notices.h"
 #include "scalar/column/packed_column.h"
 
 struct parquet_source {
@@ -39,6 +40,7 @@ struct parquet_file {
     size_t group_count;
     uint64_t rows;
     struct parquet_node *root;
+    struct notices *notices; /* its readers add to them */
 };
 
 bool parquet_open(struct sql_context *context, struct parquet_source source, struct parquet_file *out);

@@ -65,6 +65,7 @@ struct parquet_origin {
     bool is_spark, is_duckdb;
     bool julian_dates, julian_int96; /* Spark's legacy calendar, which is the Julian one before 1582-10-15 */
     const char *time_zone;           /* of that calendar; NULL: not stated */
+    struct notices *notices;         /* of the file */
 };
 
 struct parquet_node {

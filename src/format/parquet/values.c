@@ -304,8 +304,14 @@ static bool convert_date(struct sql_context *context, const struct parquet_node 
     return date_result(context, leaf->origin->julian_dates ? rebase_julian(date) : date, value);
 }
 
+static void notice_nanoseconds(const struct parquet_node *leaf)
+{
+    notices_add(leaf->origin->notices, NOTICE_NANOSECONDS, 0, bytes_str(leaf->name));
+}
+
 static bool convert_time(struct sql_context *context, const struct parquet_node *leaf, struct value *value)
 {
+    if (leaf->physical == PHYSICAL_INT96 && get_u64(value->p) % 1000 != 0) notice_nanoseconds(leaf);
     if (leaf->physical == PHYSICAL_INT96) return convert_int96(context, leaf->origin, value);
     /* In nanoseconds the same integers are ordinary times, which pandas uses as its least and greatest. */
     if (leaf->type != TYPE_TIME && (value->i == INT64_MAX || value->i <= -INT64_MAX) &&
@@ -313,6 +319,7 @@ static bool convert_time(struct sql_context *context, const struct parquet_node 
         *value = value_int(value->i > 0 ? TIMESTAMP_INFINITY : TIMESTAMP_MINUS_INFINITY);
         return true;
     }
+    if (leaf->unit == IN_NANOS && value->i % 1000 != 0) notice_nanoseconds(leaf);
     __int128 us = leaf->unit == IN_MILLIS  ? (__int128)value->i * 1000
                   : leaf->unit == IN_NANOS ? floor_divide(value->i, 1000)
                                            : value->i;

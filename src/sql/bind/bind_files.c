@@ -1,6 +1,9 @@
 /* bind_files.c - the functions in FROM that read files and lake tables.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "format/column_names.h"
+#include "router/gate/gate.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/catalog/txn.h"
 #include "sql/files/file_scan.h"
 #include "sql/files/source_sample.h"
 #include "sql/lake/lake.h"
@@ -82,17 +85,51 @@ static bool bind_declared_columns(struct binder *binder, const PgQuery__RangeFun
     return true;
 }
 
-/* As the parser cuts a long identifier. */
-static const char *identifier_of(struct binder *binder, const char *name)
+/* The names of the columns in SQL. */
+static const struct bytes *identifiers_of(struct binder *binder, const struct file_scan *scan)
 {
-    size_t length = strnlen(name, NAME_BYTES_MAX);
-    while (length > 0 && (name[length] & 0xc0) == 0x80) length--;
-    return arena_string(binder->arena, bytes_of(name, length));
+    struct bytes *names = ARENA_ARRAY(binder->arena, struct bytes, scan->column_count);
+    for (size_t i = 0; i < scan->column_count; i++) names[i] = bytes_str(scan->columns[i].name);
+    if (!scan->declared) column_names_make_distinct(binder->arena, names, scan->column_count, NAME_BYTES_MAX);
+    for (size_t i = 0; i < scan->column_count; i++)
+        if (!bytes_equal(names[i], bytes_str(scan->columns[i].name)))
+            sql_txn_notice(binder->builder->txn, "NOTICE", "00000", "%s: the name \"%s\" stands for column \"%s\"",
+                           scan->path, (const char *)names[i].p, scan->columns[i].name);
+    return names;
 }
 
-static bool describe_files(struct binder *binder, struct file_scan *scan, struct source_scan *out)
+/* Nodes of earlier releases can't read stored text that has `types`, and would ignore null_text in JSON. Until they are
+ * gone, all nodes also infer the types that those do. */
+static bool infer_columns(struct binder *binder, const PgQuery__RangeFunction *syntax, struct file_scan *scan,
+                          double *out_rows)
 {
-    if (!file_scan_infer(binder->builder->txn, binder->arena, scan, &out->rows, binder->builder->error)) return false;
+    struct builder *builder = binder->builder;
+    struct view_files *view = binder->view_files;
+    bool is_upgraded = gate_has_feature(data_gate(builder->txn->engine->options.data), FEATURE_FILE_TYPING);
+    bool infers = !scan->declared && (scan->format == FILE_CSV || scan->format == FILE_JSON);
+    bool has_types = scan->types_text != NULL;
+    struct note *note = bind_note(binder, syntax);
+    if (!is_upgraded && ((has_types && note != NULL) || (scan->format == FILE_JSON && scan->null_text[0] != 0)))
+        return sql_fail(builder->error, "0A000", "option \"%s\": not until all nodes are upgraded",
+                        has_types ? "types" : "null_text");
+    if (has_types && scan->declared)
+        return sql_fail(builder->error, "22023", "give either option \"types\" or a list of columns");
+    if (has_types && !type_choices_parse(&builder->context, scan->types_text, &scan->choices)) return false;
+    scan->infers_cast_types = !is_upgraded;
+    if (view != NULL && infers && !has_types) {
+        view->lack_types = scan->infers_cast_types = true;
+        scan->choices = *view->choices;
+    }
+    if (!file_scan_infer(builder->txn, binder->arena, scan, out_rows, builder->error)) return false;
+    if (note != NULL && infers && (is_upgraded || view != NULL))
+        note->file_types = type_choices_print(scan, binder->arena);
+    return true;
+}
+
+static bool describe_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct file_scan *scan,
+                           struct source_scan *out)
+{
+    if (!infer_columns(binder, syntax, scan, &out->rows)) return false;
     out->class = scan->cache ? &cached_file_source : &file_source;
     out->description = file_scan_encode(scan, binder->arena);
     if (scan->on_error == ON_ERROR_FAIL) out->sample = source_sample; /* a reader warns of the records that it skips */
@@ -127,15 +164,17 @@ struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syn
     if (!bind_arguments(binder, call, &called) || !bind_declared_columns(binder, syntax, &called.files)) return NULL;
     if (binder->no_files) return bind_unsupported(binder, call->location, "reading files here");
     if (called.is_lake ? !describe_lake(binder, &called.lake, &called.files, model.source)
-                       : !describe_files(binder, &called.files, model.source))
+                       : !describe_files(binder, syntax, &called.files, model.source))
         return bind_failed_at(binder, -1);
     struct file_scan scan = called.files;
+    const struct bytes *names = identifiers_of(binder, &scan);
+    if (binder->view_files != NULL) binder->view_files->are_read = true;
     model.source->title = scan.path;
     binder->statement->description.reads_files = true;
     item->name = arena_strdup(binder->arena, syntax->alias != NULL ? syntax->alias->aliasname
                                                                    : node_string(call->funcname[call->n_funcname - 1]));
     for (size_t i = 0; i < scan.column_count; i++) {
-        const char *name = identifier_of(binder, scan.columns[i].name);
+        const char *name = (const char *)names[i].p;
         int id = builder_add_column(
             builder, (struct column_info){name, item->name, scan.columns[i].type, scan.columns[i].typmod,
                                           .source_rows = MAX(model.source->rows, 1.0),

@@ -193,7 +193,7 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
     if (binder->enforces_policies && (view->view_options & VIEW_SECURITY_INVOKER) != 0)
         binder->invoker_depth = binder->view_depth;
     bool ok = sql_parse(bytes_str(view->view_sql), binder->arena, &parsed, binder->builder->error) &&
-              bind_query(binder, parsed->stmts[0]->stmt, (struct select_options){lock}, &query) &&
+              bind_view_query(binder, view, parsed->stmts[0]->stmt, (struct select_options){lock}, &query) &&
               (view->kind != OBJECT_VIRTUAL || fit_system_view(binder, view, &query));
     binder->invoker_depth = invoker_depth;
     binder->owning_view = owning_view;

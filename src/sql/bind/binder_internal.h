@@ -130,6 +130,7 @@ struct note {
     struct named_columns columns; /* or the one that a ColumnRef names, or those that USING merges */
     struct from_item *item;       /* a FROM item, or the one whose whole row a ColumnRef names */
     const PgQuery__Node *meaning; /* of a Node: f(t) for t.f, or the other way round; $1 for a parameter; or NULL */
+    const char *file_types;       /* of a RangeFunction that reads files: its option `types`, or NULL */
     size_t result_number;         /* from 1, if it is a reference to a result in ORDER BY, GROUP BY or DISTINCT ON */
     size_t value_count;           /* of the RangeVar of INSERT: how many values each row has */
 };
@@ -155,6 +156,12 @@ enum {
     OPTION_EXCLUDE_TIES = 0x20000,
 };
 
+/* The files that a view's own text reads (file_views.c). */
+struct view_files {
+    const struct type_choices *choices; /* for calls without the option `types` */
+    bool are_read, lack_types;
+};
+
 struct binder {
     struct builder *builder;
     struct arena *arena;
@@ -162,6 +169,7 @@ struct binder {
     struct bound_statement *statement;
     bool no_parameters;
     bool no_files;
+    struct view_files *view_files;      /* NULL outside a view */
     bool enforces_policies;             /* the statement is to be run, and not only described */
     unsigned invoker_depth;             /* the view_depth at which the user needs grants of its own */
     const struct relation *owning_view; /* whose owner reaches the tables that are named here; NULL: the current user */
@@ -337,6 +345,9 @@ bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struc
 
 bool bind_is_stream(const PgQuery__RangeFunction *syntax);
 struct plan *bind_stream(struct binder *binder, const PgQuery__RangeFunction *syntax, struct from_item *item);
+/* As bind_query, for the text of a view. If that reads files, the results get the types of the view's columns. */
+bool bind_view_query(struct binder *binder, const struct relation *view, const PgQuery__Node *select,
+                     struct select_options options, struct bound_query *out);
 bool bind_reads_files(const PgQuery__RangeFunction *syntax);
 struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct from_item *item);
 

@@ -169,10 +169,25 @@ static void print_column_definitions(struct printer *printer, PgQuery__Node **de
     if (count != 0) print_text(printer, ")");
 }
 
+static void print_call_with_types(struct printer *printer, const PgQuery__FuncCall *call, const char *types)
+{
+    print_names(printer, call->funcname, call->n_funcname, ".");
+    print_text(printer, "(");
+    for (size_t i = 0; i < call->n_args; i++) {
+        if (i > 0 && strcmp(call->args[i]->named_arg_expr->name, "types") == 0) continue;
+        print_expr(printer, call->args[i]);
+        print_text(printer, ", ");
+    }
+    print_text(printer, "types => ");
+    print_string(printer, types);
+    print_text(printer, ")");
+}
+
 static void print_function_item(struct printer *printer, const PgQuery__Node *node)
 {
     const PgQuery__RangeFunction *syntax = node->range_function;
     const struct note *note = printer_note(printer, node);
+    const struct note *files = printer_note(printer, syntax);
     const struct notes *notes = printer->notes;
     /* The arguments of these are options, and the columns of files are known only from the files. */
     bool is_source = bind_reads_files(syntax) || bind_is_stream(syntax);
@@ -184,7 +199,10 @@ static void print_function_item(struct printer *printer, const PgQuery__Node *no
     for (size_t i = 0; i < syntax->n_functions; i++) {
         if (i > 0) print_text(printer, ", ");
         const PgQuery__Node *definitions = syntax->functions[i]->list->items[1];
-        print_from_function(printer, syntax->functions[i]->list->items[0]);
+        const PgQuery__Node *function = syntax->functions[i]->list->items[0];
+        if (files != NULL && files->file_types != NULL)
+            print_call_with_types(printer, function->func_call, files->file_types);
+        else print_from_function(printer, function);
         if (!NODE_IS(definitions, LIST)) continue;
         print_text(printer, " AS");
         print_column_definitions(printer, definitions->list->items, definitions->list->n_items);

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "sql/bind/file_views.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
@@ -15,7 +16,11 @@ bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64
     const struct sql_callbacks *callbacks = ddl->txn->engine->callbacks;
     const struct query_description *description = NULL;
     struct inner_query *query = NULL;
-    bool ok = callbacks->inner_open(ddl->txn, NULL, view->view_sql, &query, &description, ddl->err);
+    struct builder builder;
+    const char *text;
+    builder_init(&builder, &ddl->txn->context, ddl->arena, ddl->err);
+    bool ok = bind_view_text_with_types(&builder, view, &text) &&
+              callbacks->inner_open(ddl->txn, NULL, text, &query, &description, ddl->err);
     for (size_t i = 0; ok && i < view->column_count; i++) {
         uint32_t type = i < description->column_count ? description->columns[i].type : TYPE_NONE;
         if (type != view->columns[i].type && type != TYPE_UNKNOWN)

@@ -66,7 +66,8 @@ static struct worker_state *state_of(struct sql_txn *txn)
 static void keep_notice(struct sql_txn *txn, const char *severity, const struct sql_error *notice)
 {
     struct buf *notices = state_of(txn)->notices;
-    if (notices->n > NOTICES_BYTES_MAX) return;
+    /* Notices about many files must leave room for a warning. */
+    if (notices->n > (strcmp(severity, "WARNING") == 0 ? NOTICES_BYTES_MAX : NOTICES_BYTES_MAX / 2)) return;
     buf_put_lp(notices, bytes_str(severity));
     buf_put_lp(notices, bytes_str(notice->sqlstate));
     buf_put_lp(notices, bytes_str(notice->message));

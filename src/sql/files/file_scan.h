@@ -27,6 +27,16 @@ struct file_column {
     double distinct;        /* from inference: at most about so many values; 0: not known */
 };
 
+/* Types that replace inferred ones. Unlike declared types, they accept only values that are written as that type is. */
+struct type_choices {
+    struct type_choice {
+        const char *name;
+        enum column_type type;
+        enum notation notation; /* NOTATION_PLAIN: detected */
+    } * items;
+    size_t count;
+};
+
 struct file_scan {
     enum file_format format;
     const char *path; /* "/bucket/name": a file, a directory or a pattern */
@@ -40,6 +50,11 @@ struct file_scan {
     uint64_t skip;                   /* lines before the header or the first row */
     struct type_options types;
     uint64_t split_bytes, sample_bytes;
+
+    /* Only for inference. */
+    const char *types_text; /* the option `types`, or NULL */
+    struct type_choices choices;
+    bool infers_cast_types; /* as before cluster version 4; see struct column_reading */
 
     bool declared; /* the query lists the columns, and the files may have more */
     struct file_column *columns;
@@ -58,6 +73,10 @@ bool file_scan_set_option(struct file_scan *scan, const char *name, const char *
 /* Looks at the files to complete the columns and the options, and to estimate the rows. Checks privileges. */
 bool file_scan_infer(struct sql_txn *txn, struct arena *arena, struct file_scan *scan, double *out_rows,
                      struct sql_error *err);
+
+/* The value of the option `types` (type_choices.c). The printed one fixes all columns of a scan as they were inferred. */
+bool type_choices_parse(struct sql_context *context, const char *text, struct type_choices *out);
+const char *type_choices_print(const struct file_scan *scan, struct arena *arena);
 
 struct bytes file_scan_encode(const struct file_scan *scan, struct arena *arena);
 bool file_scan_decode(struct bytes description, struct arena *arena, struct file_scan *out, struct sql_error *err);

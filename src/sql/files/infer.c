@@ -11,8 +11,9 @@
 enum { SAMPLED_FILES_MAX = 8, FOOTERS_SEARCHED_MAX = 100, SAMPLE_BYTES_MIN = 16 << 10, COMPRESSION_RATIO = 4 };
 
 struct column_facts {
-    struct column_survey survey; /* CSV, JSON, and directories */
-    uint32_t guessed_type;       /* Parquet: that of a file which has only NULLs in it */
+    struct column_survey survey;      /* CSV, JSON, and directories */
+    const struct type_choice *choice; /* or NULL */
+    uint32_t guessed_type;            /* Parquet: that of a file which has only NULLs in it */
     int32_t guessed_typmod;
 };
 
@@ -31,16 +32,6 @@ struct inference {
 
 /* ---- types; TYPE_NONE is that of a column with only NULLs so far ---- */
 
-static uint32_t sql_type_of(enum column_type type)
-{
-    static const uint32_t types[] = {[COLUMN_UNKNOWN] = TYPE_TEXT,        [COLUMN_BOOLEAN] = TYPE_BOOL,
-                                     [COLUMN_BIGINT] = TYPE_INT8,         [COLUMN_NUMERIC] = TYPE_NUMERIC,
-                                     [COLUMN_DOUBLE] = TYPE_FLOAT8,       [COLUMN_DATE] = TYPE_DATE,
-                                     [COLUMN_TIMESTAMP] = TYPE_TIMESTAMP, [COLUMN_TIMESTAMPTZ] = TYPE_TIMESTAMPTZ,
-                                     [COLUMN_JSONB] = TYPE_JSONB,         [COLUMN_TEXT] = TYPE_TEXT};
-    return types[type];
-}
-
 /* The type that holds the values of both, or TYPE_NONE. */
 static uint32_t wider_type(uint32_t a, uint32_t b)
 {
@@ -56,17 +47,36 @@ static uint32_t wider_type(uint32_t a, uint32_t b)
     return TYPE_NONE;
 }
 
-/* A declared type stays, and only the notation of its values is taken from the sample or the options. */
-static enum notation declared_notation(const struct file_scan *scan, uint32_t type, struct column_reading reading)
+/* The reader checks the values of a chosen type, unless they come from a path. */
+static void explain_column(struct inference *inference, const struct file_column *column,
+                           const struct column_facts *facts, struct column_reading reading)
 {
-    const struct type_options *options = &scan->types;
-    if (type == TYPE_DATE || type == TYPE_TIMESTAMP || type == TYPE_TIMESTAMPTZ) {
-        if (options->date_format[0] != 0 || options->timestamp_format[0] != 0) return NOTATION_FORMAT;
-        return reading.notation == NOTATION_DAY_FIRST ? reading.notation : NOTATION_PLAIN;
-    }
-    if (type_category(type) != 'N') return NOTATION_PLAIN;
-    if (options->decimal != 0) return options->decimal == ',' ? NOTATION_DECIMAL_COMMA : NOTATION_DECIMAL_POINT;
-    return reading.notation == NOTATION_DECIMAL_COMMA ? reading.notation : NOTATION_PLAIN;
+    const struct file_scan *scan = inference->scan;
+    char text[NOTICE_BYTES];
+    bool is_cast = scan->declared || (facts->choice != NULL && column->origin == FROM_DIRECTORY);
+    bool is_inferred_text = column->type == TYPE_TEXT && facts->choice == NULL && !scan->all_text &&
+                            column->origin == FROM_RECORD;
+    bool warns = reading.doubt == DOUBT_DAY_ORDER;
+    if (is_cast ? column_explain_cast(&facts->survey, reading, column_type_of_sql(column->type), text)
+                : is_inferred_text && column_explain_text(&facts->survey, reading, STYLE_SQL, text))
+        sql_txn_notice(inference->txn, warns ? "WARNING" : "NOTICE", warns ? "01000" : "00000", "%s: column \"%s\" %s",
+                       scan->path, column->name, text);
+    if (warns && scan->declared && type_category(column->type) == 'D')
+        sql_txn_notice(
+            inference->txn, "WARNING", "01000",
+            "%s: column \"%s\" is read month first, but its dates could begin with the day or the month: give "
+            "date_format, such as 'DD/MM/YYYY'",
+            scan->path, column->name);
+}
+
+/* A declared column in plain notation is read by a cast, which takes the month first. So a stated format must apply even
+ * if the sample has only ISO dates. */
+static enum notation detected_notation(const struct file_scan *scan, struct column_reading reading,
+                                       enum column_type type)
+{
+    if (scan->declared) reading.type = COLUMN_TEXT;
+    enum notation notation = column_notation_as(reading, &scan->types, type);
+    return scan->declared && notation == NOTATION_MONTH_FIRST ? NOTATION_PLAIN : notation;
 }
 
 static bool decide_column(struct inference *inference, struct file_column *column, const struct column_facts *facts)
@@ -82,21 +92,26 @@ static bool decide_column(struct inference *inference, struct file_column *colum
     if (column->origin != FROM_RECORD) { /* a path's values are read by SQL's input functions */
         reading = column_survey_decide(&facts->survey, &(struct type_options){0}, (struct number_evidence){0});
         if (reading.notation != NOTATION_PLAIN || reading.doubt != DOUBT_NONE)
-            reading = (struct column_reading){COLUMN_TEXT};
+            reading = (struct column_reading){COLUMN_TEXT, .cast_type = COLUMN_TEXT};
     }
-    if (!scan->declared) column->type = sql_type_of(reading.type);
-    column->notation = scan->declared ? declared_notation(scan, column->type, reading) : reading.notation;
-    if (reading.doubt == DOUBT_DECIMAL && type_category(column->type) == 'N') {
+    enum column_type type = scan->declared            ? column_type_of_sql(column->type)
+                            : facts->choice != NULL   ? facts->choice->type
+                            : scan->all_text          ? COLUMN_TEXT
+                            : scan->infers_cast_types ? reading.cast_type
+                                                      : reading.type;
+    bool knows_notation = facts->choice != NULL && facts->choice->notation != NOTATION_PLAIN;
+    if (!scan->declared) column->type = column_type_to_sql(type);
+    column->notation = knows_notation ? facts->choice->notation : detected_notation(scan, reading, type);
+    if (knows_notation && column->origin != FROM_RECORD)
+        return sql_fail(inference->err, "22023", "column \"%s\" comes from directories, and can't have a notation",
+                        column->name);
+    if (reading.doubt == DOUBT_DECIMAL && column_type_is_number(type) && !knows_notation) {
         sql_error_set(inference->err, "22P04",
                       "%s: column \"%s\": a number such as 1.200 could have decimals or thousands", scan->path,
                       column->name);
         return sql_hint(inference->err, "Give decimal_separator => '.' or decimal_separator => ','.");
     }
-    if (reading.doubt == DOUBT_DAY_ORDER && (!scan->declared || type_category(column->type) == 'D'))
-        sql_txn_notice(inference->txn, "WARNING", "01000",
-                       "%s: column \"%s\" is read %s, but its dates could begin with the day or the month: give "
-                       "date_format, such as 'DD/MM/YYYY'",
-                       scan->path, column->name, scan->declared ? "month first" : "as text");
+    explain_column(inference, column, facts, reading);
     return true;
 }
 
@@ -176,8 +191,8 @@ static struct file_column *declared_column(const struct file_scan *scan, struct 
 /* The column that the field at this position of a CSV file belongs to, or NULL. */
 static struct file_column *csv_column(const struct file_scan *scan, const struct text_records *records, size_t position)
 {
-    if (!scan->declared) return find_column(scan, bytes_str(records->names[position]), position);
-    if (records->has_header) return declared_column(scan, bytes_str(records->names[position]));
+    if (!scan->declared) return find_column(scan, records->csv.names[position], position);
+    if (records->csv.has_header) return declared_column(scan, records->csv.names[position]);
     for (size_t i = 0; i < scan->column_count; i++)
         if (scan->columns[i].origin == FROM_RECORD && position-- == 0) return &scan->columns[i];
     return NULL;
@@ -194,10 +209,7 @@ static bool sample_record(struct inference *inference, const struct text_records
                                      : scan->declared         ? declared_column(scan, field->name)
                                                               : column_named(inference, field->name, i);
         if (column == NULL && scan->format == FILE_JSON && !scan->declared) return false;
-        if (field_is_null(records, field) || (scan->all_text && !scan->declared)) continue;
-        /* In JSON an empty string is a value, and no number. */
-        struct record_field blank = {.value = BYTES_LIT(" "), .kind = FIELD_STRING};
-        if (field->kind == FIELD_STRING && field->value.n == 0) field = &blank;
+        if (field_is_null(field, records->null_text)) continue;
         if (column != NULL) column_survey_add(&facts_of(inference, column)->survey, &scan->types, field);
         else if (scan->format == FILE_CSV) column_survey_add(&unread[i], &scan->types, field);
     }
@@ -209,12 +221,12 @@ static bool sample_records(struct inference *inference, struct text_records *rec
     struct file_scan *scan = inference->scan;
     bool surveys = scan->format != FILE_TEXT, adds = surveys && !scan->declared && takes_new_columns(inference);
     arena_reset(&inference->scratch);
-    struct column_survey *unread = ARENA_ARRAY(&inference->scratch, struct column_survey, records->name_count + 1);
-    if (!records->is_exported && inference->evidence.delimiter == 0)
-        inference->evidence.delimiter = records->dialect.delimiter;
-    if (scan->delimiter == 0) scan->delimiter = records->dialect.delimiter;
-    for (size_t i = 0; adds && i < records->name_count; i++)
-        if (column_named(inference, bytes_str(records->names[i]), i) == NULL) return false;
+    struct column_survey *unread = ARENA_ARRAY(&inference->scratch, struct column_survey, records->csv.columns + 1);
+    if (!records->csv.options.is_exact && inference->evidence.delimiter == 0)
+        inference->evidence.delimiter = records->csv.layout.dialect.delimiter;
+    if (scan->delimiter == 0) scan->delimiter = records->csv.layout.dialect.delimiter;
+    for (size_t i = 0; adds && i < records->csv.columns; i++)
+        if (column_named(inference, records->csv.names[i], i) == NULL) return false;
     for (unsigned count = 1; records->bytes_taken < records->head_bytes + bytes; count++) {
         struct record record;
         enum record_step step = text_records_next(records, &record, inference->err);
@@ -225,7 +237,7 @@ static bool sample_records(struct inference *inference, struct text_records *rec
         if (count % 256 == 0 && !sql_txn_poll(inference->txn, inference->err)) return false;
         inference->sampled_rows++;
     }
-    for (size_t i = 0; i < records->name_count; i++) number_evidence_add(&inference->evidence, &unread[i]);
+    for (size_t i = 0; i < records->csv.columns; i++) number_evidence_add(&inference->evidence, &unread[i]);
     bool is_compressed = decompressor_name(records->decompressor) != NULL;
     inference->sampled_bytes += (double)records->bytes_taken / (is_compressed ? COMPRESSION_RATIO : 1);
     return true;
@@ -282,12 +294,12 @@ static bool sample_file(struct inference *inference, const struct input *file, u
     else if (ok)
         ok = text_records_open(&records, inference->txn, inference->scan, &input, 0, file->size, inference->err) &&
              sample_records(inference, &records, bytes);
-    if (ok && records.header_is_guess && !inference->has_noted_header) {
+    char text[NOTICE_BYTES];
+    if (ok && !inference->has_noted_header &&
+        (notices_take(&records.notices, NOTICE_HEADER_GUESSED, STYLE_SQL, text) ||
+         notices_take(&records.notices, NOTICE_NO_HEADER, STYLE_SQL, text))) {
         inference->has_noted_header = true;
-        sql_txn_notice(inference->txn, "NOTICE", "00000",
-                       NAME_FORMAT
-                       ": the first row is taken as the header, but could be data: give header => true or false",
-                       NAME_ARGS(file->name));
+        sql_txn_notice(inference->txn, "NOTICE", "00000", NAME_FORMAT ": %s", NAME_ARGS(file->name), text);
     }
     text_records_close(&records);
     file_deinit(&input.file);
@@ -340,7 +352,7 @@ static bool add_directories(struct inference *inference, const char *path)
         }
         if (column == NULL) column = add_column(inference, bytes_str(key), FROM_DIRECTORY);
         ok = column != NULL;
-        if (ok && column->origin == FROM_DIRECTORY && !value.null && !scan->all_text)
+        if (ok && column->origin == FROM_DIRECTORY && !value.null)
             column_survey_add(&facts_of(inference, column)->survey, &scan->types,
                               &(struct record_field){.value = value.n != 0 ? value_view(value) : BYTES_LIT(" ")});
     }
@@ -353,6 +365,28 @@ static bool add_extra(struct inference *inference, const char *name, enum column
     if (find_column(inference->scan, bytes_str(name), 0) != NULL)
         return sql_fail(inference->err, "42701", "column \"%s\" can't be added, as it already exists", name);
     return add_column(inference, bytes_str(name), origin) != NULL;
+}
+
+/* Where a column may be missing from a file, it may be missing from the whole sample. A view may not use all the columns
+ * whose types it has stored, so one that is gone is no error. */
+static bool apply_choices(struct inference *inference)
+{
+    struct file_scan *scan = inference->scan;
+    for (size_t i = 0; i < scan->choices.count; i++) {
+        const struct type_choice *choice = &scan->choices.items[i];
+        struct file_column *column = find_column(scan, bytes_str(choice->name), 0);
+        if (column == NULL && scan->types_text != NULL) {
+            bool adds = scan->format == FILE_JSON || scan->union_by_name;
+            sql_txn_notice(inference->txn, "WARNING", "01000",
+                           "%s: option \"types\" names column \"%s\", which the sample lacks", scan->path,
+                           choice->name);
+            if (adds) column = add_column(inference, bytes_str(choice->name), FROM_RECORD);
+            if (adds && column == NULL) return false;
+        }
+        if (column != NULL) facts_of(inference, column)->choice = choice;
+        if (!sql_txn_poll(inference->txn, inference->err)) return false;
+    }
+    return true;
 }
 
 static bool infer(struct inference *inference, double *out_rows)
@@ -381,7 +415,8 @@ static bool infer(struct inference *inference, double *out_rows)
     for (size_t i = 0; i < scan->column_count; i++) /* as if the files had no value in common */
         scan->columns[i].distinct *= *out_rows / MAX(inference->sampled_rows, 1.0);
     arena_deinit(&listing);
-    return ok && decide_columns(inference) && (!scan->filename || add_extra(inference, "filename", FROM_FILE_NAME)) &&
+    return ok && apply_choices(inference) && decide_columns(inference) &&
+           (!scan->filename || add_extra(inference, "filename", FROM_FILE_NAME)) &&
            (scan->on_error != ON_ERROR_KEEP || add_extra(inference, "error", FROM_ERROR));
 }
 

@@ -3,6 +3,7 @@
 #include "sql/files/split_reader.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <strings.h>
 
 #include "base/mem.h"
@@ -30,6 +31,7 @@ struct split_reader {
     bool checks_members;  /* JSON: a member that is no column is an error */
     struct buf plain;     /* one value, rewritten in the notation that SQL reads */
     struct value *errors; /* the column FROM_ERROR */
+    bool *has_warned;     /* for each column of the scan: of a value that its type may change */
     uint64_t skipped;
     const char *first_skipped;
 
@@ -128,7 +130,7 @@ static bool match_columns(struct split_reader *reader, const char *const *names,
     const struct file_scan *scan = &reader->scan;
     bool *taken = ARENA_ARRAY(&reader->arena, bool, count);
     bool by_position = scan->format == FILE_TEXT ||
-                       (scan->format == FILE_CSV && scan->declared && !reader->records.has_header);
+                       (scan->format == FILE_CSV && scan->declared && !reader->records.csv.has_header);
     for (size_t i = 0, position = 0; i < scan->column_count; i++) {
         if (scan->columns[i].origin != FROM_RECORD) continue;
         size_t source = !by_position       ? find_name(scan, scan->columns[i].name, names, count, taken)
@@ -143,6 +145,47 @@ static bool match_columns(struct split_reader *reader, const char *const *names,
     return true;
 }
 
+/* ---- notices ---- */
+
+/* The line is that of the split, or 0. Only an error is worth counting the lines before a split. */
+static void tell(struct split_reader *reader, bool warns, uint64_t line, const char *text)
+{
+    char place[80] = "";
+    uint64_t start = reader->records.start;
+    if (line != 0 && start == 0) snprintf(place, sizeof place, ", line %" PRIu64, line);
+    else if (line != 0) snprintf(place, sizeof place, ", line %" PRIu64 " after byte %" PRIu64, line, start);
+    sql_txn_notice(reader->txn, warns ? "WARNING" : "NOTICE", warns ? "01000" : "00000", NAME_FORMAT "%s: %s",
+                   NAME_ARGS(reader->split.input.name), place, text);
+}
+
+/* This follows each batch, as a query may stop early. Inference has told of the header, once for all files. */
+static void tell_notices(struct split_reader *reader, struct notices *notices)
+{
+    char text[NOTICE_BYTES];
+    for (enum notice_kind kind = 0; kind < NOTICE_KIND_COUNT; kind++)
+        if (kind != NOTICE_HEADER_GUESSED && kind != NOTICE_NO_HEADER && notices_take(notices, kind, STYLE_SQL, text))
+            tell(reader, kind == NOTICE_TOTAL, notices->first[kind].line, text);
+}
+
+/* The value is of the column's kind, but inference would not have given it that type. */
+static void warn_of_change(struct split_reader *reader, const struct file_column *column,
+                           const struct record_field *field, struct value_reading found)
+{
+    char excerpt[48];
+    bool *has_warned = &reader->has_warned[column - reader->scan.columns], is_time = column_type_is_time(found.type);
+    const char *change = NULL;
+    if (found.may_change && field->kind != FIELD_NUMBER)
+        change = is_time ? "may change when they are read as timestamps" : "could be codes, and are read as numbers";
+    else if (is_time && column->type == TYPE_TIMESTAMPTZ && found.type != COLUMN_TIMESTAMPTZ)
+        change = "are read in the session's time zone";
+    else if (!is_time && field->kind == FIELD_STRING) change = "are strings, and are read as the column's type";
+    if (change == NULL || *has_warned) return;
+    *has_warned = true;
+    tell(reader, true, reader->records.line,
+         arena_printf(&reader->batch_arena, "column \"%s\": values such as \"%s\" %s", column->name,
+                      text_excerpt(field->value, excerpt), change));
+}
+
 /* ---- CSV, JSON and text ---- */
 
 static bool open_records(struct split_reader *reader, struct sql_error *err)
@@ -154,23 +197,27 @@ static bool open_records(struct split_reader *reader, struct sql_error *err)
         return false;
     for (size_t i = 0; scan->format == FILE_JSON && i < scan->column_count; i++)
         if (scan->columns[i].origin == FROM_RECORD) add_target(reader, i, i);
-    if (scan->format == FILE_JSON || (scan->format == FILE_CSV && records->name_count == 0)) return true;
+    if (scan->format == FILE_JSON || (scan->format == FILE_CSV && records->csv.columns == 0)) return true;
+    const char **names = ARENA_ARRAY(&reader->arena, const char *, records->csv.columns);
+    for (size_t i = 0; i < records->csv.columns; i++) names[i] = (const char *)records->csv.names[i].p;
     return (scan->format == FILE_TEXT ? match_columns(reader, line, 1, err)
-                                      : match_columns(reader, records->names, records->name_count, err)) ||
+                                      : match_columns(reader, names, records->csv.columns, err)) ||
            input_blame(&reader->split.input, 0, err);
 }
 
-/* A member is probably where it was in the last record. */
+/* A member is probably where it was in the last record. An exact name goes before one in another case. */
 static const struct record_field *find_member(struct split_reader *reader, const struct record *record, size_t target)
 {
     const char *name = reader->scan.columns[reader->targets[target]].name;
+    const struct record_field *found = NULL;
     for (size_t i = 0; i < record->count; i++) {
         size_t position = (reader->sources[target] + i) % record->count;
         if (!names_match(&reader->scan, name, record->fields[position].name)) continue;
         reader->sources[target] = position;
-        return &record->fields[position];
+        found = &record->fields[position];
+        if (!reader->scan.declared || bytes_equal(found->name, bytes_str(name))) break;
     }
-    return NULL;
+    return found;
 }
 
 /* SQL's input functions would make 623 of "00623", April of "04/06/2025", and drop the time of a date. So a value must be
@@ -183,9 +230,9 @@ static bool check_inferred_type(uint32_t type, enum column_type found, struct by
         return sql_fail(err, "22007", "the value has a time, but the sample has only dates");
     if (type == TYPE_TIMESTAMP && found == COLUMN_TIMESTAMPTZ)
         return sql_fail(err, "22007", "the value has a time zone, but the sample has none");
-    bool fits = is_time             ? found >= COLUMN_DATE && found <= COLUMN_TIMESTAMPTZ
+    bool fits = is_time             ? column_type_is_time(found)
                 : type == TYPE_BOOL ? found == COLUMN_BOOLEAN
-                                    : found >= COLUMN_BIGINT && found <= COLUMN_DOUBLE;
+                                    : column_type_is_number(found);
     if (fits || bytes_equal_nocase(text, "nan") || bytes_equal_nocase(text, "infinity") ||
         bytes_equal_nocase(text, "-infinity"))
         return true;
@@ -205,16 +252,23 @@ static bool apply_notation(struct split_reader *reader, const struct file_column
     struct bytes text = text_trim_blanks(field->value);
     if (text.n == 0) return true;
     buf_clear(&reader->plain);
-    enum column_type found = notation_read(column->notation, &reader->scan.types, text, &reader->plain);
-    if (found != COLUMN_TEXT && !is_plain) field->value = buf_view(&reader->plain);
-    if (found == COLUMN_TEXT && column->notation >= NOTATION_DAY_FIRST) /* an ISO date means the same in any column */
+    struct value_reading found = notation_read(column->notation, &reader->scan.types, text, &reader->plain);
+    struct bytes plain = found.type != COLUMN_TEXT && !is_plain ? buf_view(&reader->plain) : field->value;
+    bool declared = reader->scan.declared, is_time = column->notation >= NOTATION_DAY_FIRST;
+    if (found.type == COLUMN_TEXT && is_time) /* an ISO date means the same in any column */
         found = notation_read(NOTATION_PLAIN, &reader->scan.types, text, NULL);
-    if (!reader->scan.declared && column->type == TYPE_FLOAT8 && (found == COLUMN_BIGINT || found == COLUMN_NUMERIC) &&
-        number_exceeds_double(field->value, '.'))
-        return sql_fail(err, "22003", "the value has more digits than the double precision of the sample keeps");
-    if (!reader->scan.declared) return check_inferred_type(column->type, found, text, err);
-    return check_inferred_type(column->notation >= NOTATION_DAY_FIRST ? TYPE_TIMESTAMPTZ : TYPE_NUMERIC, found, text,
-                               err);
+    if (!declared && column->type == TYPE_FLOAT8 && (found.type == COLUMN_BIGINT || found.type == COLUMN_NUMERIC) &&
+        number_exceeds_double(plain, '.'))
+        return sql_fail(err, "22003", "the value has more digits than double precision keeps");
+    if (!check_inferred_type(!declared ? column->type
+                             : is_time ? TYPE_TIMESTAMPTZ
+                                       : TYPE_NUMERIC,
+                             found.type, text, err))
+        return false;
+    bool will_fail = column->type == TYPE_INT8 && found.type != COLUMN_BIGINT;
+    if (!declared && !will_fail) warn_of_change(reader, column, field, found);
+    field->value = plain;
+    return true;
 }
 
 /* The sample has missed this member, and the query would not show it. */
@@ -240,7 +294,8 @@ static bool convert_field(struct sql_context *context, const struct file_column 
                           const struct record_field *field, struct value *out)
 {
     uint32_t type = column->type;
-    if (field->kind == FIELD_QUOTED && field->value.n == 0 && type_category(type) != 'S') {
+    if ((field->kind == FIELD_BARE || field->kind == FIELD_QUOTED) && field->value.n == 0 &&
+        type_category(type) != 'S') {
         *out = value_null();
         return true;
     }
@@ -269,9 +324,10 @@ static bool convert_record(struct split_reader *reader, struct sql_context *cont
         struct value *out = &reader->outputs[i][row];
         *out = value_null();
         members += field != NULL;
-        if (field == NULL || field_is_null(&reader->records, field)) continue;
+        if (field == NULL || (scan->format != FILE_TEXT && field_is_null(field, reader->records.null_text))) continue;
         *out = value_int(0);
-        if (column->type == TYPE_INT8 && bytes_to_i64(field->value, &out->i)) continue; /* alike in every notation */
+        if (column->type == TYPE_INT8 && field->kind != FIELD_STRING && bytes_to_i64(field->value, &out->i))
+            continue; /* alike in every notation */
         struct record_field plain = *field;
         if (apply_notation(reader, column, &plain, context->error) && convert_field(context, column, &plain, out))
             continue;
@@ -318,19 +374,26 @@ static bool read_records(struct split_reader *reader, struct sql_context *contex
     if (row == 0 && reader->skipped != 0)
         sql_txn_notice(reader->txn, "WARNING", "01000", "skipped %" PRIu64 " malformed record%s, first %s",
                        reader->skipped, reader->skipped == 1 ? "" : "s", reader->first_skipped);
-    if (row == 0 && reader->scan.encoding == ENCODING_DETECT && reader->records.text.encoding == ENCODING_WINDOWS_1252)
-        sql_txn_notice(reader->txn, "NOTICE", "00000",
-                       NAME_FORMAT " is not UTF-8, and is read as Windows-1252: give encoding to confirm that",
-                       NAME_ARGS(reader->split.input.name));
-    if (row == 0 && reader->records.last_is_total && reader->records.end == reader->split.input.size)
-        sql_txn_notice(reader->txn, "WARNING", "01000",
-                       NAME_FORMAT ": the last row looks like a total, and is read as data",
-                       NAME_ARGS(reader->split.input.name));
+    if (reader->scan.encoding == ENCODING_DETECT && reader->records.text.encoding == ENCODING_WINDOWS_1252)
+        notices_add(&reader->records.notices, NOTICE_WINDOWS_1252, 0, BYTES_LIT(""));
+    tell_notices(reader, &reader->records.notices);
     *out_count = row;
     return true;
 }
 
 /* ---- Parquet ---- */
+
+/* The column has a wider type in another file. Floats round, and a time gets the session's zone. */
+static void warn_of_widening(struct split_reader *reader, struct sql_context *context, const struct file_column *column,
+                             const struct parquet_column *found)
+{
+    bool may_change = column->type == TYPE_TIMESTAMPTZ || column->type == TYPE_FLOAT4 ||
+                      (column->type == TYPE_FLOAT8 && (found->type == TYPE_INT8 || found->type == TYPE_NUMERIC));
+    if (!may_change || found->type == column->type || found->only_nulls || reader->scan.declared) return;
+    tell(reader, true, 0,
+         arena_printf(context->arena, "column \"%s\" has type %s here, and its values may change as %s", column->name,
+                      type_format(context, found->type, -1), type_format(context, column->type, -1)));
+}
 
 static bool open_parquet(struct split_reader *reader, struct sql_context *context)
 {
@@ -344,8 +407,10 @@ static bool open_parquet(struct split_reader *reader, struct sql_context *contex
         const struct file_column *column = &reader->scan.columns[reader->targets[i]];
         uint32_t type = file->columns[reader->sources[i]].type;
         if (type == column->type || file->columns[reader->sources[i]].only_nulls ||
-            cast_allowed(type, column->type, reader->scan.declared ? CAST_EXPLICIT : CAST_IMPLICIT))
+            cast_allowed(type, column->type, reader->scan.declared ? CAST_EXPLICIT : CAST_IMPLICIT)) {
+            warn_of_widening(reader, context, column, &file->columns[reader->sources[i]]);
             continue;
+        }
         sql_error_set(context->error, "42804", "column \"%s\" has type %s here, and not %s", column->name,
                       type_format(context, type, -1), type_format(context, column->type, -1));
         return sql_hint(context->error, "List the columns with the types to convert them to: AS t (name text, ...).");
@@ -423,6 +488,7 @@ static bool make_columns(struct split_reader *reader, struct sql_context *contex
     if (!file_path_values(context, scan, &reader->split.input, constants)) return false;
     reader->values = ARENA_ARRAY(arena, struct value *, scan->column_count);
     reader->outputs = ARENA_ARRAY(arena, struct value *, scan->column_count);
+    reader->has_warned = ARENA_ARRAY(arena, bool, scan->column_count);
     reader->targets = ARENA_ARRAY(arena, size_t, scan->column_count);
     reader->sources = ARENA_ARRAY(arena, size_t, scan->column_count);
     /* A query that picks some columns is right without the members that the sample lacks. What the cache has read, though,
@@ -466,7 +532,9 @@ static bool read_rows(struct split_reader *reader, bool packs, struct packed_col
     if (reader->scan.format != FILE_PARQUET) return read_records(reader, &context, out_count);
     struct packed_column **packed = packs ? ARENA_ARRAY(context.arena, struct packed_column *, reader->count) : NULL;
     for (size_t i = 0; packs && i < reader->count; i++) packed[i] = &columns[reader->targets[i]];
-    return read_parquet(reader, &context, packed, out_count) || input_blame(&reader->split.input, 0, err);
+    if (!read_parquet(reader, &context, packed, out_count)) return input_blame(&reader->split.input, 0, err);
+    tell_notices(reader, reader->parquet.notices);
+    return true;
 }
 
 bool split_reader_next(void *state, const struct value **columns, size_t *out_count, struct sql_error *err)

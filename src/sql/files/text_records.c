@@ -14,7 +14,6 @@
 
 #define UTF8_MARK BYTES_LIT("\xef\xbb\xbf")
 
-enum { SURVEYED_LINES = 100 };
 enum { FIRST_PIECE_BYTES = 128 << 10, PIECE_BYTES_MAX = 4 << 20, BOUNDARY_WINDOW_BYTES = 64 << 10 };
 
 /* ---- the text of a range ---- */
@@ -91,6 +90,7 @@ static bool begin_range(struct text_records *records, uint64_t start, uint64_t e
     if (!more_text(records, err)) return false;
     struct bytes head = text_peek(&records->text);
     if (start == 0 && head.n >= 3 && memcmp(head.p, "\xef\xbb\xbf", 3) == 0) text_consume(&records->text, 3, 0);
+    records->text.consumed = 0;
     return true;
 }
 
@@ -144,54 +144,43 @@ static enum record_step quote_open_at_boundary(struct text_records *records, str
     return RECORD_FAILED;
 }
 
-static struct bytes without_mark(struct bytes text)
-{
-    bool marked = text.n >= UTF8_MARK.n && memcmp(text.p, UTF8_MARK.p, UTF8_MARK.n) == 0;
-    return marked ? bytes_of(text.p + UTF8_MARK.n, text.n - UTF8_MARK.n) : text;
-}
-
-/* `text` is that of records->row. In a file of one column an empty line is a NULL, and a value may equal the name. */
-static bool is_record(const struct text_records *records, struct bytes text)
-{
-    const struct csv_row *row = &records->row;
-    if (row->count == 0 || records->name_count == 1) return row->count != 0;
-    if (csv_row_extent(row) == 0) return records->keeps_empty_rows && (row->count > 1 || records->is_exported);
-    return records->header.n == 0 || !bytes_equal(text_trim_blanks(without_mark(text)), records->header);
-}
-
 static enum record_step next_row(struct text_records *records, struct sql_error *err)
 {
     struct text *text = &records->text;
-    struct csv_row *row = &records->row;
+    struct csv_row *row = &records->csv.row;
     for (struct error cause;;) {
         struct bytes in = text_peek(text);
         if (in.n == 0 && text->ended) return RECORD_END;
         bool at_boundary = text->ended && records->end < records->input->file.size;
-        enum status st = csv_row_parse(row, records->dialect, in, text->ended && !at_boundary, text->line, &cause);
+        enum status st = csv_row_parse(row, records->csv.layout.dialect, in, text->ended && !at_boundary, text->line,
+                                       &cause);
         if (st == ST_NOT_READY && at_boundary) return quote_open_at_boundary(records, err);
         if (st == ST_NOT_READY && !more_text(records, err)) return RECORD_FAILED;
         if (st == ST_NOT_READY) continue;
         if (st != ST_OK) return bad_quotes(records, &cause, err);
         consume(records, row->size, row->lines);
-        if (is_record(records, bytes_of(in.p, row->size))) return RECORD_READ;
+        return RECORD_READ;
     }
 }
 
 static enum record_step next_csv(struct text_records *records, struct record *out, struct sql_error *err)
 {
-    enum record_step step = next_row(records, err);
-    struct csv_row *row = &records->row;
-    *out = (struct record){row->fields, MIN(row->count, records->name_count)};
-    if (step != RECORD_READ) return step;
-    records->last_is_total = !records->is_exported && csv_row_is_total(row);
-    for (size_t i = 0; records->is_padded && i < row->count; i++)
-        if (row->fields[i].kind == FIELD_BARE) row->fields[i].value = text_trim_blanks(row->fields[i].value);
-    bool too_many = row->count > records->name_count && csv_row_extent(row) > records->name_count;
-    if (!too_many && (row->count >= records->required || records->scan->short_rows)) return RECORD_READ;
+    struct csv_row *row = &records->csv.row;
+    enum csv_verdict verdict = ROW_IS_SKIPPED;
+    while (verdict == ROW_IS_SKIPPED) {
+        enum record_step step = next_row(records, err);
+        if (step == RECORD_END && records->csv.last_is_total && records->end == records->input->file.size)
+            notices_add(&records->notices, NOTICE_TOTAL, 0, BYTES_LIT(""));
+        if (step != RECORD_READ) return step;
+        verdict = csv_table_judge_row(&records->csv, records->line);
+    }
+    *out = (struct record){row->fields, MIN(row->count, records->csv.columns)};
+    if (verdict == ROW_IS_RECORD) return RECORD_READ;
     sql_error_set(err, "22P04", "the row has %zu field%s, but the file has %zu column%s", row->count,
-                  row->count == 1 ? "" : "s", records->name_count, records->name_count == 1 ? "" : "s");
-    sql_error_hint(err, too_many ? "Put quotes around values that contain the delimiter, or give delimiter or skip."
-                                 : "Give short_rows => true to fill it with NULLs, or on_error => 'skip'.");
+                  row->count == 1 ? "" : "s", records->csv.columns, records->csv.columns == 1 ? "" : "s");
+    sql_error_hint(err, verdict == ROW_IS_TOO_LONG
+                            ? "Put quotes around values that contain the delimiter, or give delimiter or skip."
+                            : "Give short_rows => true to fill it with NULLs, or on_error => 'skip'.");
     return RECORD_MALFORMED;
 }
 
@@ -204,9 +193,9 @@ static enum record_step next_json_line(struct text_records *records, struct reco
         if (step != RECORD_READ) return step;
         line = text_trim_blanks(line);
     }
-    if (json_reader_line(records->json, line, out, &cause) == ST_OK) return RECORD_READ;
+    if (json_reader_line(records->json, line, records->line, out, &cause) == ST_OK) return RECORD_READ;
     json_reader_free(records->json);
-    records->json = json_reader_new(FORMAT_JSONL, NULL);
+    records->json = json_reader_new(FORMAT_JSONL, NULL, &records->notices);
     format_failed(records, &cause, err);
     return RECORD_MALFORMED;
 }
@@ -252,7 +241,7 @@ static bool find_boundary(struct text_records *records, uint64_t *offset, struct
         buf_clear(window);
         if (!input_read(records->input, *offset, MIN(length, size - *offset), window, err)) return false;
         bool has_quotes = records->scan->format == FILE_CSV && records->scan->quotes && *offset == first;
-        size_t skipped = has_quotes ? csv_boundary_find(buf_view(window), records->dialect) : 0;
+        size_t skipped = has_quotes ? csv_boundary_find(buf_view(window), records->csv.layout.dialect) : 0;
         bool is_last = has_quotes && *offset + window->n == size && memchr(window->p, '"', window->n) != NULL;
         const uint8_t *newline = memchr(window->p, '\n', window->n);
         if (skipped == 0 && newline != NULL && !is_last) skipped = (size_t)(newline - window->p) + 1;
@@ -263,13 +252,6 @@ static bool find_boundary(struct text_records *records, uint64_t *offset, struct
 }
 
 /* ---- the start of the file ---- */
-
-static bool has_name(const struct text_records *records, size_t count, const char *name)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(records->names[i], name) == 0) return true;
-    return false;
-}
 
 static bool skip_text(struct text_records *records, uint64_t size, struct sql_error *err)
 {
@@ -284,78 +266,22 @@ static bool skip_text(struct text_records *records, uint64_t size, struct sql_er
     return true;
 }
 
-/* Each line is parsed as a row, because a carriage return alone also ends one. */
-static bool skip_lines(struct text_records *records, uint64_t count, struct sql_error *err)
-{
-    struct text *text = &records->text;
-    while (count != 0 && (text_peek(text).n != 0 || !text->ended)) {
-        struct csv_dialect whole_lines = {.delimiter = 0xff, .no_quotes = true};
-        struct error cause;
-        enum status st = csv_row_parse(&records->row, whole_lines, text_peek(text), text->ended, text->line, &cause);
-        if (st == ST_NOT_READY && !more_text(records, err)) return false;
-        if (st == ST_NOT_READY) continue;
-        if (st != ST_OK) return format_failed(records, &cause, err);
-        consume(records, records->row.size, 1);
-        count--;
-    }
-    return true;
-}
-
-/* A column without a name is named by its position, which also sets a repeated name apart. */
-static bool read_names(struct text_records *records, struct sql_error *err)
-{
-    const struct csv_row *row = &records->row;
-    records->head_bytes = records->bytes_taken;
-    enum record_step step = next_row(records, err);
-    if (step != RECORD_READ) return step == RECORD_END;
-    if (row->count > RELATION_COLUMNS_MAX)
-        return sql_fail(err, "54011", "the file has more than %d columns", RELATION_COLUMNS_MAX);
-    records->names = ARENA_ARRAY(&records->arena, const char *, row->count);
-    for (size_t i = 0; i < row->count; i++) {
-        struct bytes given = records->has_header ? text_trim_blanks(row->fields[i].value) : BYTES_LIT("");
-        if (!sql_check_utf8(given, err))
-            return sql_hint(err, "Give the file's encoding, such as encoding => 'latin1'.");
-        const char *name = given.n != 0 ? arena_string(&records->arena, given)
-                                        : arena_printf(&records->arena, "column%zu", i + 1);
-        records->names[i] = has_name(records, i, name) ? arena_printf(&records->arena, "%s_%zu", name, i + 1) : name;
-    }
-    records->name_count = records->required = row->count;
-    if (records->has_header) records->head_bytes = records->bytes_taken;
-    if (records->has_header && !records->is_exported) {
-        struct bytes text = text_trim_blanks(bytes_of(text_peek(&records->text).p - row->size, row->size));
-        records->header = bytes_of(arena_string(&records->arena, text), text.n);
-        records->required = csv_row_extent(row);
-        records->is_padded = csv_row_is_padded(row);
-    }
-    if (records->has_header) return true;
-    bool follows_head = records->bytes_taken - row->size == records->head_bytes;
-    if (!follows_head) /* the empty lines before the row may be NULLs */
-        return begin_range(records, 0, records->end, records->text.encoding, err) &&
-               skip_text(records, records->head_bytes, err);
-    records->text.at -= row->size; /* the row is data */
-    records->text.line = records->line;
-    return true;
-}
-
 /* The query's options go before what COPY has noted. */
-static void take_exported_layout(struct text_records *records, const char *noted)
+static void take_exported_layout(struct text_records *records, const char *noted, struct csv_options *options)
 {
-    struct csv_dialect *dialect = &records->dialect;
-    records->is_exported = records->keeps_empty_rows = true;
-    if (!records->scan->header_stated) records->has_header = noted[CSV_HEADER_AT] == 'H';
+    struct csv_dialect *dialect = &options->dialect;
+    options->is_exact = true;
+    if (options->header == HEADER_DETECT)
+        options->header = noted[CSV_HEADER_AT] == 'H' ? HEADER_PRESENT : HEADER_ABSENT;
     if (dialect->delimiter == 0) dialect->delimiter = (uint8_t)noted[CSV_DELIMITER_AT];
     if (dialect->quote == 0) dialect->quote = (uint8_t)noted[CSV_QUOTE_AT];
     if (dialect->escape == 0) dialect->escape = (uint8_t)noted[CSV_ESCAPE_AT];
     if (records->null_text.n == 0) records->null_text = bytes_str(noted + CSV_NULL_AT);
 }
 
-/* A row that has the name of a declared column is the header, whatever else it looks like. */
-static bool names_declared_column(struct text_records *records)
+static bool names_declared_column(const void *ctx, const struct csv_row *row)
 {
-    const struct file_scan *scan = records->scan;
-    struct csv_row *row = &records->row;
-    if (!scan->declared || csv_row_parse(row, records->dialect, text_peek(&records->text), true, 1, NULL) != ST_OK)
-        return false;
+    const struct file_scan *scan = ctx;
     for (size_t i = 0; i < MIN(row->count, (size_t)RELATION_COLUMNS_MAX); i++) {
         struct bytes name = text_trim_blanks(row->fields[i].value);
         for (size_t k = 0; k < scan->column_count; k++)
@@ -366,43 +292,27 @@ static bool names_declared_column(struct text_records *records)
     return false;
 }
 
-/* Finds the delimiter, passes over a title, and decides whether the row after it has names. */
-static bool detect_layout(struct text_records *records, struct sql_error *err)
+static bool head_failed(struct text_records *records, const struct error *cause, struct sql_error *err)
 {
-    const struct file_scan *scan = records->scan;
-    struct text *text = &records->text;
-    struct record_options options = {.delimiter = scan->delimiter,
-                                     .no_quotes = !scan->quotes,
-                                     .quote = scan->quote,
-                                     .escape = scan->escape,
-                                     .comment = scan->comment,
-                                     .header_line = scan->skip_stated,
-                                     .columns = scan->header ? NULL : ""};
-    struct csv_layout layout;
-    struct bytes sample = text_peek(text);
-    bool whole = text->ended;
-    if (text_count_lines(sample) <= SURVEYED_LINES) sample = text_sample(text, &whole);
-    if (csv_layout_detect(sample, whole, &options, strstr(records->input->input->name.path, ".tsv") != NULL, &layout,
-                          NULL) != ST_OK) {
+    const struct csv_layout *layout = &records->csv.layout;
+    records->line = layout->header_line;
+    switch (records->csv.doubt) {
+    case CSV_NO_DOUBT:
+        if (records->text.fault.status != ST_OK) return format_failed(records, cause, err);
+        bad_quotes(records, cause, err);
+        return false;
+    case CSV_DOUBT_DELIMITER:
         sql_error_set(err, "22P04", "several characters could be the delimiter");
         return sql_hint(err, "Give it, such as delimiter => ';'.");
+    case CSV_DOUBT_HEADER: sql_error_set(err, "22P04", "this line could be the header or data"); break;
+    default: sql_error_set(err, "22P04", "this line or line %" PRIu64 " could be the header", layout->rival_line);
     }
-    records->dialect = layout.dialect;
-    consume(records, layout.header_offset, layout.header_line - 1);
-    records->header_is_guess = layout.first_row == FIRST_ROW_NAMES && layout.names_are_guess && scan->header &&
-                               !scan->header_stated && !names_declared_column(records);
-    bool is_clear = layout.rival_line == 0 && layout.first_row == FIRST_ROW_NAMES;
-    bool may_hide_header = layout.header_offset != 0 && layout.first_row != FIRST_ROW_NAMES && !scan->skip_stated;
-    if (is_clear || !scan->header || (scan->header_stated && !may_hide_header) || names_declared_column(records))
-        return true;
-    records->has_header = false;
-    if (layout.first_row == FIRST_ROW_DATA) return true;
-    records->line = text->line;
-    if (layout.rival_line != 0)
-        sql_error_set(err, "22P04", "this line or line %" PRIu64 " could be the header", layout.rival_line);
-    else sql_error_set(err, "22P04", "this line could be the header or data");
+    if (layout->title_may_be_header)
+        return sql_hint(err,
+                        "If it is a title, give the number of lines before the table, such as skip => 1. If the "
+                        "file has one column, give a delimiter that it does not contain, such as delimiter => '|'.");
     return sql_hint(err,
-                    layout.rival_line != 0 || may_hide_header
+                    layout->rival_line != 0 || layout->title_line != 0
                         ? "Give header => true or false, and the number of lines before the table, such as skip => 0."
                         : "Give header => true or header => false.");
 }
@@ -411,13 +321,29 @@ static bool read_csv_head(struct text_records *records, struct sql_error *err)
 {
     const struct file_scan *scan = records->scan;
     const char *noted = pairs_get(records->input->file.attributes, ATTRIBUTE_CSV);
-    records->dialect = (struct csv_dialect){scan->delimiter, !scan->quotes, scan->quote, scan->escape, scan->comment};
-    records->null_text = bytes_str(scan->null_text);
-    records->has_header = scan->header;
-    records->keeps_empty_rows = scan->keep_empty_rows || !scan->header;
-    if (noted != NULL && strlen(noted) >= CSV_NULL_AT) take_exported_layout(records, noted);
-    return skip_lines(records, scan->skip, err) && (records->is_exported || detect_layout(records, err)) &&
-           read_names(records, err);
+    struct csv_options options = {.dialect = {scan->delimiter, !scan->quotes, scan->quote, scan->escape, scan->comment},
+                                  .header = !scan->header_stated ? HEADER_DETECT
+                                            : scan->header       ? HEADER_PRESENT
+                                                                 : HEADER_ABSENT,
+                                  .empty_rows = scan->keep_empty_rows ? EMPTY_ROWS_KEPT : EMPTY_ROWS_DEFAULT,
+                                  .skip = scan->skip,
+                                  .skip_stated = scan->skip_stated,
+                                  .short_rows = scan->short_rows,
+                                  .prefer_tab = record_format_of_file(records->input->input->name.path) == FORMAT_TSV,
+                                  .has_known_name = scan->declared ? names_declared_column : NULL,
+                                  .ctx = scan};
+    struct error cause;
+    if (noted != NULL && strlen(noted) >= CSV_NULL_AT) take_exported_layout(records, noted, &options);
+    if (csv_table_read_head(&records->csv, &records->text, &options, &records->notices, &cause) != ST_OK)
+        return head_failed(records, &cause, err);
+    records->head_bytes = records->bytes_taken = records->text.consumed;
+    records->line = records->csv.layout.header_line;
+    if (records->csv.columns > RELATION_COLUMNS_MAX)
+        return sql_fail(err, "54011", "the file has more than %d columns", RELATION_COLUMNS_MAX);
+    for (size_t i = 0; i < records->csv.columns; i++)
+        if (!sql_check_utf8(records->csv.names[i], err))
+            return sql_hint(err, "Give the file's encoding, such as encoding => 'latin1'.");
+    return true;
 }
 
 /* JSON Lines begins with an object, and has a line that is a whole one. */
@@ -445,7 +371,7 @@ static bool read_head(struct text_records *records, struct sql_error *err)
     if (is_utf16 && !begin_range(records, 0, size, ENCODING_DETECT, err)) return false;
     if (scan->format == FILE_JSON) {
         records->json_lines = scan->array[0] == 0 && is_json_lines(text_peek(&records->text));
-        records->json = json_reader_new(FORMAT_JSONL, scan->array[0] != 0 ? scan->array : NULL);
+        records->json = json_reader_new(FORMAT_JSONL, scan->array[0] != 0 ? scan->array : NULL, &records->notices);
     }
     return scan->format != FILE_CSV || read_csv_head(records, err);
 }
@@ -453,8 +379,10 @@ static bool read_head(struct text_records *records, struct sql_error *err)
 bool text_records_open(struct text_records *records, struct sql_txn *txn, const struct file_scan *scan,
                        struct input_reader *input, uint64_t start, uint64_t end, struct sql_error *err)
 {
-    *records = (struct text_records){txn, scan, input, .lines_before = UINT64_MAX};
+    *records = (struct text_records){txn, scan, input, .null_text = bytes_str(scan->null_text),
+                                     .lines_before = UINT64_MAX};
     if (!read_head(records, err)) return text_records_blame(records, err);
+    if (start != 0) records->notices = (struct notices){0}; /* the first split tells of the head */
     enum text_encoding encoding = records->text.encoding;
     if (start == 0 && end == input->file.size) return true;
     if (decompressor_name(records->decompressor) != NULL || encoding == ENCODING_UTF16LE ||
@@ -495,9 +423,8 @@ bool text_records_blame(struct text_records *records, struct sql_error *err)
 void text_records_close(struct text_records *records)
 {
     json_reader_free(records->json);
-    csv_row_deinit(&records->row);
+    csv_table_deinit(&records->csv);
     text_deinit(&records->text);
     decompressor_free(records->decompressor);
     buf_deinit(&records->piece);
-    arena_deinit(&records->arena);
 }

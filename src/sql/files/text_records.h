@@ -9,7 +9,7 @@
 #ifndef CAIRN_SQL_FILES_TEXT_RECORDS_H
 #define CAIRN_SQL_FILES_TEXT_RECORDS_H
 
-#include "format/csv.h"
+#include "format/csv_table.h"
 #include "sql/files/file_scan.h"
 #include "sql/files/inputs.h"
 
@@ -19,19 +19,9 @@ struct text_records {
     struct sql_txn *txn;
     const struct file_scan *scan;
     struct input_reader *input;
-    struct arena arena;
-    const char **names; /* CSV: of the file's columns */
-    size_t name_count;
-    size_t required; /* the columns up to the last one that has a name */
-    struct csv_dialect dialect;
+    struct csv_table csv;
+    struct notices notices; /* their lines count as `line` does */
     struct bytes null_text;
-    bool has_header;
-    bool header_is_guess; /* the first row could as well be data */
-    bool is_exported;     /* COPY has written the file, and ATTRIBUTE_CSV describes it */
-    bool is_padded;       /* unquoted values are trimmed */
-    bool keeps_empty_rows;
-    bool last_is_total;   /* the latest record is labelled as a sum of the others */
-    struct bytes header;  /* the text of that row, which files that were joined repeat */
     uint64_t head_bytes;  /* of the text before the first record */
     uint64_t bytes_taken; /* of the text, by the records so far */
     struct decompressor *decompressor;
@@ -44,7 +34,6 @@ struct text_records {
     struct text text;
     uint64_t line;         /* of the last record, where the split's first line is 1 */
     uint64_t lines_before; /* the split; UINT64_MAX until they are counted */
-    struct csv_row row;
     struct json_reader *json;
     bool json_lines;
     struct record_field line_field;
@@ -60,11 +49,5 @@ enum record_step text_records_next(struct text_records *records, struct record *
 /* Puts the file and the line of the last record into the error. Returns false. */
 bool text_records_blame(struct text_records *records, struct sql_error *err);
 void text_records_close(struct text_records *records);
-
-static inline bool field_is_null(const struct text_records *records, const struct record_field *field)
-{
-    if (records->scan->format != FILE_CSV || field->kind != FIELD_BARE) return field->kind == FIELD_NULL;
-    return bytes_equal(field->value, records->null_text);
-}
 
 #endif
