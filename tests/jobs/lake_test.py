@@ -69,6 +69,34 @@ class DeltaTest(unittest.TestCase):
         refused(call, "42883", "no option", ", snapshot_id => 1")
         sql.fails(f"SELECT * FROM {call}) AS t (id int)", "0A000", "list of columns")
 
+    def test_zero_bytes_in_the_log(self):
+        table = delta()
+        table.commit({"commitInfo": {"inCommitTimestamp": 5000, "operationParameters": {"predicate": "a = '\0'"}}},
+                     table.add("b\\u0000", parquet_table(STORED, [(-1, None)]), tags={"note": "\\\0"}))
+        for options in ["", ", as_of => '2000-01-01'"]:
+            self.assertEqual(rows(upload(table), options), [(-1, None)] + ROWS)
+        table.commit(table.add("c", parquet_table(STORED, ROWS[:1]), partitionValues={"name": "\0"}))
+        refused(upload(table), "0A000", "zero byte")
+
+    def test_empty_checkpoint(self):
+        table = delta()
+        table.commit({"commitInfo": {}})
+        table.files[f"_delta_log/{1:020}.checkpoint.parquet"] = b""
+        self.assertIn("is empty", sql.told(f"SELECT * FROM {upload(table)}) ORDER BY 1", ROWS))
+        refused(upload(table, **{"00.json": None}), "58P01", "lacks commit 0")
+
+    def test_partition_times_without_a_zone(self):
+        table = Delta()
+        table.commit(Delta.protocol(), Delta.schema([("id", 1, "long"), ("at", 2, "timestamp")], ("at",)),
+                     table.add("a", parquet_table(STORED[:1], [(1,)]), partitionValues={"at": "2020-01-01T09:00:00Z"}))
+        table.commit(table.add("b", parquet_table(STORED[:1], [(2,)]), partitionValues={"at": "2020-01-01 10:00:00"}))
+        call = upload(table)
+        query = f"SELECT id FROM {call}%s) WHERE at = '2020-01-01 09:00+00' ORDER BY 1"
+        self.assertIn('"2020-01-01 10:00:00" have no time zone', sql.told(query % "", [(1,)]))
+        self.assertEqual(sql.told(query % ", version => 0", [(1,)]), "")
+        self.assertEqual(sql.told(query % ", time_zone => 'Europe/Oslo'", [(1,), (2,)]), "")
+        refused(call, "22023", "time_zone", ", time_zone => 'Nowhere'")
+
     def test_deletion_vectors(self):
         name, first, second = uuid.uuid4(), [0, 99, 100, 1199], list(range(0, 1200, 3)) + list(range(100, 400, 3))
         inline = {"storageType": "i", "pathOrInlineDv": z85(bitmap(first)), "sizeInBytes": len(bitmap(first)),

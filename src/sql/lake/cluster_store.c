@@ -33,7 +33,8 @@ static void add_entry(void *ctx, const struct listed *entry)
     if (entry->is_prefix) return;
     directory->entries = arena_grow(directory->arena, directory->entries, directory->count, sizeof *directory->entries);
     directory->entries[directory->count++] = (struct lake_entry){
-        arena_strdup(directory->arena, entry->path + directory->prefix_length), (int64_t)entry->file.modified_ms};
+        arena_strdup(directory->arena, entry->path + directory->prefix_length), (int64_t)entry->file.modified_ms,
+        entry->file.size == 0};
 }
 
 static bool list(struct lake_store *store, struct sql_context *context, const char *path, struct lake_entry **out,

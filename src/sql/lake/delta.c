@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A file is known by its path and its deletion vector together. The last action on that pair decides whether it counts. */
+#include "format/column_type.h"
 #include "scalar/expr/heavy.h"
 #include "sql/files/inputs.h"
 #include "sql/lake/lake_internal.h"
@@ -29,6 +30,7 @@ struct replay {
     const char **sidecars;
     size_t sidecar_count;
     bool in_checkpoint;
+    struct time_zone zone; /* of partition values without one */
     struct buf key, constants, deletes;
 };
 
@@ -118,10 +120,19 @@ static bool apply(struct replay *replay, enum action action, struct bytes node)
 
 /* ---- the files of the log ---- */
 
+/* Whether a mended line may have had its zero in a value of the table, or in a path. */
+static bool is_changed(struct bytes add)
+{
+    const struct bytes mark = BYTES_LIT("\xef\xbf\xbd");
+    struct bytes values = jsonb_get(add, "partitionValues"), path = jsonb_get(add, "path");
+    return memmem(values.p, values.n, mark.p, mark.n) != NULL || memmem(path.p, path.n, mark.p, mark.n) != NULL;
+}
+
 static bool replay_json(struct replay *replay, const char *path)
 {
     struct sql_context *context = &replay->scratch;
     struct bytes text, line;
+    bool mended;
     if (!lake_read_file(replay->load->store, context, path, &text)) return false;
     if (text.n == 0) return lake_damaged(context, "the file is empty");
     struct arena_mark mark = arena_mark(context->arena);
@@ -130,7 +141,9 @@ static bool replay_json(struct replay *replay, const char *path)
         length = end != NULL ? (size_t)(end - text.p) - start : text.n - start;
         if (!sql_work(context, 16)) return false;
         if (length == 0) continue;
-        if (!lake_parse_json(context, bytes_of(text.p + start, length), &line)) return false;
+        if (!delta_parse_action(context, bytes_of(text.p + start, length), &line, &mended)) return false;
+        if (mended && is_changed(jsonb_get(line, "add")))
+            return sql_unsupported(context->error, "a zero byte in a partition value or a path");
         if (jsonb_kind(line) != JSON_KIND_OBJECT) return lake_damaged(context, "a line is no action");
         for (enum action action = 0; action < ACTION_COUNT; action++) {
             struct bytes node = jsonb_get(line, action_names[action]);
@@ -305,11 +318,22 @@ static bool put_partition(struct replay *replay, size_t position, struct bytes v
     struct value value = value_null();
     if (field->type == TYPE_BYTEA || field->kind != PARQUET_SCALAR)
         return lake_lacks(&replay->scratch, "partitioning by the binary or nested column", bytes_str(field->name));
-    if (text.n != 0 && !lake_value_from_text(&replay->scratch, field, text, &value)) return false;
+    if (text.n != 0 && !lake_value_in_zone(&replay->scratch, field, text, &replay->zone, &value)) return false;
     buf_put_varint(&replay->constants, position);
     value_encode(field->type, value, &replay->constants);
     *may_hold = *may_hold && lake_may_hold(scan, position, value, value);
     return true;
+}
+
+/* Spark writes such a time in the zone of its session, which the log does not record. */
+static void find_zoneless_time(struct lake_load *load, const struct parquet_field *field, struct bytes values)
+{
+    if (field->type != TYPE_TIMESTAMPTZ || load->scan->time_zone != NULL || load->zoneless_column != NULL) return;
+    struct bytes text = jsonb_text(jsonb_get(values, field->stored_names[0]));
+    if (text.n == 0 || notation_read(NOTATION_PLAIN, &(struct type_options){0}, text, NULL).type == COLUMN_TIMESTAMPTZ)
+        return;
+    load->zoneless_column = field->name;
+    load->zoneless_value = arena_string(load->context->arena, text);
 }
 
 static bool give_file(struct replay *replay, const struct added_file *added, const size_t *partitions, size_t count)
@@ -340,6 +364,8 @@ static bool give_files(struct replay *replay)
     if (count != jsonb_items(names)) return lake_damaged(&replay->kept, "a partition column is not in the schema");
     for (const struct added_file *file = replay->first; file != NULL; file = file->next) {
         replay->load->rows += file->is_live ? file->rows : 0;
+        for (size_t i = 0; file->is_live && i < count; i++)
+            find_zoneless_time(replay->load, &schema->fields[partitions[i]], file->partition);
         if (!sql_work(&replay->scratch, 1024) ||
             (file->is_live && replay->load->each != NULL && !give_file(replay, file, partitions, count)))
             return false;
@@ -353,6 +379,10 @@ bool delta_load(struct lake_load *load)
     struct arena kept, scratch;
     struct replay *replay = ARENA_NEW(load->context->arena, struct replay);
     struct delta_segment segment;
+    const char *zone = load->scan->time_zone;
+    if (zone != NULL && !time_zone_find(bytes_str(zone), &replay->zone))
+        return sql_fail(load->context->error, "22023",
+                        "option \"time_zone\" must be a time zone, such as 'Europe/Oslo'");
     replay->load = load;
     replay->kept = replay->scratch = *load->context;
     lake_arena_init(load->context, replay->kept.arena = &kept);

@@ -69,6 +69,22 @@ static bool take_checkpoint(const struct log *log, size_t last, struct delta_seg
     return parts != 0 && out->count == parts;
 }
 
+bool delta_parse_action(struct sql_context *context, struct bytes line, struct bytes *out, bool *out_mended)
+{
+    const struct bytes zero = BYTES_LIT("\\u0000"), replacement = BYTES_LIT("\\ufffd");
+    *out_mended = false;
+    if (memmem(line.p, line.n, zero.p, zero.n) == NULL) return lake_parse_json(context, line, out);
+    if (!arena_check(context->arena, line.n, context->error)) return false;
+    uint8_t *text = arena_copy(context->arena, line.p, line.n);
+    for (size_t at = 0; at + zero.n <= line.n; at += text[at] == '\\' ? 2 : 1) {
+        if (!sql_work(context, 1)) return false;
+        if (memcmp(text + at, zero.p, zero.n) != 0) continue;
+        memcpy(text + at, replacement.p, replacement.n);
+        *out_mended = true;
+    }
+    return lake_parse_json(context, bytes_of(text, line.n), out);
+}
+
 /* A commit that records its own time has it on its first line. -1 if it has none. */
 static bool recorded_time(const struct log *log, const char *name, int64_t *out)
 {
@@ -76,9 +92,10 @@ static bool recorded_time(const struct log *log, const char *name, int64_t *out)
     struct arena_mark mark = arena_mark(context->arena);
     const char *path = arena_printf(context->arena, "%s/%s", log->directory, name);
     struct bytes text, action;
+    bool mended;
     if (!lake_read_file(log->load->store, context, path, &text)) return lake_blame(context, path);
     const uint8_t *end = memchr(text.p, '\n', text.n);
-    if (!lake_parse_json(context, bytes_of(text.p, end != NULL ? (size_t)(end - text.p) : text.n), &action))
+    if (!delta_parse_action(context, bytes_of(text.p, end != NULL ? (size_t)(end - text.p) : text.n), &action, &mended))
         return lake_blame(context, path);
     *out = jsonb_integer_or(jsonb_get(jsonb_get(action, "commitInfo"), "inCommitTimestamp"), -1);
     arena_release(context->arena, mark);
@@ -126,12 +143,25 @@ static bool choose_version(const struct log *log)
            sql_fail(err, "22023", "there is no version %" PRId64 ": the newest is %" PRId64, scan->version, newest);
 }
 
+/* A writer that fails can leave an empty checkpoint. The commits before it then say the same, or are missed by name. */
+static void drop_empty_checkpoints(struct log *log)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < log->count; i++) {
+        struct lake_entry entry = log->entries[i];
+        if (entry.is_empty && version_of(entry.name) >= 0 && strstr(entry.name, ".checkpoint.") != NULL)
+            log->load->empty_checkpoint = entry.name;
+        else log->entries[kept++] = entry;
+    }
+    log->count = kept;
+}
+
 bool delta_find_segment(struct lake_load *load, const char *log_directory, struct delta_segment *out)
 {
     struct log log = {load, log_directory};
-    if (!load->store->list(load->store, load->context, log_directory, &log.entries, &log.count) ||
-        !choose_version(&log))
-        return false;
+    if (!load->store->list(load->store, load->context, log_directory, &log.entries, &log.count)) return false;
+    drop_empty_checkpoints(&log);
+    if (!choose_version(&log)) return false;
     int64_t version = load->scan->version, next = 0;
     size_t first = log.count;
     for (; first > 0; first--) {

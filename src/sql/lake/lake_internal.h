@@ -22,6 +22,7 @@ enum {
 struct lake_entry {
     const char *name; /* within the directory */
     int64_t modified_ms;
+    bool is_empty;
 };
 
 struct lake_store {
@@ -68,6 +69,8 @@ size_t lake_field_with_id(const struct lake_schema *schema, int64_t id); /* or P
 /* A value as ISO text, whatever the session's settings. A timestamp without an offset is in UTC. */
 bool lake_value_from_text(struct sql_context *context, const struct parquet_field *field, struct bytes text,
                           struct value *out);
+bool lake_value_in_zone(struct sql_context *context, const struct parquet_field *field, struct bytes text,
+                        const struct time_zone *zone, struct value *out); /* in place of UTC */
 /* What a field is in a file that was written before it was added. */
 bool lake_default(struct sql_context *context, const struct lake_schema *schema, size_t field, struct value *out);
 
@@ -122,6 +125,9 @@ struct lake_load {
     bool (*each)(void *ctx, const struct lake_file *file);
     void *ctx;
     double rows; /* result: an estimate, if `each` is NULL */
+    /* Results, for notices; NULL: there is none. */
+    const char *empty_checkpoint;
+    const char *zoneless_column, *zoneless_value; /* a partition's time that is taken as UTC */
 };
 
 /* These set scan->schema, and change the scan so that it names the same version whenever it is loaded again. */
@@ -139,6 +145,9 @@ struct delta_segment {
     size_t count, checkpoint_count; /* the first are parts of a checkpoint */
 };
 
+/* Parses a line of the log. jsonb can't hold \u0000, which comments and the text of a statement may have.
+ * It becomes U+FFFD, and *out_mended says so. */
+bool delta_parse_action(struct sql_context *context, struct bytes line, struct bytes *out, bool *out_mended);
 /* Fixes the scan's version. */
 bool delta_find_segment(struct lake_load *load, const char *log_directory, struct delta_segment *out);
 

@@ -177,8 +177,14 @@ size_t lake_field_with_id(const struct lake_schema *schema, int64_t id)
 bool lake_value_from_text(struct sql_context *context, const struct parquet_field *field, struct bytes text,
                           struct value *out)
 {
+    return lake_value_in_zone(context, field, text, NULL, out);
+}
+
+bool lake_value_in_zone(struct sql_context *context, const struct parquet_field *field, struct bytes text,
+                        const struct time_zone *zone, struct value *out)
+{
     struct sql_context plain = *context;
-    plain.time_zone = NULL;
+    plain.time_zone = zone;
     plain.style = (struct text_style){0};
     return value_from_text(&plain, field->type, field->typmod, text, out);
 }

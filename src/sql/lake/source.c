@@ -58,6 +58,10 @@ bool lake_scan_set_option(struct sql_context *context, struct lake_scan *scan, c
         scan->ref = value;
         return set_moment(context, scan, MOMENT_REF);
     }
+    if (!is_iceberg && strcmp(name, "time_zone") == 0) {
+        scan->time_zone = value;
+        return true;
+    }
     if (strcmp(name, "as_of") != 0)
         return sql_fail(context->error, "42883", "%s has no option \"%s\"", function_names[scan->kind], name);
     if (!value_from_text(context, TYPE_TIMESTAMPTZ, -1, bytes_str(value), &time)) return false;
@@ -81,7 +85,7 @@ struct bytes lake_scan_encode(const struct lake_scan *scan, struct arena *arena)
                              (uint8_t)scan->schema.matching};
     buf_put(&out, small, sizeof small);
     buf_put_lp(&out, bytes_str(scan->path));
-    buf_put_lp(&out, bytes_str(scan->ref));
+    buf_put_lp(&out, bytes_str(scan->time_zone != NULL ? scan->time_zone : scan->ref)); /* Delta has no refs */
     buf_put_u64(&out, (uint64_t)scan->version);
     buf_put_u64(&out, (uint64_t)scan->time_ms);
     buf_put_varint(&out, scan->split_bytes);
@@ -98,7 +102,9 @@ static bool decode_scan(struct sql_context *context, struct bytes description, s
     reader_take(&in, small, sizeof small);
     *out = (struct lake_scan){small[0], .moment = small[1], .filename = small[2], .schema.matching = small[3]};
     out->path = arena_string(context->arena, reader_lp(&in));
-    out->ref = arena_string(context->arena, reader_lp(&in));
+    const char *name = arena_string(context->arena, reader_lp(&in));
+    out->ref = out->kind == LAKE_ICEBERG ? name : "";
+    if (out->kind == LAKE_DELTA && name[0] != 0) out->time_zone = name;
     out->version = (int64_t)reader_u64(&in);
     out->time_ms = (int64_t)reader_u64(&in);
     out->split_bytes = reader_varint(&in);
@@ -125,12 +131,27 @@ static struct bytes copy_bytes(struct arena *arena, struct bytes data)
     return bytes_of(arena_copy(arena, data.p, data.n), data.n);
 }
 
+static void tell_notices(struct sql_txn *txn, const struct lake_load *load)
+{
+    if (load->empty_checkpoint != NULL)
+        sql_txn_notice(txn, "NOTICE", "00000", "%s: checkpoint %s is empty, and is skipped", load->scan->path,
+                       load->empty_checkpoint);
+    if (load->zoneless_column != NULL)
+        sql_txn_notice(
+            txn, "NOTICE", "00000",
+            "%s: column \"%s\": partition values such as \"%s\" have no time zone, and are read as UTC: give the "
+            "writer's as time_zone",
+            load->scan->path, load->zoneless_column, load->zoneless_value);
+}
+
 /* Nodes of earlier releases do not know this source, and may be asked to read it. */
 bool lake_scan_prepare(struct sql_txn *txn, struct arena *arena, struct lake_scan *scan, double *out_rows,
                        struct sql_error *err)
 {
     if (gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
         return sql_fail(err, "0A000", "%s: not until all nodes are upgraded", function_names[scan->kind]);
+    if (scan->time_zone != NULL && !gate_has_feature(data_gate(txn->engine->options.data), FEATURE_FILE_TYPING))
+        return sql_fail(err, "0A000", "option \"time_zone\": not until all nodes are upgraded");
     struct arena metadata;
     struct cluster_store store;
     struct sql_context context = sql_txn_local_context(txn, &metadata, err);
@@ -139,6 +160,7 @@ bool lake_scan_prepare(struct sql_txn *txn, struct arena *arena, struct lake_sca
     cluster_store_open(&store, txn);
     bool ok = load_table(&load);
     if (ok) {
+        tell_notices(txn, &load);
         scan->path = arena_strdup(arena, scan->path);
         scan->schema.definitions = copy_bytes(arena, scan->schema.definitions);
         scan->schema.name_mapping = copy_bytes(arena, scan->schema.name_mapping);
