@@ -219,6 +219,8 @@ static const char *advice(const struct column_survey *survey, enum option_style 
     if (begins_with_year(shown->misfit))
         return is_sql ? "give date_format or timestamp_format, such as 'YYYY/MM/DD'"
                       : "give --date-format or --timestamp-format, such as YYYY/MM/DD";
+    if (survey->candidates[best].fits != 0)
+        return is_sql ? "list the columns to choose their types" : "create the table first to choose its types";
     return is_sql ? "give date_format for dates, or list the columns to choose their types"
                   : "give --date-format for dates, or create the table first to choose its types";
 }

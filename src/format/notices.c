@@ -12,7 +12,7 @@ static const struct {
 } messages[NOTICE_KIND_COUNT] = {
     [NOTICE_TITLE] = {"the table begins here, and the lines from \"",
                       "\" on are skipped as its title",
-                      {"--header-line", "skip"}},
+                      {"--header-line N to choose the line", "skip => N to choose how many"}},
     [NOTICE_HEADER_GUESSED] = {"the first row is taken as the header, but could be data",
                                "",
                                {"--header-line or --columns", "header => true or false"}},
