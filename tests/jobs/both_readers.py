@@ -22,7 +22,7 @@ class Table:
 class Readers:
     def __init__(self, binary: str, sql: Sql) -> None:
         self.binary, self.sql = binary, sql
-        self.type_names = dict(sql.rows("SELECT oid::int, typname::text FROM pg_type"))
+        self.type_names = {oid: name for oid, name in sql.rows("SELECT oid::int, typname::text FROM pg_type")}
 
     def select(self, source: str, told: str = "") -> Table:
         notices: list[str] = []

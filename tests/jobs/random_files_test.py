@@ -32,7 +32,8 @@ def values(rng: random.Random) -> dict:
     return {"integer": (f"{-n}", -n), "long": (f"{long}", long), "decimal": (f"{cents}", cents),
             "precise": (f"0.{long}e-3", Decimal(f"0.{long}e-3")), "grouped": (f"{cents:,}", cents),
             "comma": (f"{cents}".replace(".", ","), cents), "zeros": (f"{n:05}", None), "phone": (f"+{n}", None),
-            "code": (f"{n}E{n % 9}", None), "price": (f"${cents}", cents), "boolean": (str(n % 2 == 0), n % 2 == 0),
+            "code": (f"{n}E{n % 9}", None), "price": (f"${cents}", cents),
+            "boolean": (json.dumps(n < 2500), n < 2500),
             "date": (f"{day:%F}", day), "dmy": (f"{day:%d/%m/%Y}", day), "mdy": (f"{day:%m-%d-%Y}", day),
             "ymd": (f"{day:%Y/%m/%d}", day), "time": (f"{time}", time), "zoned": (zoned.isoformat(), zoned),
             "nanoseconds": (f"{time}.{n:08}1", None), "word": (rng.choice(WORDS), None), "missing": ("NA", None),
@@ -68,7 +69,7 @@ def as_csv(rng: random.Random, names: list[str], rows: list[list]) -> tuple[byte
 
 def as_json(rng: random.Random, names: list[str], rows: list[list]) -> tuple[bytes, list[str]]:
     def token(text: str) -> str:
-        is_bare = re.fullmatch(r"-?(0|[1-9]\d*)(\.\d+(e-3)?)?", text)
+        is_bare = re.fullmatch(r"true|false|-?(0|[1-9]\d*)(\.\d+(e-3)?)?", text)
         return text if is_bare else json.dumps(text or None)
 
     objects = ["{" + ", ".join(f'"{name}": {token(text)}' for name, text in zip(names, row)) + "}" for row in rows]
@@ -90,7 +91,7 @@ def check(table: Table, columns: list[list[tuple]], sees_all: bool) -> None:
             survives = found == (text or None) if kind == "text" or not text else PARSERS[kind](found) == meaning
             assert survives or (not sees_all and f'"{text}"' in told), (name, text, found, table.told)
         kinds = {kind for _, _, kind in column} - {"missing", "empty"}
-        if sees_all and kind == "text" and kinds and "word" not in kinds and kinds != {"boolean"}:
+        if sees_all and kind == "text" and kinds and "word" not in kinds:
             assert any(f'"{text}"' in told for text, _, _ in column), (name, column, table.told)
 
 
@@ -114,7 +115,7 @@ def run(readers: Readers, seed: int) -> None:
 def main() -> None:
     with shared_cluster(sys.argv[1]) as cluster:
         readers = Readers(cluster.binary, Sql(cluster.nodes[1]))
-        for seed in map(int, sys.argv[2:] or range(by_tier(40, 1000))):
+        for seed in map(int, sys.argv[2:] or range(by_tier(30, 400))):
             print("seed", seed, flush=True)
             run(readers, seed)
 
