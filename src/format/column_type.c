@@ -174,8 +174,10 @@ struct column_reading column_survey_decide(const struct column_survey *survey, c
     if (reading.cast_type != COLUMN_TEXT || !detects) return reading;
     /* A few values that are no dates must not hide how the others are written. */
     size_t best = best_candidate(survey);
+    const struct survey_candidate *months = &survey->candidates[MONTH_FIRST_DATES],
+                                  *days = &survey->candidates[DAY_FIRST_DATES];
     if (best == DAY_FIRST_DATES) reading.cast_notation = NOTATION_DAY_FIRST;
-    else if (best == MONTH_FIRST_DATES && survey->candidates[best].fits == survey->candidates[DAY_FIRST_DATES].fits)
+    if (best == MONTH_FIRST_DATES && months->fits == days->fits && strcmp(months->misfit, days->misfit) == 0)
         reading.doubt = DOUBT_DAY_ORDER;
     return reading;
 }

@@ -90,7 +90,7 @@ static void test_csv_values_and_errors(void **state)
         {"a,b;c\nx,y;z\n", "a,b=x,y|c=z\n", {.delimiter = ';'}},
         {"Who,,What\nid,name,sum\n1,a,2\n", "error: line 1 or line 2 could be the header"},
         {"a,a\nx,y\n", "a=x|a_2=y\n"},
-        {"a_3,a,a,,column4\nv,w,x,y,z\n", "a_3=v|a=w|a_8=x|column4=y|column4_5=z\n"},
+        {"a_3,a,a,,column4\n1,w,x,y,z\n", "a_3=1|a=w|a_8=x|column4=y|column4_5=z\n"},
         {"name\nLee, Ann\nRay, Bob\nFox, Cy\n", "error: line 1 or line 2 could be the header"},
         {"a,a\n1,a\n2,b\n", TWO, {.columns = "id,name", .header_line = 1}},
         {"1,a\n2,b\n", "error: line 1 looks like data"},
