@@ -27,7 +27,7 @@ enum {
 static const char *const SCHEMA[] = {
     ("CREATE TABLE counters (writer int PRIMARY KEY, n int); INSERT INTO counters SELECT generate_series(0, 3), 0;"
      "CREATE TABLE items (id int PRIMARY KEY) WITH (partitions = 2); CREATE TABLE own (added int, removed int);"
-     "CREATE TABLE ballast AS SELECT generate_series(1, 300) n"),
+     "CREATE TABLE ballast AS SELECT generate_series(1, 500) n, repeat('x', 40)"),
     ("CREATE FUNCTION spread() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF TG_OP = 'INSERT' THEN "
      "PERFORM cairn.set_key('default', NEW.id, 'x'), cairn.insert_document('store', 'items', to_jsonb(NEW)), "
      "cairn.put_file('/pictures/' || NEW.id, lpad(NEW.id::text, 4000)); ELSE PERFORM cairn.delete_key('default', OLD.id), "
@@ -49,7 +49,7 @@ static const char *const AUDIT[] = {
     DIFFER("keys", "SELECT key::int FROM cairn.entries('default')"),
     DIFFER("documents", "SELECT (document ->> 'id')::int FROM cairn.documents('store', 'items')"),
     DIFFER("files", "SELECT line::int FROM read_text('/pictures')"),
-    "SELECT 'a table lacks rows' FROM ballast HAVING count(*) <> 300",
+    "SELECT 'a table lacks rows' FROM ballast HAVING count(*) <> 500",
 };
 
 struct known_branch {
@@ -378,6 +378,8 @@ static void start_cluster(uint64_t seed)
     world_run(run.rig.w, 5 * NS_PER_S);
     on_some_node(create_bucket);
     answer_to("cairn", "CREATE DATABASE shop");
+    if (seed % 2 != 0) /* so that copies divide their ranges */
+        answer_to("cairn", "ALTER DATABASE cairn SET cairn.statement_memory = '1MB'");
     for (size_t i = 0; i < ARRAY_COUNT(SCHEMA); i++) answer_to("shop", SCHEMA[i]);
 }
 
@@ -430,6 +432,7 @@ static void test_planted_bugs_are_found(void **state)
                                           {"owner_never_leaves", "the chunks are not those that the files need"},
                                           {"branch_reads_newest_keys", "the keys differ from the rows"},
                                           {"branch_writes_to_its_parent", "the keys differ from the rows"},
+                                          {"divided_copy_ends_early", "a table lacks rows"},
                                           {"failed_attempt_stays", "a failed attempt is not undone"},
                                           {"branch_leaves_intents", "the keys differ from the rows"}};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {

@@ -332,6 +332,14 @@ static void steer_soon(struct shard *s, uint64_t partition_id)
     shard_tick_soon(s);
 }
 
+/* A new database takes no transaction until its leader has been steered. */
+static bool awaits_first_retention(const struct shard *s, const struct replica_info *info)
+{
+    return s->port != NULL && s->catalog != NULL && info->raft.role == RAFT_LEADER &&
+           info->counters.retention_ms == 0 && info->counters.keys == 0 &&
+           catalog_is_database(s->catalog, catalog_table_of_rows(s->catalog, info->table));
+}
+
 static void on_replica_changed(void *ctx, struct replica *r)
 {
     struct shard *s = ctx;
@@ -341,6 +349,7 @@ static void on_replica_changed(void *ctx, struct replica *r)
     tell_led(s, r, &info);
     if (info.partition_id == PARTITION_META && n->control != NULL) control_meta_changed(n->control);
     steer_soon(s, info.partition_id);
+    if (awaits_first_retention(s, &info)) env_timer_start(&s->tick, 1);
 }
 
 /* Partitions of which a gate knows no leader: it forgot him when somebody said that he leads no more, say. */

@@ -114,6 +114,9 @@ static bool open_wanted(struct shard *s, struct host *h, const struct catalog *c
                                 .answers_ahead = table != NULL && table->is.acks == RAFT_ACKS_LEADER};
     if (catalog_first_config(p, m->replica_id, &first)) spec.first_config = &first;
     spec.is_new = s->new_replicas != 0 && m->replica_id >= s->new_replicas;
+    /* Somebody waits for a new table. But one may start with thousands of partitions, and their timeouts spread the elections. */
+    spec.campaigns = spec.first_config != NULL && !spec.from_split && m->replica_id == first.members[0].replica_id &&
+                     table != NULL && table->is.partitions == 1;
     if (p->recovered.replica_id == 0)
         spec.term_min = takeover_term_given_up(p) + (p->recovered.epoch << CATALOG_TERM_SHIFT);
     shard_want_acks(table, &first); /* for its first write; if they were altered since, the log tells */

@@ -474,6 +474,7 @@ void replica_turn(struct replica *r)
     replica_run_reads(r);
     replica_run_waits(r);
     await_run(r);
+    replica_sweep_first(r);
     host_watch_config(r);
     host_share(r, true);
     uint64_t ended = host_now(r->host);

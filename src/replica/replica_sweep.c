@@ -474,3 +474,11 @@ void replica_sweep(struct replica *r, uint64_t now)
     /* While there is much to do, go on soon. */
     if (r->sweeps > looks || hold_looks(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
 }
+
+void replica_sweep_first(struct replica *r)
+{
+    bool is_awaited = r->counters.retention_ms == 0 && r->wanted_retention_ms != 0;
+    if (is_awaited && r->sweep_ns == 0 && r->sweeps == 0 && r->applied != 0 && r->host->limits.sweep_ns != 0 &&
+        replica_leads(r))
+        replica_sweep(r, host_now(r->host));
+}

@@ -89,6 +89,8 @@ static void watch_nodes(struct control *c)
 void control_adopt(struct control *c, struct catalog *newer)
 {
     bool more_unplaced = newer->map.unplaced > c->catalog->map.unplaced;
+    /* A new table has its places, and somebody waits for its replicas: their nodes hear of it at once. */
+    if (newer->map.unplaced == 0 && c->catalog->map.unplaced != 0) c->told_all_ns = 0;
     catalog_index(newer);
     catalog_unref(c->catalog);
     c->catalog = newer;

@@ -146,7 +146,8 @@ struct replica_spec {
     const struct raft_config *first_config;
     /* A group that replaces a lost one starts above that one's terms: gates and the planner ignore leaders of older terms. */
     uint64_t term_min;
-    bool is_new; /* its id was given after this node started: whatever the log had lost by then was not its own */
+    bool is_new;    /* its id was given after this node started: whatever the log had lost by then was not its own */
+    bool campaigns; /* if its group has had no election yet, it starts one without waiting for a timeout */
 };
 enum status host_open_replica(struct host *h, const struct replica_spec *spec, struct error *err);
 /* The generation of its replica set (model/catalog_set.h) that a replica's answers carry from now on: reads as of their beginning, writes

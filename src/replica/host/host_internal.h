@@ -305,12 +305,12 @@ struct replica {
     struct near *near;   /* not a leader's alone; NULL: nobody asked for such reads */
     uint64_t change_retry_ns, transfer_retry_ns;
     uint64_t sweep_ns, scrub_at_ns;
-    uint64_t scrub_index;       /* of the scrub whose reports are gathered; 0: none */
-    struct scrub_report *scrub; /* NULL: none */
-    uint64_t born_ns;           /* made by a split, it campaigned then, as its parent leads here; 0: not, or long ago */
-    struct point *barrier;      /* a SPLIT is in the log: nothing is served or proposed from here on; NULL: none */
-    int64_t barrier_keys;       /* how many there were behind it as of MARK */
-    uint64_t marked_term;       /* in which it proposed a MARK; 0: none, or that came to nothing */
+    uint64_t scrub_index;         /* of the scrub whose reports are gathered; 0: none */
+    struct scrub_report *scrub;   /* NULL: none */
+    uint64_t born_ns;             /* when it campaigned to be the first leader of a new group; 0: not, or long ago */
+    struct point *barrier;        /* a SPLIT is in the log: nothing is served or proposed from here on; NULL: none */
+    int64_t barrier_keys;         /* how many there were behind it as of MARK */
+    uint64_t marked_term;         /* in which it proposed a MARK; 0: none, or that came to nothing */
     struct split_count *counting; /* … and counts the rows behind it */
     /* merge.c: the left one's leader */
     struct merge_wanted *merge; /* NULL: none ever was */
@@ -663,6 +663,8 @@ void replica_refuse_read(struct replica *r,
  * *out_ts. */
 bool replica_vouches(struct replica *r, hlc_t *out_ts);
 void replica_run_waits(struct replica *r);
+/* Transactions wait for a partition's first retention, so that does not wait for a tick. */
+void replica_sweep_first(struct replica *r);
 void replica_sweep(struct replica *r, uint64_t now);
 bool replica_may_erase(struct replica *r, hlc_t retired); /* if not, the sweep raises the watermark when it may */
 bool replica_sweeps(const struct replica *r);             /* is there anything to sweep? */
@@ -711,6 +713,7 @@ void split_unpark_all(struct host *h, const struct replica *r, enum status st); 
 /* An entry of the replica's own, stamped above all that was stamped or read here. False: not now. */
 bool split_propose(struct replica *r, uint8_t kind, const struct buf *data);
 void split_early_vote(struct host *h, uint64_t partition_id, const struct raft_message *m);
+void split_take_early_votes(struct replica *child);
 void split_free_early(struct host *h);
 /* merge.c */
 enum { MERGE_READY = 4, MERGE_CLOSED = 5, MERGE_FLUSHED = 6 }; /* verdicts of scrub_send */

@@ -340,6 +340,16 @@ static void begin(struct host *h, struct replica *r)
     host_wake(r);
 }
 
+/* The members of a new group are opened at about the same time, as those of a split's child are. */
+static void join_first_election(struct replica *r, bool campaigns)
+{
+    if (campaigns) {
+        r->born_ns = host_now(r->host);
+        raft_campaign(r->raft, r->born_ns);
+    }
+    split_take_early_votes(r);
+}
+
 static void opened(struct opening *o)
 {
     struct replica *r = o->replica;
@@ -347,6 +357,7 @@ static void opened(struct opening *o)
     if (r->applied == 0 && r->applied_config.n != 0) {
         r->applied_dirty = true; /* the first configuration is found again after a restart */
         host_applied(r);
+        if (o->spec.is_new && o->last == 0) join_first_election(r, o->spec.campaigns);
     }
     opening_end(o);
 }

@@ -464,7 +464,7 @@ static struct op_counters divide_counters(struct replica *r, const struct split_
     return right;
 }
 
-static void take_early_votes(struct replica *child)
+void split_take_early_votes(struct replica *child)
 {
     struct host *h = child->host;
     struct link *next;
@@ -518,7 +518,7 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
         child->born_ns = host_now(h);
         raft_campaign(child->raft, child->born_ns);
     }
-    take_early_votes(child);
+    split_take_early_votes(child);
     return ST_OK;
 }
 

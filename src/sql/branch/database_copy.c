@@ -1,11 +1,12 @@
 /* database_copy.c - copies the definitions and rows that a SQL database had at a moment.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Oids and storage ids mean something only within a database, so keys and rows are copied as they are, by one scan into bulk runs. The
- * definitions come first in that scan, and say which storage ids are in use. The few rows that must differ in the copy are left out of
+ * Oids and storage ids mean something only within a database, so keys and rows are copied as they are, by scans into bulk runs. The
+ * definitions are read first, and say which storage ids are in use. The few rows that must differ in the copy are left out of
  * the runs, and written by the publishing transaction. */
 #include <stdio.h>
 
+#include "data/bulk/range_copy.h"
 #include "data/bulk/table_copy.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
@@ -59,11 +60,11 @@ static void note_object(struct database_copy *copy, const struct relation *objec
     copy->has_locale |= object->oid == COLLATION_DEFAULT;
 }
 
-static enum status take_object(struct database_copy *copy, struct bytes stored, bool *out_is_copied)
+static enum status take_object(struct database_copy *copy, struct bytes stored, bool *out_is_copied, struct error *err)
 {
     if (stored.n == 0) return ST_OK; /* the schema public, if it was dropped */
     struct relation *object = object_decode(stored);
-    if (object == NULL) return error_set(copy->err, ST_CORRUPT, "a definition of the database can't be decoded");
+    if (object == NULL) return error_set(err, ST_CORRUPT, "a definition of the database can't be decoded");
     *out_is_copied = !object->temporary && object->continuous.state_id == 0;
     if (!object->temporary) note_object(copy, object);
     if (!object->temporary && !*out_is_copied) buf_put_lp(&copy->views, stored);
@@ -79,11 +80,12 @@ static bool is_space_left_out(const struct database_copy *copy, uint32_t space)
 }
 
 /* Placed tables are copied whole, so their garbage comes along, and the copy collects it. */
-static enum status take_catalog_row(struct database_copy *copy, const struct data_row *row, bool *out_is_copied)
+static enum status take_catalog_row(struct database_copy *copy, const struct data_row *row, bool *out_is_copied,
+                                    struct error *err)
 {
     *out_is_copied = true;
     switch (get_be32(row->key.p)) {
-    case PREFIX_OBJECT: return take_object(copy, row->value, out_is_copied);
+    case PREFIX_OBJECT: return take_object(copy, row->value, out_is_copied, err);
     case PREFIX_GARBAGE: *out_is_copied = row->value.n >= PLACEMENT_GARBAGE_BYTES && get_be32(row->value.p) != 0; break;
     case PREFIX_DEFAULTS:
         *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES;
@@ -98,51 +100,37 @@ static enum status take_catalog_row(struct database_copy *copy, const struct dat
     return ST_OK;
 }
 
-/* ---- tables ---- */
-
-/* *out_skipped is the key space in which the page ends, if that is left out; else 0. */
-static enum status copy_own_page(struct database_copy *copy, struct data_bulk *bulk, const struct data_row *rows,
-                                 size_t count, uint32_t *out_skipped)
+static enum status filter_own_row(void *ctx, const struct data_row *row, struct buf *resume, struct error *err)
 {
-    enum status st = ST_OK;
-    uint32_t space = 0;
-    for (const struct data_row *row = rows; st == ST_OK && row < rows + count; row++) {
-        if (get_be32(row->key.p) != space) {
-            space = get_be32(row->key.p);
-            *out_skipped = is_space_left_out(copy, space) ? space : 0;
-        }
-        bool is_copied = *out_skipped == 0;
-        if (is_copied && space < OID_FIRST_USER) st = take_catalog_row(copy, row, &is_copied);
-        if (st == ST_OK && is_copied) st = data_bulk_add(bulk, row->key, row->value, copy->err);
+    struct database_copy *copy = ctx;
+    uint32_t space = get_be32(row->key.p);
+    bool is_copied = !is_space_left_out(copy, space);
+    if (!is_copied && space != UINT32_MAX) {
+        buf_put_be32(resume, space + 1);
+        return ST_OK;
     }
+    enum status st = space < OID_FIRST_USER ? take_catalog_row(copy, row, &is_copied, err) : ST_OK;
+    if (is_copied) return st;
+    buf_put_bytes(resume, row->key);
+    buf_put_u8(resume, 0);
     return st;
 }
+
+/* ---- tables ---- */
 
 static enum status copy_rows(struct database_copy *copy, uint32_t from, uint32_t to)
 {
     struct branching *b = copy->branching;
-    b->load.table = to;
-    struct data_bulk *bulk = data_bulk_open(b->work->session, &b->load);
-    struct data_cursor *cursor = data_scan(b->reader, from, (struct data_range){0}, DATA_BACKGROUND, 0);
-    const struct data_row *rows;
-    size_t count;
-    enum status st;
-    while ((st = data_next(cursor, &rows, &count, copy->err)) == ST_OK && count != 0) {
-        struct catalog_key key;
-        uint32_t skipped = 0;
-        st = data_yield(b->txn->data, copy->err);
-        if (st == ST_OK && from == copy->from) st = copy_own_page(copy, bulk, rows, count, &skipped);
-        for (size_t i = 0; st == ST_OK && from != copy->from && i < count; i++)
-            st = data_bulk_add(bulk, rows[i].key, rows[i].value, copy->err);
-        if (st != ST_OK || skipped == UINT32_MAX) break;
-        if (skipped == 0) continue;
-        data_cursor_close(cursor);
-        cursor = data_scan(b->reader, from, (struct data_range){catalog_range(&key, skipped).hi}, DATA_BACKGROUND, 0);
+    uint8_t after_catalog[4];
+    put_be32(after_catalog, OID_FIRST_USER);
+    struct range_copy rows = {from, b->branch->moment, b->load};
+    rows.load.table = to;
+    if (from == copy->from) {
+        rows.filter = filter_own_row;
+        rows.ctx = copy;
+        rows.ordered_below = bytes_of(after_catalog, sizeof after_catalog);
     }
-    if (st == ST_OK) st = data_bulk_finish(bulk, copy->err);
-    data_cursor_close(cursor);
-    data_bulk_close(bulk);
-    return st;
+    return data_copy_rows(b->work->session, &rows, b->txn->data, copy->err);
 }
 
 /* As the cluster's catalog has it. A home_oid of 0 stands for the database's own table. */
