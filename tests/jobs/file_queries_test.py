@@ -238,7 +238,14 @@ def cached_tables_are_never_stale(sql: Sql, other: Sql) -> None:
     other.rows("ALTER TABLE fast SET (cache)")
     assert "Cached Scan" in str(sql.rows("EXPLAIN SELECT sum(n) FROM fast"))
     check("WHERE n > 3")
-    assert sql.one("SELECT max(hits) FROM cairn.column_cache WHERE source = 'fast' AND rows = 2500") >= 1
+
+    def has_hit_all_rows() -> bool:
+        """The table may be split meanwhile, and cached in several segments."""
+        check("WHERE n > 3")
+        return sql.one("SELECT EXISTS (SELECT FROM cairn.column_cache WHERE source = 'fast' AND hits >= 1 "
+                       "GROUP BY column_number HAVING sum(rows) >= 2500)")
+
+    wait_until(has_hit_all_rows, "the cached table is read from the cache")
     for statement in ["UPDATE {} SET n = 99 WHERE id = 5", "DELETE FROM {} WHERE n = 1",
                       "ALTER TABLE {} ADD note text DEFAULT 'x'", "INSERT INTO {0} SELECT -id, n FROM {0}",
                       "ALTER TABLE {0} RESET (cache); DELETE FROM {0} WHERE id > 9; ALTER TABLE fast SET (cache)"]:

@@ -87,9 +87,11 @@ def main(binary, count="2100", seed="1"):
             assert answers(cairn, expression, ["aB1", "é日"]) == answers(oracle, expression, ["aB1", "é日"]), expression
         for expression in r"(a)?\1*", r"^(a*)*\1", r"(a)(?:\1?){2}", r"(?:(a)|\1){2}":
             assert answers(cairn, expression, ["a"]) == "0A000", expression
-        for expression in r"(.)\1+", r"(a)(?:b\1)*", "a(?i)b", "a(?i:b)", r"\1(a)", r"(a\1)", "[(?i)]":
+        for expression in r"(.)\1+", r"(a)(?:b\1)*", r"\1(a)", r"(a\1)", "[(?i)]":
             texts = ["aB", "aaa", "ababa", "i"]
             assert answers(cairn, expression, texts) == answers(oracle, expression, texts), expression
+        for expression in "a(?i)b", "a(?i:b)":  # errors in PostgreSQL, but 0.2.0 accepts them
+            assert answers(cairn, expression, ["aB", "AB"]) == answers(oracle, "a[bB]", ["aB", "AB"]), expression
         # Machine code has a small stack, and leaves the last text to the interpreter.
         texts = [f"{number}x" for number in range(100)] + ["ab" * 20000 + "x"]
         assert answers(cairn, "^(?:[^x]|y)*(x)$", texts) == [(["x"],)] * len(texts)

@@ -89,12 +89,6 @@ static bool begins_lookaround(struct bytes rest)
     return at < rest.n && rest.p[1] == '?' && (rest.p[at] == '=' || rest.p[at] == '!');
 }
 
-/* PCRE2 would apply such options from here on. PostgreSQL takes them only at the start. */
-static bool begins_options(struct bytes rest)
-{
-    return rest.n > 2 && rest.p[0] == '(' && rest.p[1] == '?' && strchr("imnsxJU^-", rest.p[2]) != NULL;
-}
-
 /* In every locale, PostgreSQL's digits are those of ASCII. Returns the bytes of the class that `rest` begins with, or 0. */
 static size_t put_digits(struct bytes rest, bool in_brackets, struct buf *out)
 {
@@ -142,8 +136,6 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
             while (i + 1 < pattern.n && pattern.p[i + 1] != '\n') i++;
             continue;
         }
-        if (i >= brackets_end && begins_options(text_from(pattern, i)))
-            return fail_pattern(context, "quantifier operand invalid");
         if (pattern.p[i] == '[' && i >= brackets_end) {
             brackets_start = i;
             brackets_end = regex_skip_brackets(pattern, i);
