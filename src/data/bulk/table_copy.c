@@ -63,8 +63,8 @@ static struct table_borders boundaries_of(struct gate *gate, uint32_t table)
     struct gate_map map;
     struct table_borders borders = {0};
     gate_map(gate, table, &map);
-    if (map.partition_count > 1)
-        borders.at = mem_alloc(MIN(map.partition_count, TABLE_PARTITIONS_MAX) * sizeof *borders.at);
+    if (map.partition_count <= 1) return borders;
+    borders.at = mem_alloc(MIN(map.partition_count, TABLE_PARTITIONS_MAX) * sizeof *borders.at);
     for (size_t step = map.partition_count / TABLE_PARTITIONS_MAX + 1, i = step; i < map.partition_count; i += step)
         borders.at[borders.count++] = map.partitions[i].lo;
     return borders;
