@@ -390,6 +390,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
     n->env = env;
     n->options = *options;
     n->started_ns = env_now_ns(env);
+    n->started_unix_ms = env_wall_ms(env);
     snprintf(n->dir, sizeof n->dir, "%s", options->dir);
     snprintf(n->listen, sizeof n->listen, "%s", options->listen);
     if (options->join != NULL) snprintf(n->join, sizeof n->join, "%s", options->join);

@@ -149,7 +149,7 @@ struct node {
     struct upgrade upgrade;                  /* likewise */
     struct peers *peers;                     /* likewise */
     uint16_t port;
-    uint64_t started_ns;
+    uint64_t started_ns, started_unix_ms;
     struct env_timer join_timer, found_timer, ready_timer, stop_timer, ask_timer;
     /* When the others were last asked to let this node in, and the latest of their wall clocks (0: none). Written as `identity` is. */
     uint64_t asked_ns, others_wall_ms;

@@ -33,6 +33,7 @@
 #include "router/admin/repartition.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/catalog.h"
+#include "sql/session/server_functions.h"
 #include "sql/session/session.h"
 #include "table/place.h"
 #include "wire/cql/cql_server.h"
@@ -841,6 +842,8 @@ void shard_open_doors(struct shard *s)
                                      .broadcast = signal_sql,
                                      .ctx = s};
     s->sql = sql_engine_new(&sql);
+    sql_engine_describe_node(
+        s->sql, (struct node_description){n->dir, n->listen, n->advertise, n->started_unix_ms, n->options.tls != NULL});
     if (s->index == 0) database_sweep_garbage(s->data);
     if (s->index == 0) branches_sweep(s->sql);
     if (s->index == 0) storage_meter_start(s->sql, s->blobs);

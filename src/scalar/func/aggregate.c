@@ -445,6 +445,7 @@ const struct function aggregate_functions[] = {
     MIN_AND_MAX(TYPE_BPCHAR),
     MIN_AND_MAX(TYPE_OID),
     MIN_AND_MAX(TYPE_XID8),
+    MIN_AND_MAX(TYPE_PG_LSN),
     MIN_AND_MAX(TYPE_DATE),
     MIN_AND_MAX(TYPE_TIME),
     MIN_AND_MAX(TYPE_TIMETZ),

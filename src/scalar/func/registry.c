@@ -288,6 +288,12 @@ bool function_is_unsupported(const char *name)
 {
     /* How the names of PostgreSQL's other functions begin. */
     static const char *const beginnings[] = {"pg_",
+                                             "aclinsert",
+                                             "aclremove",
+                                             "amvalidate",
+                                             "binary_upgrade_",
+                                             "currtid2",
+                                             "hash_aclitem",
                                              "tsvector_update_",
                                              "pgp_",
                                              "gin_",

@@ -5,6 +5,7 @@
 #ifndef CAIRN_SCALAR_VALUE_ADDED_TYPES_H
 #define CAIRN_SCALAR_VALUE_ADDED_TYPES_H
 
+#include "scalar/value/id_snapshot.h"
 #include "scalar/value/type_io.h"
 
 /* type.h has the oids of money, point and the MAC addresses. */
@@ -16,6 +17,7 @@ extern const struct type_io money_io, mac_address_io, shape_io, xml_io;
 static inline bool type_is_addition(uint32_t type)
 {
     if (type_is_array(type)) type = type_element(type);
+    if (type == TYPE_PG_LSN || type == TYPE_PG_SNAPSHOT || type == TYPE_TXID_SNAPSHOT) return true;
     return type == TYPE_MONEY || type == TYPE_MACADDR || type == TYPE_MACADDR8 || type == TYPE_XML ||
            type == TYPE_REGCOLLATION || type_category(type) == 'G';
 }

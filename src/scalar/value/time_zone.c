@@ -9,6 +9,7 @@
 
 #include "scalar/value/datetime.h"
 #include "scalar/value/scalar.h"
+#include "scalar/value/zone_abbreviations.h"
 
 struct zone_file {
     char name[40];
@@ -229,21 +230,76 @@ static struct time_zone moscow_standard_time(void)
     return (struct time_zone){.rules = bytes_of(&file, sizeof file)};
 }
 
+static const struct zone_abbreviation abbreviations[] = {{"z", 0},
+                                                         {"utc", 0},
+                                                         {"gmt", 0},
+                                                         {"ut", 0},
+                                                         {"zulu", 0},
+                                                         {"wet", 0},
+                                                         {"bst", 60, true},
+                                                         {"cet", 60},
+                                                         {"met", 60},
+                                                         {"wat", 60},
+                                                         {"cest", 120, true},
+                                                         {"mest", 120, true},
+                                                         {"eet", 120},
+                                                         {"ist", 120},
+                                                         {"sast", 120},
+                                                         {"eest", 180, true},
+                                                         {"eat", 180},
+                                                         {"pkt", 300},
+                                                         {"ict", 420},
+                                                         {"hkt", 480},
+                                                         {"sgt", 480},
+                                                         {"awst", 480},
+                                                         {"jst", 540},
+                                                         {"kst", 540},
+                                                         {"acst", 570},
+                                                         {"aest", 600},
+                                                         {"acdt", 630, true},
+                                                         {"aedt", 660, true},
+                                                         {"nzst", 720},
+                                                         {"nzdt", 780, true},
+                                                         {"ndt", -150, true},
+                                                         {"adt", -180, true},
+                                                         {"brt", -180},
+                                                         {"nst", -210},
+                                                         {"ast", -240},
+                                                         {"edt", -240, true},
+                                                         {"est", -300},
+                                                         {"cdt", -300, true},
+                                                         {"cst", -360},
+                                                         {"mdt", -360, true},
+                                                         {"mst", -420},
+                                                         {"pdt", -420, true},
+                                                         {"pst", -480},
+                                                         {"akdt", -480, true},
+                                                         {"akst", -540},
+                                                         {"hst", -600},
+                                                         {"uct", 0},
+                                                         {"mez", 60},
+                                                         {"mesz", 120, true},
+                                                         {"metdst", 120, true},
+                                                         {"idt", 180, true},
+                                                         {"msd", 240, true},
+                                                         {"aft", 270},
+                                                         {"npt", 345},
+                                                         {"mmt", 390},
+                                                         {"myt", 480},
+                                                         {"pht", 480},
+                                                         {"brst", -120, true},
+                                                         {"uyt", -180},
+                                                         {"bot", -240},
+                                                         {"cot", -300},
+                                                         {"pet", -300}};
+
+const struct zone_abbreviation *zone_abbreviation_at(size_t index)
+{
+    return index < sizeof abbreviations / sizeof *abbreviations ? &abbreviations[index] : NULL;
+}
+
 bool time_zone_find_in_value(struct bytes name, struct time_zone *out)
 {
-    static const struct {
-        const char *name;
-        int offset_minutes;
-    } abbreviations[] = {
-        {"z", 0},        {"utc", 0},     {"gmt", 0},     {"ut", 0},     {"zulu", 0},   {"wet", 0},    {"bst", 60},
-        {"cet", 60},     {"met", 60},    {"wat", 60},    {"cest", 120}, {"mest", 120}, {"eet", 120},  {"ist", 120},
-        {"sast", 120},   {"eest", 180},  {"eat", 180},   {"pkt", 300},  {"ict", 420},  {"hkt", 480},  {"sgt", 480},
-        {"awst", 480},   {"jst", 540},   {"kst", 540},   {"acst", 570}, {"aest", 600}, {"acdt", 630}, {"aedt", 660},
-        {"nzst", 720},   {"nzdt", 780},  {"ndt", -150},  {"adt", -180}, {"brt", -180}, {"nst", -210}, {"ast", -240},
-        {"edt", -240},   {"est", -300},  {"cdt", -300},  {"cst", -360}, {"mdt", -360}, {"mst", -420}, {"pdt", -420},
-        {"pst", -480},   {"akdt", -480}, {"akst", -540}, {"hst", -600}, {"uct", 0},    {"mez", 60},   {"mesz", 120},
-        {"metdst", 120}, {"idt", 180},   {"msd", 240},   {"aft", 270},  {"npt", 345},  {"mmt", 390},  {"myt", 480},
-        {"pht", 480},    {"brst", -120}, {"uyt", -180},  {"bot", -240}, {"cot", -300}, {"pet", -300}};
     for (size_t i = 0; i < sizeof abbreviations / sizeof *abbreviations; i++) {
         if (!bytes_equal_nocase(name, abbreviations[i].name)) continue;
         *out = (struct time_zone){.offset_s = abbreviations[i].offset_minutes * 60};

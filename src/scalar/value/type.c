@@ -5,6 +5,8 @@
 #include "base/status.h"
 #include "scalar/value/added_types.h"
 #include "scalar/value/datetime.h"
+#include "scalar/value/id_snapshot.h"
+#include "scalar/value/lsn.h"
 #include "scalar/value/ltree.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/range.h"
@@ -80,6 +82,9 @@ static const struct type_info types[] = {
     {TYPE_TID, 1010, "tid", "tid", 6, 'U', false, REPR_BYTES},
     {TYPE_XID, 1011, "xid", "xid", 4, 'U', false, REPR_INTEGER},
     {TYPE_XID8, 271, "xid8", "xid8", 8, 'U', false, REPR_BYTES, &xid8_io},
+    {TYPE_PG_LSN, 3221, "pg_lsn", "pg_lsn", 8, 'U', false, REPR_BYTES, &lsn_io},
+    {TYPE_PG_SNAPSHOT, 5039, "pg_snapshot", "pg_snapshot", -1, 'U', false, REPR_BYTES, &id_snapshot_io},
+    {TYPE_TXID_SNAPSHOT, 2949, "txid_snapshot", "txid_snapshot", -1, 'U', false, REPR_BYTES, &id_snapshot_io},
     {TYPE_CID, 1012, "cid", "cid", 4, 'U', false, REPR_INTEGER},
     {TYPE_ACLITEM, 1034, "aclitem", "aclitem", 12, 'U', false, REPR_BYTES},
     {TYPE_PG_NODE_TREE, 0, "pg_node_tree", "pg_node_tree", -1, 'Z', false, REPR_BYTES},
@@ -155,7 +160,7 @@ bool type_name_is_unsupported(const char *name)
                                           "pg_mcv_list",      "pg_brin_bloom_summary", "pg_brin_minmax_multi_summary",
                                           "pg_ddl_command",   "fdw_handler",           "index_am_handler",
                                           "language_handler", "table_am_handler",      "tsm_handler",
-                                          "pg_lsn",           "pg_snapshot",           "txid_snapshot",
+
                                           "ltxtquery",        "event_trigger"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
         if (strcmp(missing[i], name + (name[0] == '_')) == 0) return true;

@@ -4,6 +4,7 @@
 
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_composite.h"
+#include "sql/bind/stored_calls.h"
 #include "sql/bind/variables.h"
 
 void bind_error(struct binder *binder, int location, const char *sqlstate, const char *format, ...)
@@ -178,6 +179,23 @@ bool bind_statement(struct builder *builder, const PgQuery__Node *node, const st
     out->description.parameter_types = out->parameter_types;
     out->description.dependencies = out->dependencies;
     return true;
+}
+
+struct query_description stored_query_describe(const struct sql_context *context, const char *text, struct arena *arena)
+{
+    struct sql_error ignored;
+    struct builder builder;
+    struct bound_statement statement = {0};
+    struct binder binder = {&builder,         arena, .statement = &statement, .no_parameters = true, .no_files = true,
+                            .is_stored = true};
+    struct bound_query query;
+    PgQuery__ParseResult *parsed;
+    builder_init(&builder, context, arena, &ignored);
+    if (sql_parse(bytes_str(text), arena, &parsed, &ignored) &&
+        bind_query(&binder, parsed->stmts[0]->stmt, (struct select_options){0}, &query) && !builder.failed)
+        describe_results(&binder, query.results);
+    statement.description.dependencies = statement.dependencies;
+    return statement.description;
 }
 
 bool bind_groups_by_key(const struct sql_context *context, const struct relation *view, const struct relation *table)

@@ -159,14 +159,14 @@ static bool add_item(struct binder *binder, struct from_item *item, const PgQuer
     return true;
 }
 
-/* The query of a system view gives some of the view's columns, by name. */
+/* The query of a system view gives some of the view's columns, by name. The others are NULL, or 0 if they can't be. */
 static bool fit_system_view(struct binder *binder, const struct relation *view, struct bound_query *query)
 {
     struct plan_mapper mapper = {binder->builder, query->plan};
     struct named_columns given = query->results;
     query->results = (struct named_columns){0};
     for (const struct column *column = view->columns; column < view->columns + view->column_count; column++) {
-        struct expr *value = expr_constant(binder->builder, column->type, value_null());
+        struct expr *value = expr_constant(binder->builder, column->type, (struct value){.null = !column->not_null});
         for (size_t i = 0; i < given.count; i++)
             if (strcmp(given.items[i].name, column->name) == 0)
                 value = bind_cast(binder, given.items[i].value, column->type, -1, -1);

@@ -25,6 +25,22 @@ static bool bind_type_modifier(struct binder *binder, const PgQuery__TypeName *n
     return false;
 }
 
+/* The views of information_schema have the base types in the place of its domains, so a cast to one gives that type too. */
+static struct type_use standard_domain_base(const char *name)
+{
+    static const struct {
+        const char *name;
+        struct type_use base;
+    } domains[] = {{"sql_identifier", {TYPE_NAME, -1}},
+                   {"character_data", {TYPE_VARCHAR, -1}},
+                   {"cardinal_number", {TYPE_INT4, -1}},
+                   {"yes_or_no", {TYPE_VARCHAR, 4 + 3}},
+                   {"time_stamp", {TYPE_TIMESTAMPTZ, 2}}};
+    for (size_t i = 0; i < ARRAY_COUNT(domains); i++)
+        if (strcmp(domains[i].name, name) == 0) return domains[i].base;
+    return (struct type_use){TYPE_NONE, -1};
+}
+
 bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod)
 {
     const char *last = node_string(name->names[name->n_names - 1]);
@@ -34,6 +50,8 @@ bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *o
     if (schema == NULL && (binder->is_stored || binder->view_depth > 0) && type_is_addition(type_by_name(last)))
         schema = "pg_catalog";
     struct type_use found = schema_find_type(names, schema, last);
+    if (found.type == TYPE_NONE && schema != NULL && strcmp(schema, "information_schema") == 0)
+        found = standard_domain_base(last);
     uint32_t type = found.type;
     if (!bind_check_added_type(binder, type, name->location)) return false;
     if (binder->statement != NULL && type_is_enum(type) && found.modifier == -1)

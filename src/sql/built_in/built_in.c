@@ -14,6 +14,7 @@
 #include "scalar/geometry/shape_functions.h"
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
+#include "sql/procedure/built_in_queries.h"
 #include "sql/procedure/runner.h"
 #include "sql/system/system.h"
 
@@ -25,9 +26,12 @@ extern const struct function comparison_functions[], arithmetic_functions[], agg
     range_functions[], bit_functions[], json_path_functions[], network_functions[], operator_name_functions[],
     part_functions[], unicode_text_functions[], citext_functions[], hstore_functions[], vector_functions[],
     ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
+extern const struct function log_functions[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
 
 /* Of sql/system, sql/session and sql/models. */
+extern const struct function added_system_functions[], server_functions[], absent_part_functions[], keyword_functions[],
+    acl_functions[], type_measure_functions[];
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
     extension_script_functions[];
@@ -82,6 +86,7 @@ static const struct function *tables[] = {
     unicode_text_functions,
     spreading_functions,
     row_functions,
+    log_functions,
     model_functions,
     branch_functions,
     shape_functions,
@@ -109,6 +114,13 @@ static const struct function *tables[] = {
     added_misc_functions,
     large_object_functions,
     extension_script_functions,
+    added_system_functions,
+    server_functions,
+    absent_part_functions,
+    keyword_functions,
+    acl_functions,
+    type_measure_functions,
+    built_in_queries,
 };
 
 static const struct extension extensions[] = {
@@ -131,6 +143,7 @@ static void register_functions(const struct function *front_end_functions)
     static const struct function none[] = {{0}};
     for (size_t i = 0; i < ARRAY_COUNT(tables); i++)
         if (tables[i] == NULL) tables[i] = front_end_functions != NULL ? front_end_functions : none;
+    built_in_queries_fill();
     functions_register(tables, ARRAY_COUNT(tables));
     extensions_register(extensions, ARRAY_COUNT(extensions));
 }

@@ -5,6 +5,7 @@
 #ifndef CAIRN_SQL_CATALOG_SETTING_SOURCES_H
 #define CAIRN_SQL_CATALOG_SETTING_SOURCES_H
 
+#include "sql/catalog/setting_definitions.h"
 #include "sql/catalog/sql_settings.h"
 
 /* Who gave a startup value. An earlier one overrides a later one. */
@@ -25,11 +26,16 @@ enum setting_class {
 };
 enum setting_class sql_settings_class(const char *name);
 
-/* As pg_settings shows them: an amount is a number of the setting's unit. */
+/* The columns of pg_settings that have these names. */
 struct setting_origin {
     const char *source, *boot_value, *reset_value;
 };
 struct setting_origin sql_settings_origin(const struct sql_settings *settings,
-                                          const struct setting_description *setting, struct arena *arena);
+                                          const struct setting_definition *definition);
+/* A value as pg_settings shows it: an amount is a bare number of the setting's unit. */
+const char *setting_in_unit(const struct setting_definition *definition, const char *text, struct arena *arena);
+
+/* Of a setting in milliseconds whose default is 0. It is quick while the session has never set it. */
+uint64_t sql_settings_timeout_ns(const struct sql_settings *settings, const char *name);
 
 #endif

@@ -15,26 +15,6 @@
 
 enum { LOCK_KIND = 2 }; /* after PREFIX_ADVISORY, where advisory locks have 0 or 1 */
 
-const char *lsn_format(struct lsn_text *space, uint64_t lsn)
-{
-    snprintf(space->text, sizeof space->text, "%" PRIX32 "/%08" PRIX32, (uint32_t)(lsn >> 32), (uint32_t)lsn);
-    return space->text;
-}
-
-bool lsn_parse(struct bytes text, uint64_t *out)
-{
-    static const char digits[] = "0123456789abcdefABCDEF";
-    struct lsn_text copy = {0};
-    if (text.n == 0 || text.n >= sizeof copy.text) return false;
-    memcpy(copy.text, text.p, text.n);
-    size_t high = strspn(copy.text, digits);
-    if (high == 0 || high > 8 || copy.text[high] != '/') return false;
-    size_t low = strspn(copy.text + high + 1, digits);
-    if (low == 0 || low > 8 || high + 1 + low != text.n) return false;
-    *out = strtoull(copy.text, NULL, 16) << 32 | strtoull(copy.text + high + 1, NULL, 16);
-    return true;
-}
-
 const char *slot_name_of(const struct catalog_hold *hold)
 {
     return strncmp(hold->name, HOLD_PREFIX, strlen(HOLD_PREFIX)) == 0 ? hold->name + strlen(HOLD_PREFIX) : NULL;

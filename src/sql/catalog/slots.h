@@ -11,17 +11,13 @@
 #define CAIRN_SQL_CATALOG_SLOTS_H
 
 #include "data/changes/holds.h"
+#include "scalar/value/lsn.h"
 #include "sql/catalog/txn.h"
 
 #define SLOT_PLUGIN "pgoutput"
 
 static inline uint64_t lsn_after(hlc_t ts) { return ts + 1; }
 static inline hlc_t ts_before_lsn(uint64_t lsn) { return lsn != 0 ? lsn - 1 : 0; }
-struct lsn_text {
-    char text[18];
-};
-const char *lsn_format(struct lsn_text *space, uint64_t lsn); /* the texts of LSNs sort as the LSNs do */
-bool lsn_parse(struct bytes text, uint64_t *out);
 
 /* A slot that is in use. It must not move. */
 struct slot {

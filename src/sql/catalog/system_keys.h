@@ -43,5 +43,6 @@ struct system_lookup {
 
 /* NULL if the scan wants all rows. Storage implements it. */
 const struct system_lookup *virtual_rows_lookup(const struct virtual_rows *rows);
+bool virtual_rows_want(const struct virtual_rows *rows, size_t column); /* whether the query reads it */
 
 #endif

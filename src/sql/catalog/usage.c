@@ -65,6 +65,8 @@ void usage_add_to_database(struct sql_txn *txn, enum usage_count which)
     if (txn->database != NULL) database_of(txn)->counts[which]++;
 }
 
+uint64_t *usage_database_counts(struct sql_txn *txn) { return database_of(txn)->counts; }
+
 struct write_sample *usage_write_sample(struct sql_txn *txn) { return &database_of(txn)->sample; }
 
 void usage_forget_object(struct usage *usage, uint32_t database_oid, uint32_t oid)

@@ -23,6 +23,12 @@ enum usage_count {
     USAGE_COMMITS, /* this and the rest: only of a database */
     USAGE_ROLLBACKS,
     USAGE_DEADLOCKS,
+    USAGE_SESSIONS, /* this and the rest are asked for with FEATURE_CATALOG_FUNCTIONS */
+    USAGE_SESSIONS_FATAL,
+    USAGE_SESSIONS_KILLED,
+    USAGE_SESSION_MS,
+    USAGE_ACTIVE_MS,
+    USAGE_IDLE_IN_TRANSACTION_MS,
     USAGE_COUNTS,
 };
 enum { USAGE_OBJECT_COUNTS = USAGE_COMMITS };
@@ -51,6 +57,7 @@ struct usage {
 /* `oid` is that of a table or an index of the transaction's database. */
 void usage_add(struct sql_txn *txn, uint32_t oid, enum usage_count which, uint64_t amount);
 void usage_add_to_database(struct sql_txn *txn, enum usage_count which);
+uint64_t *usage_database_counts(struct sql_txn *txn); /* by enum usage_count */
 
 /* A scan of the index, or of the whole table if that is NULL, or a part of one. */
 struct usage_reading {

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/cluster_version.h"
+#include "router/gate/gate.h"
 #include "scalar/func/support.h"
 #include "scalar/value/datetime.h"
 #include "sql/bind/tokens.h"
@@ -18,7 +20,15 @@
 #include "sql/session/stored_settings.h"
 #include "sql/session/usage_views.h"
 
-enum { SESSION_PID = 2, SESSION_USER, SESSION_FIRST_PRIVATE = 5, SESSION_QUERY = 14 };
+enum {
+    SESSION_PID = 2,
+    SESSION_USER,
+    SESSION_FIRST_PRIVATE = 5,
+    SESSION_QUERY = 14,
+    SESSION_STATE_CHANGE = 16,
+    SESSION_XID
+};
+enum { WITH_STATE_CHANGE = 1 }; /* in the place of the process id of ASK_SESSIONS: rows have the last two columns too */
 const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
                                                            {"datname", TYPE_NAME},
                                                            {"pid", TYPE_INT4},
@@ -35,6 +45,8 @@ const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
                                                            {"query_id", TYPE_INT8},
                                                            {"query", TYPE_TEXT},
                                                            {"backend_type", TYPE_TEXT},
+                                                           {"state_change", TYPE_TIMESTAMPTZ},
+                                                           {"backend_xid", TYPE_XID},
                                                            {0}};
 
 static void put_client(const char *host, struct buf *out)
@@ -83,11 +95,19 @@ static void put_session(const struct sql_session *session, struct buf *out)
     answer_put_text(out, BYTES_LIT("client backend"));
 }
 
+static void put_whole_session(const struct sql_session *session, struct buf *out)
+{
+    put_session(session, out);
+    answer_put_number(out, session->state_changed_us);
+    answer_put_number_if(out, session->transaction.id != 0, (uint32_t)session->transaction.id);
+}
+
 /* ---- the clients of other protocols ---- */
 
 struct backend_rows {
     struct data *data;
     struct buf *out;
+    bool whole;
 };
 
 static void put_backend_time(const struct backend_rows *rows, uint64_t ns)
@@ -130,6 +150,9 @@ static void put_backend(void *ctx, const struct backend_view *view)
     answer_put_foreign_text(out, view->request, FOREIGN_TEXT_BYTES_MAX);
     snprintf(type, sizeof type, "%s%s", protocol_name(view->protocol), view->is_transaction ? " transaction" : "");
     answer_put_text(out, bytes_str(type));
+    if (!rows->whole) return;
+    put_backend_time(rows, view->state == BACKEND_ACTIVE ? view->request_began_ns : 0);
+    answer_put_null(out);
 }
 
 /* ---- locks ---- */
@@ -202,11 +225,13 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
                                                             : kind == ASK_TRANSACTIONS ? blocking_put_transactions
                                                             : kind == ASK_CLIENTS      ? connection_limits_put_client
                                                                                        : NULL;
+    if (kind == ASK_SESSIONS && id == WITH_STATE_CHANGE) put = put_whole_session;
     for (size_t at = 0;
          put != NULL && answer->n < ANSWER_BYTES_MAX && map_each(&engine->registry->sessions, &at, &id, &session);)
         if (((struct sql_session *)session)->txn->database != NULL) put(session, answer);
     struct data *data = engine->options.data;
-    if (kind == ASK_SESSIONS) backends_each(data, put_backend, &(struct backend_rows){data, answer});
+    if (kind == ASK_SESSIONS)
+        backends_each(data, put_backend, &(struct backend_rows){data, answer, id == WITH_STATE_CHANGE});
     if (kind == ASK_TRANSACTIONS) backends_each_session(data, blocking_put_foreign_transaction, answer);
 }
 
@@ -231,14 +256,46 @@ bool activity_signal(struct sql_session *session, const struct sql_signal *signa
     return ok;
 }
 
+bool activity_has_session(struct sql_txn *txn, uint32_t process_id, bool *out, struct sql_error *err)
+{
+    struct buf rows = {0};
+    bool ok = answers_ask(txn, ASK_SESSIONS, 0, &rows, err);
+    size_t count = 0;
+    *out = false;
+    for (struct reader in = reader_of(buf_view(&rows)); reader_left(&in) != 0 && !in.failed; count++) {
+        struct value value = answer_get(&in);
+        *out |= count % SESSION_STATE_CHANGE == SESSION_PID && value.i == process_id;
+    }
+    buf_deinit(&rows);
+    return ok;
+}
+
 /* ---- the functions: the first call makes all rows ---- */
+
+/* Nodes of earlier versions give shorter rows, which are filled up here. */
+static bool keep_sessions(struct call *call, struct set_state *state)
+{
+    struct sql_txn *txn = call->context->txn;
+    bool whole = gate_has_feature(data_gate(data_of(txn->data)), FEATURE_CATALOG_FUNCTIONS);
+    struct buf rows = {0}, short_rows = {0};
+    bool ok = answers_ask(txn, ASK_SESSIONS, whole ? WITH_STATE_CHANGE : 0, whole ? &rows : &short_rows,
+                          call->context->error);
+    for (struct reader in = reader_of(buf_view(&short_rows)); reader_left(&in) != 0 && !in.failed;) {
+        size_t left = reader_left(&in);
+        for (size_t i = 0; i < SESSION_STATE_CHANGE; i++) answer_get(&in);
+        buf_put(&rows, short_rows.p + (short_rows.n - left), left - reader_left(&in));
+        for (size_t i = SESSION_STATE_CHANGE; i <= SESSION_XID; i++) answer_put_null(&rows);
+    }
+    buf_deinit(&short_rows);
+    return answers_keep(call, state, &rows) && ok;
+}
 
 /* As in PostgreSQL, what another user's session does is for administrators alone. */
 bool activity_sessions(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
     struct sql_txn *txn = call->context->txn;
     struct sql_error ignored;
-    if (state->data == NULL && !answers_ask_and_keep(call, state, ASK_SESSIONS)) return false;
+    if (state->data == NULL && !keep_sessions(call, state)) return false;
     while (answers_take_row(call, state, row)) {
         if (!arguments[0].null && arguments[0].i != row[SESSION_PID].i) continue;
         if ((!row[SESSION_USER].null && bytes_equal(value_view(row[SESSION_USER]), bytes_str(sql_txn_user(txn)))) ||
@@ -247,6 +304,7 @@ bool activity_sessions(struct call *call, const struct value *arguments, struct 
         if (row[1].null || !bytes_equal(value_view(row[1]), bytes_str(sql_txn_database(txn)))) continue;
         row[SESSION_USER] = value_null(); /* such a user may not list users */
         for (size_t i = SESSION_FIRST_PRIVATE; i < SESSION_QUERY; i++) row[i] = value_null();
+        row[SESSION_STATE_CHANGE] = value_null();
         row[SESSION_QUERY] = value_string("<insufficient privilege>");
         return true;
     }
@@ -263,8 +321,14 @@ bool activity_locks(struct call *call, const struct value *arguments, struct set
     return end_of_set(state);
 }
 
-const struct function_column activity_prepared_columns[] = {
-    {"name", TYPE_TEXT}, {"statement", TYPE_TEXT}, {"parameter_types", TYPE_TEXT}, {0}};
+const struct function_column activity_prepared_columns[] = {{"name", TYPE_TEXT},
+                                                            {"statement", TYPE_TEXT},
+                                                            {"parameter_types", TYPE_TEXT},
+                                                            {"prepare_time", TYPE_TIMESTAMPTZ},
+                                                            {"from_sql", TYPE_BOOL},
+                                                            {"generic_plans", TYPE_INT8},
+                                                            {"custom_plans", TYPE_INT8},
+                                                            {0}};
 
 static void put_source(struct buf *rows, const struct source *source)
 {
@@ -291,14 +355,24 @@ bool activity_prepared(struct call *call, const struct value *arguments, struct 
             buf_printf(&types, "%s%u", i > 0 ? "," : "", prepared->parameter_types[i]);
         answer_put_text(&rows, buf_view(&types));
         buf_deinit(&types);
+        const struct plan *plan = prepared->statement->plan;
+        bool is_custom = plan != NULL && query_wants_values(plan->query);
+        answer_put_number(&rows, prepared->prepared_us);
+        answer_put_number(&rows, prepared->from_sql);
+        answer_put_number(&rows, is_custom ? 0 : (int64_t)prepared->uses);
+        answer_put_number(&rows, is_custom ? (int64_t)prepared->uses : 0);
     }
     return (state->data != NULL || answers_keep(call, state, &rows)) &&
            (answers_take_row(call, state, row) || end_of_set(state));
 }
 
-const struct function_column activity_cursor_columns[] = {{"name", TYPE_TEXT},          {"statement", TYPE_TEXT},
-                                                          {"is_holdable", TYPE_BOOL},   {"is_binary", TYPE_BOOL},
-                                                          {"is_scrollable", TYPE_BOOL}, {0}};
+const struct function_column activity_cursor_columns[] = {{"name", TYPE_TEXT},
+                                                          {"statement", TYPE_TEXT},
+                                                          {"is_holdable", TYPE_BOOL},
+                                                          {"is_binary", TYPE_BOOL},
+                                                          {"is_scrollable", TYPE_BOOL},
+                                                          {"creation_time", TYPE_TIMESTAMPTZ},
+                                                          {0}};
 
 bool activity_cursors(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
@@ -313,6 +387,7 @@ bool activity_cursors(struct call *call, const struct value *arguments, struct s
         answer_put_number(&rows, portal->hold);
         answer_put_number(&rows, portal->binary);
         answer_put_number(&rows, portal->scroll);
+        answer_put_number(&rows, portal->created_us);
     }
     return (state->data != NULL || answers_keep(call, state, &rows)) &&
            (answers_take_row(call, state, row) || end_of_set(state));

@@ -22,4 +22,6 @@ bool activity_cursors(struct call *call, const struct value *arguments, struct s
 extern const struct function_column activity_session_columns[], activity_lock_columns[], activity_prepared_columns[],
     activity_cursor_columns[];
 
+bool activity_has_session(struct sql_txn *txn, uint32_t process_id, bool *out, struct sql_error *err);
+
 #endif

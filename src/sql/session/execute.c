@@ -175,7 +175,11 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
                             struct sql_error *err)
 {
     portal->in_use = true;
+    struct source *source = session->running_source = portal->statement->source;
+    source->references++; /* EXECUTE gives the portal another statement */
     bool ok = run_portal(session, portal, execute, err);
+    session->running_source = NULL;
+    source_unref(source);
     portal->in_use = false;
     copy_lines_end(session->txn);
     /* Programs expect this code from a snapshot that lacks a placed table, at every cluster version. */
@@ -308,6 +312,7 @@ bool sql_session_bind(struct sql_session *session, const struct sql_bind *bind, 
     if (*bind->portal == 0) sql_session_close_portal(session, "");
     struct portal *portal;
     if (!portal_new(session, bind->portal, prepared->statement, &portal, err)) return false;
+    prepared->uses++;
     portal->shape_hash = prepared->shape_hash;
     if (bind_parameters(session, portal, bind, prepared->parameter_types, err) &&
         check_result_type(session, prepared, portal, err))

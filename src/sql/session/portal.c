@@ -42,6 +42,7 @@ bool portal_new(struct sql_session *session, const char *name, struct statement 
         return sql_fail(err, "54000", "a session can have at most %d open cursors", PORTALS_MAX);
     struct portal *portal = mem_zalloc(sizeof *portal);
     portal->statement = statement;
+    portal->created_us = session->txn->context.statement_time_us;
     statement->references++;
     portal->savepoint_depth = BUF_COUNT(session->transaction.savepoints, struct savepoint);
     if (name != NULL) {

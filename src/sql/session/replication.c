@@ -47,18 +47,12 @@ const char *replication_export_snapshot(struct sql_session *session, hlc_t time)
 
 /* ---- functions. What they do to slots is no part of the transaction ---- */
 
-const struct function_column created_slot_columns[] = {{"slot_name", TYPE_NAME}, {"lsn", TYPE_TEXT}, {0}};
-const struct function_column advanced_slot_columns[] = {{"slot_name", TYPE_NAME}, {"end_lsn", TYPE_TEXT}, {0}};
+const struct function_column created_slot_columns[] = {{"slot_name", TYPE_NAME}, {"lsn", TYPE_PG_LSN}, {0}};
+const struct function_column advanced_slot_columns[] = {{"slot_name", TYPE_NAME}, {"end_lsn", TYPE_PG_LSN}, {0}};
 
 static const char *text_of(struct call *call, struct value value)
 {
     return arena_string(call->context->arena, value_view(value));
-}
-
-static struct value lsn_value(struct call *call, hlc_t position)
-{
-    struct lsn_text lsn;
-    return value_string(arena_strdup(call->context->arena, lsn_format(&lsn, lsn_after(position))));
 }
 
 static bool read_lsn(struct call *call, struct value text, uint64_t *out)
@@ -71,7 +65,7 @@ static void give_slot(struct call *call, struct slot *slot, struct value *row)
 {
     call->context->txn->run->irrevocable = true;
     row[0] = value_string(arena_strdup(call->context->arena, slot->name));
-    row[1] = lsn_value(call, slot->hold.position);
+    row[1] = lsn_value(call->context->arena, lsn_after(slot->hold.position));
 }
 
 bool replication_create_slot(struct call *call, const struct value *arguments, struct set_state *state,
@@ -83,6 +77,8 @@ bool replication_create_slot(struct call *call, const struct value *arguments, s
     if (state->done) return true;
     if (call->argument_count > 2 && arguments[2].i != 0)
         return sql_unsupported(err, "a temporary slot outside a replication connection");
+    if (call->argument_count > 3 && arguments[3].i != 0)
+        return sql_unsupported(err, "a slot that decodes prepared transactions");
     if (!slot_create(call->context->txn, text_of(call, arguments[0]), text_of(call, arguments[1]), false, &slot, err))
         return false;
     give_slot(call, &slot, row);
@@ -127,15 +123,7 @@ bool replication_current_lsn(struct call *call, const struct value *arguments, s
 {
     hlc_t now;
     if (!slots_current_time(call->context->txn, &now, call->context->error)) return false;
-    *out = lsn_value(call, now);
-    return true;
-}
-
-bool replication_lsn_difference(struct call *call, const struct value *arguments, struct value *out)
-{
-    uint64_t later, earlier;
-    if (!read_lsn(call, arguments[0], &later) || !read_lsn(call, arguments[1], &earlier)) return false;
-    *out = numeric_from_wide(call->context->arena, (__int128)later - earlier, 0);
+    *out = lsn_value(call->context->arena, lsn_after(now));
     return true;
 }
 
@@ -149,6 +137,6 @@ bool replication_emit_message(struct call *call, const struct value *arguments, 
     if (!sql_txn_check_writable(txn, "pg_logical_emit_message()", err) ||
         !privileges_check_database(txn, MAY_INSERT, err) || !journaling_emit(txn, &message, &time, err))
         return false;
-    *out = lsn_value(call, time);
+    *out = lsn_value(call->context->arena, lsn_after(time));
     return true;
 }

@@ -22,7 +22,6 @@ bool replication_advance_slot(struct call *call, const struct value *arguments, 
                               struct value *row);
 bool replication_drop_slot(struct call *call, const struct value *arguments, struct value *out);
 bool replication_current_lsn(struct call *call, const struct value *arguments, struct value *out);
-bool replication_lsn_difference(struct call *call, const struct value *arguments, struct value *out);
 bool replication_emit_message(struct call *call, const struct value *arguments, struct value *out);
 extern const struct function_column created_slot_columns[], advanced_slot_columns[];
 

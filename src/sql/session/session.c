@@ -74,9 +74,31 @@ void sql_engine_free(struct sql_engine *engine)
     mem_free(engine);
 }
 
+static bool serves_client(const struct sql_session *session)
+{
+    return *session->client != 0 && session->txn->database != NULL;
+}
+
+/* Counts the time of the state that the session leaves. */
+static void set_active(struct sql_session *session, bool active)
+{
+    int64_t now_us = sql_txn_clock_us(session->txn), spent_ms = (now_us - session->state_changed_us) / 1000;
+    if (spent_ms > 0 && serves_client(session)) {
+        uint64_t *counts = usage_database_counts(session->txn);
+        counts[USAGE_SESSION_MS] += (uint64_t)spent_ms;
+        if (session->active) counts[USAGE_ACTIVE_MS] += (uint64_t)spent_ms;
+        else if (session->transaction.block != BLOCK_NONE) counts[USAGE_IDLE_IN_TRANSACTION_MS] += (uint64_t)spent_ms;
+    }
+    session->state_changed_us = now_us;
+    session->active = active;
+}
+
 static void terminate(struct sql_session *session, const char *sqlstate, const char *why)
 {
     struct sql_error cause;
+    if (serves_client(session))
+        usage_add_to_database(session->txn,
+                              strcmp(sqlstate, "57P01") == 0 ? USAGE_SESSIONS_KILLED : USAGE_SESSIONS_FATAL);
     sql_error_set(&cause, sqlstate, "terminating connection due to %s", why);
     session->frontend->terminate(session->frontend_ctx, &cause);
 }
@@ -112,6 +134,24 @@ static void on_idle_timeout(struct env_timer *timer)
     struct sql_session *session = CONTAINER_OF(timer, struct sql_session, idle_timer);
     if (session->transaction.block == BLOCK_NONE) terminate(session, "57P05", "idle-session timeout");
     else terminate(session, "25P03", "idle-in-transaction timeout");
+}
+
+static void on_transaction_timeout(struct env_timer *timer)
+{
+    terminate(CONTAINER_OF(timer, struct sql_session, transaction_timer), "25P04", "transaction timeout");
+}
+
+/* As in PostgreSQL, the time counts from the start of the transaction, or from the SET that gave it a limit. */
+static void limit_transaction(struct sql_session *session)
+{
+    bool is_open = session->transaction.timed || session->transaction.block != BLOCK_NONE;
+    uint64_t timeout_ns = is_open && serves_client(session)
+                              ? sql_settings_timeout_ns(&session->settings, "transaction_timeout")
+                              : 0;
+    if (session->transaction.limited == (timeout_ns != 0)) return;
+    session->transaction.limited = timeout_ns != 0;
+    if (timeout_ns != 0) env_timer_start(&session->transaction_timer, timeout_ns);
+    else env_timer_stop(&session->transaction_timer);
 }
 
 /* Seven bits of the node's id, then a number that no other session of the node has. */
@@ -150,10 +190,11 @@ struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_
     session->txn->session = session;
     session->txn->process_id = session->key.process_id;
     session->txn->notice = pass_notice;
-    session->started_us = sql_txn_clock_us(session->txn);
+    session->started_us = session->settings_read_us = session->state_changed_us = sql_txn_clock_us(session->txn);
     session->txn->storage = storage_session_new();
     list_init(&session->portals);
     env_timer_init(engine->options.loop, &session->idle_timer, on_idle_timeout);
+    env_timer_init(engine->options.loop, &session->transaction_timer, on_transaction_timeout);
     return session;
 }
 
@@ -188,20 +229,20 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
     if (!sql_session_configure(session, "session_authorization", session->txn->names.user, err) ||
         !sql_session_configure(session, "cairn.login", session->txn->names.user, err))
         return false;
-    char clients_max[24];
-    snprintf(clients_max, sizeof clients_max, "%zu", session->engine->options.clients_max);
-    if (!sql_session_configure(session, "max_connections", clients_max, err)) return false;
     session_begin_message(session, err);
     data_set_deadline(session->txn->side, 0); /* statement_timeout is not meant for this */
     struct sql_error ignored;
-    return privileges_connect(session->txn, err) &&
-           sql_session_configure(session, "is_superuser",
-                                 privileges_check_cluster(session->txn, MAY_ADMINISTER, &ignored) ? "on" : "off",
-                                 err) &&
-           database_open(session->txn, session->txn->names.database_name, &session->txn->database, err) &&
-           check_client_settings(session, user, err) && stored_settings_apply(session, err) &&
-           (session->settings.role == NULL || privileges_check_set_role(session->txn, session->settings.role, err)) &&
-           catalog_begin_statement(session->txn, err);
+    if (!privileges_connect(session->txn, err)) return false;
+    bool administers = privileges_check_cluster(session->txn, MAY_ADMINISTER, &ignored);
+    bool ok = sql_session_configure(session, "is_superuser", administers ? "on" : "off", err) &&
+              session_describe_node(session, administers, err) &&
+              database_open(session->txn, session->txn->names.database_name, &session->txn->database, err) &&
+              check_client_settings(session, user, err) && stored_settings_apply(session, err) &&
+              (session->settings.role == NULL ||
+               privileges_check_set_role(session->txn, session->settings.role, err)) &&
+              catalog_begin_statement(session->txn, err);
+    if (ok && serves_client(session)) usage_add_to_database(session->txn, USAGE_SESSIONS);
+    return ok;
 }
 
 static void session_apply_role(struct sql_session *session)
@@ -218,6 +259,7 @@ void session_apply_settings(struct sql_session *session)
     session->txn->context.extra_float_digits = session->settings.extra_float_digits;
     session->txn->context.style = session->settings.style;
     session_apply_role(session);
+    limit_transaction(session);
     data_set_lock_timeout(session->txn->data, session->settings.lock_timeout_ns);
     data_set_level(session->txn->data, session->settings.level);
 }
@@ -229,13 +271,16 @@ void session_begin_message(struct sql_session *session, struct sql_error *err)
     arena_reset(&session->txn->arena);
     ASSERT(session->txn->run == &session->txn->bottom);
     session->txn->bottom = (struct sql_run){0};
-    session->active = true;
+    set_active(session, true);
     share_enter(data_of(session->txn->data), data_principal(session->txn->data));
     session->txn->context.error = err;
     session->txn->context.statement_time_us = sql_txn_clock_us(session->txn);
     if (!session->transaction.timed)
         session->txn->context.transaction_time_us = session->txn->context.statement_time_us;
-    if (session->reload.n != 0 && !session->transaction.timed) stored_settings_follow_reload(session);
+    if (session->reload.n != 0 && !session->transaction.timed) {
+        stored_settings_follow_reload(session);
+        session->settings_read_us = session->txn->context.statement_time_us;
+    }
     session->transaction.timed = true;
     session_apply_settings(session);
     data_set_deadline(session->txn->data, session->settings.statement_timeout_ns);
@@ -248,12 +293,13 @@ char sql_session_ready(struct sql_session *session)
     enum block_state block = session->transaction.block;
     uint64_t timeout_ns = block == BLOCK_NONE ? session->settings.idle_session_timeout_ns
                                               : session->settings.idle_in_transaction_timeout_ns;
-    session->active = false;
+    set_active(session, false);
     wait_graph_free(session->wait_graph);
     session->wait_graph = NULL;
     source_blame(session, NULL);
     catalog_end_statement(session->txn);
     if (block == BLOCK_NONE) session->transaction.timed = false;
+    limit_transaction(session);
     if (timeout_ns != 0) env_timer_start(&session->idle_timer, timeout_ns);
     static const char letters[] = {[BLOCK_NONE] = 'I', [BLOCK_OPEN] = 'T', [BLOCK_FAILED] = 'E'};
     return letters[block];
@@ -285,6 +331,7 @@ void sql_session_end(struct sql_session *session)
     sql_settings_reset_all(&session->settings);
     if (!sql_settings_set(&session->settings, "role", "none", SETTING_SESSION, &err)) return;
     session_begin_message(session, &err);
+    env_timer_stop(&session->transaction_timer);
     session->active = false;
     data_set_deadline(session->txn->data, CLEAN_UP_TIMEOUT_NS);
     data_set_deadline(session->txn->side, CLEAN_UP_TIMEOUT_NS);
@@ -308,6 +355,7 @@ void sql_session_free(struct sql_session *session)
     sql_session_close_statement(session, "");
     source_blame(session, NULL);
     env_timer_stop(&session->idle_timer);
+    env_timer_stop(&session->transaction_timer);
     map_remove(&session->engine->registry->sessions, session->key.process_id);
     storage_session_free(session->txn->storage);
     sql_txn_free(session->txn);

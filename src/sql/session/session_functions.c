@@ -1,5 +1,6 @@
 /* session_functions.c - the SQL functions that need a session: sequences, settings, advisory locks.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
 #include <strings.h>
 
 #include "data/txn/regional.h"
@@ -10,6 +11,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/session/activity.h"
+#include "sql/session/background_reader.h"
 #include "sql/session/blocking.h"
 #include "sql/session/listen.h"
 #include "sql/session/placement_advice.h"
@@ -19,6 +21,7 @@
 #include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
 #include "sql/session/usage_views.h"
+#include "sql/system/system.h"
 
 enum { ADVISORY_SHARED = 1, ADVISORY_TRANSACTION = 2, ADVISORY_TRY = 4 };
 
@@ -120,6 +123,25 @@ static bool current_database(struct call *call, const struct value *arguments, s
     return true;
 }
 
+/* It is NULL for a database that does not exist, or to which the user may not connect. */
+static bool database_size(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error *err = call->context->error, ignored;
+    const char *name = text_argument(call, arguments[0]);
+    *out = strcmp(name, sql_txn_database(txn)) == 0 ? value_int(system_database_size(txn)) : value_null();
+    if (!out->null || !privileges_check(txn, (struct access_object){ON_DATABASE, name}, MAY_CONNECT, &ignored))
+        return true;
+    struct background_reader other;
+    background_reader_init(&other, txn->engine, err);
+    data_set_deadline(other.txn->side, txn->settings->statement_timeout_ns);
+    snprintf(other.txn->names.database_name, sizeof other.txn->names.database_name, "%s", name);
+    bool ok = database_open(other.txn, name, &other.txn->database, err) && catalog_refresh(other.txn, err);
+    if (ok) *out = value_int(system_database_size(other.txn));
+    background_reader_deinit(&other);
+    return ok || strcmp(err->sqlstate, "3D000") == 0;
+}
+
 static bool current_user(struct call *call, const struct value *arguments, struct value *out)
 {
     *out = text_result(call, sql_txn_user(call->context->txn));
@@ -169,6 +191,25 @@ static bool signal_backend(struct call *call, const struct value *arguments, str
         sql_txn_notice(session->txn, "WARNING", "01000", "what PID %d is doing cannot be cancelled",
                        (int)arguments[0].i);
     *out = value_bool(outcome == SIGNAL_IDLE || outcome == SIGNAL_DELIVERED);
+    return true;
+}
+
+static bool terminate_and_wait(struct call *call, const struct value *arguments, struct value *out)
+{
+    enum { PAUSE_MS = 20 };
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error *err = call->context->error;
+    if (arguments[1].i < 0) return sql_fail(err, "22003", "\"timeout\" must not be negative");
+    if (!signal_backend(call, arguments, out)) return false;
+    bool remains = out->i != 0 && arguments[1].i > 0;
+    for (int64_t left_ms = arguments[1].i; remains && left_ms > 0; left_ms -= PAUSE_MS)
+        if (!sql_txn_ok(txn, data_sleep(txn->data, (uint64_t)MIN(left_ms, PAUSE_MS) * NS_PER_MS, &txn->data_error),
+                        err) ||
+            !activity_has_session(txn, (uint32_t)arguments[0].i, &remains, err))
+            return false;
+    if (!remains) return true;
+    sql_txn_notice(txn, "WARNING", "01000", "backend with PID %d did not terminate in time", (int)arguments[0].i);
+    *out = value_bool(false);
     return true;
 }
 
@@ -271,6 +312,7 @@ const struct function session_functions[] = {
     SQL_FUNCTION("set_config", set_config, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_BOOL),
                  .flags = VOLATILE | FUNCTION_TAKES_NULL),
     SQL_FUNCTION("current_database", current_database, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("pg_database_size", database_size, TYPE_INT8, (TYPE_NAME), .flags = VOLATILE),
     SQL_FUNCTION("gateway_region", gateway_region, TYPE_TEXT, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("current_user", current_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("session_user", session_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
@@ -280,6 +322,8 @@ const struct function session_functions[] = {
     SQL_FUNCTION("pg_export_snapshot", snapshots_export, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_cancel_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE),
     SQL_FUNCTION("pg_terminate_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE, .variant = 1),
+    SQL_FUNCTION("pg_terminate_backend", terminate_and_wait, TYPE_BOOL, (TYPE_INT4, TYPE_INT8), .flags = VOLATILE,
+                 .variant = 1),
     SQL_FUNCTION("pg_reload_conf", reload_settings, TYPE_BOOL, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_notify", listen_pg_notify, TYPE_VOID, (TYPE_TEXT, TYPE_TEXT),
                  .flags = VOLATILE | FUNCTION_TAKES_NULL),
@@ -323,16 +367,17 @@ const struct function session_functions[] = {
             .flags = VOLATILE, .columns = created_slot_columns),
     SQL_SET("pg_create_logical_replication_slot", replication_create_slot, TYPE_RECORD,
             (TYPE_NAME, TYPE_NAME, TYPE_BOOL), .flags = VOLATILE, .columns = created_slot_columns),
+    SQL_SET("pg_create_logical_replication_slot", replication_create_slot, TYPE_RECORD,
+            (TYPE_NAME, TYPE_NAME, TYPE_BOOL, TYPE_BOOL), .flags = VOLATILE, .columns = created_slot_columns),
     SQL_SET("pg_replication_slot_advance", replication_advance_slot, TYPE_RECORD, (TYPE_NAME, TYPE_TEXT),
             .flags = VOLATILE, .columns = advanced_slot_columns),
     SQL_FUNCTION("pg_drop_replication_slot", replication_drop_slot, TYPE_VOID, (TYPE_NAME), .flags = VOLATILE),
-    SQL_FUNCTION("pg_current_wal_lsn", replication_current_lsn, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
-    SQL_FUNCTION("pg_current_wal_insert_lsn", replication_current_lsn, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
-    SQL_FUNCTION("pg_current_wal_flush_lsn", replication_current_lsn, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
-    SQL_FUNCTION("pg_wal_lsn_diff", replication_lsn_difference, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("pg_logical_emit_message", replication_emit_message, TYPE_TEXT, (TYPE_BOOL, TYPE_TEXT, TYPE_TEXT),
+    SQL_FUNCTION("pg_current_wal_lsn", replication_current_lsn, TYPE_PG_LSN, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("pg_current_wal_insert_lsn", replication_current_lsn, TYPE_PG_LSN, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("pg_current_wal_flush_lsn", replication_current_lsn, TYPE_PG_LSN, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("pg_logical_emit_message", replication_emit_message, TYPE_PG_LSN, (TYPE_BOOL, TYPE_TEXT, TYPE_TEXT),
                  .flags = VOLATILE),
-    SQL_FUNCTION("pg_logical_emit_message", replication_emit_message, TYPE_TEXT, (TYPE_BOOL, TYPE_TEXT, TYPE_BYTEA),
+    SQL_FUNCTION("pg_logical_emit_message", replication_emit_message, TYPE_PG_LSN, (TYPE_BOOL, TYPE_TEXT, TYPE_BYTEA),
                  .flags = VOLATILE),
     SQL_FUNCTION("pg_sleep", sleep_seconds, TYPE_VOID, (TYPE_FLOAT8), .flags = VOLATILE),
     SQL_FUNCTION("txid_current", transaction_id, TYPE_INT8, (TYPE_NONE), .flags = STABLE),

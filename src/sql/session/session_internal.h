@@ -7,6 +7,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/sql_settings.h"
 #include "sql/catalog/txn.h"
+#include "sql/session/server_functions.h"
 #include "sql/session/session.h"
 #include "sql/session/statement_stats.h"
 #include "sql/storage/storage.h"
@@ -58,6 +59,7 @@ struct cache_slot {
 struct session_registry {
     struct map sessions; /* by process id */
     uint32_t sessions_opened;
+    struct node_description node;
     struct map followers; /* by their database's table; see listen.c */
     struct cache_slot cache[STATEMENT_CACHE_SLOTS];
     struct statement_stats statement_stats;
@@ -71,6 +73,9 @@ struct prepared {
     size_t parameter_count;
     uint64_t shape_hash;      /* of the result's types as the client knows them; 0: it has not been told */
     uint64_t checked_version; /* of the schema in which Bind last found that to hold */
+    int64_t prepared_us;
+    uint64_t uses;
+    bool from_sql; /* PREPARE made it, and not a message of the protocol */
 };
 
 enum portal_state { PORTAL_READY, PORTAL_RUNNING, PORTAL_STORED, PORTAL_FAILED };
@@ -109,6 +114,7 @@ struct portal {
     uint64_t rows_changed;
     bool binary, scroll, hold, committed; /* of a cursor */
     size_t savepoint_depth;
+    int64_t created_us;
 };
 
 /* What a transaction can go back to. */
@@ -128,6 +134,7 @@ struct sql_transaction {
     enum block_state block;
     bool timed;   /* context.transaction_time_us is set */
     bool used;    /* a statement has run in it */
+    bool limited; /* the timer of transaction_timeout runs */
     bool several; /* it is that of a simple query with several statements */
     int64_t id;   /* txid_current; 0: not asked for */
     struct buf savepoints;
@@ -151,6 +158,10 @@ struct sql_session {
     struct buf listen_requests;      /* of the open transaction; see listen.c */
     struct listener_state *listener; /* NULL if it listens on no channel */
     int64_t started_us;
+    int64_t settings_read_us; /* when it last took the stored settings */
+    int64_t state_changed_us;
+    struct source *running_source; /* of the client's statement while that runs; else NULL */
+    struct env_timer transaction_timer;
     char applied_role[NAME_BYTES_MAX + 1]; /* the setting `role` as txn->names.user follows it */
     struct buf reload;     /* the question of a pg_reload_conf() that the next transaction is to follow */
     char last_query[1024]; /* its beginning, for pg_stat_activity */

@@ -390,6 +390,7 @@ bool prepared_add(struct sql_session *session, const char *name, struct statemen
     const struct query_description *description = plan != NULL ? query_describe(plan->query) : NULL;
     snprintf(prepared->name, sizeof prepared->name, "%s", name);
     prepared->statement = statement;
+    prepared->prepared_us = session->txn->context.statement_time_us;
     statement->references++;
     prepared->parameter_count = plan != NULL ? description->parameter_count : statement->declared_count;
     if (prepared->parameter_count > 0)

@@ -98,6 +98,7 @@ static void end_transaction(struct sql_session *session, bool committed)
     buf_deinit(&session->transaction.savepoints);
     buf_deinit(&session->transaction.exported_snapshots);
     session->txn->schema_checked = session->txn->historic = false;
+    if (session->transaction.limited) env_timer_stop(&session->transaction_timer);
     session->transaction = (struct sql_transaction){.several = session->transaction.several};
 }
 

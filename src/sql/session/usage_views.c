@@ -7,7 +7,7 @@
  *   5       1     enum usage_request
  *   6       4     the oid of a table or an index, for RESET_OBJECT
  *
- * An answer is rows of varints: an oid, and then USAGE_COUNTS counts of a database or USAGE_OBJECT_COUNTS of an object. The oid 0
+ * An answer is rows of varints: an oid, and then as many counts of a database or an object as counts_in_row says. The oid 0
  * says that the answer was cut short. That to LIST_WRITES is a sample of transactions (catalog/group_advice.h). */
 #include "sql/session/usage_views.h"
 
@@ -20,18 +20,19 @@
 
 #define SWEEP_PAUSE_NS (60 * NS_PER_S) /* between the sweeps that questions start */
 
-enum usage_request { LIST_OBJECTS, LIST_DATABASES, RESET_DATABASE, RESET_OBJECT, LIST_WRITES };
+enum usage_request { LIST_OBJECTS, LIST_DATABASES, RESET_DATABASE, RESET_OBJECT, LIST_WRITES, LIST_SESSIONS, REQUESTS };
 enum { QUESTION_BYTES = 10, POLL_ROWS = 1024 };
 
-/* Each of the two is indexed by LIST_OBJECTS or LIST_DATABASES. */
+/* Each of the two is indexed by LIST_OBJECTS, LIST_DATABASES or LIST_SESSIONS. */
 struct gathered_usage {
     struct arena arena;
-    struct map sums[2]; /* arrays of counts, by oid */
-    bool has[2];
+    struct map sums[REQUESTS]; /* arrays of counts, by oid */
+    bool has[REQUESTS];
 };
 
 static size_t counts_in_row(enum usage_request request)
 {
+    if (request == LIST_DATABASES) return USAGE_SESSIONS;
     return request == LIST_OBJECTS ? (size_t)USAGE_OBJECT_COUNTS : (size_t)USAGE_COUNTS;
 }
 
@@ -62,7 +63,7 @@ void usage_respond(struct sql_engine *engine, struct bytes question, struct buf 
     if (in.failed) return;
     const struct database_usage *database = map_get(&usage->databases, database_oid);
     if (request == LIST_OBJECTS && database != NULL) put_rows(&database->objects, LIST_OBJECTS, answer);
-    if (request == LIST_DATABASES) put_rows(&usage->databases, LIST_DATABASES, answer);
+    if (request == LIST_DATABASES || request == LIST_SESSIONS) put_rows(&usage->databases, request, answer);
     if (request == LIST_WRITES && database != NULL) write_sample_put(&database->sample, answer);
     if (request == RESET_DATABASE) usage_forget_database(usage, database_oid);
     if (request == RESET_OBJECT) usage_forget_object(usage, database_oid, oid);
@@ -168,6 +169,16 @@ bool usage_of_database(struct call *call, const struct value *arguments, struct 
 {
     *out = all_nodes_count(call->context->txn) ? value_int(0) : value_null();
     return out->null || add_count(call, LIST_DATABASES, (uint32_t)arguments[0].i, out);
+}
+
+bool usage_of_sessions(struct call *call, const struct value *arguments, struct value *out)
+{
+    *out = gate_has_feature(data_gate(data_of(call->context->txn->data)), FEATURE_CATALOG_FUNCTIONS) ? value_int(0)
+                                                                                                     : value_null();
+    if (out->null) return true;
+    if (!add_count(call, LIST_SESSIONS, (uint32_t)arguments[0].i, out)) return false;
+    if (call->result_type == TYPE_FLOAT8) *out = value_float((double)out->i);
+    return true;
 }
 
 bool usage_clear_snapshot(struct call *call, const struct value *arguments, struct value *out)

@@ -17,6 +17,7 @@ bool usage_of_database(struct call *call, const struct value *arguments, struct 
 
 /* Of the session's database; or with an argument, of that table or index. */
 bool usage_reset(struct call *call, const struct value *arguments, struct value *out);
+bool usage_of_sessions(struct call *call, const struct value *arguments, struct value *out);
 bool usage_clear_snapshot(struct call *call, const struct value *arguments, struct value *out);
 void usage_forget_gathered(struct sql_session *session); /* between statements */
 

@@ -8,6 +8,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/setting_definitions.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/connection_limits.h"
@@ -145,12 +146,13 @@ static bool describe_show(struct sql_session *session, struct portal *portal, co
 
 static bool run_show(struct sql_session *session, struct portal *portal, const char *name)
 {
-    struct setting_description setting;
+    const struct setting_definition *setting;
     if (portal->shape.column_count == 1)
         portal_add_row(portal, (struct value[]){value_string(sql_txn_setting(session->txn, name))});
-    for (size_t i = 0; portal->shape.column_count > 1 && sql_settings_at(&session->settings, i, &setting); i++)
-        portal_add_row(portal,
-                       (struct value[]){value_string(setting.name), value_string(setting.value), value_string("")});
+    for (size_t i = 0; portal->shape.column_count > 1 && (setting = setting_definition_at(i)) != NULL; i++)
+        portal_add_row(portal, (struct value[]){value_string(setting->name),
+                                                value_string(sql_txn_setting(session->txn, setting->name)),
+                                                value_string(setting->description)});
     return set_tag(portal, "SHOW");
 }
 
@@ -168,6 +170,7 @@ static bool run_prepare(struct sql_session *session, struct portal *portal, cons
     struct statement *statement = statement_new(portal->statement->source, node->query, types, node->n_argtypes, false);
     statement->position = portal->statement->position;
     bool ok = prepared_add(session, node->name, statement, err);
+    if (ok) prepared_find(session, node->name, err)->from_sql = true;
     statement_unref(statement);
     return ok && set_tag(portal, "PREPARE");
 }
@@ -175,8 +178,9 @@ static bool run_prepare(struct sql_session *session, struct portal *portal, cons
 bool utility_resolve_execute(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const PgQuery__ExecuteStmt *node = portal->statement->node->execute_stmt;
-    const struct prepared *prepared = prepared_find(session, node->name, err);
+    struct prepared *prepared = prepared_find(session, node->name, err);
     if (prepared == NULL) return false;
+    prepared->uses++;
     if (!statement_is_query(prepared->statement->node))
         return sql_unsupported(err, "EXECUTE of a statement that is not a query");
     size_t count = prepared->parameter_count;

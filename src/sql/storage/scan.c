@@ -273,6 +273,8 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     scan->rows_hint = (size_t)options->rows_hint;
     if (relation->kind != OBJECT_VIRTUAL) catalog_guard(txn, relation);
     if (options->system_key != NULL) scan->computed.lookup = lookup_of(&scan->arena, options);
+    else if (relation->kind == OBJECT_VIRTUAL && options->wanted != NULL && relation->column_count > 0)
+        scan->computed.lookup.wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
     if (relation->kind != OBJECT_TABLE) return scan;
     if (options->wanted != NULL && relation->column_count > 0)
         scan->wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
@@ -407,6 +409,11 @@ void virtual_rows_add(struct virtual_rows *rows, const struct value *values)
 const struct system_lookup *virtual_rows_lookup(const struct virtual_rows *rows)
 {
     return rows != NULL && rows->lookup.key != NULL ? &rows->lookup : NULL;
+}
+
+bool virtual_rows_want(const struct virtual_rows *rows, size_t column)
+{
+    return rows->lookup.wanted == NULL || rows->lookup.wanted[column];
 }
 
 static bool compute_rows(struct table_scan *scan, struct sql_error *err)

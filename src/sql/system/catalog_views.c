@@ -19,11 +19,12 @@ QUERY(1260, pg_authid, pg_authid_columns,
 static struct column pg_backend_memory_contexts_columns[] = {
     C(1, name, TEXT), C(2, ident, TEXT), C(3, parent, TEXT), C(4, level, INT4), C(5, total_bytes, INT8),
     C(6, total_nblocks, INT8), C(7, free_bytes, INT8), C(8, free_chunks, INT8), C(9, used_bytes, INT8)};
-REFUSED(12203, pg_backend_memory_contexts, pg_backend_memory_contexts_columns);
+EMPTY(12203, pg_backend_memory_contexts, pg_backend_memory_contexts_columns);
 
 static struct column pg_config_columns[] = {
     C(1, name, TEXT), C(2, setting, TEXT)};
-REFUSED(12204, pg_config, pg_config_columns);
+QUERY(12204, pg_config, pg_config_columns,
+    "SELECT 'VERSION' AS name, 'PostgreSQL ' || current_setting('server_version') setting");
 
 static struct column pg_cursors_columns[] = {
     C(1, name, TEXT), C(2, statement, TEXT), C(3, is_holdable, BOOL), C(4, is_binary, BOOL), C(5, is_scrollable, BOOL),
@@ -45,7 +46,7 @@ QUERY(12207, pg_group, pg_group_columns,
 static struct column pg_hba_file_rules_columns[] = {
     C(1, line_number, INT4), C(2, type, TEXT), C(3, database, TEXT_ARRAY), C(4, user_name, TEXT_ARRAY),
     C(5, address, TEXT), C(6, netmask, TEXT), C(7, auth_method, TEXT), C(8, options, TEXT_ARRAY), C(9, error, TEXT)};
-REFUSED(12208, pg_hba_file_rules, pg_hba_file_rules_columns);
+EMPTY(12208, pg_hba_file_rules, pg_hba_file_rules_columns);
 
 static struct column pg_ident_file_mappings_columns[] = {
     C(1, line_number, INT4), C(2, map_name, TEXT), C(3, sys_name, TEXT), C(4, pg_username, TEXT), C(5, error, TEXT)};
@@ -80,8 +81,8 @@ static struct column pg_prepared_statements_columns[] = {
     C(1, name, TEXT), C(2, statement, TEXT), C(3, prepare_time, TIMESTAMPTZ), C(4, parameter_types, REGTYPE_ARRAY),
     C(5, from_sql, BOOL), C(6, generic_plans, INT8), C(7, custom_plans, INT8)};
 QUERY(12214, pg_prepared_statements, pg_prepared_statements_columns,
-    "SELECT name, statement, string_to_array(parameter_types, ',')::oid[]::regtype[] parameter_types "
-    "FROM pg_prepared_statement()");
+    "SELECT name, statement, string_to_array(parameter_types, ',')::oid[]::regtype[] parameter_types, "
+    "prepare_time, from_sql, generic_plans, custom_plans FROM pg_prepared_statement()");
 
 static struct column pg_prepared_xacts_columns[] = {
     C(1, transaction, XID), C(2, gid, TEXT), C(3, prepared, TIMESTAMPTZ), C(4, owner, NAME), C(5, database, NAME)};
@@ -103,13 +104,13 @@ static struct column pg_replication_origin_columns[] = {
 EMPTY(6000, pg_replication_origin, pg_replication_origin_columns);
 
 static struct column pg_replication_origin_status_columns[] = {
-    C(1, local_id, OID), C(2, external_id, TEXT), C(3, remote_lsn, TEXT), C(4, local_lsn, TEXT)};
+    C(1, local_id, OID), C(2, external_id, TEXT), C(3, remote_lsn, PG_LSN), C(4, local_lsn, PG_LSN)};
 EMPTY(12218, pg_replication_origin_status, pg_replication_origin_status_columns);
 
 static struct column pg_replication_slots_columns[] = {
     C(1, slot_name, NAME), C(2, plugin, NAME), C(3, slot_type, TEXT), C(4, datoid, OID), C(5, database, NAME),
     C(6, temporary, BOOL), C(7, active, BOOL), C(8, active_pid, INT4), C(9, xmin, XID), C(10, catalog_xmin, XID),
-    C(11, restart_lsn, TEXT), C(12, confirmed_flush_lsn, TEXT), C(13, wal_status, TEXT), C(14, safe_wal_size, INT8),
+    C(11, restart_lsn, PG_LSN), C(12, confirmed_flush_lsn, PG_LSN), C(13, wal_status, TEXT), C(14, safe_wal_size, INT8),
     C(15, two_phase, BOOL)};
 QUERY(12219, pg_replication_slots, pg_replication_slots_columns,
     "SELECT s.*, 'pgoutput'::name AS plugin, 'logical'::text AS slot_type, d.datname AS database, "
@@ -124,23 +125,25 @@ static struct column pg_shadow_columns[] = {
     C(1, usename, NAME), C(2, usesysid, OID), C(3, usecreatedb, BOOL), C(4, usesuper, BOOL), C(5, userepl, BOOL),
     C(6, usebypassrls, BOOL), C(7, passwd, TEXT), C(8, valuntil, TIMESTAMPTZ), C(9, useconfig, TEXT_ARRAY)};
 QUERY(12221, pg_shadow, pg_shadow_columns,
-    "SELECT usename, usesysid, usecreatedb, usesuper, userepl, usebypassrls FROM pg_user");
+    "SELECT usename, usesysid, usecreatedb, usesuper, userepl, usebypassrls, useconfig FROM pg_user");
 
 static struct column pg_shdepend_columns[] = {
     C(1, dbid, OID), C(2, classid, OID), C(3, objid, OID), C(4, objsubid, INT4), C(5, refclassid, OID),
     C(6, refobjid, OID), C(7, deptype, CHAR)};
 QUERY(1214, pg_shdepend, pg_shdepend_columns,
-    "WITH owned (classid, objid, owner, acl) AS (SELECT 1259, oid, relowner, relacl FROM pg_class WHERE relkind NOT IN "
-    "('i', 'I', 'c') UNION ALL SELECT 2615, oid, nspowner, nspacl FROM pg_namespace UNION ALL SELECT 1255, oid, "
-    "proowner, proacl FROM pg_proc UNION ALL SELECT 1247, oid, typowner, NULL FROM pg_type WHERE typtype IN ('e', 'd')) "
-    "SELECT d.oid dbid, classid::oid, objid, 0 objsubid, 1260::oid refclassid, refobjid, deptype::\"char\" FROM "
-    "(SELECT classid, objid, owner refobjid, 'o' deptype FROM owned UNION SELECT classid, objid, a.grantee, 'a' FROM "
-    "owned, aclexplode(acl) a WHERE a.grantee <> owner UNION SELECT 3256, oid, unnest(polroles), 'r' FROM pg_policy) x, "
-    "pg_database d WHERE datname = current_database() AND refobjid > 16383");
+    "WITH owned (classid, objid, objsubid, owner, acl) AS (SELECT 1259, oid, 0, relowner, relacl FROM pg_class "
+    "WHERE relkind NOT IN ('i', 'I', 'c') UNION ALL SELECT 1259, attrelid, attnum, 0, attacl FROM pg_attribute "
+    "WHERE attacl IS NOT NULL UNION ALL SELECT 2615, oid, 0, nspowner, nspacl FROM pg_namespace UNION ALL SELECT "
+    "1255, oid, 0, proowner, proacl FROM pg_proc UNION ALL SELECT 1247, oid, 0, typowner, NULL FROM pg_type WHERE "
+    "typtype IN ('e', 'd') UNION ALL SELECT 826, oid, 0, defaclrole, defaclacl FROM pg_default_acl) SELECT d.oid "
+    "dbid, x.*, 1260 refclassid FROM (SELECT classid, objid, objsubid, owner refobjid, 'o' deptype FROM owned UNION "
+    "SELECT classid, objid, objsubid, a.grantee, 'a' FROM owned, aclexplode(acl) a WHERE a.grantee <> owner UNION "
+    "SELECT 3256, oid, 0, unnest(polroles), 'r' FROM pg_policy) x, pg_database d WHERE datname = current_database() "
+    "AND refobjid > 16383");
 
 static struct column pg_shmem_allocations_columns[] = {
     C(1, name, TEXT), C(2, off, INT8), C(3, size, INT8), C(4, allocated_size, INT8)};
-REFUSED(12223, pg_shmem_allocations, pg_shmem_allocations_columns);
+EMPTY(12223, pg_shmem_allocations, pg_shmem_allocations_columns);
 
 static struct column pg_stat_activity_columns[] = {
     C(1, datid, OID), C(2, datname, NAME), C(3, pid, INT4), C(4, leader_pid, INT4), C(5, usesysid, OID),
@@ -165,52 +168,59 @@ QUERY(12225, pg_stat_all_indexes, pg_stat_all_indexes_columns,
 static struct column pg_stat_all_tables_columns[] = {
     C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, seq_scan, INT8), C(5, seq_tup_read, INT8),
     C(6, idx_scan, INT8), C(7, idx_tup_fetch, INT8), C(8, n_tup_ins, INT8), C(9, n_tup_upd, INT8),
-    C(10, n_tup_del, INT8), C(11, n_tup_hot_upd, INT8), C(12, n_live_tup, INT8), C(13, n_dead_tup, INT8),
-    C(14, n_mod_since_analyze, INT8), C(15, n_ins_since_vacuum, INT8), C(16, last_vacuum, TIMESTAMPTZ),
+    C(10, n_tup_del, INT8), ZERO(11, n_tup_hot_upd, INT8), C(12, n_live_tup, INT8), ZERO(13, n_dead_tup, INT8),
+    C(14, n_mod_since_analyze, INT8), ZERO(15, n_ins_since_vacuum, INT8), C(16, last_vacuum, TIMESTAMPTZ),
     C(17, last_autovacuum, TIMESTAMPTZ), C(18, last_analyze, TIMESTAMPTZ), C(19, last_autoanalyze, TIMESTAMPTZ),
-    C(20, vacuum_count, INT8), C(21, autovacuum_count, INT8), C(22, analyze_count, INT8),
-    C(23, autoanalyze_count, INT8)};
+    ZERO(20, vacuum_count, INT8), ZERO(21, autovacuum_count, INT8), C(22, analyze_count, INT8),
+    ZERO(23, autoanalyze_count, INT8)};
 QUERY(12226, pg_stat_all_tables, pg_stat_all_tables_columns,
     "SELECT c.oid relid, nspname schemaname, relname, pg_stat_get_live_tuples(c.oid) n_live_tup, "
     "pg_stat_get_numscans(c.oid) seq_scan, pg_stat_get_tuples_returned(c.oid) seq_tup_read, "
     "pg_stat_get_index_scans(c.oid) idx_scan, pg_stat_get_index_fetches(c.oid) idx_tup_fetch, "
     "pg_stat_get_tuples_inserted(c.oid) n_tup_ins, pg_stat_get_tuples_updated(c.oid) n_tup_upd, "
+    "pg_stat_get_last_analyze_time(c.oid) last_analyze, pg_stat_get_mod_since_analyze(c.oid) n_mod_since_analyze, "
     "pg_stat_get_tuples_deleted(c.oid) n_tup_del FROM pg_class c JOIN "
     "pg_namespace n ON n.oid = c.relnamespace WHERE relkind IN ('r', 'm', 'p')");
 
 static struct column pg_stat_archiver_columns[] = {
-    C(1, archived_count, INT8), C(2, last_archived_wal, TEXT), C(3, last_archived_time, TIMESTAMPTZ),
-    C(4, failed_count, INT8), C(5, last_failed_wal, TEXT), C(6, last_failed_time, TIMESTAMPTZ),
+    ZERO(1, archived_count, INT8), C(2, last_archived_wal, TEXT), C(3, last_archived_time, TIMESTAMPTZ),
+    ZERO(4, failed_count, INT8), C(5, last_failed_wal, TEXT), C(6, last_failed_time, TIMESTAMPTZ),
     C(7, stats_reset, TIMESTAMPTZ)};
-REFUSED(12227, pg_stat_archiver, pg_stat_archiver_columns);
+QUERY(12227, pg_stat_archiver, pg_stat_archiver_columns,
+    "SELECT pg_postmaster_start_time() stats_reset");
 
 static struct column pg_stat_bgwriter_columns[] = {
-    C(1, checkpoints_timed, INT8), C(2, checkpoints_req, INT8), C(3, checkpoint_write_time, FLOAT8),
-    C(4, checkpoint_sync_time, FLOAT8), C(5, buffers_checkpoint, INT8), C(6, buffers_clean, INT8),
-    C(7, maxwritten_clean, INT8), C(8, buffers_backend, INT8), C(9, buffers_backend_fsync, INT8),
-    C(10, buffers_alloc, INT8), C(11, stats_reset, TIMESTAMPTZ)};
-REFUSED(12228, pg_stat_bgwriter, pg_stat_bgwriter_columns);
+    ZERO(1, checkpoints_timed, INT8), ZERO(2, checkpoints_req, INT8), ZERO(3, checkpoint_write_time, FLOAT8),
+    ZERO(4, checkpoint_sync_time, FLOAT8), ZERO(5, buffers_checkpoint, INT8), ZERO(6, buffers_clean, INT8),
+    ZERO(7, maxwritten_clean, INT8), ZERO(8, buffers_backend, INT8), ZERO(9, buffers_backend_fsync, INT8),
+    ZERO(10, buffers_alloc, INT8), C(11, stats_reset, TIMESTAMPTZ)};
+QUERY(12228, pg_stat_bgwriter, pg_stat_bgwriter_columns,
+    "SELECT pg_postmaster_start_time() stats_reset");
 
 static struct column pg_stat_database_columns[] = {
-    C(1, datid, OID), C(2, datname, NAME), C(3, numbackends, INT4), C(4, xact_commit, INT8), C(5, xact_rollback, INT8),
-    C(6, blks_read, INT8), C(7, blks_hit, INT8), C(8, tup_returned, INT8), C(9, tup_fetched, INT8),
-    C(10, tup_inserted, INT8), C(11, tup_updated, INT8), C(12, tup_deleted, INT8), C(13, conflicts, INT8),
-    C(14, temp_files, INT8), C(15, temp_bytes, INT8), C(16, deadlocks, INT8), C(17, checksum_failures, INT8),
-    C(18, checksum_last_failure, TIMESTAMPTZ), C(19, blk_read_time, FLOAT8), C(20, blk_write_time, FLOAT8),
-    C(21, session_time, FLOAT8), C(22, active_time, FLOAT8), C(23, idle_in_transaction_time, FLOAT8),
-    C(24, sessions, INT8), C(25, sessions_abandoned, INT8), C(26, sessions_fatal, INT8), C(27, sessions_killed, INT8),
-    C(28, stats_reset, TIMESTAMPTZ)};
+    C(1, datid, OID), C(2, datname, NAME), C(3, numbackends, INT4), C(4, xact_commit, INT8),
+    C(5, xact_rollback, INT8), ZERO(6, blks_read, INT8), ZERO(7, blks_hit, INT8), C(8, tup_returned, INT8),
+    C(9, tup_fetched, INT8), C(10, tup_inserted, INT8), C(11, tup_updated, INT8), C(12, tup_deleted, INT8),
+    ZERO(13, conflicts, INT8), C(14, temp_files, INT8), C(15, temp_bytes, INT8), C(16, deadlocks, INT8),
+    C(17, checksum_failures, INT8), C(18, checksum_last_failure, TIMESTAMPTZ), ZERO(19, blk_read_time, FLOAT8),
+    ZERO(20, blk_write_time, FLOAT8), C(21, session_time, FLOAT8), C(22, active_time, FLOAT8),
+    C(23, idle_in_transaction_time, FLOAT8), C(24, sessions, INT8), C(25, sessions_abandoned, INT8),
+    C(26, sessions_fatal, INT8), C(27, sessions_killed, INT8), C(28, stats_reset, TIMESTAMPTZ)};
 QUERY(12229, pg_stat_database, pg_stat_database_columns,
     "SELECT d.oid datid, d.datname, count(a.pid) numbackends, pg_stat_get_db_xact_commit(d.oid) xact_commit, "
     "pg_stat_get_db_xact_rollback(d.oid) xact_rollback, pg_stat_get_db_deadlocks(d.oid) deadlocks, "
     "pg_stat_get_db_tuples_returned(d.oid) tup_returned, pg_stat_get_db_tuples_fetched(d.oid) tup_fetched, "
     "pg_stat_get_db_tuples_inserted(d.oid) tup_inserted, pg_stat_get_db_tuples_updated(d.oid) tup_updated, "
+    "pg_stat_get_db_sessions(d.oid) sessions, pg_stat_get_db_sessions_fatal(d.oid) sessions_fatal, "
+    "pg_stat_get_db_sessions_killed(d.oid) sessions_killed, pg_stat_get_db_session_time(d.oid) session_time, "
+    "pg_stat_get_db_active_time(d.oid) active_time, pg_stat_get_db_idle_in_transaction_time(d.oid) "
+    "idle_in_transaction_time, "
     "pg_stat_get_db_tuples_deleted(d.oid) tup_deleted FROM pg_database d LEFT JOIN pg_stat_get_activity(NULL) "
     "a ON a.datid = d.oid GROUP BY 1, 2");
 
 static struct column pg_stat_database_conflicts_columns[] = {
-    C(1, datid, OID), C(2, datname, NAME), C(3, confl_tablespace, INT8), C(4, confl_lock, INT8),
-    C(5, confl_snapshot, INT8), C(6, confl_bufferpin, INT8), C(7, confl_deadlock, INT8)};
+    C(1, datid, OID), C(2, datname, NAME), ZERO(3, confl_tablespace, INT8), ZERO(4, confl_lock, INT8),
+    ZERO(5, confl_snapshot, INT8), ZERO(6, confl_bufferpin, INT8), ZERO(7, confl_deadlock, INT8)};
 QUERY(12230, pg_stat_database_conflicts, pg_stat_database_conflicts_columns,
     "SELECT oid datid, datname FROM pg_database");
 
@@ -224,7 +234,7 @@ static struct column pg_stat_progress_analyze_columns[] = {
     C(6, sample_blks_total, INT8), C(7, sample_blks_scanned, INT8), C(8, ext_stats_total, INT8),
     C(9, ext_stats_computed, INT8), C(10, child_tables_total, INT8), C(11, child_tables_done, INT8),
     C(12, current_child_table_relid, OID)};
-REFUSED(12232, pg_stat_progress_analyze, pg_stat_progress_analyze_columns);
+EMPTY(12232, pg_stat_progress_analyze, pg_stat_progress_analyze_columns);
 
 static struct column pg_stat_progress_basebackup_columns[] = {
     C(1, pid, INT4), C(2, phase, TEXT), C(3, backup_total, INT8), C(4, backup_streamed, INT8),
@@ -244,24 +254,25 @@ static struct column pg_stat_progress_vacuum_columns[] = {
 EMPTY(12235, pg_stat_progress_vacuum, pg_stat_progress_vacuum_columns);
 
 static struct column pg_stat_recovery_prefetch_columns[] = {
-    C(1, stats_reset, TIMESTAMPTZ), C(2, prefetch, INT8), C(3, hit, INT8), C(4, skip_init, INT8), C(5, skip_new, INT8),
-    C(6, skip_fpw, INT8), C(7, skip_rep, INT8), C(8, wal_distance, INT4), C(9, block_distance, INT4),
-    C(10, io_depth, INT4)};
-REFUSED(12236, pg_stat_recovery_prefetch, pg_stat_recovery_prefetch_columns);
+    C(1, stats_reset, TIMESTAMPTZ), ZERO(2, prefetch, INT8), ZERO(3, hit, INT8), ZERO(4, skip_init, INT8),
+    ZERO(5, skip_new, INT8), ZERO(6, skip_fpw, INT8), ZERO(7, skip_rep, INT8), ZERO(8, wal_distance, INT4),
+    ZERO(9, block_distance, INT4), ZERO(10, io_depth, INT4)};
+QUERY(12236, pg_stat_recovery_prefetch, pg_stat_recovery_prefetch_columns,
+    "SELECT pg_postmaster_start_time() stats_reset");
 
 static struct column pg_stat_replication_columns[] = {
     C(1, pid, INT4), C(2, usesysid, OID), C(3, usename, NAME), C(4, application_name, TEXT), C(5, client_addr, INET),
     C(6, client_hostname, TEXT), C(7, client_port, INT4), C(8, backend_start, TIMESTAMPTZ), C(9, backend_xmin, XID),
-    C(10, state, TEXT), C(11, sent_lsn, TEXT), C(12, write_lsn, TEXT), C(13, flush_lsn, TEXT), C(14, replay_lsn, TEXT),
-    C(15, write_lag, INTERVAL), C(16, flush_lag, INTERVAL), C(17, replay_lag, INTERVAL), C(18, sync_priority, INT4),
-    C(19, sync_state, TEXT), C(20, reply_time, TIMESTAMPTZ)};
+    C(10, state, TEXT), C(11, sent_lsn, PG_LSN), C(12, write_lsn, PG_LSN), C(13, flush_lsn, PG_LSN),
+    C(14, replay_lsn, PG_LSN), C(15, write_lag, INTERVAL), C(16, flush_lag, INTERVAL), C(17, replay_lag, INTERVAL),
+    ZERO(18, sync_priority, INT4), C(19, sync_state, TEXT), C(20, reply_time, TIMESTAMPTZ)};
 QUERY(12237, pg_stat_replication, pg_stat_replication_columns,
     "SELECT slot_name::text AS application_name, 'streaming'::text AS state, confirmed_flush_lsn AS flush_lsn, "
     "'async'::text AS sync_state FROM pg_replication_slots WHERE active");
 
 static struct column pg_stat_replication_slots_columns[] = {
     C(1, slot_name, TEXT), C(2, spill_txns, INT8), C(3, spill_count, INT8), C(4, spill_bytes, INT8),
-    C(5, stream_txns, INT8), C(6, stream_count, INT8), C(7, stream_bytes, INT8), C(8, total_txns, INT8),
+    ZERO(5, stream_txns, INT8), ZERO(6, stream_count, INT8), ZERO(7, stream_bytes, INT8), C(8, total_txns, INT8),
     C(9, total_bytes, INT8), C(10, stats_reset, TIMESTAMPTZ)};
 QUERY(12238, pg_stat_replication_slots, pg_stat_replication_slots_columns,
     "SELECT slot_name::text FROM pg_replication_slots");
@@ -269,12 +280,13 @@ QUERY(12238, pg_stat_replication_slots, pg_stat_replication_slots_columns,
 static struct column pg_stat_slru_columns[] = {
     C(1, name, TEXT), C(2, blks_zeroed, INT8), C(3, blks_hit, INT8), C(4, blks_read, INT8), C(5, blks_written, INT8),
     C(6, blks_exists, INT8), C(7, flushes, INT8), C(8, truncates, INT8), C(9, stats_reset, TIMESTAMPTZ)};
-REFUSED(12239, pg_stat_slru, pg_stat_slru_columns);
+EMPTY(12239, pg_stat_slru, pg_stat_slru_columns);
 
 static struct column pg_stat_ssl_columns[] = {
     C(1, pid, INT4), C(2, ssl, BOOL), C(3, version, TEXT), C(4, cipher, TEXT), C(5, bits, INT4), C(6, client_dn, TEXT),
     C(7, client_serial, NUMERIC), C(8, issuer_dn, TEXT)};
-REFUSED(12240, pg_stat_ssl, pg_stat_ssl_columns);
+QUERY(12240, pg_stat_ssl, pg_stat_ssl_columns,
+    "SELECT pid, current_setting('ssl') ssl FROM pg_stat_get_activity(NULL) WHERE client_port IS NOT NULL");
 
 static struct column pg_stat_statements_columns[] = {
     C(1, userid, OID), C(2, dbid, OID), C(3, toplevel, BOOL), C(4, queryid, INT8), C(5, query, TEXT), C(6, plans, INT8),
@@ -315,22 +327,23 @@ QUERY(12247, pg_stat_user_tables, pg_stat_all_tables_columns,
     "SELECT * FROM pg_stat_all_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema')");
 
 static struct column pg_stat_wal_columns[] = {
-    C(1, wal_records, INT8), C(2, wal_fpi, INT8), C(3, wal_bytes, NUMERIC), C(4, wal_buffers_full, INT8),
-    C(5, wal_write, INT8), C(6, wal_sync, INT8), C(7, wal_write_time, FLOAT8), C(8, wal_sync_time, FLOAT8),
-    C(9, stats_reset, TIMESTAMPTZ)};
-REFUSED(12248, pg_stat_wal, pg_stat_wal_columns);
+    ZERO(1, wal_records, INT8), ZERO(2, wal_fpi, INT8), ZERO(3, wal_bytes, NUMERIC), ZERO(4, wal_buffers_full, INT8),
+    ZERO(5, wal_write, INT8), ZERO(6, wal_sync, INT8), ZERO(7, wal_write_time, FLOAT8),
+    ZERO(8, wal_sync_time, FLOAT8), C(9, stats_reset, TIMESTAMPTZ)};
+QUERY(12248, pg_stat_wal, pg_stat_wal_columns,
+    "SELECT pg_postmaster_start_time() stats_reset");
 
 static struct column pg_stat_wal_receiver_columns[] = {
-    C(1, pid, INT4), C(2, status, TEXT), C(3, receive_start_lsn, TEXT), C(4, receive_start_tli, INT4),
-    C(5, written_lsn, TEXT), C(6, flushed_lsn, TEXT), C(7, received_tli, INT4), C(8, last_msg_send_time, TIMESTAMPTZ),
-    C(9, last_msg_receipt_time, TIMESTAMPTZ), C(10, latest_end_lsn, TEXT), C(11, latest_end_time, TIMESTAMPTZ),
+    C(1, pid, INT4), C(2, status, TEXT), C(3, receive_start_lsn, PG_LSN), C(4, receive_start_tli, INT4),
+    C(5, written_lsn, PG_LSN), C(6, flushed_lsn, PG_LSN), C(7, received_tli, INT4), C(8, last_msg_send_time, TIMESTAMPTZ),
+    C(9, last_msg_receipt_time, TIMESTAMPTZ), C(10, latest_end_lsn, PG_LSN), C(11, latest_end_time, TIMESTAMPTZ),
     C(12, slot_name, TEXT), C(13, sender_host, TEXT), C(14, sender_port, INT4), C(15, conninfo, TEXT)};
 EMPTY(12249, pg_stat_wal_receiver, pg_stat_wal_receiver_columns);
 
 static struct column pg_stat_xact_all_tables_columns[] = {
     C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, seq_scan, INT8), C(5, seq_tup_read, INT8),
     C(6, idx_scan, INT8), C(7, idx_tup_fetch, INT8), C(8, n_tup_ins, INT8), C(9, n_tup_upd, INT8),
-    C(10, n_tup_del, INT8), C(11, n_tup_hot_upd, INT8)};
+    C(10, n_tup_del, INT8), ZERO(11, n_tup_hot_upd, INT8)};
 QUERY(12250, pg_stat_xact_all_tables, pg_stat_xact_all_tables_columns,
     "SELECT relid, schemaname, relname FROM pg_stat_all_tables");
 
@@ -344,22 +357,24 @@ QUERY(12253, pg_stat_xact_user_tables, pg_stat_xact_all_tables_columns,
 
 static struct column pg_statio_all_indexes_columns[] = {
     C(1, relid, OID), C(2, indexrelid, OID), C(3, schemaname, NAME), C(4, relname, NAME), C(5, indexrelname, NAME),
-    C(6, idx_blks_read, INT8), C(7, idx_blks_hit, INT8)};
+    ZERO(6, idx_blks_read, INT8), ZERO(7, idx_blks_hit, INT8)};
 QUERY(12254, pg_statio_all_indexes, pg_statio_all_indexes_columns,
     "SELECT * FROM pg_stat_all_indexes");
 
 static struct column pg_statio_all_sequences_columns[] = {
-    C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, blks_read, INT8), C(5, blks_hit, INT8)};
+    C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), ZERO(4, blks_read, INT8), ZERO(5, blks_hit, INT8)};
 QUERY(12255, pg_statio_all_sequences, pg_statio_all_sequences_columns,
     "SELECT c.oid relid, nspname schemaname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
     "WHERE relkind = 'S'");
 
 static struct column pg_statio_all_tables_columns[] = {
-    C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, heap_blks_read, INT8),
-    C(5, heap_blks_hit, INT8), C(6, idx_blks_read, INT8), C(7, idx_blks_hit, INT8), C(8, toast_blks_read, INT8),
-    C(9, toast_blks_hit, INT8), C(10, tidx_blks_read, INT8), C(11, tidx_blks_hit, INT8)};
+    C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), ZERO(4, heap_blks_read, INT8),
+    ZERO(5, heap_blks_hit, INT8), ZERO(6, idx_blks_read, INT8), ZERO(7, idx_blks_hit, INT8),
+    ZERO(8, toast_blks_read, INT8), ZERO(9, toast_blks_hit, INT8), ZERO(10, tidx_blks_read, INT8),
+    ZERO(11, tidx_blks_hit, INT8)};
 QUERY(12256, pg_statio_all_tables, pg_statio_all_tables_columns,
-    "SELECT * FROM pg_stat_all_tables");
+    "SELECT c.oid relid, nspname schemaname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+    "WHERE relkind IN ('r', 'm')");
 
 QUERY(12257, pg_statio_sys_indexes, pg_statio_all_indexes_columns,
     "SELECT * FROM pg_statio_all_indexes WHERE schemaname IN ('pg_catalog', 'information_schema')");
@@ -421,10 +436,6 @@ static struct column pg_stats_ext_exprs_columns[] = {
     C(17, elem_count_histogram, FLOAT4_ARRAY)};
 EMPTY(12267, pg_stats_ext_exprs, pg_stats_ext_exprs_columns);
 
-static struct column pg_timezone_abbrevs_columns[] = {
-    C(1, abbrev, TEXT), C(2, utc_offset, INTERVAL), C(3, is_dst, BOOL)};
-REFUSED(12269, pg_timezone_abbrevs, pg_timezone_abbrevs_columns);
-
 static struct column pg_ts_config_map_columns[] = {
     C(1, mapcfg, OID), C(2, maptokentype, INT4), C(3, mapseqno, INT4), C(4, mapdict, OID)};
 REFUSED(3603, pg_ts_config_map, pg_ts_config_map_columns);
@@ -456,7 +467,7 @@ const struct relation *const catalog_views[] = {
     &view_pg_statio_all_tables, &view_pg_statio_sys_indexes, &view_pg_statio_sys_sequences, &view_pg_statio_sys_tables,
     &view_pg_statio_user_indexes, &view_pg_statio_user_sequences, &view_pg_statio_user_tables, &view_pg_statistic,
     &view_pg_statistic_ext_data, &view_pg_stats, &view_pg_stats_ext, &view_pg_stats_ext_exprs,
-    &view_pg_timezone_abbrevs, &view_pg_ts_config_map, &view_pg_user_mapping,
+    &view_pg_ts_config_map, &view_pg_user_mapping,
     &view_pg_user_mappings};
 const size_t catalog_view_count = ARRAY_COUNT(catalog_views);
 /* clang-format on */

@@ -1,4 +1,4 @@
-/* column_statistics.c - the rows of pg_stats.
+/* column_statistics.c - the rows of pg_stats, and what else the sample of a table tells.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Cairn keeps hashes of the common values and prefixes of the histogram's bounds, from which no value can be shown. */
@@ -25,10 +25,67 @@ static void add_columns(struct sql_txn *txn, const struct relation *table, const
         row[2] = value_string(table->columns[position].name);
         row[3] = value_bool(false);
         row[4] = value_float((float)((double)column.nulls / total));
+        if (type_length(table->columns[position].type) > 0)
+            row[5] = value_int(type_length(table->columns[position].type));
         /* As in PostgreSQL, a number that seems to grow with the table is shown as a negative fraction of its rows. */
         row[6] = value_float((float)(distinct > total / 10 ? -MIN(distinct / total, 1) : distinct));
         virtual_rows_add(rows, row);
     }
+}
+
+/* `out` points into `stored`. Its time is 0 unless the relation is a table that has been sampled. */
+static bool read_statistics(struct sql_txn *txn, const struct relation *table, struct buf *stored,
+                            struct stored_statistics *out, struct sql_error *err)
+{
+    *out = (struct stored_statistics){0};
+    if (table == NULL || table->kind != OBJECT_TABLE) return true;
+    struct catalog_key storage;
+    struct bytes key = catalog_key(&storage, PREFIX_STATISTICS, table->storage_id);
+    struct data_value value = {0};
+    uint32_t home;
+    enum status st = placement_find_statistics(txn->side, txn->database, table, &home, &txn->data_error);
+    if (st == ST_OK) st = data_get(txn->side, home, &key, 1, DATA_NO_LOCK, DATA_LATEST, &value, &txn->data_error);
+    if (st != ST_OK || !value.found) return sql_txn_ok(txn, st, err);
+    buf_clear(stored);
+    buf_put_bytes(stored, value.value);
+    if (!statistics_decode(buf_view(stored), out)) *out = (struct stored_statistics){0};
+    return true;
+}
+
+/* Only the counts and the time. As for the planner, statistics that can't be read are unknown. */
+static bool read_summary(struct sql_context *context, uint32_t oid, struct stored_statistics *out)
+{
+    struct buf stored = {0};
+    struct sql_error ignored;
+    read_statistics(context->txn, schema_object(&context->txn->names, oid), &stored, out, &ignored);
+    buf_deinit(&stored);
+    out->columns = (struct bytes){0};
+    return sql_keep_going(context);
+}
+
+bool sampled_rows(struct sql_context *context, uint32_t oid, double *out)
+{
+    struct stored_statistics summary;
+    if (!read_summary(context, oid, &summary)) return false;
+    *out = summary.sampled_at != 0 ? MAX((double)summary.rows + (double)summary.net_rows, 0) : -1;
+    return true;
+}
+
+bool sample_time(struct call *call, const struct value *args, struct value *out)
+{
+    struct stored_statistics summary;
+    if (!read_summary(call->context, (uint32_t)args[0].i, &summary)) return false;
+    *out = summary.sampled_at != 0 ? value_int((int64_t)hlc_ms(summary.sampled_at) * 1000 - SQL_EPOCH_UNIX_US)
+                                   : value_null();
+    return true;
+}
+
+bool changes_since_sample(struct call *call, const struct value *args, struct value *out)
+{
+    struct stored_statistics summary;
+    if (!read_summary(call->context, (uint32_t)args[0].i, &summary)) return false;
+    *out = value_int((int64_t)summary.changed_rows);
+    return true;
 }
 
 bool produce_pg_stats(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, struct sql_error *err)
@@ -41,19 +98,9 @@ bool produce_pg_stats(struct sql_txn *txn, struct arena *arena, struct virtual_r
         const struct relation *table = objects[i];
         struct sql_error ignored;
         if (table->kind != OBJECT_TABLE || !privileges_check_relation(txn, table, MAY_READ, &ignored)) continue;
-        struct catalog_key storage;
-        struct bytes key = catalog_key(&storage, PREFIX_STATISTICS, table->storage_id);
-        struct data_value value = {0};
         struct stored_statistics statistics;
-        uint32_t home;
-        enum status st = placement_find_statistics(txn->side, txn->database, table, &home, &txn->data_error);
-        if (st == ST_OK) st = data_get(txn->data, home, &key, 1, DATA_NO_LOCK, DATA_LATEST, &value, &txn->data_error);
-        ok = sql_txn_ok(txn, st, err);
-        if (!ok || !value.found) continue;
-        buf_clear(&stored);
-        buf_put_bytes(&stored, value.value);
-        if (statistics_decode(buf_view(&stored), &statistics) && statistics.rows > 0)
-            add_columns(txn, table, &statistics, rows);
+        ok = read_statistics(txn, table, &stored, &statistics, err);
+        if (ok && statistics.rows > 0) add_columns(txn, table, &statistics, rows);
     }
     buf_deinit(&stored);
     return ok;

@@ -5,13 +5,17 @@
 #include "scalar/func/support.h"
 #include "sql/bind/print.h"
 #include "sql/bind/qualified.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/table.h"
 #include "sql/system/bucket_functions.h"
 #include "sql/system/built_in_catalogs.h"
+#include "sql/system/column_statistics.h"
+#include "sql/system/index_properties.h"
 #include "sql/system/key_descriptions.h"
 #include "sql/system/large_object_catalogs.h"
+#include "sql/system/partition_conditions.h"
 #include "sql/system/past_functions.h"
 #include "sql/system/replication_catalogs.h"
 #include "sql/system/routine_catalogs.h"
@@ -245,7 +249,8 @@ static bool to_object(struct call *call, const struct value *args, struct value 
     if (system_object_oid(call->context, call->result_type, value_view(args[0]), &oid))
         return give(out, value_int(oid));
     if (failed_for_other_database(call)) return false;
-    return strstr("42P01 3F000 42704 42883 0A000", call->context->error->sqlstate) != NULL && give(out, value_null());
+    return strstr("42P01 3F000 42704 42725 42883 0A000", call->context->error->sqlstate) != NULL &&
+           give(out, value_null());
 }
 
 static bool object_description(struct call *call, const struct value *args, struct value *out)
@@ -274,14 +279,38 @@ static bool column_description(struct call *call, const struct value *args, stru
     return give_text(out, position >= 0 ? table->columns[position].comment : NULL);
 }
 
+/* By PostgreSQL's numbers. Cairn itself stores only UTF8. */
+static const struct {
+    const char *name;
+    int character_bytes_max;
+} encodings[] = {{"SQL_ASCII", 1},    {"EUC_JP", 3},        {"EUC_CN", 3},        {"EUC_KR", 3},     {"EUC_TW", 4},
+                 {"EUC_JIS_2004", 3}, {"UTF8", 4},          {"MULE_INTERNAL", 4}, {"LATIN1", 1},     {"LATIN2", 1},
+                 {"LATIN3", 1},       {"LATIN4", 1},        {"LATIN5", 1},        {"LATIN6", 1},     {"LATIN7", 1},
+                 {"LATIN8", 1},       {"LATIN9", 1},        {"LATIN10", 1},       {"WIN1256", 1},    {"WIN1258", 1},
+                 {"WIN866", 1},       {"WIN874", 1},        {"KOI8R", 1},         {"WIN1251", 1},    {"WIN1252", 1},
+                 {"ISO_8859_5", 1},   {"ISO_8859_6", 1},    {"ISO_8859_7", 1},    {"ISO_8859_8", 1}, {"WIN1250", 1},
+                 {"WIN1253", 1},      {"WIN1254", 1},       {"WIN1255", 1},       {"WIN1257", 1},    {"KOI8U", 1},
+                 {"SJIS", 2},         {"BIG5", 2},          {"GBK", 2},           {"UHC", 2},        {"GB18030", 4},
+                 {"JOHAB", 3},        {"SHIFT_JIS_2004", 2}};
+
 static bool encoding_name(struct call *call, const struct value *args, struct value *out)
 {
-    return give_text(out, args[0].i == ENCODING_UTF8 ? "UTF8" : "");
+    return give_text(out, (uint64_t)args[0].i < ARRAY_COUNT(encodings) ? encodings[args[0].i].name : "");
+}
+
+static bool encoding_width(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, (uint64_t)args[0].i < ARRAY_COUNT(encodings) ? value_int(encodings[args[0].i].character_bytes_max)
+                                                                  : value_null());
 }
 
 static bool encoding_number(struct call *call, const struct value *args, struct value *out)
 {
-    return give(out, value_int(bytes_equal_nocase(value_view(args[0]), "utf8") ? ENCODING_UTF8 : -1));
+    const char *name = arena_string(call->context->arena, value_view(args[0]));
+    for (size_t i = 0; i < ARRAY_COUNT(encodings); i++)
+        if (strcasecmp(name, encodings[i].name) == 0) return give(out, value_int((int64_t)i));
+    return give(out,
+                value_int(strcasecmp(name, "utf-8") == 0 || strcasecmp(name, "unicode") == 0 ? ENCODING_UTF8 : -1));
 }
 
 static bool database_encoding(struct call *call, const struct value *args, struct value *out)
@@ -365,16 +394,13 @@ static bool estimated_rows(struct call *call, const struct value *args, struct v
     return give(out, value_int(is_table ? (int64_t)table_statistics(call->context->txn, table).rows : 0));
 }
 
-/* A session sees the schema of its own database only, so the size of another is NULL. */
-static bool database_size(struct call *call, const struct value *args, struct value *out)
+int64_t system_database_size(struct sql_txn *txn)
 {
-    struct sql_txn *txn = call->context->txn;
-    if (!bytes_equal(value_view(args[0]), bytes_str(sql_txn_database(txn)))) return give(out, value_null());
     size_t count;
     const struct relation *const *objects = schema_objects(&txn->names, &count);
-    *out = value_int(0);
-    for (size_t i = 0; i < count; i++) out->i += estimated_size(txn, objects[i], SIZE_OF_ROWS | SIZE_OF_INDEXES, NULL);
-    return true;
+    int64_t size = 0;
+    for (size_t i = 0; i < count; i++) size += estimated_size(txn, objects[i], SIZE_OF_ROWS | SIZE_OF_INDEXES, NULL);
+    return size;
 }
 
 static bool own_temporary_schema(struct call *call, const struct value *args, struct value *out)
@@ -393,19 +419,31 @@ static bool is_other_temporary_schema(struct call *call, const struct value *arg
 static const struct function_column option_columns[] = {{"option_name", TYPE_TEXT}, {"option_value", TYPE_TEXT}, {0}};
 static const struct function_column expanded_columns[] = {{"x", TYPE_ANYELEMENT}, {"n", TYPE_INT4}, {0}};
 
-/* Only the properties of order. An INCLUDE column has none. */
-static bool index_column_has_property(struct call *call, const struct value *args, struct value *out)
+static bool collation_is_visible(struct call *call, const struct value *args, struct value *out)
 {
-    static const char *const properties[] = {"asc", "desc", "nulls_first", "nulls_last"};
-    const struct relation *table;
-    const struct index *index = schema_index(&call->context->txn->names, (uint32_t)args[0].i, &table);
-    if (index == NULL || args[1].i < 1 || (size_t)args[1].i > index->key_count) return give(out, value_null());
-    const struct index_key *key = &index->keys[args[1].i - 1];
-    const bool held[] = {!key->descending, key->descending, key->nulls_first, !key->nulls_first};
-    for (size_t i = 0; i < ARRAY_COUNT(properties); i++)
-        if (bytes_equal(value_view(args[2]), bytes_str(properties[i])))
-            return give(out, value_bool(index->method == INDEX_BTREE && held[i]));
-    return sql_unsupported(call->context->error, "this property of an index column");
+    struct sql_names *names = &call->context->txn->names;
+    const struct relation *object = schema_object(names, oid_of(args[0]));
+    return give(out, value_bool(object == NULL || object->kind != OBJECT_COLLATION ||
+                                collation_find(names, NULL, object->name) == object->oid));
+}
+
+/* For the kinds of object that are all in pg_catalog. */
+static bool built_in_is_visible(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, args[0].i != 0 && args[0].i < OID_FIRST_USER ? value_bool(true) : value_null());
+}
+
+static bool sequence_last_value(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    const struct relation *sequence = schema_object(&context->txn->names, oid_of(args[0]));
+    struct sequence_position at;
+    if (sequence == NULL || sequence->kind != OBJECT_SEQUENCE)
+        return sql_fail(context->error, "42809", "\"%s\" is not a sequence",
+                        value_describe(context, TYPE_REGCLASS, args[0]));
+    return privileges_check_sequence(context->txn, sequence, MAY_READ, context->error) &&
+           sequence_position(context->txn, sequence, &at, context->error) &&
+           give(out, at.called ? value_int(at.last_value) : value_null());
 }
 
 const struct function system_functions[] = {
@@ -449,12 +487,12 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_function_is_visible", function_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_operator_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
                  .variant = true),
-    SQL_FUNCTION("pg_opclass_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_opfamily_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_opclass_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_opfamily_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_conversion_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_statistics_obj_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_collation_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
-                 .variant = true),
+    SQL_FUNCTION("pg_collation_is_visible", collation_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regclass", to_object, TYPE_REGCLASS, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regtype", to_object, TYPE_REGTYPE, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regnamespace", to_object, TYPE_REGNAMESPACE, (TYPE_TEXT),
@@ -485,8 +523,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_char_to_encoding", encoding_number, TYPE_INT4, (TYPE_NAME), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("getdatabaseencoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_client_encoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_last_wal_receive_lsn", no_such_object, TYPE_TEXT, (TYPE_NONE), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_last_wal_replay_lsn", no_such_object, TYPE_TEXT, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_last_wal_receive_lsn", no_such_object, TYPE_PG_LSN, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_last_wal_replay_lsn", no_such_object, TYPE_PG_LSN, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_last_xact_replay_timestamp", no_such_object, TYPE_TIMESTAMPTZ, (TYPE_NONE),
                  .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_is_in_recovery", constant_answer, TYPE_BOOL, (TYPE_NONE), .flags = FUNCTION_STABLE,
@@ -503,14 +541,12 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS | SIZE_OF_INDEXES),
     SQL_FUNCTION("pg_stat_get_live_tuples", estimated_rows, TYPE_INT8, (TYPE_OID),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
-    SQL_FUNCTION("pg_database_size", database_size, TYPE_INT8, (TYPE_NAME),
-                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_my_temp_schema", own_temporary_schema, TYPE_OID, (TYPE_NONE),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_is_other_temp_schema", is_other_temporary_schema, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_function_sqlbody", get_function_body, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_ts_config_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_ts_config_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT, TYPE_JSONB),
@@ -569,5 +605,28 @@ const struct function system_functions[] = {
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_columns),
     SQL_SET("cairn.collection_size", collection_size_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_size_columns),
+    {0},
+};
+
+/* Those that came with FEATURE_CATALOG_FUNCTIONS. */
+const struct function added_system_functions[] = {
+    SQL_FUNCTION("pg_sequence_last_value", sequence_last_value, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_partition_constraintdef", partition_condition, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regcollation", to_object, TYPE_REGCOLLATION, (TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regoper", to_object, TYPE_REGOPER, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regoperator", to_object, TYPE_REGOPERATOR, (TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_encoding_max_length", encoding_width, TYPE_INT4, (TYPE_INT4)),
+    SQL_FUNCTION("pg_index_has_property", index_has_property, TYPE_BOOL, (TYPE_REGCLASS, TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_indexam_has_property", index_method_has_property, TYPE_BOOL, (TYPE_OID, TYPE_TEXT),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_stat_get_last_analyze_time", sample_time, TYPE_TIMESTAMPTZ, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_stat_get_mod_since_analyze", changes_since_sample, TYPE_INT8, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     {0},
 };

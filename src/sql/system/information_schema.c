@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 
-#include "scalar/value/numeric.h"
 #include "sql/bind/updatable.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/row_security.h"
@@ -10,6 +9,7 @@
 #include "sql/catalog/view_triggers.h"
 #include "sql/system/collation_catalogs.h"
 #include "sql/system/system_internal.h"
+#include "sql/system/type_measures.h"
 
 static const char *yes_or_no(bool yes) { return yes ? "YES" : "NO"; }
 
@@ -107,30 +107,6 @@ bool standard_views_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
-static void set_precision(struct system_scan *scan, uint32_t type, int32_t modifier)
-{
-    if (type_is_integer(type)) {
-        row_int(scan, "numeric_precision", type_length(type) * 8);
-        row_int(scan, "numeric_precision_radix", 2);
-        row_int(scan, "numeric_scale", 0);
-    } else if (type_is_float(type)) {
-        row_int(scan, "numeric_precision", type == TYPE_FLOAT4 ? 24 : 53);
-        row_int(scan, "numeric_precision_radix", 2);
-    } else if (type == TYPE_NUMERIC) {
-        row_int(scan, "numeric_precision_radix", 10);
-        if (modifier < 0) return;
-        row_int(scan, "numeric_precision", numeric_modifier_precision(modifier));
-        row_int(scan, "numeric_scale", numeric_modifier_scale(modifier));
-    } else if (type == TYPE_TEXT || type == TYPE_VARCHAR || type == TYPE_BPCHAR) {
-        if (modifier >= 0) row_int(scan, "character_maximum_length", modifier - 4);
-        row_int(scan, "character_octet_length", modifier >= 0 ? (modifier - 4) * 4 : 1 << 30);
-    } else if (type_category(type) == 'V') {
-        if (modifier >= 0) row_int(scan, "character_maximum_length", modifier);
-    } else if (type_category(type) == 'D' || type == TYPE_INTERVAL) {
-        row_int(scan, "datetime_precision", type == TYPE_DATE ? 0 : (modifier & 0xffff) > 6 ? 6 : modifier & 0xffff);
-    }
-}
-
 static void set_identity_column(struct system_scan *scan, const struct column *column)
 {
     const struct relation *sequence = column->identity != 0 ? default_sequence(&scan->context, column) : NULL;
@@ -164,7 +140,7 @@ static void add_column(struct system_scan *scan, const struct relation *table, c
              type_is_array(type)    ? "ARRAY"
              : shown >= TYPE_CITEXT ? "USER-DEFINED"
                                     : type_format(&scan->context, type, -1));
-    set_precision(scan, shown, modifier_declared(modifier));
+    row_type_measures(scan, shown, modifier_declared(modifier));
     SET_IDENTITY(scan, "udt", type_namespace, type_name(&scan->context, shown));
     if (domain != NULL) SET_IDENTITY(scan, "domain", domain->namespace_oid, domain->name);
     set_number_as_text(scan, "dtd_identifier", column->number);
@@ -194,7 +170,7 @@ bool standard_sequences_rows(struct system_scan *scan)
         row_begin(scan);
         SET_IDENTITY(scan, "sequence", object->namespace_oid, object->name);
         row_text(scan, "data_type", type_format(&scan->context, sequence->type, -1));
-        set_precision(scan, sequence->type, -1);
+        row_type_measures(scan, sequence->type, -1);
         set_number_as_text(scan, "start_value", sequence->start);
         set_number_as_text(scan, "minimum_value", sequence->min);
         set_number_as_text(scan, "maximum_value", sequence->max);
@@ -337,5 +313,8 @@ bool standard_referential_constraints_rows(struct system_scan *scan) { return ea
 bool standard_constraint_column_usage_rows(struct system_scan *scan) { return each_constraint(scan, add_used_columns); }
 bool standard_check_constraints_rows(struct system_scan *scan)
 {
+    for (size_t o = 0; o < scan->object_count; o++)
+        for (size_t i = 0; scan->objects[o]->kind == OBJECT_DOMAIN && i < scan->objects[o]->constraint_count; i++)
+            add_check(scan, scan->objects[o], &scan->objects[o]->constraints[i]);
     return each_constraint(scan, add_check) && each_not_null(scan, true);
 }

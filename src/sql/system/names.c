@@ -160,7 +160,9 @@ static bool find_procedure(struct sql_context *context, struct bytes text, uint3
         if (!quoted && text.p[at] == '(' && depth++ == 0) start = (open = at) + 1;
         if (quoted || depth == 0 || !(text.p[at] == ')' ? --depth == 0 : text.p[at] == ',' && depth == 1)) continue;
         if (count == FUNCTION_ARGUMENTS_MAX) return sql_fail(context->error, "54023", "too many arguments");
-        if (at > start && !parse_type(context, bytes_of(text.p + start, at - start), &types[count++])) return false;
+        bool is_none = bytes_equal_nocase(text_trim(bytes_of(text.p + start, at - start)), "none"); /* of an operator */
+        if (at > start && !is_none && !parse_type(context, bytes_of(text.p + start, at - start), &types[count++]))
+            return false;
         start = at + 1;
     }
     if (start == 0 || depth > 0)
@@ -175,11 +177,33 @@ static bool find_procedure(struct sql_context *context, struct bytes text, uint3
     return *out != 0 || sql_fail(context->error, "42883", "function \"%.*s\" does not exist", SHOWN(text));
 }
 
+static bool check_operator(struct sql_context *context, struct bytes text, const struct function *found)
+{
+    return (found != NULL && found->kind == FUNCTION_OPERATOR) ||
+           sql_fail(context->error, "42883", "operator does not exist: %.*s", SHOWN(text));
+}
+
+static bool find_operator(struct sql_context *context, const char *name, uint32_t *out)
+{
+    const struct function *f, *found = NULL;
+    for (size_t number = 0; (f = function_at(number)) != NULL; number++) {
+        if (f->kind != FUNCTION_OPERATOR || (f->flags & FUNCTION_HIDDEN) != 0 || strcmp(f->name, name) != 0 ||
+            !function_exists(context, f))
+            continue;
+        if (found != NULL) return sql_fail(context->error, "42725", "more than one operator named %s", name);
+        found = f;
+    }
+    *out = built_in_oid(found);
+    return check_operator(context, bytes_str(name), found);
+}
+
 bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes text, uint32_t *out)
 {
     const char *namespace_name, *name;
     if (type == TYPE_REGTYPE) return parse_type(context, text, out);
     if (type == TYPE_REGPROCEDURE) return find_procedure(context, text, out);
+    if (type == TYPE_REGOPERATOR)
+        return find_procedure(context, text, out) && check_operator(context, text, built_in_by_oid(*out));
     if (!split_name(context, text, &namespace_name, &name)) return false;
     if (namespace_name != NULL && (type == TYPE_REGNAMESPACE || type == TYPE_REGROLE))
         return sql_fail(context->error, "42602", "invalid name syntax");
@@ -201,6 +225,7 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
     case TYPE_REGROLE:
         *out = role_oid(context, name);
         return *out != 0 || sql_fail(context->error, "42704", "role \"%s\" does not exist", name);
+    case TYPE_REGOPER: return check_namespace(context, namespace_name) && find_operator(context, name, out);
     case TYPE_REGPROC:
         return check_namespace(context, namespace_name) &&
                routine_oid_of(context, namespace_name, name, NULL, 0, out) &&
@@ -243,8 +268,9 @@ const char *system_object_name(struct sql_context *context, uint32_t type, uint3
     if (routine_by_oid(context, oid) != NULL)
         return routine_oid_name(context, routine_by_oid(context, oid), type == TYPE_REGPROCEDURE);
     const struct function *function = built_in_by_oid(oid);
-    if (function == NULL || type != TYPE_REGPROCEDURE) return function != NULL ? function->name : NULL;
-    const char *list = "";
+    if (function == NULL || (type != TYPE_REGPROCEDURE && type != TYPE_REGOPERATOR))
+        return function != NULL ? function->name : NULL;
+    const char *list = type == TYPE_REGOPERATOR && function_parameter_count(function) == 1 ? "NONE," : "";
     for (size_t i = 0; i < function_parameter_count(function); i++)
         list = arena_printf(context->arena, "%s%s%s", list, i > 0 ? "," : "",
                             type_format(context, function->parameters[i], -1));

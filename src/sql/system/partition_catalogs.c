@@ -5,6 +5,9 @@
 #include "scalar/value/array.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/routing.h"
+#include "sql/system/class_catalogs.h"
+#include "sql/system/collation_catalogs.h"
+#include "sql/system/partition_conditions.h"
 #include "sql/system/system_internal.h"
 
 static void add_inheritance(struct system_scan *scan, uint32_t oid, uint32_t parent_oid)
@@ -30,6 +33,24 @@ bool pg_inherits_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+static void row_partition_keys(struct system_scan *scan, const struct relation *table)
+{
+    struct value classes[INDEX_KEYS_MAX], collations[INDEX_KEYS_MAX];
+    const char *expressions = NULL;
+    for (size_t i = 0; i < table->partitioning->key_count; i++) {
+        struct index_key key = partition_key_as_index_key(table, i);
+        classes[i] = value_int(
+            default_class_oid(scan, table->partitioning->strategy == BY_HASH ? INDEX_HASH : INDEX_BTREE, key.type));
+        collations[i] = value_int(key_collation(table, &key));
+        if (key.column >= 0) continue;
+        const char *text = expression_definition(&scan->context, key.expression_sql);
+        expressions = expressions == NULL ? text : arena_printf(scan->context.arena, "%s, %s", expressions, text);
+    }
+    row_array(scan, "partclass", classes, table->partitioning->key_count);
+    row_array(scan, "partcollation", collations, table->partitioning->key_count);
+    row_text(scan, "partexprs", expressions);
+}
+
 bool pg_partitioned_table_rows(struct system_scan *scan)
 {
     for (size_t o = 0; o < scan->object_count; o++) {
@@ -45,6 +66,7 @@ bool pg_partitioned_table_rows(struct system_scan *scan)
         for (size_t i = 0; i < partition_count(table); i++)
             if (partition_at(&scan->txn->names, table, i)->partitioning->bound.is_default)
                 row_int(scan, "partdefid", table->partitioning->partitions[i]);
+        row_partition_keys(scan, table);
         row_array(scan, "partattrs", numbers, table->partitioning->key_count);
         row_end(scan);
     }
@@ -56,14 +78,6 @@ static const struct relation *table_argument(struct call *call, struct value oid
     return schema_object(&call->context->txn->names, (uint32_t)oid.i);
 }
 
-static const char *key_text(struct sql_context *context, const struct relation *table, size_t index)
-{
-    struct index_key key = {partition_key_column(table, index)};
-    if (table->partitioning->key_numbers[index] == 0)
-        key = (struct index_key){-1, table->partitioning->expressions[index].sql};
-    return index_key_definition(context, table, &key, false);
-}
-
 static bool key_definition(struct call *call, const struct value *args, struct value *out)
 {
     const struct relation *table = table_argument(call, args[0]);
@@ -71,7 +85,7 @@ static bool key_definition(struct call *call, const struct value *args, struct v
     enum partition_strategy strategy = table->partitioning->strategy;
     const char *text = strategy == BY_HASH ? "HASH (" : strategy == BY_LIST ? "LIST (" : "RANGE (";
     for (size_t i = 0; i < table->partitioning->key_count; i++)
-        text = arena_printf(call->context->arena, "%s%s%s", text, key_text(call->context, table, i),
+        text = arena_printf(call->context->arena, "%s%s%s", text, partition_key_text(call->context, table, i),
                             i + 1 < table->partitioning->key_count ? ", " : ")");
     return give(out, value_string(text));
 }

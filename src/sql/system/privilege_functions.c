@@ -252,6 +252,11 @@ static bool has_privilege(struct call *call, const struct value *args, struct va
 
 /* ---- aclitem, which is kept as its text: grantee=letters/grantor ---- */
 
+static const char acl_letters[] = "arwdDxtXUCTcsA";
+static const char *const acl_names[] = {"INSERT",     "SELECT",  "UPDATE",  "DELETE",      "TRUNCATE",
+                                        "REFERENCES", "TRIGGER", "EXECUTE", "USAGE",       "CREATE",
+                                        "TEMPORARY",  "CONNECT", "SET",     "ALTER SYSTEM"};
+
 static bool default_privileges(struct call *call, const struct value *args, struct value *out)
 {
     struct arena *arena = call->context->arena;
@@ -262,13 +267,17 @@ static bool default_privileges(struct call *call, const struct value *args, stru
                           : kind == 'L' ? "rw"
                           : kind == 'd' ? "CTc"
                           : kind == 'f' ? "X"
+                          : kind == 'L' ? "rw"
+                          : kind == 't' ? "C"
+                          : kind == 'p' ? "sA"
                                         : "U";
     const char *owner = role_name(call->context, (uint32_t)args[1].i);
     struct value items[2];
     size_t count = 0;
     if (kind != 'c' && owner != NULL) {
         owner = role_name_in_acl(arena, owner);
-        if (kind == 'f' || kind == 'T') items[count++] = value_string(arena_printf(arena, "=%s/%s", letters, owner));
+        if (kind == 'f' || kind == 'T' || kind == 'l')
+            items[count++] = value_string(arena_printf(arena, "=%s/%s", letters, owner));
         items[count++] = value_string(arena_printf(arena, "%s=%s/%s", owner, letters, owner));
     }
     return array_make(call->context, TYPE_ACLITEM, items, count, out);
@@ -282,25 +291,80 @@ static struct value acl_role(struct sql_context *context, char *name)
 
 static bool explode(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
-    static const char letters[] = "arwdDxtXUCTcs";
-    static const char *const names[] = {"INSERT",  "SELECT", "UPDATE", "DELETE",    "TRUNCATE", "REFERENCES", "TRIGGER",
-                                        "EXECUTE", "USAGE",  "CREATE", "TEMPORARY", "CONNECT",  "SET"};
-    for (size_t at; (at = (size_t)state->position++) / ARRAY_COUNT(names) < array_count(args[0]);) {
-        struct value item = array_at(args[0], at / ARRAY_COUNT(names));
+    for (size_t at; (at = (size_t)state->position++) / ARRAY_COUNT(acl_names) < array_count(args[0]);) {
+        struct value item = array_at(args[0], at / ARRAY_COUNT(acl_names));
         if (!sql_keep_going(call->context)) return false;
         if (item.null || item.n > 4 * NAME_BYTES_MAX) continue;
         char text[4 * NAME_BYTES_MAX + 1], *rest = text;
         snprintf(text, sizeof text, "%.*s", (int)item.n, (const char *)item.p);
         char *grantee = strsep(&rest, "="), *granted = strsep(&rest, "/");
-        const char *letter = rest != NULL ? strchr(granted, letters[at % ARRAY_COUNT(names)]) : NULL;
+        const char *letter = rest != NULL ? strchr(granted, acl_letters[at % ARRAY_COUNT(acl_names)]) : NULL;
         if (letter == NULL) continue;
         row[0] = acl_role(call->context, rest);
         row[1] = acl_role(call->context, grantee);
-        row[2] = value_string(names[at % ARRAY_COUNT(names)]);
+        row[2] = value_string(acl_names[at % ARRAY_COUNT(acl_names)]);
         row[3] = value_bool(letter[1] == '*');
         return true;
     }
     return end_of_set(state);
+}
+
+static const char *role_in_item(struct sql_context *context, struct value oid)
+{
+    const char *name = oid.i != 0 ? role_name(context, (uint32_t)oid.i) : "";
+    return name != NULL ? role_name_in_acl(context->arena, name) : arena_printf(context->arena, "%u", (uint32_t)oid.i);
+}
+
+static bool make_item(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    struct bytes name = bytes_equal_nocase(value_view(args[2]), "temp") ? BYTES_LIT("temporary") : value_view(args[2]);
+    for (size_t i = 0; i < ARRAY_COUNT(acl_names); i++)
+        if (name.n == strlen(acl_names[i]) && strncasecmp((const char *)name.p, acl_names[i], name.n) == 0)
+            return give(out, value_string(arena_printf(context->arena, "%s=%c%s/%s", role_in_item(context, args[0]),
+                                                       acl_letters[i], args[3].i != 0 ? "*" : "",
+                                                       role_in_item(context, args[1]))));
+    return sql_fail(context->error, "22023", "unrecognized privilege type: \"%.*s\"", SHOWN(name));
+}
+
+struct acl_item {
+    struct bytes grantee, grantor;
+    unsigned rights; /* two bits for each letter: the privilege and its grant option */
+};
+
+static struct acl_item item_of(struct value value)
+{
+    struct bytes text = value_view(value);
+    size_t at = 0;
+    while (at < text.n && text.p[at] != '=') at++;
+    struct acl_item item = {bytes_of(text.p, at)};
+    for (; at < text.n && text.p[at] != '/'; at++) {
+        const char *letter = strchr(acl_letters, text.p[at]);
+        if (letter != NULL)
+            item.rights |= (at + 1 < text.n && text.p[at + 1] == '*' ? 3u : 1u) << 2 * (letter - acl_letters);
+    }
+    item.grantor = text_from(text, at);
+    return item;
+}
+
+static bool item_includes(struct acl_item a, struct acl_item b)
+{
+    return bytes_equal(a.grantee, b.grantee) && bytes_equal(a.grantor, b.grantor) && (b.rights & ~a.rights) == 0;
+}
+
+static bool items_equal(struct call *call, const struct value *args, struct value *out)
+{
+    struct acl_item left = item_of(args[0]), right = item_of(args[1]);
+    return give(out, value_bool(item_includes(left, right) && left.rights == right.rights));
+}
+
+static bool list_includes(struct call *call, const struct value *args, struct value *out)
+{
+    struct acl_item wanted = item_of(args[1]);
+    bool found = false;
+    for (size_t i = 0; !found && i < array_count(args[0]); i++)
+        found = item_includes(item_of(array_at(args[0], i)), wanted);
+    return give(out, value_bool(found));
 }
 
 static const struct function_column exploded_columns[] = {
@@ -335,5 +399,13 @@ const struct function privilege_functions[] = {
     FOR_ANY_USER("pg_has_role", OF_ROLE, TYPE_OID),
     SQL_FUNCTION("acldefault", default_privileges, TYPE_ACLITEM_ARRAY, (TYPE_CHAR, TYPE_OID), .flags = STABLE),
     SQL_SET("aclexplode", explode, TYPE_RECORD, (TYPE_ACLITEM_ARRAY), .flags = STABLE, .columns = exploded_columns),
+    {0},
+};
+
+/* Those that came with FEATURE_CATALOG_FUNCTIONS. */
+const struct function acl_functions[] = {
+    SQL_FUNCTION("makeaclitem", make_item, TYPE_ACLITEM, (TYPE_OID, TYPE_OID, TYPE_TEXT, TYPE_BOOL), .flags = STABLE),
+    SQL_OPERATOR("=", items_equal, TYPE_BOOL, (TYPE_ACLITEM, TYPE_ACLITEM)),
+    SQL_OPERATOR("@>", list_includes, TYPE_BOOL, (TYPE_ACLITEM_ARRAY, TYPE_ACLITEM)),
     {0},
 };

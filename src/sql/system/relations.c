@@ -271,6 +271,9 @@ static struct column pg_settings_columns[] = {
 static struct column pg_timezone_names_columns[] = {NULLABLE(1, name, TEXT), NULLABLE(2, abbrev, TEXT),
                                                     NULLABLE(3, utc_offset, INTERVAL), NULLABLE(4, is_dst, BOOL)};
 
+static struct column pg_timezone_abbrevs_columns[] = {NULLABLE(1, abbrev, TEXT), NULLABLE(2, utc_offset, INTERVAL),
+                                                      NULLABLE(3, is_dst, BOOL)};
+
 static struct column pg_tables_columns[] = {NULLABLE(1, schemaname, NAME),  NULLABLE(2, tablename, NAME),
                                             NULLABLE(3, tableowner, NAME),  NULLABLE(4, tablespace, NAME),
                                             NULLABLE(5, hasindexes, BOOL),  NULLABLE(6, hasrules, BOOL),
@@ -467,7 +470,7 @@ static struct column pg_statistic_ext_columns[] = {REQUIRED(1, oid, OID),
 
 static struct column pg_subscription_columns[] = {REQUIRED(1, oid, OID),
                                                   REQUIRED(2, subdbid, OID),
-                                                  REQUIRED(3, subskiplsn, TEXT),
+                                                  REQUIRED(3, subskiplsn, PG_LSN),
                                                   REQUIRED(4, subname, NAME),
                                                   REQUIRED(5, subowner, OID),
                                                   REQUIRED(6, subenabled, BOOL),
@@ -481,16 +484,16 @@ static struct column pg_subscription_columns[] = {REQUIRED(1, oid, OID),
                                                   REQUIRED(14, subpublications, TEXT_ARRAY)};
 
 static struct column pg_subscription_rel_columns[] = {NULLABLE(1, srsubid, OID), NULLABLE(2, srrelid, OID),
-                                                      NULLABLE(3, srsubstate, CHAR), NULLABLE(4, srsublsn, TEXT)};
+                                                      NULLABLE(3, srsubstate, CHAR), NULLABLE(4, srsublsn, PG_LSN)};
 
 static struct column pg_stat_subscription_columns[] = {NULLABLE(1, subid, OID),
                                                        NULLABLE(2, subname, NAME),
                                                        NULLABLE(3, pid, INT4),
                                                        NULLABLE(4, relid, OID),
-                                                       NULLABLE(5, received_lsn, TEXT),
+                                                       NULLABLE(5, received_lsn, PG_LSN),
                                                        NULLABLE(6, last_msg_send_time, TIMESTAMPTZ),
                                                        NULLABLE(7, last_msg_receipt_time, TIMESTAMPTZ),
-                                                       NULLABLE(8, latest_end_lsn, TEXT),
+                                                       NULLABLE(8, latest_end_lsn, PG_LSN),
                                                        NULLABLE(9, latest_end_time, TIMESTAMPTZ)};
 
 static struct column pg_stat_subscription_stats_columns[] = {

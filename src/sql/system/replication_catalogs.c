@@ -115,16 +115,20 @@ bool relation_is_publishable(struct call *call, const struct value *args, struct
 
 /* ---- slots ---- */
 
-const struct function_column replication_slot_columns[] = {
-    {"slot_name", TYPE_NAME},           {"datoid", TYPE_OID},      {"temporary", TYPE_BOOL},     {"active", TYPE_BOOL},
-    {"confirmed_flush_lsn", TYPE_TEXT}, {"wal_status", TYPE_TEXT}, {"safe_wal_size", TYPE_INT8}, {0}};
+const struct function_column replication_slot_columns[] = {{"slot_name", TYPE_NAME},
+                                                           {"datoid", TYPE_OID},
+                                                           {"temporary", TYPE_BOOL},
+                                                           {"active", TYPE_BOOL},
+                                                           {"confirmed_flush_lsn", TYPE_PG_LSN},
+                                                           {"wal_status", TYPE_TEXT},
+                                                           {"safe_wal_size", TYPE_INT8},
+                                                           {0}};
 
 bool replication_slots_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
     struct sql_txn *txn = call->context->txn;
     struct data *data = data_of(txn->side);
     struct catalog_hold hold;
-    struct lsn_text lsn;
     const char *table = NULL;
     size_t at = (size_t)state->position;
     bool in_use;
@@ -140,7 +144,7 @@ bool replication_slots_next(struct call *call, const struct value *args, struct 
     if (!sql_txn_ok(txn, slot_is_in_use(data, &hold, &in_use, &txn->data_error), call->context->error)) return false;
     row[2] = value_bool(slot_is_temporary(&hold));
     row[3] = value_bool(in_use);
-    row[4] = value_string(arena_strdup(call->context->arena, lsn_format(&lsn, lsn_after(hold.position))));
+    row[4] = lsn_value(call->context->arena, lsn_after(hold.position));
     row[5] = value_string(hold.state == HOLD_LOST ? "lost" : "reserved");
     row[6] = hold.state == HOLD_LOST ? value_null() : value_int((int64_t)data_hold_limit(data) - (int64_t)hold.bytes);
     return true;

@@ -391,6 +391,15 @@ static void row_role_settings(struct system_scan *scan, const char *column, stru
     if (count != 0) row_array(scan, column, items, count);
 }
 
+/* In this database: see slots_check_access. */
+static bool may_replicate(struct system_scan *scan, const struct shown_role *role)
+{
+    unsigned held = role->id == 0 ? 0
+                                  : policy_privileges(policy_of(scan->txn), role->id,
+                                                      (struct access_object){ON_DATABASE, sql_txn_database(scan->txn)});
+    return role->is_administrator || ((held & MAY_ADMINISTER) != 0 && (held & MAY_READ) != 0);
+}
+
 bool pg_roles_rows(struct system_scan *scan)
 {
     struct default_list settings;
@@ -404,7 +413,7 @@ bool pg_roles_rows(struct system_scan *scan)
         row_int(scan, "rolcreaterole", has_option(scan, role, ROLE_OPTION_CREATEROLE));
         row_int(scan, "rolcreatedb", has_option(scan, role, ROLE_OPTION_CREATEDB));
         row_int(scan, "rolcanlogin", role->can_log_in);
-        row_int(scan, "rolreplication", false);
+        row_int(scan, "rolreplication", may_replicate(scan, role));
         row_int(scan, "rolconnlimit",
                 defaults_connection_limit(settings, 0, &(struct stored_grant){role->id, role->name}));
         row_text(scan, "rolpassword", "********");
@@ -428,7 +437,7 @@ bool pg_user_rows(struct system_scan *scan)
         row_int(scan, "usesysid", role->oid);
         row_int(scan, "usecreatedb", has_option(scan, role, ROLE_OPTION_CREATEDB));
         row_int(scan, "usesuper", role->is_administrator);
-        row_int(scan, "userepl", false);
+        row_int(scan, "userepl", may_replicate(scan, role));
         row_int(scan, "usebypassrls", role->is_administrator || role->bypasses_row_security);
         row_text(scan, "passwd", "********");
         row_role_settings(scan, "useconfig", settings, role->name);

@@ -240,8 +240,6 @@ void add_routine_dependencies(struct system_scan *scan, const struct relation *o
     depend(scan, OID_PG_PROC, object->oid, OID_PG_PROC, routine->step_oid, 'n');
     depend(scan, OID_PG_PROC, object->oid, OID_PG_PROC, routine->final_oid, 'n');
     depend(scan, OID_PG_PROC, object->oid, OID_PG_TYPE, routine->state_type, 'n');
-    for (size_t i = 0; i < object->depends_on_count; i++)
-        depend(scan, OID_PG_PROC, object->oid, OID_PG_CLASS, object->depends_on[i], 'n');
     add_call_dependencies(scan, OID_PG_PROC, object->oid, object, object_statements(object));
     for (size_t i = 0; i < routine->parameter_count; i++) {
         const struct routine_parameter *parameter = &routine->parameters[i];
@@ -257,6 +255,17 @@ static const char *standard_type(struct system_scan *scan, uint32_t type)
     return type_is_array(type)       ? "ARRAY"
            : type >= TYPE_FIRST_USER ? "USER-DEFINED"
                                      : type_format(&scan->context, type, -1);
+}
+
+static void set_result_type(struct system_scan *scan, uint32_t type)
+{
+    uint32_t namespace_oid = OID_NAMESPACE_CATALOG;
+    const char *name;
+    if (type >= TYPE_CITEXT) type_identity(&scan->txn->names, type & ~1u, &namespace_oid, &name);
+    row_text(scan, "type_udt_catalog", sql_txn_database(scan->txn));
+    row_text(scan, "type_udt_schema", schema_namespace_name(&scan->txn->names, namespace_oid));
+    row_text(scan, "type_udt_name", type_name(&scan->context, type));
+    row_text(scan, "dtd_identifier", "0");
 }
 
 bool standard_routines_rows(struct system_scan *scan)
@@ -281,10 +290,14 @@ bool standard_routines_rows(struct system_scan *scan)
                  routine->is_procedure           ? NULL
                  : routine->result_relation != 0 ? "USER-DEFINED"
                                                  : standard_type(scan, routine->result));
-        row_text(scan, "type_udt_name", routine->is_procedure ? NULL : type_name(&scan->context, routine->result));
-        row_text(scan, "routine_body", routine->language == LANGUAGE_SQL ? "SQL" : "EXTERNAL");
-        row_text(scan, "routine_definition", routine->body);
-        row_text(scan, "external_language", routine->language == LANGUAGE_SQL ? "SQL" : "PLPGSQL");
+        if (!routine->is_procedure) set_result_type(scan, routine->result);
+        bool is_aggregate = routine->step_oid != 0, in_sql = routine->language == LANGUAGE_SQL && !is_aggregate;
+        row_text(scan, "routine_body", in_sql ? "SQL" : "EXTERNAL");
+        row_text(scan, "routine_definition", routine->body_resolved ? "" : routine->body);
+        row_text(scan, "external_language", is_aggregate ? "INTERNAL" : in_sql ? "SQL" : "PLPGSQL");
+        row_int(scan, "max_dynamic_result_sets", 0);
+        row_text(scan, "as_locator", "NO");
+        row_text(scan, "is_udt_dependent", "NO");
         row_text(scan, "parameter_style", "GENERAL");
         row_text(scan, "is_deterministic", routine->volatility == ROUTINE_IMMUTABLE ? "YES" : "NO");
         row_text(scan, "sql_data_access", "MODIFIES");

@@ -1,6 +1,7 @@
 /* scan.c - builds the rows of a system relation, column by column.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
+#include "sql/catalog/system_keys.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/lookup.h"
 
@@ -52,6 +53,11 @@ static size_t find_column(struct system_scan *scan, const char *name)
         scan->last_set = (scan->last_set + 1) % scan->column_count;
     }
     return scan->last_set;
+}
+
+bool row_wants(struct system_scan *scan, const char *column)
+{
+    return !scan->failed && virtual_rows_want(scan->rows, find_column(scan, column));
 }
 
 void row_set(struct system_scan *scan, const char *column, struct value value)

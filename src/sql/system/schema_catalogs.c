@@ -1,7 +1,7 @@
 /* schema_catalogs.c - the catalogs that describe a database's own objects: pg_class, pg_attribute and so on.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/func/support.h"
-#include "sql/bind/bind.h"
+#include "sql/bind/stored_calls.h"
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/links.h"
@@ -10,8 +10,11 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/txn.h"
+#include "sql/system/addresses.h"
 #include "sql/system/built_in_catalogs.h"
+#include "sql/system/class_catalogs.h"
 #include "sql/system/collation_catalogs.h"
+#include "sql/system/column_statistics.h"
 #include "sql/system/large_object_catalogs.h"
 #include "sql/system/lookup.h"
 #include "sql/system/policy_catalogs.h"
@@ -115,6 +118,15 @@ static size_t count_partition_indexes(struct system_scan *scan, const struct rel
     return count;
 }
 
+static void row_estimate(struct system_scan *scan, const struct relation *object)
+{
+    double rows = object->kind == OBJECT_SEQUENCE ? 1 : -1;
+    if (object->kind == OBJECT_TABLE && row_wants(scan, "reltuples") &&
+        !sampled_rows(&scan->context, object->oid, &rows))
+        scan->failed = true;
+    row_set(scan, "reltuples", value_float((float)rows));
+}
+
 bool pg_class_rows(struct system_scan *scan)
 {
     struct map grants = {0};
@@ -136,7 +148,9 @@ bool pg_class_rows(struct system_scan *scan)
         row_int(scan, "relrowsecurity", object->row_security);
         row_int(scan, "relforcerowsecurity", object->forces_row_security);
         row_view_options(scan, object);
-        row_int(scan, "relnatts", (int64_t)object->column_count);
+        row_int(scan, "relnatts", object->column_count != 0 ? object->columns[object->column_count - 1].number : 0);
+        row_int(scan, "relhasrules", has_rule(object));
+        row_estimate(scan, object);
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
         row_int(scan, "relhastriggers", object->trigger_count > 0 || is_in_foreign_key(scan, object));
         row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? table_identity_letter(object) : 'n');
@@ -164,6 +178,18 @@ bool pg_class_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+static void row_missing_value(struct system_scan *scan, const struct column *column)
+{
+    struct reader in = reader_of(column->missing);
+    struct value value, text;
+    if (!value_decode(scan->context.arena, column->type, &in, &value) || value.null) return;
+    row_int(scan, "atthasmissing", true);
+    if (!row_wants(scan, "attmissingval")) return;
+    if (value_cast(&scan->context, column->type, TYPE_TEXT, -1, CAST_EXPLICIT, value, &text))
+        row_array(scan, "attmissingval", &text, 1);
+    else scan->failed = true;
+}
+
 static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const struct column *column, int number,
                           bool dropped)
 {
@@ -172,7 +198,7 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     row_int(scan, "attrelid", relation_oid);
     row_text(scan, "attname", column->name);
     row_int(scan, "atttypid", dropped ? 0 : type_declared(column->type, column->typmod));
-    row_int(scan, "attstattarget", -1);
+    row_int(scan, "attstattarget", dropped ? 0 : -1);
     row_int(scan, "attlen", length);
     row_int(scan, "attnum", number);
     row_int(scan, "attndims", type_is_array(column->type));
@@ -191,20 +217,32 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     if (table != NULL) row_column_grants(scan, table, number);
     row_int(scan, "attislocal", !is_inherited);
     row_int(scan, "attinhcount", is_inherited);
+    if (column->missing.p != NULL) row_missing_value(scan, column);
     row_int(scan, "attcollation", column_collation(column));
     row_end(scan);
+}
+
+/* A call is named after its function. Stored text has every operator in parentheses. */
+static const char *expression_name(struct arena *arena, const char *sql)
+{
+    size_t length = strspn(sql, "abcdefghijklmnopqrstuvwxyz0123456789_.");
+    if (length == 0 || sql[length] != '(') return "expr";
+    const char *name = arena_string(arena, bytes_of(sql, length)), *dot = strrchr(name, '.');
+    return dot != NULL ? dot + 1 : name;
 }
 
 static void add_index_attributes(struct system_scan *scan, const struct relation *table, const struct index *index)
 {
     for (size_t i = 0; i < index->key_count + index->included_count; i++) {
         int position = i < index->key_count ? index->keys[i].column : index->included[i - index->key_count];
-        struct column column = {.name = "expr", .typmod = -1};
+        struct column column = {.typmod = -1};
         if (position < 0) column.type = index->keys[i].type;
         else
             column = (struct column){.name = table->columns[position].name,
                                      .type = table->columns[position].type,
                                      .typmod = table->columns[position].typmod};
+        if (position < 0) column.name = expression_name(scan->context.arena, index->keys[i].expression_sql);
+        if (i < index->key_count) column.collation = key_collation(table, &index->keys[i]);
         add_attribute(scan, index->oid, &column, (int)i + 1, false);
     }
 }
@@ -317,18 +355,33 @@ static void row_exclusion(struct system_scan *scan, const struct relation *table
 {
     const struct index *index = schema_index(&scan->txn->names, exclusion->index_oid, NULL);
     struct value numbers[INDEX_KEYS_MAX], operators[INDEX_KEYS_MAX];
-    struct sql_error ignored;
-    struct sql_context quiet = scan->context;
-    quiet.error = &ignored;
     for (size_t i = 0; i < index->key_count; i++) {
         const struct index_key *key = &index->keys[exclusion_key_of(exclusion, i)];
-        struct resolved_call call;
-        bool found = operator_resolve(&quiet, exclusion->operators[i], key->type, key->type, &call);
         numbers[i] = value_int(key->column >= 0 ? table->columns[key->column].number : 0);
-        operators[i] = value_int(found ? OID_FIRST_FUNCTION + (int64_t)function_number(call.function) : 0);
+        operators[i] = value_int(operator_oid(scan, exclusion->operators[i], key->type, key->type));
     }
     row_array(scan, "conkey", numbers, index->key_count);
     row_array(scan, "conexclop", operators, index->key_count);
+}
+
+/* The equalities of a foreign key: of the parent's columns and the child's, and of each side with itself. */
+static void row_equalities(struct system_scan *scan, const struct relation *table, const struct constraint *key)
+{
+    static const struct {
+        const char *column;
+        size_t left, right;
+    } lists[] = {{"conpfeqop", 0, 1}, {"conppeqop", 0, 0}, {"conffeqop", 1, 1}};
+    const struct relation *parent = schema_object(&scan->txn->names, key->parent_oid);
+    struct value *operators = ARENA_ARRAY(scan->context.arena, struct value, key->column_count);
+    for (size_t list = 0; parent != NULL && list < ARRAY_COUNT(lists); list++) {
+        if (!row_wants(scan, lists[list].column)) continue;
+        for (size_t i = 0; i < key->column_count; i++) {
+            uint32_t types[] = {parent->columns[relation_column_by_number(parent, key->parent_numbers[i])].type,
+                                table->columns[key->columns[i]].type};
+            operators[i] = value_int(operator_oid(scan, "=", types[lists[list].left], types[lists[list].right]));
+        }
+        row_array(scan, lists[list].column, operators, key->column_count);
+    }
 }
 
 static void add_constraint(struct system_scan *scan, const struct relation *table, const struct constraint *constraint)
@@ -359,6 +412,7 @@ static void add_constraint(struct system_scan *scan, const struct relation *tabl
     if (count > 0) row_array(scan, "conkey", numbers, count);
     for (size_t i = 0; i < count && foreign; i++) numbers[i].i = constraint->parent_numbers[i];
     if (foreign) row_array(scan, "confkey", numbers, count);
+    if (foreign) row_equalities(scan, table, constraint);
     size_t set_count = 0;
     for (size_t i = 0; i < count && constraint->set_columns != 0; i++)
         if ((constraint->set_columns >> i & 1) != 0)
@@ -415,55 +469,23 @@ bool pg_enum_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
-struct address {
-    uint32_t catalog, oid;
-    int column;
-};
-
-static struct address address_of(const struct relation *object)
+/* Of PostgreSQL's tree of the query, this has the part that tools read: the column of a table that each result comes from. */
+static void set_rule_action(struct system_scan *scan, const struct relation *view)
 {
-    bool is_type = object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_COMPOSITE;
-    return is_type ? (struct address){OID_PG_TYPE, object_type_oid(object)}
-                   : (struct address){OID_PG_CLASS, object->oid};
-}
-
-static void add_dependency(struct system_scan *scan, struct address from, struct address on, int kind)
-{
-    row_begin(scan);
-    row_int(scan, "classid", from.catalog);
-    row_int(scan, "objid", from.oid);
-    row_int(scan, "objsubid", from.column);
-    row_int(scan, "refclassid", on.catalog);
-    row_int(scan, "refobjid", on.oid);
-    row_int(scan, "refobjsubid", on.column);
-    row_char(scan, "deptype", kind);
-    row_end(scan);
-}
-
-static void add_constant_dependencies(struct system_scan *scan, struct address from, const char *sql)
-{
-    for (const struct relation *used; (used = next_constant_relation(&scan->context, &sql)) != NULL;)
-        add_dependency(scan, from, (struct address){OID_PG_CLASS, used->oid, 0}, 'n');
-}
-
-static void add_column_dependencies(struct system_scan *scan, const struct relation *table, const struct column *column,
-                                    uint32_t *next_default)
-{
-    struct address own = {OID_PG_CLASS, table->oid, column->number};
-    uint32_t type = type_declared(column->type, column->typmod);
-    if (type >= TYPE_CITEXT) add_dependency(scan, own, (struct address){OID_PG_TYPE, type, 0}, 'n');
-    if (default_definition(&scan->context, column) == NULL) return;
-    struct address default_value = {OID_PG_ATTRDEF, (*next_default)++, 0};
-    const struct relation *sequence = default_sequence(&scan->context, column);
-    add_dependency(scan, default_value, own, 'a');
-    add_call_dependencies(scan, OID_PG_ATTRDEF, default_value.oid, table, column->default_sql);
-    if (sequence != NULL) add_dependency(scan, default_value, (struct address){OID_PG_CLASS, sequence->oid, 0}, 'n');
-    else add_constant_dependencies(scan, default_value, column->default_sql);
-}
-
-static bool has_rule(const struct relation *object)
-{
-    return object->kind != OBJECT_VIRTUAL && object->kind != OBJECT_POLICY && object->view_sql != NULL;
+    struct arena scratch = {0};
+    struct buf tree = {0};
+    struct query_description query = stored_query_describe(&scan->context, view->view_sql, &scratch);
+    buf_printf(&tree, "({QUERY :commandType 1 :targetList %s", view->column_count != 0 ? "(" : "<>");
+    for (size_t i = 0; i < view->column_count; i++) {
+        struct query_column source = i < query.column_count ? query.columns[i] : (struct query_column){0};
+        buf_printf(&tree, "{TARGETENTRY :resno %zu :resorigtbl %u :resorigcol %d :resjunk false}%s", i + 1,
+                   source.relation_oid, source.column_number, i + 1 < view->column_count ? " " : ")");
+    }
+    buf_put_text(&tree, "})");
+    row_text(scan, "ev_action", arena_string(scan->context.arena, buf_view(&tree)));
+    buf_deinit(&tree);
+    arena_deinit(&scratch);
+    if (!sql_keep_going(&scan->context)) scan->failed = true;
 }
 
 /* In PostgreSQL, a view's query is its rule _RETURN. Here the rule has the oid of its view. */
@@ -478,83 +500,9 @@ bool pg_rewrite_rows(struct system_scan *scan)
         row_char(scan, "ev_type", '1');
         row_char(scan, "ev_enabled", 'O');
         row_int(scan, "is_instead", true);
+        row_text(scan, "ev_qual", "<>");
+        if (row_wants(scan, "ev_action")) set_rule_action(scan, scan->objects[o]);
         row_end(scan);
-    }
-    return !scan->failed;
-}
-
-/* By these, pg_dump refreshes materialized views in order, and defines a view after the primary key that it needs. */
-static void add_rule_dependencies(struct system_scan *scan, const struct relation *view)
-{
-    struct address rule = {OID_PG_REWRITE, view->oid, 0};
-    add_dependency(scan, rule, (struct address){OID_PG_CLASS, view->oid, 0}, 'i');
-    add_constant_dependencies(scan, rule, view->view_sql);
-    add_call_dependencies(scan, OID_PG_REWRITE, view->oid, view, view->view_sql);
-    for (size_t i = 0; i < view->depends_on_count; i++) {
-        const struct relation *used = schema_object(&scan->txn->names, view->depends_on[i]);
-        add_dependency(scan, rule, (struct address){OID_PG_CLASS, view->depends_on[i], 0}, 'n');
-        if (used == NULL || !bind_groups_by_key(&scan->context, view, used)) continue;
-        for (size_t k = 0; k < used->constraint_count; k++)
-            if (used->constraints[k].kind == CONSTRAINT_PRIMARY)
-                add_dependency(scan, rule, (struct address){OID_PG_CONSTRAINT, used->constraints[k].oid, 0}, 'n');
-    }
-}
-
-bool pg_depend_rows(struct system_scan *scan)
-{
-    uint32_t next_default = OID_FIRST_DEFAULT;
-    add_extension_dependencies(scan);
-    struct address extension = {OID_PG_EXTENSION, OID_CAIRN_EXTENSION, 0};
-    if (shows_own_schema(scan))
-        add_dependency(scan, (struct address){OID_PG_NAMESPACE, OID_NAMESPACE_CAIRN, 0}, extension, 'e');
-    for (const struct function *f = system_functions; f->name != NULL; f++)
-        if (strncmp(f->name, "cairn.", strlen("cairn.")) == 0 && shows_own_schema(scan))
-            add_dependency(scan, (struct address){OID_PG_PROC, OID_FIRST_FUNCTION + (uint32_t)function_number(f), 0},
-                           extension, 'e');
-    for (size_t o = 0; o < scan->object_count; o++) {
-        const struct relation *object = scan->objects[o];
-        if (object->namespace_oid == OID_NAMESPACE_CAIRN)
-            add_dependency(scan, (struct address){OID_PG_CLASS, object->oid, 0}, extension, 'e');
-        if (object->kind == OBJECT_EXTENSION)
-            add_dependency(scan, (struct address){OID_PG_EXTENSION, object->oid, 0},
-                           (struct address){OID_PG_NAMESPACE, object->depends_on[0], 0}, 'n');
-        if (object->kind == OBJECT_COLLATION || object->kind == OBJECT_PUBLICATION) continue;
-        for (size_t i = 0; object->kind == OBJECT_POLICY && i < object->depends_on_count; i++)
-            add_dependency(scan, (struct address){OID_PG_POLICY, object->oid, 0},
-                           (struct address){OID_PG_CLASS, object->depends_on[i], 0},
-                           object->depends_on[i] == object->namespace_oid ? 'a' : 'n');
-        if (object->kind == OBJECT_POLICY) continue;
-        add_routine_dependencies(scan, object);
-        if (object->kind == OBJECT_ROUTINE) {
-            add_constant_dependencies(scan, (struct address){OID_PG_PROC, object->oid, 0}, object_statements(object));
-            continue;
-        }
-        if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_EXTENSION)
-            continue;
-        struct address own = address_of(object);
-        const struct sequence *sequence = &object->sequence;
-        add_dependency(scan, own, (struct address){OID_PG_NAMESPACE, object->namespace_oid, 0}, 'n');
-        add_type_dependencies(scan, object);
-        if (object->kind == OBJECT_SEQUENCE && sequence->owner_oid != 0)
-            add_dependency(scan, own, (struct address){OID_PG_CLASS, sequence->owner_oid, sequence->owner_number},
-                           sequence->of_identity ? 'i' : 'a');
-        for (size_t i = 0; i < object->depends_on_count; i++)
-            add_dependency(scan, own, (struct address){OID_PG_CLASS, object->depends_on[i], 0}, 'n');
-        if (partition_parent_oid(object) != 0)
-            add_dependency(scan, own, (struct address){OID_PG_CLASS, partition_parent_oid(object), 0}, 'a');
-        if (has_rule(object)) add_rule_dependencies(scan, object);
-        for (size_t i = 0; object_has_columns(object) && i < object->column_count; i++)
-            add_column_dependencies(scan, object, &object->columns[i], &next_default);
-        for (size_t i = 0; i < object->constraint_count; i++) {
-            const struct constraint *constraint = &object->constraints[i];
-            struct address address = {OID_PG_CONSTRAINT, constraint->oid, 0},
-                           index = {OID_PG_CLASS, constraint->index_oid, 0};
-            add_dependency(scan, address, own, 'a');
-            add_constant_dependencies(scan, address, constraint->check_sql);
-            add_call_dependencies(scan, OID_PG_CONSTRAINT, constraint->oid, object, constraint->check_sql);
-            if (constraint->kind == CONSTRAINT_FOREIGN) add_dependency(scan, address, index, 'n');
-            else if (constraint->kind != CONSTRAINT_CHECK) add_dependency(scan, index, address, 'i');
-        }
     }
     return !scan->failed;
 }
@@ -615,7 +563,7 @@ bool pg_tables_rows(struct system_scan *scan)
         row_text(scan, "tableowner", role_name(&scan->context, relation_owner_oid(scan, object)));
         row_int(scan, "hasindexes", object->index_count > 0);
         row_int(scan, "hasrules", false);
-        row_int(scan, "hastriggers", scan->objects[o]->trigger_count > 0);
+        row_int(scan, "hastriggers", object->trigger_count > 0 || is_in_foreign_key(scan, object));
         row_int(scan, "rowsecurity", object->row_security);
         row_end(scan);
     }

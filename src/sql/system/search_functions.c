@@ -8,7 +8,6 @@
 #include "scalar/search/trigrams.h"
 #include "scalar/search/words.h"
 #include "sql/catalog/extensions.h"
-#include "sql/catalog/operator_classes.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/system_internal.h"
 
@@ -164,25 +163,6 @@ bool pg_ts_config_rows(struct system_scan *scan)
         row_int(scan, "cfgnamespace", OID_NAMESPACE_CATALOG);
         row_int(scan, "cfgowner", owner_oid(scan->txn, NULL));
         row_int(scan, "cfgparser", OID_DEFAULT_PARSER);
-        row_end(scan);
-    }
-    return !scan->failed;
-}
-
-/* Those of extensions are shown in pg_catalog too, so that pg_dump takes none for a user's. */
-bool pg_opclass_rows(struct system_scan *scan)
-{
-    struct index_class class;
-    for (size_t position = 0; index_class_next(scan->context.arena, &position, &class);) {
-        if (class.extension != NULL && extension_schema(&scan->txn->names, class.extension) == NULL) continue;
-        row_begin(scan);
-        row_int(scan, "oid", class.oid);
-        row_int(scan, "opcmethod", index_methods[class.method].oid);
-        row_text(scan, "opcname", class.name);
-        row_int(scan, "opcnamespace", OID_NAMESPACE_CATALOG);
-        row_int(scan, "opcowner", owner_oid(scan->txn, NULL));
-        row_int(scan, "opcintype", class.type);
-        row_int(scan, "opcdefault", class.is_default);
         row_end(scan);
     }
     return !scan->failed;

@@ -1,14 +1,11 @@
 /* server_catalogs.c - the catalogs that describe the server: its access methods, databases and settings.
  * SPDX-License-Identifier: Apache-2.0 */
-#include <inttypes.h>
-
 #include "scalar/value/datetime.h"
+#include "scalar/value/zone_abbreviations.h"
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/operator_classes.h"
-#include "sql/catalog/setting_sources.h"
-#include "sql/catalog/sql_settings.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/collation_catalogs.h"
 #include "sql/system/lookup.h"
@@ -63,46 +60,6 @@ bool pg_tablespace_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
-static void set_choices(struct system_scan *scan, const char *choices)
-{
-    struct value *words = NULL;
-    size_t count = 0;
-    for (char *rest = arena_strdup(scan->context.arena, choices); rest != NULL;) {
-        words = arena_grow(scan->context.arena, words, count, sizeof *words);
-        words[count++] = value_string(strsep(&rest, "|"));
-    }
-    row_array(scan, "enumvals", words, count);
-}
-
-bool pg_settings_rows(struct system_scan *scan)
-{
-    static const char *const contexts[] = {
-        [SETTING_OF_USERS] = "user", [SETTING_GRANTED] = "superuser", [SETTING_FIXED] = "internal"};
-    struct setting_description setting;
-    for (size_t i = 0; sql_settings_at(sql_txn_settings(scan->txn), i, &setting); i++) {
-        row_begin(scan);
-        row_text(scan, "name", setting.name);
-        struct arena *arena = scan->context.arena;
-        row_text(scan, "setting",
-                 setting.unit != NULL ? arena_printf(arena, "%" PRId64, setting.amount) : setting.value);
-        row_text(scan, "unit", setting.unit);
-        row_text(scan, "context", contexts[sql_settings_class(setting.name)]);
-        struct setting_origin origin = sql_settings_origin(sql_txn_settings(scan->txn), &setting, arena);
-        row_text(scan, "source", origin.source);
-        if (setting.choices != NULL) set_choices(scan, setting.choices);
-        if (setting.max != 0) {
-            row_text(scan, "min_val", arena_printf(arena, "%" PRId64, setting.min));
-            row_text(scan, "max_val", arena_printf(arena, "%" PRId64, setting.max));
-        }
-        row_text(scan, "vartype", setting.type);
-        row_text(scan, "boot_val", origin.boot_value);
-        row_text(scan, "reset_val", origin.reset_value);
-        row_int(scan, "pending_restart", false);
-        row_end(scan);
-    }
-    return !scan->failed;
-}
-
 bool pg_timezone_names_rows(struct system_scan *scan)
 {
     struct time_zone zone;
@@ -114,6 +71,23 @@ bool pg_timezone_names_rows(struct system_scan *scan)
         row_set(scan, "utc_offset",
                 interval_value(scan->context.arena, (struct interval){.time_us = state.offset_s * SECOND_US}));
         row_int(scan, "is_dst", state.daylight);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_timezone_abbrevs_rows(struct system_scan *scan)
+{
+    const struct zone_abbreviation *zone;
+    for (size_t i = 0; (zone = zone_abbreviation_at(i)) != NULL; i++) {
+        char *name = arena_strdup(scan->context.arena, zone->name);
+        for (char *c = name; *c != 0; c++) *c = (char)ascii_upper((uint8_t)*c);
+        row_begin(scan);
+        row_text(scan, "abbrev", name);
+        row_set(
+            scan, "utc_offset",
+            interval_value(scan->context.arena, (struct interval){.time_us = SECOND_US * 60 * zone->offset_minutes}));
+        row_int(scan, "is_dst", zone->daylight);
         row_end(scan);
     }
     return !scan->failed;

@@ -4,6 +4,16 @@
 #include "sql/system/views_internal.h"
 
 /* clang-format off */
+/* Every place where a type is declared. */
+#define TYPED_PLACES \
+    "(SELECT relnamespace, relname::text, CASE relkind WHEN 'c' THEN 'USER-DEFINED TYPE' ELSE 'TABLE' END, attnum, " \
+    "atttypid FROM pg_class c JOIN pg_attribute ON attrelid = c.oid WHERE NOT attisdropped AND (relkind = 'c' OR " \
+    "relkind IN ('r', 'v', 'p') AND has_table_privilege(c.oid, 'SELECT, INSERT, UPDATE, DELETE')) UNION ALL SELECT " \
+    "typnamespace, typname, 'DOMAIN', 1, typbasetype FROM pg_type WHERE typtype = 'd' UNION ALL SELECT " \
+    "pronamespace, proname || '_' || oid, 'ROUTINE', CASE WHEN n > 1 OR prokind <> 'p' THEN n - 1 END, type FROM " \
+    "pg_proc, unnest(prorettype || coalesce(proallargtypes, proargtypes::oid[])) WITH ORDINALITY a(type, n) WHERE " \
+    "oid > 16383) places(namespace, name, object_type, place, type)"
+
 static struct column pg_foreign_data_wrappers_columns[] = {
     C(1, oid, OID), C(2, fdwowner, OID), C(3, fdwoptions, TEXT_ARRAY), C(4, foreign_data_wrapper_catalog, NAME),
     C(5, foreign_data_wrapper_name, NAME), C(6, authorization_identifier, NAME),
@@ -52,15 +62,16 @@ static struct column attributes_columns[] = {
     C(26, scope_catalog, NAME), C(27, scope_schema, NAME), C(28, scope_name, NAME), C(29, maximum_cardinality, INT4),
     C(30, dtd_identifier, NAME), C(31, is_derived_reference_attribute, VARCHAR)};
 QUERY(12280, attributes, attributes_columns,
-    "SELECT current_database() udt_catalog, nspname udt_schema, relname udt_name, attname attribute_name, attnum "
-    "ordinal_position, 'YES' is_nullable, CASE WHEN t.typcategory = 'A' THEN 'ARRAY' WHEN t.typnamespace = 11 THEN "
-    "format_type(t.oid, NULL) ELSE 'USER-DEFINED' END data_type, CASE WHEN t.oid IN (1042, 1043) AND atttypmod > 0 "
-    "THEN atttypmod - 4 END character_maximum_length, CASE WHEN t.oid IN (20, 21, 23) THEN t.typlen * 8 WHEN t.oid = "
-    "1700 AND atttypmod > 0 THEN (atttypmod - 4) >> 16 END numeric_precision, CASE WHEN t.oid IN (20, 21, 23) THEN 0 "
-    "WHEN t.oid = 1700 AND atttypmod > 0 THEN (atttypmod - 4) & 65535 END numeric_scale, current_database() "
-    "attribute_udt_catalog, (SELECT nspname FROM pg_namespace WHERE oid = t.typnamespace) attribute_udt_schema, "
-    "t.typname attribute_udt_name, attnum dtd_identifier, 'NO' is_derived_reference_attribute FROM pg_class c JOIN "
-    "pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON t.oid = "
+    "SELECT current_database() udt_catalog, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace) udt_schema, "
+    "relname udt_name, attname attribute_name, attnum ordinal_position, 'YES' is_nullable, CASE WHEN t.typcategory "
+    "= 'A' THEN 'ARRAY' WHEN t.typnamespace = 11 THEN format_type(t.oid, NULL) ELSE 'USER-DEFINED' END data_type, "
+    "_pg_char_max_length(t.oid, atttypmod) character_maximum_length, _pg_char_octet_length(t.oid, atttypmod) "
+    "character_octet_length, _pg_numeric_precision(t.oid, atttypmod) numeric_precision, "
+    "_pg_numeric_precision_radix(t.oid, atttypmod) numeric_precision_radix, _pg_numeric_scale(t.oid, atttypmod) "
+    "numeric_scale, _pg_datetime_precision(t.oid, atttypmod) datetime_precision, _pg_interval_type(t.oid, "
+    "atttypmod) interval_type, current_database() attribute_udt_catalog, (SELECT nspname FROM pg_namespace WHERE "
+    "oid = typnamespace) attribute_udt_schema, typname attribute_udt_name, attnum dtd_identifier, 'NO' "
+    "is_derived_reference_attribute FROM pg_class c JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON t.oid = "
     "atttypid WHERE relkind = 'c' AND attnum > 0");
 
 static struct column character_sets_columns[] = {
@@ -74,7 +85,12 @@ QUERY(12281, character_sets, character_sets_columns,
 static struct column check_constraint_routine_usage_columns[] = {
     C(1, constraint_catalog, NAME), C(2, constraint_schema, NAME), C(3, constraint_name, NAME),
     C(4, specific_catalog, NAME), C(5, specific_schema, NAME), C(6, specific_name, NAME)};
-REFUSED(12282, check_constraint_routine_usage, check_constraint_routine_usage_columns);
+QUERY(12282, check_constraint_routine_usage, check_constraint_routine_usage_columns,
+    "SELECT DISTINCT current_database() constraint_catalog, (SELECT nspname FROM pg_namespace WHERE oid = "
+    "connamespace) constraint_schema, conname constraint_name, current_database() specific_catalog, (SELECT nspname "
+    "FROM pg_namespace WHERE oid = p.pronamespace) specific_schema, p.proname || '_' || p.oid specific_name FROM "
+    "pg_constraint k JOIN pg_depend ON classid = 2606 AND objid = k.oid JOIN pg_proc p ON refclassid = 1255 AND "
+    "p.oid = refobjid WHERE pg_has_role(p.proowner, 'USAGE')");
 
 static struct column collation_character_set_applicability_columns[] = {
     C(1, collation_catalog, NAME), C(2, collation_schema, NAME), C(3, collation_name, NAME),
@@ -92,7 +108,12 @@ QUERY(12284, collations, collations_columns,
 static struct column column_column_usage_columns[] = {
     C(1, table_catalog, NAME), C(2, table_schema, NAME), C(3, table_name, NAME), C(4, column_name, NAME),
     C(5, dependent_column, NAME)};
-REFUSED(12285, column_column_usage, column_column_usage_columns);
+QUERY(12285, column_column_usage, column_column_usage_columns,
+    "SELECT current_database() table_catalog, (SELECT nspname FROM pg_namespace WHERE oid = c.relnamespace) "
+    "table_schema, c.relname table_name, attname column_name, (SELECT attname FROM pg_attribute WHERE attrelid = "
+    "adrelid AND attnum = adnum) dependent_column FROM pg_attrdef d JOIN pg_depend ON classid = 2604 AND objid = "
+    "d.oid JOIN pg_class c ON c.oid = adrelid AND c.oid = refobjid JOIN pg_attribute ON attrelid = c.oid AND attnum "
+    "= refobjsubid WHERE attnum <> adnum AND pg_has_role(c.relowner, 'USAGE')");
 
 static struct column column_domain_usage_columns[] = {
     C(1, domain_catalog, NAME), C(2, domain_schema, NAME), C(3, domain_name, NAME), C(4, table_catalog, NAME),
@@ -136,7 +157,9 @@ QUERY(12290, constraint_table_usage, constraint_table_usage_columns,
 static struct column data_type_privileges_columns[] = {
     C(1, object_catalog, NAME), C(2, object_schema, NAME), C(3, object_name, NAME), C(4, object_type, VARCHAR),
     C(5, dtd_identifier, NAME)};
-REFUSED(12291, data_type_privileges, data_type_privileges_columns);
+QUERY(12291, data_type_privileges, data_type_privileges_columns,
+    "SELECT current_database() object_catalog, (SELECT nspname FROM pg_namespace WHERE oid = namespace) "
+    "object_schema, name object_name, object_type, place dtd_identifier FROM " TYPED_PLACES);
 
 static struct column domain_constraints_columns[] = {
     C(1, constraint_catalog, NAME), C(2, constraint_schema, NAME), C(3, constraint_name, NAME),
@@ -164,15 +187,16 @@ static struct column domains_columns[] = {
     C(20, udt_catalog, NAME), C(21, udt_schema, NAME), C(22, udt_name, NAME), C(23, scope_catalog, NAME),
     C(24, scope_schema, NAME), C(25, scope_name, NAME), C(26, maximum_cardinality, INT4), C(27, dtd_identifier, NAME)};
 QUERY(12294, domains, domains_columns,
-    "SELECT current_database() domain_catalog, nspname domain_schema, t.typname domain_name, CASE WHEN b.typcategory "
-    "= 'A' THEN 'ARRAY' WHEN b.typnamespace = 11 THEN format_type(b.oid, NULL) ELSE 'USER-DEFINED' END data_type, "
-    "CASE WHEN b.oid IN (1042, 1043) AND t.typtypmod > 0 THEN t.typtypmod - 4 END character_maximum_length, CASE WHEN "
-    "b.oid IN (20, 21, 23) THEN b.typlen * 8 WHEN b.oid = 1700 AND t.typtypmod > 0 THEN (t.typtypmod - 4) >> 16 END "
-    "numeric_precision, CASE WHEN b.oid IN (20, 21, 23) THEN 0 WHEN b.oid = 1700 AND t.typtypmod > 0 THEN "
-    "(t.typtypmod - 4) & 65535 END numeric_scale, t.typdefault domain_default, current_database() udt_catalog, "
-    "(SELECT nspname FROM pg_namespace WHERE oid = b.typnamespace) udt_schema, b.typname udt_name, '1' dtd_identifier "
-    "FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN pg_type b ON b.oid = t.typbasetype WHERE "
-    "t.typtype = 'd'");
+    "SELECT current_database() domain_catalog, (SELECT nspname FROM pg_namespace WHERE oid = t.typnamespace) "
+    "domain_schema, t.typname domain_name, CASE WHEN b.typcategory = 'A' THEN 'ARRAY' WHEN b.typnamespace = 11 THEN "
+    "format_type(b.oid, NULL) ELSE 'USER-DEFINED' END data_type, _pg_char_max_length(b.oid, t.typtypmod) "
+    "character_maximum_length, _pg_char_octet_length(b.oid, t.typtypmod) character_octet_length, "
+    "_pg_numeric_precision(b.oid, t.typtypmod) numeric_precision, _pg_numeric_precision_radix(b.oid, t.typtypmod) "
+    "numeric_precision_radix, _pg_numeric_scale(b.oid, t.typtypmod) numeric_scale, _pg_datetime_precision(b.oid, "
+    "t.typtypmod) datetime_precision, _pg_interval_type(b.oid, t.typtypmod) interval_type, t.typdefault "
+    "domain_default, current_database() udt_catalog, (SELECT nspname FROM pg_namespace WHERE oid = b.typnamespace) "
+    "udt_schema, b.typname udt_name, '1' dtd_identifier FROM pg_type t JOIN pg_type b ON b.oid = t.typbasetype "
+    "WHERE t.typtype = 'd'");
 
 static struct column element_types_columns[] = {
     C(1, object_catalog, NAME), C(2, object_schema, NAME), C(3, object_name, NAME), C(4, object_type, VARCHAR),
@@ -185,13 +209,11 @@ static struct column element_types_columns[] = {
     C(24, udt_name, NAME), C(25, scope_catalog, NAME), C(26, scope_schema, NAME), C(27, scope_name, NAME),
     C(28, maximum_cardinality, INT4), C(29, dtd_identifier, NAME)};
 QUERY(12295, element_types, element_types_columns,
-    "SELECT current_database() object_catalog, nspname object_schema, relname object_name, 'TABLE' object_type, "
-    "attnum collection_type_identifier, CASE WHEN e.typcategory = 'A' THEN 'ARRAY' WHEN e.typnamespace = 11 THEN "
-    "format_type(e.oid, NULL) ELSE 'USER-DEFINED' END data_type, current_database() udt_catalog, (SELECT nspname FROM "
-    "pg_namespace WHERE oid = e.typnamespace) udt_schema, e.typname udt_name, 'a' || attnum dtd_identifier FROM "
-    "pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON "
-    "t.oid = atttypid JOIN pg_type e ON e.oid = t.typelem WHERE relkind IN ('r', 'v', 'p') AND attnum > 0 AND "
-    "has_table_privilege(c.oid, 'SELECT, INSERT, UPDATE, DELETE')");
+    "SELECT current_database() object_catalog, (SELECT nspname FROM pg_namespace WHERE oid = namespace) "
+    "object_schema, name object_name, object_type, place collection_type_identifier, CASE WHEN e.typcategory = 'A' "
+    "THEN 'ARRAY' WHEN e.typnamespace = 11 THEN format_type(e.oid, NULL) ELSE 'USER-DEFINED' END data_type, "
+    "current_database() udt_catalog, (SELECT nspname FROM pg_namespace WHERE oid = typnamespace) udt_schema, "
+    "typname udt_name, 'a' || place dtd_identifier FROM " TYPED_PLACES " JOIN pg_type e ON e.typarray = type");
 
 static struct column enabled_roles_columns[] = {
     C(1, role_name, NAME)};
@@ -287,7 +309,14 @@ static struct column routine_column_usage_columns[] = {
     C(1, specific_catalog, NAME), C(2, specific_schema, NAME), C(3, specific_name, NAME), C(4, routine_catalog, NAME),
     C(5, routine_schema, NAME), C(6, routine_name, NAME), C(7, table_catalog, NAME), C(8, table_schema, NAME),
     C(9, table_name, NAME), C(10, column_name, NAME)};
-REFUSED(12310, routine_column_usage, routine_column_usage_columns);
+QUERY(12310, routine_column_usage, routine_column_usage_columns,
+    "SELECT current_database() specific_catalog, (SELECT nspname FROM pg_namespace WHERE oid = p.pronamespace) "
+    "specific_schema, p.proname || '_' || p.oid specific_name, current_database() routine_catalog, (SELECT nspname "
+    "FROM pg_namespace WHERE oid = p.pronamespace) routine_schema, p.proname routine_name, current_database() "
+    "table_catalog, (SELECT nspname FROM pg_namespace WHERE oid = c.relnamespace) table_schema, c.relname "
+    "table_name, attname column_name FROM pg_proc p JOIN pg_depend ON classid = 1255 AND objid = p.oid JOIN "
+    "pg_class c ON refclassid = 1259 AND c.oid = refobjid JOIN pg_attribute ON attrelid = c.oid AND attnum = "
+    "refobjsubid WHERE relkind IN ('r', 'v', 'p') AND pg_has_role(c.relowner, 'USAGE')");
 
 QUERY(12311, routine_privileges, role_routine_grants_columns,
     "SELECT pg_get_userbyid(a.grantor) grantor, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(a.grantee) "
@@ -299,19 +328,38 @@ QUERY(12311, routine_privileges, role_routine_grants_columns,
 static struct column routine_routine_usage_columns[] = {
     C(1, specific_catalog, NAME), C(2, specific_schema, NAME), C(3, specific_name, NAME), C(4, routine_catalog, NAME),
     C(5, routine_schema, NAME), C(6, routine_name, NAME)};
-REFUSED(12312, routine_routine_usage, routine_routine_usage_columns);
+QUERY(12312, routine_routine_usage, routine_routine_usage_columns,
+    "SELECT DISTINCT current_database() specific_catalog, (SELECT nspname FROM pg_namespace WHERE oid = "
+    "caller.pronamespace) specific_schema, caller.proname || '_' || caller.oid specific_name, current_database() "
+    "routine_catalog, (SELECT nspname FROM pg_namespace WHERE oid = p.pronamespace) routine_schema, p.proname || "
+    "'_' || p.oid routine_name FROM pg_proc caller JOIN pg_depend ON classid = 1255 AND objid = caller.oid JOIN "
+    "pg_proc p ON refclassid = 1255 AND p.oid = refobjid WHERE 'a' NOT IN (caller.prokind, p.prokind) AND "
+    "pg_has_role(p.proowner, 'USAGE')");
 
 static struct column routine_sequence_usage_columns[] = {
     C(1, specific_catalog, NAME), C(2, specific_schema, NAME), C(3, specific_name, NAME), C(4, routine_catalog, NAME),
     C(5, routine_schema, NAME), C(6, routine_name, NAME), C(7, sequence_catalog, NAME), C(8, sequence_schema, NAME),
     C(9, sequence_name, NAME)};
-REFUSED(12313, routine_sequence_usage, routine_sequence_usage_columns);
+QUERY(12313, routine_sequence_usage, routine_sequence_usage_columns,
+    "SELECT DISTINCT current_database() specific_catalog, (SELECT nspname FROM pg_namespace WHERE oid = "
+    "p.pronamespace) specific_schema, p.proname || '_' || p.oid specific_name, current_database() routine_catalog, "
+    "(SELECT nspname FROM pg_namespace WHERE oid = p.pronamespace) routine_schema, p.proname routine_name, "
+    "current_database() sequence_catalog, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace) "
+    "sequence_schema, relname sequence_name FROM pg_proc p JOIN pg_depend ON classid = 1255 AND objid = p.oid JOIN "
+    "pg_class c ON refclassid = 1259 AND c.oid = refobjid WHERE relkind = 'S' AND pg_has_role(c.relowner, 'USAGE')");
 
 static struct column routine_table_usage_columns[] = {
     C(1, specific_catalog, NAME), C(2, specific_schema, NAME), C(3, specific_name, NAME), C(4, routine_catalog, NAME),
     C(5, routine_schema, NAME), C(6, routine_name, NAME), C(7, table_catalog, NAME), C(8, table_schema, NAME),
     C(9, table_name, NAME)};
-REFUSED(12314, routine_table_usage, routine_table_usage_columns);
+QUERY(12314, routine_table_usage, routine_table_usage_columns,
+    "SELECT DISTINCT current_database() specific_catalog, (SELECT nspname FROM pg_namespace WHERE oid = "
+    "p.pronamespace) specific_schema, p.proname || '_' || p.oid specific_name, current_database() routine_catalog, "
+    "(SELECT nspname FROM pg_namespace WHERE oid = p.pronamespace) routine_schema, p.proname routine_name, "
+    "current_database() table_catalog, (SELECT nspname FROM pg_namespace WHERE oid = c.relnamespace) table_schema, "
+    "c.relname table_name FROM pg_proc p JOIN pg_depend ON classid = 1255 AND objid = p.oid JOIN pg_class c ON "
+    "refclassid = 1259 AND c.oid = refobjid WHERE relkind IN ('r', 'v', 'p') AND prosqlbody IS NOT NULL AND "
+    "pg_has_role(c.relowner, 'USAGE')");
 
 static struct column sql_features_columns[] = {
     C(1, feature_id, VARCHAR), C(2, feature_name, VARCHAR), C(3, sub_feature_id, VARCHAR),
@@ -322,7 +370,9 @@ REFUSED(12315, sql_features, sql_features_columns);
 static struct column sql_implementation_info_columns[] = {
     C(1, implementation_info_id, VARCHAR), C(2, implementation_info_name, VARCHAR), C(3, integer_value, INT4),
     C(4, character_value, VARCHAR), C(5, comments, VARCHAR)};
-REFUSED(12316, sql_implementation_info, sql_implementation_info_columns);
+QUERY(12316, sql_implementation_info, sql_implementation_info_columns,
+    "SELECT * FROM (VALUES ('17', 'DBMS NAME', 'PostgreSQL'), ('18', 'DBMS VERSION', '15.00.0000')) "
+    "v(implementation_info_id, implementation_info_name, character_value)");
 
 static struct column sql_parts_columns[] = {
     C(1, feature_id, VARCHAR), C(2, feature_name, VARCHAR), C(3, is_supported, VARCHAR), C(4, is_verified_by, VARCHAR),
@@ -356,16 +406,21 @@ QUERY(12321, triggered_update_columns, triggered_update_columns_columns,
     "attrelid = c.oid AND attnum = ANY (tgattr)");
 
 QUERY(12322, udt_privileges, role_udt_grants_columns,
-    "SELECT pg_get_userbyid(typowner) grantor, 'PUBLIC' grantee, current_database() udt_catalog, nspname udt_schema, "
-    "typname udt_name, 'TYPE USAGE' privilege_type, 'NO' is_grantable FROM pg_type t JOIN pg_namespace n ON n.oid = "
-    "t.typnamespace WHERE typtype = 'c'");
+    "SELECT pg_get_userbyid(a.grantor) grantor, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(a.grantee) "
+    "END grantee, CASE WHEN a.is_grantable OR a.grantee = a.grantor THEN 'YES' ELSE 'NO' END is_grantable, "
+    "current_database() udt_catalog, (SELECT nspname FROM pg_namespace WHERE oid = typnamespace) udt_schema, "
+    "typname udt_name, 'TYPE USAGE' privilege_type FROM pg_type, aclexplode(acldefault('T', typowner)) a WHERE "
+    "typtype = 'c'");
 
 QUERY(12323, usage_privileges, role_usage_grants_columns,
     "SELECT pg_get_userbyid(a.grantor) grantor, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(a.grantee) "
-    "END grantee, a.privilege_type, CASE WHEN a.is_grantable OR a.grantee = a.grantor THEN 'YES' ELSE 'NO' END "
-    "is_grantable, current_database() object_catalog, nspname object_schema, relname object_name, 'SEQUENCE' "
-    "object_type FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, aclexplode(coalesce(relacl, "
-    "acldefault('s', relowner))) a WHERE relkind = 'S' AND a.privilege_type = 'USAGE'");
+    "END grantee, CASE WHEN a.is_grantable OR a.grantee = a.grantor THEN 'YES' ELSE 'NO' END is_grantable, "
+    "current_database() object_catalog, (SELECT nspname FROM pg_namespace WHERE oid = namespace) object_schema, "
+    "name object_name, object_type, privilege_type FROM (SELECT relnamespace, relname, 'SEQUENCE', coalesce(relacl, "
+    "acldefault('s', relowner)) FROM pg_class WHERE relkind = 'S' UNION ALL SELECT typnamespace, typname, 'DOMAIN', "
+    "acldefault('T', typowner) FROM pg_type WHERE typtype = 'd' UNION ALL SELECT collnamespace, collname, "
+    "'COLLATION', (acldefault('T', collowner))[1:1] FROM pg_collation) o(namespace, name, object_type, acl), "
+    "aclexplode(acl) a WHERE privilege_type = 'USAGE'");
 
 static struct column user_defined_types_columns[] = {
     C(1, user_defined_type_catalog, NAME), C(2, user_defined_type_schema, NAME), C(3, user_defined_type_name, NAME),
@@ -395,12 +450,23 @@ EMPTY(12326, user_mappings, user_mappings_columns);
 static struct column view_column_usage_columns[] = {
     C(1, view_catalog, NAME), C(2, view_schema, NAME), C(3, view_name, NAME), C(4, table_catalog, NAME),
     C(5, table_schema, NAME), C(6, table_name, NAME), C(7, column_name, NAME)};
-REFUSED(12327, view_column_usage, view_column_usage_columns);
+QUERY(12327, view_column_usage, view_column_usage_columns,
+    "SELECT current_database() view_catalog, (SELECT nspname FROM pg_namespace WHERE oid = v.relnamespace) "
+    "view_schema, v.relname view_name, current_database() table_catalog, (SELECT nspname FROM pg_namespace WHERE "
+    "oid = c.relnamespace) table_schema, c.relname table_name, attname column_name FROM pg_class v JOIN pg_depend "
+    "ON classid = 2618 AND objid = v.oid JOIN pg_class c ON refclassid = 1259 AND c.oid = refobjid JOIN "
+    "pg_attribute ON attrelid = c.oid AND attnum = refobjsubid WHERE v.relkind = 'v' AND c.relkind IN ('r', 'v', "
+    "'p') AND pg_has_role(c.relowner, 'USAGE')");
 
 static struct column view_routine_usage_columns[] = {
     C(1, table_catalog, NAME), C(2, table_schema, NAME), C(3, table_name, NAME), C(4, specific_catalog, NAME),
     C(5, specific_schema, NAME), C(6, specific_name, NAME)};
-REFUSED(12328, view_routine_usage, view_routine_usage_columns);
+QUERY(12328, view_routine_usage, view_routine_usage_columns,
+    "SELECT DISTINCT current_database() table_catalog, (SELECT nspname FROM pg_namespace WHERE oid = "
+    "c.relnamespace) table_schema, c.relname table_name, current_database() specific_catalog, (SELECT nspname FROM "
+    "pg_namespace WHERE oid = p.pronamespace) specific_schema, p.proname || '_' || p.oid specific_name FROM "
+    "pg_class c JOIN pg_depend ON classid = 2618 AND objid = c.oid JOIN pg_proc p ON refclassid = 1255 AND p.oid = "
+    "refobjid WHERE relkind = 'v' AND pg_has_role(p.proowner, 'USAGE')");
 
 static struct column view_table_usage_columns[] = {
     C(1, view_catalog, NAME), C(2, view_schema, NAME), C(3, view_name, NAME), C(4, table_catalog, NAME),

@@ -30,8 +30,7 @@ static bool each_subscription(struct system_scan *scan, void (*add)(struct syste
 
 static void row_lsn(struct system_scan *scan, const char *column, uint64_t lsn)
 {
-    struct lsn_text text;
-    if (lsn != 0) row_text(scan, column, arena_strdup(scan->context.arena, lsn_format(&text, lsn)));
+    if (lsn != 0) row_set(scan, column, lsn_value(scan->context.arena, lsn));
 }
 
 static void row_time(struct system_scan *scan, const char *column, uint64_t time_us)
@@ -59,8 +58,7 @@ static void add_definition(struct system_scan *scan, const struct listed *it)
     row_begin(scan);
     row_int(scan, "oid", subscription->oid);
     row_int(scan, "subdbid", scan->txn->database->oid);
-    row_text(scan, "subskiplsn", "0/0");
-    row_lsn(scan, "subskiplsn", subscription->skip);
+    row_set(scan, "subskiplsn", lsn_value(scan->context.arena, subscription->skip));
     row_text(scan, "subname", subscription->name);
     row_int(scan, "subowner", owner_oid(scan->txn, NULL));
     row_int(scan, "subenabled", subscription->job != 0);
@@ -126,7 +124,8 @@ static void add_progress(struct system_scan *scan, const struct listed *it)
              : copying              ? "copying"
                                     : "following");
     if (subscription->job != 0) row_int(scan, "job", (int64_t)subscription->job);
-    row_lsn(scan, "position", subscription->position);
+    if (subscription->position != 0)
+        row_text(scan, "position", lsn_format(ARENA_NEW(scan->context.arena, struct lsn_text), subscription->position));
     row_time(scan, "complete_until", subscription->current_us);
     row_int(scan, "transactions", (int64_t)subscription->transactions);
     row_int(scan, "missing_rows", (int64_t)subscription->missing_rows);

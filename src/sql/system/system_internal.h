@@ -66,6 +66,7 @@ struct data_session *system_data(struct system_scan *scan);
 /* Columns that are not set are NULL, or zero, false or empty where they cannot be NULL. */
 void row_begin(struct system_scan *scan);
 void row_end(struct system_scan *scan);
+bool row_wants(struct system_scan *scan, const char *column); /* false: nobody will read it */
 void row_set(struct system_scan *scan, const char *column, struct value value);
 void row_int(struct system_scan *scan, const char *column, int64_t number);    /* also oids and booleans */
 void row_text(struct system_scan *scan, const char *column, const char *text); /* NULL is fine */
@@ -170,6 +171,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(6104, pg_publication) X(6237, pg_publication_namespace) X(6106, pg_publication_rel) \
     X(6100, pg_subscription) X(6102, pg_subscription_rel) X(12241, pg_stat_subscription) \
     X(12242, pg_stat_subscription_stats) X(2995, pg_largeobject_metadata) \
+    X(2602, pg_amop) X(2753, pg_opfamily) X(12269, pg_timezone_abbrevs) \
     X(2612, pg_language) X(2620, pg_trigger) X(3256, pg_policy) X(2616, pg_opclass) X(3602, pg_ts_config) \
     X(826, pg_default_acl) X(2964, pg_db_role_setting) X(2611, pg_inherits) X(3350, pg_partitioned_table) \
     X(3079, pg_extension) X(12060, pg_available_extensions) X(12061, pg_available_extension_versions) \
@@ -182,10 +184,9 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(12040, pg_stat_progress_copy) X(12041, pg_stat_progress_create_index)
 /* The catalogs of what Cairn does not have. */
 #define EMPTY_CATALOGS(X) \
-    X(2602, pg_amop) X(2603, pg_amproc) X(2607, pg_conversion) \
+    X(2603, pg_amproc) X(2607, pg_conversion) \
     X(3466, pg_event_trigger) X(2328, pg_foreign_data_wrapper) \
     X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(3394, pg_init_privs) \
-    X(2753, pg_opfamily) \
     X(3596, pg_seclabel) X(12010, pg_seclabels) X(2396, pg_shdescription) X(3592, pg_shseclabel) \
     X(3381, pg_statistic_ext) X(3576, pg_transform) \
     X(3600, pg_ts_dict) X(3601, pg_ts_parser) X(3764, pg_ts_template)

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/range.h"
 #include "sql/catalog/txn.h"
+#include "sql/system/class_catalogs.h"
 #include "sql/system/system_internal.h"
 
 bool pg_range_rows(struct system_scan *scan)
@@ -12,6 +13,7 @@ bool pg_range_rows(struct system_scan *scan)
         row_begin(scan);
         row_int(scan, "rngtypid", info->oid);
         row_int(scan, "rngsubtype", range_kind_of(info->oid)->element);
+        row_int(scan, "rngsubopc", default_class_oid(scan, INDEX_BTREE, range_kind_of(info->oid)->element));
         row_int(scan, "rngmultitypid", range_kind_of(info->oid)->multirange);
         row_end(scan);
     }

@@ -19,6 +19,11 @@ STANDARD_VIEWS(TAKEN)
     {                                                                                 \
         .name = #column, .number = (position), .type = TYPE_##type_name, .typmod = -1 \
     }
+/* A count of the work of a part that Cairn does not have. It is 0 unless the query gives it. */
+#define ZERO(position, column, type_name)                                                               \
+    {                                                                                                   \
+        .name = #column, .number = (position), .type = TYPE_##type_name, .typmod = -1, .not_null = true \
+    }
 #define VIEW(number, view_name, list, ...)                                              \
     static const struct relation view_##view_name = {.oid = (number),                   \
                                                      .kind = OBJECT_VIRTUAL,            \

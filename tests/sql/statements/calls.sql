@@ -51,5 +51,4 @@ SELECT * FROM listed ORDER BY 1, 2, 3, 4;
 SELECT to_regproc('nowhere.now')::text, to_regprocedure('nowhere.abs(int)')::text;
 -- refused
 SELECT ROW(1, 2)::span *< ROW(1, 3)::span;
-SELECT to_regoper('+');
 SELECT percentile_disc(team / 2.0) WITHIN GROUP (ORDER BY points) FROM scores GROUP BY ROLLUP (team);

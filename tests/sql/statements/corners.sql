@@ -89,6 +89,5 @@ TABLE excluded;
 ALTER TABLE alike ALTER b TYPE varchar(5);
 SELECT x.xmin = y.xmin FROM t x, t y;
 SELECT variance(1e-9000);
-SELECT 1::information_schema.cardinal_number;
 GRANT pg_signal_backend TO cairn;
 CREATE VIEW merged AS SELECT * FROM (SELECT 1, 'x', 3) s UNION ALL SELECT * FROM t FULL JOIN v USING (a), v w;

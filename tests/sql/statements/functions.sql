@@ -76,6 +76,4 @@ SELECT fleeting();
 DROP SCHEMA functions CASCADE;
 -- refused
 CREATE FUNCTION public.f() RETURNS int LANGUAGE plpython3u AS 'return 1';
-SELECT current_query();
-SELECT oidvectortypes('23');
 SELECT schema_to_xml('public', true, true, '');

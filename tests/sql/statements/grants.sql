@@ -51,4 +51,4 @@ ROLLBACK;
 SELECT current_user, count(*) FROM open;
 SET ROLE nobody_at_all;
 -- refused
-SELECT * FROM pg_stat_wal;
+SELECT * FROM pg_statistic;

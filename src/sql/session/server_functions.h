@@ -1,0 +1,27 @@
+/* server_functions.h - what a session tells about its node and its connection.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the session's shard. */
+#ifndef CAIRN_SQL_SESSION_SERVER_FUNCTIONS_H
+#define CAIRN_SQL_SESSION_SERVER_FUNCTIONS_H
+
+#include "scalar/func/func.h"
+
+struct sql_engine;
+struct sql_session;
+
+/* The texts are the node's, and outlive the engine. Those of an engine without a node are NULL. */
+struct node_description {
+    const char *directory;
+    const char *listen, *advertise; /* HOST:PORT */
+    uint64_t started_unix_ms;
+    bool encrypted;
+};
+void sql_engine_describe_node(struct sql_engine *engine, struct node_description node);
+
+/* Gives a new session the settings that describe its node. */
+bool session_describe_node(struct sql_session *session, bool to_administrator, struct sql_error *err);
+
+extern const struct function server_functions[];
+
+#endif

@@ -1,0 +1,25 @@
+/* addresses.h - how pg_depend and pg_description name an object.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SQL_SYSTEM_ADDRESSES_H
+#define CAIRN_SQL_SYSTEM_ADDRESSES_H
+
+#include "sql/system/system_internal.h"
+
+struct address {
+    uint32_t catalog, oid;
+    int column;
+};
+
+static inline struct address address_of(const struct relation *object)
+{
+    bool is_type = object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_COMPOSITE;
+    return is_type ? (struct address){OID_PG_TYPE, object_type_oid(object)}
+                   : (struct address){OID_PG_CLASS, object->oid};
+}
+
+static inline bool has_rule(const struct relation *object)
+{
+    return object->kind != OBJECT_VIRTUAL && object->kind != OBJECT_POLICY && object->view_sql != NULL;
+}
+
+#endif

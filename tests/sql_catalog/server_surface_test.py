@@ -1,0 +1,44 @@
+#!/usr/bin/python3
+"""The system relations, settings and server functions are as in PostgreSQL, or server_surface.txt says why not."""
+# SPDX-License-Identifier: Apache-2.0
+# test-tier: ci
+import sys
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from cluster import Cluster
+from postgres import Postgres
+from server_surface import Server, compare_functions, compare_relations, compare_settings
+
+HERE = Path(__file__).parent
+
+
+def read_explanations():
+    lines = [line.split() for line in (HERE / "server_surface.txt").read_text().splitlines() if line.startswith(" ")]
+    return {(words[0], pattern) for words in lines for pattern in words[1:]}
+
+
+def check(differences):
+    explanations, used, unexplained = read_explanations(), set(), []
+    for kind, name, seen in differences:
+        fitting = {(listed, pattern) for listed, pattern in explanations
+                   if listed.replace("varies", "value") == kind and fnmatchcase(name, pattern)}
+        used |= fitting
+        if not fitting:
+            unexplained.append(f"{kind} {name}: {seen}")
+    stale = [f"no longer so: {kind} {pattern}" for kind, pattern in sorted(explanations - used) if kind != "varies"]
+    assert not unexplained + stale, "\n" + "\n".join(unexplained + stale)
+
+
+def main():
+    # It makes roles, and compares lists of sessions and databases, so the cluster is its own.
+    with Cluster(sys.argv[1]) as cluster, Postgres(["fsync=off", "wal_level=logical", "autovacuum=off"]) as postgres:
+        servers = Server(cluster.port), Server(postgres.port)
+        for statement in (HERE / "server_surface.sql").read_text().split(";\n")[:-1]:
+            for server in servers:
+                server.rows(statement)
+        check([*compare_relations(*servers), *compare_settings(*servers), *compare_functions(*servers)])
+
+
+if __name__ == "__main__":
+    main()
