@@ -71,15 +71,14 @@ static bool use_secret(struct bytes secret)
     return true;
 }
 
-static bool use_token(const char *text, const char *source)
+/* Whether the text is one token, apart from blanks around it. */
+static bool find_token(const char *text, struct bytes *out)
 {
     static const char blanks[] = " \t\r\n";
     if (strncmp(text, "\xef\xbb\xbf", 3) == 0) text += 3;
     text += strspn(text, blanks);
-    struct bytes token = bytes_of(text, strcspn(text, blanks));
-    has_token = token_is_likely(token) && text[token.n + strspn(text + token.n, blanks)] == 0;
-    if (!has_token) cli_error("%s must hold one signed token (JWT), and nothing else", source);
-    return has_token && use_secret(token);
+    *out = bytes_of(text, strcspn(text, blanks));
+    return token_is_likely(*out) && text[out->n + strspn(text + out->n, blanks)] == 0;
 }
 
 /* The file may be a pipe. */
@@ -93,7 +92,10 @@ static bool use_token_file(void)
     }
     text[fread(text, 1, sizeof text - 1, file)] = 0;
     fclose(file);
-    return use_token(text, "--token-file");
+    struct bytes token;
+    has_token = find_token(text, &token);
+    if (!has_token) cli_error("--token-file must hold one signed token (JWT), and nothing else");
+    return has_token && use_secret(token);
 }
 
 static bool has_certificate_of_user(void)
@@ -110,9 +112,12 @@ static bool has_certificate_of_user(void)
 
 static bool prepare_login(void)
 {
-    const char *given = user != NULL ? getenv("CAIRN_PASSWORD") : NULL, *token = given_or_variable(NULL, "CAIRN_TOKEN");
+    const char *given = user != NULL ? getenv("CAIRN_PASSWORD") : NULL, *variable = getenv("CAIRN_TOKEN");
+    struct bytes token;
     if (token_file != NULL) return use_token_file();
-    if (given == NULL && token != NULL) return use_token(token, "CAIRN_TOKEN");
+    /* Scripts may keep something else under that name, such as the bearer token of an access key. */
+    has_token = given == NULL && variable != NULL && find_token(variable, &token);
+    if (has_token) return use_secret(token);
     if (user == NULL || (given == NULL && has_certificate_of_user())) return true;
     if (given == NULL && isatty(STDIN_FILENO)) given = connection_ask_secret("Password: ");
     if (given == NULL) {
@@ -163,6 +168,8 @@ const char *connection_login_hint(void)
 {
     struct tls_user named;
     if (connection_password() != NULL) return "";
+    if (given_or_variable(NULL, "CAIRN_TOKEN") != NULL)
+        return " (CAIRN_TOKEN holds no signed token; --user NAME logs in)";
     return tls != NULL && tls_context_user(tls, &named)
                ? " (the certificate names no user, or the node lacks --certificate-logins)"
                : " (--user NAME logs in)";

@@ -152,6 +152,8 @@ def check_tokens(node, pool):
     Path("token").write_text("\ufeff" + token() + "\r\n")
     has("user app\n", Login(node).cairn("user", "whoami", "--token-file", "token"))
     has("must hold one signed token", Login(node).cairn("user", "whoami", "--token-file", "keys"))
+    has("user app\n", Login(node, APP, "KEY.secret").cairn("user", "whoami"))
+    has("CAIRN_TOKEN holds no signed token", Login(node, secret="KEY.secret").cairn("user", "whoami"))
     for algorithm in KEYS:
         has('"name":"app"', Login(node, secret=token(algorithm)).curl())
 
@@ -217,6 +219,7 @@ def check_certificates(node):
     has("no user's certificate", Login(node, issue_by_firm("/CN=app/CN=root")).mongo())
     has('"name":"app"', Login(node, issue_by_firm("/O=Firm/CN=app")).curl())
     has("needs a login", Login(node, issue_by_firm("/CN=team")).curl())
+    wait_until(lambda: 'subject="CN=team"' in node.log.read_text(), "the log names the certificate without a user")
 
     # The node's certificate has CN=node, and a user has that name too.
     has("a node's certificate", run(CAIRN, "user", "whoami", "--address", node.address, "--tls", "certs/node"))

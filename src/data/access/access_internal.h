@@ -28,6 +28,7 @@ struct access {
     struct external_logins external;
     struct token_keys token_keys; /* this shard's copy */
     uint64_t token_keys_version;
+    uint64_t next_certificate_log_ns;
 };
 
 /* login.c */

@@ -3,6 +3,7 @@
  *
  * A signature can't be guessed, so the limit on failed logins never holds back a valid one. Otherwise one client with an
  * expired token would lock out all others behind the same address. */
+#include "base/diag.h"
 #include "data/access/access_internal.h"
 #include "env/tls.h"
 #include "env/watched_file.h"
@@ -23,12 +24,23 @@ struct principal access_user_named(const struct access *access, struct bytes nam
 
 /* ---- certificates ---- */
 
+/* It is no failed login, as a password may follow. But most protocols can't tell the client what is wrong. */
+static void log_unknown_user(struct access *access, const struct env_stream *stream, const struct tls_user *user)
+{
+    uint64_t now = env_now_ns(access->env);
+    if (!access->known || !access_is_locked(access) || now < access->next_certificate_log_ns) return;
+    access->next_certificate_log_ns = now + 10 * NS_PER_S;
+    diag(DIAG_WARN, "login.certificate_without_user address=%s subject=\"%.200s\"", env_stream_peer(stream),
+         user->subject);
+}
+
 struct principal access_identify(struct access *access, const struct env_stream *stream, const char *protocol)
 {
     const struct tls_user *user = stream != NULL && access_takes_certificates(access) ? tls_stream_user(stream) : NULL;
     if (user == NULL) return access_principal_of(stream);
     struct principal principal = access_user_named(access, bytes_str(user->name));
-    if (principal.role_id != 0 && protocol != NULL)
+    if (principal.role_id == 0) log_unknown_user(access, stream, user);
+    else if (protocol != NULL)
         access_audit_login(access, &(struct login){protocol, env_stream_peer(stream), bytes_str(user->name)}, principal,
                            "certificate");
     return principal;

@@ -97,7 +97,8 @@ static bool authenticate(struct pg_connection *connection, struct access *access
 {
     const struct role *role = policy_role_named(access_policy(access), bytes_str(user));
     if (offers_token) return check_token(connection, access, user, out, err);
-    if (role != NULL && role->id == access_identify(access, connection->base.stream, NULL).role_id) {
+    struct principal certified = access_identify(access, connection->base.stream, NULL);
+    if (role != NULL && role->id == certified.role_id) {
         *out = access_identify(access, connection->base.stream, "postgresql");
         return true;
     }
