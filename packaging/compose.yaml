@@ -1,6 +1,5 @@
 # Three nodes on one machine, on its loopback ports 7000 to 7002. This file has not been run.
 # From the root of the repository:  ./dev package && docker compose -f packaging/compose.yaml up --build
-# The first time, also:             docker compose -f packaging/compose.yaml exec node1 cairn init
 name: cairn
 
 x-node: &node
@@ -31,6 +30,11 @@ services:
     command: serve --advertise node3:7000
     ports: ["127.0.0.1:7002:7000"]
     volumes: ["node3:/var/lib/cairn"]
+  init:
+    <<: *node
+    command: init --if-needed --wait 10m --address node1:7000,node2:7000,node3:7000
+    depends_on: [node1, node2, node3]
+    restart: on-failure
 
 volumes:
   node1:

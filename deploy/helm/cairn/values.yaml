@@ -9,6 +9,7 @@ image:
   # The default is the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
+  # Such as [{name: registry}].
   pullSecrets: []
 
 # A secret with ca.crt, tls.crt and tls.key. The default is RELEASE-tls.
