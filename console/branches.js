@@ -19,7 +19,7 @@ const FIELDS = [
   ['tables', 'Key-value tables', '', names],
   ['buckets', 'Buckets', '', names],
   ['topics', 'Topics', '', names],
-  ['at', 'How long ago', 'now, or such as 5 min', text => `now() - ${literal(text)}::interval`],
+  ['at', 'How long ago', 'now, or such as 5 min', text => `now() - ${literal(text.replace(/^-|\s+ago$/g, ''))}::interval`],
   ['expires_in', 'Expires in', 'never, or such as 2 days', text => `${literal(text)}::interval`],
 ];
 
@@ -29,10 +29,19 @@ export function branchesPage(root) {
     FIELDS.map(([, label], index) => h('label', {}, label, inputs[index])), h('button.primary', {}, 'Create'))));
   const outcome = root.appendChild(h('div', { role: 'status' }));
   const load = loader(root.appendChild(h('div')));
+  const database = inputs[FIELDS.findIndex(([name]) => name === 'database')];
+  database.addEventListener('change', () => load(report));
+
+  /** Any database will do, and the administrator of one may have no grant on the default one. */
+  const ask = sql => query(sql).catch(error => {
+    if (!error.message.includes("grant 'connect'")) throw error;
+    if (!database.value.trim()) throw new Error('Enter a SQL database that you may connect to.');
+    return query(sql, database.value.trim());
+  });
 
   async function change(call, done) {
     fill(outcome, notice('plain', 'Working…'));
-    fill(outcome, await query(`SELECT cairn.${call}`).then(() => notice('good', done), error => notice('bad', 'That failed.', error.message)));
+    fill(outcome, await ask(`SELECT cairn.${call}`).then(() => notice('good', done), error => notice('bad', 'That failed.', error.message)));
     load(report);
   }
 
@@ -51,7 +60,7 @@ export function branchesPage(root) {
   }, verb);
 
   async function report() {
-    const { rows } = await query(LISTING);
+    const { rows } = await ask(LISTING);
     return card('Branches', 'those that you administer', table(['Name', 'State', 'Parts', 'As of', 'Expires', 'Created by', 'Change'],
       rows.map(({ branch, state, parts, at, expires, creator }) => [
         branch, badge(state === 'ready' ? 'good' : 'warn', state), JSON.parse(parts).map(part => h('div', {}, part)),

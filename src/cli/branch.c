@@ -271,6 +271,16 @@ static const struct verb *choose_verb(int argc, char **argv)
     return NULL;
 }
 
+static void print_failure(const struct command *c)
+{
+    const char *sqlstate = c->client != NULL ? sql_client_sqlstate(c->client) : "";
+    cli_error("%s", c->err.text);
+    if (c->client == NULL && options.database == NULL && strstr(c->err.text, "grant 'connect'") != NULL)
+        cli_error("add --database with a SQL database that this user may log in to, such as the branch's parent");
+    else if (strcmp(sqlstate, "22007") == 0 && options.at != NULL)
+        cli_error("times are written as in --at -5m, --at 2030-01-31T12:00:00Z and --expires-in 2h");
+}
+
 int branch_main(int argc, char **argv)
 {
     options.address = DEFAULT_ADDRESS;
@@ -283,8 +293,8 @@ int branch_main(int argc, char **argv)
                                      &c.err);
     if (st == ST_OK) st = sql_client_query(c.client, "SET TimeZone = 'UTC'; SET statement_timeout = 0", NULL, &c.err);
     if (st == ST_OK) st = verb->run(&c);
+    if (st != ST_OK) print_failure(&c);
     arena_deinit(&c.arena);
     sql_client_close(c.client);
-    if (st != ST_OK) cli_error("%s", c.err.text);
     return st == ST_OK ? EXIT_OK : EXIT_FAILED;
 }

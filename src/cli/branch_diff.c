@@ -51,6 +51,17 @@ static const char *const DEFINITIONS[] = {
      "FROM r JOIN pg_trigger t ON tgrelid = r.oid WHERE NOT tgisinternal"),
     ("SELECT format('policy %I on %I.%I', policyname, schemaname, tablename), concat_ws(' ', permissive, 'FOR', cmd, 'TO', array_to_string(roles, ', '), "
      "'USING ' || qual, 'WITH CHECK ' || with_check) FROM pg_policies"),
+    ("SELECT format('placement of %I.%I', schema_name, name), array_to_string(options, ', ') FROM "
+     "(SELECT schema_name, name, options FROM cairn.placements UNION ALL SELECT schema_name, name, options FROM cairn.index_placements) p "
+     "WHERE " OF_USERS("schema_name")),
+    ("SELECT format('collation %I.%I', nspname, collname), concat_ws(' ', colliculocale, collcollate, "
+     "CASE WHEN NOT collisdeterministic THEN 'NONDETERMINISTIC' END) FROM pg_collation JOIN pg_namespace n ON n.oid = collnamespace "
+     "WHERE " OF_USERS("nspname")),
+    ("SELECT format('publication %I', pubname), concat_ws(', ', CASE WHEN puballtables THEN 'all tables' END, CASE WHEN pubinsert THEN 'insert' END, "
+     "CASE WHEN pubupdate THEN 'update' END, CASE WHEN pubdelete THEN 'delete' END, CASE WHEN pubtruncate THEN 'truncate' END, "
+     "CASE WHEN pubviaroot THEN 'via the partition root' END) FROM pg_publication"),
+    ("SELECT format('table %I.%I in publication %I', schemaname, tablename, pubname), concat_ws(' WHERE ', array_to_string(attnames, ', '), rowfilter) "
+     "FROM pg_publication_tables JOIN pg_publication USING (pubname) WHERE NOT puballtables"),
 };
 
 /* The value is a JSON object with the names of all columns, and of those in the primary key. */

@@ -63,6 +63,9 @@ def fill_parent():
     cairn(node, "table", "create", "ranked", "--partitioning", "range", "--retention", "1h")
     keys_client(node, "ranked").zadd("scores", {f"player {n}": n for n in range(5000)})
     keys_client(node).set("session", "open", ex=3600)
+    keys_client(node).xadd("jobs", {"n": 1})
+    keys_client(node).xgroup_create("jobs", "workers", "0")
+    keys_client(node).xreadgroup("workers", "first", {"jobs": ">"})
     mongo.shop.carts.create_index("owner", unique=True)
     mongo.shop.carts.insert_many({"_id": n, "owner": n} for n in range(100))
     run(shop, SCHEMA)
@@ -126,11 +129,16 @@ def check_isolation():
 def check_diff_and_reset():
     run(connect(node.port, "shop_one"), """
         ALTER TABLE lines ALTER n TYPE bigint, ADD colour text DEFAULT 'red'; DROP TABLE old;
+        CREATE PUBLICATION feed FOR TABLE beside WHERE (id > 0); CREATE COLLATION bytes (locale = 'C');
+        CREATE TABLE spread (id int PRIMARY KEY) WITH (partitions = 2);
         UPDATE lines SET n = 2 WHERE id <= 1200; DELETE FROM lines WHERE id = 3000""")
     mongo.shop_one.carts.delete_many({"owner": {"$lt": 4}})
     keys_client(node, "ranked_one").zadd("scores", {"player 4999": 1})
     printed = [" ".join(line.split()) for line in branch("diff", "one").splitlines()]
     for line in ("- table public.old", "- column public.lines.n: integer", "+ column public.lines.n: bigint",
+                 "+ publication feed: insert, update, delete, truncate", "+ collation public.bytes: C",
+                 "+ table public.beside in publication feed: id WHERE (id > 0)",
+                 "+ placement of public.spread: partitioning=hash, partitions=2, key=id",
                  "0 1,200 1 table public.lines", "0 0 2 table public.old", "1 0 0 table public.orders",
                  "0 0 4 collection shop.carts", "0 1 0 key-value table ranked", "0 1 0 bucket uploads"):
         assert line in printed, (line, printed)
@@ -171,6 +179,7 @@ def check_refusals():
                         '"cairn_taken" already exists': "create taken", "recent past": "create a --at 2999-01-01",
                         "multi-master": "create a --table default,many", "named twice": "create a --table many,many",
                         "'none' does not exist": "create a --bucket uploads,none", '"a" does not exist': "drop a",
+                        "as in --at -5m": "create a --at 5m",
                         "no collections": "create a --bucket uploads --mongo-database none"}.items():
         refused(text, node, "branch", *words.split())
     assert "given twice" in cairn(node, "branch", "create", "a", "--table", "a", "--table", "b", code=2)

@@ -50,6 +50,9 @@ with Cluster(sys.argv[1], 1, ONE_SHARD) as cluster:
     before = user("list")
     run(lead, CREATE("test"))
     run(lead, "SELECT cairn.reset_branch('test')")
+    as_lead = {"CAIRN_USER": "lead", "CAIRN_PASSWORD": PASSWORD}
+    assert "add --database" in cairn(node, "branch", "diff", "test", code=1, **as_lead)
+    assert "does not differ" in cairn(node, "branch", "diff", "test", "--database", "shop", **as_lead)
     app = login("app", "shop_test")
     assert run(app, "TABLE notes") == [("app",)]
     assert fails(app, "TABLE secrets") == fails(app, "DELETE FROM notes") == "42501"

@@ -301,6 +301,14 @@ async function logins() {
   await page.getByRole('button', { name: 'Run' }).click();
   await sees('Error 42501.');
   await done('guest');
+  await ask('give the guest a database');
+  await go('Branches');
+  await sees('Enter a SQL database that you may connect to.');
+  await page.getByLabel('Name', { exact: true }).fill('mine');
+  await page.getByLabel('SQL database').fill('till');
+  await page.getByLabel('How long ago').fill('-2s');
+  await page.keyboard.press('Enter');
+  await sees('till → till_mine');
 }
 
 try {

@@ -18,6 +18,7 @@ enum {
     FLAGS_AT = 1,    /* in a head; kv_head.c has the format */
     VERSION_AT = 2,
     STRING_AT = 10,
+    WATCHED_BYTES = 6, /* at the end of a stream's extended head */
     WINDOW_HEADS = 1024,
     WINDOW_BYTES = 256 << 10,
     RECORD_BYTES = 64 << 10, /* of elements, beyond which a key goes on in another record */
@@ -25,6 +26,13 @@ enum {
 
 /* ---- encodings ---- */
 
+static bool has_watched_version(struct bytes stored)
+{
+    struct kv_head head;
+    return stored.n != 0 && stored.p[0] == KV_STREAM && kv_head_decode(stored, &head) && head.stream.watched != 0;
+}
+
+/* What an import chooses anew is stored as 0, so a key and its copy have the same records. */
 void key_record_put(const struct key_record *record, struct buf *out)
 {
     buf_put_lp(out, record->key);
@@ -34,6 +42,7 @@ void key_record_put(const struct key_record *record, struct buf *out)
     size_t incarnation_at = txn_head_incarnation_at(record->head);
     if (record->head.n >= STRING_AT) put_u64(head + VERSION_AT, 0);
     if (incarnation_at != 0) put_u64(head + incarnation_at, 0);
+    if (has_watched_version(record->head)) memset(head + record->head.n - WATCHED_BYTES, 0, WATCHED_BYTES);
     buf_put_lp(out, record->elements);
 }
 
