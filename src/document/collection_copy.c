@@ -60,3 +60,11 @@ void collection_copy(struct collection *source, struct collection *target, bool 
     target->exists = true;
     collection_save(target);
 }
+
+void collection_vacate(struct doc_context *context, uint32_t table, const char *database, const char *name)
+{
+    collection_lock_name(context, table, database, name);
+    txn_statement(context->session);
+    struct collection *collection = collection_open(context, table, database, name, true);
+    if (collection->exists) collection_drop(collection, "drop", &(struct doc_list){0});
+}

@@ -258,3 +258,13 @@ enum status topic_delete(struct data_session *s, struct bytes name, uint64_t id,
     audit_object(data_audited_user(s), st, "drop", "topic", work.topic.name);
     return st;
 }
+
+enum status topic_replace(struct data_session *s, struct bytes name, struct topic *topic, struct error *err)
+{
+    ASSERT(txn_active(s));
+    enum status st = topic_create(s, name, topic, err);
+    if (st != ST_EXISTS) return st;
+    st = topic_authorize(s, name, MAY_ADMINISTER, err);
+    if (st == ST_OK) st = delete_rows(s, &(struct topic_work){name, *topic}, err);
+    return st == ST_OK ? topic_create(s, name, topic, err) : st;
+}

@@ -49,6 +49,8 @@ enum status topic_each(struct data_session *s, bool (*each)(void *ctx, const str
 /* The caller has set the count of partitions and the settings, and gets the rest. ST_EXISTS. ST_TOO_LARGE: too many topics.
  * If the session has a transaction, the topic is a part of it. */
 enum status topic_create(struct data_session *s, struct bytes name, struct topic *topic, struct error *err);
+/* Likewise, in an open transaction, which also deletes a topic that has the name. */
+enum status topic_replace(struct data_session *s, struct bytes name, struct topic *topic, struct error *err);
 /* `change` may alter the settings and add partitions. It may be called several times, and must not block. */
 enum status topic_change(struct data_session *s, struct bytes name,
                          enum status (*change)(void *ctx, struct topic *topic, struct error *err), void *ctx,

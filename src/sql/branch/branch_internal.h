@@ -60,6 +60,7 @@ struct branching {
     struct data_bulk_options load;  /* with the attempt's record as the witness */
     struct buf tables;              /* uint32_t: all that the reader reads */
     bool is_of_the_past;            /* the client has chosen the moment */
+    bool is_reset;                  /* so its application may be running, and create by mere use what it misses */
 };
 
 /* The steps are in their order, and each is taken for all parts before the next. Any may be NULL. */
@@ -67,8 +68,9 @@ struct part_class {
     enum object_type granted_as;
     /* Checks the source and the new name, and lists the source's tables. It leaves nothing that would have to be removed. */
     enum status (*open)(struct branching *b, struct branch_part *part);
-    enum status (*hold)(struct branching *b, struct branch_part *part);  /* before the moment is chosen */
-    enum status (*probe)(struct branching *b, struct branch_part *part); /* whether the source still has the moment */
+    enum status (*hold)(struct branching *b, struct branch_part *part);    /* before the moment is chosen */
+    enum status (*probe)(struct branching *b, struct branch_part *part);   /* whether the source still has the moment */
+    enum status (*reserve)(struct branching *b, struct branch_part *part); /* before a reset drops the old branch */
     enum status (*copy)(struct branching *b, struct branch_part *part);
     enum status (*publish)(struct branching *b, struct branch_part *part); /* what takes locks that others wait for */
 

@@ -19,14 +19,14 @@
 
 /* ---- steps that are taken for each part ---- */
 
-enum step { OPEN, HOLD, PROBE, COPY, PUBLISH };
+enum step { OPEN, HOLD, PROBE, RESERVE, COPY, PUBLISH };
 
 static enum status take_step(struct branching *b, enum step step)
 {
     for (struct branch_part *part = b->branch->parts; part < b->branch->parts + b->branch->part_count; part++) {
         const struct part_class *class = class_of_part(part);
         enum status (*const steps[])(struct branching *, struct branch_part *) = {
-            class->open, class->hold, class->probe, class->copy, class->publish};
+            class->open, class->hold, class->probe, class->reserve, class->copy, class->publish};
         enum status st = data_yield(b->txn->data, &b->work->err);
         if (st == ST_OK && steps[step] != NULL) st = steps[step](b, part);
         if (st != ST_OK) return st == ST_TOO_OLD ? part_lacks_moment(b->work, part) : st;
@@ -79,7 +79,7 @@ static enum status prepare_publishing(struct branching *b)
         published.state = BRANCH_PUBLISHED;
         published.created_ms = data_wall_ms(data_of(b->publisher));
         st = branch_expect(b->work, b->publisher, b->branch);
-        if (st == ST_OK) st = check_names(b->work, b->branch);
+        if (st == ST_OK && !b->is_reset) st = check_names(b->work, b->branch);
     }
     if (st == ST_OK) st = take_step(b, PUBLISH);
     if (st == ST_OK && !branch_is_template(b->branch)) st = branch_put(b->work, b->publisher, &published);
@@ -92,6 +92,7 @@ static enum status fill(struct branching *b, struct branch *replaced)
 {
     enum status st = record_attempt(b);
     if (st == ST_OK) st = choose_moment(b);
+    if (st == ST_OK && replaced != NULL) st = take_step(b, RESERVE);
     if (st == ST_OK && replaced != NULL) st = branch_remove(b->work, replaced);
     if (st == ST_OK && !branch_is_template(b->branch)) st = branch_add(b->work, b->branch);
     if (st == ST_OK) st = take_step(b, COPY);
@@ -127,7 +128,8 @@ static enum status attempt(struct branch_work *work, struct sql_txn *txn, struct
                           data_session_fork(work->session),
                           data_session_fork(work->session),
                           {.memory_bytes = memory.bytes},
-                          .is_of_the_past = branch->moment != 0};
+                          .is_of_the_past = branch->moment != 0,
+                          .is_reset = replaced != NULL};
     branch->id = env_random_u64(work->engine->env) | 1;
     branch->state = BRANCH_CREATING;
     branch->creator = sql_txn_user(txn);

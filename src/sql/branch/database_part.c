@@ -164,6 +164,11 @@ enum status check_database_name(struct branch_work *work, const struct branch *b
                                                                            : ST_OK;
 }
 
-const struct part_class database_part = {
-    ON_DATABASE,   open_database,    settle_sequences,          probe_database,
-    database_copy, publish_database, .remove = remove_database, .check_name = check_database_name};
+const struct part_class database_part = {ON_DATABASE,
+                                         open_database,
+                                         settle_sequences,
+                                         probe_database,
+                                         .copy = database_copy,
+                                         .publish = publish_database,
+                                         .remove = remove_database,
+                                         .check_name = check_database_name};

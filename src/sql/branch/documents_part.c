@@ -69,6 +69,7 @@ static enum status copy_collection(struct branching *b, const struct branch_part
                                    const char *name)
 {
     struct doc_context past = {.session = b->reader, .caller = b->txn->data}, present = {.session = b->publisher};
+    if (b->is_reset) collection_vacate(&present, table, part->name, name);
     txn_statement(b->publisher);
     struct collection *source = collection_open(&past, table, part->source, name, false);
     struct collection *target = collection_open(&present, table, part->name, name, true);

@@ -59,6 +59,53 @@ static enum status probe_table(struct branching *b, struct branch_part *part)
     return st;
 }
 
+/* The catalog finds a table by its name, so the epoch makes sure that it is still the branch's. */
+static enum status change_own_table(struct branch_work *work, const struct branch *branch, const char *name,
+                                    enum table_verb verb)
+{
+    for (;;) {
+        const struct catalog_table *table = gate_any_table_named(branch_work_gate(work), bytes_str(name));
+        if (table == NULL || table->is.extra[TABLE_EXTRA_BRANCH] != branch->id) return ST_OK;
+        struct table_change change = {(uint8_t)verb, table->is, TABLE_GIVEN_SHOWN, .if_epoch = table->epoch};
+        hlc_t *filled_at = &change.definition.extra[TABLE_EXTRA_COPIED_AT];
+        enum status st = verb == TABLE_ALTER ? data_table_time(work->session, table->id, filled_at, &work->err) : ST_OK;
+        if (st == ST_OK) st = data_change_table(work->session, &change, &work->err);
+        if (st != ST_STALE) return st == ST_NOT_FOUND ? ST_OK : st == ST_DENIED ? ST_BUSY : st;
+        st = data_catch_up(work->session, &work->err);
+        if (st != ST_OK) return st;
+    }
+}
+
+static const char *stand_in_name(struct branch_work *work, unsigned number)
+{
+    return arena_printf(&work->arena, "db%u", number);
+}
+
+/* Redis's SELECT creates the table db15 if no table has the number 15. A hidden stand-in of that name prevents it, so that the branch's
+ * own clients do not take its number between the old copy and the new one. */
+static enum status reserve_number(struct branching *b, struct branch_part *part)
+{
+    struct branch_work *work = b->work;
+    struct table_change change = {.verb = TABLE_CREATE};
+    if (part->redis_number == 0) return ST_OK;
+    definition_init(&change.definition);
+    change.definition.partitions = 1;
+    change.definition.extra[TABLE_EXTRA_BRANCH] = b->branch->id;
+    change.definition.extra[TABLE_EXTRA_HIDDEN] = 1;
+    enum status st = definition_name(&change.definition, bytes_str(stand_in_name(work, part->redis_number)),
+                                     &work->err);
+    if (st == ST_OK) st = data_change_table(work->session, &change, &work->err);
+    return st == ST_EXISTS ? ST_OK : st;
+}
+
+static enum status drop_stand_ins(struct branch_work *work, const struct branch *branch)
+{
+    enum status st = ST_OK;
+    for (unsigned number = 1; st == ST_OK && number < TABLE_DATABASES; number++)
+        st = change_own_table(work, branch, stand_in_name(work, number), TABLE_DROP);
+    return st;
+}
+
 /* Applications count upwards, so branches take the highest. A reset keeps its number. 0: none is free. */
 static uint8_t free_redis_number(const struct catalog *catalog, uint8_t former)
 {
@@ -115,37 +162,23 @@ static enum status copy_table(struct branching *b, struct branch_part *part)
     return st;
 }
 
-/* The catalog finds a table by its name, so the epoch makes sure that it is still the branch's. */
-static enum status change_own_table(struct branch_work *work, const struct branch *branch,
-                                    const struct branch_part *part, enum table_verb verb)
-{
-    for (;;) {
-        const struct catalog_table *table = gate_any_table_named(branch_work_gate(work), bytes_str(part->name));
-        if (table == NULL || table->is.extra[TABLE_EXTRA_BRANCH] != branch->id) return ST_OK;
-        struct table_change change = {(uint8_t)verb, table->is, TABLE_GIVEN_SHOWN, .if_epoch = table->epoch};
-        hlc_t *filled_at = &change.definition.extra[TABLE_EXTRA_COPIED_AT];
-        enum status st = verb == TABLE_ALTER ? data_table_time(work->session, table->id, filled_at, &work->err) : ST_OK;
-        if (st == ST_OK) st = data_change_table(work->session, &change, &work->err);
-        if (st != ST_STALE) return st == ST_NOT_FOUND ? ST_OK : st == ST_DENIED ? ST_BUSY : st;
-        st = data_catch_up(work->session, &work->err);
-        if (st != ST_OK) return st;
-    }
-}
-
 static enum status show_table(struct branch_work *work, const struct branch *branch, const struct branch_part *part)
 {
-    return change_own_table(work, branch, part, TABLE_ALTER);
+    enum status st = drop_stand_ins(work, branch);
+    return st == ST_OK ? change_own_table(work, branch, part->name, TABLE_ALTER) : st;
 }
 
 static enum status remove_table(struct branch_work *work, const struct branch *branch, const struct branch_part *part)
 {
-    return change_own_table(work, branch, part, TABLE_DROP);
+    enum status st = drop_stand_ins(work, branch);
+    return st == ST_OK ? change_own_table(work, branch, part->name, TABLE_DROP) : st;
 }
 
 const struct part_class table_part = {ON_TABLE,
                                       open_table,
                                       hold_table,
                                       probe_table,
+                                      reserve_number,
                                       copy_table,
                                       .show = show_table,
                                       .remove = remove_table,

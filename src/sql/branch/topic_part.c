@@ -14,7 +14,8 @@ static enum status publish_topic(struct branching *b, struct branch_part *part)
 {
     struct topic topic;
     enum status st = topic_open(b->work->session, bytes_str(part->source), MAY_READ, &topic, &b->work->err);
-    if (st == ST_OK) st = topic_create(b->publisher, bytes_str(part->name), &topic, &b->work->err);
+    if (st == ST_OK)
+        st = (b->is_reset ? topic_replace : topic_create)(b->publisher, bytes_str(part->name), &topic, &b->work->err);
     if (st == ST_OK) part->id = topic.id;
     return st;
 }

@@ -10,6 +10,7 @@
 #include "data/shares.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_block.h"
+#include "wire/resp/resp_branch.h"
 #include "wire/resp/resp_reply.h"
 #include "wire/resp/resp_txn.h"
 
@@ -73,7 +74,7 @@ static bool select_creates(struct resp_conn *c, struct bytes number, char *out_n
     for (size_t at = 0; (table = gate_each_table(c->door->gate, &at)) != NULL;)
         if (table->is.database == database) return false;
     snprintf(out_name, max, "db%u", (unsigned)database);
-    return true;
+    return !resp_number_awaits_branch(gate_catalog(c->door->gate), (unsigned)database, out_name);
 }
 
 static bool is_allowed(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)

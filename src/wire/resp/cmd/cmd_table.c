@@ -12,6 +12,7 @@
 #include "model/catalog/catalog_home.h"
 #include "router/admin/table_change.h"
 #include "wire/resp/cmd/cmd_door.h"
+#include "wire/resp/resp_branch.h"
 
 /* A command that asks the catalog: the barrier of its connection until that has answered. */
 struct table_job {
@@ -91,10 +92,20 @@ static bool looked(const struct table_change *t, struct buf *out)
     return t->status == ST_OK;
 }
 
+static bool awaits_branch(const struct table_job *j)
+{
+    return resp_number_awaits_branch(gate_catalog(j->cmd->door->gate), j->database, j->change.definition.name);
+}
+
 static void select_looked(struct table_job *j, struct buf *out)
 {
     const struct catalog_table *t = table_of_database(j->cmd->door->gate, j->database);
     if (!looked(&j->change, out)) return;
+    if (t == NULL && awaits_branch(j)) {
+        resp_put_errorf(out, "LOADING database %u is part of a branch that is being copied", j->database);
+        j->cmd->conn->hang_up = true; /* some clients would go on in database 0, which may be the parent */
+        return;
+    }
     if (t == NULL) {
         resp_put_errorf(out, "ERR database %u can't be made: table '%s' already exists with another number",
                         j->database, j->change.definition.name);
@@ -114,7 +125,7 @@ static void select_made(struct table_job *j, struct buf *out)
 static void select_first(struct table_job *j, struct buf *out)
 {
     const struct catalog_table *t = table_of_database(j->cmd->door->gate, j->database);
-    if (j->change.status == ST_OK && t == NULL) ask(j, TABLE_CREATE, select_made);
+    if (j->change.status == ST_OK && t == NULL && !awaits_branch(j)) ask(j, TABLE_CREATE, select_made);
     else select_looked(j, out);
 }
 
