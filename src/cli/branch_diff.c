@@ -51,9 +51,6 @@ static const char *const DEFINITIONS[] = {
      "FROM r JOIN pg_trigger t ON tgrelid = r.oid WHERE NOT tgisinternal"),
     ("SELECT format('policy %I on %I.%I', policyname, schemaname, tablename), concat_ws(' ', permissive, 'FOR', cmd, 'TO', array_to_string(roles, ', '), "
      "'USING ' || qual, 'WITH CHECK ' || with_check) FROM pg_policies"),
-    ("SELECT format('placement of %I.%I', schema_name, name), array_to_string(options, ', ') FROM "
-     "(SELECT schema_name, name, options FROM cairn.placements UNION ALL SELECT schema_name, name, options FROM cairn.index_placements) p "
-     "WHERE " OF_USERS("schema_name")),
     ("SELECT format('collation %I.%I', nspname, collname), concat_ws(' ', colliculocale, collcollate, "
      "CASE WHEN NOT collisdeterministic THEN 'NONDETERMINISTIC' END) FROM pg_collation JOIN pg_namespace n ON n.oid = collnamespace "
      "WHERE " OF_USERS("nspname")),
@@ -63,6 +60,18 @@ static const char *const DEFINITIONS[] = {
     ("SELECT format('table %I.%I in publication %I', schemaname, tablename, pubname), concat_ws(' WHERE ', array_to_string(attnames, ', '), rowfilter) "
      "FROM pg_publication_tables JOIN pg_publication USING (pubname) WHERE NOT puballtables"),
 };
+
+/* Likewise, but it takes the grant `monitor`. */
+static const char PLACEMENTS[] =
+    "SELECT format('placement of %I.%I', schema_name, name), array_to_string(options, ', ') FROM "
+    "(SELECT schema_name, name, options FROM cairn.placements UNION ALL SELECT schema_name, name, options FROM cairn.index_placements) p "
+    "WHERE " OF_USERS("schema_name");
+
+/* Each is hashed in pieces, as it may be larger than a value can be. */
+static const char LARGE_OBJECTS[] =
+    "WITH RECURSIVE pieces (id, n, hash) AS (SELECT oid, 0::bigint, ''::text FROM pg_largeobject_metadata UNION ALL "
+    "SELECT id, n + 1, md5(lo_get(id, n * 1048576, 1048576)) FROM pieces WHERE hash <> md5('')) "
+    "SELECT id::text, md5(string_agg(hash, '' ORDER BY n)) FROM pieces GROUP BY id";
 
 /* The value is a JSON object with the names of all columns, and of those in the primary key. */
 static const char TABLES[] = RELATIONS
@@ -155,6 +164,16 @@ static enum status compare_definition(struct diff *d, const char *object, const 
     if (in_parent != NULL) print_definition(d, '-', object, in_parent);
     if (in_branch != NULL) print_definition(d, '+', object, in_branch);
     return ST_OK;
+}
+
+static enum status compare_placements(struct diff *d)
+{
+    struct sql_client *client = d->clients[BRANCH];
+    enum status st = sql_client_query(client, "SAVEPOINT probe; TABLE cairn.placements", NULL, d->err);
+    if (st == ST_OK) return merge(d, PLACEMENTS, compare_definition);
+    if (strcmp(sql_client_sqlstate(client), "42501") != 0) return st;
+    cli_error("placements are not compared, as that takes the grant 'monitor'");
+    return sql_client_query(client, "ROLLBACK TO probe", NULL, d->err);
 }
 
 /* ---- rows ---- */
@@ -268,8 +287,11 @@ enum status branch_diff(struct sql_client *client, const struct diff_request *re
     if (st == ST_OK && has_sql) st = open_databases(&d, request);
     for (size_t i = 0; st == ST_OK && has_sql && i < ARRAY_COUNT(DEFINITIONS); i++)
         st = merge(&d, DEFINITIONS[i], compare_definition);
+    if (st == ST_OK && has_sql) st = compare_placements(&d);
     for (size_t i = 0; st == ST_OK && i < others.count; i++) print_other_definition(&d, others.rows[i]);
     if (st == ST_OK && has_sql) st = merge(&d, TABLES, compare_table);
+    if (st == ST_OK && has_sql) st = merge(&d, LARGE_OBJECTS, count_row);
+    if (st == ST_OK && has_sql) print_counts(&d, "large objects of", request->parent_database);
     for (size_t i = 0; st == ST_OK && i < others.count; i++) {
         for (int k = 0; k < COUNTS; k++) d.counts[k] = strtoull(others.rows[i][k], NULL, 10);
         print_counts(&d, others.rows[i][OTHER_KIND], others.rows[i][OTHER_NAME]);

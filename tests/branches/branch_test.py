@@ -26,6 +26,7 @@ CREATE TABLE beside (id int PRIMARY KEY) WITH (colocate_with = 'lines');
 CREATE TABLE old (n int);
 INSERT INTO lines SELECT generate_series(1, 3000), 1;
 INSERT INTO beside VALUES (1);
+SELECT lo_from_bytea(7, 'first'), lo_put(7, 1500000, 'last');
 INSERT INTO old VALUES (1), (1);
 CREATE FUNCTION announce() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
     PERFORM cairn.set_key('default', 'last', NEW.id), cairn.put_file('/uploads/last', NEW.id),
@@ -85,6 +86,7 @@ def check_copy():
     assert run(copy, "TABLE orders ORDER BY 1") == run(shop, "TABLE orders ORDER BY 1")
     assert run(copy, "SELECT count(*), count(beside) FROM lines LEFT JOIN beside USING (id)") == [(3000, 1)]
     assert run(copy, "SELECT count(*) FROM pg_class WHERE relname = 'scratch'") == [(0,)]
+    assert run(copy, "SELECT lo_get(7, 1500000, 9) = 'last'") == [(True,)]
     assert run(copy, "SHOW lock_timeout") == [("77s",)]
     assert run(copy, "SELECT subenabled, subslotname, subconninfo ~ 'password' FROM pg_subscription") == [
         (False, None, False)]
@@ -130,7 +132,7 @@ def check_diff_and_reset():
     run(connect(node.port, "shop_one"), """
         ALTER TABLE lines ALTER n TYPE bigint, ADD colour text DEFAULT 'red'; DROP TABLE old;
         CREATE PUBLICATION feed FOR TABLE beside WHERE (id > 0); CREATE COLLATION bytes (locale = 'C');
-        CREATE TABLE spread (id int PRIMARY KEY) WITH (partitions = 2);
+        CREATE TABLE spread (id int PRIMARY KEY) WITH (partitions = 2); SELECT lo_put(7, 1500000, 'L');
         UPDATE lines SET n = 2 WHERE id <= 1200; DELETE FROM lines WHERE id = 3000""")
     mongo.shop_one.carts.delete_many({"owner": {"$lt": 4}})
     keys_client(node, "ranked_one").zadd("scores", {"player 4999": 1})
@@ -138,7 +140,7 @@ def check_diff_and_reset():
     for line in ("- table public.old", "- column public.lines.n: integer", "+ column public.lines.n: bigint",
                  "+ publication feed: insert, update, delete, truncate", "+ collation public.bytes: C",
                  "+ table public.beside in publication feed: id WHERE (id > 0)",
-                 "+ placement of public.spread: partitioning=hash, partitions=2, key=id",
+                 "+ placement of public.spread: partitioning=hash, partitions=2, key=id", "0 1 0 large objects of shop",
                  "0 1,200 1 table public.lines", "0 0 2 table public.old", "1 0 0 table public.orders",
                  "0 0 4 collection shop.carts", "0 1 0 key-value table ranked", "0 1 0 bucket uploads"):
         assert line in printed, (line, printed)

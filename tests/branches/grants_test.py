@@ -36,6 +36,7 @@ with Cluster(sys.argv[1], 1, ONE_SHARD) as cluster:
         user(f"create {name} --password-stdin")
     run(login("root", "shop"), """
         CREATE TABLE notes AS SELECT unnest('{app,other}'::text[]) AS owner; CREATE TABLE secrets ();
+        SELECT lo_from_bytea(0, 'of root');
         ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON notes USING (owner = current_user)""")
     run(login("root", "shop"), "GRANT SELECT ON notes TO app")
     user("grant app write --table default")

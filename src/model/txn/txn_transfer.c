@@ -332,7 +332,8 @@ enum status txn_op_export(struct txn_run *run)
     if (point_compare(view->hi, &until) < 0) until = *view->hi;
     if (view->ts < read_ts) return ST_LOCKED;
     intents_add(&run->intents, (struct intent){INTENT_READ, BYTES_LIT(""), BYTES_LIT("\xff\xff\xff\xff")});
-    bool awaits_intents = read_ts != 0 && !MUTATION("backup_ignores_intents") && !MUTATION("branch_leaves_intents");
+    bool awaits_intents = read_ts != 0 && !MUTATION("backup_ignores_intents");
+    if (MUTATION("branch_leaves_intents")) awaits_intents = false;
     enum status st = awaits_intents ? txn_check_others(run, read_ts) : ST_OK;
     if (!txn_going(run, st)) return st;
     if (read_ts != 0 && !txn_has_history(view, read_ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
