@@ -69,5 +69,6 @@ export function branchesPage(root) {
       'There are no branches.'));
   }
 
+  load(report); // a user without the grant `monitor` gets no updates
   return () => load(report);
 }
