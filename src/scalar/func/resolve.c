@@ -205,7 +205,7 @@ static bool matches_exactly(const struct search *search, const struct function *
     return true;
 }
 
-static void find_candidates(struct sql_context *context, struct search *search, const char *name, bool is_operator)
+static void find_best(struct sql_context *context, struct search *search, const char *name, bool is_operator)
 {
     struct function_cursor cursor = {0};
     struct binding binding;
@@ -231,6 +231,24 @@ static void find_candidates(struct sql_context *context, struct search *search, 
     keep_best(search, count_exact_or_preferred);
     keep_best(search, suits_unknowns);
     keep_best(search, accepts_known_type);
+}
+
+/* Earlier releases gave LSNs as text, so they are taken for text where no one function fits them. */
+static void find_candidates(struct sql_context *context, struct search *search, const char *name, bool is_operator)
+{
+    find_best(context, search, name, is_operator);
+    if (search->candidate_count == 1) return;
+    uint32_t *types = NULL;
+    for (size_t i = 0; i < search->count; i++) {
+        if (search->types[i] != TYPE_PG_LSN && search->types[i] != type_array_of(TYPE_PG_LSN)) continue;
+        if (types == NULL) types = arena_copy(context->arena, search->types, search->count * sizeof *types);
+        types[i] = types[i] == TYPE_PG_LSN ? TYPE_TEXT : TYPE_TEXT_ARRAY;
+    }
+    if (types == NULL) return;
+    struct search as_text = *search;
+    as_text.types = types;
+    find_best(context, &as_text, name, is_operator);
+    if (as_text.candidate_count == 1) *search = as_text;
 }
 
 static bool describe_call(struct sql_context *context, const struct search *search, struct resolved_call *out)

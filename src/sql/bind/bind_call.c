@@ -9,6 +9,7 @@
 #include "sql/bind/bind_extension.h"
 #include "sql/bind/bind_hypothetical.h"
 #include "sql/bind/bind_rows.h"
+#include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
@@ -25,6 +26,8 @@ static bool resolve_function(struct binder *binder, const char *name, struct exp
         types[i] = args[i]->type;
     }
     if (binder->builder->failed) return false;
+    if (count == 3 && (strcmp(name, "lag") == 0 || strcmp(name, "lead") == 0))
+        take_lsns_for_text(types, 1, &args[2], 1);
     if (!function_resolve(&binder->builder->context, name, types, count, out)) {
         bind_failed_at(binder, location);
         return false;

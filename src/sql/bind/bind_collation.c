@@ -42,6 +42,8 @@ struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *s
     const char *name = node_string(syntax->collname[syntax->n_collname - 1]);
     const char *schema = syntax->n_collname > 1 ? node_string(syntax->collname[syntax->n_collname - 2]) : NULL;
     struct expr *arg = bind_expr(binder, syntax->arg);
+    if (arg != NULL && arg->type == TYPE_PG_LSN) /* as when LSNs were text */
+        arg = bind_coerce(binder, arg, TYPE_TEXT, -1, CAST_IMPLICIT);
     if (arg == NULL) return NULL;
     if (arg->type != TYPE_UNKNOWN && !type_is_collatable(arg->type))
         return bind_fail(binder, syntax->location, "42804", "collations are not supported by type %s",

@@ -4,6 +4,7 @@
 #include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
+#include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_types.h"
 
@@ -71,8 +72,10 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
                              int location, struct resolved_call *out)
 {
     if ((left != NULL && *left == NULL) || *right == NULL || binder->builder->failed) return false;
-    if (!operator_resolve(&binder->builder->context, name, left != NULL ? (*left)->type : TYPE_NONE, (*right)->type,
-                          out)) {
+    uint32_t types[] = {left != NULL ? (*left)->type : TYPE_NONE, (*right)->type};
+    if (left != NULL && name[0] != '+' && name[0] != '-')
+        take_lsns_for_text(types, 2, (struct expr *[]){*left, *right}, 2);
+    if (!operator_resolve(&binder->builder->context, name, types[0], types[1], out)) {
         if (binder->names_ctid && left != NULL && ((*left)->type == TYPE_TID || (*right)->type == TYPE_TID))
             bind_unsupported(binder, location, "a ctid as a page and an item");
         else bind_failed_at(binder, location);
@@ -321,6 +324,7 @@ static uint32_t list_type(struct binder *binder, const struct expr *left, struct
     uint32_t *types = ARENA_ARRAY(binder->arena, uint32_t, values.count + 1), type;
     types[0] = left->type;
     for (size_t i = 0; i < values.count; i++) types[i + 1] = values.items[i]->type;
+    take_lsns_for_text(types, values.count + 1, values.items, values.count);
     struct sql_error ignored;
     struct sql_context context = binder->builder->context;
     context.error = &ignored;

@@ -5,6 +5,7 @@
 #include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_types.h"
 
@@ -190,11 +191,16 @@ struct expr *bind_coerce(struct binder *binder, struct expr *expr, uint32_t type
 
 static bool can_coerce(const struct expr *expr, uint32_t type, enum cast_context where)
 {
+    /* Earlier releases gave LSNs as text, also to the columns of CREATE TABLE AS. */
+    if (expr->type == TYPE_PG_LSN && type_category(type) == 'S') return true;
+    if (type == TYPE_PG_LSN && type_category(expr->type) == 'S') return where != CAST_IMPLICIT;
     return expr->type == TYPE_UNKNOWN || expr->type == type || cast_allowed(expr->type, type, where);
 }
 
 struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, int location)
 {
+    if (expr != NULL && expr->type == TYPE_PG_LSN && type == TYPE_BYTEA) /* as when LSNs were text */
+        expr = bind_coerce(binder, expr, TYPE_TEXT, -1, CAST_IMPLICIT);
     if (expr == NULL) return NULL;
     const struct expr *source = expr;
     while (source->kind == EXPR_CAST) source = source->args[0];
@@ -308,6 +314,7 @@ bool bind_unify(struct binder *binder, const char *construct, struct expr **expr
     }
     if (binder->builder->failed) return false;
     mix_rows_as_records(binder, types, count);
+    take_lsns_for_text(types, count, exprs, count);
     if (!common_type(&binder->builder->context, construct, types, count, out_type)) {
         bind_failed_at(binder, exprs[count - 1]->location);
         return false;

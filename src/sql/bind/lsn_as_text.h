@@ -1,0 +1,14 @@
+/* lsn_as_text.h - keeps the statements working that were written when LSNs had the type text.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: pure. */
+#ifndef CAIRN_SQL_BIND_LSN_AS_TEXT_H
+#define CAIRN_SQL_BIND_LSN_AS_TEXT_H
+
+#include "sql/bind/binder_internal.h"
+
+/* Changes each pg_lsn among `types` to text if one of `others` is a string, or a literal that is no LSN, as in
+ * coalesce(restart_lsn, 'none'). */
+void take_lsns_for_text(uint32_t *types, size_t count, struct expr *const *others, size_t other_count);
+
+#endif
