@@ -247,7 +247,8 @@ bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, b
     if (!bind_written_arguments(binder, syntax, &written, types)) return false;
     bool plain = schema == NULL && !is_call && !syntax->func_variadic &&
                  (syntax->n_args == 0 || !NODE_IS(syntax->args[syntax->n_args - 1], NAMED_ARG_EXPR));
-    if (!function_resolve_among(&binder->builder->context, name, plain, functions, count, types, written.count,
+    const char *shown = schema != NULL ? arena_printf(binder->arena, "%s.%s", schema, name) : name;
+    if (!function_resolve_among(&binder->builder->context, shown, plain, functions, count, types, written.count,
                                 &out->resolved)) {
         bind_failed_at(binder, syntax->location);
         return false;

@@ -132,6 +132,7 @@ static uint32_t function_namespace(struct system_scan *scan, const struct functi
     if ((function->flags & FUNCTION_HIDDEN) != 0 || function->name[0] == '\0') return 0;
     if (strncmp(function->name, "cairn.", strlen("cairn.")) == 0)
         return shows_own_schema(scan) ? OID_NAMESPACE_CAIRN : 0;
+    if (strncmp(function->name, "_pg_", strlen("_pg_")) == 0) return OID_NAMESPACE_INFORMATION;
     const struct extension *extension = function_extension(function);
     return member_namespace(scan->txn, extension != NULL ? extension->name : NULL);
 }

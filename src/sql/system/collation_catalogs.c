@@ -26,6 +26,12 @@ const char *collation_name(struct sql_context *context, uint32_t oid)
     return qualified_name(context, collation.namespace_oid, collation.name);
 }
 
+static void row_icu_version(struct system_scan *scan, const char *column, const struct collation_definition *definition)
+{
+    if (definition->icu_locale != NULL)
+        row_text(scan, column, arena_printf(scan->context.arena, "%u", collator_version()));
+}
+
 static void add_collation(struct system_scan *scan, uint32_t oid)
 {
     struct collation collation;
@@ -44,6 +50,7 @@ static void add_collation(struct system_scan *scan, uint32_t oid)
     row_text(scan, "collcollate", collation.definition.collate);
     row_text(scan, "collctype", collation.definition.ctype);
     row_text(scan, "colliculocale", collation.definition.icu_locale);
+    row_icu_version(scan, "collversion", &collation.definition);
     row_end(scan);
 }
 
@@ -87,6 +94,7 @@ void row_locale(struct system_scan *scan, uint32_t database_oid)
     row_text(scan, "datcollate", locale.collate);
     row_text(scan, "datctype", locale.ctype);
     row_text(scan, "daticulocale", locale.icu_locale);
+    row_icu_version(scan, "datcollversion", &locale);
 }
 
 void row_collation(struct system_scan *scan, const struct column *column)

@@ -8,11 +8,22 @@
 #include "sql/system/collation_catalogs.h"
 #include "sql/system/system_internal.h"
 
+/* Every database has it. pg_dump leaves it out for its low oid. */
+enum { OID_PLPGSQL_EXTENSION = OID_CAIRN_EXTENSION + 1 };
+static const struct extension plpgsql = {"plpgsql", "1.0", "PL/pgSQL procedural language"};
+
+static const struct extension *built_in_at(size_t index) { return index == 0 ? &plpgsql : extension_at(index - 1); }
+
 uint32_t member_namespace(struct sql_txn *txn, const char *extension)
 {
     if (extension == NULL) return OID_NAMESPACE_CATALOG;
     const struct relation *object = schema_find_extension(&txn->names, extension);
     return object != NULL ? extension_schema_oid(object) : 0;
+}
+
+static bool is_installed(struct system_scan *scan, const struct extension *extension)
+{
+    return extension == &plpgsql || member_namespace(scan->txn, extension->name) != 0;
 }
 
 static void add_extension(struct system_scan *scan, uint32_t oid, const char *name, uint32_t schema,
@@ -115,6 +126,7 @@ static bool add_from_files(struct system_scan *scan,
 
 bool pg_extension_rows(struct system_scan *scan)
 {
+    add_extension(scan, OID_PLPGSQL_EXTENSION, plpgsql.name, OID_NAMESPACE_CATALOG, plpgsql.version);
     if (shows_own_schema(scan)) add_extension(scan, OID_CAIRN_EXTENSION, "cairn", OID_NAMESPACE_CATALOG, CAIRN_VERSION);
     const struct extension *extension;
     for (size_t i = 0; (extension = extension_at(i)) != NULL; i++) {
@@ -130,11 +142,11 @@ bool pg_extension_rows(struct system_scan *scan)
 bool pg_available_extensions_rows(struct system_scan *scan)
 {
     const struct extension *extension;
-    for (size_t i = 0; (extension = extension_at(i)) != NULL; i++) {
+    for (size_t i = 0; (extension = built_in_at(i)) != NULL; i++) {
         row_begin(scan);
         row_text(scan, "name", extension->name);
         row_text(scan, "default_version", extension->version);
-        if (member_namespace(scan->txn, extension->name) != 0) row_text(scan, "installed_version", extension->version);
+        if (is_installed(scan, extension)) row_text(scan, "installed_version", extension->version);
         row_text(scan, "comment", extension->comment);
         row_end(scan);
     }
@@ -144,14 +156,15 @@ bool pg_available_extensions_rows(struct system_scan *scan)
 bool pg_available_extension_versions_rows(struct system_scan *scan)
 {
     const struct extension *extension;
-    for (size_t i = 0; (extension = extension_at(i)) != NULL; i++) {
+    for (size_t i = 0; (extension = built_in_at(i)) != NULL; i++) {
         row_begin(scan);
         row_text(scan, "name", extension->name);
         row_text(scan, "version", extension->version);
-        row_int(scan, "installed", member_namespace(scan->txn, extension->name) != 0);
+        row_int(scan, "installed", is_installed(scan, extension));
         row_int(scan, "superuser", true);
         row_int(scan, "trusted", true);
-        row_int(scan, "relocatable", true);
+        row_int(scan, "relocatable", extension != &plpgsql);
+        if (extension == &plpgsql) row_text(scan, "schema", "pg_catalog");
         row_text(scan, "comment", extension->comment);
         row_end(scan);
     }
