@@ -36,6 +36,11 @@ ALIKE = [
     "SELECT to_regoper('+'), to_regoperator('-(NONE, int)'), to_regoperator('+(int, text)'), pg_lsn('0/0')",
     "SELECT 'a'::information_schema.sql_identifier, '2'::information_schema.cardinal_number",
     "SELECT rolreplication FROM pg_roles WHERE rolname IN ('cairn', 'sample_clerk') ORDER BY rolname",
+    "SELECT at || '!', quote_literal(at), at + '16', pg_typeof(coalesce(at, '0/0', NULL)) FROM positions ORDER BY at",
+    "SELECT extversion, extrelocatable, v.* FROM pg_extension, pg_available_extension_versions v "
+    "WHERE extname = name AND name = 'plpgsql'",
+    "SELECT collversion = pg_collation_actual_version(oid) FROM pg_collation WHERE collname = 'de-x-icu'",
+    "SELECT pronamespace::regnamespace FROM pg_proc WHERE proname = '_pg_expandarray'",
     "SELECT reltuples FROM pg_class WHERE relname = 'book'",
     "SELECT pg_sequence_last_value('sample.book')",
     "SELECT relacl @> makeaclitem('sample_readers'::regrole, relowner, p, false) FROM pg_class, "
@@ -43,6 +48,11 @@ ALIKE = [
     "SELECT set_config('temp_buffers', '1000', true), set_config('vacuum_cost_delay', '0.5', true), "
     "set_config('synchronous_commit', 'false', true), set_config('tcp_keepalives_count', '5', true)",
     "SET random_page_cost = 'dear'", "SET work_mem = '1s'", "SET geqo_seed = 2", "SET port = 1"]
+USES_OF_TEXT = [
+    "at || at", "at <> ''", "coalesce(at, 'none')", "coalesce('a'::varchar, at)", "nullif(at, '')", "at IN ('a', 'b')",
+    "CASE WHEN true THEN at ELSE 'n/a' END", "ARRAY[at] || 'a'::text", "ARRAY[at] = ARRAY['a']", 'at COLLATE "C"',
+    "at::bytea", "greatest(at, '')", "at IS DISTINCT FROM ''", "lag(at, 1, '') OVER ()", "echo(at)",
+    "'x' UNION ALL SELECT at"]
 
 
 def view_sources(server, view):
@@ -60,7 +70,22 @@ def check_node(cairn, port):
     assert cairn.rows("SELECT pg_basetype('sample.code'), to_regtypemod('varchar(7)'), to_regtypemod('absent'), "
                       "pg_get_acl(1259, 'sample.author'::regclass, 3)") == [
         ("character varying", "11", None, "{sample_clerk=w/cairn}")]
-    # Programs of earlier releases take LSNs for text.
+
+
+def check_programs_of_earlier_releases(cairn):
+    """They divide by counts that were NULL, and take LSNs for text."""
+    for view, part, rest in (("pg_stat_database", "blks_hit", "blks_read"),
+                             ("pg_statio_user_tables", "heap_blks_hit", "heap_blks_read"),
+                             ("pg_statio_user_indexes", "idx_blks_hit", "idx_blks_read"),
+                             ("pg_stat_user_tables", "n_dead_tup", "n_live_tup"),
+                             ("pg_stat_user_tables", "n_tup_hot_upd", "n_tup_upd")):
+        assert cairn.rows(f"SELECT sum({part}) / (sum({part}) + sum({rest})) FROM {view}") == [(None,)], part
+    cairn.rows("CREATE FUNCTION echo(varchar) RETURNS text LANGUAGE sql AS 'SELECT $1'")
+    for use in USES_OF_TEXT:
+        query = f"SELECT {use} AS used FROM (SELECT '68B3485/06D00001'::pg_lsn AS at) s"
+        stored = cairn.ask_and_undo(f"CREATE VIEW used AS {query}", "TABLE used")
+        assert cairn.rows(query) == stored.rows == cairn.rows(query.replace("pg_lsn", "text")), (use, stored)
+    assert cairn.ask_and_undo("INSERT INTO positions VALUES ('0/1'::text) RETURNING at").rows == [("0/1",)]
     assert cairn.rows("SELECT length(pg_current_wal_lsn()), "
                       "pg_wal_lsn_diff(pg_current_wal_lsn(), '0/0'::text) > 0") == [("16", "t")]
 
@@ -106,7 +131,9 @@ def main():
         assert not unlike, "\n".join(map(str, unlike))
         for view in ("sample.titles", "sample.writers", "nested"):
             assert view_sources(cairn, view) == view_sources(postgres, view) != [], view
+        assert cairn.ask("SELECT sample.twice(true)").message == postgres.ask("SELECT sample.twice(true)").message
         check_node(cairn, cluster.port)
+        check_programs_of_earlier_releases(cairn)
         check_rights(cairn)
         check_ends_of_sessions(cairn, cluster.port)
 

@@ -168,8 +168,8 @@ QUERY(12225, pg_stat_all_indexes, pg_stat_all_indexes_columns,
 static struct column pg_stat_all_tables_columns[] = {
     C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, seq_scan, INT8), C(5, seq_tup_read, INT8),
     C(6, idx_scan, INT8), C(7, idx_tup_fetch, INT8), C(8, n_tup_ins, INT8), C(9, n_tup_upd, INT8),
-    C(10, n_tup_del, INT8), ZERO(11, n_tup_hot_upd, INT8), C(12, n_live_tup, INT8), ZERO(13, n_dead_tup, INT8),
-    C(14, n_mod_since_analyze, INT8), ZERO(15, n_ins_since_vacuum, INT8), C(16, last_vacuum, TIMESTAMPTZ),
+    C(10, n_tup_del, INT8), C(11, n_tup_hot_upd, INT8), C(12, n_live_tup, INT8), C(13, n_dead_tup, INT8),
+    C(14, n_mod_since_analyze, INT8), C(15, n_ins_since_vacuum, INT8), C(16, last_vacuum, TIMESTAMPTZ),
     C(17, last_autovacuum, TIMESTAMPTZ), C(18, last_analyze, TIMESTAMPTZ), C(19, last_autoanalyze, TIMESTAMPTZ),
     ZERO(20, vacuum_count, INT8), ZERO(21, autovacuum_count, INT8), C(22, analyze_count, INT8),
     ZERO(23, autoanalyze_count, INT8)};
@@ -199,11 +199,11 @@ QUERY(12228, pg_stat_bgwriter, pg_stat_bgwriter_columns,
 
 static struct column pg_stat_database_columns[] = {
     C(1, datid, OID), C(2, datname, NAME), C(3, numbackends, INT4), C(4, xact_commit, INT8),
-    C(5, xact_rollback, INT8), ZERO(6, blks_read, INT8), ZERO(7, blks_hit, INT8), C(8, tup_returned, INT8),
+    C(5, xact_rollback, INT8), C(6, blks_read, INT8), C(7, blks_hit, INT8), C(8, tup_returned, INT8),
     C(9, tup_fetched, INT8), C(10, tup_inserted, INT8), C(11, tup_updated, INT8), C(12, tup_deleted, INT8),
     ZERO(13, conflicts, INT8), C(14, temp_files, INT8), C(15, temp_bytes, INT8), C(16, deadlocks, INT8),
-    C(17, checksum_failures, INT8), C(18, checksum_last_failure, TIMESTAMPTZ), ZERO(19, blk_read_time, FLOAT8),
-    ZERO(20, blk_write_time, FLOAT8), C(21, session_time, FLOAT8), C(22, active_time, FLOAT8),
+    C(17, checksum_failures, INT8), C(18, checksum_last_failure, TIMESTAMPTZ), C(19, blk_read_time, FLOAT8),
+    C(20, blk_write_time, FLOAT8), C(21, session_time, FLOAT8), C(22, active_time, FLOAT8),
     C(23, idle_in_transaction_time, FLOAT8), C(24, sessions, INT8), C(25, sessions_abandoned, INT8),
     C(26, sessions_fatal, INT8), C(27, sessions_killed, INT8), C(28, stats_reset, TIMESTAMPTZ)};
 QUERY(12229, pg_stat_database, pg_stat_database_columns,
@@ -343,7 +343,7 @@ EMPTY(12249, pg_stat_wal_receiver, pg_stat_wal_receiver_columns);
 static struct column pg_stat_xact_all_tables_columns[] = {
     C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, seq_scan, INT8), C(5, seq_tup_read, INT8),
     C(6, idx_scan, INT8), C(7, idx_tup_fetch, INT8), C(8, n_tup_ins, INT8), C(9, n_tup_upd, INT8),
-    C(10, n_tup_del, INT8), ZERO(11, n_tup_hot_upd, INT8)};
+    C(10, n_tup_del, INT8), C(11, n_tup_hot_upd, INT8)};
 QUERY(12250, pg_stat_xact_all_tables, pg_stat_xact_all_tables_columns,
     "SELECT relid, schemaname, relname FROM pg_stat_all_tables");
 
@@ -357,21 +357,21 @@ QUERY(12253, pg_stat_xact_user_tables, pg_stat_xact_all_tables_columns,
 
 static struct column pg_statio_all_indexes_columns[] = {
     C(1, relid, OID), C(2, indexrelid, OID), C(3, schemaname, NAME), C(4, relname, NAME), C(5, indexrelname, NAME),
-    ZERO(6, idx_blks_read, INT8), ZERO(7, idx_blks_hit, INT8)};
+    C(6, idx_blks_read, INT8), C(7, idx_blks_hit, INT8)};
 QUERY(12254, pg_statio_all_indexes, pg_statio_all_indexes_columns,
     "SELECT * FROM pg_stat_all_indexes");
 
 static struct column pg_statio_all_sequences_columns[] = {
-    C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), ZERO(4, blks_read, INT8), ZERO(5, blks_hit, INT8)};
+    C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, blks_read, INT8), C(5, blks_hit, INT8)};
 QUERY(12255, pg_statio_all_sequences, pg_statio_all_sequences_columns,
     "SELECT c.oid relid, nspname schemaname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
     "WHERE relkind = 'S'");
 
 static struct column pg_statio_all_tables_columns[] = {
-    C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), ZERO(4, heap_blks_read, INT8),
-    ZERO(5, heap_blks_hit, INT8), ZERO(6, idx_blks_read, INT8), ZERO(7, idx_blks_hit, INT8),
-    ZERO(8, toast_blks_read, INT8), ZERO(9, toast_blks_hit, INT8), ZERO(10, tidx_blks_read, INT8),
-    ZERO(11, tidx_blks_hit, INT8)};
+    C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, heap_blks_read, INT8),
+    C(5, heap_blks_hit, INT8), C(6, idx_blks_read, INT8), C(7, idx_blks_hit, INT8),
+    C(8, toast_blks_read, INT8), C(9, toast_blks_hit, INT8), C(10, tidx_blks_read, INT8),
+    C(11, tidx_blks_hit, INT8)};
 QUERY(12256, pg_statio_all_tables, pg_statio_all_tables_columns,
     "SELECT c.oid relid, nspname schemaname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
     "WHERE relkind IN ('r', 'm')");
