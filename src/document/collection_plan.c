@@ -132,6 +132,21 @@ bool plan_is_id_range(const struct collection *collection, const struct index_pl
     return out_prefix->n <= INDEX_KEY_BYTES_MAX;
 }
 
+bool plan_reaches(struct doc_context *context, const struct index_plan *plan, struct bson document)
+{
+    struct arena_mark mark = arena_mark(&context->arena);
+    bool reaches = index_holds(context, plan->index, document);
+    for (const struct plan_field *field = plan->fields; reaches && field < plan->fields + plan->field_count; field++) {
+        if (bounds_are_all(field->bounds)) continue;
+        struct doc_list values = doc_path_elements(context, document, field->path);
+        reaches = false;
+        for (size_t i = 0; !reaches && i < values.count && doc_poll_at(context, i); i++)
+            reaches = bounds_contain(context, field->bounds, index_key(context, plan->index, values.entries[i].value));
+    }
+    arena_release(&context->arena, mark);
+    return reaches;
+}
+
 static bool seeks_by(const struct index_plan *plan, const char *path)
 {
     for (size_t i = 0; i < plan->field_count && !bounds_are_all(plan->fields[i].bounds); i++) {

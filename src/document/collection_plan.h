@@ -47,5 +47,7 @@ struct plan_list plans_for(struct planner planner, const struct filter *filter, 
 bool plan_is_one_key(const struct index_plan *plan);
 /* Whether it is a single range of keys that differ only in their _id. Gives what comes before that. */
 bool plan_is_id_range(const struct collection *collection, const struct index_plan *plan, struct bytes *out_prefix);
+/* Whether the plan, which is of an ordinary index, would read this document. */
+bool plan_reaches(struct doc_context *context, const struct index_plan *plan, struct bson document);
 
 #endif

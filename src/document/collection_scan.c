@@ -14,6 +14,10 @@ enum {
     DISTINCT_FETCHES_MIN = 64,
     DISTINCT_FETCHES_MAX = 2000,
     CHANGE_PAGE_BYTES = 4 << 20,
+    WIDE_ENTRIES_MIN = 512,
+    WIDE_SAMPLE_STEP = 7,
+    WIDE_CREDIT_FIRST = 8,
+    WIDE_CREDIT_MAX = 256,
     NEAR_TRIES = 5,
     NEAR_GROWTH = 8
 };
@@ -130,7 +134,7 @@ static bool take_candidates(struct scan *scan, size_t count_max, size_t bytes_ma
     struct bytes last = {0}; /* in `ids` */
     for (size_t count = 0; spool_peek(scan->collection->context, scan->candidates, &entry);
          spool_pass(scan->candidates)) {
-        if (bytes_equal(entry.key, last)) continue;
+        if (bytes_equal(entry.key, last) || bytes_compare(entry.key, scan->after) <= 0) continue;
         if (count++ == count_max || ids->n >= bytes_max) return true;
         buf_put_lp(ids, entry.key);
         last = bytes_of(ids->p + ids->n - entry.key.n, entry.key.n);
@@ -210,6 +214,50 @@ static void read_all(struct scan *scan)
                       *bounds_all().intervals, descending);
 }
 
+/* ---- plans that exclude little, as $ne often does ---- */
+
+struct wide_scan {
+    struct scan *scan;
+    const struct index_plan *plan;
+    size_t credit; /* rises for each sampled document that the plan would read, and falls for any other */
+    size_t count;
+};
+
+static bool offer_while_wide(void *ctx, const struct data_row *row)
+{
+    struct wide_scan *wide = ctx;
+    struct doc_context *context = wide->scan->collection->context;
+    if (!offer_document(wide->scan, row)) return false;
+    if (++wide->count % WIDE_SAMPLE_STEP != 0) return true;
+    if (plan_reaches(context, wide->plan, (struct bson){BSON_DOCUMENT, row->value}))
+        wide->credit = MIN(wide->credit + 1, (size_t)WIDE_CREDIT_MAX);
+    else if (--wide->credit == 0)
+        wide->scan->after = doc_join(
+            context, bytes_of(row->key.p + STORED_PREFIX_BYTES, row->key.n - STORED_PREFIX_BYTES), BYTES_LIT(""));
+    return wide->credit != 0;
+}
+
+/* A document costs about three times as much through an index as in a scan. So the collection itself is scanned for as long
+ * as the plan would read most of it. Returns whether the plan has to go on, after scan->after. */
+static bool read_while_wide(struct scan *scan, struct trial *trial)
+{
+    struct collection *collection = scan->collection;
+    struct doc_context *context = collection->context;
+    struct wide_scan wide = {scan, trial->winner->plans.plans, WIDE_CREDIT_FIRST};
+    if (trial->count != 1 || trial->winner->has_ended || trial->winner->plans.count != 1 ||
+        wide.plan->index->type != INDEX_ORDINARY || collection->hint != NULL ||
+        (scan->after.n == 0 && trial_gather(trial, WIDE_ENTRIES_MIN)))
+        return true;
+    struct data_range range = stored_range(context,
+                                           stored_key(context, collection->indexes, INDEX_ENTRIES, BYTES_LIT("")));
+    if (scan->after.n != 0) range.lo = stored_range(context, doc_join(context, range.lo, scan->after)).hi;
+    stored_each(context, collection->table, range, 0, offer_while_wide, &wide);
+    trial->after = scan->after;
+    return wide.credit == 0;
+}
+
+/* ---- reading by the winning plan ---- */
+
 /* Unless the winner streams, the documents come in the order of _id. This ends the trial. */
 static void read_winner(struct scan *scan, struct trial *trial)
 {
@@ -224,8 +272,9 @@ static void read_winner(struct scan *scan, struct trial *trial)
         read_id_range(scan, plan->index, prefix, *id->bounds.intervals, id->descending);
     } else if (winner->streams) {
         trial_stream(trial, scan->visit, scan->ctx);
-    } else {
-        scan->candidates = trial_gather(trial);
+    } else if (read_while_wide(scan, trial)) {
+        trial_gather(trial, SIZE_MAX);
+        scan->candidates = winner->found;
         read_candidates(scan);
     }
     trial_end(trial);

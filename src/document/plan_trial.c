@@ -113,13 +113,15 @@ static size_t matches_to_win(const struct trial *trial)
 static bool take_turn(struct trial *trial, struct contender *contender, size_t budget)
 {
     size_t goal = contender->streams ? matches_to_win(trial) : SIZE_MAX;
-    /* The most promising plan can win in its first turn, which takes an entry and a document for each match. */
+    /* A match takes an entry and a document, which any winner has to read. So matches add to the budget, and the most
+     * promising plan gets that in advance. */
     bool has_head_start = contender->streams && contender == trial->contenders;
-    if (has_head_start) budget += 2 * goal;
     start(trial, contender, has_head_start ? goal : MIN(goal, (size_t)FIRST_BUDGET));
-    while (contender->work <= budget && read_batch(&(struct turn){trial, contender}, budget))
-        if (contender->has_ended || contender->matches >= goal) return true;
-    return false;
+    do {
+        size_t allowed = budget + 2 * (has_head_start ? goal : contender->matches);
+        if (contender->work > allowed || !read_batch(&(struct turn){trial, contender}, allowed)) return false;
+    } while (!contender->has_ended && contender->matches < goal);
+    return true;
 }
 
 /* ---- who contends ---- */
@@ -327,13 +329,13 @@ void trial_stream(struct trial *trial, bool (*visit)(void *ctx, struct bson docu
     while (!winner->has_ended && read_batch(&(struct turn){trial, winner, visit, ctx}, SIZE_MAX)) continue;
 }
 
-struct spool *trial_gather(struct trial *trial)
+bool trial_gather(struct trial *trial, size_t budget)
 {
     struct contender *winner = trial->winner;
     ASSERT(!winner->streams);
     start(trial, winner, GATHERED_PAGE_ROWS);
-    while (!winner->has_ended && read_batch(&(struct turn){trial, winner}, SIZE_MAX)) continue;
-    return winner->found;
+    while (!winner->has_ended && winner->work <= budget && read_batch(&(struct turn){trial, winner}, budget)) continue;
+    return winner->has_ended;
 }
 
 void trial_end(struct trial *trial)

@@ -35,8 +35,8 @@ struct trial {
 void trial_run(struct trial *trial);
 /* Visits the matches of a winner that streams, until `visit` returns false. */
 void trial_stream(struct trial *trial, bool (*visit)(void *ctx, struct bson document), void *ctx);
-/* Lets any other winner finish. The keys of the spool, which stays the trial's, are those of _ids, and may repeat. */
-struct spool *trial_gather(struct trial *trial);
+/* Lets any other winner read about so many entries in all, and returns whether it has finished. Its _ids may repeat. */
+bool trial_gather(struct trial *trial, size_t budget);
 void trial_end(struct trial *trial);
 
 #endif

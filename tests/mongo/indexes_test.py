@@ -46,6 +46,21 @@ def everyday_queries_read_little(db):
     db.indexed.create_index("at")
     db.indexed.create_index("score")
     check({"filter": each} for each in narrow(rng, COUNT))
+    nested = {"$or": [{"state": "done", "$or": [{"user": 7}, {"owner": None}]}, {"state": "done"}]}
+    check([{"filter": nested, "sort": {"_id": 1}, "limit": 10}])
+
+
+def wide_ranges_are_scanned(collection):
+    """`early` is set in the first documents and then seldom, so its index has to take over from the scan."""
+    made = [{"_id": i, "most": i % 50, "early": [1, 2 + i % 3] if i < 700 or i % 9 == 0 else 0} for i in range(4000)]
+    collection.insert_many(made)
+    for field, reads_max in (("most", 5500), ("early", 4500)):
+        collection.create_index(field)
+        wanted, expected = {field: {"$ne": 0}}, [each["_id"] for each in made if each[field]]
+        for batch_size in (0, 90, 5000):
+            same([each["_id"] for each in collection.find(wanted, batch_size=batch_size)], expected, field)
+        assert reads(collection, {"filter": wanted}) < reads_max, (field, reads(collection, {"filter": wanted}))
+    same(collection.update_many(wanted, {"$push": {"early": 9}}).modified_count, len(expected), "each changes once")
 
 
 def scalar():
@@ -131,4 +146,5 @@ def indexes_change_no_result(db):
 with shared_cluster(sys.argv[1]) as cluster:
     client = connect(cluster.port)
     everyday_queries_read_little(client.everyday)
+    wide_ranges_are_scanned(client.everyday.wide)
     indexes_change_no_result(client.random_indexes)
