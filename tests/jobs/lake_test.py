@@ -12,7 +12,7 @@ import uuid
 
 from shared_cluster import shared_cluster
 from lake_builder import Delta, Iceberg, bitmap, framed, parquet_table, z85
-from parquet_builder import BYTES, INT32, INT64
+from parquet_builder import BYTES, INT32, INT64, INT96, Leaf, parquet
 from sql_client import Sql
 
 sql: Sql
@@ -84,6 +84,14 @@ class DeltaTest(unittest.TestCase):
         table.files[f"_delta_log/{1:020}.checkpoint.parquet"] = b""
         self.assertIn("is empty", sql.told(f"SELECT * FROM {upload(table)}) ORDER BY 1", ROWS))
         refused(upload(table, **{"00.json": None}), "58P01", "lacks commit 0")
+
+    def test_nanoseconds(self):
+        for nanoseconds in (1000, 1001):
+            table = Delta()
+            table.commit(Delta.protocol(), Delta.schema([("v", 1, "timestamp")]),
+                         table.add("a", parquet(Leaf(INT96, [struct.pack("<qi", nanoseconds, 2440588)]))))
+            told = sql.told(f"SELECT extract(microseconds FROM v) FROM {upload(table)})", [(1,)])
+            self.assertEqual(told.count("cut to microseconds"), nanoseconds % 1000)
 
     def test_partition_times_without_a_zone(self):
         table = Delta()

@@ -210,6 +210,7 @@ bool lake_reader_next_packed(struct lake_reader *reader, struct sql_context *con
                              size_t *out_count);
 bool lake_reader_next(struct lake_reader *reader, struct sql_context *context, const struct value **columns,
                       size_t *out_count);
-void lake_reader_close(struct lake_reader *reader); /* NULL is fine */
+struct notices *lake_reader_notices(const struct lake_reader *reader); /* about the values read so far */
+void lake_reader_close(struct lake_reader *reader);                    /* NULL is fine */
 
 #endif

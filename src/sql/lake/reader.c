@@ -124,6 +124,8 @@ bool lake_reader_next_packed(struct lake_reader *reader, struct sql_context *con
            lake_blame(context, reader->file->path);
 }
 
+struct notices *lake_reader_notices(const struct lake_reader *reader) { return reader->fields.file.notices; }
+
 void lake_reader_close(struct lake_reader *reader)
 {
     if (reader == NULL) return;

@@ -287,7 +287,12 @@ static bool read_packed(void *ctx, struct packed_column *columns, size_t *out_co
     struct split_state *state = ctx;
     struct sql_context context = sql_txn_local_context(state->store.client.txn, &state->batch_arena, err);
     arena_reset(&state->batch_arena);
-    return lake_reader_next_packed(state->reader, &context, columns, out_count);
+    if (!lake_reader_next_packed(state->reader, &context, columns, out_count)) return false;
+    char text[NOTICE_BYTES];
+    for (enum notice_kind kind = 0; kind < NOTICE_KIND_COUNT; kind++)
+        if (notices_take(lake_reader_notices(state->reader), kind, STYLE_SQL, text))
+            sql_txn_notice(state->store.client.txn, "NOTICE", "00000", "%s: %s", state->file.path, text);
+    return true;
 }
 
 const struct split_source lake_source = {"Lake Scan", list_splits, open_split, read_values, close_split, read_packed};
