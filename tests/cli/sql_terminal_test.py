@@ -82,6 +82,8 @@ def check_editing(shell):
     shell.type(";\r", "| Noé", PROMPT)
     shell.type(f"SELECT 6 * 7é\x7f;{LEFT}0\r", "| 420", PROMPT)
     shell.type("SELECT 'forgotten\r", "cairn'> ")
+    for way_out in ("exit\r", "\\q\r"):
+        shell.type(way_out, "Ctrl-C forgets", "cairn'> ")
     shell.type("too" + CONTROL_C, PROMPT)
     shell.type("SELECT 11 -- times\r\t* 11;\r", "| 121", PROMPT)
     shell.type(UP + "\r", "| 121", PROMPT)

@@ -196,6 +196,13 @@ static const char *translate(const char *line)
     return bytes_equal_nocase(word, "help") ? "\\?\n" : line;
 }
 
+/* After a forgotten quote, not even \q is a command. But EXIT is a statement in the body of a function. */
+static bool asks_for_way_out(const struct splitter *statement, const char *line)
+{
+    return (statement->place != IN_CODE && strcmp(line, "\\q\n") == 0) ||
+           (statement->place != IN_DOLLAR_STRING && translate(line) != line);
+}
+
 /* Statements that were meant for a lost transaction must not commit one by one in a new session. */
 static void reconnect(struct shell *shell)
 {
@@ -224,6 +231,8 @@ bool terminal_read(struct terminal *terminal, bool is_row)
         if (!is_row) splitter_reset(statement);
         return interrupted && !is_row;
     }
+    if (!is_row && !is_first_line && asks_for_way_out(statement, line))
+        output_complain("this line has become part of an unfinished statement: Ctrl-C forgets that, and Ctrl-D quits");
     if (!is_row) buf_put_bytes(&t->entry, bytes_str(line));
     buf_put_bytes(&t->input.lines.buffer, bytes_str(is_first_line ? translate(line) : line));
     return true;
