@@ -393,8 +393,8 @@ static void explain_column(const struct sql_loader *l, const struct column *colu
         print_name(column->name);
         printf("\"\n");
     }
-    if (l->exists ? !column_explain_cast(&column->survey, column->reading, column->type, text)
-                  : !column_explain_text(&column->survey, column->reading, STYLE_COMMAND, text))
+    if (!column_explain_cast(&column->survey, column->reading, column->type, text) &&
+        (l->exists || !column_explain_text(&column->survey, column->reading, STYLE_COMMAND, text)))
         return;
     printf("Column ");
     print_name(column->sql_name);

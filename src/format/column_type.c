@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "format/column_type.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "format/notation_internal.h"
@@ -103,6 +104,8 @@ void column_survey_add(struct column_survey *survey, const struct type_options *
         all |= forms[notation] = field_form(notation, options, field);
         survey->forms[notation] |= (uint16_t)forms[notation];
     }
+    if (survey->code[0] == 0 && (forms[NOTATION_PLAIN] & FORMS_NUMBER) != 0 && cast_may_change(forms[NOTATION_PLAIN]))
+        text_excerpt(field->value, survey->code);
     for (size_t i = 0; i < SURVEY_CANDIDATES; i++) {
         unsigned form = forms[candidates[i].notation];
         count_candidate(&survey->candidates[i], (form & FORM_TEXT) == 0 && (form & candidates[i].forms) != 0 ? form : 0,
@@ -208,6 +211,14 @@ static const struct survey_candidate *telling_candidate(const struct column_surv
 
 static bool begins_with_year(const char *text) { return strspn(text, "0123456789") == 4 && text[4] == '/'; }
 
+/* It has two separators, or letters for a month. */
+static bool may_be_date(const char *text)
+{
+    size_t others = 0;
+    for (const char *c = text; *c != 0; c++) others += isalpha((uint8_t)*c) || strchr("/-. ", *c) != NULL;
+    return others >= 2;
+}
+
 static const char *advice(const struct column_survey *survey, enum option_style style)
 {
     const struct survey_candidate *shown = telling_candidate(survey);
@@ -221,7 +232,7 @@ static const char *advice(const struct column_survey *survey, enum option_style 
     if (begins_with_year(shown->misfit))
         return is_sql ? "give date_format or timestamp_format, such as 'YYYY/MM/DD'"
                       : "give --date-format or --timestamp-format, such as YYYY/MM/DD";
-    if (survey->candidates[best].fits != 0)
+    if (survey->candidates[best].fits != 0 || !may_be_date(shown->misfit))
         return is_sql ? "list the columns to choose their types" : "create the table first to choose its types";
     return is_sql ? "give date_format for dates, or list the columns to choose their types"
                   : "give --date-format for dates, or create the table first to choose its types";
@@ -255,6 +266,9 @@ bool column_explain_cast(const struct column_survey *survey, struct column_readi
     else if (column_type_is_time(type) && column_type_is_time(reading.type) && type < reading.type)
         snprintf(out, NOTICE_BYTES, "is cast to its declared type, which drops the %s of its values",
                  type == COLUMN_DATE ? "times" : "time zones");
+    else if (column_type_is_number(reading.type) && survey->code[0] != 0)
+        snprintf(out, NOTICE_BYTES, "has values such as \"%s\" that could be codes, and are read as numbers",
+                 survey->code);
     else return false;
     return true;
 }

@@ -52,6 +52,7 @@ enum { SURVEY_CANDIDATES = 8 }; /* booleans, and numbers or dates in each of the
 
 struct column_survey {
     uint16_t forms[NOTATION_COUNT]; /* for each notation, a bit for each form that some value has in it */
+    char code[48];                  /* the first number that could be a code, such as 12E3 */
     /* The rest serves to explain why a column is text. */
     uint64_t values, null_words, lookalikes; /* all; those such as NA; those that people take for numbers or dates */
     struct survey_candidate {
@@ -96,7 +97,7 @@ enum notation column_notation_as(struct column_reading reading, const struct typ
                                  enum column_type type);
 
 /* These two give what to tell the user after "column NAME", or false. The first is for an inferred type: why a column
- * that looks like numbers, dates or booleans is text. The second is for a declared type whose cast changes values. */
+ * that looks like numbers, dates or booleans is text. The second is for any type whose cast changes values. */
 bool column_explain_text(const struct column_survey *survey, struct column_reading reading, enum option_style style,
                          char out[NOTICE_BYTES]);
 bool column_explain_cast(const struct column_survey *survey, struct column_reading reading, enum column_type type,

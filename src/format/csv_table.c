@@ -160,6 +160,8 @@ static bool keeps_empty_row(struct csv_table *table, uint64_t line)
     enum csv_empty_rows rule = table->options.empty_rows;
     if (table->options.is_exact) return true;
     if (table->row.count == 1 && table->columns != 1) return false;
+    if (rule == EMPTY_ROWS_DEFAULT && table->columns == 1 && table->row.fields[0].kind == FIELD_BARE)
+        notices_add(table->notices, NOTICE_BLANK_LINE, line, BYTES_LIT(""));
     if (rule == EMPTY_ROWS_KEPT ||
         (rule == EMPTY_ROWS_DEFAULT && (table->columns == 1 || table->options.header == HEADER_ABSENT)))
         return true;

@@ -22,6 +22,7 @@ static const struct {
     [NOTICE_REPEATED_NAME] = {"a column that repeats a name gets its position after it, as in \"", "\""},
     [NOTICE_TRIMMED] = {"the header has spaces after its delimiters, so values such as \"", "\" are trimmed"},
     [NOTICE_EMPTY_ROW] = {"rows without any value are skipped", "", {NULL, "keep_empty_rows => true to read them"}},
+    [NOTICE_BLANK_LINE] = {"in a file of one column, blank lines are read as empty rows", ""},
     [NOTICE_REPEATED_HEADER] = {"rows that repeat the header are skipped", ""},
     [NOTICE_JOINED_LINES] = {"quotes make one value of lines that could be rows: \"",
                              "\"",

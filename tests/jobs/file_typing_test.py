@@ -54,6 +54,15 @@ class TypingTest(unittest.TestCase):
                 self.assertEqual(table.types[1], "text")
                 self.assertCountEqual([row[1] for row in table.rows], [shown, *others])
 
+    def test_codes_among_measures(self):
+        for values in [("1E5", "2.5"), ("2.5", "1E5")]:
+            self.assertEqual(self.both(column(*values), '"1E5"').types[1], "numeric")
+
+    def test_advice_fits_the_value(self):
+        for value in ["007", "12%", "$5.00", "31/12/24"]:
+            self.assertEqual("date_format" in self.both(column(value), value).told, "/" in value)
+        self.assertIn("zero byte", self.both('{"a":"\\u0000"}', "0x00", "json").told)
+
     def test_types(self):
         for values, expected, options, flags in [
                 (("9.5", "NA", "", "100.25"), ("numeric", "9.5", None, None, "100.25"), ", null_text => 'NA'",
@@ -73,7 +82,7 @@ class TypingTest(unittest.TestCase):
                 ('"id",v\n1,a\n\ufeff"id",v\n2,b\n', "line 3: rows that repeat", two), ("id,v\n\n1,a\n2,b\n", "", two),
                 ("1,a\n2,b\n", "taken as data", two), ("id, v\n1, a\n2, b\n", '" a" are trimmed', two),
                 ("id,id\n1,a\n2,b\n", '"id_2"', two), ("id,v\n1,a\n2 rows\n", "line 3", []),
-                ("id,v\n1,a\n2,b,c\n", "line 3", []), ("id\n1\n\n2\n", "", [("1",), ("2",), (None,)]),
+                ("id,v\n1,a\n2,b,c\n", "line 3", []), ("id\n1\n\n2\n", "blank lines", [("1",), ("2",), (None,)]),
                 ('id,v\r\n1,"a\r\nb"\r\n', "", [("1", "a\r\nb")]), (b"id,v\n1,\x80\n", "Windows-1252", [("1", "€")]),
                 ('id\tv\n1\t"\n2\t"\n', "could be rows", [("1", "\n2\t")]),
                 (",id,v\n,1,a\nx,2,b\n", "", [("x", "2", "b"), (None, "1", "a")]),

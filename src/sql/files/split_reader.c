@@ -333,6 +333,9 @@ static bool convert_record(struct split_reader *reader, struct sql_context *cont
             continue;
         struct sql_error cause = *context->error;
         sql_error_set(context->error, cause.sqlstate, "column \"%s\": %s", column->name, cause.message);
+        if (strcmp(cause.sqlstate, "22021") == 0 && memchr(field->value.p, 0, field->value.n) != NULL)
+            return sql_hint(context->error,
+                            "Text can't hold a zero byte. Give on_error => 'skip' to leave out such records.");
         if (strcmp(cause.sqlstate, "22021") == 0)
             return sql_hint(context->error, "Give the file's encoding, such as encoding => 'latin1'.");
         return sql_hint(context->error,
