@@ -114,11 +114,11 @@ static bool take_turn(struct trial *trial, struct contender *contender, size_t b
 {
     size_t goal = contender->streams ? matches_to_win(trial) : SIZE_MAX;
     /* A match takes an entry and a document, which any winner has to read. So matches add to the budget, and the most
-     * promising plan gets that in advance. */
+     * promising plan gets that in advance. Those of a union say nothing of its other branches. */
     bool has_head_start = contender->streams && contender == trial->contenders;
     start(trial, contender, has_head_start ? goal : MIN(goal, (size_t)FIRST_BUDGET));
     do {
-        size_t allowed = budget + 2 * (has_head_start ? goal : contender->matches);
+        size_t allowed = budget + 2 * (has_head_start ? goal : contender->plans.count == 1 ? contender->matches : 0);
         if (contender->work > allowed || !read_batch(&(struct turn){trial, contender}, allowed)) return false;
     } while (!contender->has_ended && contender->matches < goal);
     return true;
