@@ -19,6 +19,7 @@ enum {
     BRANCHES_MAX = 40,
     ITEMS_MAX = 50000,
     CHUNKS_OF_FILE = 2,
+    KILLS = 6,
     SEEDS = 3,
     HUNT_SEEDS = 40,
     ANSWER_BYTES = 400
@@ -383,9 +384,22 @@ static void start_cluster(uint64_t seed)
     for (size_t i = 0; i < ARRAY_COUNT(SCHEMA); i++) answer_to("shop", SCHEMA[i]);
 }
 
-static void run_seed(uint64_t seed)
+static void await_whole_cluster(void)
 {
     char why[200];
+    for (int i = 0; i < 300 && !sim_cluster_whole(run.rig.c, why, sizeof why); i++) world_run(run.rig.w, NS_PER_S);
+}
+
+static void end_run(void)
+{
+    fflush(stdout);
+    assert_null(sim_cluster_finding(run.rig.c));
+    sim_cluster_free(run.rig.c);
+    world_free(run.rig.w);
+}
+
+static void run_seed(uint64_t seed)
+{
     bool keys_have_history = seed % 4 != 0;
     start_cluster(seed);
     if (keys_have_history) on_some_node(keep_history_of_keys);
@@ -395,7 +409,7 @@ static void run_seed(uint64_t seed)
     work_for(by_tier(15, 40), keys_have_history);
     sim_cluster_heal(run.rig.c);
     run.is_writing = false;
-    for (int i = 0; i < 300 && !sim_cluster_whole(run.rig.c, why, sizeof why); i++) world_run(run.rig.w, NS_PER_S);
+    await_whole_cluster();
     unsigned existing = learn_outcomes();
     audit_all(true);
     drop_every(2);
@@ -406,10 +420,57 @@ static void run_seed(uint64_t seed)
     await_count(count_leftovers, 0, "something is left of the branches");
     printf("seed %d: %u of %u branches were left, and %u of them compared with the past. %s\n", (int)seed, existing,
            run.branch_count, run.compared, run.finding);
-    fflush(stdout);
-    assert_null(sim_cluster_finding(run.rig.c));
-    sim_cluster_free(run.rig.c);
-    world_free(run.rig.w);
+    end_run();
+}
+
+/* ---- kills at the worst moments, which random faults seldom meet ---- */
+
+static void kill_server(void *server)
+{
+    server_crash(server, SIM_KILL);
+    server_restart_later(server, 3 * NS_PER_S);
+}
+
+/* The dead coordinator leaves intents. Only keys are branched, because any other read would have those resolved first. */
+static void branch_keys_after_kill(unsigned number, struct sim_server *coordinator)
+{
+    for (size_t i = 0; i < WRITERS; i++) {
+        run.writers[i].address = coordinator->address;
+        run.writers[i].rest_ms_max = 2;
+    }
+    run.is_writing = true;
+    world_run(run.rig.w, rng_between(&run.rng, 300, 400) * NS_PER_MS);
+    run.is_writing = false;
+    kill_server(coordinator);
+    if (!ask("cairn", "SELECT cairn.create_branch('k%u', tables => '{default}')", number)) return;
+    await_whole_cluster();
+    if (ask("shop",
+            "SELECT 'the keys differ from the rows' WHERE ARRAY(SELECT key::int FROM cairn.entries('default_k%u') ORDER BY 1) <> "
+            "ARRAY(SELECT id FROM cairn.past(NULL::items, (SELECT branched_at FROM cairn.branches() WHERE branch = 'k%u')) ORDER BY 1)",
+            number, number))
+        run.compared++;
+    found(run.answer);
+}
+
+static void run_kills(uint64_t seed)
+{
+    start_cluster(seed);
+    on_some_node(keep_history_of_keys);
+    create_branch(false);
+    for (unsigned i = 0; i < KILLS && run.finding[0] == 0; i++) {
+        run.driver.address = run.rig.c->servers[(i + 1) % 3].address;
+        branch_keys_after_kill(i, &run.rig.c->servers[i % 3]);
+        await_whole_cluster();
+    }
+    run.driver.address = run.rig.c->servers[0].address;
+    world_at(run.rig.w, world_now_ns(run.rig.w) + rng_between(&run.rng, 100, 300) * NS_PER_MS, kill_server,
+             &run.rig.c->servers[0]);
+    create_branch(false);
+    world_run(run.rig.w, NS_PER_S);
+    await_whole_cluster();
+    learn_outcomes();
+    printf("seed %d: %u branches were compared with the past after kills. %s\n", (int)seed, run.compared, run.finding);
+    end_run();
 }
 
 static uint64_t first_seed = 1, last_seed;
@@ -425,22 +486,36 @@ static void test_a_branch_is_its_parents_snapshot(void **state)
     assert_true(compared != 0);
 }
 
+static void test_coordinators_die(void **state)
+{
+    for (uint64_t seed = first_seed; seed <= last_seed; seed++) {
+        run_kills(seed);
+        assert_string_equal(run.finding, "");
+        assert_true(run.compared > KILLS / 2);
+    }
+}
+
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
 {
-    static const char *const bugs[][2] = {{"shared_chunk_is_freed", "a file can't be read"},
-                                          {"owner_never_leaves", "the chunks are not those that the files need"},
-                                          {"branch_reads_newest_keys", "the keys differ from the rows"},
-                                          {"branch_writes_to_its_parent", "the keys differ from the rows"},
-                                          {"divided_copy_ends_early", "a table lacks rows"},
-                                          {"failed_attempt_stays", "a failed attempt is not undone"},
-                                          {"branch_leaves_intents", "the keys differ from the rows"}};
+    static const struct {
+        const char *name;
+        void (*run)(uint64_t seed);
+        const char *finding;
+    } bugs[] = {{"failed_attempt_stays", run_kills, "a failed attempt is not undone"},
+                {"branch_leaves_intents", run_kills, "the keys differ from the rows"},
+                {"shared_chunk_is_freed", run_seed, "a file can't be read"},
+                {"owner_never_leaves", run_seed, "the chunks are not those that the files need"},
+                {"branch_reads_newest_keys", run_seed, "the keys differ from the rows"},
+                {"branch_writes_to_its_parent", run_seed, "the keys differ from the rows"},
+                {"divided_copy_ends_early", run_seed, "a table lacks rows"}};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
-        mutation_set(bugs[i][0]);
+        mutation_set(bugs[i].name);
         run.finding[0] = 0;
-        for (uint64_t seed = 1; seed <= HUNT_SEEDS && strcmp(run.finding, bugs[i][1]) != 0; seed++) run_seed(seed);
+        for (uint64_t seed = 1; seed <= HUNT_SEEDS && strcmp(run.finding, bugs[i].finding) != 0; seed++)
+            bugs[i].run(seed);
         mutation_set(NULL);
-        assert_string_equal(run.finding, bugs[i][1]);
+        assert_string_equal(run.finding, bugs[i].finding);
     }
 }
 #endif
@@ -452,6 +527,7 @@ int main(int argc, char **argv)
     if (argc > 2 && (!bytes_to_u64(bytes_str(argv[1]), &first_seed) || !bytes_to_u64(bytes_str(argv[2]), &last_seed)))
         return 2;
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_coordinators_die),
         cmocka_unit_test(test_a_branch_is_its_parents_snapshot),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_are_found),
