@@ -36,7 +36,7 @@ enum cluster_feature {
     FEATURE_ONE_COMMIT = CLUSTER_VERSION_4,         /* SQL writes topics, keys, documents and files */
     FEATURE_TOPIC_SEGMENTS = CLUSTER_VERSION_4,     /* compaction spares the newest records; more settings of topics */
     FEATURE_WIDER_VIEWS = CLUSTER_VERSION_4,        /* continuous views with routines, LATERAL and reordered joins */
-    FEATURE_COLLATION_VERSIONS = CLUSTER_VERSION_4, /* an index records the version of ICU that ordered it */
+    FEATURE_ARRAY_DEPTHS = CLUSTER_VERSION_4,       /* a document index records which of its fields have arrays */
     FEATURE_OUTSIDE_LOGINS = CLUSTER_VERSION_4,     /* users who log in by a certificate or a token */
     FEATURE_CATALOG_FUNCTIONS = CLUSTER_VERSION_4,  /* the rest of PostgreSQL's types, casts and functions */
     FEATURE_LARGE_OBJECTS = CLUSTER_VERSION_4,      /* PostgreSQL's large objects */

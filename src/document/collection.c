@@ -259,8 +259,6 @@ size_t collection_id_index(const struct collection *collection)
     return !collection->is_view && !collation_is_simple(&collection->collation);
 }
 
-#define FEATURE_ARRAY_DEPTHS ((enum cluster_feature)CLUSTER_VERSION_4) /* marks say which fields have arrays */
-
 static struct collection_index new_index(struct doc_context *context, struct bson definition)
 {
     struct collection_index index = index_parse(context, collection_new_index_id(context), definition);
