@@ -3,10 +3,13 @@
 #include "scalar/func/func_internal.h"
 #include "scalar/value/xml.h"
 
-/* The variant tells whether it must be a document. */
+enum { AS_XMLOPTION_SAYS, AS_CONTENT, AS_DOCUMENT };
+
 static bool is_well_formed(struct call *call, const struct value *args, struct value *out)
 {
-    *out = value_bool(xml_check(call->context, value_view(args[0]), call->function->variant != 0));
+    bool as_document = call->function->variant == AS_XMLOPTION_SAYS ? call->context->style.xml_is_document
+                                                                    : call->function->variant == AS_DOCUMENT;
+    *out = value_bool(xml_check(call->context, value_view(args[0]), as_document));
     return out->i != 0 || strncmp(call->context->error->sqlstate, "22", 2) == 0;
 }
 
@@ -67,8 +70,8 @@ static const struct aggregate joining = {COLLECTED_STATE_COUNT, collect_step, co
 
 const struct function xml_functions[] = {
     SQL_FUNCTION("xml_is_well_formed", is_well_formed, TYPE_BOOL, (TYPE_TEXT), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("xml_is_well_formed_content", is_well_formed, TYPE_BOOL, (TYPE_TEXT)),
-    SQL_FUNCTION("xml_is_well_formed_document", is_well_formed, TYPE_BOOL, (TYPE_TEXT), .variant = true),
+    SQL_FUNCTION("xml_is_well_formed_content", is_well_formed, TYPE_BOOL, (TYPE_TEXT), .variant = AS_CONTENT),
+    SQL_FUNCTION("xml_is_well_formed_document", is_well_formed, TYPE_BOOL, (TYPE_TEXT), .variant = AS_DOCUMENT),
     SQL_FUNCTION("text", as_text, TYPE_TEXT, (TYPE_XML)),
     SQL_FUNCTION("xmlcomment", comment, TYPE_XML, (TYPE_TEXT)),
     SQL_FUNCTION("xmltext", escape, TYPE_XML, (TYPE_TEXT)),

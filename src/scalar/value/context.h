@@ -30,6 +30,7 @@ enum interval_style { INTERVALS_POSTGRES, INTERVALS_VERBOSE, INTERVALS_SQL_STAND
 struct text_style {
     uint8_t dates, date_order, intervals; /* of the three enums above */
     bool escapes_bytea;
+    bool xml_is_document; /* xmloption */
 };
 
 struct enum_label {

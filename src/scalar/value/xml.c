@@ -120,7 +120,7 @@ bool xml_check(struct sql_context *context, struct bytes text, bool as_document)
 static bool parse(struct sql_context *context, uint32_t type, struct bytes text, struct value *out)
 {
     *out = value_bytes(text);
-    return xml_check(context, text, false);
+    return xml_check(context, text, context->style.xml_is_document);
 }
 
 static bool format(struct sql_context *context, uint32_t type, struct value value, struct buf *out)

@@ -807,7 +807,7 @@ static const struct setting_definition definitions[] = {
     {"xmlbinary", KIND_CHOICE, "base64", STATEMENT_BEHAVIOR, "How bytes are written in XML.", .choices = "base64|hex",
      .inert = true},
     {"xmloption", KIND_CHOICE, "content", STATEMENT_BEHAVIOR, "Whether XML text is a document or a fragment.",
-     .choices = "content|document", .inert = true},
+     .choices = "content|document"},
     {"zero_damaged_pages", KIND_BOOL, "off", DEVELOPER_OPTIONS, "Whether damaged data is read as empty.",
      .supported = "off", .context = CONTEXT_SUPERUSER},
 };

@@ -123,7 +123,8 @@ static const char *const interval_styles[] = {"postgres", "postgres_verbose", "s
 
 static struct text_style style_of(const struct sql_settings *settings)
 {
-    struct text_style style = {.escapes_bytea = has_value(settings, "bytea_output", "escape")};
+    struct text_style style = {.escapes_bytea = has_value(settings, "bytea_output", "escape"),
+                               .xml_is_document = has_value(settings, "xmloption", "document")};
     const char *dates = sql_settings_get(settings, "DateStyle", NULL),
                *intervals = sql_settings_get(settings, "IntervalStyle", NULL);
     for (size_t i = 0; i < ARRAY_COUNT(date_styles); i++)
@@ -186,7 +187,8 @@ static void derive(struct sql_settings *settings)
                           settings->style.dates,
                           settings->style.date_order,
                           settings->style.intervals,
-                          settings->style.escapes_bytea};
+                          settings->style.escapes_bytea,
+                          settings->style.xml_is_document};
     settings->plan_hash = hash64(bytes_str(settings->search_path),
                                  hash64(bytes_str(zone), hash64(bytes_of(switches, sizeof switches), 0)));
     settings->reports_due = true;

@@ -187,6 +187,7 @@ static void put_setup(const struct session_setup *setup, struct buf *out)
     buf_put_u8(out, setup->style.date_order);
     buf_put_u8(out, setup->style.intervals);
     buf_put_u8(out, setup->style.escapes_bytea);
+    buf_put_u8(out, setup->style.xml_is_document);
     buf_put_u64(out, setup->user_id);
 }
 

@@ -48,6 +48,7 @@ static void get_setup(struct reader *in, struct session_setup *out)
     out->style.date_order = reader_u8(in);
     out->style.intervals = reader_u8(in);
     out->style.escapes_bytea = reader_u8(in) != 0;
+    out->style.xml_is_document = reader_u8(in) != 0;
     out->user_id = reader_u64(in);
 }
 
