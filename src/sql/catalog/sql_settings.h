@@ -82,15 +82,4 @@ bool sql_settings_next_report(struct sql_settings *settings, const char **out_na
 
 bool sql_settings_has_startup_value(const struct sql_settings *settings, const char *name);
 
-struct setting_description {
-    const char *name, *value, *default_value;
-    const char *type;         /* as pg_settings.vartype */
-    const char *choices;      /* of an enum, separated by '|'; else NULL */
-    const char *unit;         /* of an integer that has one, which `amount` counts; else NULL */
-    int64_t amount, min, max; /* of an integer */
-    bool fixed, changed;      /* by this session */
-};
-/* Lists the built-in settings by name; false past the end. */
-bool sql_settings_at(const struct sql_settings *settings, size_t index, struct setting_description *out);
-
 #endif
