@@ -40,6 +40,10 @@ def main():
         for other in ("v <-> {} LIMIT 10", "v <=> {} DESC LIMIT 10", "v <=> {}"):
             plan = str(rows(session, "EXPLAIN SELECT id FROM items ORDER BY " + other.format(vector())))
             assert "Inverted" not in plan, plan
+        rows(session, "CREATE TABLE points AS SELECT n, ARRAY[n, n, n]::vector(3) v FROM generate_series(1, 50) n")
+        rows(session, "CREATE INDEX ON points USING hnsw (v vector_l2_ops)")
+        nearest_to_zero = rows(session, "SELECT n FROM points ORDER BY v <-> '[0,0,0]' LIMIT 3")
+        assert nearest_to_zero == rows(session, "SELECT generate_series(1, 3)"), nearest_to_zero
 
 
 main()

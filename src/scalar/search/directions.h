@@ -17,5 +17,6 @@ enum {
 
 /* Gives the `count` directions that the vector is closest to, best first. It is the same on every machine, and never changes. */
 void vector_directions(struct arena *arena, struct value vector, size_t count, uint16_t *out);
+bool vector_has_direction(struct value vector); /* the zero vector has none */
 
 #endif

@@ -369,6 +369,10 @@ bool terms_of_condition(struct sql_context *context, const struct term_test *tes
         *out = search_of_query(arena, test, tsquery_read(arena, value));
         return true;
     }
+    if (!value.null && test->kind == TERMS_DIRECTIONS && !vector_has_direction(value)) {
+        *out = NULL;
+        return true;
+    }
     if (!value.null && test->kind == TERMS_DIRECTIONS) {
         needed = DIRECTIONS_SHARED;
         if (!add_directions(context, &terms, value,
