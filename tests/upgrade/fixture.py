@@ -153,7 +153,7 @@ def write_fixture(binary: str, in_regions: bool) -> int:
                 must_run(cluster.nodes[0], step)
         reads = run_round(cluster, workloads, ROUNDS[0])
         for node in cluster.nodes:  # a checkpoint flushes the engine; the first node's is restored by the test
-            must_run(node, "cairn checkpoint --address $address")
+            must_run(node, "until cairn checkpoint --address $address")  # it is refused during a split
         reads += run_round(cluster, workloads, ROUNDS[1])
         leave_split_under_way(cluster)
         for node in cluster.nodes:
