@@ -6,6 +6,9 @@
 
 #include "base/hash.h"
 
+/* Newer versions of Expat deprecate calls whose replacements the older ones lack. */
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
 enum { DEPTH_MAX = 257, BLOCK_HEADER_BYTES = 16 };
 
 static struct bytes attribute_of(struct bytes declaration, const char *name)
