@@ -225,13 +225,13 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
                                                             : kind == ASK_TRANSACTIONS ? blocking_put_transactions
                                                             : kind == ASK_CLIENTS      ? connection_limits_put_client
                                                                                        : NULL;
-    if (kind == ASK_SESSIONS && id == WITH_STATE_CHANGE) put = put_whole_session;
+    bool whole = kind == ASK_SESSIONS && id == WITH_STATE_CHANGE;
+    if (whole) put = put_whole_session;
     for (size_t at = 0;
          put != NULL && answer->n < ANSWER_BYTES_MAX && map_each(&engine->registry->sessions, &at, &id, &session);)
         if (((struct sql_session *)session)->txn->database != NULL) put(session, answer);
     struct data *data = engine->options.data;
-    if (kind == ASK_SESSIONS)
-        backends_each(data, put_backend, &(struct backend_rows){data, answer, id == WITH_STATE_CHANGE});
+    if (kind == ASK_SESSIONS) backends_each(data, put_backend, &(struct backend_rows){data, answer, whole});
     if (kind == ASK_TRANSACTIONS) backends_each_session(data, blocking_put_foreign_transaction, answer);
 }
 
