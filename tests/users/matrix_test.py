@@ -149,9 +149,9 @@ MONGO = {name: users for users, names in [
     (ANYBODY, "hello isMaster ismaster buildInfo buildinfo ping endSessions saslStart saslContinue"),
     (LOGIN, "killCursors commitTransaction abortTransaction listDatabases"),
     (READ, "find getMore aggregate count distinct explain listIndexes listCollections"),
-    (WRITE, "insert update delete findAndModify findandmodify bulkWrite"),
+    (WRITE, "insert update delete findAndModify findandmodify bulkWrite applyOps"),
     (OWN, "create collMod drop dropDatabase renameCollection createIndexes dropIndexes reIndex deleteIndexes"),
-    (ANYBODY, "connectionStatus whatsmyuri logout"),
+    (ANYBODY, "connectionStatus whatsmyuri authenticate logout"),
     (LOGIN, "getParameter killOp killSessions killAllSessions startSession refreshSessions fsync"),
     (READ, "collStats collstats dbStats dbstats"),
     (OWN, "validate"),
@@ -266,6 +266,7 @@ def walk_sql(clients):
 def walk_mongo(clients):
     def is_refused(connection):
         on_admin = {"renameCollection": {"value": "cairn.absent", "to": "cairn.other"},
+                    "applyOps": {"value": [{"op": "d", "ns": "cairn.absent", "o": {"_id": 1}}]},
                     "bulkWrite": {"ops": [{"delete": 0, "filter": {}}], "nsInfo": [{"ns": "cairn.absent"}]}}
         arguments = on_admin.get(name, {"value": "absent"})
         try:
