@@ -33,6 +33,8 @@ COMMANDS = [
     ("sql 'SELECT name FROM people'", "bob"), ("check", ""), ("undo", ""),
     ("bucket create logs", ""), ("fs cp people.csv cairn:/logs/people.csv", ""), ("fs cat /logs/people.csv", "bob"),
     ("job sql 'SELECT count(*) FROM people' --output /logs/count", ""), ("job list", "sql"),
+    ("branch create trial --database cairn --bucket logs", "cairn_trial"), ("branch list", "logs-trial"),
+    ("branch diff trial", ""), ("branch reset trial", "cairn_trial"), ("branch drop trial", ""),
     ("checkpoint", "checkpoints"), ("backup create --to backups --quiet", ""),
     ("backup restore --from backups --table carts --as old_carts --quiet", ""),
     ("bench --requests 100 --clients 2 --route map --quiet", "100"),
@@ -89,7 +91,7 @@ def the_console_opens_under_the_names_of_the_certificate(root):
     reads = ["/console/", "/console/main.js", "/logs/people.csv", *re.findall(r"\bget\('(/.*?)'", scripts),
              *(f"/api/console/nodes/2/{page}" for page in pages)]
     posts = {"sql": {"sql": "SELECT 1"}, "keys": {"table": "default"}, "value": {"table": "default", "key": "6b"},
-             "backups": {}}
+             "backups": {}, "topics": {"search": ""}}
     assert set(re.findall(r"\bpost\('(\w+)'", scripts)) == set(posts) and len(reads) > 10
     for path, body in [*((path, None) for path in reads), *((f"/api/console/{name}", posts[name]) for name in posts)]:
         status, answer = browse(root, "Console.Example", path, body)
