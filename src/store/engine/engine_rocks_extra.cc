@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "store/engine/engine_rocks_extra.h"
 
+#include <rocksdb/convenience.h>
+#include <rocksdb/table.h>
 #include <rocksdb/db.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
@@ -14,6 +16,7 @@
 #include <cstdio>
 #include <cstring>
 #include <memory>
+#include <vector>
 
 #include "store/engine/engine_rocks_version.h"
 
@@ -62,13 +65,27 @@ extern "C" char *rocks_compact_range(rocksdb_t *db, const char *lo, size_t lo_si
     return status.ok() ? nullptr : strdup(status.ToString().c_str());
 }
 
+/* DB::VerifyChecksum opens each file anew, without its number. Those of table_file.c have no identity of their own either, so in the block
+ * cache one would find the index of another. */
 extern "C" char *rocks_verify_files(rocksdb_t *db)
 {
-    rocksdb::ReadOptions options;
-    options.fill_cache = false;
-    options.readahead_size = 1 << 20;
-    rocksdb::Status status = db_of(db)->VerifyChecksum(options);
-    return status.ok() ? nullptr : strdup(status.ToString().c_str());
+    rocksdb::BlockBasedTableOptions uncached;
+    rocksdb::Options options;
+    rocksdb::ReadOptions reading;
+    std::vector<rocksdb::LiveFileMetaData> files;
+    uncached.no_block_cache = true;
+    options.env = db_of(db)->GetEnv();
+    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(uncached));
+    reading.readahead_size = 1 << 20;
+    db_of(db)->GetLiveFilesMetaData(&files);
+    for (const rocksdb::LiveFileMetaData &file : files) {
+        rocksdb::Status status = rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), reading, file.db_path + file.name, file.largest_seqno);
+        if (status.ok()) continue;
+        std::vector<rocksdb::LiveFileMetaData> now; /* a compaction may have read it and deleted it meanwhile */
+        db_of(db)->GetLiveFilesMetaData(&now);
+        if (std::any_of(now.begin(), now.end(), [&](const auto &live) { return live.name == file.name; })) return strdup(status.ToString().c_str());
+    }
+    return nullptr;
 }
 
 namespace

@@ -275,9 +275,28 @@ static void a_snapshot_keeps_dead_files(void **state)
     for (int i = 0; i < FILES; i++) rows_deinit(&files[i]);
 }
 
+/* Their indexes begin within four bytes of each other, which RocksDB's block cache does not tell apart. */
+static void test_files_of_nearly_one_size_are_verified(void **state)
+{
+    struct error err = {0};
+    struct rng rng;
+    uint8_t value[300];
+    rng_init(&rng, 1);
+    for (size_t i = 0; i < sizeof value; i++) value[i] = (uint8_t)rng_next(&rng);
+    for (uint8_t key = 1; key <= 8; key++) {
+        struct engine_ingest *ingest;
+        assert_int_equal(engine_ingest_new(engine, &ingest, &err), ST_OK);
+        assert_int_equal(engine_ingest_add(ingest, bytes_of(&key, 1), bytes_of(value, sizeof value - key), &err),
+                         ST_OK);
+        assert_int_equal(engine_ingest_finish(ingest, &err), ST_OK);
+    }
+    if (engine_verify(engine, &err) != ST_OK) fail_msg("%s", err.text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_files_of_nearly_one_size_are_verified, set_up, tear_down),
         cmocka_unit_test_setup_teardown(random_rows_are_read_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_filter_spares_most_reads, set_up, tear_down),
         cmocka_unit_test_setup_teardown(dead_files_go_unread, set_up, tear_down),
