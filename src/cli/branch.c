@@ -162,6 +162,15 @@ static enum status list(struct command *c)
     return st;
 }
 
+static enum status list_new(struct command *c)
+{
+    enum status st = list(c);
+    if (st != ST_NOT_FOUND) return st;
+    cli_error("branch %s was created, but has already expired or been dropped", printable_of(&c->arena, c->name));
+    if (options.json) print_json(&(struct text_rows){0});
+    return ST_OK;
+}
+
 /* ---- the other verbs ---- */
 
 /* An interval goes by the node's clock. */
@@ -193,13 +202,13 @@ static enum status create(struct command *c)
                                        literal_of(a, options.mongo_database), names(a, options.tables),
                                        names(a, options.buckets), names(a, options.topics), moment(a),
                                        literal_of(a, options.expires_in)));
-    return st == ST_OK ? list(c) : st;
+    return st == ST_OK ? list_new(c) : st;
 }
 
 static enum status reset(struct command *c)
 {
     enum status st = call(c, "reset_branch", moment(&c->arena));
-    return st == ST_OK ? list(c) : st;
+    return st == ST_OK ? list_new(c) : st;
 }
 
 static enum status drop(struct command *c)

@@ -26,7 +26,7 @@ def cairn(node, *words, code=0, stdin="", **variables):
     """Returns all that the command printed."""
     done = subprocess.run(command(node, *words), input=stdin, capture_output=True, text=True,
                           timeout=3 * PATIENCE_SECONDS, env=ENVIRONMENT | variables)
-    assert done.returncode == code, done
+    assert done.returncode == code, (done.stderr, done)
     return done.stdout + done.stderr
 
 
