@@ -199,7 +199,7 @@ bool scrub_apply(struct replica *r, const struct entry *e)
     raft_view(r->raft, &view);
     struct scrub_job *s = mem_zalloc(sizeof *s);
     *s = (struct scrub_job){.replica = r,
-                            .snapshot = engine_snapshot_take(h->engine),
+                            .snapshot = engine_snapshot_take_of(h->engine, r->table),
                             .skip = {r->counters.watermark, {SPACE_HISTORY, SPACE_ELEMENT_HISTORY}},
                             .index = e->index,
                             .leader = e->term == view.term ? view.leader : 0,

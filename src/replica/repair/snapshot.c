@@ -400,7 +400,7 @@ void snapshot_start(struct replica *r, uint64_t to)
                                 .to = to,
                                 .to_store = m->store,
                                 .id = env_random_u64(h->env),
-                                .snapshot = engine_snapshot_take(h->engine),
+                                .snapshot = engine_snapshot_take_of(h->engine, r->table),
                                 .index = r->applied,
                                 .term = r->applied_term,
                                 .history = has_history(r),

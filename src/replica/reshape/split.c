@@ -278,7 +278,7 @@ static void count_begin(struct replica *r)
     struct split_count *c = mem_zalloc(sizeof *c);
     struct point mark = kept_point(&r->mark);
     c->replica = r;
-    c->snapshot = engine_snapshot_take(r->host->engine);
+    c->snapshot = engine_snapshot_take_of(r->host->engine, r->table);
     c->mark_index = r->mark_index;
     c->mark = mark;
     row_ranges_init(&c->rows, r->table, &mark, &r->hi);

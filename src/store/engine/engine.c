@@ -237,13 +237,29 @@ enum status engine_ingest_clear(struct engine_ingest *g, struct bytes lo, struct
     return bytes_compare(lo, hi) < 0 ? g->ops->ingest_clear(g, lo, hi, err) : ST_OK;
 }
 
+enum status engine_ingest_scan(struct engine_ingest *g, const struct engine_sharing *sharing, struct engine_range range,
+                               bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx,
+                               struct error *err)
+{
+    ASSERT(range.lo.n >= sizeof(uint32_t) && range.hi.n >= sizeof(uint32_t));
+    ASSERT(get_be32(range.lo.p) == get_be32(range.hi.p));
+    if (g->ops->ingest_scan != NULL) return g->ops->ingest_scan(g, sharing, range, each, ctx, err);
+    struct engine_iter *it = engine_iter_new(g->owner, sharing->snapshot, range.lo, range.hi, ENGINE_DISK);
+    engine_iter_first(it);
+    while (engine_iter_valid(it) && each(ctx, engine_iter_key(it), engine_iter_value(it))) engine_iter_next(it);
+    enum status st = engine_iter_status(it, err);
+    engine_iter_free(it);
+    return st;
+}
+
 enum status engine_ingest_finish(struct engine_ingest *g, struct error *err)
 {
     struct engine *e = g->owner; /* g is freed */
     known_gaps_ingest_begin(&e->known, buf_view(&g->first), buf_view(&g->end));
-    buf_deinit(&g->first);
-    buf_deinit(&g->end);
+    struct buf first = g->first, end = g->end;
     enum status st = g->ops->ingest_finish(g, err);
+    buf_deinit(&first);
+    buf_deinit(&end);
     known_gaps_ingest_end(&e->known);
     return noted(e, st, err);
 }

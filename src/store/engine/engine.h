@@ -89,6 +89,8 @@ void engine_iter_free(struct engine_iter *it);
 struct engine_snapshot *engine_snapshot_take(struct engine *e);
 /* The same, but it may come to see bulk runs that are ingested later. Runs that need not be hidden save the engine a rewrite. */
 struct engine_snapshot *engine_snapshot_take_loose(struct engine *e);
+/* Loose, except for the rows of one table: those whose keys begin with its id, big-endian. */
+struct engine_snapshot *engine_snapshot_take_of(struct engine *e, uint32_t table);
 void engine_snapshot_release(struct engine *e, struct engine_snapshot *s);
 
 struct engine_batch *engine_batch_new(void);
@@ -158,6 +160,24 @@ enum status engine_ingest_finish_unflushed(struct engine_ingest *g, struct error
 /* False if the engine has so many small files that further rows should go through engine_write. It keeps all files open. */
 bool engine_wants_files(struct engine *e);
 void engine_ingest_abort(struct engine_ingest *g); /* removes the file; frees g; NULL is fine */
+
+/* How the copy of a row differs from the row. */
+struct row_rewrite {
+    uint32_t table;    /* replaces the first four bytes of the key, big-endian */
+    uint32_t stamp_at; /* where `stamp` replaces eight bytes of the value, little-endian */
+    uint64_t stamp;    /* 0: the value stays as it is */
+};
+struct engine_sharing {
+    const struct engine_snapshot *snapshot; /* the engine has been flushed since it was taken */
+    struct row_rewrite rewrite;
+    struct bytes end; /* no scan goes beyond this key */
+};
+/* Shows the snapshot's rows of [lo, hi) until `each` returns false. If `each` adds their rewritten copies to g, those may share the
+ * bytes of the originals on the disk; whatever it adds, g gets exactly that. All calls for one ingest have the same `sharing`, and
+ * rising ranges of one table. */
+enum status engine_ingest_scan(struct engine_ingest *g, const struct engine_sharing *sharing, struct engine_range range,
+                               bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx,
+                               struct error *err);
 
 struct engine_stats {
     uint64_t memory_bytes, disk_bytes, files, level0_files, rows_estimate, compactions_running;

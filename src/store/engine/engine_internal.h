@@ -11,6 +11,8 @@
 
 struct inner_snapshot; /* an implementation's */
 
+const struct inner_snapshot *engine_snapshot_inner(const struct engine_snapshot *s);
+
 struct engine_ops {
     void (*close)(struct engine *);
     enum status (*get)(struct engine *, struct bytes, enum engine_read, struct engine_value *, struct error *);
@@ -43,6 +45,9 @@ struct engine_ops {
     enum status (*ingest_new)(struct engine *, struct engine_ingest **, struct error *);
     enum status (*ingest_add)(struct engine_ingest *, struct bytes, struct bytes, struct error *);
     enum status (*ingest_clear)(struct engine_ingest *, struct bytes, struct bytes, struct error *);
+    /* NULL: by an iterator */
+    enum status (*ingest_scan)(struct engine_ingest *, const struct engine_sharing *, struct engine_range,
+                               bool (*)(void *, struct bytes, struct bytes), void *, struct error *);
     enum status (*ingest_finish)(struct engine_ingest *, struct error *);
     void (*ingest_abort)(struct engine_ingest *);
     void (*stats)(struct engine *, struct engine_stats *);
@@ -80,8 +85,11 @@ struct engine {
     struct env *env;
     _Atomic(char *) damage; /* engine_damage; engine.c writes it, as it does the owners below */
     struct known_gaps known;
-    atomic_uint strict_snapshots; /* open, and not loose */
+    atomic_uint strict_snapshots;     /* open, and not loose */
+    atomic_uint table_snapshots[256]; /* of engine_snapshot_take_of, by the lowest byte of the table's id */
 };
+bool engine_must_hide(struct engine *e, struct bytes first,
+                      struct bytes last); /* a run of these keys, from an open snapshot */
 struct engine_iter {
     const struct engine_ops *ops;
     struct engine *owner;

@@ -23,7 +23,7 @@
 struct engine_snapshot {
     struct inner_snapshot *inner;
     struct view_gaps view;
-    bool strict;
+    atomic_uint *count; /* that it is in; NULL: it is loose */
 };
 
 /* ---- what the engine knows ---- */
@@ -155,25 +155,41 @@ static void view_end(struct known_gaps *k, struct view_gaps *view)
 
 /* ---- snapshots ---- */
 
-static struct engine_snapshot *take_snapshot(struct engine *e, bool strict)
+static struct engine_snapshot *take_snapshot(struct engine *e, atomic_uint *count)
 {
+    ASSERT(e != NULL);
     struct engine_snapshot *s = mem_alloc(sizeof *s);
-    s->strict = strict;
-    atomic_fetch_add(&e->strict_snapshots, strict);
+    s->count = count;
+    if (count != NULL) atomic_fetch_add(count, 1);
     s->view = view_begin(&e->known, BYTES_LIT(""), BYTES_LIT(""), false);
     s->inner = e->ops->snapshot_take(e);
     view_end(&e->known, &s->view);
     return s;
 }
 
-struct engine_snapshot *engine_snapshot_take(struct engine *e) { return take_snapshot(e, true); }
-struct engine_snapshot *engine_snapshot_take_loose(struct engine *e) { return take_snapshot(e, false); }
+struct engine_snapshot *engine_snapshot_take(struct engine *e) { return take_snapshot(e, &e->strict_snapshots); }
+struct engine_snapshot *engine_snapshot_take_loose(struct engine *e) { return take_snapshot(e, NULL); }
+
+struct engine_snapshot *engine_snapshot_take_of(struct engine *e, uint32_t table)
+{
+    return take_snapshot(e, &e->table_snapshots[(uint8_t)table]);
+}
+
+bool engine_must_hide(struct engine *e, struct bytes first, struct bytes last)
+{
+    bool is_of_one_table = MIN(first.n, last.n) >= sizeof(uint32_t) && get_be32(first.p) == get_be32(last.p);
+    for (size_t i = 0; i < ARRAY_COUNT(e->table_snapshots); i++)
+        if ((!is_of_one_table || i == (uint8_t)get_be32(first.p)) && e->table_snapshots[i] != 0) return true;
+    return e->strict_snapshots != 0;
+}
+
+const struct inner_snapshot *engine_snapshot_inner(const struct engine_snapshot *s) { return s->inner; }
 
 void engine_snapshot_release(struct engine *e, struct engine_snapshot *s)
 {
     if (s == NULL) return;
     e->ops->snapshot_release(e, s->inner);
-    atomic_fetch_sub(&e->strict_snapshots, s->strict);
+    if (s->count != NULL) atomic_fetch_sub(s->count, 1);
     mem_free(s->view.list);
     mem_free(s);
 }

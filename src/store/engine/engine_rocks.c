@@ -1,4 +1,4 @@
-/* engine_rocks.c - the engine on RocksDB; only this and engine_rocks_*.cc see it.
+/* engine_rocks.c - the engine on RocksDB; only this, engine_rocks_* and share/ see it.
  * SPDX-License-Identifier: Apache-2.0
  *
  * What is relied upon, beside RocksDB's documentation (versions 7.8 to 9):
@@ -26,11 +26,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "env/yielding.h"
-#include "store/engine/engine_internal.h"
-#include "store/engine/engine_rocks_extra.h"
-#include "store/engine/table_file.h"
-
-#define INGEST_PREFIX "ingest-"
+#include "store/engine/engine_rocks_internal.h"
 
 enum {
     READ_TIER_MEMORY = 1,
@@ -54,30 +50,6 @@ enum {
     PIECE_BYTES = 32 << 10,     /* of a flush or a compaction, between two chances to rest */
 };
 
-struct rocks {
-    struct engine base;
-    char *dir;
-    rocksdb_t *db;
-    rocksdb_options_t *options;
-    rocksdb_writeoptions_t *write;
-    rocksdb_readoptions_t *read_memory, *read_disk, *read_durable;
-    rocksdb_flushoptions_t *flush;
-    rocksdb_writebatch_t *batch; /* the one writer's, reused */
-    /* Held by an ingest while RocksDB keeps writers waiting; a write that finds it taken is refused instead. */
-    pthread_mutex_t gate;
-    unsigned holds; /* under the gate: compactions are held while there are any */
-    struct rocks_dead_files *dead;
-    atomic_bool reaping; /* a flush is deleting dead files */
-    atomic_uint_fast64_t ingests, flushes;
-    atomic_uint snapshots; /* open */
-    struct engine_options given;
-    atomic_bool no_space; /* RocksDB waits to be resumed */
-    atomic_bool hurried;  /* engine_compact is under way: nothing rests */
-    atomic_bool held;     /* `holds` is not 0 */
-    atomic_bool gated;    /* an ingest holds the gate */
-    atomic_bool open;     /* RocksDB's threads may look at db */
-};
-
 struct rocks_iter {
     struct engine_iter base;
     rocksdb_iterator_t *it;
@@ -91,27 +63,11 @@ struct rocks_iter {
     char *block_error;        /* of the first block that could not be read; the iterator stays invalid */
 };
 
-/* Rows whose keys begin with FAR have a file of their own. They lie behind all others: one file with both would reach over all that is
- * between, and what overlaps with rows in memory has these flushed while writers wait, and can't go to the lowest level. */
-#define FAR 0xff
-
-struct ingest_file {
-    struct table_file *writer; /* NULL: there is none */
-    char *path;
-};
-
-struct rocks_ingest {
-    struct engine_ingest base;
-    struct rocks *e;
-    struct ingest_file files[2]; /* the second: FAR */
-};
-
 /* ---- errors ---- */
 
 static bool starts(const char *text, const char *prefix) { return strncmp(text, prefix, strlen(prefix)) == 0; }
 
-/* Takes RocksDB's text (NULL: none) and makes it a status. `incomplete` is what "would have to wait" means here. */
-static enum status take_error(char *text, enum status incomplete, const char *doing, struct error *err)
+enum status rocks_take_error(char *text, enum status incomplete, const char *doing, struct error *err)
 {
     if (text == NULL) return ST_OK;
     enum status st = ST_IO;
@@ -212,7 +168,7 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     rocksdb_options_destroy(p);
     if (text != NULL) {
         rocksdb_options_destroy(full);
-        return take_error(text, ST_IO, "engine options", err);
+        return rocks_take_error(text, ST_IO, "engine options", err);
     }
     *out = full;
     return ST_OK;
@@ -244,12 +200,22 @@ struct stale {
     int files; /* all that are there */
 };
 
+static bool is_companion_without_table(const struct stale *s, const char *name)
+{
+    char table[4096];
+    const char *suffix = strstr(name, TABLE_SUFFIX ".");
+    if (suffix == NULL) return false;
+    const char *kind = suffix + strlen(TABLE_SUFFIX);
+    snprintf(table, sizeof table, "%s/%.*s", s->dir, (int)(kind - name), name);
+    return (strcmp(kind, MAP_SUFFIX) == 0 || kind[strspn(kind, ".0123456789")] == 0) && !env_exists(s->env, table);
+}
+
 static void remove_stale(void *ctx, const char *name)
 {
     struct stale *s = ctx;
     char path[4096];
     s->files++;
-    if (!starts(name, INGEST_PREFIX)) return;
+    if (!starts(name, INGEST_PREFIX) && !is_companion_without_table(s, name)) return;
     snprintf(path, sizeof path, "%s/%s", s->dir, name);
     struct error err = {0};
     if (env_unlink(s->env, path, &err) != ST_OK)
@@ -273,6 +239,8 @@ static void rocks_close(struct engine *base)
     if (e->options != NULL) rocksdb_options_destroy(e->options);
     pthread_mutex_destroy(&e->gate);
     rocks_dead_files_free(e->dead);
+    rocks_anchors_free(e->anchors);
+    rocks_directory_close(e->directory);
     count_engines(-1);
     mem_free(e->dir);
     mem_free(e);
@@ -285,7 +253,7 @@ static enum status get(struct rocks *e, rocksdb_readoptions_t *read, struct byte
 {
     char *text = NULL;
     rocksdb_pinnableslice_t *v = rocksdb_get_pinned(e->db, read, (const char *)key.p, key.n, &text);
-    if (text != NULL) return take_error(text, ST_NOT_READY, "engine read", err);
+    if (text != NULL) return rocks_take_error(text, ST_NOT_READY, "engine read", err);
     if (v == NULL) return ST_NOT_FOUND;
     size_t n;
     const char *p = rocksdb_pinnableslice_value(v, &n);
@@ -467,7 +435,7 @@ static enum status rocks_iter_status(const struct engine_iter *it, struct error 
         return error_set(err, starts(r->block_error, "Corruption") ? ST_CORRUPT : ST_IO, "engine scan: %s",
                          r->block_error);
     rocksdb_iter_get_error(inner(it), &text);
-    enum status st = take_error(text, ST_NOT_READY, "engine scan", err);
+    enum status st = rocks_take_error(text, ST_NOT_READY, "engine scan", err);
     return st != ST_OK && r->mode == ENGINE_PAGE_CACHE ? error_set(err, ST_NOT_READY, "engine scan") : st;
 }
 
@@ -528,12 +496,20 @@ static bool fill_batch(rocksdb_writebatch_t *w, const struct engine_batch *b)
     return has_range;
 }
 
+static void want_anchor(struct rocks *e, struct bytes start)
+{
+    if (start.n != 0 && rocks_has_shared_tables(e->directory))
+        rocks_want_anchor(e->anchors, (const char *)start.p, start.n);
+}
+
 static void note_deleted_ranges(struct rocks *e, const struct engine_batch *b)
 {
     struct reader r = reader_of(buf_view(&b->ops));
-    for (struct engine_op op; engine_op_next(&r, &op);)
-        if (op.kind == ENGINE_OP_DELETE_RANGE)
-            rocks_note_deleted(e->dead, (const char *)op.a.p, op.a.n, (const char *)op.b.p, op.b.n);
+    for (struct engine_op op; engine_op_next(&r, &op);) {
+        if (op.kind != ENGINE_OP_DELETE_RANGE) continue;
+        rocks_note_deleted(e->dead, (const char *)op.a.p, op.a.n, (const char *)op.b.p, op.b.n);
+        want_anchor(e, op.a);
+    }
 }
 
 static enum status rocks_write(struct engine *base, struct engine_batch *b, struct error *err)
@@ -552,7 +528,7 @@ static enum status rocks_write(struct engine *base, struct engine_batch *b, stru
         rocksdb_writebatch_clear(e->batch);
     }
     /* After a flush that found no space RocksDB refuses writes, until a later flush resumes it. */
-    enum status st = take_error(text, ST_BUSY, "engine write", err);
+    enum status st = rocks_take_error(text, ST_BUSY, "engine write", err);
     return st == ST_DISK_FULL ? error_set(err, ST_BUSY, "the engine waits for disk space") : st;
 }
 
@@ -573,10 +549,10 @@ static uint64_t rocks_unflushed_bytes(const struct engine *base)
 
 static void on_no_space(void *ctx) { atomic_store(&((struct rocks *)ctx)->no_space, true); }
 
-static enum status resume(struct rocks *e, struct error *err)
+enum status rocks_resume_if_stopped(struct rocks *e, struct error *err)
 {
     if (!atomic_exchange(&e->no_space, false)) return ST_OK;
-    enum status st = take_error(rocks_resume(e->db), ST_IO, "resuming the engine", err);
+    enum status st = rocks_take_error(rocks_resume(e->db), ST_IO, "resuming the engine", err);
     if (st != ST_OK) atomic_store(&e->no_space, true);
     return st;
 }
@@ -586,7 +562,7 @@ static enum status flush_memory(struct rocks *e, struct error *err)
     char *text = NULL;
     rocksdb_flush(e->db, e->flush, &text);
     atomic_fetch_add(&e->flushes, 1);
-    return take_error(text, ST_IO, "engine flush", err);
+    return rocks_take_error(text, ST_IO, "engine flush", err);
 }
 
 static void hold_compactions(struct engine *base, bool held)
@@ -600,23 +576,35 @@ static void hold_compactions(struct engine *base, bool held)
     pthread_mutex_unlock(&e->gate);
 }
 
-/* The flushed tombstone would at once start a compaction of the very files that are to go. */
+static bool set_anchors(struct rocks *e)
+{
+    pthread_mutex_lock(&e->gate);
+    bool has_any = rocks_set_anchors(e->anchors, e->db);
+    pthread_mutex_unlock(&e->gate);
+    return has_any;
+}
+
+/* The flushed tombstone would at once start a compaction of the very files that are to go. In a small engine it would also go straight
+ * into the last level, and have all shared tables rewritten. From version 8.2 on, RocksDB keeps no other level in a small engine. */
 static enum status flush_and_reap(struct rocks *e, struct error *err)
 {
     struct rocks_doomed *doomed = rocks_find_dead_files(e->dead, e->db);
-    if (doomed == NULL) return flush_memory(e, err);
-    hold_compactions(&e->base, true);
+    bool shares = rocks_has_shared_tables(e->directory), compacts = !atomic_load(&e->held);
+    bool has_anchors = shares && set_anchors(e), holds = doomed != NULL || has_anchors;
+    if (holds) hold_compactions(&e->base, true);
     enum status st = flush_memory(e, err);
-    if (st == ST_OK) rocks_delete_files(doomed, e->db);
-    hold_compactions(&e->base, false);
+    if (st == ST_OK && doomed != NULL) rocks_delete_files(doomed, e->db);
+    if (st == ST_OK && shares && compacts && rocks_version() < 802) rocks_open_upper_level(e->db);
+    if (holds) hold_compactions(&e->base, false);
+    if (has_anchors) rocks_release_anchors(e->anchors, e->db, compacts && e->given.compacts_deletions);
     rocks_doomed_free(doomed);
     return st;
 }
 
-static enum status rocks_flush(struct engine *base, struct error *err)
+enum status rocks_flush(struct engine *base, struct error *err)
 {
     struct rocks *e = (struct rocks *)base;
-    enum status st = resume(e, err);
+    enum status st = rocks_resume_if_stopped(e, err);
     if (st != ST_OK) return st;
     if (atomic_exchange(&e->reaping, true)) return flush_memory(e, err);
     st = flush_and_reap(e, err);
@@ -682,7 +670,7 @@ static enum status drop_files(struct rocks *e, struct bytes lo, struct bytes hi,
     if (atomic_load(&e->snapshots) == 0 && bytes_compare(lo, buf_view(&end)) <= 0)
         rocksdb_delete_file_in_range(e->db, (const char *)lo.p, lo.n, (const char *)end.p, end.n, &text);
     buf_deinit(&end);
-    return take_error(text, ST_IO, "dropping files", err);
+    return rocks_take_error(text, ST_IO, "dropping files", err);
 }
 
 static enum status rocks_drop_ranges(struct engine *base, const struct engine_range *ranges, size_t count,
@@ -690,7 +678,7 @@ static enum status rocks_drop_ranges(struct engine *base, const struct engine_ra
 {
     struct rocks *e = (struct rocks *)base;
     char *text = NULL;
-    enum status st = resume(e, err);
+    enum status st = rocks_resume_if_stopped(e, err);
     for (size_t i = 0; i < count && st == ST_OK; i++)
         if (!ranges[i].last) st = drop_files(e, ranges[i].lo, ranges[i].hi, err);
     if (st != ST_OK) return st;
@@ -705,7 +693,8 @@ static enum status rocks_drop_ranges(struct engine *base, const struct engine_ra
     rocksdb_write(e->db, write, batch, &text);
     rocksdb_writebatch_destroy(batch);
     rocksdb_writeoptions_destroy(write);
-    if (text != NULL) return take_error(text, ST_IO, "dropping a range", err);
+    if (text != NULL) return rocks_take_error(text, ST_IO, "dropping a range", err);
+    for (size_t i = 0; i < count; i++) want_anchor(e, ranges[i].lo);
     return rocks_flush(base, err);
 }
 
@@ -714,10 +703,10 @@ static enum status rocks_checkpoint(struct engine *base, const char *dir, struct
     struct rocks *e = (struct rocks *)base;
     char *text = NULL;
     rocksdb_checkpoint_t *c = rocksdb_checkpoint_object_create(e->db, &text);
-    if (text != NULL) return take_error(text, ST_IO, "checkpoint", err);
+    if (text != NULL) return rocks_take_error(text, ST_IO, "checkpoint", err);
     rocksdb_checkpoint_create(c, dir, 0, &text); /* 0: flushes always, as there is no log to copy */
     rocksdb_checkpoint_object_destroy(c);
-    return take_error(text, ST_IO, "checkpoint", err);
+    return rocks_take_error(text, ST_IO, "checkpoint", err);
 }
 
 /* RocksDB compares no null pointer, not even that of an empty key. */
@@ -729,8 +718,8 @@ static enum status compact_ranges(struct rocks *e, const struct engine_compactio
     const struct engine_range *ranges = c->count != 0 ? c->ranges : &all;
     enum status st = ST_OK;
     for (const struct engine_range *r = ranges; st == ST_OK && r < ranges + MAX(c->count, 1); r++)
-        st = take_error(rocks_compact_range(e->db, chars_of(r->lo), r->lo.n, chars_of(r->hi), r->hi.n), ST_BUSY,
-                        "compacting the engine", err);
+        st = rocks_take_error(rocks_compact_range(e->db, chars_of(r->lo), r->lo.n, chars_of(r->hi), r->hi.n), ST_BUSY,
+                              "compacting the engine", err);
     return st;
 }
 
@@ -744,14 +733,14 @@ static enum status sift(struct rocks *e, const rocksdb_snapshot_t *snapshot, con
     }
     char *text = rocks_sift(e->db, snapshot, &(struct rocks_sifting){ranges, c->count, c->room, c->ctx});
     mem_free(ranges);
-    return take_error(text, ST_BUSY, "rewriting the engine's files", err);
+    return rocks_take_error(text, ST_BUSY, "rewriting the engine's files", err);
 }
 
 /* An ordinary compaction may come to rewrite any file, so it runs only if all of them fit, or all rows that are alive. */
 static enum status rocks_compact(struct engine *base, const struct engine_compaction *c, struct error *err)
 {
     struct rocks *e = (struct rocks *)base;
-    atomic_store(&e->hurried, true);
+    atomic_fetch_add(&e->hurried, 1);
     enum status st = rocks_flush(base, err); /* before the snapshot, which would keep it from deleting dead files */
     const rocksdb_snapshot_t *snapshot = rocksdb_create_snapshot(e->db);
     if (st == ST_OK) st = flush_memory(e, err);
@@ -763,137 +752,19 @@ static enum status rocks_compact(struct engine *base, const struct engine_compac
     if (st == ST_OK && !fits) st = sift(e, snapshot, c, err);
     rocksdb_release_snapshot(e->db, snapshot);
     if (st == ST_OK && fits) st = compact_ranges(e, c, err);
-    atomic_store(&e->hurried, false);
+    atomic_fetch_sub(&e->hurried, 1);
     return st;
 }
 
 static enum status rocks_verify(struct engine *base, struct error *err)
 {
-    return take_error(rocks_verify_files(((struct rocks *)base)->db), ST_IO, "verifying the engine", err);
-}
-
-static void ingest_free(struct rocks_ingest *g)
-{
-    for (size_t i = 0; i < ARRAY_COUNT(g->files); i++) {
-        struct ingest_file *f = &g->files[i];
-        if (f->path == NULL) continue;
-        table_file_close(f->writer);
-        if (env_exists(g->e->base.env, f->path)) {
-            struct error err = {0};
-            if (env_unlink(g->e->base.env, f->path, &err) != ST_OK)
-                diag(DIAG_WARN, "engine.stale_file path=%s error=\"%s\"", f->path, err.text);
-        }
-        mem_free(f->path);
-    }
-    mem_free(g);
-}
-
-static void rocks_ingest_abort(struct engine_ingest *g) { ingest_free((struct rocks_ingest *)g); }
-
-static enum status rocks_ingest_new(struct engine *base, struct engine_ingest **out, struct error *err)
-{
-    struct rocks_ingest *g = mem_zalloc(sizeof *g);
-    (void)err; /* files are made when something comes */
-    g->base.ops = base->ops;
-    g->e = (struct rocks *)base;
-    *out = &g->base;
-    return ST_OK;
-}
-
-/* The file for this key. */
-static enum status file_for(struct rocks_ingest *g, struct bytes key, struct ingest_file **out, struct error *err)
-{
-    struct ingest_file *f = &g->files[key.n != 0 && key.p[0] == FAR];
-    struct buf path = {0};
-    *out = f;
-    if (f->writer != NULL) return ST_OK;
-    mem_free(f->path); /* of a file that could not be made */
-    buf_printf(&path, "%s/" INGEST_PREFIX "%llu.sst", g->e->dir,
-               (unsigned long long)atomic_fetch_add(&g->e->ingests, 1));
-    buf_put_u8(&path, 0);
-    f->path = (char *)path.p;
-    return table_file_create(g->e->base.env, f->path, &f->writer, err);
-}
-
-static enum status rocks_ingest_add(struct engine_ingest *base, struct bytes key, struct bytes value, struct error *err)
-{
-    struct rocks_ingest *g = (struct rocks_ingest *)base;
-    struct ingest_file *f;
-    enum status st = file_for(g, key, &f, err);
-    return st == ST_OK ? table_file_add(f->writer, key, value, err) : st;
-}
-
-static enum status take_in(struct rocks_ingest *g, struct error *err)
-{
-    struct rocks *e = g->e;
-    char *text = NULL;
-    const char *files[ARRAY_COUNT(g->files)];
-    size_t count = 0;
-    for (size_t i = 0; i < ARRAY_COUNT(g->files); i++)
-        if (g->files[i].writer != NULL) files[count++] = g->files[i].path;
-    /* What is in memory and overlaps would be flushed by the ingest while writers wait: do most of that before. */
-    enum status st = g->base.unflushed ? resume(e, err) : rocks_flush(&e->base, err);
-    if (st != ST_OK || count == 0) return st;
-    struct bytes end = g->files[0].writer != NULL ? table_file_last_key(g->files[0].writer) : (struct bytes){0};
-    if (g->base.unflushed && end.n != 0) rocks_note_run_end(e->options, (const char *)end.p, end.n);
-    if (g->base.unflushed && !atomic_load(&e->held)) rocks_open_upper_level(e->db);
-    rocksdb_ingestexternalfileoptions_t *o = rocksdb_ingestexternalfileoptions_create();
-    rocksdb_ingestexternalfileoptions_set_move_files(o, 1);
-    rocksdb_ingestexternalfileoptions_set_allow_global_seqno(o, 1);
-    /* To hide a file from snapshots RocksDB gives it a sequence number, and later rewrites it to be rid of that. A strict snapshot that
-     * is taken during this call is of other rows, as the run's replica is busy. */
-    bool hidden = !g->base.unflushed || atomic_load(&e->base.strict_snapshots) != 0;
-    rocksdb_ingestexternalfileoptions_set_snapshot_consistency(o, hidden);
-    pthread_mutex_lock(&e->gate);
-    atomic_store(&e->gated, true);
-    rocksdb_ingest_external_file(e->db, files, count, o, &text);
-    atomic_store(&e->gated, false);
-    pthread_mutex_unlock(&e->gate);
-    rocksdb_ingestexternalfileoptions_destroy(o);
-    return take_error(text, ST_IO, "taking in a snapshot", err);
-}
-
-/* In doubt, yes. */
-static bool has_rows(struct rocks *e, struct bytes lo, struct bytes hi)
-{
-    struct engine_iter *it = rocks_iter_new(&e->base, NULL, lo, hi, ENGINE_DISK);
-    rocks_iter_first(it);
-    bool has = rocks_iter_valid(it) || rocks_iter_status(it, NULL) != ST_OK;
-    rocks_iter_free(it);
-    return has;
-}
-
-/* A tombstone makes the file reach over all of its range: there is none where nothing is. */
-static enum status rocks_ingest_clear(struct engine_ingest *base, struct bytes lo, struct bytes hi, struct error *err)
-{
-    struct rocks_ingest *g = (struct rocks_ingest *)base;
-    struct ingest_file *f;
-    if (!has_rows(g->e, lo, hi)) return ST_OK;
-    enum status st = file_for(g, lo, &f, err);
-    if (st == ST_OK) table_file_delete_range(f->writer, lo, hi);
-    return st;
-}
-
-static enum status rocks_ingest_finish(struct engine_ingest *base, struct error *err)
-{
-    struct rocks_ingest *g = (struct rocks_ingest *)base;
-    enum status st = ST_OK;
-    for (size_t i = 0; i < ARRAY_COUNT(g->files) && st == ST_OK; i++)
-        if (g->files[i].writer != NULL) st = table_file_finish(g->files[i].writer, err);
-    if (st == ST_OK) st = take_in(g, err);
-    ingest_free(g);
-    return st;
+    return rocks_take_error(rocks_verify_files(((struct rocks *)base)->db), ST_IO, "verifying the engine", err);
 }
 
 static uint64_t rocks_range_bytes(struct engine *base, struct bytes lo, struct bytes hi)
 {
     struct rocks *e = (struct rocks *)base;
-    const char *from = (const char *)lo.p, *to = (const char *)hi.p;
-    uint64_t bytes = 0;
-    char *text = NULL;
-    struct error err = {0};
-    rocksdb_approximate_sizes(e->db, 1, &from, &lo.n, &to, &hi.n, &bytes, &text);
-    return take_error(text, ST_IO, "sizes", &err) == ST_OK ? bytes : 0;
+    return rocks_stored_bytes(e->directory, e->db, &(struct rocks_range){chars_of(lo), chars_of(hi), lo.n, hi.n});
 }
 
 static uint64_t files_at_level(const struct rocks *e, int level)
@@ -911,7 +782,7 @@ static void rocks_stats(struct engine *base, struct engine_stats *out)
     struct rocks *e = (struct rocks *)base;
     out->memory_bytes = property(e, "rocksdb.block-cache-usage") + property(e, "rocksdb.size-all-mem-tables") +
                         property(e, "rocksdb.estimate-table-readers-mem");
-    out->disk_bytes = property(e, "rocksdb.total-sst-files-size");
+    out->disk_bytes = rocks_directory_bytes(e->directory);
     for (int level = 0; level < rocksdb_options_get_num_levels(e->options); level++)
         out->files += files_at_level(e, level);
     out->level0_files = files_at_level(e, 0);
@@ -954,6 +825,7 @@ static const struct engine_ops rocks_ops = {
     .ingest_new = rocks_ingest_new,
     .ingest_add = rocks_ingest_add,
     .ingest_clear = rocks_ingest_clear,
+    .ingest_scan = rocks_ingest_scan,
     .ingest_finish = rocks_ingest_finish,
     .ingest_abort = rocks_ingest_abort,
     .range_bytes = rocks_range_bytes,
@@ -976,7 +848,7 @@ static enum status leave_sequence_zero(struct rocks *e, struct error *err)
     rocksdb_writebatch_delete_range(e->batch, "", 0, "", 0);
     rocksdb_write(e->db, e->write, e->batch, &text);
     rocksdb_writebatch_clear(e->batch);
-    return take_error(text, ST_IO, "opening the engine", err);
+    return rocks_take_error(text, ST_IO, "opening the engine", err);
 }
 
 enum status rocks_open(struct env *env, const char *dir, const struct engine_options *options, struct engine **out,
@@ -988,9 +860,11 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
     struct rocks *e = mem_zalloc(sizeof *e);
     e->base = (struct engine){&rocks_ops, env};
     e->dir = mem_strdup(dir);
+    e->directory = rocks_directory_open(dir);
     e->given = *options;
     pthread_mutex_init(&e->gate, NULL);
     e->dead = rocks_dead_files_new();
+    e->anchors = rocks_anchors_new();
     count_engines(1);
     e->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(e->write, 1);
@@ -1010,8 +884,9 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         rocks_between_pieces(e->options, PIECE_BYTES, between_pieces, e);
         rocks_use_block_files(e->options);
         rocks_encrypt_files(e->options);
+        rocks_share_files(e->options);
         rocks_check_blocks(e->options);
-        rocks_leave_room_for_runs(e->options);
+        rocks_leave_room_for_runs(e->options, e->directory);
         rocks_allow_sifting(e->options);
         e->held = options->compactions_held;
         e->holds = options->compactions_held;
@@ -1019,7 +894,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         if (options->compacts_deletions) rocks_compact_deleted_rows(e->options);
         rocks_on_no_space(e->options, on_no_space, e);
         e->db = rocksdb_open(e->options, dir, &text);
-        st = take_error(text, ST_IO, "opening the engine", err);
+        st = rocks_take_error(text, ST_IO, "opening the engine", err);
     }
     if (st == ST_OK) st = leave_sequence_zero(e, err);
     if (st != ST_OK) {

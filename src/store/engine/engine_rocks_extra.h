@@ -15,6 +15,10 @@
 extern "C" {
 #endif
 
+#define ROCKS_LAST_LEVEL 6 /* by RocksDB's default */
+
+struct rocks_directory; /* share/file_system.h */
+
 unsigned rocks_version(void); /* 708 for 7.8 */
 
 void rocks_count_misses(bool on);
@@ -56,9 +60,11 @@ char *rocks_compact_range(rocksdb_t *db, const char *lo, size_t lo_size, const c
 char *rocks_verify_files(rocksdb_t *db);
 
 /* engine_rocks_runs.cc. The first is called before the database is opened; the second on any thread, before a run is ingested. */
-void rocks_leave_room_for_runs(rocksdb_options_t *options);
+void rocks_leave_room_for_runs(rocksdb_options_t *options, struct rocks_directory *directory);
 void rocks_note_run_end(rocksdb_options_t *options, const char *key, size_t size);
-void rocks_open_upper_level(rocksdb_t *db); /* on a worker, before a run is ingested */
+void rocks_open_upper_level(rocksdb_t *handle); /* on a worker, before a run is ingested */
+/* Likewise. It also cuts the file of the last level in two that reaches over the key, which was noted as a run's end. */
+void rocks_make_room_at(rocksdb_t *handle, const char *key, size_t size);
 
 /* engine_rocks_dead.cc. Ranges are noted on any thread; the rest blocks. */
 struct rocks_dead_files *rocks_dead_files_new(void);

@@ -3,7 +3,9 @@
  *
  * RocksDB puts an ingested file into a level only if no file there reaches over it. A compacted file usually reaches from a table's
  * last row to the replicas' own rows, and so over all that a load is about to add. While the last level is the only one in use, each
- * run would go to level 0, and every dozen of them would have the whole table rewritten. */
+ * run would go to level 0, and every dozen of them would have the whole table rewritten.
+ *
+ * They also end them before shared tables and their sources, which a file that reached over them would have rewritten on its way down. */
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/options.h>
@@ -16,19 +18,28 @@
 #include <string>
 #include <vector>
 
-#include "store/engine/engine_rocks_extra.h"
+#include "store/engine/share/file_system.h"
 
 namespace
 {
 /* More than level 0 can hold, so a compaction knows the ends of all runs that it takes from there. */
 constexpr size_t ENDS_MAX = 64;
 
+std::vector<std::string> shared_starts(rocks_directory *directory, const rocksdb::Slice &first, const rocksdb::Slice &last)
+{
+    std::vector<std::string> starts;
+    const rocks_range range = {first.data(), last.data(), first.size(), last.size()};
+    auto add = [](void *all, const char *key, size_t size) { static_cast<std::vector<std::string> *>(all)->emplace_back(key, size); };
+    rocks_each_shared_start(directory, &range, add, &starts);
+    return starts;
+}
+
 class CutsAfterRuns : public rocksdb::SstPartitioner
 {
   public:
-    explicit CutsAfterRuns(std::vector<std::string> sorted_ends) : ends(std::move(sorted_ends)) {}
+    CutsAfterRuns(std::vector<std::string> sorted_ends, rocks_directory *files) : ends(std::move(sorted_ends)), directory(files) {}
     const char *Name() const override { return "CutsAfterRuns"; }
-    bool CanDoTrivialMove(const rocksdb::Slice &, const rocksdb::Slice &) override { return true; }
+    bool CanDoTrivialMove(const rocksdb::Slice &first, const rocksdb::Slice &last) override { return shared_starts(directory, first, last).empty(); }
 
     /* The keys rise from call to call. */
     rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest &request) override
@@ -41,12 +52,14 @@ class CutsAfterRuns : public rocksdb::SstPartitioner
 
   private:
     std::vector<std::string> ends;
+    rocks_directory *directory;
     size_t next = 0;
 };
 
 class RunEnds : public rocksdb::SstPartitionerFactory
 {
   public:
+    explicit RunEnds(rocks_directory *files) : directory(files) {}
     const char *Name() const override { return "RunEnds"; }
 
     void add(std::string key)
@@ -56,24 +69,28 @@ class RunEnds : public rocksdb::SstPartitionerFactory
         ends.push_back(std::move(key));
     }
 
-    std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(const rocksdb::SstPartitioner::Context &) const override
+    std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(const rocksdb::SstPartitioner::Context &context) const override
     {
+        std::vector<std::string> sorted = shared_starts(directory, context.smallest_user_key, context.largest_user_key);
         std::lock_guard<std::mutex> guard(mutex);
-        if (ends.empty()) return nullptr;
-        std::vector<std::string> sorted(ends.begin(), ends.end());
+        sorted.insert(sorted.end(), ends.begin(), ends.end());
+        /* The replicas' own rows begin there, and all future tables lie just below. */
+        if (context.output_level == ROCKS_LAST_LEVEL) sorted.emplace_back("\xff");
+        if (sorted.empty()) return nullptr;
         std::sort(sorted.begin(), sorted.end());
-        return std::make_unique<CutsAfterRuns>(std::move(sorted));
+        return std::make_unique<CutsAfterRuns>(std::move(sorted), directory);
     }
 
   private:
+    rocks_directory *directory;
     mutable std::mutex mutex;
     std::deque<std::string> ends; /* the last keys of the latest runs */
 };
 } // namespace
 
-extern "C" void rocks_leave_room_for_runs(rocksdb_options_t *options)
+extern "C" void rocks_leave_room_for_runs(rocksdb_options_t *options, rocks_directory *directory)
 {
-    reinterpret_cast<rocksdb::Options *>(options)->sst_partitioner_factory = std::make_shared<RunEnds>();
+    reinterpret_cast<rocksdb::Options *>(options)->sst_partitioner_factory = std::make_shared<RunEnds>(directory);
 }
 
 extern "C" void rocks_note_run_end(rocksdb_options_t *options, const char *key, size_t size)
@@ -98,4 +115,18 @@ extern "C" void rocks_open_upper_level(rocksdb_t *handle)
     options.compression = rocksdb::kDisableCompressionOption; /* as the level has it */
     /* The oldest file. If this fails, the next ingestion tries again. */
     db->CompactFiles(options, {flushed.back().name}, static_cast<int>(last) - 1).PermitUncheckedError();
+}
+
+extern "C" void rocks_make_room_at(rocksdb_t *handle, const char *key, size_t size)
+{
+    rocksdb::DB *db = *reinterpret_cast<rocksdb::DB **>(handle); /* its only member (db/c.cc) */
+    const std::string at(key, size);
+    rocksdb::ColumnFamilyMetaData all;
+    rocksdb::CompactionOptions as_configured;
+    as_configured.compression = rocksdb::kDisableCompressionOption;
+    rocks_open_upper_level(handle);
+    db->GetColumnFamilyMetaData(&all);
+    for (const rocksdb::SstFileMetaData &file : all.levels.back().files)
+        if (file.smallestkey < at && at < file.largestkey)
+            db->CompactFiles(as_configured, {file.name}, all.levels.back().level).PermitUncheckedError();
 }

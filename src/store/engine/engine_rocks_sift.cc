@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-#include "store/engine/engine_rocks_extra.h"
+#include "store/engine/share/file_system.h"
 
 namespace
 {
@@ -210,6 +210,9 @@ extern "C" char *rocks_sift(rocksdb_t *handle, const rocksdb_snapshot_t *view, c
     for (const Step &step : plan(db, snapshot, *c, std::min(MERGED_BYTES_MAX, c->room(c->ctx) / 2))) {
         uint64_t room = c->room(c->ctx);
         if (room == 0) return strdup(rocksdb::Status::NoSpace().ToString().c_str());
+        /* Rewriting a shared table takes space for the rows that it has shared so far. */
+        const std::string path = db->GetName() + step.names.front();
+        if (rocks_is_shared_table(path.c_str())) room = std::min(room, rocks_bytes_freed_with(path.c_str()));
         if (step.bytes > room && !LiveRows(db, snapshot).fit(step.first, step.last, room)) continue;
         rocksdb::Status status = take_step(db, snapshot, step);
         bool is_taken = status.IsAborted() || status.IsInvalidArgument(); /* by a compaction, or gone already */

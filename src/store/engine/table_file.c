@@ -13,23 +13,10 @@
 
 #include <lz4.h>
 
-#include "base/hash.h"
 #include "base/mem.h"
-
-#define MAGIC UINT64_C(0x88e241b785f4cff7)
+#include "store/engine/table_block.h"
 
 enum {
-    FORMAT_VERSION = 5,
-    CHECKSUM_XXH3 = 4,
-    STORED_PLAIN = 0,
-    STORED_LZ4 = 4,
-    INDEX_PLAIN = 0,
-    INDEX_TWO_LEVELS = 2,
-    /* The eight bytes that follow a key: its sequence number, always 0 here, and in the lowest byte its kind. */
-    KIND_VALUE = 0x1,
-    KIND_RANGE_TOMBSTONE = 0xf,
-    FOOTER_HANDLES_BYTES = 40,
-
     BLOCK_BYTES = 4096,
     ROWS_A_RESTART = 16, /* a restart is an entry that has its whole key */
     FILTER_LINE_BITS = 512,
@@ -41,10 +28,6 @@ enum {
     SYNC_BYTES = 8 << 20, /* so that the log's syncs never wait behind a whole large file */
 };
 
-struct handle {
-    uint64_t offset, size;
-};
-
 struct block {
     struct buf entries, restarts;
 };
@@ -53,6 +36,7 @@ struct table_file {
     struct env_file *file;
     struct buf unwritten;
     uint64_t written, synced;
+    uint64_t left_out; /* the bytes of blocks that count in offsets, but are not written */
 
     struct block rows, index, tombstones;
     size_t block_rows;
@@ -84,7 +68,7 @@ static void block_add(struct block *b, struct bytes key, struct bytes value)
     buf_put_bytes(&b->entries, value);
 }
 
-static void block_add_handle(struct block *b, struct bytes key, struct handle at)
+static void block_add_handle(struct block *b, struct bytes key, struct block_handle at)
 {
     uint8_t text[20];
     block_add(b, key, bytes_of(text, (size_t)(put_varint(put_varint(text, at.offset), at.size) - text)));
@@ -102,19 +86,18 @@ static struct bytes block_finish(struct block *b)
     return whole;
 }
 
-static uint64_t file_size(const struct table_file *f) { return f->written + f->unwritten.n; }
+uint64_t table_file_own_bytes(const struct table_file *f) { return f->written + f->unwritten.n; }
+static uint64_t file_size(const struct table_file *f) { return table_file_own_bytes(f) + f->left_out; }
 
 /* Appends the trailer to the block that begins at `from`. */
-static struct handle seal(struct table_file *f, size_t from, uint8_t stored_as)
+static struct block_handle seal(struct table_file *f, size_t from, uint8_t stored_as)
 {
-    struct bytes stored = bytes_of(f->unwritten.p + from, f->unwritten.n - from);
-    uint32_t checksum = (uint32_t)hash64(stored, 0) ^ (stored_as * UINT32_C(0x6b9083d9));
-    buf_put_u8(&f->unwritten, stored_as);
-    buf_put_u32(&f->unwritten, checksum);
-    return (struct handle){f->written + from, stored.n};
+    struct block_handle at = {f->written + f->left_out + from, f->unwritten.n - from};
+    block_seal(&f->unwritten, from, stored_as);
+    return at;
 }
 
-static struct handle put_plain(struct table_file *f, struct bytes block)
+static struct block_handle put_plain(struct table_file *f, struct bytes block)
 {
     size_t from = f->unwritten.n;
     buf_put_bytes(&f->unwritten, block);
@@ -122,7 +105,7 @@ static struct handle put_plain(struct table_file *f, struct bytes block)
 }
 
 /* Only if that saves an eighth. */
-static struct handle put_compressed(struct table_file *f, struct bytes block)
+static struct block_handle put_compressed(struct table_file *f, struct bytes block)
 {
     size_t from = f->unwritten.n, room = block.n - block.n / 8;
     if (block.n > LZ4_MAX_INPUT_SIZE) return put_plain(f, block);
@@ -208,15 +191,24 @@ void table_file_close(struct table_file *f)
 
 struct bytes table_file_last_key(const struct table_file *f) { return buf_view(&f->last_key); }
 
-/* The bound is at or above the block's last key, and below the next block's first. */
-static void end_block(struct table_file *f, struct bytes bound, bool last)
+static void end_index_partition(struct table_file *f, struct bytes bound)
 {
-    block_add_handle(&f->index, bound, put_compressed(f, block_finish(&f->rows)));
-    f->block_rows = 0;
-    f->block_count++;
-    if (!last && f->index.entries.n + f->index.restarts.n < BLOCK_BYTES) return;
     buf_put_lp(&f->index_partitions, bound);
     buf_put_lp(&f->index_partitions, block_finish(&f->index));
+}
+
+/* The bound is at or above the block's last key, and below the next block's first. */
+static void index_block(struct table_file *f, struct bytes bound, struct block_handle at)
+{
+    block_add_handle(&f->index, bound, at);
+    f->block_count++;
+    if (f->index.entries.n + f->index.restarts.n >= BLOCK_BYTES) end_index_partition(f, bound);
+}
+
+static void end_block(struct table_file *f, struct bytes bound)
+{
+    if (f->block_rows != 0) index_block(f, bound, put_compressed(f, block_finish(&f->rows)));
+    f->block_rows = 0;
 }
 
 static size_t common_prefix(struct bytes a, struct bytes b)
@@ -245,23 +237,51 @@ static void put_row(struct table_file *f, struct bytes key, size_t shared, struc
     f->rows.entries.n = (size_t)(p - f->rows.entries.p) + value.n;
 }
 
-enum status table_file_add(struct table_file *f, struct bytes key, struct bytes value, struct error *err)
+/* `shared` is the length of its common prefix with the last key. */
+static inline bool rises(const struct table_file *f, struct bytes key, size_t shared)
 {
-    struct bytes last = buf_view(&f->last_key);
-    size_t shared = common_prefix(last, key);
-    if (f->row_count != 0 && (shared == key.n || (shared < last.n && key.p[shared] < last.p[shared])))
-        return error_set(err, ST_INVALID, "the keys of a table file must rise");
-    if (f->block_rows != 0 && f->rows.entries.n + key.n - shared + value.n >= BLOCK_BYTES)
-        end_block(f, shared + 1 < MIN(key.n, last.n) ? bytes_of(key.p, shared + 1) : last, false);
+    return f->row_count == 0 || (shared < key.n && (shared == f->last_key.n || key.p[shared] > f->last_key.p[shared]));
+}
+
+static inline void count_row(struct table_file *f, struct bytes key, size_t shared, struct bytes value)
+{
     if (f->hash_count == FILTER_KEYS_MAX) end_filter_partition(f);
     f->hashes[f->hash_count++] = filter_hash(key);
-    put_row(f, key, shared, value);
     f->last_key.n = shared;
     buf_put(&f->last_key, key.p + shared, key.n - shared);
     f->row_count++;
     f->key_bytes += key.n + sizeof(uint64_t);
     f->value_bytes += value.n;
+}
+
+enum status table_file_add(struct table_file *f, struct bytes key, struct bytes value, struct error *err)
+{
+    struct bytes last = buf_view(&f->last_key);
+    size_t shared = common_prefix(last, key);
+    if (!rises(f, key, shared)) return error_set(err, ST_INVALID, "the keys of a table file must rise");
+    if (f->rows.entries.n + key.n - shared + value.n >= BLOCK_BYTES)
+        end_block(f, shared + 1 < MIN(key.n, last.n) ? bytes_of(key.p, shared + 1) : last);
+    put_row(f, key, shared, value);
+    count_row(f, key, shared, value);
     return f->unwritten.n >= WRITE_BYTES ? write_out(f, false, err) : ST_OK;
+}
+
+enum status table_file_leave_out(struct table_file *f, struct bytes block, struct error *err)
+{
+    struct block_cursor rows = {0};
+    bool in_order = true;
+    end_block(f, buf_view(&f->last_key));
+    for (block_cursor_begin(&rows, block, BLOCK_OF_ROWS); in_order && block_cursor_next(&rows);) {
+        size_t shared = common_prefix(buf_view(&f->last_key), block_row_key(&rows));
+        in_order = rises(f, block_row_key(&rows), shared);
+        ASSERT(block_row_tag(&rows) == KIND_VALUE);
+        count_row(f, block_row_key(&rows), shared, rows.value);
+    }
+    ASSERT(!rows.entries.failed);
+    block_cursor_deinit(&rows);
+    index_block(f, buf_view(&f->last_key), (struct block_handle){file_size(f), block.n});
+    f->left_out += block.n + BLOCK_TRAILER_BYTES;
+    return in_order ? ST_OK : error_set(err, ST_INVALID, "the keys of a table file must rise");
 }
 
 void table_file_delete_range(struct table_file *f, struct bytes lo, struct bytes hi)
@@ -279,7 +299,7 @@ void table_file_delete_range(struct table_file *f, struct bytes lo, struct bytes
 /* ---- the end of the file ---- */
 
 /* Returns the handle of their index. */
-static struct handle put_partitions(struct table_file *f, struct bytes partitions, uint64_t *out_count)
+static struct block_handle put_partitions(struct table_file *f, struct bytes partitions, uint64_t *out_count)
 {
     struct block top = {0};
     *out_count = 0;
@@ -287,14 +307,14 @@ static struct handle put_partitions(struct table_file *f, struct bytes partition
         struct bytes bound = reader_lp(&in);
         block_add_handle(&top, bound, put_plain(f, reader_lp(&in)));
     }
-    struct handle at = put_plain(f, block_finish(&top));
+    struct block_handle at = put_plain(f, block_finish(&top));
     block_deinit(&top);
     return at;
 }
 
 struct layout {
     uint64_t data_bytes, filter_bytes, index_bytes, index_partitions;
-    struct handle filter, index;
+    struct block_handle filter, index;
 };
 
 static void add_number(struct block *b, const char *name, uint64_t number)
@@ -316,7 +336,7 @@ static void add_text(struct block *b, const char *name, const char *text)
 }
 
 /* In the order of their names. Without an identity of its writer's, RocksDB caches the file's blocks under its number. */
-static struct handle put_properties(struct table_file *f, const struct layout *l)
+static struct block_handle put_properties(struct table_file *f, const struct layout *l)
 {
     struct block b = {0};
     add_fixed(&b, "rocksdb.block.based.table.index.type", f->row_count != 0 ? INDEX_TWO_LEVELS : INDEX_PLAIN, 4);
@@ -342,19 +362,19 @@ static struct handle put_properties(struct table_file *f, const struct layout *l
     add_number(&b, "rocksdb.raw.key.size", f->key_bytes);
     add_number(&b, "rocksdb.raw.value.size", f->value_bytes);
     add_number(&b, "rocksdb.top-level.index.size", l->index.size);
-    struct handle at = put_plain(f, block_finish(&b));
+    struct block_handle at = put_plain(f, block_finish(&b));
     block_deinit(&b);
     return at;
 }
 
-static void put_footer(struct table_file *f, struct handle meta_index, struct handle index)
+static void put_footer(struct table_file *f, struct block_handle meta_index, struct block_handle index)
 {
-    buf_put_u8(&f->unwritten, CHECKSUM_XXH3);
-    uint8_t *p = memset(buf_extend(&f->unwritten, FOOTER_HANDLES_BYTES), 0, FOOTER_HANDLES_BYTES);
+    buf_put_u8(&f->unwritten, TABLE_CHECKSUM_XXH3);
+    uint8_t *p = memset(buf_extend(&f->unwritten, TABLE_HANDLES_BYTES), 0, TABLE_HANDLES_BYTES);
     p = put_varint(put_varint(p, meta_index.offset), meta_index.size);
     put_varint(put_varint(p, index.offset), index.size);
-    buf_put_u32(&f->unwritten, FORMAT_VERSION);
-    buf_put_u64(&f->unwritten, MAGIC);
+    buf_put_u32(&f->unwritten, TABLE_FORMAT_VERSION);
+    buf_put_u64(&f->unwritten, TABLE_MAGIC);
 }
 
 enum status table_file_finish(struct table_file *f, struct error *err)
@@ -363,7 +383,8 @@ enum status table_file_finish(struct table_file *f, struct error *err)
     struct block meta = {0};
     uint64_t filter_partitions;
     if (f->row_count != 0) {
-        end_block(f, buf_view(&f->last_key), true);
+        end_block(f, buf_view(&f->last_key));
+        if (f->index.entries.n != 0) end_index_partition(f, buf_view(&f->last_key));
         end_filter_partition(f);
         l.data_bytes = file_size(f);
         l.filter = put_partitions(f, buf_view(&f->filter_partitions), &filter_partitions);
@@ -372,8 +393,8 @@ enum status table_file_finish(struct table_file *f, struct error *err)
     }
     l.index = put_partitions(f, buf_view(&f->index_partitions), &l.index_partitions);
     l.index_bytes = file_size(f) - l.data_bytes - l.filter_bytes;
-    struct handle tombstones = f->tombstone_count != 0 ? put_plain(f, block_finish(&f->tombstones))
-                                                       : (struct handle){0};
+    struct block_handle tombstones = f->tombstone_count != 0 ? put_plain(f, block_finish(&f->tombstones))
+                                                             : (struct block_handle){0};
     block_add_handle(&meta, BYTES_LIT("rocksdb.properties"), put_properties(f, &l));
     if (f->tombstone_count != 0) block_add_handle(&meta, BYTES_LIT("rocksdb.range_del"), tombstones);
     put_footer(f, put_plain(f, block_finish(&meta)), l.index);

@@ -19,6 +19,10 @@ enum status table_file_create(struct env *env, const char *path, struct table_fi
 void table_file_close(struct table_file *f); /* leaves the file, finished or not; NULL is fine */
 
 enum status table_file_add(struct table_file *f, struct bytes key, struct bytes value, struct error *err);
+/* Adds the rows of a block (table_block.h) without writing it. Whoever reads the file must put the block, sealed and not compressed, after
+ * the table_file_own_bytes that it has on return. */
+enum status table_file_leave_out(struct table_file *f, struct bytes block, struct error *err);
+uint64_t table_file_own_bytes(const struct table_file *f);
 /* A range tombstone for [lo, hi), at any time. It hides what the engine has there, but not the rows of this file. */
 void table_file_delete_range(struct table_file *f, struct bytes lo, struct bytes hi);
 struct bytes table_file_last_key(const struct table_file *f);           /* empty before the first row */
