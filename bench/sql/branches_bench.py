@@ -33,7 +33,7 @@ def put(port: int, path: str, content: bytes) -> None:
 
 def stored_mib(system: Cairn) -> float:
     nodes = system.cluster.nodes
-    return sum(node.disk_mib("*.sst") for node in nodes) + nodes[0].metric("cairn_file_volume_bytes") / 2**20
+    return sum(node.disk_mib("*.sst*") for node in nodes) + nodes[0].metric("cairn_file_volume_bytes") / 2**20
 
 
 def pgbench(system: System, database: str, seconds: int) -> Sample:

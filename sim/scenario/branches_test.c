@@ -10,6 +10,8 @@
 #include "blob/files/files.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
+#include "replica/apply/clone.h"
+#include "replica/host/host_internal.h"
 #include "router/admin/table_change.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/scenario/pg_client_test_util.h"
@@ -28,7 +30,8 @@ enum {
 static const char *const SCHEMA[] = {
     ("CREATE TABLE counters (writer int PRIMARY KEY, n int); INSERT INTO counters SELECT generate_series(0, 3), 0;"
      "CREATE TABLE items (id int PRIMARY KEY) WITH (partitions = 2); CREATE TABLE own (added int, removed int);"
-     "CREATE TABLE ballast AS SELECT generate_series(1, 500) n, repeat('x', 40)"),
+     "CREATE TABLE ballast AS SELECT generate_series(1, 500) n, repeat('x', 40) filler;"
+     "UPDATE ballast SET filler = (SELECT string_agg(md5(i::text), '') FROM generate_series(1, 2500) i) WHERE n = 250"),
     ("CREATE FUNCTION spread() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF TG_OP = 'INSERT' THEN "
      "PERFORM cairn.set_key('default', NEW.id, 'x'), cairn.insert_document('store', 'items', to_jsonb(NEW)), "
      "cairn.put_file('/pictures/' || NEW.id, lpad(NEW.id::text, 4000)); ELSE PERFORM cairn.delete_key('default', OLD.id), "
@@ -50,11 +53,12 @@ static const char *const AUDIT[] = {
     DIFFER("keys", "SELECT key::int FROM cairn.entries('default')"),
     DIFFER("documents", "SELECT (document ->> 'id')::int FROM cairn.documents('store', 'items')"),
     DIFFER("files", "SELECT line::int FROM read_text('/pictures')"),
-    "SELECT 'a table lacks rows' FROM ballast HAVING count(*) <> 500",
+    "SELECT 'a table lacks rows' FROM ballast HAVING count(*) <> 500 OR sum(length(filler)) <> 99960",
 };
 
 struct known_branch {
     enum { MAY_EXIST, EXISTS, IS_GONE } state;
+    bool was_dropped;        /* by the rival */
     uint64_t least[WRITERS]; /* what was acknowledged before it was asked for */
 };
 
@@ -72,6 +76,7 @@ static struct workload {
     unsigned branch_count, compared, next_item;
     bool is_used[ITEMS_MAX];
     uint64_t stored;
+    void (*mishap)(struct sim_server *server, struct replica *source); /* is to meet the next clone; NULL: it has */
     char finding[300];
 } run;
 
@@ -115,7 +120,8 @@ static void on_error(struct pg_client *pg, const char *sqlstate, const char *mes
 static void on_succeeded(struct pg_client *pg)
 {
     if (pg == &run.driver) run.asking = SUCCEEDED;
-    else if (pg != &run.rival) run.acknowledged[pg - run.writers]++;
+    else if (pg == &run.rival) run.branches[strtoul(strchr(pg->request, '\'') + 2, NULL, 10)].was_dropped = true;
+    else run.acknowledged[pg - run.writers]++;
 }
 
 static void start_client(struct pg_client *pg, uint64_t rest_ms, const char *database, struct env_loop *loop)
@@ -322,6 +328,7 @@ static unsigned learn_outcomes(void)
         bool exists = answer_to("cairn", numbered("SELECT state FROM cairn.branches() WHERE branch = 'b", i, "'"))[0] !=
                       0;
         if (run.branches[i].state == (exists ? IS_GONE : EXISTS)) found("a client was told the wrong outcome");
+        if (exists && run.branches[i].was_dropped) found("a dropped branch has come back");
         run.branches[i].state = exists ? EXISTS : IS_GONE;
         if (exists) compare_with_parent(i);
         existing += exists;
@@ -353,9 +360,9 @@ static void keep_history_of_keys(struct actor *a)
     OK(data_change_table(a->s, &change, &a->err));
 }
 
-static void start_cluster(uint64_t seed)
+static void start_cluster(uint64_t seed, unsigned nodes, bool splits)
 {
-    struct sim_cluster_options options = {.nodes = 3,
+    struct sim_cluster_options options = {.nodes = nodes,
                                           .shards = 1 + seed / 2 % 2,
                                           .partitions = 2,
                                           .fault_every_ns = 2 * NS_PER_S,
@@ -363,6 +370,7 @@ static void start_cluster(uint64_t seed)
                                           .split_keys = seed % 3 != 0 ? 200 : 0,
                                           .large_transactions = seed % 5 == 0,
                                           .without_undo = true};
+    if (!splits) options.split_keys = options.split_bytes = options.split_load = UINT32_MAX;
     memset(&run, 0, sizeof run);
     run.asking = SENT;
     run.rig.w = world_new(seed);
@@ -401,7 +409,7 @@ static void end_run(void)
 static void run_seed(uint64_t seed)
 {
     bool keys_have_history = seed % 4 != 0;
-    start_cluster(seed);
+    start_cluster(seed, seed % 3 == 2 ? 5 : 3, true);
     if (keys_have_history) on_some_node(keep_history_of_keys);
     run.is_writing = true;
     work_for(4, keys_have_history);
@@ -412,6 +420,7 @@ static void run_seed(uint64_t seed)
     await_whole_cluster();
     unsigned existing = learn_outcomes();
     audit_all(true);
+    if (!sim_cluster_agrees(run.rig.c, stdout)) found("replicas differ");
     drop_every(2);
     answer_to("shop", "DELETE FROM items");
     answer_to("cairn", "DROP DATABASE IF EXISTS shop");
@@ -454,7 +463,7 @@ static void branch_keys_after_kill(unsigned number, struct sim_server *coordinat
 
 static void run_kills(uint64_t seed)
 {
-    start_cluster(seed);
+    start_cluster(seed, 3, true);
     on_some_node(keep_history_of_keys);
     create_branch(false);
     for (unsigned i = 0; i < KILLS && run.finding[0] == 0; i++) {
@@ -470,6 +479,114 @@ static void run_kills(uint64_t seed)
     await_whole_cluster();
     learn_outcomes();
     printf("seed %d: %u branches were compared with the past after kills. %s\n", (int)seed, run.compared, run.finding);
+    end_run();
+}
+
+/* ---- mishaps in the middle of a clone ---- */
+
+/* Of the SQL database with the lowest or the highest oid, apart from the default one. */
+static struct replica *replica_of_database(struct sim_server *server, bool of_newest)
+{
+    struct replica *chosen = NULL, *r;
+    for (struct shard *shard = server->node->shards; shard < server->node->shards + server->node->shard_count; shard++)
+        for (size_t at = 0; host_each_replica(shard->hosts[0], &at, &r);) {
+            bool counts = replica_is_of_database(r) &&
+                          strcmp(catalog_table_of_rows(r->host->catalog, r->table)->is.name, "_sql.16385") >= 0;
+            if (counts && (chosen == NULL || (r->table > chosen->table) == of_newest)) chosen = r;
+        }
+    return chosen;
+}
+
+static void lose_source(struct sim_server *server, struct replica *source)
+{
+    world_enter(server->machine);
+    host_delete_rows(source, &source->lo, &source->hi);
+    replica_fence(source, "the test has deleted its rows");
+    world_leave(run.rig.w);
+}
+
+/* For longer than a clone waits. */
+static void stop_source(struct sim_server *server, struct replica *source)
+{
+    world_enter(server->machine);
+    replica_stop(source, "the test has stopped it");
+    world_leave(run.rig.w);
+    world_at(run.rig.w, world_now_ns(run.rig.w) + 6 * NS_PER_S, kill_server, server);
+}
+
+static void lose_power_briefly(struct sim_server *server, struct replica *source)
+{
+    server_crash(server, SIM_POWER_LOSS);
+    server_restart_later(server, 200 * NS_PER_MS);
+}
+
+static void lose_power_for_long(struct sim_server *server, struct replica *source)
+{
+    server_crash(server, SIM_POWER_LOSS);
+    server_restart_later(server, 30 * NS_PER_S);
+}
+
+/* Waits until a clone is in the server's log, and has not begun there. */
+static void watch_for_clone(void *server)
+{
+    const struct replica *copy = replica_of_database(server, true);
+    if (run.mishap == NULL) return;
+    const struct entry *next = raft_entry_peek(copy->raft, copy->applied + 1);
+    if (next == NULL || copy->running_off || !entry_is_clone(next, &(struct txn_clone){0})) {
+        world_at(run.rig.w, world_now_ns(run.rig.w) + NS_PER_MS / 50, watch_for_clone, server);
+        return;
+    }
+    run.mishap(server, replica_of_database(server, false));
+    run.mishap = NULL;
+}
+
+/* After a crash now, the replica would need no entry that has cloned rows: only those that wrote its last few definitions. */
+static void check_durable(struct sim_server *server)
+{
+    const struct replica *copy = replica_of_database(server, true);
+    struct replica on_disk = {.replica_id = copy->replica_id};
+    struct engine_value applied = {0};
+    struct error err;
+    struct buf key = {0};
+    world_enter(server->machine);
+    row_system(&key, copy->partition_id, SYSTEM_APPLIED, BYTES_LIT(""));
+    if (engine_get_durable(copy->host->engine, buf_view(&key), &applied, &err) != ST_OK ||
+        replica_load_applied(&on_disk, applied.bytes, &err) != ST_OK || on_disk.counters.keys < copy->counters.keys - 3)
+        found("a published branch still needs its source");
+    engine_value_release(&applied);
+    buf_deinit(&on_disk.applied_config);
+    buf_deinit(&key);
+    world_leave(run.rig.w);
+}
+
+static void run_clones(uint64_t seed)
+{
+    static void (*const mishaps[])(struct sim_server *, struct replica *) = {lose_source, stop_source,
+                                                                             lose_power_briefly, lose_power_for_long};
+    unsigned made = 0;
+    start_cluster(seed, 3, false);
+    run.driver.address = run.rig.c->servers[seed % 3].address;
+    create_branch(false);
+    for (size_t i = 0; i < 3; i++) check_durable(&run.rig.c->servers[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(mishaps) && run.finding[0] == 0; i++) {
+        run.is_writing = true;
+        run.branch_count += is_contested(run.branch_count);
+        run.mishap = mishaps[i];
+        watch_for_clone(&run.rig.c->servers[(seed + 1) % 3]);
+        create_branch(false);
+        made += run.asking == SUCCEEDED;
+        if (run.asking != SUCCEEDED) printf("mishap %zu: %s\n", i, run.error);
+        if (run.mishap != NULL) found("nothing was cloned");
+        run.mishap = NULL;
+        run.is_writing = false;
+        world_run(run.rig.w, 20 * NS_PER_S);
+        await_whole_cluster();
+        if (!sim_cluster_agrees(run.rig.c, stdout)) found("replicas differ");
+    }
+    learn_outcomes();
+    audit_all(true);
+    if (made < ARRAY_COUNT(mishaps)) found("a mishap of one replica fails a branch");
+    printf("seed %d: %u branches were made despite mishaps. %s\n", (int)seed, made, run.finding);
     end_run();
 }
 
@@ -495,6 +612,14 @@ static void test_coordinators_die(void **state)
     }
 }
 
+static void test_clones_meet_mishaps(void **state)
+{
+    for (uint64_t seed = first_seed; seed <= last_seed; seed++) {
+        run_clones(seed);
+        assert_string_equal(run.finding, "");
+    }
+}
+
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
 {
@@ -502,7 +627,11 @@ static void test_planted_bugs_are_found(void **state)
         const char *name;
         void (*run)(uint64_t seed);
         const char *finding;
-    } bugs[] = {{"failed_attempt_stays", run_kills, "a failed attempt is not undone"},
+    } bugs[] = {{"clone_not_sealed", run_clones, "a published branch still needs its source"},
+                {"clone_without_its_source", run_clones, "replicas differ"},
+                {"clone_reads_newest_rows", run_seed, "a branch differs from its parent's snapshot"},
+                {"clone_ends_early", run_seed, "a table lacks rows"},
+                {"failed_attempt_stays", run_kills, "a failed attempt is not undone"},
                 {"branch_leaves_intents", run_kills, "the keys differ from the rows"},
                 {"shared_chunk_is_freed", run_seed, "a file can't be read"},
                 {"owner_never_leaves", run_seed, "the chunks are not those that the files need"},
@@ -527,6 +656,7 @@ int main(int argc, char **argv)
     if (argc > 2 && (!bytes_to_u64(bytes_str(argv[1]), &first_seed) || !bytes_to_u64(bytes_str(argv[2]), &last_seed)))
         return 2;
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_clones_meet_mishaps),
         cmocka_unit_test(test_coordinators_die),
         cmocka_unit_test(test_a_branch_is_its_parents_snapshot),
 #ifdef CAIRN_MUTATIONS

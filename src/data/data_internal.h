@@ -528,6 +528,9 @@ enum status commit_alone(struct data_session *s, struct error *err);    /* … b
 
 void all_replicas_add(struct txn *t, const struct table_ref *table, const struct point *lo, const struct point *hi);
 enum status all_replicas_await(struct data_session *s, struct error *err); /* after the commit */
+/* Waits until every voter of the points [lo, hi) has applied all that was committed before. False: one has not confirmed it in time. */
+bool all_replicas_have_applied(struct data_session *s, const struct table_ref *table, const struct point *lo,
+                               const struct point *hi);
 
 /* ---- commit.c ---- */
 

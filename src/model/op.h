@@ -3,7 +3,8 @@
  *
  * Purpose:    what is logged, replicated and applied, and how a replica applies it without knowing the model.
  * Rules:      an op reads its entry and its partition's rows, and nothing else: no clock, setting, limit, hash order or
- *             memory. Time is the entry's. The same rows and op give the same rows and result on every machine.
+ *             memory. Time is the entry's. The same rows and op give the same rows and result on every machine. The one
+ *             exception also reads the past of another table, which is the same everywhere too (txn/txn_clone.h).
  * Format:     (docs/internals/formats.md, "Ops")
  *               semantics u8 | opcode u16 | flags u8 | [session u64, sequence u64, resolved u64 if OP_HAS_ID]
  *               | [since u64 if OP_SINCE] | [slot u16 if OP_PLACED] | [answer_mib u16 if OP_LIMITED] | body
@@ -162,6 +163,8 @@ struct op_view {
     /* Rows of [lo, hi), reversed if asked, until each returns false. each must not call the view. */
     enum status (*scan)(void *ctx, struct bytes lo, struct bytes hi, bool reverse,
                         bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx);
+    /* NULL, but in a TXN_OP_CLONE on a worker: the rows of the table that it names, as a read sees them (txn/txn_clone.h). */
+    struct op_view *source;
     /* NULL in reads. */
     void (*put)(void *ctx, struct bytes row, struct bytes value);
     void (*del)(void *ctx, struct bytes row);

@@ -208,6 +208,7 @@
     X(TXN_OP_IMPORT,        txn_op_import,        GROWS,   PIECE, IDLE,     0) \
     X(TXN_OP_CONFIRM,       txn_op_confirm,       READS,   ONE,   SERVED,   OP_USES_LOCKS) \
     X(TXN_OP_RUN,           txn_op_run,           GROWS,   PIECE, REFUSED,  OP_OWN_ENTRY) \
+    X(TXN_OP_CLONE,         txn_op_clone,         GROWS,   ONE,   REFUSED,  OP_OWN_ENTRY) \
     X(TXN_OP_HOLD,          txn_op_hold,          KEEPS,   ONE,   ALWAYS,   0) \
     X(TXN_OP_VERSIONS,      txn_op_versions,      READS,   ONE,   SERVED,   0) \
     X(TXN_OP_ERASE,         txn_op_erase,         SHRINKS, ONE,   REFUSED,  OP_OWN_ENTRY) \

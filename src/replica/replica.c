@@ -11,6 +11,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog.h"
 #include "model/catalog/catalog_loss.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/in_sync.h"
@@ -366,12 +367,16 @@ static void persist(struct replica *r, const struct raft_ready *ready)
 }
 
 /* Leader: who has nothing yet gets the rows rather than a long log. That has each of them at least once, is sent as fast as it can be,
- * and each of its entries would be applied anew. */
+ * and each of its entries would be applied anew. The log of a copy may have clones, whose source a new member lacks (apply/clone.c). */
 static void spare_replay(struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (view.first_index == 1 && r->applied > REPLAY_MAX && !MUTATION("long_logs_replayed")) raft_compacted(r->raft, 1);
+    const struct catalog_table *table = r->host->catalog != NULL ? catalog_table_of_rows(r->host->catalog, r->table)
+                                                                 : NULL;
+    bool is_copy = table != NULL && table->is.extra[TABLE_EXTRA_COPIED_AT] != 0;
+    if (view.first_index == 1 && r->applied > (is_copy ? 0 : REPLAY_MAX) && !MUTATION("long_logs_replayed"))
+        raft_compacted(r->raft, 1);
 }
 
 static void role_changed(struct replica *r)

@@ -33,7 +33,7 @@ def check_restore(*options):
         assert request(node, "GET", "/files/shared")[1] == FILES["shared"]
 
 
-with Cluster(sys.argv[1], 1) as source:
+with Cluster(sys.argv[1], 1, aged=False) as source:  # an aged one's partitions are too small to be shared
     first, place = source.nodes[0], source.directory / "backups"
     put_file(first, "/files", None)
     for name, content in FILES.items():
@@ -41,7 +41,8 @@ with Cluster(sys.argv[1], 1) as source:
     cairn(first, "table", "alter", "default", "--retention", "1h")
     sql(first, "SELECT cairn.set_bucket_retention('files', '1h'), cairn.set_retention('1h')",
         "SELECT cairn.set_collection_retention('1h')")
-    sql(first, "CREATE TABLE numbers AS SELECT generate_series(1, 3000)",
+    sql(first, "CREATE TABLE numbers AS SELECT n, repeat(sha512(n::text::bytea)::text, 8) "
+        "FROM generate_series(1, 3000) n",
         "SELECT cairn.set_key('default', 'k', 'parent'), cairn.insert_document('store', 'c', '{}')")
     with Archiver(first, place) as archiver:
         wait_until(archiver.last_second, "the archive has begun")
@@ -49,6 +50,7 @@ with Cluster(sys.argv[1], 1) as source:
         request(first, "DELETE", "/files/deleted")
         cairn(first, "branch", "create", "old", "--database", "cairn", "--mongo-database", "store", "--table",
               "default", "--bucket", "files", "--at", time_text(moment))
+        assert first.disk_mib("*.sst.map") != 0, "the rows are shared"
         branched = next_second()
         archiver.wait_for(branched)
     check_restore("--at", time_text(branched))

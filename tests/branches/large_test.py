@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A database that is much larger than the statement's memory is copied in several ranges, and comes out whole."""
+"""While a node is down, a database is copied instead of shared: in several ranges, as it exceeds the memory."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
 from pathlib import Path
@@ -26,13 +26,15 @@ def content(database):
     return [run(connection, f"SELECT count(*), sum(hashtext(t::text)) FROM {table} t") for table in TABLES]
 
 
-with Cluster(sys.argv[1]) as cluster:
+with Cluster(sys.argv[1], 3) as cluster:
     node = cluster.nodes[0]
     run(connect(node.port), "CREATE DATABASE shop")
     shop = connect(node.port, "shop")
     run(shop, SCHEMA)
     run(shop, "DROP TABLE dropped")
+    cluster.nodes[2].stop()
     run(shop, "SET cairn.statement_memory = '4MB'")
     run(shop, "SELECT cairn.create_branch('copy')")
     assert content("shop_copy") == content("shop")
+    assert node.disk_mib("*.sst.map") == 0
     assert "Checked 2 tables and 0 collections: 0 problems" in cairn(node, "check", "--database", "shop_copy")

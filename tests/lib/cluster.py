@@ -195,13 +195,14 @@ class Node:
         return pages * os.sysconf("SC_PAGE_SIZE") / 2**20
 
     def disk_mib(self, pattern: str = "*") -> float:
-        """Of the files in its directory whose names match."""
-        total = 0
+        """Of the files in its directory whose names match. One with several names counts once."""
+        sizes = {}
         for folder, _, names in os.walk(self.directory):
             for name in fnmatch.filter(names, pattern):
                 with contextlib.suppress(FileNotFoundError):
-                    total += Path(folder, name).stat().st_size
-        return total / 2**20
+                    facts = Path(folder, name).stat()
+                    sizes[facts.st_ino] = facts.st_size
+        return sum(sizes.values()) / 2**20
 
     def wait_ready(self) -> None:
         wait_until(lambda: self.status().get("health", {}).get("ready"), f"the node at {self.address} is ready")

@@ -3,7 +3,7 @@
  *
  * Each worker is a fiber that scans one range into bulk runs. While there are too few workers, one that has copied enough hands the
  * upper half of what it has left to a new one. That is half of the possible keys, which may be few of the rows: then the new worker soon
- * ends, and the range is halved again. The ranges never overlap, and together they are the whole table. */
+ * ends, and the range is halved again. The ranges never overlap, and together they are all that was asked for. */
 #include "data/bulk/range_copy.h"
 
 #include "base/mem.h"
@@ -175,7 +175,7 @@ enum status data_copy_rows(struct data_session *s, const struct range_copy *copy
     struct copying all = {copy, s, copy->load, .waiter = fiber_current(), .err = err};
     all.load.memory_bytes /= WORKERS_MAX;
     list_init(&all.workers);
-    start_worker(&all, (struct data_range){0});
+    start_worker(&all, copy->range);
     while (all.worker_count != 0) {
         struct error cause = {0};
         fiber_suspend_as(TIME_CONSENSUS, CANCEL_CHECK_NS);

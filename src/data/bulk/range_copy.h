@@ -14,6 +14,7 @@ struct range_copy {
     uint32_t from;
     hlc_t moment; /* the caller keeps the history since then */
     struct data_bulk_options load;
+    struct data_range range; /* all zero: the whole table */
     /* May be NULL. To leave the row out, it puts a later key into `resume`; the rows before that key are left out too. */
     enum status (*filter)(void *ctx, const struct data_row *row, struct buf *resume, struct error *err);
     void *ctx;

@@ -133,12 +133,21 @@ static bool await_first_partition(struct data_session *s, struct awaited_span *s
     return ok;
 }
 
+bool all_replicas_have_applied(struct data_session *s, const struct table_ref *table, const struct point *lo,
+                               const struct point *hi)
+{
+    struct awaited_span span = {*table, *lo, *hi};
+    bool ok = true;
+    while (ok && point_compare(&span.lo, &span.hi) < 0) ok = await_first_partition(s, &span);
+    return ok;
+}
+
 enum status all_replicas_await(struct data_session *s, struct error *err)
 {
     bool ok = !s->txn->unresolved;
     for (size_t i = 0; ok && i < BUF_COUNT(s->txn->awaited, struct awaited_span); i++) {
         struct awaited_span *span = &BUF_ITEMS(s->txn->awaited, struct awaited_span)[i];
-        while (ok && point_compare(&span->lo, &span->hi) < 0) ok = await_first_partition(s, span);
+        ok = all_replicas_have_applied(s, &span->table, &span->lo, &span->hi);
     }
     return ok ? ST_OK
               : error_set(err, ST_OUTCOME_UNKNOWN, "the write is committed, but not all replicas have confirmed it");

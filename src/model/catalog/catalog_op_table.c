@@ -96,11 +96,28 @@ static struct point first_border(const struct table_definition *d, struct reader
     return at;
 }
 
+/* If the other partition's members are changing, the planner places this one as usual. */
+static void place_beside(struct change *c, const struct catalog *maps, const struct catalog_table *other,
+                         struct catalog_partition *p)
+{
+    struct catalog_partition there;
+    uint8_t voters = 0;
+    if (!catalog_partition_of(maps, other->rows, &p->lo, &there) || !catalog_all_stay(&there)) return;
+    for (size_t i = 0; i < there.count; i++) voters += there.replicas[i].roles == RAFT_VOTER;
+    for (const struct catalog_replica *m = there.replicas; m < there.replicas + there.count; m++)
+        if (m->roles == RAFT_VOTER)
+            p->replicas[p->count++] = (struct catalog_replica){c->head.next_replica++, m->store, RAFT_VOTER,
+                                                               .initial = voters};
+}
+
 void change_add_table(struct change *c, const struct catalog *maps, struct catalog_table *table,
                       const struct catalog_table *base, struct reader borders)
 {
     struct catalog_partition there;
     struct catalog_at at = {0};
+    uint32_t beside_id = (uint32_t)table->is.extra[TABLE_EXTRA_BESIDE];
+    const struct catalog_table *beside = beside_id != 0 ? catalog_table(maps, beside_id) : NULL;
+    table->is.extra[TABLE_EXTRA_BESIDE] = 0;
     table->epoch = c->head.tables_epoch = ++c->head.epoch;
     table->id = table->rows = c->head.next_table++;
     if (MUTATION("table_id_reused") && c->head.dropped_count != 0)
@@ -113,6 +130,7 @@ void change_add_table(struct change *c, const struct catalog *maps, struct catal
         p.lo = base != NULL ? there.lo : first_border(&table->is, borders, i);
         p.hi = base != NULL ? there.hi : first_border(&table->is, borders, i + 1);
         p.first_hi = p.hi;
+        if (beside != NULL) place_beside(c, maps, beside, &p);
         change_write_partition(c, &p);
     }
 }
@@ -130,7 +148,8 @@ static bool refuse_acks(struct change *c, const struct table_definition *d)
  * Ids of partitions are never given again, so there are fewer than the next one says. */
 static enum status read_for_new(struct change *c, const struct table_definition *d, struct catalog **out)
 {
-    if (d->colocated[0] != 0 || c->head.next_partition + TABLE_PARTITIONS_MAX > CATALOG_PARTITIONS_MAX)
+    if (d->colocated[0] != 0 || d->extra[TABLE_EXTRA_BESIDE] != 0 ||
+        c->head.next_partition + TABLE_PARTITIONS_MAX > CATALOG_PARTITIONS_MAX)
         return change_read_maps(c, out);
     struct catalog *tables = catalog_new();
     enum status st = change_read_kinds(c, CATALOG_KIND_TABLE, CATALOG_KIND_TABLE, tables);
@@ -163,12 +182,22 @@ enum status change_check_multi(struct change *c, const struct table_definition *
     return ST_OK;
 }
 
+/* A table never merges below the partitions of its definition. A copy begins with its source's boundaries, but may lose as many. */
+static void let_copy_merge(struct change *c, struct catalog_table *table, uint32_t of_source)
+{
+    bool is_copy = table->is.extra[TABLE_EXTRA_COPIED_AT] != 0 || table->is.extra[TABLE_EXTRA_BRANCH] != 0;
+    if (!is_copy || !place_ordered(table->is.by) || of_source == 0 || of_source >= table->is.partitions) return;
+    table->is.partitions = of_source;
+    change_write_table(c, table);
+}
+
 enum status change_run_table_create(struct change *c, struct reader *r, struct bytes home_ranges)
 {
     struct catalog_table table = {0};
     struct catalog *maps;
     if (!definition_decode(r, &table.is) || table.is.database == 0) return change_malformed(c);
     struct reader borders = *r;
+    uint32_t given_partitions = table.is.partitions;
     if (!change_read_borders(r, &table.is) || !home_ranges_valid(home_ranges) ||
         (home_ranges.n != 0 && table.is.by.kind != ORDERED))
         return change_malformed(c);
@@ -193,6 +222,7 @@ enum status change_run_table_create(struct change *c, struct reader *r, struct b
         }
         if (!refused && !refuse_acks(c, &table.is) && !refuse_create(c, maps, &table.is)) {
             change_add_table(c, maps, &table, catalog_base(maps, &table), borders);
+            let_copy_merge(c, &table, given_partitions);
             if (home_ranges.n != 0) change_write_ranges(c, maps, table.id, home_ranges);
             change_write_head(c);
             result_int(c->out, table.id);

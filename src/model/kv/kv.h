@@ -25,6 +25,7 @@
 #include "model/op_table.h"
 
 #define KV_PIECE      65536u
+#define KV_VERSION_AT 2u /* in the value of a head row */
 #define KV_INLINE_MAX 65536u
 #define KV_STRING_MAX (512ull << 20)
 /* What one op answers, a MULTI with all that is in it: a string of the largest size, and more. Beyond it is an error. */

@@ -73,6 +73,7 @@ enum status txn_op_forget(struct txn_run *run);
 enum status txn_op_erase(struct txn_run *run);
 enum status txn_op_erase_history(struct txn_run *run);
 enum status txn_op_run(struct txn_run *run);
+enum status txn_op_clone(struct txn_run *run);
 enum status txn_op_hold(struct txn_run *run);
 enum status txn_op_versions(struct txn_run *run);
 enum status txn_op_held_time(struct txn_run *run);

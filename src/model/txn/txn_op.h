@@ -61,6 +61,7 @@ enum txn_opcode {
     TXN_OP_WRITTEN = OPCODE_TXN + 0x38, /* txn_written.h */
     TXN_OP_DRAW = OPCODE_TXN + 0x40,    /* txn_counter.h */
     TXN_OP_LOCK_FREE,                   /* txn_free_locks.h */
+    TXN_OP_CLONE,                       /* txn_clone.h */
 };
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
 

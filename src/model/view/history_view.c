@@ -172,8 +172,8 @@ void history_writer_deinit(struct history_writer *w)
 static bool was_there(hlc_t ts, struct bytes row, struct bytes value)
 {
     struct kv_head h;
-    return SPACE_OF(row) != SPACE_HEAD || !kv_head_decode(value, &h) ||
-           h.version <= ts; /* a bad one: the op shall see it */
+    if (SPACE_OF(row) != SPACE_HEAD || value.n < KV_VERSION_AT + sizeof ts) return true;
+    return get_u64(value.p + KV_VERSION_AT) <= ts || !kv_head_decode(value, &h); /* a bad one: the op shall see it */
 }
 
 /* The first change after the time, of one row. */

@@ -24,12 +24,16 @@
 
 #define SPACE_AT 6 /* in a row's key: table, slot */
 
-uint64_t entry_run_bytes(const struct entry *e)
+bool entry_only_op(const struct entry *e, struct op *out)
 {
     struct reader in = reader_of(entry_data(e));
+    return e->kind == ENTRY_OPS && reader_varint(&in) == 1 && op_decode(reader_lp(&in), out);
+}
+
+uint64_t entry_run_bytes(const struct entry *e)
+{
     struct op op;
-    bool alone = e->kind == ENTRY_OPS && reader_varint(&in) == 1;
-    return alone && op_decode(reader_lp(&in), &op) ? txn_run_bytes(&op) : 0;
+    return entry_only_op(e, &op) ? txn_run_bytes(&op) : 0;
 }
 
 bool ingest_suits(const struct replica *r, const struct entry *e)

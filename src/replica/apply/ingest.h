@@ -21,7 +21,8 @@ struct ingest {
     struct error err;
 };
 
-uint64_t entry_run_bytes(const struct entry *e); /* txn_run_bytes, if the entry is one run */
+bool entry_only_op(const struct entry *e, struct op *out); /* false: it has none, or several */
+uint64_t entry_run_bytes(const struct entry *e);           /* txn_run_bytes, if the entry is one run */
 /* Decides whether the entry is applied in this way. */
 bool ingest_suits(const struct replica *r, const struct entry *e);
 bool ingest_must_wait(const struct replica *r); /* or the engine would come to refuse the writes of other replicas */

@@ -12,6 +12,7 @@
 #include "model/kv/kv_build_types.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
+#include "replica/apply/clone.h"
 #include "replica/apply/ingest.h"
 #include "replica/host/host_internal.h"
 #include "replica/serve/disk_view.h"
@@ -35,6 +36,7 @@ struct applying {
     hlc_t last_ts;
     uint64_t *budget;       /* op_view's; NULL: anything may be gone through */
     struct op_parts *parts; /* op_view's, if the entry has one op */
+    struct op_view *source; /* op_view's */
 };
 
 static void undo(struct applying *a)
@@ -118,6 +120,7 @@ static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
     view.keep_history = a->counters.retention_ms != 0;
     view.budget = a->budget;
     view.parts = a->parts;
+    view.source = a->source;
     if (a->budget != NULL) hold_watch(r, &view); /* else a worker runs it */
     enum status st = write_results_run(&a->room, op, &view, results);
     if (st == ST_STALE) {
@@ -300,9 +303,10 @@ struct long_run {
     struct buf results;
     struct op_parts parts;
     struct ingest ingest;
-    enum status status; /* ST_BUSY: one more part was run; ST_OVERLOADED: it waits for memory for its results */
-    size_t at;          /* rows of the stage seen to */
-    bool early;         /* rows were written before the rest, or are about to be: counted in host.long_runs */
+    struct clone *clone; /* NULL: the entry is none */
+    enum status status;  /* ST_BUSY: one more part was run; ST_OVERLOADED: it waits for memory for its results */
+    size_t at;           /* rows of the stage seen to */
+    bool early;          /* rows were written before the rest, or are about to be: counted in host.long_runs */
 };
 
 static bool applied_entry(struct replica *r, const struct entry *e, enum status st);
@@ -332,6 +336,7 @@ static void long_free(struct long_run *o)
     buf_deinit(&o->results);
     buf_deinit(&o->parts.at);
     ingest_deinit(&o->ingest);
+    clone_free(o->clone);
     entry_unref(o->e);
     mem_free(o);
 }
@@ -354,6 +359,7 @@ static void long_end(struct long_run *o)
         queues(r)->ingested_index = e->index;
         recent_writes_lose(r, buf_view(&o->ingest.lo), buf_view(&o->ingest.hi));
     }
+    if (st == ST_OK && o->clone != NULL) clone_commit(o->clone, r);
     if (st == ST_OK) commit_ops(&o->a, e);
     else undo(&o->a);
     long_free(o);
@@ -376,11 +382,16 @@ static void long_work(struct env_job *job)
 {
     struct long_run *o = CONTAINER_OF(job, struct long_run, job);
     if (o->ingest.engine != NULL) ingest_begin(&o->ingest, &o->stage);
+    if (o->clone != NULL) o->a.source = clone_source(o->clone);
+    o->status = o->clone != NULL ? clone_begin(o->clone, &o->stage) : ST_OK;
     env_set_yielding(o->a.r->host->env, true);
-    o->status = run_ops(&o->a, o->e);
+    if (o->status == ST_OK) o->status = run_ops(&o->a, o->e);
     env_set_yielding(o->a.r->host->env, false);
     if (o->ingest.engine != NULL) o->status = ingest_finish(&o->ingest, o->status);
+    if (o->clone != NULL) o->status = clone_finish(o->clone, o->status);
 }
+
+static bool long_ingests(const struct long_run *o) { return o->ingest.engine != NULL || o->clone != NULL; }
 
 static void long_worked(struct env_job *job)
 {
@@ -390,8 +401,9 @@ static void long_worked(struct env_job *job)
     if (r->dropped || r->stopped || h->closing) {
         undo(&o->a);
         long_free(o);
-    } else if (o->status == ST_DISK_FULL && o->ingest.engine != NULL) {
-        h->space.flush_ns = host_now(h) + NS_PER_S; /* until then it is applied through the memtable, which can wait */
+    } else if (o->status == ST_DISK_FULL && long_ingests(o)) {
+        h->space.flush_ns = host_now(h) +
+                            NS_PER_S; /* until then a run is applied through the memtable, which can wait */
         undo(&o->a);
         long_free(o);
     } else if (o->status == ST_OVERLOADED) {
@@ -410,8 +422,8 @@ static void long_submit(struct long_run *o)
     struct host *h = o->a.r->host;
     o->a.r->long_run = NULL;
     o->job = (struct env_job){.run = long_work, .done = long_worked};
-    o->status = ST_STOPPED;                                /* unless it runs */
-    if (o->ingest.engine != NULL) host_submit(h, &o->job); /* it writes and syncs, which would hold up reads */
+    o->status = ST_STOPPED;                       /* unless it runs */
+    if (long_ingests(o)) host_submit(h, &o->job); /* it writes and syncs, which would hold up reads */
     else env_worker_submit(h->readers, h->loop, &o->job);
 }
 
@@ -422,13 +434,18 @@ static void run_off(struct replica *r, const struct entry *e)
     struct error err = {0};
     /* The engine is busy, or the row cache has too many deleted ranges to sweep: again at the next tick. */
     if (!rows_may_delete(h->rows, ERASE_RANGES_MAX) || rows_flush(h->rows, &err) != ST_OK) return;
+    replica_working_at(r, e);
+    struct txn_clone op;
+    bool is_clone = entry_is_clone(e, &op);
+    struct clone *clone = is_clone ? clone_new(r, e, &op) : NULL;
+    if (is_clone && clone == NULL) return;
     struct long_run *o = long_new(r, e);
+    o->clone = clone;
     o->disk.engine = h->engine;
     o->stage.base_get = o->stage.base_get_front = disk_view_get;
     o->stage.base_scan = disk_view_scan;
     o->stage.base_ctx = &o->disk;
     o->stage.past = true;
-    replica_working_at(r, e);
     o->parts.bytes_max = h->limits.part_bytes;
     o->a.parts = &o->parts;
     o->stage.unseen = entry_run_bytes(e) != 0;

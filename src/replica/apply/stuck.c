@@ -4,6 +4,7 @@
 
 #include "base/diag.h"
 #include "model/txn/txn_erase.h"
+#include "replica/apply/clone.h"
 #include "replica/apply/ingest.h"
 #include "replica/host/host_internal.h"
 
@@ -20,6 +21,7 @@ static const char *obstacle(const struct replica *r, const struct raft_view *vie
     if (r->reading) return "the log";
     if (e != NULL && e->kind != ENTRY_OPS) return "a scrub, split or merge";
     if (e != NULL && entry_run_bytes(e) != 0 && ingest_must_wait(r)) return "compactions";
+    if (e != NULL && entry_is_clone(e, &(struct txn_clone){0})) return "the table that it copies, or room for the copy";
     if (!rows_may_delete(h->rows, ERASE_RANGES_MAX)) return "the row cache, which drops deleted ranges";
     return "rows from the disk";
 }

@@ -45,7 +45,7 @@ static bool frees_space_in_need(struct host *h, const struct replica_request *q)
 enum status host_background_submit(struct replica *r, struct replica_request *q)
 {
     struct host *h = r->host;
-    if (get_u16(q->op.p + 1) == TXN_OP_RUN) replica_note_run(r);
+    if (get_u16(q->op.p + 1) == TXN_OP_RUN || get_u16(q->op.p + 1) == TXN_OP_CLONE) replica_note_run(r);
     if (frees_space_in_need(h, q)) return begin(r, q);
     if (list_empty(&h->background.held) && background_may_begin(&h->background.budget, host_now(h))) return begin(r, q);
     if (h->background.held_bytes + q->op.n > h->limits.pending_bytes_max) return ST_OVERLOADED;

@@ -211,6 +211,7 @@ struct queues {
     struct entry **read_entries; /* that raft no longer has in memory */
     size_t read_count, read_at;
     struct stuck stuck;
+    uint64_t clone_index, clone_waits_ns; /* the last entry that had to wait for its source (clone.c), and since when */
 };
 
 /* There may be a hundred thousand that nobody asks for anything. So what is large and rarely there has a pointer (replica_rest), and
@@ -742,6 +743,7 @@ static inline bool replica_has_others(const struct replica *r)
 void host_takes_slots(struct replica *r); /* r->lo or r->hi has changed, or is known now */
 /* Another replica here that has some of these slots of r's table, or whose rows are still being dropped from them; NULL: none. */
 struct replica *host_in_the_way(struct replica *r, const struct point *lo, const struct point *hi);
+struct replica *host_replica_at(struct host *h, uint32_t table, const struct point *at); /* an open one, or NULL */
 bool host_is_opening(const struct replica *r);
 /* Removes the rows of r's table in [lo, hi), through the table of rows. */
 void host_delete_rows(const struct replica *r, const struct point *lo, const struct point *hi);

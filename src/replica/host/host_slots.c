@@ -48,9 +48,14 @@ struct replica *host_in_the_way(struct replica *r, const struct point *lo, const
                           has_rows_and_is_not, r);
 }
 
-struct replica *replica_heir(struct replica *r, const struct point *at)
+struct replica *host_replica_at(struct host *h, uint32_t table, const struct point *at)
 {
     struct bound b;
-    struct bytes lo = bound_of(&b, r->table, at);
-    return intervals_find(&r->host->slots, lo, bytes_of(lo.p, lo.n + 1), is_open, NULL);
+    struct bytes lo = bound_of(&b, table, at);
+    return intervals_find(&h->slots, lo, bytes_of(lo.p, lo.n + 1), is_open, NULL);
+}
+
+struct replica *replica_heir(struct replica *r, const struct point *at)
+{
+    return host_replica_at(r->host, r->table, at);
 }

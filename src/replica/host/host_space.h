@@ -91,4 +91,6 @@ void reclaim_tick(struct host *h, uint64_t now_ns);
 void reclaim_stop(struct host *h); /* blocks for the step under way */
 void reclaim_deinit(struct host *h);
 
+bool space_has_room_for(const struct host *h, uint64_t bytes); /* of new data */
+
 #endif

@@ -11,6 +11,7 @@
 #include "model/kv/kv_build.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
+#include "model/txn/txn_clone.h"
 #include "replica/host/host_internal.h"
 
 #define OLD_NOTE_BYTES_MAX 20u
@@ -114,11 +115,25 @@ static bool take_notes(struct host *h, size_t bytes)
     return true;
 }
 
-/* What waits to be proposed is written twice: to the log, and by a flush. */
-static bool is_too_large(struct replica *r, size_t bytes)
+bool space_has_room_for(const struct host *h, uint64_t bytes)
 {
-    uint64_t waiting = bytes + (r->queues != NULL ? r->queues->pending_bytes : 0);
-    return space_available(r->host) < disk_notes_above(r->host->options.disk) + 2 * waiting;
+    return space_available(h) >= disk_notes_above(h->options.disk) + bytes;
+}
+
+static uint64_t bytes_written_by(struct bytes encoded)
+{
+    struct op op;
+    struct txn_clone clone;
+    bool is_clone = encoded.n >= 3 && get_u16(encoded.p + 1) == TXN_OP_CLONE && op_decode(encoded, &op) &&
+                    txn_clone_of(&op, &clone);
+    return is_clone ? clone.bytes_max : encoded.n;
+}
+
+/* What waits to be proposed is written twice: to the log, and by a flush. */
+static bool is_too_large(struct replica *r, struct bytes op)
+{
+    return !space_has_room_for(r->host,
+                               2 * (bytes_written_by(op) + (r->queues != NULL ? r->queues->pending_bytes : 0)));
 }
 
 enum status space_admit(struct replica *r, const struct replica_request *write)
@@ -127,7 +142,7 @@ enum status space_admit(struct replica *r, const struct replica_request *write)
     struct op op;
     bool is_full = space_is_full(h);
     bool peers_are_full = h->ticked_ns < h->space.full_peer_until_ns && majority_is_full(r);
-    if (!is_full && !peers_are_full && !is_too_large(r, write->op.n)) return ST_OK;
+    if (!is_full && !peers_are_full && !is_too_large(r, write->op)) return ST_OK;
     if (r->table == TABLE_CATALOG) return ST_OK; /* dropping a table, and adding a node, are changes of the catalog */
     enum op_effect effect = op_decode(write->op, &op) ? effect_of(h, &op) : EFFECT_GROWS;
     if (effect != EFFECT_GROWS && must_wait(h, &op, effect)) return ST_BUSY;

@@ -50,6 +50,13 @@ enum status branch_read_all(struct branch_work *work, enum branch_row kind, stru
 
 /* ---- the kinds of parts ---- */
 
+/* Of one request. */
+struct attempts {
+    bool last_is_undone;       /* it has failed and left nothing, and not because the branch was dropped */
+    bool last_lost_its_commit; /* to a conflict */
+    bool clone_has_failed;     /* so the next ones copy (data/bulk/range_clone.h) */
+};
+
 /* One attempt to create a branch. */
 struct branching {
     struct branch_work *work;
@@ -61,6 +68,8 @@ struct branching {
     struct buf tables;              /* uint32_t: all that the reader reads */
     bool is_of_the_past;            /* the client has chosen the moment */
     bool is_reset;                  /* so its application may be running, and create by mere use what it misses */
+    bool has_taken_name;
+    struct attempts *so_far;
 };
 
 /* The steps are in their order, and each is taken for all parts before the next. Any may be NULL. */
@@ -106,7 +115,8 @@ enum status branch_revoke_grants(struct branch_work *work, const struct branch *
 enum status branch_finish(struct branch_work *work, struct branch *branch); /* from PUBLISHED to READY */
 enum status branch_remove(struct branch_work *work, struct branch *branch); /* from any state */
 /* Frees all that an attempt has made. Its publishing transaction can no longer commit. */
-enum status branch_undo_attempt(struct branch_work *work, struct branch attempt);
+/* *out_had_name: the branch's record was still this attempt's, so nobody has dropped it. */
+enum status branch_undo_attempt(struct branch_work *work, struct branch attempt, bool *out_had_name);
 /* Finds a branch that the user may drop. */
 bool branch_find_to_drop(struct branch_work *work, struct sql_txn *txn, const char *name, struct branch *out,
                          struct sql_error *err);

@@ -1,4 +1,4 @@
-/* create.c - one attempt to create a branch, or the copy of a template.
+/* create.c - the attempts to create a branch, or the copy of a template.
  * SPDX-License-Identifier: Apache-2.0
  *
  *   open ─► record the attempt ─► hold ─► choose the moment ─► probe ─► take the name ─► copy ─► commit ─► finish
@@ -95,6 +95,7 @@ static enum status fill(struct branching *b, struct branch *replaced)
     if (st == ST_OK && replaced != NULL) st = take_step(b, RESERVE);
     if (st == ST_OK && replaced != NULL) st = branch_remove(b->work, replaced);
     if (st == ST_OK && !branch_is_template(b->branch)) st = branch_add(b->work, b->branch);
+    b->has_taken_name = st == ST_OK && !branch_is_template(b->branch);
     if (st == ST_OK) st = take_step(b, COPY);
     if (st == ST_OK) st = prepare_publishing(b);
     return st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st; /* that of the whole is known */
@@ -107,18 +108,22 @@ static enum status fill_and_commit(struct branching *b, struct branch *replaced)
     txn_begin(b->publisher, (struct txn_options){0});
     enum status st = fill(b, replaced);
     txn_abort(b->reader);
-    if (st == ST_OK) st = txn_commit(b->publisher, &work->err);
+    if (st == ST_OK) {
+        st = txn_commit(b->publisher, &work->err);
+        b->so_far->last_lost_its_commit = st == ST_CONFLICT;
+    }
     txn_abort(b->publisher);
     if (st == ST_OK || st == ST_OUTCOME_UNKNOWN) return st;
     struct error cause = work->err;
-    (void)!branch_undo_attempt(work, *b->branch); /* else the sweep does it */
+    bool had_name, is_undone = branch_undo_attempt(work, *b->branch, &had_name) == ST_OK; /* else the sweep does it */
+    b->so_far->last_is_undone = is_undone && (had_name || !b->has_taken_name);
     work->err = cause;
     return st;
 }
 
 /* `replaced` is NULL, or the branch of the same name, which is dropped once the sources have been found good. */
 static enum status attempt(struct branch_work *work, struct sql_txn *txn, struct branch *branch,
-                           struct branch *replaced)
+                           struct branch *replaced, struct attempts *so_far)
 {
     struct data *data = data_of(work->session);
     struct load_memory memory = load_take_memory(txn);
@@ -129,7 +134,8 @@ static enum status attempt(struct branch_work *work, struct sql_txn *txn, struct
                           data_session_fork(work->session),
                           {.memory_bytes = memory.bytes},
                           .is_of_the_past = branch->moment != 0,
-                          .is_reset = replaced != NULL};
+                          .is_reset = replaced != NULL,
+                          .so_far = so_far};
     branch->id = env_random_u64(work->engine->env) | 1;
     branch->state = BRANCH_CREATING;
     branch->creator = sql_txn_user(txn);
@@ -147,12 +153,35 @@ static enum status attempt(struct branch_work *work, struct sql_txn *txn, struct
     return st;
 }
 
+/* A clone needs all replicas, and a copy only a majority. A failover shortly before the commit costs the publishing transaction its lock.
+ * And even the present is beyond a retention that was set just now, until each partition has logged that. */
+static enum status keep_attempting(struct branch_work *work, struct sql_txn *txn, struct branch *branch,
+                                   struct branch *replaced)
+{
+    enum { ATTEMPTS_MAX = 6, FIRST_PAUSE_MS = 100 };
+    struct attempts so_far = {0};
+    hlc_t chosen_moment = branch->moment;
+    for (unsigned count = 1;; count++) {
+        bool could_clone = !so_far.clone_has_failed;
+        enum status st = attempt(work, txn, branch, replaced, &so_far);
+        if (!so_far.last_is_undone || count == ATTEMPTS_MAX) return st;
+        if (could_clone && so_far.clone_has_failed)
+            sql_txn_notice(txn, "NOTICE", "00000", "the rows can't be shared, and are copied instead: %s",
+                           work->err.text);
+        else if (!so_far.last_lost_its_commit && (st != ST_TOO_OLD || chosen_moment != 0)) return st;
+        st = st == ST_TOO_OLD ? data_sleep(txn->data, FIRST_PAUSE_MS * NS_PER_MS << (count - 1), &work->err) : ST_OK;
+        if (st != ST_OK) return st;
+        so_far.last_is_undone = so_far.last_lost_its_commit = false;
+        branch->moment = chosen_moment;
+    }
+}
+
 static enum status make_branch(struct branch_work *work, struct sql_txn *txn, struct branch *branch,
                                struct branch *replaced)
 {
     if (data_is_being_restored(data_of(work->session)))
         return error_set(&work->err, ST_BUSY, "a restore into this cluster is unfinished");
-    enum status st = attempt(work, txn, branch, replaced);
+    enum status st = keep_attempting(work, txn, branch, replaced);
     return st == ST_OK ? branch_finish(work, branch) : st;
 }
 
@@ -256,7 +285,7 @@ bool database_create_like(struct sql_txn *txn, const char *name, const char *tem
     struct branch copy = {"", .parts = &part, .part_count = 1};
     struct branch_work work;
     branch_work_init(&work, txn->engine);
-    enum status st = attempt(&work, txn, &copy, NULL);
+    enum status st = keep_attempting(&work, txn, &copy, NULL);
     audit_object(data_audited_user(txn->data), st, "create", "database", name);
     bool ok = st == ST_EXISTS      ? sql_fail(err, "42P04", "database \"%s\" already exists", name)
               : st == ST_NOT_FOUND ? sql_fail(err, "3D000", "database \"%s\" does not exist", template_name)

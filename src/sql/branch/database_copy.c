@@ -1,12 +1,13 @@
 /* database_copy.c - copies the definitions and rows that a SQL database had at a moment.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Oids and storage ids mean something only within a database, so keys and rows are copied as they are, by scans into bulk runs. The
+ * Oids and storage ids mean something only within a database, so keys and rows are copied as they are, by clones or by scans into bulk runs. The
  * definitions are read first, and say which storage ids are in use. The few rows that must differ in the copy are left out of
  * the runs, and written by the publishing transaction. */
 #include <stdio.h>
+#include <stdlib.h>
 
-#include "data/bulk/range_copy.h"
+#include "data/bulk/range_clone.h"
 #include "data/bulk/table_copy.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
@@ -22,12 +23,14 @@ struct database_copy {
     struct branching *branching;
     const struct branch_part *part;
     struct error *err;
-    uint32_t from, to;      /* the databases' own tables */
-    struct map storage_ids; /* a set: those that the copied objects use */
-    struct map schemas;     /* their names, by oid */
-    struct buf homes;       /* uint32_t: for each placed table its group_oid, and then its home_oid */
-    struct buf views;       /* the stored continuous views, each lp */
-    struct buf aliases;     /* the source's, if that is a branch */
+    uint32_t from, to;       /* the databases' own tables */
+    struct map storage_ids;  /* a set: those that the copied objects use */
+    struct buf storage_list; /* uint32_t: the same */
+    struct map erasable;     /* a set: 1 + the home_oid of each table that has garbage among the keys to be copied */
+    struct map schemas;      /* their names, by oid */
+    struct buf homes;        /* uint32_t: for each placed table its group_oid, and then its home_oid */
+    struct buf views;        /* the stored continuous views, each lp */
+    struct buf aliases;      /* the source's, if that is a branch */
     bool has_locale, has_subscriptions;
 };
 
@@ -35,7 +38,8 @@ struct database_copy {
 
 static void note_storage(struct database_copy *copy, uint32_t storage_id)
 {
-    if (storage_id != 0) map_set(&copy->storage_ids, storage_id, copy);
+    if (storage_id != 0 && map_set(&copy->storage_ids, storage_id, copy) == NULL)
+        buf_put(&copy->storage_list, &storage_id, sizeof storage_id);
 }
 
 static void note_placement(struct database_copy *copy, const struct placement *placement)
@@ -79,14 +83,24 @@ static bool is_space_left_out(const struct database_copy *copy, uint32_t space)
            space == PREFIX_NOTIFICATION;
 }
 
-/* Placed tables are copied whole, so their garbage comes along, and the copy collects it. */
+/* Placed tables are copied whole, so their garbage comes along, and the copy collects it. Garbage is erased without history, so the
+ * replicas of a clone might each find another part of it. The storage of an index counts as garbage while it is being built. */
+static bool take_garbage(struct database_copy *copy, const struct data_row *row)
+{
+    _Static_assert(PREFIX_OBJECT < PREFIX_GARBAGE, "the storage ids are known by now");
+    uint32_t home_oid = row->value.n >= PLACEMENT_GARBAGE_BYTES ? get_be32(row->value.p) : 0;
+    if (home_oid != 0 || map_get(&copy->storage_ids, get_be32(row->key.p + 4)) != NULL)
+        map_set(&copy->erasable, 1 + (uint64_t)home_oid, copy);
+    return home_oid != 0;
+}
+
 static enum status take_catalog_row(struct database_copy *copy, const struct data_row *row, bool *out_is_copied,
                                     struct error *err)
 {
     *out_is_copied = true;
     switch (get_be32(row->key.p)) {
     case PREFIX_OBJECT: return take_object(copy, row->value, out_is_copied, err);
-    case PREFIX_GARBAGE: *out_is_copied = row->value.n >= PLACEMENT_GARBAGE_BYTES && get_be32(row->value.p) != 0; break;
+    case PREFIX_GARBAGE: *out_is_copied = take_garbage(copy, row); break;
     case PREFIX_DEFAULTS:
         *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES;
         if (get_be32(row->key.p + 4) == DEFAULT_BRANCH_NAMES) buf_put_bytes(&copy->aliases, row->value);
@@ -118,19 +132,64 @@ static enum status filter_own_row(void *ctx, const struct data_row *row, struct 
 
 /* ---- tables ---- */
 
-static enum status copy_rows(struct database_copy *copy, uint32_t from, uint32_t to)
+static int compare_ids(const void *a, const void *b)
+{
+    return (*(const uint32_t *)a > *(const uint32_t *)b) - (*(const uint32_t *)a < *(const uint32_t *)b);
+}
+
+/* The id 0 stands for either end of the table. */
+static void put_bound(uint32_t storage_id, struct buf *out)
+{
+    uint8_t key[4];
+    put_be32(key, storage_id);
+    buf_put_lp(out, bytes_of(key, storage_id != 0 ? sizeof key : 0));
+}
+
+static void put_storage_ranges(struct database_copy *copy, struct buf *out)
+{
+    uint32_t *ids = BUF_ITEMS(copy->storage_list, uint32_t);
+    size_t count = BUF_COUNT(copy->storage_list, uint32_t);
+    if (count != 0) qsort(ids, count, sizeof *ids, compare_ids);
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || ids[i - 1] + 1 != ids[i]) put_bound(ids[i], out);
+        if (i + 1 == count || ids[i] + 1 != ids[i + 1]) put_bound(ids[i] + 1, out);
+    }
+}
+
+static enum status clone_rows(struct database_copy *copy, const struct range_copy *rows, uint32_t home_oid)
+{
+    struct branching *b = copy->branching;
+    struct buf ranges = {0};
+    if (map_get(&copy->erasable, 1 + (uint64_t)home_oid) != NULL)
+        return data_copy_rows(b->work->session, rows, b->txn->data, copy->err);
+    if (home_oid == 0) {
+        put_storage_ranges(copy, &ranges);
+    } else {
+        put_bound(0, &ranges);
+        put_bound(0, &ranges);
+    }
+    struct range_clone clone = {*rows, buf_view(&ranges), b->reader};
+    enum status st = data_clone_rows(b->work->session, &clone, b->txn->data, copy->err);
+    b->so_far->clone_has_failed = clone.has_failed;
+    buf_deinit(&ranges);
+    return st;
+}
+
+/* The definitions are never cloned, as they say what else is. */
+static enum status copy_own_rows(struct database_copy *copy, struct range_copy rows, bool is_cloned)
 {
     struct branching *b = copy->branching;
     uint8_t after_catalog[4];
     put_be32(after_catalog, OID_FIRST_USER);
-    struct range_copy rows = {from, b->branch->moment, b->load};
-    rows.load.table = to;
-    if (from == copy->from) {
-        rows.filter = filter_own_row;
-        rows.ctx = copy;
-        rows.ordered_below = bytes_of(after_catalog, sizeof after_catalog);
-    }
-    return data_copy_rows(b->work->session, &rows, b->txn->data, copy->err);
+    copy->to = rows.load.table;
+    copy->from = rows.from;
+    rows.filter = filter_own_row;
+    rows.ctx = copy;
+    rows.ordered_below = bytes_of(after_catalog, sizeof after_catalog);
+    if (is_cloned) rows.range.hi = rows.ordered_below;
+    enum status st = data_copy_rows(b->work->session, &rows, b->txn->data, copy->err);
+    rows.range = (struct data_range){.lo = rows.ordered_below};
+    return st == ST_OK && is_cloned ? clone_rows(copy, &rows, 0) : st;
 }
 
 /* As the cluster's catalog has it. A home_oid of 0 stands for the database's own table. */
@@ -144,24 +203,31 @@ static void name_table(char out[TABLE_NAME_MAX + 1], uint64_t database_oid, uint
 
 static enum status copy_table(struct database_copy *copy, uint32_t home_oid, uint32_t group_oid)
 {
-    struct branch_work *work = copy->branching->work;
+    struct branching *b = copy->branching;
+    struct branch_work *work = b->work;
     char source_name[TABLE_NAME_MAX + 1];
-    uint32_t from, to;
+    uint32_t from;
+    bool is_cloned = false;
     name_table(source_name, copy->part->source_id, home_oid);
     enum status st = data_internal_table_open(work->session, source_name + 1, &from, copy->err);
     if (st != ST_OK) return st == ST_NOT_FOUND && home_oid != 0 ? ST_TOO_OLD : st; /* it has been dropped since */
-    struct table_definition definition = gate_table(branch_work_gate(work), from)->is;
+    const struct catalog_table *source = gate_table(branch_work_gate(work), from);
+    struct table_definition definition = source->is;
+    bool is_base = catalog_colocated(gate_catalog(branch_work_gate(work)), source, NULL) != NULL;
     name_table(definition.name, copy->part->id, home_oid);
     if (definition.colocated[0] != 0) name_table(definition.colocated, copy->part->id, group_oid);
     if (gate_has_feature(branch_work_gate(work), FEATURE_BRANCHES))
         definition.extra[TABLE_EXTRA_COPIED_AT] = copy->branching->branch->moment;
-    st = data_create_like(work->session, from, definition, &to, copy->err);
+    bool may_clone = !b->so_far->clone_has_failed && data_may_clone(data_of(b->reader), from);
+    if (may_clone) st = data_is_worth_cloning(b->reader, from, &is_cloned, copy->err);
+    /* The tables of a group follow its base, however small that is. */
+    if (is_cloned || (is_base && may_clone)) definition.extra[TABLE_EXTRA_BESIDE] = from;
+    struct range_copy rows = {from, b->branch->moment, b->load};
+    if (st == ST_OK) st = data_create_like(work->session, from, definition, &rows.load.table, copy->err);
     if (st != ST_OK) return st;
-    if (home_oid == 0) {
-        copy->from = from;
-        copy->to = to;
-    }
-    return copy_rows(copy, from, to);
+    if (home_oid == 0) return copy_own_rows(copy, rows, is_cloned);
+    return is_cloned ? clone_rows(copy, &rows, home_oid)
+                     : data_copy_rows(work->session, &rows, b->txn->data, copy->err);
 }
 
 static enum status copy_placed_tables(struct database_copy *copy)
@@ -292,6 +358,8 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     if (st == ST_OK && copy.has_subscriptions && !branch_is_template(b->branch)) st = detach_subscriptions(&copy);
     if (st == ST_OK) st = store_aliases(&copy);
     map_deinit(&copy.storage_ids);
+    buf_deinit(&copy.storage_list);
+    map_deinit(&copy.erasable);
     map_deinit(&copy.schemas);
     buf_deinit(&copy.homes);
     buf_deinit(&copy.views);

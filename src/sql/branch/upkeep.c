@@ -89,7 +89,7 @@ enum status branch_remove(struct branch_work *work, struct branch *branch)
 }
 
 /* The parts are removed even if the branch has no record: it may have been dropped while the attempt went on. */
-enum status branch_undo_attempt(struct branch_work *work, struct branch attempt)
+enum status branch_undo_attempt(struct branch_work *work, struct branch attempt, bool *out_had_name)
 {
     struct branch unpublished = attempt;
     ASSERT(attempt.state == BRANCH_CREATING);
@@ -98,6 +98,8 @@ enum status branch_undo_attempt(struct branch_work *work, struct branch attempt)
     enum status st = data_catch_up_settings(work->session, &work->err);
     if (st == ST_OK) st = branch_drop_holds(work, &attempt);
     if (st == ST_OK) st = remove_parts(work, &unpublished);
+    *out_had_name = st == ST_OK && !branch_is_template(&attempt) &&
+                    branch_set_state(work, &attempt, BRANCH_ABANDONED) == ST_OK;
     if (st == ST_OK && !branch_is_template(&attempt)) st = branch_remove(work, &attempt);
     ASSERT(attempt.state != BRANCH_DROPPING); /* branch invariant 2 */
     if (st == ST_OK && work->table != 0)
@@ -180,7 +182,7 @@ static void sweep_attempt(struct branch_work *work, const struct stored_branch *
     if (MUTATION("failed_attempt_stays")) return;
     if (data_claim(work->session, record, may_have_runs, arena_alloc(&work->arena, attempt->bytes), &work->err) ==
         ST_OK)
-        note_outcome(work, &attempt->branch, branch_undo_attempt(work, attempt->branch));
+        note_outcome(work, &attempt->branch, branch_undo_attempt(work, attempt->branch, &(bool){false}));
 }
 
 /* A creator that was taken for dead may add its branch's record after its attempt's has gone. */
