@@ -830,7 +830,8 @@ static size_t count_extras(const struct table_definition *d)
 
 uint32_t definition_cluster_version(const struct table_definition *d)
 {
-    if (d->extra[TABLE_EXTRA_BRANCH] != 0 || d->extra[TABLE_EXTRA_COPIED_AT] != 0) return FEATURE_BRANCHES;
+    for (size_t i = TABLE_EXTRA_BRANCH; i <= TABLE_EXTRA_BESIDE; i++)
+        if (d->extra[i] != 0) return FEATURE_BRANCHES;
     if (home_is_set(&d->home)) return CLUSTER_VERSION_3;
     return count_extras(d) != 0 ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
 }
