@@ -3,13 +3,13 @@
 #include "store/engine/engine_rocks_extra.h"
 
 #include <rocksdb/convenience.h>
-#include <rocksdb/table.h>
 #include <rocksdb/db.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/perf_context.h>
 #include <rocksdb/perf_level.h>
 #include <rocksdb/rate_limiter.h>
+#include <rocksdb/table.h>
 #include <rocksdb/table_properties.h>
 
 #include <algorithm>
@@ -79,11 +79,13 @@ extern "C" char *rocks_verify_files(rocksdb_t *db)
     reading.readahead_size = 1 << 20;
     db_of(db)->GetLiveFilesMetaData(&files);
     for (const rocksdb::LiveFileMetaData &file : files) {
-        rocksdb::Status status = rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), reading, file.db_path + file.name, file.largest_seqno);
+        rocksdb::Status status = rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), reading,
+                                                                file.db_path + file.name, file.largest_seqno);
         if (status.ok()) continue;
         std::vector<rocksdb::LiveFileMetaData> now; /* a compaction may have read it and deleted it meanwhile */
         db_of(db)->GetLiveFilesMetaData(&now);
-        if (std::any_of(now.begin(), now.end(), [&](const auto &live) { return live.name == file.name; })) return strdup(status.ToString().c_str());
+        if (std::any_of(now.begin(), now.end(), [&](const auto &live) { return live.name == file.name; }))
+            return strdup(status.ToString().c_str());
     }
     return nullptr;
 }

@@ -25,11 +25,14 @@ namespace
 /* More than level 0 can hold, so a compaction knows the ends of all runs that it takes from there. */
 constexpr size_t ENDS_MAX = 64;
 
-std::vector<std::string> shared_starts(rocks_directory *directory, const rocksdb::Slice &first, const rocksdb::Slice &last)
+std::vector<std::string> shared_starts(rocks_directory *directory, const rocksdb::Slice &first,
+                                       const rocksdb::Slice &last)
 {
     std::vector<std::string> starts;
     const rocks_range range = {first.data(), last.data(), first.size(), last.size()};
-    auto add = [](void *all, const char *key, size_t size) { static_cast<std::vector<std::string> *>(all)->emplace_back(key, size); };
+    auto add = [](void *all, const char *key, size_t size) {
+        static_cast<std::vector<std::string> *>(all)->emplace_back(key, size);
+    };
     rocks_each_shared_start(directory, &range, add, &starts);
     return starts;
 }
@@ -37,9 +40,15 @@ std::vector<std::string> shared_starts(rocks_directory *directory, const rocksdb
 class CutsAfterRuns : public rocksdb::SstPartitioner
 {
   public:
-    CutsAfterRuns(std::vector<std::string> sorted_ends, rocks_directory *files) : ends(std::move(sorted_ends)), directory(files) {}
+    CutsAfterRuns(std::vector<std::string> sorted_ends, rocks_directory *files)
+        : ends(std::move(sorted_ends)), directory(files)
+    {
+    }
     const char *Name() const override { return "CutsAfterRuns"; }
-    bool CanDoTrivialMove(const rocksdb::Slice &first, const rocksdb::Slice &last) override { return shared_starts(directory, first, last).empty(); }
+    bool CanDoTrivialMove(const rocksdb::Slice &first, const rocksdb::Slice &last) override
+    {
+        return shared_starts(directory, first, last).empty();
+    }
 
     /* The keys rise from call to call. */
     rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest &request) override
@@ -69,7 +78,8 @@ class RunEnds : public rocksdb::SstPartitionerFactory
         ends.push_back(std::move(key));
     }
 
-    std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(const rocksdb::SstPartitioner::Context &context) const override
+    std::unique_ptr<rocksdb::SstPartitioner>
+    CreatePartitioner(const rocksdb::SstPartitioner::Context &context) const override
     {
         std::vector<std::string> sorted = shared_starts(directory, context.smallest_user_key, context.largest_user_key);
         std::lock_guard<std::mutex> guard(mutex);

@@ -5,10 +5,10 @@
  * removed after it. So a crash can only leave companions without a table, and the engine removes those when it is opened. */
 #include "store/engine/share/file_system.h"
 
+#include <endian.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
-#include <endian.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -60,7 +60,7 @@ struct Directory {
     std::mutex mutex;
     std::map<ino_t, std::weak_ptr<OpenFile>> files;
     std::multimap<string, SharedRange> shared; /* by their first keys */
-    std::multiset<string> starts; /* those keys, and the same in the sources' tables */
+    std::multiset<string> starts;              /* those keys, and the same in the sources' tables */
     std::atomic<uint64_t> bytes{0};
 };
 
@@ -105,7 +105,8 @@ IOStatus open_file(const string &path, std::shared_ptr<OpenFile> *out)
     struct stat facts = {};
     IOStatus status = stored_files->NewRandomAccessFile(path, FileOptions(), &opened->file, nullptr);
     if (status.ok()) status = stored_files->GetFileSize(path, IOOptions(), &opened->size, nullptr);
-    if (status.ok() && stat(path.c_str(), &facts) != 0) status = IOStatus::IOError(path, std::generic_category().message(errno));
+    if (status.ok() && stat(path.c_str(), &facts) != 0)
+        status = IOStatus::IOError(path, std::generic_category().message(errno));
     if (!status.ok()) return status;
     std::shared_ptr<Directory> directory = directory_of(path);
     std::lock_guard<std::mutex> guard(directory->mutex);
@@ -122,7 +123,10 @@ IOStatus open_file(const string &path, std::shared_ptr<OpenFile> *out)
 class PlainTable : public rocksdb::FSRandomAccessFileWrapper
 {
   public:
-    explicit PlainTable(std::shared_ptr<OpenFile> file) : FSRandomAccessFileWrapper(file->file.get()), file_(std::move(file)) {}
+    explicit PlainTable(std::shared_ptr<OpenFile> file)
+        : FSRandomAccessFileWrapper(file->file.get()), file_(std::move(file))
+    {
+    }
 
   private:
     std::shared_ptr<OpenFile> file_;
@@ -135,9 +139,11 @@ class SharedTable : public FSRandomAccessFile
     {
         const stored_table_facts facts = stored_table_facts_of(table);
         std::lock_guard<std::mutex> guard(directory_->mutex);
-        range_ = directory_->shared.insert({{facts.keys.lo, facts.keys.lo_size}, {{facts.keys.hi, facts.keys.hi_size}, facts.size, facts.stored_bytes}});
+        range_ = directory_->shared.insert({{facts.keys.lo, facts.keys.lo_size},
+                                            {{facts.keys.hi, facts.keys.hi_size}, facts.size, facts.stored_bytes}});
         const uint32_t source = htobe32(facts.source_table);
-        source_start_ = string(range_->first).replace(0, sizeof source, reinterpret_cast<const char *>(&source), sizeof source);
+        source_start_ =
+            string(range_->first).replace(0, sizeof source, reinterpret_cast<const char *>(&source), sizeof source);
         directory_->starts.insert({range_->first, source_start_});
     }
 
@@ -145,11 +151,13 @@ class SharedTable : public FSRandomAccessFile
     {
         stored_table_close(table_);
         std::lock_guard<std::mutex> guard(directory_->mutex);
-        for (const string &start : {range_->first, source_start_}) directory_->starts.erase(directory_->starts.find(start));
+        for (const string &start : {range_->first, source_start_})
+            directory_->starts.erase(directory_->starts.find(start));
         directory_->shared.erase(range_);
     }
 
-    IOStatus Read(uint64_t offset, size_t size, const IOOptions &, Slice *result, char *scratch, IODebugContext *) const override
+    IOStatus Read(uint64_t offset, size_t size, const IOOptions &, Slice *result, char *scratch,
+                  IODebugContext *) const override
     {
         offset = std::min(offset, range_->second.size);
         size = std::min<uint64_t>(size, range_->second.size - offset);
@@ -203,7 +211,8 @@ bool exists(const string &path) { return access(path.c_str(), F_OK) == 0; }
 std::vector<string> companions_of(const string &path)
 {
     std::vector<string> suffixes;
-    while (exists(path + "." + std::to_string(suffixes.size() + 1))) suffixes.push_back("." + std::to_string(suffixes.size() + 1));
+    while (exists(path + "." + std::to_string(suffixes.size() + 1)))
+        suffixes.push_back("." + std::to_string(suffixes.size() + 1));
     if (exists(path + MAP_SUFFIX)) suffixes.emplace_back(MAP_SUFFIX);
     return suffixes;
 }
@@ -211,20 +220,26 @@ std::vector<string> companions_of(const string &path)
 class SharingFileSystem : public rocksdb::FileSystemWrapper
 {
   public:
-    explicit SharingFileSystem(const std::shared_ptr<FileSystem> &stored) : FileSystemWrapper(stored) { stored_files = stored.get(); }
+    explicit SharingFileSystem(const std::shared_ptr<FileSystem> &stored) : FileSystemWrapper(stored)
+    {
+        stored_files = stored.get();
+    }
     const char *Name() const override { return "CairnSharingFileSystem"; }
 
-    IOStatus NewRandomAccessFile(const string &path, const FileOptions &, std::unique_ptr<FSRandomAccessFile> *result, IODebugContext *) override
+    IOStatus NewRandomAccessFile(const string &path, const FileOptions &, std::unique_ptr<FSRandomAccessFile> *result,
+                                 IODebugContext *) override
     {
         std::shared_ptr<OpenFile> plain;
         stored_table *shared = nullptr;
-        IOStatus status = rocks_is_shared_table(path.c_str()) ? status_of(stored_table_open(path.c_str(), &shared)) : open_file(path, &plain);
+        IOStatus status = rocks_is_shared_table(path.c_str()) ? status_of(stored_table_open(path.c_str(), &shared))
+                                                              : open_file(path, &plain);
         if (shared != nullptr) *result = std::make_unique<SharedTable>(shared, path);
         else if (status.ok()) *result = std::make_unique<PlainTable>(plain);
         return status;
     }
 
-    IOStatus NewSequentialFile(const string &path, const FileOptions &options, std::unique_ptr<rocksdb::FSSequentialFile> *result, IODebugContext *debug) override
+    IOStatus NewSequentialFile(const string &path, const FileOptions &options,
+                               std::unique_ptr<rocksdb::FSSequentialFile> *result, IODebugContext *debug) override
     {
         if (!rocks_is_shared_table(path.c_str())) return target()->NewSequentialFile(path, options, result, debug);
         std::unique_ptr<FSRandomAccessFile> table;
@@ -234,7 +249,8 @@ class SharingFileSystem : public rocksdb::FileSystemWrapper
     }
 
     /* RocksDB would write an ingested file's sequence number into it, which the manifest has as well. */
-    IOStatus NewRandomRWFile(const string &, const FileOptions &, std::unique_ptr<rocksdb::FSRandomRWFile> *, IODebugContext *) override
+    IOStatus NewRandomRWFile(const string &, const FileOptions &, std::unique_ptr<rocksdb::FSRandomRWFile> *,
+                             IODebugContext *) override
     {
         return IOStatus::NotSupported("a table is written once");
     }
@@ -286,7 +302,8 @@ struct rocks_directory {
 extern "C" void rocks_share_files(rocksdb_options_t *options)
 {
     auto *o = reinterpret_cast<rocksdb::Options *>(options); /* its only member (db/c.cc) */
-    static rocksdb::Env *const env = rocksdb::NewCompositeEnv(std::make_shared<SharingFileSystem>(o->env->GetFileSystem())).release();
+    static rocksdb::Env *const env =
+        rocksdb::NewCompositeEnv(std::make_shared<SharingFileSystem>(o->env->GetFileSystem())).release();
     o->env = env;
     o->periodic_compaction_seconds = 0; /* with a compaction filter, all files would be rewritten every 30 days */
 }
@@ -295,7 +312,8 @@ extern "C" char *rocks_file_open(const char *path, rocks_file **out, uint64_t *o
 {
     std::shared_ptr<OpenFile> open;
     IOStatus status = open_file(path, &open);
-    if (!status.ok()) return text_of(status.IsPathNotFound() ? IOStatus::Corruption(path, "the file is missing") : status);
+    if (!status.ok())
+        return text_of(status.IsPathNotFound() ? IOStatus::Corruption(path, "the file is missing") : status);
     *out_size = open->size;
     *out = new rocks_file{open};
     return nullptr;
@@ -307,7 +325,9 @@ extern "C" char *rocks_file_read(rocks_file *file, uint64_t offset, size_t size,
 {
     Slice result; /* the layers below always read into `out` */
     IOStatus status = file->open->file->Read(offset, size, IOOptions(), &result, static_cast<char *>(out), nullptr);
-    return text_of(status.ok() && result.size() != size ? IOStatus::Corruption(file->open->path, "the file is too short") : status);
+    return text_of(status.ok() && result.size() != size
+                       ? IOStatus::Corruption(file->open->path, "the file is too short")
+                       : status);
 }
 
 extern "C" void rocks_file_prefetch(rocks_file *file, uint64_t offset, size_t size)
@@ -337,7 +357,8 @@ extern "C" uint64_t rocks_bytes_freed_with(const char *path)
     uint64_t bytes = 0;
     suffixes.emplace_back();
     for (const string &suffix : suffixes)
-        if (stat((path + suffix).c_str(), &facts) == 0 && facts.st_nlink == 1) bytes += static_cast<uint64_t>(facts.st_size);
+        if (stat((path + suffix).c_str(), &facts) == 0 && facts.st_nlink == 1)
+            bytes += static_cast<uint64_t>(facts.st_size);
     return bytes;
 }
 
@@ -353,12 +374,14 @@ extern "C" bool rocks_has_shared_tables(rocks_directory *directory)
     return !directory->open->shared.empty();
 }
 
-extern "C" void rocks_each_shared_start(rocks_directory *directory, const rocks_range *range, void (*each)(void *ctx, const char *key, size_t size), void *ctx)
+extern "C" void rocks_each_shared_start(rocks_directory *directory, const rocks_range *range,
+                                        void (*each)(void *ctx, const char *key, size_t size), void *ctx)
 {
     const string lo(range->lo, range->lo_size), hi(range->hi, range->hi_size);
     std::lock_guard<std::mutex> guard(directory->open->mutex);
     const auto &all = directory->open->starts;
-    for (auto start = all.upper_bound(lo); start != all.end() && *start <= hi; ++start) each(ctx, start->data(), start->size());
+    for (auto start = all.upper_bound(lo); start != all.end() && *start <= hi; ++start)
+        each(ctx, start->data(), start->size());
 }
 
 /* RocksDB sees shared blocks without their compression. Shared tables overlap only if one is open twice, or was ingested again. */
@@ -374,14 +397,17 @@ extern "C" uint64_t rocks_stored_bytes(rocks_directory *directory, rocksdb_t *db
     }
     uint64_t bytes = approximate_size(db_of(db), lo, hi);
     for (const auto &[first_key, table] : tables) {
-        uint64_t part = std::min(approximate_size(db_of(db), std::max(lo, first_key), std::min(hi, table.last_key + '\0')), table.size);
-        double saved = 1 - static_cast<double>(std::min(table.stored_bytes, table.size)) / static_cast<double>(table.size);
+        uint64_t part = std::min(
+            approximate_size(db_of(db), std::max(lo, first_key), std::min(hi, table.last_key + '\0')), table.size);
+        double saved = 1 -
+                       static_cast<double>(std::min(table.stored_bytes, table.size)) / static_cast<double>(table.size);
         bytes -= std::min(bytes, static_cast<uint64_t>(saved * static_cast<double>(part)));
     }
     return bytes;
 }
 
-extern "C" void rocks_each_file(rocksdb_t *db, const rocks_range *range, void (*each)(void *ctx, const rocks_live_file *file), void *ctx)
+extern "C" void rocks_each_file(rocksdb_t *db, const rocks_range *range,
+                                void (*each)(void *ctx, const rocks_live_file *file), void *ctx)
 {
     const string lo(range->lo, range->lo_size), hi(range->hi, range->hi_size);
     std::vector<rocksdb::LiveFileMetaData> files;
@@ -389,7 +415,11 @@ extern "C" void rocks_each_file(rocksdb_t *db, const rocks_range *range, void (*
     std::sort(files.begin(), files.end(), [](const auto &a, const auto &b) { return a.smallestkey < b.smallestkey; });
     for (const rocksdb::LiveFileMetaData &file : files) {
         const string path = file.db_path + file.name, &first = file.smallestkey, &last = file.largestkey;
-        const rocks_live_file live = {path.c_str(), {first.data(), last.data(), first.size(), last.size()}, file.smallest_seqno, file.size, file.level};
+        const rocks_live_file live = {path.c_str(),
+                                      {first.data(), last.data(), first.size(), last.size()},
+                                      file.smallest_seqno,
+                                      file.size,
+                                      file.level};
         if (lo <= last && first < hi) each(ctx, &live);
     }
 }
@@ -412,5 +442,6 @@ extern "C" void rocks_push_down(rocksdb_t *db, const rocks_range *range, int lev
 
 extern "C" uint64_t rocks_snapshot_sequence(const rocksdb_snapshot_t *snapshot)
 {
-    return (*reinterpret_cast<const rocksdb::Snapshot *const *>(snapshot))->GetSequenceNumber(); /* its only member (db/c.cc) */
+    return (*reinterpret_cast<const rocksdb::Snapshot *const *>(snapshot))
+        ->GetSequenceNumber(); /* its only member (db/c.cc) */
 }
