@@ -15,7 +15,8 @@
 #define CLUSTER_VERSION_2      2u
 #define CLUSTER_VERSION_3      3u
 #define CLUSTER_VERSION_4      4u
-#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_4 /* the newest that this binary knows; new clusters start at it */
+#define CLUSTER_VERSION_5      5u
+#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_5 /* the newest that this binary knows; new clusters start at it */
 
 /* What code asks for, with gate_has_feature or gate_require_version. A feature's value is the version that brings it. */
 enum cluster_feature {
@@ -44,6 +45,15 @@ enum cluster_feature {
     FEATURE_FILE_TYPING = CLUSTER_VERSION_4,        /* more options and types of scans of files */
     FEATURE_CONSOLE_HISTORY = CLUSTER_VERSION_4,    /* statements' percentiles, and history that is kept on disk */
     FEATURE_BRANCHES = CLUSTER_VERSION_4,           /* branches, and blobs with several owners */
+
+    FEATURE_TABLE_LOCKS = CLUSTER_VERSION_5,     /* a statement that has waited for a table's lock starts again */
+    FEATURE_RELEASED_LOCKS = CLUSTER_VERSION_5,  /* ROLLBACK TO releases the locks that followed its savepoint */
+    FEATURE_ONE_SNAPSHOT = CLUSTER_VERSION_5,    /* SQL reads topics and keys at its transaction's snapshot */
+    FEATURE_EFFECTIVE_ROLE = CLUSTER_VERSION_5,  /* every object and every job has a role that its code runs as */
+    FEATURE_CATALOG_GRANTS = CLUSTER_VERSION_5,  /* SQL's grants are rows of the transactional catalog */
+    FEATURE_ORDERED_HASHES = CLUSTER_VERSION_5,  /* a small Redis hash keeps its fields' order of insertion */
+    FEATURE_REBUILT_INDEXES = CLUSTER_VERSION_5, /* an index is rebuilt when a function of it has been corrected */
+    FEATURE_EARLIER_TYPING = CLUSTER_VERSION_5,  /* a scan of files may infer types as 0.2.0 did */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
