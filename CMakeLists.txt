@@ -10,7 +10,6 @@ set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_CXX_STANDARD 17)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
-option(CAIRN_MUTATIONS "Compile the planted bugs of sim/mutations (tests of the tests; never for production)" OFF)
 option(CAIRN_JEMALLOC "Link jemalloc" ON)
 set(CAIRN_SANITIZE "" CACHE STRING "Value for -fsanitize=, e.g. address,undefined or thread")
 
@@ -31,7 +30,7 @@ endif()
 add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>)
 # gcc clears and copies structs with `rep stos` and `rep movs`, which are slow to start; libc picks what suits the CPU.
 add_compile_options($<$<AND:$<BOOL:${CAIRN_X86_64}>,$<C_COMPILER_ID:GNU>>:-mstringop-strategy=libcall>)
-add_compile_definitions(_GNU_SOURCE $<$<BOOL:${CAIRN_MUTATIONS}>:CAIRN_MUTATIONS>)
+add_compile_definitions(_GNU_SOURCE)
 if(CAIRN_SANITIZE)
   add_compile_options(-fsanitize=${CAIRN_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CAIRN_SANITIZE})
@@ -123,6 +122,7 @@ foreach(layer IN LISTS LAYERS)
     get_filename_component(name ${source} NAME_WE)
     set(LAYERS_OF_${name} ${BELOW})
   endforeach()
+  list(APPEND ALL_SOURCES ${sources})
   list(APPEND ALL_TESTS ${tests})
   list(APPEND ALL_FUZZERS ${fuzzers})
 endforeach()
@@ -133,8 +133,9 @@ if(NOT CAIRN_SANITIZE)
                               PROPERTIES COMPILE_OPTIONS -O3)
 endif()
 
+set(CAIRN_MAIN src/cli/cairn_main.c src/cli/processor_main.c)
 if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
-  add_executable(cairn src/cli/cairn_main.c src/cli/processor_main.c)
+  add_executable(cairn ${CAIRN_MAIN})
   target_link_libraries(cairn PRIVATE ${BELOW})
   if(CAIRN_JEMALLOC AND NOT CAIRN_SANITIZE)
     target_link_libraries(cairn PRIVATE jemalloc)
@@ -158,21 +159,28 @@ endif()
 add_library(other_icu MODULE EXCLUDE_FROM_ALL tests/portable/other_icu.c)
 set_target_properties(other_icu PROPERTIES PREFIX "")
 
+# The simulator's scenarios spend their time in the layers, and are long to compile.
+function(leave_scenario_unoptimised target source)
+  if(source MATCHES "/sim/scenario/")
+    target_compile_options(${target} PRIVATE -O0)
+  endif()
+endfunction()
+
 enable_testing()
 if(CMOCKA_FOUND)
   foreach(source IN LISTS ALL_TESTS)
     get_filename_component(name ${source} NAME_WE)
     get_filename_component(dir ${source} DIRECTORY)
     add_executable(${name} ${source})
-    if(dir MATCHES "/sim/scenario$" AND NOT CAIRN_SANITIZE) # they spend their time in the layers, and are long to compile
-      target_compile_options(${name} PRIVATE -O0)
-    endif()
+    leave_scenario_unoptimised(${name} ${source})
     target_link_libraries(${name} PRIVATE ${LAYERS_OF_${name}} PkgConfig::CMOCKA PkgConfig::JANSSON)
     add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${dir})
     set_tests_properties(${name} PROPERTIES TIMEOUT 300
                          ENVIRONMENT TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp)
   endforeach()
 endif()
+
+include(cmake/mutations.cmake)
 
 # With clang and CAIRN_FUZZ the targets are libFuzzer programs; otherwise each replays its corpus as a test, through
 # the small main of cmake/fuzz_main.c.
