@@ -33,6 +33,8 @@ import time
 from pathlib import Path
 from typing import Any, Callable, Sequence, TypeVar
 
+import thread_failures  # noqa: F401
+
 PATIENCE_SECONDS = 180  # for any condition; only a test that is about to fail waits this long
 PATIENT = ["--request-timeout", "60s"]  # for long tests, whose requests must outlast a fault or a saturated node
 WITHOUT_UNDO = ["--undo-retention", "0s"]  # for tests that wait for history or dropped tables to go
