@@ -573,6 +573,7 @@ static bool find_leader(const struct planning *p, const struct catalog_partition
     if (at_home && out->why == PLAN_LEAD && !may_lead_at_home(p, out->from)) out->why = PLAN_REGION;
     for (size_t i = 0; p->clients != NULL && i < q->count; i++) {
         if (q->replicas[i].roles != RAFT_VOTER || node_of(&q->replicas[i]) != p->clients->id) continue;
+        if (out->from == p->clients && MUTATION("balance_pulls_leader_back")) break;
         if (out->why == PLAN_LEAD) out->why = PLAN_CLIENTS_LEAD;
         out->to = p->clients;
         out->replica_id = q->replicas[i].replica_id;
