@@ -1,7 +1,7 @@
 """Prints every C source that the commits under test have changed, for clang-tidy.
 
-Those are the commits after CAIRN_LINT_BASE. Without it, they are those that the upstream branch lacks; and if there are
-none, as in a fresh clone, those of the twelve hours up to the newest. Uncommitted changes count too.
+Those are the commits after the one on which tests/history.tsv records the last pass of lint/tidy, or after
+CAIRN_LINT_BASE. Uncommitted changes count too.
 
 A file that was only moved, or in which only includes changed, does not count. A changed header counts for the source of
 the same name.
@@ -10,10 +10,13 @@ the same name.
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 from typing import Iterator
 
-RECENT_SECONDS = 12 * 3600
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "runner"))
+from history import TIDY, History  # noqa: E402
+
 PATCH = ["--patch", "--unified=0", "--find-renames", "-l0", "--no-color", "--no-ext-diff", "--no-prefix"]
 SOURCES = ["--", "*.c", "*.h", ":!cmake"]
 TRIVIAL_CHANGE = re.compile(r"[-+]\s*(#\s*include\b.*|#(ifndef|define) CAIRN_\w+_H)?")
@@ -38,15 +41,12 @@ def changed_files(patch: list[str]) -> Iterator[str]:
 
 
 def base_commit() -> str | None:
-    """None if the clone's history does not reach back far enough."""
+    """None if the clone lacks the recorded commit, so that nothing is known to be clean."""
     if "CAIRN_LINT_BASE" in os.environ:
         return os.environ["CAIRN_LINT_BASE"]
-    upstream = git("for-each-ref", "--format=%(upstream)", *git("rev-parse", "--symbolic-full-name", "HEAD"))
-    exists = any(upstream) and git("for-each-ref", upstream[0])
-    if exists and (base := git("merge-base", "HEAD", upstream[0])) != git("rev-parse", "HEAD"):
-        return base[0]
-    newest = int(git("show", "--no-patch", "--format=%ct", "HEAD")[0])
-    return next(iter(git("rev-list", "--max-count=1", f"--before={newest - RECENT_SECONDS}", "HEAD")), None)
+    commit = History(Path.cwd()).last_commit(TIDY)
+    found = subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], stderr=subprocess.DEVNULL)
+    return commit if commit and found.returncode == 0 else None
 
 
 def changed_sources() -> list[str]:

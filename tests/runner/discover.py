@@ -21,7 +21,7 @@ FROM_TIER = {QUICK: frozenset({QUICK, CI, FULL}), CI: frozenset({CI, FULL}), FUL
 COMPUTE, REAL_TIME, ALONE = "compute", "real-time", "alone"
 CLUSTERS = ("default", "aged")
 
-# CI runs the tests of these areas a second time, on nodes with AddressSanitizer.
+# CI runs the tests of these areas on nodes with AddressSanitizer, instead of plain ones.
 SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql", "kafka", "models"}
 
 # Debian's Python, as only that one sees the client libraries that packages.txt installs.
@@ -43,6 +43,11 @@ class Test:
     folder: str  # of tests/, which lists the packages that it needs
     cluster: str | None = None  # the shared cluster that it borrows
     replaces: tuple[str, ...] = ()  # the tests that would only repeat part of its work
+    rotates: bool = True  # CI may run it, although it is long
+
+    @property
+    def is_long(self) -> bool:
+        return self.tiers == {FULL}
 
     @property
     def area(self) -> str:
@@ -73,18 +78,19 @@ def with_sanitizer(test: Test, tiers: frozenset[str]) -> Test:
 
 
 def unit_tests() -> Iterator[Test]:
-    """The sanitizer's run of a unit test checks all that the plain one does, so the full tier has only that."""
+    """The sanitizer's run of a unit test checks all that the plain one does, so CI and the full tier have only that."""
     for source in sources("*_test.c"):
         text = source.read_text()
         threaded = STARTS_THREADS.search(text) is not None
         slow = "tier" in read_directives(source, {"tier": (FULL,)})
-        plain = Test(f"unit/{module_name(source)}", frozenset(() if slow else {QUICK, CI}), "release", (source.stem,),
+        plain = Test(f"unit/{module_name(source)}", frozenset(() if slow else {QUICK}), "release", (source.stem,),
                      (f"{BUILD_DIR}/{source.stem}",), source.parent, REAL_TIME if threaded else COMPUTE, "unit")
         yield plain
         yield with_sanitizer(plain, FROM_TIER[FULL if slow else CI])
-        for preset, wanted in ("tsan", threaded), ("mutations", PLANTS_BUGS.search(text)):
-            if wanted:
-                yield replace(plain, name=f"{preset}/{module_name(source)}", tiers=FROM_TIER[FULL], preset=preset)
+        if threaded:
+            yield replace(plain, name=f"tsan/{module_name(source)}", tiers=FROM_TIER[FULL if slow else CI], preset="tsan")
+        if PLANTS_BUGS.search(text):
+            yield replace(plain, name=f"mutations/{module_name(source)}", tiers=FROM_TIER[FULL], preset="mutations")
 
 
 def fuzz_tests() -> Iterator[Test]:
@@ -92,7 +98,7 @@ def fuzz_tests() -> Iterator[Test]:
     for source in sources("*_fuzz.c"):
         target = source.stem
         corpus = source.parent / "testdata" / f"{target.removesuffix('_fuzz')}_corpus"
-        replay = Test(f"unit/{module_name(source)}", frozenset({QUICK, CI}), "release", (target,),
+        replay = Test(f"unit/{module_name(source)}", frozenset({QUICK}), "release", (target,),
                       (f"{BUILD_DIR}/{target}", str(corpus)), ROOT, COMPUTE, "unit")
         yield replay
         yield with_sanitizer(replay, frozenset({CI}))
@@ -110,7 +116,7 @@ def cases_of(script: Path) -> list[str]:
 
 def tests_of_script(script: Path) -> list[Test]:
     directives = read_directives(script, {"build": (), "kind": (COMPUTE, ALONE), "cases": ("yes",), "tier": (CI,),
-                                          "cluster": CLUSTERS, "replaces": (), "sanitizer": ()})
+                                          "cluster": CLUSTERS, "replaces": (), "sanitizer": (), "rotation": ()})
     preset, *targets = directives.get("build", "release").split()
     if preset != "none":
         targets.append("cairn")
@@ -119,12 +125,15 @@ def tests_of_script(script: Path) -> list[Test]:
     tier = FULL if "full" in folders else directives.get("tier", QUICK)
     tests = [Test("/".join([name, *case]), FROM_TIER[tier], preset, tuple(targets),
                   (INTERPRETERS[script.suffix], str(script), BINARY, *case), ROOT, directives.get("kind", REAL_TIME),
-                  folders[0], directives.get("cluster"), tuple(directives.get("replaces", "").split()))
+                  folders[0], directives.get("cluster"), tuple(directives.get("replaces", "").split()),
+                  rotates="rotation" not in directives)
              for case in ([[case] for case in cases_of(script)] if "cases" in directives else [[]])]
-    if "sanitizer" in directives and not directives["sanitizer"].startswith("no, "):
-        sys.exit(f"{script}: write 'test-sanitizer: no, ' and the reason")
+    for refusal in "sanitizer", "rotation":
+        if not directives.get(refusal, "no, ").startswith("no, "):
+            sys.exit(f"{script}: write 'test-{refusal}: no, ' and the reason")
     if tier != FULL and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
-        tests += [with_sanitizer(test, frozenset({CI})) for test in tests]
+        return [*(replace(test, tiers=test.tiers - {CI}) for test in tests),
+                *(with_sanitizer(test, frozenset({CI})) for test in tests)]
     return tests
 
 
@@ -150,7 +159,7 @@ def all_tests() -> list[Test]:
 
 
 def with_packaged_build(test: Test) -> Test:
-    """The full tier gives end-to-end tests the build that is packaged, which is optimised at link time."""
+    """--full gives end-to-end tests the build that is packaged, which is optimised at link time."""
     return replace(test, preset="lto") if test.preset == "release" and test.folder not in ("unit", "lint") else test
 
 

@@ -1,10 +1,11 @@
-"""When each test last passed, and how long it took.
+"""When each test last passed, on which commit, and how long it took.
 
-Every run adds to a file under build/. The full tier also rewrites tests/history.tsv, which is committed, so that a
-fresh clone knows which tests are long, and which have waited longest.
+tests/history.tsv is committed, so that a fresh clone knows which tests are long, which have waited longest, and what
+clang-tidy has read. A test may do less in the quick tier, so a pass counts only for its amount of work: QUICK or FULL.
 """
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
+import fcntl
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,49 +13,73 @@ from typing import Iterable
 
 from discover import FULL, QUICK, Test
 
-HEADER = "# test\tamount of work\tseconds\tlast passed (UTC)\n"
+HEADER = "# test\tamount of work\tseconds\tlast passed (UTC)\ton commit\n"
 UNKNOWN_SECONDS = 10.0
+NOTABLE_SECONDS = 5  # a quicker run of the quick tier does not affect the order of tests
+TIDY = "lint/tidy"  # it reads what has changed since its last pass
 
 
 @dataclass(frozen=True, order=True)
 class Pass:
     when: str  # ISO 8601, so that the order of the text is that of time
     seconds: float
+    commit: str = ""
 
 
 class History:
-    """A test may do less in the quick tier, so a pass counts only for its amount of work: QUICK or FULL."""
+    """Several runs may record at once. Git merges the committed file line by line, so of two lines the newer counts."""
 
-    def __init__(self, committed: Path, local: Path) -> None:
-        self.committed = committed
-        self.local = local
+    def __init__(self, root: Path) -> None:
+        self.committed = root / "tests" / "history.tsv"
+        self.local = root / "build" / "test-logs" / "history.tsv"
         self.passes: dict[tuple[str, str], Pass] = {}
-        for path in committed, local:
+        self.read()
+
+    def read(self) -> None:
+        for path in self.committed, self.local:
             with contextlib.suppress(FileNotFoundError):
                 for line in path.read_text().splitlines():
-                    if not line.startswith("#") and len(fields := line.split("\t")) == 4:
-                        key, found = (fields[0], fields[1]), Pass(fields[3], float(fields[2]))
+                    if not line.startswith("#") and len(fields := line.split("\t")) in (4, 5):
+                        key, found = (fields[0], fields[1]), Pass(fields[3], float(fields[2]), *fields[4:])
                         self.passes[key] = max(found, self.passes.get(key, found))
 
     def line(self, key: tuple[str, str]) -> str:
-        return f"{key[0]}\t{key[1]}\t{self.passes[key].seconds:.0f}\t{self.passes[key].when}\n"
+        found = self.passes[key]
+        return "\t".join([*key, f"{found.seconds:.0f}", found.when, found.commit]).rstrip() + "\n"
 
-    def add(self, test: Test, work: str, seconds: float) -> None:
-        self.passes[test.name, work] = Pass(time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()), seconds)
+    def add(self, name: str, work: str, seconds: float, commit: str) -> None:
+        """Only a pass that later runs depend on rewrites the committed file, so the quick tier leaves the tree clean."""
+        self.passes[name, work] = Pass(time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()), seconds, commit)
         self.local.parent.mkdir(parents=True, exist_ok=True)
-        with self.local.open("a") as file:
-            file.write(self.line((test.name, work)))
+        with self.local.open("a", buffering=1) as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            file.write(self.line((name, work)))
+            if work == FULL or name == TIDY:
+                self.read()
+                kept = [key for key, found in self.passes.items()
+                        if key[1] == FULL or key[0] == TIDY or found.seconds > NOTABLE_SECONDS]
+                self.committed.write_text(HEADER + "".join(map(self.line, sorted(kept))))
 
-    def commit(self, tests: Iterable[Test]) -> None:
-        """Forgets tests that are gone. Of quick runs it keeps only what the order of tests depends on."""
+    def forget_all_but(self, tests: Iterable[Test]) -> None:
+        """Forgets tests that are gone."""
         names = {test.name for test in tests}
-        keys = [key for key, found in self.passes.items() if key[0] in names and (key[1] == FULL or found.seconds > 5)]
-        self.committed.write_text(HEADER + "".join(map(self.line, sorted(keys))))
+        if not self.local.exists():
+            return
+        with self.local.open("a") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            for path in self.committed, self.local:
+                lines = path.read_text().splitlines(keepends=True)
+                path.write_text("".join(line for line in lines if line[0] == "#" or line.split("\t")[0] in names))
 
     def last_passed(self, test: Test) -> str:
         """With the full tier's work. Empty if it never has."""
         found = self.passes.get((test.name, FULL))
         return found.when if found else ""
+
+    def last_commit(self, name: str) -> str:
+        """On which the test last passed, with any amount of work. Empty if none is recorded."""
+        found = [self.passes[name, work] for work in (QUICK, FULL) if (name, work) in self.passes]
+        return max(found).commit if found else ""
 
     def seconds(self, test: Test, work: str) -> float:
         found = self.passes.get((test.name, work)) or self.passes.get((test.name, QUICK))
@@ -63,9 +88,13 @@ class History:
     def stalest(self, tests: list[Test], seconds: float) -> list[Test]:
         """The tests that have waited longest, in that order, until their durations add up to the seconds.
 
-        Among equals, those of one build stay together, so that few builds are needed."""
+        Among equals the long tests come first, since nothing else runs them. Those of one build stay together, so that
+        few builds are needed."""
+        def urgency(test: Test) -> tuple[str, bool, bool, str]:
+            return self.last_passed(test), not test.is_long, test.preset != "release", test.preset
+
         chosen = []
-        for test in sorted(tests, key=lambda test: (self.last_passed(test), test.preset != "lto", test.preset)):
+        for test in sorted(tests, key=urgency):
             if seconds <= 0:
                 break
             chosen.append(test)

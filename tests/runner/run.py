@@ -20,16 +20,18 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from background import start_in_background  # noqa: E402
 from clusters import SharedClusters  # noqa: E402
 from discover import BINARY, BUILD_DIR, CI, COMPUTE, FULL, QUICK, REAL_TIME, ROOT, Test  # noqa: E402
 from discover import all_tests, select, with_packaged_build  # noqa: E402
 from history import History  # noqa: E402
-from schedule import Schedule, schedule_for  # noqa: E402
+from rotation import rotate, rotation_of  # noqa: E402
+from schedule import Schedule, real_time_slots, schedule_for  # noqa: E402
 from shared_cluster import describe  # noqa: E402
 
 LOGS = ROOT / "build" / "test-logs"
 CORES = len(os.sched_getaffinity(0))
-PRESET_ORDER = ["release", "lto", "asan", "tsan", "mutations", "fuzz"]
+PRESET_ORDER = ["release", "lto", "mutations", "asan", "tsan", "fuzz"]
 LOWEST_PRIORITY = ["nice", "-n", "19"]
 EXIT_SKIPPED = 77
 HANG_SECONDS = 3600  # only ends a test that hangs: far above what any test needs on a busy machine
@@ -84,29 +86,35 @@ def builds_for(tests: list[Test]) -> list[tuple[str, list[str]]]:
     return builds
 
 
+def head_commit() -> str:
+    """Empty outside a repository."""
+    done = subprocess.run(["sh", "-c", "git rev-parse --short=8 HEAD"], cwd=ROOT, capture_output=True, text=True)
+    return done.stdout.strip()
+
+
 class Runner:
-    def __init__(self, schedule: Schedule, history: History, prebuilt: Path | None, quick: bool) -> None:
-        self.schedule = schedule
+    def __init__(self, history: History, prebuilt: Path | None) -> None:
         self.history = history
         self.prebuilt = prebuilt
-        self.quick = quick
+        self.commit = head_commit()
+        self.quick = False  # whether the tests that now run do the quick tier's amount of work
         self.clusters = SharedClusters()
         self.free_ports: queue.Queue[str] = queue.Queue()
         # This process takes the ports of the shared clusters from the first range.
-        os.environ["CAIRN_TEST_PORTS"], *others = port_ranges(1 + schedule.slots[REAL_TIME])
+        os.environ["CAIRN_TEST_PORTS"], *others = port_ranges(1 + real_time_slots(CORES))
         for ports in others:
             self.free_ports.put(ports)
         self.lock = threading.Lock()
         self.running: set[subprocess.Popen[bytes]] = set()
         self.stopping = False
-        self.passed = 0
+        self.passed: list[Test] = []
         self.skipped = 0
         self.failed: list[str] = []
         self.environment = os.environ | {
             "PYTHONPATH": str(ROOT / "tests" / "lib"),
             "PYTHONDONTWRITEBYTECODE": "1",
             "TSAN_OPTIONS": f"suppressions={ROOT}/tests/tsan.supp",
-        } | ({"CAIRN_TEST_QUICK": "yes"} if quick else {})
+        }
 
     def build_dir(self, preset: str) -> Path:
         return self.prebuilt or (ROOT / "build" if preset == "release" else ROOT / "build" / preset)
@@ -114,12 +122,13 @@ class Runner:
     def execute(self, name: str, command: list[str], directory: Path, timeout: float | None) -> int:
         """Runs a command with its output in the log of that name, and returns its exit code."""
         log_of(name).parent.mkdir(parents=True, exist_ok=True)
+        environment = self.environment | ({"CAIRN_TEST_QUICK": "yes"} if self.quick else {})
         with log_of(name).open("wb", buffering=0) as log:
             with self.lock:
                 if self.stopping:
                     return 1
                 try:
-                    process = subprocess.Popen(command, cwd=directory, env=self.environment, process_group=0,
+                    process = subprocess.Popen(command, cwd=directory, env=environment, process_group=0,
                                                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
                 except OSError as error:
                     log.write(f"FAILED to start: {error}\n".encode())
@@ -136,14 +145,13 @@ class Runner:
                     self.running.discard(process)
         return code
 
-    def report(self, name: str, code: int, seconds: float, counts: bool = True) -> None:
+    def report(self, name: str, code: int, seconds: float) -> None:
         lines = log_of(name).read_text(errors="replace").splitlines()
         with self.lock:
             if self.stopping:
                 return
             if code == 0:
                 word, details = "ok", [line for line in lines if line.startswith("SKIP ")]
-                self.passed += counts
                 self.skipped += len(details)
             elif code == EXIT_SKIPPED:
                 word, details = "skipped", lines[-3:]
@@ -158,7 +166,7 @@ class Runner:
             return True
         name, began = f"build/{preset}" + ("" if targets == ["cairn"] else "-tests"), time.monotonic()
         code = self.execute(name, [*LOWEST_PRIORITY, "./dev", "make", preset, *targets], ROOT, None)
-        self.report(name, code, time.monotonic() - began, counts=False)
+        self.report(name, code, time.monotonic() - began)
         return code == 0
 
     def run_with_ports(self, test: Test, command: list[str], variables: dict[str, str]) -> int:
@@ -197,10 +205,11 @@ class Runner:
             code = self.run_with_ports(test, command, {})
         seconds = time.monotonic() - began
         self.report(test.name, code, seconds)
-        if code == 0:
-            passed_mark(test, self.quick).touch()
-            with self.lock:
-                self.history.add(test, QUICK if self.quick else FULL, seconds)
+        with self.lock:
+            if code == 0 and not self.stopping:  # a test that is told to stop may end with 0
+                passed_mark(test, self.quick).touch()
+                self.passed.append(test)
+                self.history.add(test.name, QUICK if self.quick else FULL, seconds, self.commit)
 
     def stop(self) -> None:
         with self.lock:
@@ -209,12 +218,11 @@ class Runner:
         for process in processes:
             end_process_group(process)
 
-    def run_all(self, seconds: float) -> None:
+    def run_all(self, schedule: Schedule, quick: bool, seconds: float) -> None:
         """Makes one build at a time, and starts each test once its programs are built.
 
         Starts nothing once the seconds have passed, which count from the start of the first test."""
-        deadline = math.inf
-        schedule, builds = self.schedule, builds_for(self.schedule.waiting)
+        self.quick, deadline, builds = quick, math.inf, builds_for(schedule.waiting)
         jobs: dict[Future[Any], Test | tuple[str, list[str]]] = {}
         with contextlib.closing(self.clusters), ThreadPoolExecutor(schedule.total_slots + 1) as pool:
             try:
@@ -242,6 +250,8 @@ class Runner:
             except BaseException:
                 self.stop()
                 raise
+        if schedule.waiting:
+            print(f"not started: {len(schedule.waiting)} tests")
 
     def summary(self) -> str:
         """Repeats how each failure ended, for a reader who has only the end of a long output."""
@@ -250,24 +260,30 @@ class Runner:
             lines = log_of(name).read_text(errors="replace").splitlines()[-REPEATED_LINES:]
             names = "\n        ".join([f"\nthe end of {name}:", *(line[:200] for line in lines)]) + names
         skipped = f", {self.skipped} skipped" if self.skipped else ""
-        return f"{names}{self.passed} passed, {len(self.failed)} failed{skipped}"
+        return f"{names}{len(self.passed)} passed, {len(self.failed)} failed{skipped}"
 
 
 def parse_arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="./dev test", description="Without arguments, runs the quick tier.")
+    parser = argparse.ArgumentParser(prog="./dev test", description="Without arguments, runs the quick tier.",
+                                     allow_abbrev=False)
     parser.add_argument("names", nargs="*", metavar="NAME", help="an area, or part of a test's name, of any tier")
     tier = parser.add_mutually_exclusive_group()
     tier.add_argument("--quick", action="store_true", help="with NAME: only what the quick tier does")
-    tier.add_argument("--ci", action="store_true", help="add the sanitizers and clang-tidy to the quick tier")
+    tier.add_argument("--ci", action="store_true", help="the quick tier with sanitizers, linters, and some long tests")
     tier.add_argument("--full", action="store_true", help="run the long suites too")
     tier.add_argument("--stalest", type=float, metavar="MINUTES",
-                      help="run for about this long the tests of the full tier that passed longest ago")
+                      help="run for about this long the tests of the full tier that passed longest ago, and "
+                           "list those that pass for CI")
+    parser.add_argument("--background", action="store_true", help="with --stalest: test the last commit, and return")
+    parser.add_argument("--record-in", type=Path, default=ROOT, metavar="TREE", help=argparse.SUPPRESS)
     parser.add_argument("--resume", action="store_true", help="leave out the tests that passed when they last ran")
     parser.add_argument("--list", action="store_true", help="list the tests instead of running them")
     parser.add_argument("--prebuilt", type=Path, metavar="DIR", help="use the programs in DIR; build nothing")
     arguments = parser.parse_args()
     if arguments.stalest is not None and not arguments.stalest > 0:
         parser.error("--stalest takes a number of minutes above 0")
+    if arguments.background and (arguments.stalest is None or arguments.list):
+        parser.error("--background goes with --stalest, and not with --list")
     return arguments
 
 
@@ -280,24 +296,40 @@ def tier_of(arguments: argparse.Namespace) -> str | None:
     return QUICK if arguments.quick or not arguments.names else None
 
 
-def main() -> int:
-    arguments, everything = parse_arguments(), all_tests()
+def choose(arguments: argparse.Namespace, everything: list[Test], history: History) -> dict[bool, list[Test]]:
+    """The tests in their order, by whether they do the quick tier's amount of work. Only CI has both kinds."""
     tier = tier_of(arguments)
-    quick = tier in (QUICK, CI)
     tests = [test for test in everything if tier is None or tier in test.tiers]
+    if tier == CI:
+        tests += rotation_of(ROOT, everything)
     if arguments.names:
         tests = select(tests, arguments.names, every_build=tier is not None)
-    if tier == FULL:
-        tests = [with_packaged_build(test) for test in tests]
-    earlier = {test for test in tests if arguments.resume and passed_mark(test, quick).exists()}
-    tests = [test for test in tests if test not in earlier]
+    chosen = {}
+    for quick in True, False:
+        part = [test for test in tests if quick == (tier in (QUICK, CI) and not test.is_long)]
+        if arguments.resume:
+            earlier = {test for test in part if passed_mark(test, quick).exists()}
+            part = [test for test in part if test not in earlier]
+            if earlier and not arguments.list:
+                print(f"left out: {len(earlier)} tests that passed when they last ran")
+        if arguments.full:
+            part = [with_packaged_build(test) for test in part]
+        if arguments.stalest is None:
+            part.sort(key=lambda test: -history.seconds(test, QUICK if quick else FULL))
+        else:
+            part = history.stalest(part, arguments.stalest * 60 * schedule_for([], CORES, quick).total_slots)
+        chosen[quick] = part
+    return chosen
 
-    history = History(ROOT / "tests" / "history.tsv", LOGS / "history.tsv")
-    schedule = schedule_for(tests, CORES, quick)
-    if arguments.stalest is None:
-        tests.sort(key=lambda test: -history.seconds(test, QUICK if quick else FULL))
-    else:
-        tests[:] = history.stalest(tests, arguments.stalest * 60 * schedule.total_slots)
+
+def main() -> int:
+    arguments, everything = parse_arguments(), all_tests()
+    history = History(arguments.record_in)
+    chosen = choose(arguments, everything, history)
+    tests = chosen[True] + chosen[False]
+    if arguments.background:
+        start_in_background(head_commit(), [word for word in sys.argv[1:] if word != "--background"])
+        return 0
     if arguments.list:
         for test in tests:
             first_tier = next((name for name in (QUICK, CI, FULL) if name in test.tiers), "named")
@@ -306,24 +338,24 @@ def main() -> int:
 
     if tests and subprocess.run(["./dev", "deps", *sorted({test.folder for test in tests})], cwd=ROOT).returncode != 0:
         sys.exit("the packages that these tests need could not be installed")
-    for test in tests:
-        passed_mark(test, quick).unlink(missing_ok=True)
-    if earlier:
-        print(f"left out: {len(earlier)} tests that passed when they last ran")
-    runner = Runner(schedule, history, arguments.prebuilt.resolve() if arguments.prebuilt else None, quick)
+    runner = Runner(history, arguments.prebuilt.resolve() if arguments.prebuilt else None)
     for number in signal.SIGTERM, signal.SIGHUP:
         if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
             signal.signal(number, signal.default_int_handler)
+    for quick, part in chosen.items():
+        for test in part:
+            passed_mark(test, quick).unlink(missing_ok=True)
     try:
-        runner.run_all(math.inf if arguments.stalest is None else arguments.stalest * 60)
+        for quick, part in chosen.items():
+            runner.run_all(schedule_for(part, CORES, quick), quick, 60 * (arguments.stalest or math.inf))
     except KeyboardInterrupt:
         print("\ninterrupted: add --resume to go on from here")
         return 130
     finally:
-        if tier == FULL:
-            history.commit(everything)
-    if schedule.waiting:
-        print(f"not started: {len(schedule.waiting)} tests")
+        if arguments.stalest is not None:
+            print(f"newly listed for CI: {len(rotate(arguments.record_in, everything, runner.passed, history))} tests")
+        if tier_of(arguments) == FULL and arguments.record_in == ROOT:  # another tree may have tests that this one lacks
+            history.forget_all_but(everything)
     print(runner.summary())
     return 1 if runner.failed else 0
 

@@ -2,6 +2,7 @@
 """The tests' own machinery: a test fails when a node dies behind its back, and the runner picks the right tests."""
 # SPDX-License-Identifier: Apache-2.0
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -11,7 +12,8 @@ from pathlib import Path
 
 from clusters import SharedClusters
 from discover import ALONE, CI, COMPUTE, FULL, QUICK, REAL_TIME, ROOT, Test, all_tests, select
-from history import History
+from history import TIDY, History
+from rotation import rotate, rotation_of
 from schedule import schedule_for
 
 CAIRN = sys.argv.pop(1)
@@ -47,6 +49,13 @@ class DeadNodes(unittest.TestCase):
             self.assertNotEqual(done.returncode, 0, ending)
             self.assertIn("ended by themselves", done.stderr, ending)
 
+    def test_an_exception_in_a_thread_fails_the_test(self):
+        for work, code in ("lambda: 1 / 0", 1), ("lambda: 1", 0), ("lambda: sys.exit()", 0):
+            script = f"import cluster, sys, threading\nthreading.Thread(target={work}).start()\nsys.exit(0)"
+            with tempfile.NamedTemporaryFile("w", suffix=".py") as file:
+                print(script, file=file, flush=True)
+                self.assertEqual(subprocess.run([sys.executable, file.name], capture_output=True).returncode, code, work)
+
     def test_a_shared_cluster_is_lent_again_only_if_it_is_whole(self):
         clusters = SharedClusters()
         self.addCleanup(clusters.close)
@@ -80,18 +89,18 @@ class Choice(unittest.TestCase):
         self.assertEqual(select(tests, ["sql/"], every_build=True), tests)
         self.assertEqual(select(tests, ["asan"], every_build=False), tests[1:])
 
-    def test_the_stalest_come_first_and_survive_a_fresh_clone(self):
-        tests = [fake(name) for name in ("recent", "old", "never", "quick")]
-        with tempfile.TemporaryDirectory() as folder:
-            committed = Path(folder, "committed")
-            committed.write_text("old\tfull\t100\t2020-01-01T00:00:00\nrecent\tfull\t1\t2019-01-01T00:00:00\n")
-            history = History(committed, Path(folder, "local"))
-            history.add(tests[0], FULL, 50)
-            history.add(tests[3], QUICK, 20)
-            History(committed, Path(folder, "local")).commit(tests)
-            clone = History(committed, Path(folder, "absent"))
-        self.assertEqual([test.name for test in clone.stalest(tests, 1000)], ["never", "quick", "old", "recent"])
-        self.assertEqual([test.name for test in clone.stalest(tests, 60)], ["never", "quick", "old"])
+    def test_ci_runs_each_quick_test_once(self):
+        tests = {test.name: test for test in all_tests()}
+        for name, test in tests.items():
+            if QUICK in test.tiers:
+                sanitized = tests.get("asan/" + name.removeprefix("unit/"))
+                self.assertEqual((CI in test.tiers) + (sanitized is not None and CI in sanitized.tiers), 1, name)
+        self.assertIn(CI, tests["tsan/smoke"].tiers)
+
+    def test_the_committed_list_names_only_what_has_passed(self):
+        history = History(ROOT)
+        for test in rotation_of(ROOT, all_tests()):
+            self.assertTrue(history.last_passed(test) and test.rotates, test.name)
 
     def test_a_test_waits_for_its_build_and_for_room(self):
         tests = [fake("unbuilt", targets=("x",)), fake("alone", ALONE), fake("a"), fake("b", COMPUTE), fake("c")]
@@ -105,6 +114,48 @@ class Choice(unittest.TestCase):
         schedule.running.clear()
         schedule.built.add(("release", "x"))
         self.assertEqual(started(schedule), ["unbuilt", "c"])
+
+
+class Records(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.root / "tests").mkdir()
+        self.committed = self.root / "tests" / "history.tsv"
+        self.committed.write_text("old\tfull\t100\t2020-01-01T00:00:00\nrecent\tfull\t1\t2019-01-01T00:00:00\n")
+
+    def fresh_clone(self):
+        shutil.rmtree(self.root / "build")
+        return History(self.root)
+
+    def test_the_stalest_come_first_and_survive_a_fresh_clone(self):
+        tests = [fake("recent"), fake("old"), fake("quick", tiers=frozenset({QUICK, FULL})), fake("never")]
+        History(self.root).add("quick", QUICK, 20, "c1")
+        History(self.root).add("recent", FULL, 50, "c1")
+        clone = self.fresh_clone()
+        self.assertEqual([test.name for test in clone.stalest(tests, 1000)], ["never", "quick", "old", "recent"])
+        self.assertEqual([test.name for test in clone.stalest(tests, 60)], ["never", "quick", "old"])
+
+    def test_runs_side_by_side_keep_each_others_passes(self):
+        one, other, before = History(self.root), History(self.root), self.committed.read_text()
+        one.add("quick", QUICK, 20, "c1")
+        self.assertEqual(self.committed.read_text(), before)
+        one.add("a", FULL, 1, "c1")
+        other.add(TIDY, QUICK, 1, "c2")
+        other.forget_all_but([fake("a"), fake(TIDY)])
+        clone = self.fresh_clone()
+        self.assertEqual([clone.last_commit(name) for name in ("a", TIDY, "old", "quick")], ["c1", "c2", "", ""])
+
+    def test_passes_push_the_oldest_tests_out_of_the_list_of_ci(self):
+        history, listed = History(self.root), [fake(f"listed/{i}") for i in range(6)]
+        passed = [fake("new"), fake("slow"), fake("needs_peer", rotates=False), fake("fuzzer", preset="fuzz"),
+                  fake("short", tiers=frozenset({CI, FULL}))]
+        everything = [*listed, *passed, fake("failed")]
+        for test in [*listed, *passed]:
+            history.add(test.name, FULL, 1000 if test.name == "slow" else 200, "c1")
+        (self.root / "tests" / "rotation.txt").write_text("gone\n" + "".join(f"{test.name}\n" for test in listed))
+        self.assertRaisesRegex(SystemExit, "names 'gone'", rotation_of, self.root, everything)
+        self.assertEqual(rotate(self.root, everything, passed, history), passed[:1])
+        self.assertEqual(rotation_of(self.root, everything), [passed[0], *listed[:5]])
 
 
 unittest.main()

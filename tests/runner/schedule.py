@@ -43,10 +43,14 @@ class Schedule:
         return None
 
 
+def real_time_slots(cores: int) -> int:
+    return min(2 * cores, 6)  # they share one disk
+
+
 def schedule_for(tests: list[Test], cores: int, quick: bool) -> Schedule:
     """Quick tests that wait for clocks leave the processor idle much of the time, so two share a core, and those that
     compute fill the gaps at the lowest priority. The long ones load the machine, and run two at a time."""
     if not quick:
         return Schedule(tests, {COMPUTE: 2, REAL_TIME: 2}, 2)
-    real_time = min(2 * cores, 6)  # they share one disk
+    real_time = real_time_slots(cores)
     return Schedule(tests, {COMPUTE: cores, REAL_TIME: real_time}, cores + real_time)

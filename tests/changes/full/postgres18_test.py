@@ -1,5 +1,6 @@
 """Subscriptions to PostgreSQL 18, from conda-forge, which publishes generated columns and skips lost publications."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import sys
 from pathlib import Path
 

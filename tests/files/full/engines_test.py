@@ -4,6 +4,7 @@
 Each case installs its environment under build/conda, or under CAIRN_CONDA_ROOT.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 # test-cases: yes
 import os
 import subprocess

@@ -4,6 +4,7 @@
 pyarrow is installed under build/conda, or under CAIRN_CONDA_ROOT.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import itertools
 import os
 import subprocess

@@ -1,5 +1,6 @@
 """A recent librdkafka, from conda-forge, which knows the ids of topics and asks what it may do."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import subprocess
 import sys
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The chart passes Helm's linter, agrees with the binary, and refuses bad values by name."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import subprocess
 import sys
 from pathlib import Path

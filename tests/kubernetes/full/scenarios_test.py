@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Helm installs and changes the chart under Kubernetes' own controllers, while a client writes. See ../README.md."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 # test-cases: yes
 import random
 import sys

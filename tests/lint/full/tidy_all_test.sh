@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # clang-tidy on every file. All of them take about half an hour of CPU time, so each case has every sixth.
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, CI reads what has changed
 # test-replaces: lint/tidy
 # test-build: none
 # test-kind: compute

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A dump of MongoDB goes into three nodes with mongorestore, and comes out of them equal."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import datetime
 import json
 import subprocess

@@ -6,6 +6,7 @@
 Where one fails, both must. Doubles are compared to 11 digits.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import collections
 import datetime
 import random

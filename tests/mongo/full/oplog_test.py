@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """mongorestore --oplogReplay brings a dump of MongoDB up to date, whichever of the logged writes it already has."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import random
 import subprocess
 import sys

@@ -6,6 +6,7 @@
 MongoDB reads without indexes. Cairn reads once without and once with them. Where one fails, both must.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import collections
 import datetime
 import random

@@ -7,6 +7,7 @@ Reads are keys and documents. Cairn counts those of the plans that lost their tr
 for which MongoDB reports fewer than READS_MIN is taken to have read that many.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import random
 import sys
 from pathlib import Path

@@ -3,6 +3,7 @@
 # this machine's build.
 # test-kind: alone
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it makes builds of its own
 source tests/portable/roots.sh
 build=$roots/arm64/build
 copy_tree "$roots/arm64"

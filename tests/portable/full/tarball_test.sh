@@ -3,6 +3,7 @@
 # test-build: release installable
 # test-kind: alone
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it makes builds of its own
 source tests/portable/roots.sh
 use_private_mounts "$@"
 root=$roots/bare

@@ -3,6 +3,7 @@
 
 The servers are installed under build/conda, or under CAIRN_CONDA_ROOT."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import random
 import sys
 from pathlib import Path

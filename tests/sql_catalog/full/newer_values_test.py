@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The functions that PostgreSQL has gained since version 15, and that Cairn has, give PostgreSQL 18's answers."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it installs programs from conda-forge
 import sys
 from pathlib import Path
 

@@ -3,6 +3,7 @@
 The clients are those of the soak. They may see errors only while a node restarts.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it builds an earlier release
 import sys
 from pathlib import Path
 

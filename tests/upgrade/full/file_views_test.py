@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Views over files that cluster version 3 has stored keep their types and rows, also when the files change."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it builds an earlier release
 import sys
 from pathlib import Path
 

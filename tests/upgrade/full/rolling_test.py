@@ -1,5 +1,6 @@
 """Three nodes of each release are upgraded one by one under a checked load, and no acknowledged write is lost."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it builds an earlier release
 # test-build: release faults_load
 # test-cases: yes
 import signal

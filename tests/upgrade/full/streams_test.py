@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A slot and a resume token of the last release go on after an upgrade, from the middle of a transaction."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it builds an earlier release
 import itertools
 import sys
 from pathlib import Path
