@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/mutation.h"
 #include "env/file_cipher.h"
 #include "env/real.h"
 #include "store/engine/engine.h"
@@ -492,6 +493,39 @@ static uint64_t disk_bytes(struct engine *e)
     struct engine_stats stats;
     engine_stats(e, &stats);
     return stats.disk_bytes;
+}
+
+/* Scans of a snapshot cross many dead rows, among which a row has been put since. Returns whether a later scan finds that. */
+static bool finds_row_among_dead_ones(struct fixture *f, char prefix)
+{
+    char script[40], lo[] = {prefix, 0}, hi[] = {(char)(prefix + 1), 0};
+    for (unsigned i = 0; i < 1000; i++) {
+        snprintf(script, sizeof script, i < 500 ? "%c%03u=v" : "-%c%03u", prefix, i % 500);
+        put(f, script);
+    }
+    struct engine_snapshot *before = engine_snapshot_take(f->e);
+    snprintf(script, sizeof script, "%c250=new", prefix);
+    put(f, script);
+    bool found = false;
+    for (unsigned scan = 0; scan < 3; scan++) {
+        struct engine_iter *it = engine_iter_new(f->e, scan < 2 ? before : NULL, s(lo), s(hi), ENGINE_DISK);
+        engine_iter_seek(it, s(lo));
+        found = engine_iter_valid(it);
+        assert_true(scan == 2 || !found);
+        engine_iter_free(it);
+    }
+    engine_snapshot_release(f->e, before);
+    return found;
+}
+
+static void an_old_snapshot_hides_no_newer_row(void **state)
+{
+    assert_true(finds_row_among_dead_ones(*state, 'a'));
+#ifdef CAIRN_MUTATIONS
+    mutation_set("gap_learnt_from_old_view");
+    assert_false(finds_row_among_dead_ones(*state, 'c'));
+    mutation_set(NULL);
+#endif
 }
 
 /* Each file has rows that stay, rows under a range tombstone, rows that are deleted one by one, and rows that are overwritten. */
@@ -992,6 +1026,7 @@ int main(void)
         ENCRYPTED(a_checkpoint_is_a_whole_engine),
         ENCRYPTED(a_damaged_file_is_found),
         {"rocks: many_tombstones_are_left_to_a_worker", many_tombstones_are_left_to_a_worker, set_up, tear_down, NULL},
+        {"rocks: an_old_snapshot_hides_no_newer_row", an_old_snapshot_hides_no_newer_row, set_up, tear_down, NULL},
         {"rocks: compaction_leaves_room_after_runs", compaction_leaves_room_after_runs, set_up, tear_down, NULL},
         {"rocks: dead_rows_go_without_room_for_a_compaction", dead_rows_go_without_room_for_a_compaction, set_up,
          tear_down, NULL},
