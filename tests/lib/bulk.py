@@ -6,7 +6,7 @@ import unittest
 from typing import Any, Callable, Iterable
 
 import psycopg2
-from cluster import Cluster, wait_until
+from cluster import WITHOUT_UNDO, Cluster, wait_until
 
 ROWS = 3000
 PLACEMENTS = ["", "WITH (partitions = 3)"]
@@ -80,6 +80,6 @@ class BulkCase(unittest.TestCase):
 
 
 def main() -> None:
-    with Cluster(sys.argv.pop(1), nodes=3, options=["--split-keys", "10000"]) as cluster:
+    with Cluster(sys.argv.pop(1), nodes=3, options=["--split-keys", "10000", *WITHOUT_UNDO]) as cluster:
         BulkCase.cluster = cluster
         unittest.main()

@@ -50,6 +50,7 @@ AGED = {
 SANITIZED = {"CAIRN_REQUEST_TIMEOUT": "60s"}
 SANITIZER_BUILDS = ("asan", "tsan")
 LOG_LINES = 12  # of each node, shown when a test fails
+OVERLOAD_LINES = 4
 CRASH_LOG_LINES = 120  # enough for a sanitizer's report
 
 T = TypeVar("T")
@@ -269,7 +270,14 @@ class Cluster:
         lines = []
         for log in sorted(self.directory.glob("*.log")):
             lines += [f"== the end of {log.name}", *log.read_text(errors="replace").splitlines()[-count:]]
-        return "".join(line + "\n" for line in lines)
+        return "".join(line + "\n" for line in [*lines, *self.signs_of_overload()])
+
+    def signs_of_overload(self) -> list[str]:
+        """A node that waits for a core loses its leases, and transactions then lose their locks and fail with 40001."""
+        events = sorted(line for log in self.directory.glob("*.log") for line in log.read_text(errors="replace").splitlines()
+                        if " store.lost " in line or " loop.stall " in line)
+        return ["== the last stalls and lost leases; unless the test caused them, the machine was overloaded",
+                *events[-OVERLOAD_LINES:]] if events else []
 
     def __enter__(self) -> "Cluster":
         signal.signal(signal.SIGTERM, signal.default_int_handler)

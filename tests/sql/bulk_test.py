@@ -12,6 +12,11 @@ from cluster import wait_until
 
 
 class BulkTest(BulkCase):
+    def tearDown(self):
+        """Together the tables have over a hundred partitions, whose elections keep a busy machine from recovering."""
+        self.sql.connection.close()
+        Session()("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+
     def test_rows_in_any_order(self):
         rising = list(range(ROWS))
         for placement in PLACEMENTS:
