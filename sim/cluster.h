@@ -125,7 +125,7 @@ struct sim_cluster_counters {
         removals_refused, revived, catalogs_fetched, beyond_damage, beyond_served, beyond_stopped, beyond_recovered,
         prefetches, apply_fetches, applied_off, past_facts, past_confirmed, past_over, elections_checked, splits,
         merges, handed_over, repartitioned, strategies_changed, reopened, weak_writes, weak_in_doubt, lost,
-        lost_before_ns_max, closed_ns_max;
+        commits_timed_out, lost_before_ns_max, closed_ns_max;
     struct raft_answers answers;
 };
 /* Adds up what the nodes that run count themselves, and what ended ones had counted. */

@@ -75,6 +75,7 @@ struct sim_cluster {
     struct rng frame_rng;
     uint64_t frame_one_in[3]; /* FAULT_FRAME_DROP …: of all frames, while faults happen; 0: none */
     uint64_t frame_burst_one_in[3], frame_burst_until_ns[3];
+    uint64_t next_commit_timeout_ns;
     char finding[400];
     bool said;
     uint64_t checked_epoch; /* of the last catalog that server_check_catalog looked at */
@@ -122,6 +123,9 @@ bool admin_merge(struct sim_cluster *c);
 bool admin_drain_node(struct sim_cluster *c, uint64_t node_id, bool force);
 bool admin_drain(struct sim_cluster *c);   /* likewise: drains a node, or takes that back */
 void admin_undrain(struct sim_cluster *c); /* until none is drained any more */
+/* commit_timeouts.c */
+bool server_time_out_commit(struct sim_server *s);        /* false: none is under way */
+void server_time_out_commit_if_due(struct sim_server *s); /* every few seconds, in runs that drop frames */
 /* past.c */
 void past_start(struct sim_cluster *c);
 void past_free(struct sim_cluster *c);

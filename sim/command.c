@@ -22,6 +22,7 @@
 #include "sim/detect.h"
 #include "sim/profile.h"
 #include "sim/scale.h"
+#include "sim/scenario/scenario.h"
 #include "sim/workload/client.h"
 #include "sim/workload/fill.h"
 #include "sim/workload/followers.h"
@@ -45,6 +46,7 @@ struct run_options {
     bool profile_given;
     enum sim_profile profile;
     bool log, first, beyond, quiet, matrix, fill;
+    const char *scenario; /* its name; NULL: the usual run */
     const char *history_path;
     const char *trace_path;
     uint64_t trace_partition;
@@ -82,6 +84,8 @@ static const char help[] =
     "  --nodes N       nodes of the cluster, 1 to 9 (default: drawn from the seed)\n"
     "  --faults LIST   only these kinds, with commas (default: all); `none`; `--faults help` lists them\n"
     "  --profile NAME  a kind of run: `none`, or one that makes certain bugs likely (default: drawn); `help` lists them\n"
+    "  --scenario NAME run SQL clients with checks of their own: " SCENARIO_NAMES ";\n"
+    "                  it goes with --seed, --seeds, --seconds, --first, --jobs and --log\n"
     "  --fill          after the faults, while the clients go on: fill the disks, drop the table, and check that the space comes back\n"
     "  --first         stop at the first seed that fails\n"
     "  --jobs N        share the seeds among so many processes (default 1)\n"
@@ -401,8 +405,27 @@ static const char *run_beyond(struct world *w, const struct run_options *o, bool
     return served || why != NULL ? why : recover_beyond(w, cluster, clients);
 }
 
+static bool run_scenario(const struct run_options *o, struct totals *t, uint64_t *out_trace)
+{
+    struct world *w = world_new(o->seed);
+    if (o->log) world_set_log(w, stdout);
+    struct scenario_result result = scenario_named(o->scenario)(w, o->seconds);
+    *out_trace = world_trace(w);
+    world_free(w);
+    t->runs++;
+    if (result.finding[0] != 0 && !o->quiet) {
+        t->failed++;
+        printf("VIOLATION seed=%" PRIu64 " scenario=%s: %s\n  replay: cairn sim --scenario %s --seed %" PRIu64
+               " --seconds %" PRIu64 " --log\n",
+               o->seed, o->scenario, result.finding, o->scenario, o->seed, o->seconds);
+        fflush(stdout);
+    }
+    return result.finding[0] == 0;
+}
+
 static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *out_trace)
 {
+    if (o->scenario != NULL) return run_scenario(o, t, out_trace);
     struct world *w = world_new(o->seed);
     struct rng *rng = world_rng(w);
     struct history h = {0};
@@ -707,6 +730,7 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
     } events[] = {
         {"operation that failed", t->clients.failed, 100, ALL_FAULTS},
         {"operation with an unknown outcome", t->clients.unknown, 100, ALL_FAULTS},
+        {"commit that timed out", c->commits_timed_out, 100, 1u << FAULT_FRAME_DROP},
         {"EXEC that a WATCH aborted", t->clients.aborted, 100, UINT32_MAX},
         {"election", c->elections, 100, UINT32_MAX},
         {"report of an election", c->elections_checked, 100, UINT32_MAX}, /* the text of it is what moves go by */
@@ -923,7 +947,7 @@ static bool takes_value(const char *option)
 {
     static const char *const options[] = {
         "--seed",       "--seeds",           "--seconds", "--nodes", "--history",    "--faults",
-        "--raft-trace", "--trace-partition", "--profile", "--jobs",  "--partitions",
+        "--raft-trace", "--trace-partition", "--profile", "--jobs",  "--partitions", "--scenario",
 #ifdef CAIRN_MUTATIONS
         "--mutation",
 #endif
@@ -978,6 +1002,7 @@ int sim_main(int argc, char **argv)
         else if (strcmp(argv[i], "--trace-partition") == 0)
             ok = number("--trace-partition", value, 1, UINT64_MAX, &o.trace_partition);
         else if (strcmp(argv[i], "--profile") == 0) ok = o.profile_given = parse_profile(value, &o.profile);
+        else if (strcmp(argv[i], "--scenario") == 0) o.scenario = value;
         else mutation_set(value);
         if (!ok) return 2;
         other = other || (strncmp(argv[i], "--seed", 6) != 0 && strcmp(argv[i], "--mutation") != 0 &&
@@ -985,6 +1010,11 @@ int sim_main(int argc, char **argv)
         i++;
     }
     o.beyond = o.profile_given && o.profile == PROFILE_LOSSES;
+    if (o.scenario != NULL && scenario_named(o.scenario) == NULL)
+        return usage("--scenario: there is no scenario '%s'; there are: " SCENARIO_NAMES, o.scenario);
+    if (o.scenario != NULL && (nodes != 0 || o.faults != ALL_FAULTS || o.profile_given || o.fill ||
+                               o.history_path != NULL || o.trace_path != NULL))
+        return usage("--scenario goes with --seed, --seeds, --seconds, --first, --jobs and --log alone");
     if (scale) {
         if (other || detect || seeds > 1) return usage("--scale goes with --seed, --nodes and --partitions alone");
         return sim_scale(o.seed, nodes != 0 ? (unsigned)nodes : SCALE_NODES,
@@ -1003,8 +1033,12 @@ int sim_main(int argc, char **argv)
     struct totals t = {0};
     uint64_t trace = run_suite(&o, seeds, (unsigned)MIN(jobs, seeds), &t);
     if (o.matrix && seeds > 1) return print_matrix(&t); /* one seed: a replay */
-    print_totals(&t);
-    t.failed += never_happened(&o, &t, seeds);
+    if (o.scenario != NULL) {
+        printf("runs %" PRIu64 ", failed %" PRIu64 "\n", t.runs, t.failed);
+    } else {
+        print_totals(&t);
+        t.failed += never_happened(&o, &t, seeds);
+    }
     if (seeds == 1) printf("trace-hash: %016" PRIx64 "\n", trace);
     return t.failed != 0 ? 1 : 0;
 }

@@ -147,6 +147,7 @@ enum mesh_fate sim_frame_fate(void *server, const struct mesh_frame *f, uint64_t
     if (f->kind == MESH_CATALOG && c->untold_node != 0 && ((struct sim_server *)server)->node_id == c->untold_node)
         return MESH_DROP;
     if (!c->disturbing) return MESH_PASS;
+    server_time_out_commit_if_due(server);
     if (c->held_node != 0 && f->from_node == c->held_node && brings_own_term(server, f)) {
         c->counters.faults[FAULT_FRAME_DROP]++;
         return MESH_DROP;

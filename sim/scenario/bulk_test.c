@@ -6,7 +6,8 @@
 
 #include "base/tier_test_util.h"
 #include "replica/serve/disk_view.h"
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 #include "sim/world/world_internal.h"
 
 #define F(name) (1u << FAULT_##name)

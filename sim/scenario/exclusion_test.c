@@ -1,6 +1,7 @@
 /* exclusion_test.c - an exclusion constraint holds under faults, while clients race to book the same rooms.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 
 enum { CLIENTS = 6, SEEDS = 2, HUNT_SEEDS = 20 };
 

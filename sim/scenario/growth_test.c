@@ -6,7 +6,8 @@
  * its log, with all that the node does in the background. `growth_test NODES …` prints the table for other sizes. */
 #include <stdlib.h>
 
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 
 enum { NODES_MAX = 96, WARM_UP_S = 35, MEASURED_S = 5 };
 

@@ -4,7 +4,8 @@
  *
  * Each transaction sends a number and inserts it into a table, which at the end says what has committed. */
 #include "base/tier_test_util.h"
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 
 enum { SENDERS = 3, CLIENTS = 7, NUMBERS_MAX = 8192, CONNECTIONS_MAX = 512, SEEDS = 2, HUNT_SEEDS = 10 };
 

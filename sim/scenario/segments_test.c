@@ -1,6 +1,7 @@
 /* segments_test.c - a scan through column segments equals a scan of rows at the same snapshot, under writes and faults.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 
 enum { CLIENTS = 7, READERS = 3, KEYS = 150, SEEDS = 2, HUNT_SEEDS = 20 };
 

@@ -5,7 +5,8 @@
  * With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 
 #include "model/catalog/catalog.h"
 

@@ -6,7 +6,8 @@
  * transactions changes an account and logs the amount in a table without a key, where a repeated or lost one shows.
  *
  * test-tier: full */
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 
 enum { WRITERS = 2, ACCOUNTS = 20, SEEDS = 1, HUNT_SEEDS = 30, FAULTY_SECONDS = 25 };
 

@@ -2,7 +2,8 @@
  * leader, and lock requests.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/data_node.h"
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 #include "sim/world/net.h"
 
 enum { NODES = 3, RUNS = 20, ROUNDS = 4, WORKERS_MAX = 48, JOBS = 400 };

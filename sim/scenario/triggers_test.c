@@ -3,7 +3,8 @@
  * planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 
 enum { CLIENTS = 6, ACCOUNTS = 8, SEEDS = 2, HUNT_SEEDS = 20 };
 

@@ -1,7 +1,8 @@
 /* waiting_writers_test.c - writers that wait for each other lose no row, while rows change their keys and keys change their rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
-#include "sim/scenario/pg_client_test_util.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 
 enum { CLIENTS = 6, SEEDS = 2, HUNT_SEEDS = 20 };
 

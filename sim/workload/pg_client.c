@@ -1,39 +1,10 @@
-/* pg_client_test_util.h - a simulated client of the PostgreSQL protocol, which sends one simple query after the other.
- * SPDX-License-Identifier: Apache-2.0
- *
- * It connects to any node, and again after an error in a transaction block or a long silence. */
-#ifndef CAIRN_SIM_PG_CLIENT_TEST_UTIL_H
-#define CAIRN_SIM_PG_CLIENT_TEST_UTIL_H
+/* pg_client.c - see pg_client.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sim/workload/pg_client.h"
 
 #include "format/pg_message.h"
-#include "sim/scenario/rig_test_util.h"
 
-#define PG_CLIENT_PATIENCE_NS (15 * NS_PER_S)
-
-struct pg_client {
-    /* set by the test */
-    struct sim_cluster *cluster;
-    struct rng *rng;
-    uint64_t rest_ms_max;                        /* between queries */
-    bool (*is_wanted)(struct pg_client *client); /* false: it rests again */
-    void (*choose)(struct pg_client *client);    /* fills `request` */
-    void (*row)(struct pg_client *client, struct bytes first_value);
-    void (*error)(struct pg_client *client, const char *sqlstate, const char *message);
-    void (*succeeded)(struct pg_client *client);
-    char request[1600];
-    void (*notified)(struct pg_client *client, struct bytes payload); /* needed only after LISTEN */
-    const char *database;                                             /* NULL: cairn */
-    const char *address;                                              /* NULL: a random node's */
-
-    struct env_loop *loop;
-    struct env_stream *stream;
-    struct env_timer timer; /* for the next request, or for the answer to this one */
-    uint8_t input[1 << 17];
-    size_t input_bytes;
-    bool waiting, asked, failed;
-};
-
-static inline void pg_client_send(struct pg_client *client, char type, struct bytes body)
+void pg_client_send(struct pg_client *client, char type, struct bytes body)
 {
     struct buf message = {0};
     pg_message_put(&message, type, body);
@@ -44,13 +15,13 @@ static inline void pg_client_send(struct pg_client *client, char type, struct by
     env_timer_start(&client->timer, PG_CLIENT_PATIENCE_NS);
 }
 
-static inline void pg_client_rest(struct pg_client *client)
+static void pg_client_rest(struct pg_client *client)
 {
     client->waiting = client->asked = false;
     env_timer_start(&client->timer, rng_between(client->rng, 1, client->rest_ms_max) * NS_PER_MS);
 }
 
-static inline void pg_client_disconnect(struct pg_client *client)
+void pg_client_disconnect(struct pg_client *client)
 {
     env_stream_close(client->stream);
     client->stream = NULL;
@@ -59,7 +30,7 @@ static inline void pg_client_disconnect(struct pg_client *client)
 }
 
 /* Returns false if the connection is to be dropped, which also ends a failed transaction. */
-static inline bool pg_client_take(struct pg_client *client, const struct pg_message *message)
+static bool pg_client_take(struct pg_client *client, const struct pg_message *message)
 {
     if (message->type == 'D') client->row(client, bytes_of(message->body.p + 6, message->body.n - 6));
     if (message->type == 'A') { /* a process id, the channel and the payload */
@@ -76,7 +47,7 @@ static inline bool pg_client_take(struct pg_client *client, const struct pg_mess
     return message->body.p[0] == 'I';
 }
 
-static inline void pg_client_on_data(struct env_stream *stream, void *ctx, struct bytes data)
+static void pg_client_on_data(struct env_stream *stream, void *ctx, struct bytes data)
 {
     struct pg_client *client = ctx;
     ASSERT(client->input_bytes + data.n <= sizeof client->input);
@@ -93,17 +64,17 @@ static inline void pg_client_on_data(struct env_stream *stream, void *ctx, struc
     }
 }
 
-static inline void pg_client_on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text)
+static void pg_client_on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text)
 {
     pg_client_disconnect(ctx);
 }
 
-static inline void pg_client_on_connected(struct env_stream *stream, void *ctx, enum status st)
+static void pg_client_on_connected(struct env_stream *stream, void *ctx, enum status st)
 {
     if (st != ST_OK) pg_client_disconnect(ctx);
 }
 
-static inline void pg_client_on_timer(struct env_timer *timer)
+static void pg_client_on_timer(struct env_timer *timer)
 {
     static const struct env_stream_events events = {.data = pg_client_on_data, .closed = pg_client_on_closed};
     struct pg_client *client = CONTAINER_OF(timer, struct pg_client, timer);
@@ -128,11 +99,9 @@ static inline void pg_client_on_timer(struct env_timer *timer)
     }
 }
 
-static inline void pg_client_start(struct pg_client *client, struct env_loop *loop)
+void pg_client_start(struct pg_client *client, struct env_loop *loop)
 {
     client->loop = loop;
     env_timer_init(loop, &client->timer, pg_client_on_timer);
     pg_client_rest(client);
 }
-
-#endif

@@ -6,6 +6,7 @@
  * for the one before it only while all partitions have leaders, and after a failure or a wait in vain every MSET commits alone for a
  * while. Mere load must not bring that about, as it takes three times the CPU time. */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/submitted_internal.h"
 #include "model/catalog/catalog.h"
@@ -99,7 +100,7 @@ static bool commit_batch(struct mset_batch *b)
         submitted_begin(request_at(b, i), s, shared ? USE_LOCKS : request_at(b, i)->use);
     if (shared) data_set_lock_timeout(s, PATIENCE_NS);
     enum status st = txn_run(s, TXN_READ_COMMITTED, attempt, b, &err);
-    bool settled = !shared || st == ST_OK || st == ST_OUTCOME_UNKNOWN;
+    bool settled = !shared || st == ST_OK || (st == ST_OUTCOME_UNKNOWN && !MUTATION("mset_repeats_unknown_commit"));
     if (st == ST_OK) result_ok(&result);
     for (size_t i = 0; i < request_count(b); i++) {
         if (settled) submitted_end(request_at(b, i), s, st, &err, buf_view(&result));

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 NAME = r"[a-z0-9]+(?:_[a-z0-9]+)+"
-NOT_BUGS = {"by_price", "shop_b"}  # other names in the unit tests that plant bugs
+NOT_BUGS = {"by_price"}  # other names in the unit tests that plant bugs
 
 
 def read(*patterns):

@@ -602,7 +602,8 @@ enum status txn_run(struct data_session *s, enum txn_isolation isolation,
         if (retry.failures == 0) priority = s->txn->priority;
         s->txn->priority = priority; /* it grows older, and wins in the end */
         enum status st = txn_end_call(s, true, body(s, ctx, err), err), interruption;
-        bool lost = st == ST_CONFLICT || st == ST_DEADLOCK || st == ST_TOO_OLD;
+        bool lost = st == ST_CONFLICT || st == ST_DEADLOCK || st == ST_TOO_OLD ||
+                    (st == ST_OUTCOME_UNKNOWN && MUTATION("txn_repeats_unknown_commit"));
         if (!retry_again(s, &retry, lost ? RETRY_CONFLICT : RETRY_NEVER, &interruption, err))
             return interruption != ST_OK ? interruption : st;
     }

@@ -126,7 +126,8 @@ static void run_transaction(struct script_batch *b)
         b->end = b->next;
         st = txn_run(p->session, TXN_READ_COMMITTED, attempt, b, &err);
     }
-    if (st != ST_OK && st != ST_OUTCOME_UNKNOWN && !b->in_script && b->end - b->first > 1) {
+    bool is_settled = st == ST_OK || (st == ST_OUTCOME_UNKNOWN && !MUTATION("scripts_repeat_unknown_commit"));
+    if (!is_settled && !b->in_script && b->end - b->first > 1) {
         b->each_alone = true;
         return;
     }
