@@ -14,6 +14,7 @@
 #include "data/data_internal.h"
 #include "data/guess.h"
 #include "model/kv/kv.h"
+#include "model/op_version.h"
 #include "model/view/op_overlay.h"
 
 #define FIRST_PAGE_ROWS 16u
@@ -398,6 +399,8 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
                        struct buf *out_result, struct error *err)
 {
     struct error failure = {0};
+    enum status st = op_require_for_rows(op, gate_cluster_version(s->data->gate), err);
+    if (st != ST_OK) return st;
     struct remote_view *v = view_of(s, table, &failure);
     struct remote_views *views = s->txn->views;
     struct op_overlay overlay;
@@ -405,8 +408,7 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
     op_overlay_init(&overlay, &v->written.view);
     overlay.view.ts = ++views->ts;
     views->ts += op_timestamps(op);
-    enum status st = op->flags & OP_EVALUATE ? run_evaluated(op, &overlay.view, out_result)
-                                             : op_run(op, &overlay.view, out_result);
+    st = op->flags & OP_EVALUATE ? run_evaluated(op, &overlay.view, out_result) : op_run(op, &overlay.view, out_result);
     size_t bytes = 0;
     for (const struct row_node *n = row_tree_first(&overlay.writes); n != NULL; n = row_tree_next(n))
         bytes += n->key.n + n->value.n;

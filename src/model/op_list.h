@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   op_table.h explains the columns, and op_table.c makes the table of them. Each model makes its table of
- *            functions from the second column. No other file includes this one.
+ *            functions from the second column, and op_version.c takes the names. No other file includes this one.
+ * Versions:  a new op gets the cluster version that is not yet released. The router refuses it in a cluster below that.
  * Errors:    an opcode without a row does not compile, nor does a row that lacks a column. */
 #ifndef CAIRN_MODEL_OP_LIST_H
 #define CAIRN_MODEL_OP_LIST_H
@@ -186,74 +187,74 @@
     X(KV_HDEADLINES,     kv_op_hdeadlines,      READS,   BODY,    ONE,     HEADS,    YES,     3, 0) \
     X(KV_HSCAN_FIELDS,   kv_op_hscan,           READS,   FIRST,   ONE,     HEADS,    YES,     3, 0)
 
-/* opcode, function (NULL: the leader answers from its memory), effect, timestamps, handover, traits */
+/* opcode, function (NULL: the leader answers from its memory), effect, timestamps, handover, version, traits */
 #define TXN_OPS(X) \
-    X(TXN_OP_READ,          txn_op_read,          READS,   ONE,   SERVED,   0) \
-    X(TXN_OP_SCAN,          txn_op_scan,          READS,   ONE,   SERVED,   0) \
-    X(TXN_OP_ELEMENTS,      txn_op_elements,      READS,   ONE,   SERVED,   0) \
-    X(TXN_OP_TIME,          txn_op_time,          READS,   ONE,   SERVED,   0) \
-    X(TXN_OP_RECORDS,       txn_op_records,       READS,   ONE,   ALWAYS,   0) \
-    X(TXN_OP_LOCK,          txn_op_read,          READS,   ONE,   SERVED,   OP_USES_LOCKS) \
-    X(TXN_OP_LOCK_RANGE,    txn_op_lock_range,    READS,   ONE,   SERVED,   OP_USES_LOCKS) \
-    X(TXN_OP_ALIVE,         NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS) \
-    X(TXN_OP_RELEASE,       NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS) \
-    X(TXN_OP_LOCKS,         NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS) \
-    X(TXN_OP_PREPARE,       txn_op_prepare,       BY_BODY, ONE,   SERVED,   OP_HAS_ITEMS | OP_MAY_BE_BULK) \
-    X(TXN_OP_COMMIT,        txn_op_commit,        BY_BODY, PIECE, SERVED,   OP_HAS_ITEMS | OP_APPLIES_PIECE) \
-    X(TXN_OP_RESOLVE,       txn_op_resolve,       KEEPS,   PIECE, ALWAYS,   OP_APPLIES_PIECE | OP_MAY_BE_BULK) \
-    X(TXN_OP_SETTLE,        txn_op_settle,        KEEPS,   ONE,   ALWAYS,   0) \
-    X(TXN_OP_FORGET,        txn_op_forget,        KEEPS,   ONE,   ALWAYS,   0) \
-    X(TXN_OP_HELD_TIME,     txn_op_held_time,     READS,   ONE,   ALWAYS,   0) \
-    X(TXN_OP_EXPORT,        txn_op_export,        READS,   ONE,   READABLE, 0) \
-    X(TXN_OP_IMPORT,        txn_op_import,        GROWS,   PIECE, IDLE,     0) \
-    X(TXN_OP_CONFIRM,       txn_op_confirm,       READS,   ONE,   SERVED,   OP_USES_LOCKS) \
-    X(TXN_OP_RUN,           txn_op_run,           GROWS,   PIECE, REFUSED,  OP_OWN_ENTRY) \
-    X(TXN_OP_CLONE,         txn_op_clone,         GROWS,   ONE,   REFUSED,  OP_OWN_ENTRY) \
-    X(TXN_OP_HOLD,          txn_op_hold,          KEEPS,   ONE,   ALWAYS,   0) \
-    X(TXN_OP_VERSIONS,      txn_op_versions,      READS,   ONE,   SERVED,   0) \
-    X(TXN_OP_ERASE,         txn_op_erase,         SHRINKS, ONE,   REFUSED,  OP_OWN_ENTRY) \
-    X(TXN_OP_ERASE_HISTORY, txn_op_erase_history, SHRINKS, ONE,   REFUSED,  OP_OWN_ENTRY) \
-    X(TXN_OP_CHANGED,       txn_op_changed,       READS,   ONE,   SERVED,   0) \
-    X(TXN_OP_WRITTEN,       txn_op_written,       READS,   ONE,   SERVED,   0) \
-    X(TXN_OP_DRAW,          txn_op_draw,          READS,   ONE,   SERVED,   0) \
-    X(TXN_OP_LOCK_FREE,     NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS)
+    X(TXN_OP_READ,          txn_op_read,          READS,   ONE,   SERVED,   2, 0) \
+    X(TXN_OP_SCAN,          txn_op_scan,          READS,   ONE,   SERVED,   2, 0) \
+    X(TXN_OP_ELEMENTS,      txn_op_elements,      READS,   ONE,   SERVED,   2, 0) \
+    X(TXN_OP_TIME,          txn_op_time,          READS,   ONE,   SERVED,   2, 0) \
+    X(TXN_OP_RECORDS,       txn_op_records,       READS,   ONE,   ALWAYS,   2, 0) \
+    X(TXN_OP_LOCK,          txn_op_read,          READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
+    X(TXN_OP_LOCK_RANGE,    txn_op_lock_range,    READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
+    X(TXN_OP_ALIVE,         NULL,                 READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
+    X(TXN_OP_RELEASE,       NULL,                 READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
+    X(TXN_OP_LOCKS,         NULL,                 READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
+    X(TXN_OP_PREPARE,       txn_op_prepare,       BY_BODY, ONE,   SERVED,   2, OP_HAS_ITEMS | OP_MAY_BE_BULK) \
+    X(TXN_OP_COMMIT,        txn_op_commit,        BY_BODY, PIECE, SERVED,   2, OP_HAS_ITEMS | OP_APPLIES_PIECE) \
+    X(TXN_OP_RESOLVE,       txn_op_resolve,       KEEPS,   PIECE, ALWAYS,   2, OP_APPLIES_PIECE | OP_MAY_BE_BULK) \
+    X(TXN_OP_SETTLE,        txn_op_settle,        KEEPS,   ONE,   ALWAYS,   2, 0) \
+    X(TXN_OP_FORGET,        txn_op_forget,        KEEPS,   ONE,   ALWAYS,   2, 0) \
+    X(TXN_OP_HELD_TIME,     txn_op_held_time,     READS,   ONE,   ALWAYS,   2, 0) \
+    X(TXN_OP_EXPORT,        txn_op_export,        READS,   ONE,   READABLE, 2, 0) \
+    X(TXN_OP_IMPORT,        txn_op_import,        GROWS,   PIECE, IDLE,     2, 0) \
+    X(TXN_OP_CONFIRM,       txn_op_confirm,       READS,   ONE,   SERVED,   3, OP_USES_LOCKS) \
+    X(TXN_OP_RUN,           txn_op_run,           GROWS,   PIECE, REFUSED,  3, OP_OWN_ENTRY) \
+    X(TXN_OP_CLONE,         txn_op_clone,         GROWS,   ONE,   REFUSED,  4, OP_OWN_ENTRY) \
+    X(TXN_OP_HOLD,          txn_op_hold,          KEEPS,   ONE,   ALWAYS,   3, 0) \
+    X(TXN_OP_VERSIONS,      txn_op_versions,      READS,   ONE,   SERVED,   3, 0) \
+    X(TXN_OP_ERASE,         txn_op_erase,         SHRINKS, ONE,   REFUSED,  3, OP_OWN_ENTRY) \
+    X(TXN_OP_ERASE_HISTORY, txn_op_erase_history, SHRINKS, ONE,   REFUSED,  3, OP_OWN_ENTRY) \
+    X(TXN_OP_CHANGED,       txn_op_changed,       READS,   ONE,   SERVED,   3, 0) \
+    X(TXN_OP_WRITTEN,       txn_op_written,       READS,   ONE,   SERVED,   3, 0) \
+    X(TXN_OP_DRAW,          txn_op_draw,          READS,   ONE,   SERVED,   4, 0) \
+    X(TXN_OP_LOCK_FREE,     NULL,                 READS,   ONE,   SERVED,   4, OP_USES_LOCKS)
 
-/* opcode, function, effect, traits */
+/* opcode, function, effect, version, traits. RAISE_VERSION is what ends version 1, and is sent only once every node knows it. */
 #define CATALOG_OPS(X) \
-    X(CATALOG_INIT,               change_run_init,               GROWS, OP_BEFORE_INIT) \
-    X(CATALOG_JOIN,               run_join,                      GROWS, 0) \
-    X(CATALOG_NODE_STATE,         change_run_node_state,         GROWS, 0) \
-    X(CATALOG_PARTITION,          change_run_partition,          GROWS, 0) \
-    X(CATALOG_SETTING,            run_setting,                   GROWS, 0) \
-    X(CATALOG_READ,               run_read,                      READS, OP_BEFORE_INIT) \
-    X(CATALOG_SPLIT,              change_run_split,              GROWS, 0) \
-    X(CATALOG_SPLIT_END,          change_run_split_end,          GROWS, 0) \
-    X(CATALOG_TABLE_CREATE,       run_table_create,              GROWS, 0) \
-    X(CATALOG_TABLE_ALTER,        change_run_table_alter,        GROWS, 0) \
-    X(CATALOG_TABLE_DROP,         change_run_table_drop,         GROWS, 0) \
-    X(CATALOG_MOVE,               change_run_move,               GROWS, 0) \
-    X(CATALOG_RECOVER,            change_run_recover,            GROWS, 0) \
-    X(CATALOG_REPARTITION,        change_run_repartition,        GROWS, 0) \
-    X(CATALOG_REPARTITION_STEP,   change_run_repartition_step,   GROWS, 0) \
-    X(CATALOG_REPARTITION_CANCEL, change_run_repartition_cancel, GROWS, 0) \
-    X(CATALOG_MERGE,              change_run_merge,              GROWS, 0) \
-    X(CATALOG_TABLE_FULL,         change_run_table_full,         GROWS, 0) \
-    X(CATALOG_ASSIGN,             change_run_assign,             GROWS, 0) \
-    X(CATALOG_TAKEOVER,           change_run_takeover,           GROWS, 0) \
-    X(CATALOG_REPLACE,            change_run_replace,            GROWS, 0) \
-    X(CATALOG_RELEASE,            change_run_release,            GROWS, 0) \
-    X(CATALOG_TERM,               change_run_term,               GROWS, 0) \
-    X(CATALOG_TERM_END,           change_run_term_end,           GROWS, 0) \
-    X(CATALOG_SALT,               change_run_salt,               GROWS, 0) \
-    X(CATALOG_UNSALT,             change_run_unsalt,             GROWS, 0) \
-    X(CATALOG_SALT_STEP,          change_run_salt_step,          GROWS, 0) \
-    X(CATALOG_FOUND,              change_run_found,              GROWS, OP_BEFORE_INIT) \
-    X(CATALOG_RAISE_VERSION,      change_run_raise_version,      GROWS, 0) \
-    X(CATALOG_REJOIN,             run_rejoin,                    GROWS, 0) \
-    X(CATALOG_ACCESS,             change_run_access,             GROWS, 0) \
-    X(CATALOG_HOLD,               change_run_hold,               GROWS, 0) \
-    X(CATALOG_HOMES,              change_run_homes,              GROWS, 0) \
-    X(CATALOG_HOMED_CREATE,       run_homed_create,              GROWS, 0)
+    X(CATALOG_INIT,               change_run_init,               GROWS, 1, OP_BEFORE_INIT) \
+    X(CATALOG_JOIN,               run_join,                      GROWS, 1, 0) \
+    X(CATALOG_NODE_STATE,         change_run_node_state,         GROWS, 1, 0) \
+    X(CATALOG_PARTITION,          change_run_partition,          GROWS, 1, 0) \
+    X(CATALOG_SETTING,            run_setting,                   GROWS, 1, 0) \
+    X(CATALOG_READ,               run_read,                      READS, 1, OP_BEFORE_INIT) \
+    X(CATALOG_SPLIT,              change_run_split,              GROWS, 1, 0) \
+    X(CATALOG_SPLIT_END,          change_run_split_end,          GROWS, 1, 0) \
+    X(CATALOG_TABLE_CREATE,       run_table_create,              GROWS, 1, 0) \
+    X(CATALOG_TABLE_ALTER,        change_run_table_alter,        GROWS, 1, 0) \
+    X(CATALOG_TABLE_DROP,         change_run_table_drop,         GROWS, 1, 0) \
+    X(CATALOG_MOVE,               change_run_move,               GROWS, 1, 0) \
+    X(CATALOG_RECOVER,            change_run_recover,            GROWS, 1, 0) \
+    X(CATALOG_REPARTITION,        change_run_repartition,        GROWS, 1, 0) \
+    X(CATALOG_REPARTITION_STEP,   change_run_repartition_step,   GROWS, 1, 0) \
+    X(CATALOG_REPARTITION_CANCEL, change_run_repartition_cancel, GROWS, 1, 0) \
+    X(CATALOG_MERGE,              change_run_merge,              GROWS, 1, 0) \
+    X(CATALOG_TABLE_FULL,         change_run_table_full,         GROWS, 1, 0) \
+    X(CATALOG_ASSIGN,             change_run_assign,             GROWS, 1, 0) \
+    X(CATALOG_TAKEOVER,           change_run_takeover,           GROWS, 1, 0) \
+    X(CATALOG_REPLACE,            change_run_replace,            GROWS, 1, 0) \
+    X(CATALOG_RELEASE,            change_run_release,            GROWS, 1, 0) \
+    X(CATALOG_TERM,               change_run_term,               GROWS, 1, 0) \
+    X(CATALOG_TERM_END,           change_run_term_end,           GROWS, 1, 0) \
+    X(CATALOG_SALT,               change_run_salt,               GROWS, 1, 0) \
+    X(CATALOG_UNSALT,             change_run_unsalt,             GROWS, 1, 0) \
+    X(CATALOG_SALT_STEP,          change_run_salt_step,          GROWS, 1, 0) \
+    X(CATALOG_FOUND,              change_run_found,              GROWS, 2, OP_BEFORE_INIT) \
+    X(CATALOG_RAISE_VERSION,      change_run_raise_version,      GROWS, 1, 0) \
+    X(CATALOG_REJOIN,             run_rejoin,                    GROWS, 2, 0) \
+    X(CATALOG_ACCESS,             change_run_access,             GROWS, 2, 0) \
+    X(CATALOG_HOLD,               change_run_hold,               GROWS, 3, 0) \
+    X(CATALOG_HOMES,              change_run_homes,              GROWS, 3, 0) \
+    X(CATALOG_HOMED_CREATE,       run_homed_create,              GROWS, 3, 0)
 
 /* clang-format on */
 

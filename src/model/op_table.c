@@ -15,12 +15,14 @@
                 .shares = SHARES_##shares_,                                                     \
                 .version = (version_),                                                          \
                 .traits = (traits_)},
-#define TXN_ROW(opcode, run, effect_, timestamps_, handover_, traits_) \
-    [opcode] = {.effect = EFFECT_##effect_,                            \
-                .timestamps = TIMESTAMPS_##timestamps_,                \
-                .handover = TXN_HANDOVER_##handover_,                  \
+#define TXN_ROW(opcode, run, effect_, timestamps_, handover_, version_, traits_) \
+    [opcode] = {.effect = EFFECT_##effect_,                                      \
+                .timestamps = TIMESTAMPS_##timestamps_,                          \
+                .handover = TXN_HANDOVER_##handover_,                            \
+                .version = (version_),                                           \
                 .traits = (traits_)},
-#define CATALOG_ROW(opcode, run, effect_, traits_) [opcode] = {.effect = EFFECT_##effect_, .traits = (traits_)},
+#define CATALOG_ROW(opcode, run, effect_, version_, traits_) \
+    [opcode] = {.effect = EFFECT_##effect_, .version = (version_), .traits = (traits_)},
 
 const struct op_row op_table[OPCODE_END] = {[OPCODE_WRITE_SET] = {.effect = EFFECT_GROWS},
                                             KV_OPS(KV_ROW) TXN_OPS(TXN_ROW) CATALOG_OPS(CATALOG_ROW)};

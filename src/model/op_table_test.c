@@ -25,12 +25,13 @@ static void test_rows_are_consistent(void **state)
     for (uint16_t opcode = 0; opcode < OPCODE_END; opcode++) {
         const struct op_row *row = op_row(opcode);
         if (row->effect == EFFECT_UNKNOWN) continue;
-        bool is_kv = (opcode & 0xff00) == OPCODE_KV, nests = row->keys >= KEYS_IF_THEN;
+        bool nests = row->keys >= KEYS_IF_THEN;
         expect(op_writes(opcode) || !op_has(opcode, TRAITS_OF_WRITES), opcode, "a read has a trait of writes");
         expect(op_writes(opcode) || row->timestamps == TIMESTAMPS_ONE, opcode, "a read takes no timestamps");
         expect(nests == (row->timestamps == TIMESTAMPS_SUB_OPS), opcode, "sub-ops take timestamps");
         expect(nests == (row->prefetch == PREFETCH_SUB_OPS), opcode, "the rows of sub-ops are fetched");
-        expect(!is_kv || (row->version >= 1 && row->version <= CLUSTER_VERSION_NEWEST), opcode, "no such version");
+        expect(opcode == OPCODE_WRITE_SET || (row->version >= 1 && row->version <= CLUSTER_VERSION_NEWEST), opcode,
+               "no such version");
         expect((row->effect == EFFECT_BY_BODY) == (nests || op_has(opcode, OP_HAS_ITEMS)), opcode,
                "a full disk can judge only items and sub-ops");
         expect((row->shares == SHARES_BY_BODY) == (opcode == KV_SET || opcode == KV_IF_THEN), opcode,

@@ -3,6 +3,7 @@
 #include "model/catalog/catalog_op_internal.h"
 #include "model/op_list.h"
 #include "model/op_table.h"
+#include "model/op_version.h"
 #include "model/result.h"
 
 bool change_read_text(struct reader *r, char *out, size_t max)
@@ -195,7 +196,9 @@ static enum status run_homed_create(struct change *c, struct reader *r)
 
 static enum status run_read(struct change *c, struct reader *r)
 {
-    result_int(c->out, (int64_t)c->head.tables_epoch);
+    bool wants_version = bytes_equal(reader_bytes(r, reader_left(r)), CATALOG_READ_VERSION_BODY);
+    if (wants_version) result_array(c->out, 1);
+    result_int(c->out, wants_version ? c->head.cluster_version : (int64_t)c->head.tables_epoch);
     return ST_OK;
 }
 

@@ -12,6 +12,7 @@
 #include "model/kv/types/kv_type.h"
 #include "model/op_list.h"
 #include "model/op_table.h"
+#include "model/op_version.h"
 #include "model/view/history_view.h"
 
 #define HANDLER(opcode, run, ...) [(opcode)-OPCODE_KV] = (run),
@@ -170,28 +171,31 @@ static hlc_t kv_above(const struct op *op)
 
 static bool kv_grows(const struct op *op) { return op_has(op->opcode, OP_OWN_ENTRY); }
 
-struct type_op_search {
+struct newest_search {
     unsigned depth;
-    bool found;
+    uint16_t opcode;
 };
 
-static void find_type_op(void *ctx, const struct op *op)
+static void find_newest(void *ctx, const struct op *op)
 {
-    struct type_op_search *s = ctx;
-    const struct op_row *row = op_row(op->opcode);
-    s->found = s->found || row->version > 1;
-    if (s->found || row->keys < KEYS_IF_THEN || s->depth == DEPTH_MAX) return;
+    struct newest_search *s = ctx;
+    const struct op_row *row = kv_row(op->opcode);
+    if (row == NULL) return;
+    if (row->version > op_row(s->opcode)->version) s->opcode = op->opcode;
+    if (row->keys < KEYS_IF_THEN || s->depth == DEPTH_MAX) return;
     s->depth++;
-    each_sub_op(op, find_type_op, s);
+    each_sub_op(op, find_newest, s);
     s->depth--;
 }
 
-bool kv_has_type_op(const struct op *op)
+uint16_t kv_newest_opcode(const struct op *op)
 {
-    struct type_op_search s = {0};
-    find_type_op(&s, op);
-    return s.found;
+    struct newest_search s = {0};
+    find_newest(&s, op);
+    return s.opcode;
 }
+
+bool kv_has_type_op(const struct op *op) { return op_row(kv_newest_opcode(op))->version > CLUSTER_VERSION_1; }
 
 /* A pass over the keys that an op names. */
 struct keys_ctx {

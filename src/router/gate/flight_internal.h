@@ -3,6 +3,7 @@
 #ifndef CAIRN_ROUTER_GATE_FLIGHT_INTERNAL_H
 #define CAIRN_ROUTER_GATE_FLIGHT_INTERNAL_H
 
+#include "model/op_version.h"
 #include "replica/host/host.h"
 #include "router/gate/gate_internal.h"
 
@@ -49,6 +50,8 @@ struct flight {
     bool locked;                   /* the last one was answered ST_LOCKED */
     uint8_t misfit;                /* enum fit */
     bool abandoned;                /* `here` is with a replica, but the request was answered */
+    struct op_need need;           /* if it was above the known cluster version when the request came */
+    uint64_t version_read;         /* the number of the first read of that version that may refuse it */
     struct buf op;
     struct buf copy; /* of a large op, for one attempt: the mesh or the replica takes it, while op stays for the next */
     size_t body_n;   /* not 0: op was made of the request's body, of so many bytes */
@@ -126,5 +129,22 @@ void flight_here_done(struct replica_request *q, enum status st, bool maybe, str
 /* ---- gate_news.c ---- */
 
 void gate_on_tick(struct env_timer *timer);
+void gate_retry_early(struct gate *g);
+
+/* ---- gate_version.c ---- */
+
+#define GATE_VERSION_UNKNOWN \
+    "the operation needs a newer cluster version than this node knows of, and the metadata leader did not answer"
+
+/* A version that the cluster has reached. */
+uint32_t gate_known_version(const struct gate *g);
+/* Its version is 0 if the request may be sent now. */
+struct op_need gate_unmet_need(const struct gate *g, const struct request *r);
+static inline bool flight_is_too_new(const struct flight *f)
+{
+    return f->need.version != 0 && f->need.version > gate_known_version(f->gate);
+}
+/* Asks the metadata leader, unless a read is under way. Its answer decides about the early flights that are too new. */
+void gate_read_version(struct gate *g);
 
 #endif

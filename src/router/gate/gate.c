@@ -235,6 +235,10 @@ bool flight_find_place(struct flight *f)
     struct gate *g = f->gate;
     struct request *r = f->request;
     if (g->catalog == NULL || g->catalog->epoch < r->epoch) return false;
+    if (flight_is_too_new(f)) {
+        if (g->catalog->epoch != 0) gate_read_version(g); /* else the cluster is still being founded */
+        return false;
+    }
     if (is_agreed_on(g, r)) return false; /* it came before the table was known here: it will be asked again */
     f->misfit = (uint8_t)aim(g, r);
     uint64_t id;
@@ -278,12 +282,15 @@ void gate_submit(struct gate *g, struct request *r)
     r->result_whole = NULL;
     r->deadline_ns = now + (r->timeout_ns != 0 ? r->timeout_ns : g->options.timeout_ns) +
                      2 * r->body.n * SLOW_NS_PER_BYTE;
-    if (is_agreed_on(g, r)) {
+    struct op_need need = gate_unmet_need(g, r);
+    if (need.version == 0 && is_agreed_on(g, r)) {
         agreed_submit(g->agreed, r);
         return;
     }
     struct flight *f = flight_new(g);
     f->request = r;
+    f->need = need;
+    f->version_read = g->version.reads + 1;
     r->owner = f;
     bool await = is_await(f);
     list_push_back(await ? &g->awaits : &g->all, &f->all);
@@ -367,7 +374,7 @@ void gate_cancel(struct gate *g, struct request *r)
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
 {
     if (g->catalog == NULL || g->catalog->epoch < r->epoch || g->refusal != NULL || is_agreed_on(g, r)) return false;
-    if (r->near_node != 0 && r->near_node != g->node_id) return false;
+    if ((r->near_node != 0 && r->near_node != g->node_id) || gate_unmet_need(g, r).version != 0) return false;
     if ((!g->in_touch && r->consistency.level.kind != LEVEL_STRONG) || aim(g, r) != FITS) return false;
     uint64_t id, unused;
     if (!catalog_route(g->catalog, r->rows, &r->at, &id, &unused)) return false;

@@ -34,7 +34,7 @@ struct gate {
     struct map places;                     /* partition id → struct place */
     uint64_t gone_forgotten;               /* of so many partitions that are no more there is none (catalog_gone) */
     struct map flights;                    /* id → struct flight */
-    struct list all, sent, waiting, early; /* early: the catalog has no partition for them yet (by queue) */
+    struct list all, sent, waiting, early; /* early: the catalog lacks their partition or version (by queue) */
     struct list awaits, awaits_sent;       /* as all and sent, of REQUEST_AWAIT */
     struct list near_sent;                 /* as sent, of those that went to near copies */
     struct env_task answer;                /* answers what could be answered at once */
@@ -53,6 +53,12 @@ struct gate {
     struct gate_stats stats;
     struct agreed *agreed; /* requests to tables whose replicas agree on each write */
     bool any_agree;        /* the catalog has some */
+    struct {
+        struct request read; /* of the cluster version, from the metadata leader (gate_version.c) */
+        bool is_reading;
+        uint64_t reads;    /* how many were sent */
+        uint32_t answered; /* the highest version in an answer, which may be above the catalog's */
+    } version;
     /* the map as doors see it */
     uint64_t map_version; /* rises when something in it changes */
     struct gate_node *map_nodes;

@@ -62,7 +62,7 @@ void gate_leader(struct gate *g, uint64_t partition_id, uint64_t leader_store, u
     env_defer(g->options.loop, &g->answer);
 }
 
-static void retry_early(struct gate *g)
+void gate_retry_early(struct gate *g)
 {
     struct list now;
     list_init(&now);
@@ -117,7 +117,8 @@ void gate_on_tick(struct env_timer *timer)
         bool late = is_due(g, now, f->request->deadline_ns);
         if (!late && f->request->timeout_ns == 0) break;
         if (!late || is_patient(f, now)) continue;
-        flight_give_up(f, f->place == NULL        ? "this node does not know the partitions yet"
+        flight_give_up(f, flight_is_too_new(f)    ? GATE_VERSION_UNKNOWN
+                          : f->place == NULL      ? "this node does not know the partitions yet"
                           : f->place->leader == 0 ? "the partition has no leader that this node can reach"
                           : f->locked             ? "a key stayed locked by a transaction"
                           : f->busy               ? "the partition's leader was busy, and did not answer in time"
@@ -226,5 +227,5 @@ void gate_set_catalog(struct gate *g, struct catalog *c)
     }
     if (c->dropped_count != 0) end_gone(g);
     if (catalog_gone(c) != g->gone_forgotten && forget_places(g)) g->gone_forgotten = catalog_gone(c);
-    retry_early(g);
+    gate_retry_early(g);
 }

@@ -186,6 +186,7 @@ void flight_dispatch(struct flight *f)
     struct gate *g = f->gate;
     struct request *r = f->request;
     uint64_t now = env_now_ns(g->env);
+    ASSERT(!flight_is_too_new(f));
     if (flight_end_if_gone(f) || end_if_session_lost(f) || end_if_disallowed(f)) return;
     if (f->misfit != FITS) {
         if (f->misfit == KEYS_APART) flight_answer_anew(f, gate_put_apart);

@@ -14,8 +14,10 @@
 #include "env/fake_env.h"
 #include "mesh/mesh.h"
 #include "model/catalog/catalog.h"
-#include "model/op.h"
+#include "model/kv/kv_build.h"
+#include "model/op_version.h"
 #include "model/result.h"
+#include "model/txn/txn_op.h"
 #include "replica/host/host.h"
 #include "router/gate/gate.h"
 #include "table/place.h"
@@ -43,6 +45,8 @@ struct test {
     struct request request;
     size_t body; /* bytes of the request's body */
     size_t done;
+    size_t version_reads;             /* of the metadata partition, which the test answers by hand */
+    struct request_head version_read; /* the last */
 };
 
 /* ---- the world around the gate ---- */
@@ -79,7 +83,14 @@ static void deliver_store(void *ctx, const struct mesh_frame *f)
     if (t->last.kind == REPLICA_WITHDRAW) return;
     struct op op;
     assert_true(op_decode(t->last.op, &op));
-    for (t->last_body = 0; t->last_body < op.body.n; t->last_body++) assert_int_equal(op.body.p[t->last_body], 'b');
+    if (op.opcode == CATALOG_READ) {
+        assert_true(bytes_equal(op.body, CATALOG_READ_VERSION_BODY));
+        t->version_read = t->last;
+        t->version_reads++;
+        return;
+    }
+    for (t->last_body = 0; op.opcode == 300 && t->last_body < op.body.n; t->last_body++)
+        assert_int_equal(op.body.p[t->last_body], 'b');
     t->last.op = (struct bytes){0};
     t->session = op.session;
     t->sequence = op.sequence;
@@ -722,6 +733,158 @@ static void test_await_without_a_partition(void **state)
     assert_int_equal(t->request.status, ST_OK);
 }
 
+/* ---- cluster versions ---- */
+
+static void hear_version(struct test *t, uint32_t version)
+{
+    struct catalog *c = catalog_copy(t->catalog);
+    struct catalog_partition meta;
+    assert_true(catalog_partition(c, PARTITION, &meta));
+    meta.id = PARTITION_META;
+    meta.table = TABLE_CATALOG;
+    meta.epoch = ++c->epoch;
+    catalog_set_partition(c, &meta);
+    c->cluster_version = version;
+    catalog_unref(t->catalog);
+    t->catalog = c;
+    gate_set_catalog(t->gate, c);
+    gate_leader(t->gate, PARTITION_META, store_addr(HERE, 1), 1, true);
+    own(t, HERE, 4);
+    fake_run(t->env);
+}
+
+/* 0 is the answer of a binary that does not know this read. */
+static void answer_version(struct test *t, uint32_t version)
+{
+    if (version != 0) result_array(&t->result, 1);
+    result_int(&t->result, version != 0 ? version : CLUSTER_VERSION_4);
+    t->last = t->version_read;
+    reply(t, ST_OK, 0);
+    buf_clear(&t->result);
+    fake_run(t->env);
+}
+
+/* Takes the body. */
+static void submit_op(struct test *t, uint16_t opcode, struct buf body)
+{
+    t->request = (struct request){
+        .kind = REQUEST_WRITE, .table = TABLE_DEFAULT, .opcode = opcode, .body = body, .done = on_done};
+    t->done = t->asked = 0;
+    gate_submit(t->gate, &t->request);
+    fake_run(t->env);
+}
+
+static struct buf multi_of(uint16_t opcode, struct buf inner)
+{
+    struct buf body = {0};
+    kv_build_multi(&body, NULL, 0, 2);
+    kv_build_multi_op(&body, KV_GETDEL, 0, BYTES_LIT("k"));
+    kv_build_multi_op(&body, opcode, 0, buf_view(&inner));
+    buf_deinit(&inner);
+    return body;
+}
+
+static struct buf commit_of(enum txn_item_kind kind)
+{
+    struct buf body = {0};
+    txn_header_put(&(struct txn_header){.owner = 1}, &body);
+    buf_put(&body, "\0\0\0", 3); /* it has no other participants */
+    txn_item_put(&(struct txn_item){ITEM_PUT, BYTES_LIT("a"), BYTES_LIT("v")}, &body);
+    txn_item_put(&(struct txn_item){kind, BYTES_LIT("b"), BYTES_LIT("v")}, &body);
+    return body;
+}
+
+static void test_op_above_the_cluster_version(void **state)
+{
+    struct test *t = *state;
+    const struct {
+        uint16_t opcode;
+        struct buf body;
+        uint32_t version;
+        const char *refusal;
+    } cases[] = {
+        {KV_LPUSH, {0}, 1, "KV_LPUSH: not until all nodes are upgraded"},
+        {CATALOG_ACCESS, {0}, 1, "needs cluster version 2, and the cluster is at 1"},
+        {KV_MULTI, multi_of(KV_LPUSH, (struct buf){0}), 2, NULL},
+        {KV_MULTI, multi_of(KV_HSETEX, (struct buf){0}), 2, "KV_HSETEX"},
+        {KV_MULTI, multi_of(KV_MULTI, multi_of(KV_HSETEX, (struct buf){0})), 2, "KV_HSETEX"},
+        {CATALOG_HOMES, {0}, 2, "CATALOG_HOMES"},
+        {TXN_OP_RUN, {0}, 3, NULL},
+        {TXN_OP_CLONE, {0}, 3, "TXN_OP_CLONE"},
+        {TXN_OP_COMMIT, commit_of(ITEM_INSERT), 3, NULL},
+        {TXN_OP_COMMIT, commit_of(ITEM_APPEND), 3, "ITEM_APPEND"},
+        {TXN_OP_COMMIT, commit_of(ITEM_APPEND), 4, NULL},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        size_t reads = t->version_reads;
+        bool refused = cases[i].refusal != NULL;
+        hear_version(t, cases[i].version);
+        submit_op(t, cases[i].opcode, cases[i].body);
+        assert_int_equal(t->version_reads, reads + refused);
+        if (refused) answer_version(t, i % 2 == 0 ? cases[i].version : 0);
+        assert_int_equal(t->done, 1);
+        assert_int_equal(t->asked, !refused);
+        assert_int_equal(t->request.status, refused ? ST_UNSUPPORTED : ST_OK);
+        if (refused) assert_non_null(strstr(t->request.err.text, cases[i].refusal));
+    }
+}
+
+/* Another node has seen the version rise, and has left work to this one. */
+static void test_catalog_lags_behind_the_version(void **state)
+{
+    struct test *t = *state;
+    hear_version(t, 2);
+    submit_op(t, TXN_OP_RUN, (struct buf){0});
+    assert_int_equal(t->asked + t->done, 0);
+    answer_version(t, 3);
+    assert_int_equal(t->done, 1);
+    assert_int_equal(t->request.status, ST_OK);
+    submit_op(t, TXN_OP_RUN, (struct buf){0});
+    assert_int_equal(t->done, 1);
+    assert_int_equal(t->version_reads, 1);
+
+    submit_op(t, TXN_OP_CLONE, (struct buf){0});
+    hear_version(t, 4); /* the catalog is faster than the answer */
+    assert_int_equal(t->done, 1);
+    assert_int_equal(t->request.status, ST_OK);
+}
+
+/* The version may have risen since the read that is under way was served. */
+static void test_earlier_version_read_refuses_nothing(void **state)
+{
+    struct test *t = *state;
+    static struct request first;
+    first = (struct request){
+        .kind = REQUEST_WRITE, .table = TABLE_DEFAULT, .opcode = TXN_OP_CLONE, .done = on_queued_done};
+    hear_version(t, 3);
+    gate_submit(t->gate, &first);
+    submit_op(t, TXN_OP_CLONE, (struct buf){0});
+    answer_version(t, 3);
+    assert_int_equal(first.status, ST_UNSUPPORTED);
+    assert_int_equal(t->done, 0);
+    assert_int_equal(t->version_reads, 2);
+    answer_version(t, 4);
+    assert_int_equal(t->done, 1);
+    assert_int_equal(t->request.status, ST_OK);
+}
+
+static void test_version_is_not_answered(void **state)
+{
+    struct test *t = *state;
+    hear_version(t, 3);
+    submit_op(t, TXN_OP_CLONE, (struct buf){0});
+    for (int i = 0; i < 100 && t->done == 0; i++) fake_advance(t->env, 100 * NS_PER_MS);
+    assert_int_equal(t->done, 1);
+    assert_int_equal(t->request.status, ST_UNAVAILABLE);
+    assert_non_null(strstr(t->request.err.text, "newer cluster version"));
+
+    submit_op(t, TXN_OP_CLONE, (struct buf){0});
+    gate_stop(t->gate);
+    assert_int_equal(t->done, 1);
+    assert_int_equal(t->asked, 0);
+    assert_int_equal(t->request.status, ST_UNAVAILABLE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {TEST(test_forgotten_twice),
@@ -744,6 +907,10 @@ int main(void)
                                        TEST(test_tables),
                                        TEST(test_old_epoch),
                                        TEST(test_old_epoch_after_silence),
-                                       TEST(test_await_without_a_partition)};
+                                       TEST(test_await_without_a_partition),
+                                       TEST(test_op_above_the_cluster_version),
+                                       TEST(test_catalog_lags_behind_the_version),
+                                       TEST(test_earlier_version_read_refuses_nothing),
+                                       TEST(test_version_is_not_answered)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include "base/mutation.h"
 #include "model/kv/kv_build.h"
 #include "model/kv/stream/kv_build_stream.h"
+#include "model/op_version.h"
 #include "model/result.h"
 #include "table/place.h"
 #include "wire/resp/command_build.h"
@@ -231,10 +232,12 @@ struct resp_cmd *resp_bucket_pop(struct slot_bucket *b)
     return cmd;
 }
 
+/* An op that the router may refuse for its version goes alone, so that its neighbours are not refused with it. */
 bool resp_cmd_may_group(const struct resp_cmd *cmd)
 {
     const struct request *r = &cmd->request;
-    return cmd->write && !cmd->alone && !(r->op_flags & OP_EVALUATE) && kv_may_share(r->opcode, buf_view(&r->body));
+    return cmd->write && !cmd->alone && !(r->op_flags & OP_EVALUATE) && kv_may_share(r->opcode, buf_view(&r->body)) &&
+           op_fits_version(r->opcode, buf_view(&r->body), gate_cluster_version(cmd->door->gate));
 }
 
 /* Writes of one slot that wait behind one another go as one MULTI op: executing a connection's consecutive commands at
