@@ -142,6 +142,8 @@ static const struct setting_definition definitions[] = {
      .choices = "auto|always|never"},
     {"cairn.distributed_joins", KIND_CHOICE, "auto", CUSTOMIZED_OPTIONS,
      "How a join brings rows together across nodes.", .choices = "auto|broadcast|shuffle"},
+    {"cairn.file_typing", KIND_CHOICE, "0.3", CUSTOMIZED_OPTIONS,
+     "The release whose rules infer the types of CSV and JSON.", .choices = "0.2|0.3"},
     {"cairn.login", KIND_TEXT, "", CUSTOMIZED_OPTIONS, "The user who logged in.", .context = CONTEXT_INTERNAL,
      .set_at_login = true},
     {"cairn.repeat_lost_tasks", KIND_BOOL, "off", CUSTOMIZED_OPTIONS,

@@ -57,8 +57,10 @@ static void explain_column(struct inference *inference, const struct file_column
     bool is_inferred_text = column->type == TYPE_TEXT && facts->choice == NULL && !scan->all_text &&
                             column->origin == FROM_RECORD;
     bool warns = reading.doubt == DOUBT_DAY_ORDER;
-    if (is_cast ? column_explain_cast(&facts->survey, reading, column_type_of_sql(column->type), text)
-                : is_inferred_text && column_explain_text(&facts->survey, reading, STYLE_SQL, text))
+    bool explains = is_cast ? column_explain_cast(&facts->survey, reading, column_type_of_sql(column->type), text)
+                            : is_inferred_text && column_explain_text(&facts->survey, reading, STYLE_SQL, text);
+    if (explains && column->earlier_type != TYPE_NONE) column_explain_earlier(reading.type, reading.cast_type, text);
+    if (explains)
         sql_txn_notice(inference->txn, warns ? "WARNING" : "NOTICE", warns ? "01000" : "00000", "%s: column \"%s\" %s",
                        scan->path, column->name, text);
     if (warns && scan->declared && type_category(column->type) == 'D')
@@ -91,7 +93,7 @@ static bool decide_column(struct inference *inference, struct file_column *colum
     struct column_reading reading = column_survey_decide(&facts->survey, &scan->types, inference->evidence);
     if (column->origin != FROM_RECORD) { /* a path's values are read by SQL's input functions */
         reading = column_survey_decide(&facts->survey, &(struct type_options){0}, (struct number_evidence){0});
-        if (reading.notation != NOTATION_PLAIN || reading.doubt != DOUBT_NONE)
+        if (reading.cast_notation != NOTATION_PLAIN || reading.doubt != DOUBT_NONE)
             reading = (struct column_reading){COLUMN_TEXT, .cast_type = COLUMN_TEXT};
     }
     enum column_type type = scan->declared            ? column_type_of_sql(column->type)
@@ -101,6 +103,8 @@ static bool decide_column(struct inference *inference, struct file_column *colum
                                                       : reading.type;
     bool knows_notation = facts->choice != NULL && facts->choice->notation != NOTATION_PLAIN;
     if (!scan->declared) column->type = column_type_to_sql(type);
+    if (!scan->declared && facts->choice == NULL && !scan->all_text && type != reading.cast_type)
+        column->earlier_type = column_type_to_sql(reading.cast_type);
     column->notation = knows_notation ? facts->choice->notation : detected_notation(scan, reading, type);
     if (knows_notation && column->origin != FROM_RECORD)
         return sql_fail(inference->err, "22023", "column \"%s\" comes from directories, and can't have a notation",

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/stored_settings.h"
 
+#include "format/column_type.h"
+#include "router/gate/gate.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/setting_sources.h"
@@ -21,6 +23,16 @@ static bool check_value(struct arena *arena, const char **name, const char *valu
     sql_settings_deinit(&trial);
     return ok && ((strncmp(*name, "transaction_", 12) != 0 && strcmp(*name, "role") != 0) ||
                   sql_unsupported(err, "storing this setting"));
+}
+
+/* Nodes of release 0.3 would not obey cairn.file_typing. Below their cluster version all nodes infer the earlier types anyway, and
+ * storing it then keeps those types through the whole upgrade. */
+static bool check_all_nodes_obey(struct sql_txn *txn, const char *name, const char *value, struct sql_error *err)
+{
+    const struct gate *gate = data_gate(txn->engine->options.data);
+    return value == NULL || strcmp(name, FILE_TYPING_SETTING) != 0 || gate_has_feature(gate, FEATURE_EARLIER_TYPING) ||
+           !gate_has_feature(gate, FEATURE_FILE_TYPING) ||
+           sql_fail(err, "0A000", "storing %s: not until all nodes are upgraded", name);
 }
 
 static bool read_target(struct sql_txn *txn, const char *database, const PgQuery__RoleSpec *role,
@@ -69,7 +81,8 @@ bool stored_settings_alter(struct sql_session *session, const char *database, co
     if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_CURRENT)
         value = sql_settings_get(txn->settings, set->name, NULL);
     target.name = set->name;
-    if (!check_value(&txn->arena, &target.name, value, err)) return false;
+    if (!check_value(&txn->arena, &target.name, value, err) || !check_all_nodes_obey(txn, target.name, value, err))
+        return false;
     struct default_entry *entry = defaults_entry(txn, &list, target);
     entry->grant.privileges = value != NULL;
     entry->value = value != NULL ? value : "";
