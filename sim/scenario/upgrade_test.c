@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A simulated node plays an older binary by claiming an older version. tests/upgrade runs the real one. */
+#include "model/kv/kv_build.h"
 #include "sim/scenario/rig_test_util.h"
 
 #define SETTLE_NS (6 * NS_PER_S)
@@ -88,10 +89,73 @@ static void test_a_stale_announcement_would_be_noticed(void **state)
 #endif
 }
 
+static void on_answer(struct request *r) { buf_deinit(&r->body); }
+
+/* Sends an op of version 2 past the checks of the front ends, by itself or in a MULTI. */
+static enum status add_to_hyperloglog(struct rig *rig, unsigned server, bool nested)
+{
+    struct buf add = {0};
+    struct request r = {.kind = REQUEST_WRITE,
+                        .table = TABLE_DEFAULT,
+                        .opcode = nested ? KV_MULTI : KV_PFADD,
+                        .status = ST_NOT_READY,
+                        .done = on_answer};
+    place_of(gate_table(rig->c->servers[server].node->shards[0].gate, TABLE_DEFAULT)->is.by, BYTES_LIT("seen"), &r.at);
+    buf_put_lp(&add, BYTES_LIT("seen"));
+    if (nested) kv_build_multi(&r.body, NULL, 0, 1);
+    if (nested) kv_build_multi_op(&r.body, KV_PFADD, 0, buf_view(&add));
+    else buf_put_bytes(&r.body, buf_view(&add));
+    buf_deinit(&add);
+    gate_submit(rig->c->servers[server].node->shards[0].gate, &r);
+    for (unsigned i = 0; i < 600 && r.status == ST_NOT_READY; i++) world_run(rig->w, 100 * NS_PER_MS);
+    return r.status;
+}
+
+static void test_an_op_waits_for_its_version(void **state)
+{
+    struct rig rig;
+    found_old_cluster(&rig, 2);
+    for (unsigned i = 0; i < 3; i++) {
+        for (int nested = 0; nested < 2; nested++)
+            assert_int_equal(add_to_hyperloglog(&rig, 0, nested), ST_UNSUPPORTED);
+        restart_as(&rig, i, CLUSTER_VERSION_2);
+    }
+    assert_int_equal(add_to_hyperloglog(&rig, 0, true), ST_OK);
+
+    /* A router whose catalog lags learns the version from the metadata leader. */
+    struct gate *gate = rig.c->servers[1].node->shards[0].gate;
+    struct catalog *lagging = catalog_copy(gate_catalog(gate));
+    lagging->cluster_version = CLUSTER_VERSION_1;
+    gate_set_catalog(gate, lagging);
+    catalog_unref(lagging);
+    assert_int_equal(add_to_hyperloglog(&rig, 1, false), ST_OK);
+    assert_int_equal(gate_cluster_version(gate), CLUSTER_VERSION_1);
+    assert_true(ends_well(&rig));
+    rig_deinit(&rig);
+}
+
+static void test_an_op_that_passes_too_early_would_be_noticed(void **state)
+{
+#ifdef CAIRN_MUTATIONS
+    struct rig rig;
+    found_old_cluster(&rig, 2);
+    mutation_set("op_version_ignored");
+    assert_int_equal(add_to_hyperloglog(&rig, 0, false), ST_OK);
+    mutation_set("nested_op_version_ignored");
+    assert_int_equal(add_to_hyperloglog(&rig, 0, true), ST_OK);
+    mutation_set(NULL);
+    rig_deinit(&rig);
+#else
+    skip();
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_version_rises_with_the_last_node),
                                        cmocka_unit_test(test_an_older_binary_is_refused_afterwards),
-                                       cmocka_unit_test(test_a_stale_announcement_would_be_noticed)};
+                                       cmocka_unit_test(test_a_stale_announcement_would_be_noticed),
+                                       cmocka_unit_test(test_an_op_waits_for_its_version),
+                                       cmocka_unit_test(test_an_op_that_passes_too_early_would_be_noticed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,8 +45,7 @@ static void end_judged_flights(struct gate *g, const struct request *read)
     for (struct link *k = list_first(&g->early); k != NULL; k = next) {
         const struct flight *f = CONTAINER_OF(k, struct flight, queue);
         next = list_next(&g->early, k);
-        bool came_before = f->version_read <= g->version.reads || MUTATION("refused_by_earlier_version_read");
-        if (!flight_is_too_new(f) || !came_before) continue;
+        if (!flight_is_too_new(f) || f->version_read > g->version.reads) continue;
         link_remove(k);
         list_push_back(&judged, k);
     }
