@@ -112,7 +112,7 @@ class EarlierTypingTest(unittest.TestCase):
         self.sql.fails("SET cairn.file_typing = '0.1'", "22023", "cairn.file_typing")
 
     def test_plans_follow_it_and_views_do_not(self):
-        query = "SELECT pg_typeof(t)::text AS type FROM read_csv('/earlier/times.csv', cache => true) WHERE t IS NOT NULL"
+        query = "SELECT pg_typeof(t)::text AS type FROM read_csv('/earlier/times.csv', cache => true) WHERE t NOTNULL"
         self.sql.rows(f"PREPARE typed AS {query}")
         self.sql.rows(f"CREATE FUNCTION typed() RETURNS text LANGUAGE plpgsql AS $$BEGIN RETURN ({query}); END$$")
         self.sql.rows(f"CREATE VIEW current AS {query}")

@@ -125,7 +125,8 @@ def operators_on(values):
               lambda: {rng.choice(["$gt", "$gte"]): one(), rng.choice(["$lt", "$lte"]): one()},
               lambda: {rng.choice(["$in", "$in", "$nin", "$all"]): [member() for _ in range(rng.randint(1, 3))]},
               lambda: {"$regex": pattern()} if values is WORDS else {"$mod": [2, rng.randint(0, 1)]},
-              lambda: rng.choice([{"$exists": rng.random() < 0.5}, {"$type": rng.choice(["string", "number", "null"])}])]
+              lambda: rng.choice([{"$exists": rng.random() < 0.5},
+                                  {"$type": rng.choice(["string", "number", "null"])}])]
     return rng.choices(makers, [3, 2, 3, 3, 1])[0]()
 
 
