@@ -180,6 +180,8 @@ static enum status create_table(struct restore *r, size_t index)
     struct buf body = {0}, boundaries = {0};
     if (strcmp(definition.name, r->tables[index].name) != 0 || definition.database == 0)
         definition.database = TABLE_NO_DATABASE;
+    /* Under another name it is no part of a branch, whose FLUSHALL would empty it. */
+    if (strcmp(definition.name, r->tables[index].name) != 0) definition.extra[TABLE_EXTRA_BRANCH] = 0;
     snprintf(definition.name, sizeof definition.name, "%s", r->tables[index].name);
     const struct inventory_table *base = inventory_table_named(&r->manifest->inventory, definition.colocated);
     const struct restored_table *restored_base = base != NULL ? &r->tables[base - r->manifest->inventory.tables] : NULL;

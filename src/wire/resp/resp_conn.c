@@ -61,6 +61,7 @@ void resp_conn_use(struct resp_conn *c, const struct catalog_table *t)
     }
     c->added = (struct kv_id){0};
     c->table = t->id;
+    c->branch = t->is.extra[TABLE_EXTRA_BRANCH];
     c->by = definition_keys_by(&t->is);
     c->session.replication = (uint8_t)definition_replication(&t->is);
     c->database = t->is.database;

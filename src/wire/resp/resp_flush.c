@@ -22,15 +22,19 @@
 struct lease {
     uint64_t id, until_ns;
     uint32_t table;
+    uint64_t branch;
 };
 
-static bool covers(uint32_t table, const struct resp_conn *c) { return table == 0 || table == c->table; }
+static bool covers(const struct lease *lease, const struct resp_conn *c)
+{
+    return lease->table != 0 ? lease->table == c->table : lease->branch == 0 || lease->branch == c->branch;
+}
 
 bool resp_flush_holds(const struct resp_conn *c)
 {
     const struct buf *leases = &c->door->flush_leases;
     for (size_t i = 0; i < BUF_COUNT(*leases, struct lease); i++)
-        if (covers(BUF_ITEMS(*leases, struct lease)[i].table, c)) return true;
+        if (covers(&BUF_ITEMS(*leases, struct lease)[i], c)) return true;
     return false;
 }
 
@@ -63,6 +67,7 @@ PEERS_ANSWER(flush_answer_hold)
     struct lease lease = {.id = reader_u64(body)};
     lease.table = reader_u32(body);
     uint32_t lease_ms = reader_u32(body);
+    if (reader_left(body) != 0) lease.branch = reader_u64(body);
     uint64_t writing = 0;
     if (body->failed) return;
     drop_leases(d, lease.id);
@@ -71,7 +76,7 @@ PEERS_ANSWER(flush_answer_hold)
     buf_put(&d->flush_leases, &lease, sizeof lease);
     for (const struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
         const struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
-        writing += covers(lease.table, c) && is_writing(c);
+        writing += covers(&lease, c) && is_writing(c);
     }
     buf_put_u64(out, writing);
 }
@@ -84,6 +89,7 @@ struct flush_hold {
     struct resp_cmd *cmd;
     uint64_t id, give_up_ns;
     uint32_t table;
+    uint64_t branch;
     enum hold_state state;
     struct env_timer timer;
     void (*ready)(void *ctx, bool quiet);
@@ -96,6 +102,7 @@ static void ask(struct flush_hold *h, uint32_t lease_ms, void (*done)(void *ctx,
     buf_put_u64(&body, h->id);
     buf_put_u32(&body, h->table);
     buf_put_u32(&body, lease_ms);
+    if (h->branch != 0) buf_put_u64(&body, h->branch);
     resp_peers_ask(h->cmd->door, PEERS_FLUSH_HOLD, buf_view(&body), done, h);
     buf_deinit(&body);
 }
@@ -131,6 +138,7 @@ struct flush_hold *flush_hold_new(struct resp_cmd *cmd, uint32_t table, void (*r
                              .id = env_random_u64(d->env) | 1,
                              .give_up_ns = env_now_ns(d->env) + PATIENCE_NS,
                              .table = table,
+                             .branch = gate_cluster_version(d->gate) >= CLUSTER_VERSION_5 ? cmd->conn->branch : 0,
                              .ready = ready,
                              .ctx = ctx};
     cmd->conn->flushing = true;

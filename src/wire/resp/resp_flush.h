@@ -6,6 +6,7 @@
  * happens at one instant. A hold is a lease, so one whose node has died ends by itself. A node that does not answer is passed over.
  *
  * Format:     PEERS_FLUSH_HOLD: id u64 | table u32 (0: all) | lease in ms u32 (0: release)
+ *                               | [branch u64: of all tables only this branch's; from cluster version 5]
  *             answer: connections that have writes on the table under way u64
  * Threading:  the front end's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_FLUSH_H

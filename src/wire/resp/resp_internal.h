@@ -156,6 +156,7 @@ struct resp_conn {
     uint8_t proto;
     uint8_t database;       /* the table's number for SELECT; TABLE_NO_DATABASE: it was chosen by its name */
     uint32_t table;         /* the one that its commands are about */
+    uint64_t branch;        /* the id of the branch that the table is part of, even after a drop; 0: none */
     struct partitioner by;  /* the table's, as of table_epoch */
     struct kv_id added;     /* in a round-robin table: the highest id that its XADDs were answered */
     bool trim_due;          /* … and its next XADD with MAXLEN trims the whole stream */

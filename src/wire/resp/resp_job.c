@@ -13,6 +13,7 @@
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "table/place.h"
+#include "wire/resp/resp_branch.h"
 #include "wire/resp/resp_cursor.h"
 #include "wire/resp/resp_flush.h"
 #include "wire/resp/resp_memory.h"
@@ -423,7 +424,8 @@ struct all {
     int64_t cursor;     /* FLUSH: within the partition; in an ordered table: */
     struct buf from;
     struct flush_hold *hold; /* FLUSH; may be NULL */
-    bool all_tables;         /* FLUSHALL */
+    bool all_tables;         /* FLUSHALL … */
+    uint64_t branch;         /* … of the tables of this branch; 0: of those that are in none */
     bool led_only;           /* as a node of Redis Cluster: partitions that another node leads are left out */
     bool done;
 };
@@ -457,18 +459,24 @@ static void keep_rest(struct all *a, size_t number)
     a->rest[a->rest_count++] = (struct span){seen, s.hi};
 }
 
+/* The first table above that id which FLUSHALL empties in this branch, or NULL. */
+static const struct catalog_table *table_to_flush(struct gate *g, uint64_t branch, uint32_t above)
+{
+    const struct catalog_table *t;
+    for (size_t i = 0; (t = gate_each_table(g, &i)) != NULL;) /* multi tables are dropped, not emptied */
+        if (t->id > above && t->is.by.kind != EVERYWHERE && resp_table_is_in_branch(t, branch)) break;
+    return t;
+}
+
 /* FLUSHALL: the next table that is there. */
 static bool next_table(struct all *a)
 {
-    const struct catalog_table *t;
-    for (size_t i = 0; a->all_tables && (t = gate_each_table(a->job.door->gate, &i)) != NULL;) {
-        if (t->id <= a->job.table || t->is.by.kind == EVERYWHERE) continue; /* multi tables are dropped, not emptied */
-        a->job.table = t->id;
-        place_all(t->is.by, &a->at, &a->end);
-        a->cursor = 0;
-        return true;
-    }
-    return false;
+    const struct catalog_table *t = a->all_tables ? table_to_flush(a->job.door->gate, a->branch, a->job.table) : NULL;
+    if (t == NULL) return false;
+    a->job.table = t->id;
+    place_all(t->is.by, &a->at, &a->end);
+    a->cursor = 0;
+    return true;
 }
 
 /* Was the part answered for more than it asked? */
@@ -668,6 +676,7 @@ static bool has_multi_master_database(struct resp_conn *c)
     const struct catalog_table *t;
     for (size_t i = 0; (t = gate_each_table(c->door->gate, &i)) != NULL;) {
         if (t->is.by.kind != EVERYWHERE || t->is.database == TABLE_NO_DATABASE) continue;
+        if (!resp_table_is_in_branch(t, c->branch)) continue;
         resp_put_errorf(resp_conn_out(c), "ERR not executed: table '%s' is multi-master, and cannot be flushed",
                         t->is.name);
         return true;
@@ -684,7 +693,12 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     enum status st = command->build(argv, argc, &a->op);
     if (st != ST_OK) resp_put_error(resp_conn_out(c), buf_view(&error));
     buf_deinit(&error);
-    a->all_tables = command->flags & COMMAND_ALL_TABLES;
+    /* In a branch that was dropped or reset, FLUSHALL fails as FLUSHDB does. */
+    const struct catalog_table *of_branch = c->branch != 0 && gate_table(d->gate, c->table) != NULL
+                                                ? table_to_flush(d->gate, c->branch, 0)
+                                                : NULL;
+    a->all_tables = command->flags & COMMAND_ALL_TABLES && (c->branch == 0 || of_branch != NULL);
+    a->branch = c->branch;
     if (st == ST_OK && a->op.opcode == KV_FLUSH && resp_salt_refuses_flush(c, a->all_tables)) st = ST_DENIED;
     if (st == ST_OK && a->all_tables && has_multi_master_database(c)) st = ST_DENIED;
     struct resp_cmd *cmd = st == ST_OK ? resp_conn_barrier(c, command, !(a->op.flags & OP_READ)) : NULL;
@@ -692,7 +706,7 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
         all_free(&a->job);
         return;
     }
-    const struct catalog_table *own = a->all_tables ? NULL : gate_table(d->gate, c->table);
+    const struct catalog_table *own = a->all_tables && a->branch == 0 ? NULL : gate_table(d->gate, c->table);
     if (a->op.opcode == KV_FLUSH)
         audit_object(resp_access_audited_user(c), ST_OK, "flush", "key-value table", own != NULL ? own->is.name : NULL);
     if (keys_have_parts(c->by) && resp_dealt_list(cmd, a->op.opcode, buf_view(&a->body))) {
@@ -700,7 +714,7 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
         return;
     }
     size_t width = a->op.opcode == KV_DBSIZE ? JOB_PARTS_UNDER_WAY : 1;
-    a->job.table = a->all_tables ? TABLE_DEFAULT : c->table;
+    a->job.table = !a->all_tables ? c->table : of_branch != NULL ? of_branch->id : TABLE_DEFAULT;
     const struct catalog_table *t = gate_table(d->gate, a->job.table);
     place_all(t != NULL ? t->is.by : c->by, &a->at, &a->end);
     a->first = a->at;

@@ -352,7 +352,7 @@ void cmd_cluster_keys(struct resp_conn *c, const struct bytes *argv, size_t argc
     s->want = (uint64_t)want;
     s->cursor = (uint64_t)slot << 48;
     s->done = want == 0;
-    s->job.table = c->door->config.table;
+    s->job.table = c->branch != 0 ? c->table : c->door->config.table;
     s->job.part = slot_keys_part;
     s->job.result = slot_keys_result;
     s->job.reply = slot_keys_reply;

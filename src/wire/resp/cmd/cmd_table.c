@@ -24,6 +24,12 @@ struct table_job {
     bool again;                        /* it has asked again */
 };
 
+/* After a failed SELECT or TABLE USE, a pipeline and some clients go on in database 0. If they meant a branch, that is its parent. */
+static void hang_up_if_branch(struct resp_conn *c, const struct table_definition *wanted)
+{
+    if (resp_names_branch(gate_catalog(c->door->gate), wanted->database, wanted->name)) c->hang_up = true;
+}
+
 static void job_end(struct table_job *j)
 {
     struct resp_cmd *cmd = j->cmd;
@@ -50,7 +56,8 @@ static void ask(struct table_job *j, enum table_verb verb, void (*answered)(stru
     table_change_submit(j->cmd->door->gate, &j->change);
 }
 
-static void begin(struct resp_conn *c, const struct table_job *first, enum table_verb verb,
+/* False: there is no room for the command, and the error is written. */
+static bool begin(struct resp_conn *c, const struct table_job *first, enum table_verb verb,
                   void (*answered)(struct table_job *j, struct buf *out))
 {
     struct resp_cmd *cmd = resp_conn_barrier(c, c->last_command, verb != TABLE_LOOK);
@@ -58,12 +65,13 @@ static void begin(struct resp_conn *c, const struct table_job *first, enum table
         struct table_change t = first->change;
         borders_deinit(&t.borders);
         buf_deinit(&t.tenants);
-        return;
+        return false;
     }
     struct table_job *j = mem_copy(first, sizeof *first);
     j->cmd = cmd;
     table_change_set_user(&j->change, resp_access_audited_user(c));
     ask(j, verb, answered);
+    return true;
 }
 
 static void put_failure(const struct table_change *t, struct buf *out)
@@ -100,10 +108,10 @@ static bool awaits_branch(const struct table_job *j)
 static void select_looked(struct table_job *j, struct buf *out)
 {
     const struct catalog_table *t = table_of_database(j->cmd->door->gate, j->database);
+    if (j->change.status != ST_OK || t == NULL) hang_up_if_branch(j->cmd->conn, &j->change.definition);
     if (!looked(&j->change, out)) return;
     if (t == NULL && awaits_branch(j)) {
         resp_put_errorf(out, "LOADING database %u is part of a branch that is being copied", j->database);
-        j->cmd->conn->hang_up = true; /* some clients would go on in database 0, which may be the parent */
         return;
     }
     if (t == NULL) {
@@ -164,6 +172,8 @@ void cmd_select(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_errorf(out, "ERR value is out of range, value must between -2147483648 and 2147483647");
     } else if (db != 0 && (c->door->config.redirects || c->capa_redirect)) {
         resp_put_errorf(out, "ERR SELECT is not allowed in cluster mode");
+        if (db > 0 && db < (int64_t)TABLE_DATABASES)
+            hang_up_if_branch(c, &(struct table_definition){.database = (uint8_t)db});
     } else if (db < 0 || db >= (int64_t)TABLE_DATABASES) {
         resp_put_errorf(out, "ERR DB index is out of range");
     } else if (db == 0) {
@@ -176,7 +186,7 @@ void cmd_select(struct resp_conn *c, const struct bytes *argv, size_t argc)
         definition_init(&j.change.definition);
         snprintf(j.change.definition.name, sizeof j.change.definition.name, "db%d", (int)db);
         j.database = j.change.definition.database = (uint8_t)db;
-        begin(c, &j, TABLE_LOOK, select_first);
+        if (!begin(c, &j, TABLE_LOOK, select_first)) hang_up_if_branch(c, &j.change.definition);
     }
 }
 
@@ -395,6 +405,7 @@ void cmd_table_tenants(struct resp_conn *c, const struct bytes *argv, size_t arg
 static void use(struct table_job *j, struct buf *out)
 {
     const struct catalog_table *t = gate_table_named(j->cmd->door->gate, bytes_str(j->change.definition.name));
+    if (j->change.status != ST_OK || t == NULL) hang_up_if_branch(j->cmd->conn, &j->change.definition);
     if (t == NULL) {
         put_no_table(j, out);
         return;
@@ -413,7 +424,8 @@ void cmd_table_use(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_ok(resp_conn_out(c));
         return;
     }
-    if (read_arguments(c, argv, argc, TABLE_LOOK, &j.change)) begin(c, &j, TABLE_LOOK, use);
+    if (read_arguments(c, argv, argc, TABLE_LOOK, &j.change) && !begin(c, &j, TABLE_LOOK, use))
+        hang_up_if_branch(c, &j.change.definition);
 }
 
 static void put_salted(struct gate *g, const struct catalog_table *t, int proto, struct buf *out)

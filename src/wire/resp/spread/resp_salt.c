@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/spread/resp_salt.h"
 
+#include "wire/resp/resp_branch.h"
+
 #define LOOK_NS (2 * NS_PER_MS) /* between looks at the catalog, while a command waits */
 #define WAIT_NS (5 * NS_PER_S)
 
@@ -104,7 +106,7 @@ bool resp_salt_refuses_flush(struct resp_conn *c, bool all_tables)
 {
     const struct catalog_table *t;
     for (size_t i = 0; (t = gate_each_table(c->door->gate, &i)) != NULL;) {
-        if (t->salted_count == 0 || (!all_tables && t->id != c->table)) continue;
+        if (t->salted_count == 0 || (all_tables ? !resp_table_is_in_branch(t, c->branch) : t->id != c->table)) continue;
         resp_put_errorf(resp_conn_out(c), "ERR not executed: table '%s' has salted keys: TABLE UNSALT them first",
                         t->is.name);
         return true;
