@@ -1,7 +1,8 @@
-/* expiry_test.c - no start, failover or handover ends a key early, and one wrong clock ends none.
+/* expiry_test.c - no start, failover or handover ends a key early, one wrong clock ends none, and no pause lets one live on.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "model/read_lag.h"
 #include "sim/scenario/console_test_util.h"
 
 enum { DAY_MS = 24 * 3600 * 1000, DATA = 2 /* the one partition of the default table */, SLACK_MS = 20 };
@@ -126,9 +127,40 @@ static void test_time_goes_on_after_an_outage(void **state)
     rig_deinit(&d.g);
 }
 
+/* All nodes stand still, for less than a lease or for much longer. False: a key was read after its time. */
+static bool expires_during_a_pause(uint64_t seed)
+{
+    const uint64_t pause_ms = seed % 2 == 0 ? 8000 : 300 + 100 * seed;
+    desk_init(&d, seed, 1);
+    for (unsigned i = 0; i < NODES; i++)
+        world_clock_jump(server(i)->machine, -world_clock_error_ms(server(i)->machine));
+    desk_run(&d, 15);
+    desk_expect(&d, 0, "SET long 1 PX 60000", "OK");
+    desk_expect(&d, 0, "SET short 1 PX 200", "OK");
+    for (unsigned i = 0; i < NODES; i++) world_pause(server(i)->machine, pause_ms * NS_PER_MS);
+    world_run(d.g.w, (pause_ms - 1) * NS_PER_MS);
+    bool good = number(seed % NODES, "EXISTS short") == 0;
+    good = good && number(seed % NODES, "PTTL long") <= 60000 - (int64_t)pause_ms + (int64_t)READ_LAG_LONG_MS;
+    rig_deinit(&d.g);
+    return good;
+}
+
+static void test_time_goes_on_during_a_pause(void **state)
+{
+    for (uint64_t seed = 1; seed <= 12; seed++)
+        if (!expires_during_a_pause(seed)) fail_msg("seed %llu", (unsigned long long)seed);
+#ifdef CAIRN_MUTATIONS
+    bool seen = false; /* an election after the pause sets the time right by itself */
+    for (uint64_t seed = 1; seed <= 12 && !seen; seed++)
+        seen = caught("lagging_read_served", expires_during_a_pause, seed);
+    assert_true(seen);
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_no_key_ends_early), cmocka_unit_test(test_one_wrong_clock),
-                                       cmocka_unit_test(test_time_goes_on_after_an_outage)};
+                                       cmocka_unit_test(test_time_goes_on_after_an_outage),
+                                       cmocka_unit_test(test_time_goes_on_during_a_pause)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

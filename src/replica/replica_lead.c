@@ -9,6 +9,7 @@
 #include "model/kv/kv_build.h"
 #include "model/kv/move/kv_seal.h"
 #include "model/op_table.h"
+#include "model/read_lag.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
 #include "model/txn/txn_written.h"
@@ -208,6 +209,7 @@ enum status replica_enqueue(struct replica *r, struct replica_request *q)
     case REPLICA_READ:
         follow_session(r, &q->consistency);
         if (qs->reads_by_id.count + qs->reads_out >= h->limits.raft.reads_max) return ST_OVERLOADED;
+        q->since_ns = host_now(h);
         q->index = ++h->read_id_last;
         map_set(&qs->reads_by_id, q->index, q);
         list_push_back(&qs->reads, &q->link);
@@ -307,6 +309,25 @@ static hlc_t read_timestamp(struct replica *r)
     return r->read_ts;
 }
 
+/* The partition's time stands still while writes are in flight, and at the limit of the clock, which a pause of the process leaves
+ * far behind. True: the op, which came waited_ns ago, must not be answered at `ts`. The wait ends, because every later entry and
+ * limit follows the clock. That is the guarded clock, so a jump makes nothing wait, or expire. */
+static bool waits_for_time(struct replica *r, const struct op *op, hlc_t ts, uint64_t waited_ns)
+{
+    struct host *h = r->host;
+    struct op_view view;
+    struct op_counters counters;
+    if (!read_lag_may_matter(op, &r->counters) || MUTATION("lagging_read_served")) return false;
+    uint64_t now_ms = clock_guard_wall_ms(h->options.clock);
+    uint64_t came_ms = now_ms - MIN(now_ms, waited_ns / NS_PER_MS);
+    if (came_ms <= hlc_ms(ts) + READ_LAG_IGNORED_MS) return false;
+    applied_view(r, ts, &counters, &view);
+    bool waits = read_lag_matters(op, &view, came_ms);
+    stage_clear(&h->stage);
+    if (waits && !in_flight(r)) host_ask_limit(h);
+    return waits;
+}
+
 /* May the rows be read as of ts? If so, what is stamped from now on is above it. */
 static enum status allow_read_at(struct replica *r, hlc_t ts)
 {
@@ -331,7 +352,7 @@ static bool evaluate(struct replica *r, struct replica_request *q, const struct 
     struct buf result = {0};
     *out_wait = false;
     buf_clear(&q->evaluated);
-    applied_view(r, ahead_ts(r), &counters, &view);
+    applied_view(r, r->counters.expires != 0 && caught_up(r) ? read_timestamp(r) : ahead_ts(r), &counters, &view);
     struct write_results room = {.building = h->options.building};
     enum status st = write_results_evaluate(&room, op, &view, &q->evaluated, &result);
     stage_clear(&h->stage);
@@ -350,7 +371,8 @@ static bool evaluate(struct replica *r, struct replica_request *q, const struct 
         finish(q, st == ST_STALE ? ST_MOVED : st == ST_LOCKED ? st : ST_IO, false, (struct bytes){0});
     } else if (!to_log) {
         /* It changes nothing; but what it read must be the last word: only true under the lease, with nothing before it. */
-        if (host_now(h) < raft_lease_until(r->raft) && caught_up(r) && !in_flight(r) && acks_index(r) >= r->applied) {
+        if (host_now(h) < raft_lease_until(r->raft) && caught_up(r) && !in_flight(r) && acks_index(r) >= r->applied &&
+            !waits_for_time(r, op, view.ts, 0)) {
             /* It may have been applied before, its answer lost: then it met what it had changed itself. */
             struct buf outcome = {0};
             bool before = replica_outcome(r, op, &outcome) != WINDOW_NEW;
@@ -746,16 +768,18 @@ static bool applied_enough(const struct replica *r, hlc_t after)
     return (!seen_newer && r->nears_term != view.term) || ahead_index(r) >= view.commit;
 }
 
-/* *out_began, *out_ended: the clock as it was read before and after the answer was made. */
-static bool read_leased(struct replica *r, const struct op *op, hlc_t after, struct buf *out, uint64_t *out_began,
-                        uint64_t *out_ended)
+/* `client` is NULL for the replica's own reads. *out_began, *out_ended: the clock as it was read before and after the answer was made. */
+static bool read_leased(struct replica *r, const struct op *op, const struct consistency *client, struct buf *out,
+                        uint64_t *out_began, uint64_t *out_ended)
 {
     struct host *h = r->host;
     uint64_t now = *out_began = MUTATION("lease_by_old_clock") ? h->ticked_ns : host_now(h);
     if (h->failed || r->stopped || raft_lease_until(r->raft) <= now || !caught_up(r) || !serves(r)) return false;
-    if (!applied_enough(r, after)) return false;
+    if (!applied_enough(r, client != NULL ? client->after : 0)) return false;
+    hlc_t ts = read_timestamp(r);
+    if (client != NULL && waits_for_time(r, op, ts, 0)) return false;
     size_t at = out->n;
-    bool done = run_now(r, op, read_timestamp(r), out);
+    bool done = run_now(r, op, ts, out);
     /* The lease must still hold once the answer is made: a pause in between may have ended it. */
     *out_ended = host_now(h);
     if (done && (raft_lease_until(r->raft) > *out_ended || MUTATION("lease_by_old_clock"))) {
@@ -784,7 +808,7 @@ static bool read_near(struct replica *r, const struct op *op, struct consistency
 bool replica_read_leased(struct replica *r, const struct op *op, struct buf *out)
 {
     uint64_t began, ended;
-    return read_leased(r, op, 0, out, &began, &ended);
+    return read_leased(r, op, NULL, out, &began, &ended);
 }
 
 bool replica_read_now(struct replica *r, const struct op *op, struct consistency *c, struct buf *out)
@@ -797,7 +821,7 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     follow_session(r, c);
     size_t result_at = out->n;
-    if (!read_leased(r, op, c->after, out, &began, &ended)) return false;
+    if (!read_leased(r, op, c, out, &began, &ended)) return false;
     if (txn_leader_finish_read(r, op, out, result_at) != ST_OK) return false;
     strong_receipt(r, c);
     count_read(r, op, ended, ended - began);
@@ -810,7 +834,8 @@ bool replica_vouches(struct replica *r, hlc_t *out_ts)
     if (r->stopped || !replica_leads(r) || !caught_up(r) || !serves(r)) return false;
     if (raft_lease_until(r->raft) <= now) return false;
     *out_ts = MUTATION("closed_too_new") ? MAX(r->host->clock.last, read_timestamp(r)) : read_timestamp(r);
-    return true;
+    /* A follower would read at that time. Without a proof it passes the read on to the leader, where it waits. */
+    return r->counters.expires == 0 || hlc_ms(*out_ts) + CLOCK_BOUND_MS >= clock_guard_wall_ms(r->host->options.clock);
 }
 
 /* q->tries counts rounds of fetching; q->deadline_ns holds the index that must be applied first (0: not confirmed yet). */
@@ -930,6 +955,8 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, u
     if (st == ST_OK && q->read_ts != 0) st = allow_read_at(r, q->read_ts);
     if (q->read_ts != 0) ts = q->read_ts;
     if (!serves(r)) st = ST_MOVED;
+    if (st == ST_OK && !q->near && q->read_ts == 0 && waits_for_time(r, &op, ts, host_now(r->host) - q->since_ns))
+        st = ST_NOT_READY;
     if (st == ST_NOT_READY) {
         done = false; /* it is of a time still to come */
     } else if (st == ST_OK) {
