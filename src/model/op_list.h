@@ -184,7 +184,13 @@
     X(KV_HSETEX,         kv_op_hsetex,          GROWS,   FIRST,   ONE,     HEADS,    YES,     3, OP_SETS_DEADLINES) \
     X(KV_HTTL,           kv_op_httl,            READS,   FIRST,   ONE,     HEADS,    YES,     3, 0) \
     X(KV_HDEADLINES,     kv_op_hdeadlines,      READS,   BODY,    ONE,     HEADS,    YES,     3, 0) \
-    X(KV_HSCAN_FIELDS,   kv_op_hscan,           READS,   FIRST,   ONE,     HEADS,    YES,     3, 0)
+    X(KV_HSCAN_FIELDS,   kv_op_hscan,           READS,   FIRST,   ONE,     HEADS,    YES,     3, 0) \
+    X(KV_HSET_ORDERED,   kv_op_hset,            GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \
+    X(KV_HMSET_ORDERED,  kv_op_hset,            GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \
+    X(KV_HSETNX_ORDERED, kv_op_hset,            GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \
+    X(KV_HINCR_ORDERED,  kv_op_hincr,           GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \
+    X(KV_HINCR_FLOAT_ORDERED, NULL,             GROWS,   FIRST,   ONE,     HEADS,    YES,     5, 0) \
+    X(KV_HSETEX_ORDERED, kv_op_hsetex,          GROWS,   FIRST,   ONE,     HEADS,    YES,     5, OP_SETS_DEADLINES)
 
 /* opcode, function (NULL: the leader answers from its memory), effect, timestamps, handover, traits */
 #define TXN_OPS(X) \

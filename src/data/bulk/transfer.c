@@ -220,6 +220,8 @@ static enum status add_record(struct importer *im, const struct key_record *reco
 {
     if (im->values != IMPORT_KEYS && !dealt_has(im->source, record->slot))
         return error_set(err, ST_INVALID, "a record lies in no place of its table");
+    if (key_record_is_ordered_hash(record) && !gate_has_feature(im->data->gate, FEATURE_ORDERED_HASHES))
+        return gate_require_version(im->data->gate, FEATURE_ORDERED_HASHES, "restoring an ordered hash", err);
     struct point at = place_record(im, record);
     size_t i = 0, records_max = im->values >= IMPORT_MERGED ? MULTI_RECORDS_PER_OP : RECORDS_PER_OP;
     while (i < im->count && !point_in(&at, &im->batches[i].lo, &im->batches[i].hi)) i++;

@@ -389,11 +389,12 @@ static void reads_fields(struct reads_ctx *c, const struct op *op)
     struct reader r = reader_of(op->body);
     struct bytes key = reader_lp(&r);
     bool member = op->opcode == KV_SADD || op->opcode == KV_SREM;
-    bool pairs = op->opcode == KV_HSET || op->opcode == KV_HMSET || op->opcode == KV_HSETNX;
+    uint16_t opcode = kv_unordered_opcode(op->opcode);
+    bool pairs = opcode == KV_HSET || opcode == KV_HMSET || opcode == KV_HSETNX;
     if (r.failed || !reads_incarnation(c, key, member ? KV_TYPE_SET : KV_HASH, &h)) return;
     struct point at;
     place_of(c->view->by, key, &at);
-    uint64_t count = op->opcode == KV_HINCR ? 1 : reader_varint(&r);
+    uint64_t count = opcode == KV_HINCR ? 1 : reader_varint(&r);
     for (uint64_t i = 0; i < count; i++) {
         struct bytes field = reader_lp(&r);
         if (r.failed || !key_fits(NULL, field)) return;

@@ -323,7 +323,28 @@ enum kv_opcode {
     KV_HTTL = OPCODE_KV + 189,
     KV_HDEADLINES = OPCODE_KV + 190,
     KV_HSCAN_FIELDS = OPCODE_KV + 191,
+    /* FEATURE_ORDERED_HASHES. Each is its namesake, except that a hash which it creates keeps the order of its fields. */
+    KV_HSET_ORDERED = OPCODE_KV + 192,
+    KV_HMSET_ORDERED = OPCODE_KV + 193,
+    KV_HSETNX_ORDERED = OPCODE_KV + 194,
+    KV_HINCR_ORDERED = OPCODE_KV + 195,
+    KV_HINCR_FLOAT_ORDERED = OPCODE_KV + 196,
+    KV_HSETEX_ORDERED = OPCODE_KV + 197,
 };
+
+/* The namesake of an op that creates ordered hashes; any other opcode as it is. */
+static inline uint16_t kv_unordered_opcode(uint16_t opcode)
+{
+    switch (opcode) {
+    case KV_HSET_ORDERED: return KV_HSET;
+    case KV_HMSET_ORDERED: return KV_HMSET;
+    case KV_HSETNX_ORDERED: return KV_HSETNX;
+    case KV_HINCR_ORDERED: return KV_HINCR;
+    case KV_HINCR_FLOAT_ORDERED: return KV_HINCR_FLOAT;
+    case KV_HSETEX_ORDERED: return KV_HSETEX;
+    default: return opcode;
+    }
+}
 
 enum kv_type { KV_NONE = 0, KV_STRING = 1, KV_LONG = 2, KV_HASH = 3, KV_STREAM = 4, KV_TYPE_SET = 5, KV_TYPE_LOCK = 6 };
 

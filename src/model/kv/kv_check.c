@@ -16,6 +16,7 @@ struct owner {
     uint64_t count;
     uint64_t elements; /* seen */
     bool has_deadlines;
+    uint64_t last_position;
 };
 
 struct check {
@@ -51,7 +52,10 @@ static bool own(struct check *c, uint64_t incarnation, const struct point *at, c
     uint64_t key = owner_key(at, incarnation);
     if (map_get(&c->owners, key) != NULL) return bad(c, "kv invariant 2: an incarnation with two owners", row);
     struct owner *o = mem_zalloc(sizeof *o);
-    *o = (struct owner){.type = h->type, .count = h->count, .has_deadlines = h->deadlines.count != 0};
+    *o = (struct owner){.type = h->type,
+                        .count = h->count,
+                        .has_deadlines = h->deadlines.count != 0,
+                        .last_position = h->last_position};
     map_set(&c->owners, key, o);
     return true;
 }
@@ -140,6 +144,10 @@ static bool pass_elements(void *ctx, struct bytes row, struct bytes value)
         struct bytes field = reader_bytes(&r, reader_left(&r));
         if (o->has_deadlines && hash48 == KV_RESERVED_HASH) return true;
         if (r.failed || key_hash48(field) != hash48) return bad(c, "kv invariant 3: a field in the wrong place", row);
+        if (o->last_position == 0) return true;
+        uint64_t position = hash_take_position(&value);
+        if (value.n > HASH_ORDERED_BYTES_MAX ? position != value.n : position == 0 || position > o->last_position)
+            return bad(c, "kv invariant 3: a field with a position that its hash has not given", row);
     }
     return true;
 }

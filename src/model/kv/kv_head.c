@@ -6,6 +6,7 @@
  *   version u64 | [expiry_ms u64, or seal u32] |
  *     string: the bytes to the end; lock: its holders (kv_lock.c); long string: incarnation u64, length u64; hash, set, list, sorted set: incarnation u64, elements u64;
  *     stream: incarnation u64, entries u64, last id, first id, highest deleted id (each ms u64, sequence u64), added u64
+ *   if it is a hash with the flag 4, from cluster version 5: the last position of a field u64
  *   if extended, from cluster version 3:
  *     hash: fields that expire u64, first deadline u64, last deadline u64; stream: version minus watched version, 48 bits BE
  * Garbage row value: nothing, or (when history is kept) died u64: the timestamp of the op that made it garbage.
@@ -20,6 +21,7 @@
 
 #define HEAD_HAS_EXPIRY 1
 #define HEAD_FORM       (KV_FORM_RAW | KV_FORM_TEXT)
+#define HEAD_ORDERED    4 /* of a hash, which has no form */
 #define HEAD_SEALED     8 /* never with an expiry */
 #define HEAD_TAKING     16
 #define HEAD_AS_SET     32
@@ -90,6 +92,11 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
         h.incarnation = reader_u64(&r);
         h.count = reader_u64(&r);
     }
+    if (h.type == KV_HASH && flags & HEAD_ORDERED) {
+        h.form &= (uint8_t)~HEAD_ORDERED;
+        h.last_position = reader_u64(&r);
+        if (h.last_position == 0) return false;
+    }
     if (flags & HEAD_EXTENDED) take_extension(&r, &h);
     uint8_t known = HEAD_FORM | (is_extended(&h) ? HEAD_EXTENDED : 0) |
                     (h.seal != 0 ? seal_flags(&h) : HEAD_HAS_EXPIRY);
@@ -112,8 +119,9 @@ static void head_encode(const struct kv_head *h, struct buf *out)
 {
     buf_put_u8(out, h->type);
     uint8_t sealed = h->seal != 0 ? seal_flags(h) : 0;
+    uint8_t form = h->form | (h->last_position != 0 ? HEAD_ORDERED : 0);
     buf_put_u8(out,
-               (uint8_t)((h->has_expiry ? HEAD_HAS_EXPIRY : sealed) | h->form | (is_extended(h) ? HEAD_EXTENDED : 0)));
+               (uint8_t)((h->has_expiry ? HEAD_HAS_EXPIRY : sealed) | form | (is_extended(h) ? HEAD_EXTENDED : 0)));
     buf_put_u64(out, h->version);
     if (h->has_expiry) buf_put_u64(out, h->expiry_ms);
     else if (h->seal != 0) buf_put_u32(out, h->seal);
@@ -129,6 +137,7 @@ static void head_encode(const struct kv_head *h, struct buf *out)
         kv_put_id(out, h->stream.deleted);
         buf_put_u64(out, h->stream.added);
     }
+    if (h->last_position != 0) buf_put_u64(out, h->last_position);
     if (is_extended(h)) put_extension(h, out);
 }
 

@@ -113,6 +113,7 @@ struct kv_head {
     struct kv_deadlines { /* KV_HASH: of the fields that expire (kv_hash.h) */
         uint64_t count, first_ms, last_ms;
     } deadlines;
+    uint64_t last_position; /* KV_HASH: the highest that a field has had (kv_hash.h); 0: it keeps no order */
 };
 static inline bool kv_is_inline(uint8_t type)
 {

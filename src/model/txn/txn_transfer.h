@@ -35,6 +35,7 @@ bool key_record_string(const struct key_record *record, struct bytes *out);
 bool key_record_fits_run(const struct key_record *record, struct bytes *out);
 void key_record_put_string(struct bytes key, struct bytes value, struct buf *out);
 const char *key_record_type(const struct key_record *record); /* as Redis's TYPE says it */
+bool key_record_is_ordered_hash(const struct key_record *record);
 
 /* A flag in the header of an import, which has no use for the others: the keys come from no backup, so the partition's history does not
  * begin anew, which would be a gap in the archive. FEATURE_BRANCHES. */

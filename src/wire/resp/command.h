@@ -148,6 +148,7 @@ struct command_op {
     bool cluster;                /* … and whether it answers as Redis Cluster does */
     bool first_version;          /* … and whether the cluster is still at version 1 */
     bool third_version;          /* … or has reached version 3 */
+    bool orders_hashes;          /* … and whether new hashes keep the order of their fields */
     bool has_transactions;       /* … and, for COMMAND_BLOCKING, whether a program is as good as an op here */
     bool queued;                 /* … and whether it is in a MULTI */
     bool version_1_only;         /* … and whether commands with COMMAND_VERSION_2 can't be used */

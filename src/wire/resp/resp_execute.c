@@ -136,17 +136,19 @@ bool resp_conn_moved(struct resp_conn *c, const struct point *at, bool read, str
 struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, struct buf *error)
 {
     const struct resp_door_config *cfg = &c->door->config;
-    return (struct command_op){.body = body,
-                               .error = error,
-                               .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max)
-                                                              : cfg->limits.bulk_max,
-                               .by = c->by,
-                               .database = c->database,
-                               .first_version = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2,
-                               .third_version = gate_cluster_version(c->door->gate) >= CLUSTER_VERSION_3,
-                               .version_1_only = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2 ||
-                                                 c->session.replication == REPLICATION_PAXOS,
-                               .cluster = cfg->redirects};
+    return (struct command_op){
+        .body = body,
+        .error = error,
+        .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max) : cfg->limits.bulk_max,
+        .by = c->by,
+        .database = c->database,
+        .first_version = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2,
+        .third_version = gate_cluster_version(c->door->gate) >= CLUSTER_VERSION_3,
+        .orders_hashes = gate_has_feature(c->door->gate, FEATURE_ORDERED_HASHES) && c->by.kind != EVERYWHERE &&
+                         !is_dealt(c->by) && c->session.replication != REPLICATION_PAXOS,
+        .version_1_only = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2 ||
+                          c->session.replication == REPLICATION_PAXOS,
+        .cluster = cfg->redirects};
 }
 
 /* True: all keys lie together, there. Where replicas agree on each write that takes the same part in {}, not only the same slot. */

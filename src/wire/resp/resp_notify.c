@@ -111,7 +111,8 @@ static void tell_deadlines(struct resp_program *p, const struct command_op *op, 
     reader_lp(&r);
     reader_u8(&r);
     uint8_t mode = reader_u8(&r);
-    bool sets = op->opcode == KV_HSETEX, timed = mode == KV_WHEN_RELATIVE || mode == KV_WHEN_ABSOLUTE;
+    bool sets = kv_unordered_opcode(op->opcode) == KV_HSETEX,
+         timed = mode == KV_WHEN_RELATIVE || mode == KV_WHEN_ABSOLUTE;
     bool passed = timed && reader_u64(&r) <= (mode == KV_WHEN_ABSOLUTE ? env_wall_ms(p->door->env) : 0);
     if (sets) resp_notify(p, NOTIFY_HASH, "hset", key);
     if (timed && (sets || !passed)) resp_notify(p, NOTIFY_HASH, "hexpire", key);

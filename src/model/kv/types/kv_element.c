@@ -1,7 +1,7 @@
 /* kv_element.c - what hashes and sets have in common: a head with the number of elements, and a row for each.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Element row: incarnation | hash48 of the field | field; its value is the field's. The members of a set are fields without values.
+ * Element row: incarnation | hash48 of the field | field; its value is the field's (but see kv_hash.h). The members of a set are fields without values.
  * HSCAN and SSCAN go by hash48. */
 #include "model/kv/types/kv_hash.h"
 #include "model/view/row_tree.h"
@@ -48,6 +48,38 @@ static void elements_range(struct kv_run *run, const struct kv_key *k, struct by
     buf_put_bytes(hi, *out_lo);
     buf_put_be48(hi, KV_RESERVED_HASH);
     *out_hi = buf_view(hi);
+}
+
+struct field_scan {
+    bool (*each)(void *ctx, struct bytes row, struct bytes value);
+    void *ctx;
+    bool damaged;
+};
+
+static bool without_position(void *ctx, struct bytes row, struct bytes value)
+{
+    struct field_scan *s = ctx;
+    s->damaged = hash_take_position(&value) == 0;
+    return !s->damaged && s->each(s->ctx, row, value);
+}
+
+/* Scans rows of k's elements. `each` sees the values as clients do. */
+static enum status scan_values(struct kv_run *run, const struct kv_key *k, struct bytes lo, struct bytes hi,
+                               bool (*each)(void *ctx, struct bytes row, struct bytes value), void *ctx)
+{
+    struct op_view *v = run->view;
+    struct field_scan s = {each, ctx};
+    if (k->head.last_position == 0) return v->scan(v->ctx, lo, hi, false, each, ctx);
+    enum status st = v->scan(v->ctx, lo, hi, false, without_position, &s);
+    return st == ST_OK && s.damaged ? ST_CORRUPT : st;
+}
+
+enum status hash_scan_stored(struct kv_run *run, const struct kv_key *k,
+                             bool (*each)(void *ctx, struct bytes row, struct bytes value), void *ctx)
+{
+    struct bytes lo, hi;
+    elements_range(run, k, &lo, &hi);
+    return run->view->scan(run->view->ctx, lo, hi, false, each, ctx);
 }
 
 enum status kv_op_srem(struct kv_run *run)
@@ -138,14 +170,16 @@ enum status kv_elements_scan(struct kv_run *run, const struct kv_key *k,
     enum status st = kv_through_rows(run, k->head.count);
     if (st != ST_OK) return st;
     elements_range(run, k, &lo, &hi);
-    return run->view->scan(run->view->ctx, lo, hi, false, each, ctx);
+    return scan_values(run, k, lo, hi, each, ctx);
 }
 
 /* All elements, into w. */
 static enum status walk_all(struct kv_run *run, const struct kv_key *k, struct walk *w)
 {
     w->run = run;
-    enum status st = kv_elements_scan(run, k, walk_row, w);
+    bool done;
+    enum status st = hash_scan_in_order(run, k, walk_row, w, &done);
+    if (st == ST_OK && !done) st = kv_elements_scan(run, k, walk_row, w);
     if (st == ST_OK) st = w->status;
     if (st == ST_OK && w->count != k->head.count) st = ST_CORRUPT;
     return st;
@@ -201,10 +235,9 @@ static enum status random_element(struct kv_run *run, const struct kv_key *k, st
     buf_put_bytes(at, lo);
     buf_put_be48(at, rng_next(rng) >> 16);
     f->found = false;
-    struct op_view *v = run->view;
-    enum status st = v->scan(v->ctx, buf_view(at), hi, false, first_each, f);
-    if (st == ST_OK && !f->found) st = v->scan(v->ctx, lo, hi, false, first_each, f); /* around the end */
-    if (st == ST_OK && !f->found) st = ST_CORRUPT;                                    /* there are no elements */
+    enum status st = scan_values(run, k, buf_view(at), hi, first_each, f);
+    if (st == ST_OK && !f->found) st = scan_values(run, k, lo, hi, first_each, f); /* around the end */
+    if (st == ST_OK && !f->found) st = ST_CORRUPT;                                 /* there are no elements */
     return st;
 }
 
@@ -381,7 +414,6 @@ static bool should_draw(const struct kv_run *run, const struct kv_key *k, uint64
 static enum status answer_drawn(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n, uint8_t parts,
                                 bool distinct)
 {
-    struct op_view *v = run->view;
     struct row_tree chosen = {0};
     struct draw d = {.field = kv_temp(run), .value = kv_temp(run)};
     struct buf *at = kv_temp(run);
@@ -396,8 +428,8 @@ static enum status answer_drawn(struct kv_run *run, const struct kv_key *k, stru
         buf_put_be48(at, rng_next(rng) >> 16);
         d.skip = rng_below(rng, DRAW_ROWS);
         d.found = false;
-        st = v->scan(v->ctx, buf_view(at), hi, false, draw_row, &d);
-        if (st == ST_OK && !d.found) st = v->scan(v->ctx, lo, hi, false, draw_row, &d); /* around the end */
+        st = scan_values(run, k, buf_view(at), hi, draw_row, &d);
+        if (st == ST_OK && !d.found) st = scan_values(run, k, lo, hi, draw_row, &d); /* around the end */
         if (st == ST_OK && !d.found) st = ST_CORRUPT;
         if (st != ST_OK) break;
         if (row_tree_find(&chosen, buf_view(d.field)) != NULL) {
@@ -504,7 +536,12 @@ enum status kv_op_hscan(struct kv_run *run)
                       .parts = pairs ? KV_HASH_FIELDS | KV_HASH_VALUES : KV_HASH_FIELDS,
                       .pattern = pattern,
                       .count_max = MAX(count, 1)};
-    if (k.head.type != KV_NONE && cursor >> 48 == 0) {
+    bool done = false;
+    s.all = cursor == 0;
+    if (s.all) st = hash_scan_in_order(run, &k, hscan_row, &s, &done);
+    if (st == ST_OK) st = s.status;
+    if (st != ST_OK) return st;
+    if (!done && k.head.type != KV_NONE && cursor >> 48 == 0) {
         s.all = cursor == 0 && k.head.count <= SMALL_FIELDS;
         st = kv_through_rows(run, MIN(s.count_max, k.head.count));
         if (st != ST_OK) return st;
@@ -513,7 +550,7 @@ enum status kv_op_hscan(struct kv_run *run)
         struct buf *at = kv_temp(run);
         buf_put_bytes(at, lo);
         buf_put_be48(at, cursor);
-        st = run->view->scan(run->view->ctx, buf_view(at), hi, false, hscan_row, &s);
+        st = scan_values(run, &k, buf_view(at), hi, hscan_row, &s);
         if (st == ST_OK) st = s.status;
         if (st != ST_OK) return st;
     }

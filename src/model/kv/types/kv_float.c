@@ -132,7 +132,8 @@ static enum status evaluate_hincr(struct kv_run *run, struct buf *out_op, struct
     struct bytes pair[2] = {field, bytes_of(text, n)};
     if (deadline_ms == HASH_NO_DEADLINE) kv_build_hset(body, key, pair, 1);
     else kv_build_hsetex(body, key, 0, (struct kv_when){KV_WHEN_ABSOLUTE, (int64_t)deadline_ms}, pair, 1);
-    put_effect(out_op, deadline_ms == HASH_NO_DEADLINE ? KV_HSET : KV_HSETEX, buf_view(body), pair[1]);
+    uint16_t set = run->op->opcode == KV_HINCR_FLOAT_ORDERED ? KV_HSET_ORDERED : KV_HSET;
+    put_effect(out_op, deadline_ms == HASH_NO_DEADLINE ? set : KV_HSETEX, buf_view(body), pair[1]);
     return ST_OK;
 }
 
@@ -140,7 +141,8 @@ enum status kv_evaluate_one(struct kv_run *run, struct buf *out_op, struct buf *
 {
     switch (run->op->opcode) {
     case KV_INCR_FLOAT: return evaluate_incr(run, out_op, out_result);
-    case KV_HINCR_FLOAT: return evaluate_hincr(run, out_op, out_result);
+    case KV_HINCR_FLOAT:
+    case KV_HINCR_FLOAT_ORDERED: return evaluate_hincr(run, out_op, out_result);
     default: return ST_VERSION;
     }
 }

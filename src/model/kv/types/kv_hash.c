@@ -32,7 +32,7 @@ static bool names_reserved_field(struct reader pairs, uint64_t count)
 /* HSET, HMSET, HSETNX. */
 enum status kv_op_hset(struct kv_run *run)
 {
-    uint16_t opcode = run->op->opcode;
+    uint16_t opcode = kv_unordered_opcode(run->op->opcode);
     struct kv_key k;
     struct hash h;
     enum status st;

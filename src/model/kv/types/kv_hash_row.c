@@ -12,6 +12,8 @@ void hash_init(struct hash *h, struct kv_run *run, struct kv_key *k)
     h->key = k;
     h->head = k->head;
     h->head.type = KV_HASH;
+    h->ordered = k->head.type == KV_NONE ? kv_unordered_opcode(run->op->opcode) != run->op->opcode
+                                         : k->head.last_position != 0;
     h->changed = false;
     h->order.run = NULL;
     h->item = NULL;
@@ -139,8 +141,9 @@ enum status hash_deadline_passed(struct kv_run *run, const struct kv_key *k, str
 
 /* ---- fields ---- */
 
-/* Finds an expired field too. */
-static enum status get_stored(struct hash *h, struct bytes field, struct bytes *out_value, uint64_t *out_deadline_ms)
+/* Finds an expired field too. *out_position is set only in an ordered hash. */
+static enum status get_stored(struct hash *h, struct bytes field, struct bytes *out_value, uint64_t *out_deadline_ms,
+                              uint64_t *out_position)
 {
     struct kv_run *run = h->run;
     *out_deadline_ms = HASH_NO_DEADLINE;
@@ -148,12 +151,16 @@ static enum status get_stored(struct hash *h, struct bytes field, struct bytes *
     enum status st = get_deadline(h, field, out_deadline_ms);
     if (st != ST_OK) return st;
     kv_element_row(run, h->key, h->head.incarnation, field);
-    return run->view->get(run->view->ctx, buf_view(&run->row), out_value);
+    st = run->view->get(run->view->ctx, buf_view(&run->row), out_value);
+    if (st != ST_OK || !h->ordered) return st;
+    *out_position = hash_take_position(out_value);
+    return *out_position != 0 ? ST_OK : ST_CORRUPT;
 }
 
 enum status hash_get(struct hash *h, struct bytes field, struct bytes *out_value, uint64_t *out_deadline_ms)
 {
-    enum status st = get_stored(h, field, out_value, out_deadline_ms);
+    uint64_t position;
+    enum status st = get_stored(h, field, out_value, out_deadline_ms, &position);
     if (st != ST_OK || !has_passed(h, *out_deadline_ms)) return st;
     *out_deadline_ms = HASH_NO_DEADLINE;
     return ST_NOT_FOUND;
@@ -170,22 +177,50 @@ enum status hash_answer_field(struct hash *h, struct bytes field)
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+/* Whether the value stands behind its length in the op's body. *out has both. */
+static bool find_with_length(struct bytes body, struct bytes value, struct bytes *out)
+{
+    uint8_t length[VARINT_MAX];
+    size_t size = (size_t)(put_varint(length, value.n) - length), offset = (uintptr_t)value.p - (uintptr_t)body.p;
+    if (offset < size || offset > body.n) return false;
+    *out = bytes_of(body.p + offset - size, size + value.n);
+    return memcmp(out->p, length, size) == 0;
+}
+
+/* Position 0: behind all others. */
+static void put_field_row(struct hash *h, struct bytes field, struct bytes value, uint64_t position)
+{
+    uint8_t fixed[512];
+    bool fits = value.n + VARINT_MAX <= sizeof fixed, is_large = value.n > HASH_ORDERED_BYTES_MAX;
+    struct buf copy = fits ? (struct buf){.p = fixed, .cap = sizeof fixed} : (struct buf){0};
+    struct bytes stored = value;
+    begin_change(h);
+    if (h->ordered && position == 0) position = ++h->head.last_position;
+    if (h->ordered && !(is_large && find_with_length(h->run->op->body, value, &stored))) {
+        buf_reserve(&copy, value.n + VARINT_MAX);
+        buf_put_varint(&copy, is_large ? value.n : position);
+        buf_put_bytes(&copy, value);
+        stored = buf_view(&copy);
+    }
+    kv_element_put(h->run, h->key, &h->head, field, stored);
+    if (!fits) buf_deinit(&copy);
+}
+
 void hash_add(struct hash *h, struct bytes field, struct bytes value)
 {
-    begin_change(h);
-    kv_element_put(h->run, h->key, &h->head, field, value);
+    put_field_row(h, field, value, 0);
     h->head.count++;
 }
 
 enum status hash_put(struct hash *h, struct bytes field, struct bytes value, uint64_t deadline_ms, bool *out_added)
 {
     struct bytes old;
-    uint64_t old_ms;
-    enum status st = get_stored(h, field, &old, &old_ms);
+    uint64_t old_ms, position = 0;
+    enum status st = get_stored(h, field, &old, &old_ms, &position);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     *out_added = st == ST_NOT_FOUND || has_passed(h, old_ms);
-    hash_add(h, field, value);
-    h->head.count -= st == ST_OK;
+    put_field_row(h, field, value, *out_added || old.n > HASH_ORDERED_BYTES_MAX ? 0 : position);
+    h->head.count += st == ST_NOT_FOUND;
     return hash_set_deadline(h, field, old_ms, deadline_ms);
 }
 
@@ -288,9 +323,10 @@ enum status hash_read_living(struct kv_run *run, struct bytes key)
 static enum status check_item(void *ctx, struct bytes item)
 {
     struct bytes value;
-    uint64_t deadline_ms;
+    uint64_t deadline_ms, position;
     if (item.n < DEADLINE_BYTES) return ST_CORRUPT;
-    enum status st = get_stored(ctx, bytes_of(item.p + DEADLINE_BYTES, item.n - DEADLINE_BYTES), &value, &deadline_ms);
+    struct bytes field = bytes_of(item.p + DEADLINE_BYTES, item.n - DEADLINE_BYTES);
+    enum status st = get_stored(ctx, field, &value, &deadline_ms, &position);
     return st == ST_NOT_FOUND || (st == ST_OK && deadline_ms != get_be64(item.p)) ? ST_CORRUPT : st;
 }
 

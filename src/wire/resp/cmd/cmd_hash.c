@@ -19,20 +19,20 @@ BUILD(build_hset)
 {
     if (argc % 2 != 0) return command_fail_arity(out, "hset");
     kv_build_hset(out->body, argv[1], argv + 2, argc / 2 - 1);
-    return command_is(out, KV_HSET, 0);
+    return command_is(out, out->orders_hashes ? KV_HSET_ORDERED : KV_HSET, 0);
 }
 
 BUILD(build_hmset)
 {
     if (argc % 2 != 0) return command_fail_arity(out, "hmset");
     kv_build_hset(out->body, argv[1], argv + 2, argc / 2 - 1);
-    return command_is(out, KV_HMSET, 0);
+    return command_is(out, out->orders_hashes ? KV_HMSET_ORDERED : KV_HMSET, 0);
 }
 
 BUILD(build_hsetnx)
 {
     kv_build_hset(out->body, argv[1], argv + 2, 1);
-    return command_is(out, KV_HSETNX, 0);
+    return command_is(out, out->orders_hashes ? KV_HSETNX_ORDERED : KV_HSETNX, 0);
 }
 
 BUILD(build_hmget)
@@ -68,7 +68,7 @@ BUILD(build_hincrby)
     int64_t delta;
     if (command_i64(out, argv[3], &delta) != ST_OK) return ST_INVALID;
     kv_build_hincr(out->body, argv[1], argv[2], delta);
-    return command_is(out, KV_HINCR, 0);
+    return command_is(out, out->orders_hashes ? KV_HINCR_ORDERED : KV_HINCR, 0);
 }
 
 BUILD(build_hincrbyfloat)
@@ -77,7 +77,7 @@ BUILD(build_hincrbyfloat)
     if (!command_float_valid(argv[3], &infinite)) return command_fail(out, ERROR_FLOAT);
     if (infinite) return command_fail(out, "ERR value is NaN or Infinity");
     kv_build_hincr_float(out->body, argv[1], argv[2], argv[3]);
-    return command_is(out, KV_HINCR_FLOAT, OP_EVALUATE);
+    return command_is(out, out->orders_hashes ? KV_HINCR_FLOAT_ORDERED : KV_HINCR_FLOAT, OP_EVALUATE);
 }
 
 BUILD(build_hrandfield)

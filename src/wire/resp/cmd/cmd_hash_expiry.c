@@ -142,5 +142,5 @@ HASH_BUILD(hsetex)
         parse_options(argv, at, true, out, &options) != ST_OK)
         return ST_INVALID;
     kv_build_hsetex(out->body, argv[1], options.flags, options.when, argv + at + 2, (argc - at - 2) / 2);
-    return command_is(out, KV_HSETEX, 0);
+    return command_is(out, out->orders_hashes ? KV_HSETEX_ORDERED : KV_HSETEX, 0);
 }

@@ -79,7 +79,7 @@ static uint16_t begin_adding(struct restore *r)
 {
     if (r->value.type == KV_HASH) {
         kv_build_expire(&r->body, r->key, KV_HSETEX_EACH, (struct kv_when){KV_WHEN_NONE});
-        return KV_HSETEX;
+        return r->program->context.orders_hashes ? KV_HSETEX_ORDERED : KV_HSETEX;
     }
     buf_put_lp(&r->body, r->key);
     if (r->value.type == KV_TYPE_SET) return KV_SADD;
