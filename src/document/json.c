@@ -6,6 +6,7 @@
 
 #include "base/hex.h"
 #include "document/convert.h"
+#include "document/extended_json.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/scalar.h"
@@ -99,33 +100,108 @@ bool document_to_text(struct sql_context *context, struct bson value, struct val
     return true;
 }
 
-static struct bson container_from_jsonb(struct doc_context *context, struct bytes node)
+/* ---- from jsonb ---- */
+
+static struct bson value_from_jsonb(struct doc_context *context, struct bytes node, struct json_place place);
+
+/* jsonb sorts the fields of a DBRef, which MongoDB knows only in this order. */
+static struct bson order_reference(struct doc_context *context, struct bson object)
 {
-    bool is_array = jsonb_kind(node) == JSON_KIND_ARRAY;
+    static const char *const names[] = {"$ref", "$id", "$db"};
+    if (bson_get(object, "$ref").type != BSON_STRING || bson_get(object, "$id").type == BSON_MISSING) return object;
+    struct doc_builder ordered = doc_begin(context, BSON_DOCUMENT);
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) doc_put(&ordered, names[i], bson_get(object, names[i]));
+    for (struct bson_field field = bson_fields(object); bson_next(&field);)
+        if (!doc_name_in(field.name, "$ref $id $db")) doc_put(&ordered, field.name, field.value);
+    return doc_end(&ordered);
+}
+
+static struct bson container_from_jsonb(struct doc_context *context, struct bytes node, struct json_place place)
+{
+    bool is_array = jsonb_kind(node) == JSON_KIND_ARRAY, is_reference = false;
     struct doc_builder container = doc_begin(context, is_array ? BSON_ARRAY : BSON_DOCUMENT);
-    for (size_t i = 0; i < jsonb_count(node) && doc_poll(context); i++) {
+    for (size_t i = 0; i < jsonb_count(node); i++) {
         const char *name = is_array ? "" : arena_string(&context->arena, jsonb_key_at(node, i));
-        struct bson value = document_from_jsonb(context, jsonb_at(node, i));
-        if (jsonb_count(node) == 1 && doc_name_in(name, "$oid $date"))
-            return convert(context, value, name[1] == 'o' ? BSON_OBJECT_ID : BSON_DATE);
-        doc_put(&container, name, value);
+        struct json_place below = json_place_below(context, place, name);
+        if (!doc_poll(context)) break;
+        doc_put(&container, name, value_from_jsonb(context, jsonb_at(node, i), below));
+        is_reference = is_reference || strcmp(name, "$ref") == 0;
     }
-    if (!bson_check(doc_end(&container).data, BSON_DEPTH_MAX))
-        doc_fail(context, DOC_BAD_VALUE, "the JSON value is nested deeper than %d levels", BSON_DEPTH_MAX);
-    return doc_end(&container);
+    if (is_reference) return order_reference(context, doc_end(&container));
+    return is_array ? doc_end(&container) : extended_json_object(context, doc_end(&container), place);
+}
+
+static struct bson number_from_jsonb(struct doc_context *context, struct value number)
+{
+    int64_t whole = 0;
+    struct buf text = {0};
+    bool is_exact;
+    if (numeric_as_int64(number, &whole)) return doc_integer(context, whole);
+    numeric_format(number, &text);
+    buf_put_u8(&text, 0);
+    struct bson real = extended_json_real(context, (const char *)text.p, &is_exact);
+    buf_deinit(&text);
+    return real;
+}
+
+static struct bson value_from_jsonb(struct doc_context *context, struct bytes node, struct json_place place)
+{
+    switch (jsonb_kind(node)) {
+    case JSON_KIND_NULL: return BSON_NULL_VALUE;
+    case JSON_KIND_STRING: return doc_string(context, jsonb_string(node));
+    case JSON_KIND_NUMBER: return number_from_jsonb(context, jsonb_number(node));
+    case JSON_KIND_FALSE:
+    case JSON_KIND_TRUE: return bson_bool(jsonb_kind(node) == JSON_KIND_TRUE);
+    default: return container_from_jsonb(context, node, place);
+    }
 }
 
 struct bson document_from_jsonb(struct doc_context *context, struct bytes node)
 {
-    int64_t whole = 0;
-    switch (jsonb_kind(node)) {
-    case JSON_KIND_NULL: return BSON_NULL_VALUE;
-    case JSON_KIND_STRING: return doc_string(context, jsonb_string(node));
-    case JSON_KIND_NUMBER:
-        if (numeric_as_int64(jsonb_number(node), &whole)) return doc_integer(context, whole);
-        return doc_double(context, numeric_to_double(jsonb_number(node)));
-    case JSON_KIND_FALSE:
-    case JSON_KIND_TRUE: return bson_bool(jsonb_kind(node) == JSON_KIND_TRUE);
-    default: return container_from_jsonb(context, node);
+    return extended_json_finish(context, value_from_jsonb(context, node, (struct json_place){0}));
+}
+
+struct bson filter_from_jsonb(struct doc_context *context, struct bytes node)
+{
+    return extended_json_finish(context, value_from_jsonb(context, node, (struct json_place){.is_condition = true}));
+}
+
+/* ---- numbers that were stored as doubles ---- */
+
+static struct bson pair_of(struct doc_context *context, struct bson first, struct bson second)
+{
+    struct doc_builder pair = doc_begin(context, BSON_ARRAY);
+    doc_put(&pair, "", first);
+    doc_put(&pair, "", second);
+    return doc_end(&pair);
+}
+
+/* Adds that the field is the decimal, or else a double and the nearest one. The first condition is for an index. */
+static void put_either(struct doc_builder *all, const char *name, struct bson decimal)
+{
+    struct doc_context *context = all->context;
+    struct bson nearest = doc_double(context, bson_double(decimal));
+    struct doc_builder rounded = doc_begin(context, BSON_DOCUMENT);
+    doc_put(&rounded, "$eq", nearest);
+    doc_put_text(&rounded, "$type", "double");
+    struct bson either = pair_of(context, doc_of(context, name, decimal), doc_of(context, name, doc_end(&rounded)));
+    doc_put(all, "", doc_of(context, name, doc_of(context, "$in", pair_of(context, decimal, nearest))));
+    doc_put(all, "", doc_of(context, "$or", either));
+}
+
+struct bson filter_with_doubles(struct doc_context *context, struct bson filter, struct bytes node)
+{
+    if (!doc_ok(context) || filter.type != BSON_DOCUMENT) return filter;
+    struct doc_builder all = doc_begin(context, BSON_ARRAY), others = doc_begin(context, BSON_DOCUMENT);
+    size_t step = 0;
+    for (struct bson_field field = bson_fields(filter); bson_next(&field) && doc_poll_at(context, step++);) {
+        struct bytes given;
+        if (field.value.type == BSON_DECIMAL && *field.name != '$' && jsonb_find(node, bytes_str(field.name), &given) &&
+            jsonb_kind(given) == JSON_KIND_NUMBER)
+            put_either(&all, field.name, field.value);
+        else doc_put(&others, field.name, field.value);
     }
+    if (all.count == 0) return filter;
+    doc_put(&all, "", doc_end(&others));
+    return doc_of(context, "$and", doc_end(&all));
 }

@@ -147,8 +147,12 @@ static bool call_model(struct call *site, const struct value *args, struct value
     const struct function *function = site->function;
     const struct model_function *variant = &variants[function->variant];
     struct sql_txn *txn = site->context->txn;
-    struct model_call call = {txn, *site->context, site->context->error, site->argument_types,
-                              .result = value_string("")};
+    struct model_call call = {txn,
+                              *site->context,
+                              site->context->error,
+                              site->argument_types,
+                              .result = value_string(""),
+                              .argument_count = site->argument_count};
     for (size_t i = 0; i < FUNCTION_PARAMETERS_MAX; i++) {
         call.args[i] = i < site->argument_count ? args[i] : value_null();
         if (call.args[i].null && i < variant->required)
@@ -195,6 +199,10 @@ const struct function model_functions[] = {
            TYPE_BOOL),
     WRITER("delete_document", DELETE_DOCUMENT, TYPE_INT8, TYPE_TEXT, TYPE_TEXT, TYPE_JSONB),
     WRITER("delete_document", DELETE_DOCUMENT, TYPE_INT8, TYPE_TEXT, TYPE_TEXT, TYPE_JSONB, TYPE_BOOL),
+    WRITER("insert_document", INSERT_DOCUMENT, TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_ANY, TYPE_TEXT),
+    WRITER("update_document", UPDATE_DOCUMENT, TYPE_INT8, TYPE_TEXT, TYPE_TEXT, TYPE_ANY, TYPE_ANY, TYPE_BOOL,
+           TYPE_BOOL, TYPE_TEXT),
+    WRITER("delete_document", DELETE_DOCUMENT, TYPE_INT8, TYPE_TEXT, TYPE_TEXT, TYPE_ANY, TYPE_BOOL, TYPE_TEXT),
     WRITER("put_file", PUT_FILE, TYPE_VOID, TYPE_TEXT, TYPE_ANY),
     WRITER("put_file", PUT_FILE, TYPE_VOID, TYPE_TEXT, TYPE_ANY, TYPE_TEXT),
     WRITER("delete_file", DELETE_FILE, TYPE_VOID, TYPE_TEXT),

@@ -14,6 +14,7 @@ struct model_call {
     const uint32_t *types;
     struct value args[FUNCTION_PARAMETERS_MAX]; /* NULL where they were left out */
     struct value result;
+    size_t argument_count;
 };
 
 static inline bool model_flag(const struct model_call *call, size_t position)

@@ -1,20 +1,26 @@
-/* documents.c - cairn.documents(database, collection, filter): the documents of a collection as rows of jsonb.
+/* documents.c - cairn.documents(database, collection, filter, format): the documents of a collection as rows.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Documents are read in pages, at the snapshot of the SQL transaction. Below cluster version 3 that snapshot can miss the newest
  * commits of a table that it was not taken for, so there each page has a snapshot of its own. */
+#include "sql/system/documents.h"
+
 #include "data/access/access.h"
 #include "data/clock.h"
 #include "data/txn/snapshot.h"
 #include "document/collection.h"
+#include "document/extended_json.h"
 #include "document/json.h"
+#include "document/text_ids.h"
 #include "scalar/func/support.h"
+#include "scalar/value/scalar.h"
 #include "sql/catalog/branch_names.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/system_internal.h"
 
 enum { PAGE_BYTES = 1 << 20 };
 enum { ID, DOCUMENT, COLUMN_COUNT };
+enum { FILTER = 2, FORMAT }; /* arguments */
 
 struct reading {
     uint8_t *page; /* documents, one after the other */
@@ -31,6 +37,7 @@ struct page_read {
     uint32_t table;
     const char *database, *name;
     struct bson query;
+    bool names_text_ids; /* the query came as jsonb */
     struct scan_place from, reached;
     uint64_t expected_id, collection_id; /* as in struct reading */
 };
@@ -49,6 +56,8 @@ static enum status scan_page(struct data_session *data, void *ctx, struct error 
     buf_clear(&read->documents);
     const struct filter *filter = filter_parse(context, read->query);
     struct collection *collection = collection_open(context, read->table, read->database, read->name, false);
+    struct bson query = read->names_text_ids ? text_ids_resolve(collection, read->query) : read->query;
+    if (query.data.p != read->query.data.p) filter = filter_parse(context, query);
     if (doc_ok(context) && !collection->exists) return ST_NOT_FOUND;
     read->collection_id = collection->indexes[0].id;
     if (read->expected_id != 0 && read->expected_id != read->collection_id)
@@ -68,6 +77,23 @@ static enum status check_and_scan(struct sql_txn *txn, struct page_read *read, s
     return txn_run(read->context.session, TXN_REPEATABLE_READ, scan_page, read, err);
 }
 
+/* With a format, the filter may have any type, and its text is read. Errors of the filter itself stay in the context. */
+static bool read_filter(struct call *call, const struct value *args, struct page_read *read)
+{
+    struct doc_context *context = &read->context;
+    struct buf text = {0};
+    read->names_text_ids = call->argument_count == FORMAT;
+    if (read->names_text_ids) {
+        struct bytes node = value_view(args[FILTER]);
+        read->query = filter_with_doubles(context, filter_from_jsonb(context, node), node);
+    }
+    if (call->argument_count <= FORMAT) return true;
+    bool ok = value_to_text(call->context, call->argument_types[FILTER], args[FILTER], &text);
+    if (ok) read->query = extended_json_parse(context, buf_view(&text), true);
+    buf_deinit(&text);
+    return ok;
+}
+
 static bool read_page(struct call *call, const struct value *args, struct reading *reading)
 {
     struct sql_txn *txn = call->context->txn;
@@ -84,8 +110,8 @@ static bool read_page(struct call *call, const struct value *args, struct readin
                              .name = arena_string(call->context->arena, value_view(args[1])),
                              .from = {bson_get(reading->last, "_id"), reading->candidates},
                              .expected_id = reading->collection_id};
-    if (call->argument_count > 2) read.query = document_from_jsonb(&read.context, value_view(args[2]));
-    enum status st = doc_status(&read.context, &txn->data_error);
+    bool has_filter = read_filter(call, args, &read);
+    enum status st = has_filter ? doc_status(&read.context, &txn->data_error) : ST_INVALID;
     if (st == ST_OK) st = check_and_scan(txn, &read, &txn->data_error);
     if (st == ST_OK) {
         if (read.documents.n > reading->capacity) {
@@ -105,6 +131,7 @@ static bool read_page(struct call *call, const struct value *args, struct readin
     if (!shares_snapshot) data_session_close(read.context.session);
     arena_deinit(&read.context.arena);
     buf_deinit(&read.documents);
+    if (!has_filter) return false;
     if (st == ST_NOT_FOUND)
         return sql_fail(error, "42P01", "collection \"%.*s.%.*s\" does not exist", SHOWN(value_view(args[0])),
                         SHOWN(value_view(args[1])));
@@ -115,6 +142,8 @@ static bool read_page(struct call *call, const struct value *args, struct readin
 
 bool documents_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
+    enum extended_form form = EXTENDED_NONE;
+    if (call->argument_count > FORMAT && !extended_form_named(call->context, args[FORMAT], &form)) return false;
     if (state->data == NULL) {
         state->data = ARENA_NEW(call->state_arena, struct reading);
         ((struct reading *)state->data)->has_more = true;
@@ -125,6 +154,9 @@ bool documents_next(struct call *call, const struct value *args, struct set_stat
     const uint8_t *next = reading->page + reading->next;
     reading->last = (struct bson){BSON_DOCUMENT, bytes_of(next, get_u32(next))};
     reading->next += reading->last.data.n;
+    if (form != EXTENDED_NONE)
+        return extended_json_format(call->context, bson_get(reading->last, "_id"), form, &row[ID]) &&
+               extended_json_format(call->context, reading->last, form, &row[DOCUMENT]);
     return document_to_text(call->context, bson_get(reading->last, "_id"), &row[ID]) &&
            document_to_jsonb(call->context, reading->last, &row[DOCUMENT]);
 }
@@ -132,5 +164,11 @@ bool documents_next(struct call *call, const struct value *args, struct set_stat
 const struct function_column document_columns[] = {
     [ID] = {"id", TYPE_TEXT},
     [DOCUMENT] = {"document", TYPE_JSONB},
+    [COLUMN_COUNT] = {0},
+};
+
+const struct function_column extended_document_columns[] = {
+    [ID] = {"id", TYPE_TEXT},
+    [DOCUMENT] = {"document", TYPE_JSON},
     [COLUMN_COUNT] = {0},
 };

@@ -12,6 +12,7 @@
 #include "sql/system/bucket_functions.h"
 #include "sql/system/built_in_catalogs.h"
 #include "sql/system/column_statistics.h"
+#include "sql/system/documents.h"
 #include "sql/system/index_properties.h"
 #include "sql/system/key_descriptions.h"
 #include "sql/system/large_object_catalogs.h"
@@ -551,6 +552,8 @@ const struct function system_functions[] = {
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT, TYPE_JSONB),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),
+    SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT, TYPE_ANY, TYPE_TEXT),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = extended_document_columns),
     SQL_SET("cairn.entries", entries_next, TYPE_RECORD, (TYPE_TEXT), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION,
             .columns = entry_columns),
     SQL_SET("cairn.entries", entries_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
