@@ -135,6 +135,10 @@ static bool expires_during_a_pause(uint64_t seed)
     for (unsigned i = 0; i < NODES; i++)
         world_clock_jump(server(i)->machine, -world_clock_error_ms(server(i)->machine));
     desk_run(&d, 15);
+    if (seed > 6) { /* a leader without followers never loses its lease */
+        desk_expect(&d, 0, "TABLE CREATE lone REPLICAS 1 PARTITIONS 1", "OK");
+        for (unsigned i = 0; i < NODES; i++) desk_expect(&d, i, "TABLE USE lone", "OK");
+    }
     desk_expect(&d, 0, "SET long 1 PX 60000", "OK");
     desk_expect(&d, 0, "SET short 1 PX 200", "OK");
     for (unsigned i = 0; i < NODES; i++) world_pause(server(i)->machine, pause_ms * NS_PER_MS);
@@ -150,8 +154,8 @@ static void test_time_goes_on_during_a_pause(void **state)
     for (uint64_t seed = 1; seed <= 12; seed++)
         if (!expires_during_a_pause(seed)) fail_msg("seed %llu", (unsigned long long)seed);
 #ifdef CAIRN_MUTATIONS
-    bool seen = false; /* an election after the pause sets the time right by itself */
-    for (uint64_t seed = 1; seed <= 12 && !seen; seed++)
+    bool seen = false; /* the read must reach the leader before its new limit is on disk */
+    for (uint64_t seed = 7; seed <= 12 && !seen; seed++)
         seen = caught("lagging_read_served", expires_during_a_pause, seed);
     assert_true(seen);
 #endif
