@@ -22,7 +22,7 @@ static bool has_shape(struct bytes text, const char *shape)
     if (text.n != strlen(shape)) return false;
     for (size_t i = 0; i < text.n; i++) {
         bool is_digit = text.p[i] >= '0' && text.p[i] <= '9', is_letter = text.p[i] >= 'a' && text.p[i] <= 'f';
-        if (shape[i] == '0' ? !is_digit : shape[i] == 'x' ? !is_digit && !is_letter : text.p[i] != shape[i])
+        if (shape[i] == '0' ? !is_digit : shape[i] == 'x' ? !is_digit && !is_letter : text.p[i] != (uint8_t)shape[i])
             return false;
     }
     return true;
