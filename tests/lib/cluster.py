@@ -274,8 +274,8 @@ class Cluster:
 
     def signs_of_overload(self) -> list[str]:
         """A node that waits for a core loses its leases, and transactions then lose their locks and fail with 40001."""
-        events = sorted(line for log in self.directory.glob("*.log") for line in log.read_text(errors="replace").splitlines()
-                        if " store.lost " in line or " loop.stall " in line)
+        text = "".join(log.read_text(errors="replace") for log in self.directory.glob("*.log"))
+        events = sorted(line for line in text.splitlines() if " store.lost " in line or " loop.stall " in line)
         return ["== the last stalls and lost leases; unless the test caused them, the machine was overloaded",
                 *events[-OVERLOAD_LINES:]] if events else []
 

@@ -20,7 +20,7 @@ def read(*patterns):
 sources = read("src/**/*.[ch]", "src/**/*.cc", "sim/**/*.[ch]")
 unit_tests = {path: text for path, text in sources.items() if re.search(r"_test(_util)?$", path.stem)}
 product = "".join(text for path, text in sources.items() if path not in unit_tests)
-planted = {name for argument in re.findall(r"MUTATION\(([^)]*)\)", product) for name in re.findall(f'"({NAME})"', argument)}
+planted = set(re.findall(f'"({NAME})"', " ".join(re.findall(r"MUTATION\([^)]*\)", product))))
 other_words = set(re.findall(NAME, product)) - planted | NOT_BUGS
 
 expected = {}

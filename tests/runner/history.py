@@ -48,7 +48,7 @@ class History:
         return "\t".join([*key, f"{found.seconds:.0f}", found.when, found.commit]).rstrip() + "\n"
 
     def add(self, name: str, work: str, seconds: float, commit: str) -> None:
-        """Only a pass that later runs depend on rewrites the committed file, so the quick tier leaves the tree clean."""
+        """Only a pass that later runs depend on rewrites the committed file, so quick runs leave the tree clean."""
         self.passes[name, work] = Pass(time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()), seconds, commit)
         self.local.parent.mkdir(parents=True, exist_ok=True)
         with self.local.open("a", buffering=1) as file:

@@ -1,7 +1,7 @@
 """The long tests that CI runs, which tests/rotation.txt lists.
 
-A test enters the list only by passing in `./dev test --stalest`, on the build that CI gives it. So CI never meets a test
-first, and a failure there is news. The tests that have been listed longest make room.
+A test enters the list only by passing in `./dev test --stalest`, on the build that CI gives it. So CI never meets a
+test first, and a failure there is news. The tests that have been listed longest make room.
 """
 # SPDX-License-Identifier: Apache-2.0
 import sys

@@ -22,7 +22,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from background import start_in_background  # noqa: E402
 from clusters import SharedClusters  # noqa: E402
-from discover import BINARY, BUILD_DIR, CI, COMPUTE, FULL, QUICK, REAL_TIME, ROOT, Test  # noqa: E402
+from discover import BINARY, BUILD_DIR, CI, COMPUTE, FULL, QUICK, ROOT, Test  # noqa: E402
 from discover import all_tests, select, with_packaged_build  # noqa: E402
 from history import History  # noqa: E402
 from rotation import rotate, rotation_of  # noqa: E402
@@ -354,7 +354,7 @@ def main() -> int:
     finally:
         if arguments.stalest is not None:
             print(f"newly listed for CI: {len(rotate(arguments.record_in, everything, runner.passed, history))} tests")
-        if tier_of(arguments) == FULL and arguments.record_in == ROOT:  # another tree may have tests that this one lacks
+        if tier_of(arguments) == FULL and arguments.record_in == ROOT:  # another tree may have newer tests
             history.forget_all_but(everything)
     print(runner.summary())
     return 1 if runner.failed else 0

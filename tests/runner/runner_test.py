@@ -54,7 +54,8 @@ class DeadNodes(unittest.TestCase):
             script = f"import cluster, sys, threading\nthreading.Thread(target={work}).start()\nsys.exit(0)"
             with tempfile.NamedTemporaryFile("w", suffix=".py") as file:
                 print(script, file=file, flush=True)
-                self.assertEqual(subprocess.run([sys.executable, file.name], capture_output=True).returncode, code, work)
+                done = subprocess.run([sys.executable, file.name], capture_output=True)
+            self.assertEqual(done.returncode, code, work)
 
     def test_a_shared_cluster_is_lent_again_only_if_it_is_whole(self):
         clusters = SharedClusters()
