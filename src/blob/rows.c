@@ -62,8 +62,8 @@ enum status blob_transact(struct blob_client *c, enum blob_mode mode,
     struct transaction t = {c, body, ctx};
     enum status st = find_table(c);
     if (st != ST_OK) return st;
-    if (txn_active(c->session)) { /* see blob_client_join */
-        ASSERT(mode == BLOB_LATEST);
+    if (txn_active(c->session)) { /* that of blob_client_join, or a read-only one at a snapshot */
+        ASSERT(mode == (c->read_flags != 0 ? BLOB_LATEST : BLOB_SNAPSHOT));
         return body(c, ctx);
     }
     c->read_flags = mode == BLOB_LATEST ? DATA_LATEST | DATA_VALIDATE : 0;

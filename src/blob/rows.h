@@ -8,13 +8,15 @@
 #include "blob/client.h"
 #include "data/data.h"
 
+#define BLOB_TABLE "files"
+
 /* Both are serializable once they commit. */
 enum blob_mode {
     BLOB_LATEST,   /* each read sees the newest state, and is validated at commit: saves the trip for a snapshot */
     BLOB_SNAPSHOT, /* all reads see one moment: for bodies that may fail or only read, after reading several rows */
 };
 
-/* Runs body in a transaction, again after a conflict. */
+/* Runs body in a transaction, again after a conflict. If the session has one open, the body is a part of it. */
 enum status blob_transact(struct blob_client *c, enum blob_mode mode,
                           enum status (*body)(struct blob_client *c, void *ctx), void *ctx);
 

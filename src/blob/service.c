@@ -6,6 +6,7 @@
 #include "blob/chunk/calls.h"
 #include "blob/chunk/fragment_store.h"
 #include "blob/keeper/keeper.h"
+#include "blob/rows.h"
 #include "blob/service_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_replaced.h"

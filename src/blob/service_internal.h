@@ -10,8 +10,6 @@
 #include "blob/turns.h"
 #include "data/data.h"
 
-#define BLOB_TABLE "files"
-
 struct blob_service {
     struct blob_options options;
     struct env *env;

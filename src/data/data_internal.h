@@ -198,6 +198,12 @@ struct txn {
     struct remote_views *views; /* data_run's; NULL: it was not used */
     struct list cursors;
 
+    struct key_reads *key_reads; /* NULL: it has made none */
+    struct {
+        struct data_session *session; /* NULL: none */
+        uint64_t owner;
+    } reads_for; /* the SERIALIZABLE transaction that validates this one's reads: see data_session_at_snapshot */
+
     struct deferred_set *deferred[DEFERRED_KINDS]; /* each may be NULL */
     struct write_set *key_writes;                  /* what DEFERRED_KEYS has made; or NULL */
     struct txn_appends appends;
@@ -372,6 +378,8 @@ enum status snapshot_check_answer(const struct txn *t, const struct call *c, str
 /* Before a commit: raises the token of a SERIALIZABLE transaction above all commits that were acknowledged before it began. */
 enum status snapshot_order_commit(struct data_session *s, struct error *err);
 void snapshot_share_time(struct data_session *s);
+/* Before `t` reads a range, or with lo equal to hi that key: tells the transaction in t->reads_for, if there is one. */
+enum status snapshot_note_read(const struct txn *t, uint32_t table, struct data_range keys, struct error *err);
 void snapshot_forget_doubts(struct txn *t, hlc_t below); /* of its snapshots below a time */
 
 /* ---- guarded.c ---- */
@@ -518,6 +526,21 @@ bool deferred_each_key(const struct txn *t, void (*each)(void *ctx, const struct
 enum status appends_await_heads(struct data_session *s, struct error *err);
 enum status appends_fall_back(struct data_session *s, struct error *err);
 enum status deferred_write_keys(struct data_session *s, struct error *err); /* in place of those of the last attempt */
+
+/* ---- keys.c ---- */
+
+/* Passes on the keys from a point on, of one partition's result of KV_KEYS. */
+enum status keys_take_listing(const struct table_ref *table, const struct point *from, struct bytes answer,
+                              void (*each)(void *ctx, struct bytes key), void *ctx, struct error *err);
+
+/* ---- key_reads.c ---- */
+
+void key_reads_next_statement(struct txn *t);
+/* A SERIALIZABLE commit calls this before it locks the keys of its deferred writes. */
+enum status key_reads_validate_listings(struct data_session *s, struct error *err);
+/* ST_CONFLICT if t->key_writes has found a key at another version than the transaction has read. */
+enum status key_reads_compare_versions(struct txn *t, struct error *err);
+void key_reads_free(struct txn *t);
 
 /* ---- group_commit.c ---- */
 

@@ -19,6 +19,13 @@ static bool list_answer(const struct table_ref *table, const struct point *from,
     return true;
 }
 
+enum status keys_take_listing(const struct table_ref *table, const struct point *from, struct bytes answer,
+                              void (*each)(void *ctx, struct bytes key), void *ctx, struct error *err)
+{
+    if (list_answer(table, from, answer, each, ctx)) return ST_OK;
+    return error_set(err, ST_TOO_LARGE, "a partition has too many matching keys to list; give a narrower pattern");
+}
+
 enum status data_each_key(struct data_session *s, uint32_t table, struct bytes pattern,
                           void (*each)(void *ctx, struct bytes key), void *ctx, struct error *err)
 {
@@ -34,9 +41,7 @@ enum status data_each_key(struct data_session *s, uint32_t table, struct bytes p
         buf_put_bytes(&r.body, pattern);
         buf_clear(&answer);
         st = request_run(s->data, &r, &answer, err);
-        if (st == ST_OK && !list_answer(&ref, &at, buf_view(&answer), each, ctx))
-            st = error_set(err, ST_TOO_LARGE,
-                           "a partition has too many matching keys to list; give a narrower pattern");
+        if (st == ST_OK) st = keys_take_listing(&ref, &at, buf_view(&answer), each, ctx, err);
         at = r.seen_hi;
         buf_deinit(&r.body);
     }

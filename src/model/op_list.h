@@ -215,6 +215,7 @@
     X(TXN_OP_ERASE_HISTORY, txn_op_erase_history, SHRINKS, ONE,   REFUSED,  OP_OWN_ENTRY) \
     X(TXN_OP_CHANGED,       txn_op_changed,       READS,   ONE,   SERVED,   0) \
     X(TXN_OP_WRITTEN,       txn_op_written,       READS,   ONE,   SERVED,   0) \
+    X(TXN_OP_READ_AT,       txn_op_read_at,       READS,   ONE,   SERVED,   0) \
     X(TXN_OP_DRAW,          txn_op_draw,          READS,   ONE,   SERVED,   0) \
     X(TXN_OP_LOCK_FREE,     NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS)
 

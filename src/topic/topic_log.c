@@ -6,11 +6,12 @@
  *
  * model/txn/txn_append.c writes these rows too.
  *
- * Readers take no snapshot. They read the head and then the batches below its end, all of which were committed with that head or
+ * Kafka's readers take no snapshot. They read the head and then the batches below its end, all of which were committed with that head or
  * before it. Meanwhile retention may delete some, which must not pass for a gap that compaction has left. So a reader that meets a
  * gap reads the head again, and looks at its start. */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/txn/snapshot.h"
 #include "router/gate/gate.h"
 #include "topic/topic_internal.h"
 
@@ -149,7 +150,7 @@ struct data_cursor *log_scan(const struct topic_log *log, int64_t from, int64_t 
 {
     struct log_key lo, hi;
     struct data_range range = {log_key_of(&lo, log, LOG_BATCH, from), log_key_of(&hi, log, LOG_BATCH, to)};
-    return data_scan(log->session, log->topic->table, range, DATA_LATEST, expected_rows);
+    return data_scan(log->session, log->topic->table, range, DATA_LATEST | DATA_NEARBY, expected_rows);
 }
 
 static enum status check_not_deleted(const struct topic_log *log, int64_t offset, int64_t *out_start, struct error *err)
@@ -200,6 +201,35 @@ enum status topic_log_peek(const struct topic_log *log, int64_t offset, int64_t 
     *out_appended_ms = stored.appended_ms;
     *out_end = stored.end;
     return st;
+}
+
+/* Only compaction writes a batch twice. So the versions of the rows are the times of their appends, and rise with the offsets. */
+enum status topic_log_end_at(const struct topic_log *log, hlc_t time, int64_t start, int64_t *end, struct error *err)
+{
+    enum status st = ST_OK;
+    for (int64_t low = start, newest_end = *end; st == ST_OK && low < *end;) {
+        int64_t middle = low + (*end - low) / 2;
+        struct data_cursor *cursor = log_scan(log, middle, newest_end, 1);
+        const struct data_row *rows;
+        struct stored_batch stored;
+        size_t count;
+        st = data_next(cursor, &rows, &count, err);
+        if (st == ST_OK && count == 0) *end = middle;
+        else if (st == ST_OK && !log_decode_batch(rows, &stored)) st = topic_corrupt(err);
+        else if (st == ST_OK && rows->version <= time) low = stored.end;
+        else if (st == ST_OK) *end = MIN(middle, stored.batch.first_offset);
+        data_cursor_close(cursor);
+    }
+    return st;
+}
+
+void topic_forget_reads(struct data_session *s, const struct topic *topic)
+{
+    struct log_key lo, hi;
+    struct topic_log first = {s, topic, 0}, beyond = {s, topic, UINT32_MAX};
+    txn_forget_ranges(
+        s, topic->table,
+        (struct data_range){log_key_of(&lo, &first, LOG_BATCH, 0), log_key_of(&hi, &beyond, LOG_BATCH, 0)});
 }
 
 struct batch_opening {

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   appends and reads. The caller has opened the topic, which checks the grants.
- * Threading: the session's fiber, outside a transaction. Any number of nodes may use one partition at once.
+ * Threading: the session's fiber, outside a transaction or in one at a past time. Any number of nodes may use one partition at once.
  * Errors:    as in data/data.h. ST_NOT_FOUND: the topic has been deleted, or has no such partition. */
 #ifndef CAIRN_TOPIC_TOPIC_LOG_H
 #define CAIRN_TOPIC_TOPIC_LOG_H
@@ -85,6 +85,11 @@ enum status topic_log_peek(const struct topic_log *log, int64_t offset, int64_t 
  * The first may begin earlier. `each` may block. ST_TOO_OLD: the next records have been deleted meanwhile. */
 enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t end,
                            bool (*each)(void *ctx, const struct stored_batch *stored), void *ctx, struct error *err);
+/* Lowers *end, which is that of a newer head, to what it was at a time. It needs no history, but is right only if the partition
+ * has never been compacted. */
+enum status topic_log_end_at(const struct topic_log *log, hlc_t time, int64_t start, int64_t *end, struct error *err);
+/* Records that others append no longer fail the session's SERIALIZABLE transaction for what it has read so far. */
+void topic_forget_reads(struct data_session *s, const struct topic *topic);
 /* record_cursor_open, on a worker if there is something to decompress. */
 enum status topic_log_open_batch(const struct topic_log *log, const struct record_batch *batch,
                                  struct record_cursor *cursor, struct error *err);

@@ -42,6 +42,9 @@ def check(cluster):
     run(clerk, "SELECT announce()")
     assert run(root, "SELECT key FROM cairn.entries('default')") == [("lent",)]
     assert fails(clerk, "SELECT announce(), cairn.produce('news', 1, 1)") == "42501"
+    assert outcome("get_key('default', 'lent')") == "42501"
+    cairn_user("grant clerk read --table default")
+    assert outcome("get_key('default', 'lent')") is None
     for target, calls in CALLS.items():
         cairn_user(f"grant clerk read {target}")
         assert {outcome(call) for call in calls} == {"42501"}, target

@@ -229,7 +229,7 @@ enum status deferred_write_keys(struct data_session *s, struct error *err)
     for (unsigned runs = 0; st == ST_CONFLICT && runs < KEY_RUNS_MAX; runs++) st = run_key_commands(s, err);
     t->key_writes = t->writes;
     t->writes = others;
-    return st;
+    return st == ST_OK ? key_reads_compare_versions(t, err) : st;
 }
 
 static enum status write_records(struct data_session *s, struct error *err)

@@ -425,6 +425,8 @@ static enum status get_keys(struct data_session *s, struct get *g, const struct 
         if (keys[i].n > DATA_KEY_MAX)
             return error_set(err, ST_TOO_LARGE, "a key is longer than %u bytes", DATA_KEY_MAX);
         st = read_own_write(s->txn, g, keys[i], i, err);
+        if (st == ST_OK)
+            st = snapshot_note_read(s->txn, g->fetch.table->id, (struct data_range){keys[i], keys[i]}, err);
     }
     if (st == ST_OK && g->fetch.count != 0) st = choose_read_time(s, g, err);
     if (st == ST_OK && g->choice != NULL) st = choose_keys(s, g, count, err);

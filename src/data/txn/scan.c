@@ -211,10 +211,10 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     c->page_rows = next_page_rows(c->page_rows);
 
     struct txn *t = c->txn;
-    bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
-    if (!serializable && !(c->flags & DATA_VALIDATE)) return ST_OK;
-    t->validates_reads = t->validates_reads || c->flags & (DATA_VALIDATE | DATA_LATEST);
     struct data_range read = {buf_view(&c->page_lo), buf_view(&c->page_hi)};
+    bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
+    if (!serializable && !(c->flags & DATA_VALIDATE)) return snapshot_note_read(t, c->table.id, read, err);
+    t->validates_reads = t->validates_reads || c->flags & (DATA_VALIDATE | DATA_LATEST);
     return txn_add_range(t, c->table.id, ITEM_RANGE, read, call->answer.number, err);
 }
 

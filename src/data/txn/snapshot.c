@@ -290,8 +290,10 @@ static enum status ask_nodes(struct data_session *s, const uint32_t *tables, siz
 static bool shares_node_time(const struct data_session *s)
 {
     const struct buf *tables = &s->txn->tables;
-    return tables->n != 0 && BUF_ITEMS(*tables, struct table_ref)[0].internal &&
-           data_snapshots_cover_all_tables(s->data) && !MUTATION("commits_of_a_node_not_ordered");
+    bool uses_internal = false;
+    for (size_t i = 0; i < BUF_COUNT(*tables, struct table_ref) && !uses_internal; i++)
+        uses_internal = BUF_ITEMS(*tables, struct table_ref)[i].internal;
+    return uses_internal && data_snapshots_cover_all_tables(s->data) && !MUTATION("commits_of_a_node_not_ordered");
 }
 
 /* Before and after a commit, at any level. So it is stamped above all that this node has acknowledged or logged, without a message. */
@@ -450,4 +452,69 @@ void txn_resume_statement(struct data_session *s, struct txn_suspension suspensi
     t->mark = suspension.mark;
     t->names_its_reads = suspension.names_its_reads;
     if (t->options.isolation == TXN_READ_COMMITTED) t->snapshot = suspension.snapshot;
+}
+
+/* ---- other sessions at the same snapshot ---- */
+
+static struct snapshot_doubts *copy_doubts(const struct txn *t)
+{
+    const struct snapshot_doubts *doubts = t->doubts;
+    while (doubts != NULL && doubts->snapshot != t->snapshot) doubts = doubts->earlier;
+    if (doubts == NULL) return NULL;
+    struct snapshot_doubts copy = {.snapshot = doubts->snapshot, .surveyed = doubts->surveyed};
+    buf_put_bytes(&copy.tables, buf_view(&doubts->tables));
+    buf_put_bytes(&copy.gaps, buf_view(&doubts->gaps));
+    buf_put_bytes(&copy.unraised, buf_view(&doubts->unraised));
+    return mem_copy(&copy, sizeof copy);
+}
+
+struct data_session *data_session_at_snapshot(struct data_session *s)
+{
+    const struct txn *t = s->txn;
+    ASSERT(t != NULL && t->snapshot != 0);
+    struct data_session *other = data_session_fork(s);
+    data_see(other, t->snapshot);
+    txn_begin(other, (struct txn_options){.as_of = t->snapshot});
+    other->txn->doubts = copy_doubts(t);
+    if (t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0) {
+        other->txn->reads_for.session = s;
+        other->txn->reads_for.owner = t->owner;
+    }
+    return other;
+}
+
+enum status snapshot_note_read(const struct txn *t, uint32_t table_id, struct data_range keys, struct error *err)
+{
+    struct txn *reader = t->reads_for.session != NULL ? t->reads_for.session->txn : NULL;
+    if (reader == NULL || reader->owner != t->reads_for.owner) return ST_OK;
+    struct table_ref table;
+    struct buf after = {0};
+    if (keys.hi.n != 0 && bytes_equal(keys.lo, keys.hi)) {
+        buf_put_bytes(&after, keys.lo);
+        buf_put_u8(&after, 0);
+        keys.hi = buf_view(&after);
+    }
+    enum status st = txn_table(reader, table_id, &table, err);
+    ASSERT(st != ST_OK || place_ordered(table.by));
+    if (st == ST_OK) st = txn_add_range(reader, table_id, ITEM_RANGE, keys, t->snapshot, err);
+    buf_deinit(&after);
+    return st;
+}
+
+void txn_forget_ranges(struct data_session *s, uint32_t table, struct data_range within)
+{
+    struct range_check *ranges = BUF_ITEMS(s->txn->ranges, struct range_check);
+    size_t kept = 0;
+    ASSERT(within.hi.n != 0);
+    for (size_t i = 0; i < BUF_COUNT(s->txn->ranges, struct range_check); i++) {
+        struct range_check *range = &ranges[i];
+        if (range->kind != ITEM_RANGE || range->table != table || range->hi.n == 0 ||
+            bytes_compare(buf_view(&range->lo), within.lo) < 0 || bytes_compare(buf_view(&range->hi), within.hi) > 0) {
+            ranges[kept++] = *range;
+            continue;
+        }
+        buf_deinit(&range->lo);
+        buf_deinit(&range->hi);
+    }
+    s->txn->ranges.n = kept * sizeof *ranges;
 }

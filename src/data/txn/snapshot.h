@@ -24,6 +24,13 @@ void txn_will_read(struct data_session *s, uint32_t table, struct data_range ran
  * data_guarded_changed. */
 void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const struct data_range *ranges, size_t count);
 
+/* Opens a read-only session at the transaction's snapshot, which must have been taken. It sees none of the transaction's writes, and
+ * ignores DATA_LATEST, so code that was written to read the newest state reads that moment. A SERIALIZABLE transaction counts as
+ * having read what this session reads, in ordered tables. Close it before `s`. */
+struct data_session *data_session_at_snapshot(struct data_session *s);
+/* The commit no longer validates the ranges that the transaction has read so far within this one. */
+void txn_forget_ranges(struct data_session *s, uint32_t table, struct data_range within);
+
 /* The snapshot and the mark of a statement, while other statements run inside it. Its history stays pinned. */
 struct txn_suspension {
     hlc_t snapshot, outer_snapshot;

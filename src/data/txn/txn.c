@@ -79,6 +79,7 @@ void txn_statement(struct data_session *s)
     t->names_its_reads = t->may_repeat = false;
     t->snapshot_read_from = 0;
     buf_clear(&t->expected);
+    key_reads_next_statement(t);
 }
 
 hlc_t txn_snapshot_time(const struct data_session *s) { return s->txn != NULL ? s->txn->snapshot : 0; }
@@ -449,6 +450,7 @@ void txn_end(struct data_session *s)
     drop_guards_after(t, 0);
     remote_views_free(t->views);
     deferred_free(t);
+    key_reads_free(t);
     bytes_map_deinit(&t->lent_for_writes);
     buf_deinit(&t->tables);
     buf_deinit(&t->pinning);
@@ -566,7 +568,8 @@ static enum status commit(struct data_session *s, struct error *err)
 
 enum status commit_alone(struct data_session *s, struct error *err)
 {
-    enum status st = deferred_write_all(s, err);
+    enum status st = key_reads_validate_listings(s, err);
+    if (st == ST_OK) st = deferred_write_all(s, err);
     if (st == ST_OK) st = commit(s, err);
     if (st == ST_OK) deferred_announce(s);
     return st;

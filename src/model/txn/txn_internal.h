@@ -59,6 +59,7 @@ void txn_add_range_lock_intent(struct txn_run *run, struct bytes lo, struct byte
 enum status txn_op_lock_range(struct txn_run *run);
 enum status txn_op_confirm(struct txn_run *run);
 enum status txn_op_read(struct txn_run *run);
+enum status txn_op_read_at(struct txn_run *run);
 enum status txn_op_draw(struct txn_run *run);
 struct txn_follow;
 void txn_follow_entries(struct txn_run *run, const struct txn_follow *follow); /* completes the answer */

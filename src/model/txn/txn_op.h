@@ -62,6 +62,7 @@ enum txn_opcode {
     TXN_OP_DRAW = OPCODE_TXN + 0x40,    /* txn_counter.h */
     TXN_OP_LOCK_FREE,                   /* txn_free_locks.h */
     TXN_OP_CLONE,                       /* txn_clone.h */
+    TXN_OP_READ_AT = OPCODE_TXN + 0x50, /* txn_read_at.h */
 };
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
 

@@ -5,6 +5,7 @@
  * partition since. Only the other keys need history. */
 #include "base/buf_array.h"
 #include "base/mutation.h"
+#include "model/kv/kv_build.h"
 #include "model/txn/txn_counter.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_time.h"
@@ -326,6 +327,87 @@ enum status txn_op_read(struct txn_run *run)
         read_ts = 0;
     }
     return (many && on_worker ? read_many_keys : read_keys)(run, count, read_ts, locking);
+}
+
+/* ---- READ_AT: see txn_read_at.h ---- */
+
+struct named_keys {
+    struct bytes last;
+    size_t count;
+};
+
+static bool note_named_key(void *ctx, struct bytes key, bool read)
+{
+    struct named_keys *named = ctx;
+    named->last = key;
+    named->count++;
+    return true;
+}
+
+/* Whether the rows of now answer for `ts`. `key` is NULL for a listing. */
+static enum status is_unchanged_since(struct txn_run *run, const struct bytes *key, hlc_t ts, bool *out)
+{
+    const struct op_view *view = run->kv.view;
+    struct kv_key k;
+    *out = view->counters->last_delete <= ts;
+    if (key == NULL) return ST_OK;
+    enum status st = kv_open_stored(&run->kv, &k, *key);
+    if (st != ST_OK) return st;
+    if (k.stored.seal != 0) return txn_refuse(run, TXN_KEY_SALTED);
+    *out = (k.stored.type != KV_NONE ? k.stored.version : absent_since(view, &k)) <= ts;
+    return ST_OK;
+}
+
+static enum status run_inner_op(struct txn_run *run, const struct op *inner, const struct bytes *key,
+                                struct op_view *then)
+{
+    struct op_view *view = run->kv.view;
+    struct kv_key k = {0};
+    run->kv.view = then;
+    run->kv.now_ms = hlc_ms(then->ts);
+    enum status st = key != NULL ? kv_open_front(&run->kv, &k, *key) : ST_OK;
+    run->kv.view = view;
+    if (st != ST_OK) return st;
+    run->number = MAX(then->ts, k.stored.version);
+    buf_put_varint(&run->rest, k.head.type != KV_NONE ? k.head.version : 0);
+    return op_run(inner, then, &run->rest);
+}
+
+enum status txn_op_read_at(struct txn_run *run)
+{
+    struct reader *body = &run->kv.body;
+    struct op_view *view = run->kv.view;
+    struct named_keys named = {0};
+    hlc_t read_ts = reader_varint(body);
+    uint64_t opcode = reader_varint(body);
+    struct op inner = {.semantics = run->kv.op->semantics,
+                       .opcode = (uint16_t)opcode,
+                       .flags = OP_READ,
+                       .body = reader_bytes(body, reader_left(body))};
+    if (body->failed || (opcode & ~0xffull) != OPCODE_KV || op_row(inner.opcode)->effect != EFFECT_READS)
+        return txn_malformed(run);
+    const struct bytes *key = opcode != KV_KEYS ? &named.last : NULL;
+    op_keys(&inner, note_named_key, &named);
+    if (key != NULL && (named.count != 1 || key->n > KV_KEY_MAX || !key_is_here(view, *key))) return txn_malformed(run);
+    if (key != NULL) intents_add_key(&run->intents, view, *key, INTENT_READ);
+    else intents_add(&run->intents, (struct intent){INTENT_READ, BYTES_LIT(""), BYTES_LIT("\xff\xff\xff\xff")});
+    hlc_t ts = read_ts != 0 ? read_ts : newest_time(run);
+    bool unchanged = false;
+    enum status st = wait_for(run, ts);
+    if (txn_going(run, st)) st = is_unchanged_since(run, key, read_ts != 0 ? ts : UINT64_MAX, &unchanged);
+    if (!txn_going(run, st)) return st;
+    if (unchanged || MUTATION("key_read_passes_its_snapshot")) {
+        struct op_view then = *view;
+        then.ts = ts; /* which decides what has expired */
+        return run_inner_op(run, &inner, key, &then);
+    }
+    if (run->header.flags & TXN_FLAG_UNCERTAIN) return txn_verdict(run, VERDICT_CONFLICT, 0);
+    if (!txn_has_history(view, ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
+    struct history_reader then;
+    history_reader_init(&then, view, ts, view->ts);
+    st = run_inner_op(run, &inner, key, &then.view);
+    history_reader_deinit(&then);
+    return st;
 }
 
 enum status txn_op_draw(struct txn_run *run)

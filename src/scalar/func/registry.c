@@ -208,6 +208,8 @@ static const struct named_parameters {
     {"cairn.produce", {"topic", "key", "value", "headers", "partition"}, {[1] = "NULL", [3] = "NULL"}},
     {"cairn.committed_offset", {"group_id", "topic", "partition"}},
     {"cairn.commit_offset", {"group_id", "topic", "partition", "from_offset", "to_offset"}},
+    {"cairn.get_key", {"table_name", "key"}},
+    {"cairn.get_key_bytes", {"table_name", "key"}},
     {"cairn.set_key", {"table_name", "key", "value", "ttl"}},
     {"cairn.delete_key", {"table_name", "key"}},
     {"cairn.add_to_list", {"table_name", "key", "value", "at_front"}},

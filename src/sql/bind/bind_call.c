@@ -11,6 +11,7 @@
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 
@@ -513,8 +514,8 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (syntax->over != NULL) return bind_window_call(binder, syntax, pending);
     bool writes = (call->resolved.function->flags & FUNCTION_WRITES) != 0;
     binder->statement->description.calls_volatile |= writes;
-    if (strcmp(name, "cairn.documents") == 0 || (writes && strstr(name, "_document") != NULL))
-        binder->statement->description.reads_documents = true;
+    if (!is_routine && model_reads_add_call(&binder->statement->description.models, call->resolved.function))
+        binder->statement->needs_snapshot = true;
     if (call->resolved.function->kind == FUNCTION_SET)
         return within_domain(binder, call, bind_set_call(binder, pending));
     if (is_routine && call->resolved.function->kind == FUNCTION_SCALAR) return bind_routine_result(binder, call);

@@ -3,6 +3,7 @@
 #include "format/column_names.h"
 #include "router/gate/gate.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
 #include "sql/files/file_scan.h"
 #include "sql/files/source_sample.h"
@@ -171,6 +172,7 @@ struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syn
     if (binder->view_files != NULL) binder->view_files->are_read = true;
     model.source->title = scan.path;
     binder->statement->description.reads_files = true;
+    model_reads_add(&binder->statement->description.models, BRANCH_BUCKET);
     item->name = arena_strdup(binder->arena, syntax->alias != NULL ? syntax->alias->aliasname
                                                                    : node_string(call->funcname[call->n_funcname - 1]));
     for (size_t i = 0; i < scan.column_count; i++) {

@@ -2,6 +2,7 @@
  * and read_topic, which has no in_table.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/binder_internal.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
 #include "sql/plan/stream_description.h"
 
@@ -101,6 +102,7 @@ struct plan *bind_stream(struct binder *binder, const PgQuery__RangeFunction *sy
         column_list_add(binder->arena, &model.produces, id);
         named_columns_add(binder, &item->columns, (struct named_column){name, expr_column(binder->builder, id)});
     }
+    if (reads_topic(call)) model_reads_add(&binder->statement->description.models, BRANCH_TOPIC);
     *model.source = (struct source_scan){.class = binder->builder->txn->engine->callbacks->source_named(
                                              bytes_str(reads_topic(call) ? TOPIC_SOURCE_NAME : STREAM_SOURCE_NAME)),
                                          .description = stream_description_encode(&description, binder->arena),

@@ -43,6 +43,13 @@ struct query_access {
     bool names_columns; /* the dependency lists the columns of this access, so grants on those are enough */
 };
 
+/* See model_readers.h. */
+struct model_reads {
+    unsigned kinds;         /* a bit for each enum branch_kind that is read at the statement's snapshot */
+    const char *of_present; /* a function that can't read the past; or NULL */
+    const char *undeclared; /* a function that has not said which moment it reads; or NULL */
+};
+
 struct query_description {
     enum query_kind kind;
     bool returns_rows;                    /* also with no columns: `SELECT;` */
@@ -51,7 +58,7 @@ struct query_description {
     unsigned ctid_uses;                   /* how often it names that column */
     bool point;                           /* touches one row of one table, by its whole primary key */
     bool reads_files;                     /* its columns were inferred from files, so it is planned anew each time */
-    bool reads_documents;                 /* it calls cairn.documents */
+    struct model_reads models;            /* its calls that read other data models */
     bool calls_routines;                  /* users' functions */
     bool calls_volatile;                  /* one of those is volatile, and so may write */
     uint32_t procedure_oid;               /* of CALL, which is bound as a SELECT of the procedure's results; else 0 */

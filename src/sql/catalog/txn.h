@@ -53,6 +53,7 @@ struct sql_txn {
     bool abandoned;
     bool schema_checked; /* the view was found current at some time in the transaction */
     bool historic;       /* cairn.as_of */
+    bool preparing;      /* a statement is being bound and planned, so the snapshot may be that of an earlier one */
 
     struct sql_names names;
     struct catalog_session catalog;

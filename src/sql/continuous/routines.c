@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "sql/bind/tokens.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/view_owner.h"
 #include "sql/continuous/rewrite.h"
@@ -236,7 +237,8 @@ void view_routines_leave(const struct routine_scope *scope, struct sql_txn *txn)
 
 bool view_routines_allow(const struct sql_txn *txn, const struct query_description *query, struct sql_error *err)
 {
-    if (txn->computed_view == NULL || (query->dependency_count == 0 && !query->reads_files && !query->reads_documents))
+    if (txn->computed_view == NULL ||
+        (query->dependency_count == 0 && !query->reads_files && !model_reads_have(&query->models, BRANCH_DOCUMENTS)))
         return true;
     sql_error_set(err, "0A000", "a continuous view can't have a function that reads %s",
                   query->dependency_count != 0 ? query->dependencies[0].relation->name : "files or collections");

@@ -4,9 +4,13 @@
 
 #include <inttypes.h>
 
+#include "data/txn/key_reads.h"
+#include "model/catalog/catalog.h"
 #include "model/kv/stream/kv_build_stream.h"
+#include "router/gate/gate.h"
 #include "scalar/value/jsonb.h"
 #include "sql/catalog/branch_names.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
 
 enum { PAGE_BYTES = 1 << 20, APPEND_ENTRIES = 256, SHOWN_BYTES = 100 };
@@ -37,6 +41,41 @@ static bool run_op(struct sql_txn *txn, struct stream_name name, uint16_t opcode
     return sql_txn_ok(txn, st, err);
 }
 
+static bool find_table(struct sql_txn *txn, struct stream_name name, uint32_t *out, struct sql_error *err)
+{
+    if (!branch_resolve(txn, BRANCH_TABLE, BRANCH_READS, &name.table, err)) return false;
+    enum status st = data_table(txn->side, name.table, out, &txn->data_error);
+    if (st == ST_NOT_FOUND)
+        return sql_fail(err, "42P01", "key-value table \"%.*s\" does not exist", SHOWN_TEXT(name.table));
+    return sql_txn_ok(txn, st, err);
+}
+
+static bool read_at_snapshot(struct sql_txn *txn, struct stream_name name, uint16_t opcode, struct bytes body,
+                             struct buf *out_answer, struct sql_error *err)
+{
+    struct key_op op = {0, name.key, opcode, body};
+    buf_clear(out_answer);
+    return find_table(txn, name, &op.table, err) &&
+           model_keys_ok(txn, "read_stream", op.table, txn_read_key(txn->data, &op, out_answer, &txn->data_error), err);
+}
+
+bool stream_choose_moment(struct sql_txn *txn, struct stream_name name, bool *out_at_snapshot, struct sql_error *err)
+{
+    uint32_t table = 0;
+    struct buf type = {0};
+    bool ok = find_table(txn, name, &table, err) &&
+              model_listing_moment(txn, "read_stream", table, out_at_snapshot, err);
+    const struct catalog *catalog = gate_catalog(data_gate(data_of(txn->data)));
+    const struct catalog_table *known = gate_table(data_gate(data_of(txn->data)), table);
+    if (ok && known != NULL && catalog_parts_of(catalog, known, name.key) != NULL) {
+        *out_at_snapshot = false;
+        return model_check_present(txn, "read_stream", "the key is salted", err);
+    }
+    ok = ok && (!*out_at_snapshot || read_at_snapshot(txn, name, KV_TYPE, name.key, &type, err));
+    buf_deinit(&type);
+    return ok;
+}
+
 static bool refused(struct stream_name name, const struct result *answer, struct sql_error *err)
 {
     struct bytes why = answer->tag == 'e' ? answer->bytes : BYTES_LIT("it is no plain stream");
@@ -51,7 +90,9 @@ bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql
     reader->at_end = true;
     if (first.seq == 0 && first.ms++ == UINT64_MAX) return true;
     kv_build_xpart(&body, reader->name.key, false, first, KV_ID_MAX, count_max, PAGE_BYTES);
-    bool ok = run_op(reader->txn, reader->name, KV_XPART, OP_READ, buf_view(&body), &reader->page, err);
+    bool ok = reader->at_snapshot
+                  ? read_at_snapshot(reader->txn, reader->name, KV_XPART, buf_view(&body), &reader->page, err)
+                  : run_op(reader->txn, reader->name, KV_XPART, OP_READ, buf_view(&body), &reader->page, err);
     buf_deinit(&body);
     if (!ok) return false;
     struct result head = {0}, skipped, more, list;

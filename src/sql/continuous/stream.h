@@ -1,7 +1,8 @@
 /* stream.h - reads the entries of a Redis stream, page by page.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a stream is read outside any transaction: its entries do not change, and new ones have higher ids.
+ * Purpose:   a job reads a stream outside any transaction: its entries do not change, and new ones have higher ids. A query
+ *            above READ COMMITTED reads it at the snapshot.
  * Threading: the session's fiber.
  * Errors:    false, with the error in err. A stream that does not exist is empty. */
 #ifndef CAIRN_SQL_CONTINUOUS_STREAM_H
@@ -22,6 +23,7 @@ struct stream_entry {
 struct stream_reader {
     struct sql_txn *txn;
     struct stream_name name;
+    bool at_snapshot;
     struct position position; /* the id of the last entry that was taken */
     bool at_end;              /* the page is the last one for now */
     size_t entries_left;      /* in the page */
@@ -34,6 +36,9 @@ struct stream_reader {
 };
 
 bool stream_check_privilege(struct sql_txn *txn, struct stream_name name, struct sql_error *err);
+
+/* Whether a query reads the stream at its snapshot. If so, this is the read that its commit validates. */
+bool stream_choose_moment(struct sql_txn *txn, struct stream_name name, bool *out_at_snapshot, struct sql_error *err);
 
 /* Reads up to count_max entries after the position. */
 bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql_error *err);

@@ -126,8 +126,12 @@ static bool list_splits(struct sql_txn *txn, struct bytes encoded, struct arena 
     *out = ARENA_NEW(arena, struct split);
     (*out)->node_id = engine_node_id(txn->engine);
     *out_count = 1;
-    return stream_description_decode(encoded, arena, &description, err) &&
-           stream_check_privilege(txn, description.name, err);
+    bool at_snapshot = false;
+    bool ok = stream_description_decode(encoded, arena, &description, err) &&
+              stream_check_privilege(txn, description.name, err) &&
+              stream_choose_moment(txn, description.name, &at_snapshot, err);
+    if (at_snapshot) (*out)->bytes = BYTES_LIT("at the snapshot"); /* a worker does not know the isolation level */
+    return ok;
 }
 
 static void close_reader(void *ctx)
@@ -147,7 +151,8 @@ static bool open_reader(struct sql_txn *txn, struct bytes encoded, struct bytes 
         close_reader(reader);
         return false;
     }
-    reader->rows.reader = (struct stream_reader){.txn = txn, .name = reader->rows.description.name};
+    reader->rows.reader = (struct stream_reader){
+        .txn = txn, .name = reader->rows.description.name, .at_snapshot = split.n != 0};
     *out_reader = reader;
     return true;
 }

@@ -3,7 +3,9 @@
 #include "sql/continuous/topic_reader.h"
 
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "sql/catalog/branch_names.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
 
 enum { PAGE_BYTES = 1 << 20 };
@@ -22,25 +24,95 @@ bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *
            topic_status_ok(txn, topic_open(txn->side, name, MAY_READ, out, &txn->data_error), err);
 }
 
+bool topic_open_at_snapshot(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err)
+{
+    struct data_session *then = model_session_open(txn);
+    enum status st = topic_open(then, name, MAY_READ, out, &txn->data_error);
+    data_session_close(then);
+    /* Like a new table in PostgreSQL, it is empty at the snapshot. */
+    if (st == ST_NOT_FOUND && txn->settings->as_of[0] == 0)
+        st = topic_open(txn->side, name, MAY_READ, out, &txn->data_error);
+    if (st == ST_OK) st = topic_authorize(txn->data, name, MAY_READ, &txn->data_error);
+    return topic_status_ok(txn, st, err);
+}
+
+/* Sets each place to all that its partition has. A topic that was created after the snapshot is empty. */
+static enum status read_heads(struct topic_reader *reader, struct data_session *s, struct error *err)
+{
+    uint32_t count = reader->topic.partition_count;
+    struct topic_log *logs = mem_alloc(count * sizeof *logs);
+    struct topic_head *heads = mem_alloc(count * sizeof *heads);
+    if (reader->places == NULL) reader->places = mem_zalloc(count * sizeof *reader->places);
+    for (uint32_t i = 0; i < count; i++) logs[i] = (struct topic_log){s, &reader->topic, i};
+    enum status st = topic_log_heads(logs, count, heads, err);
+    for (uint32_t i = 0; st == ST_OK && i < count; i++) {
+        reader->places[i] = (struct topic_place){heads[i].start, heads[i].end};
+        if (!heads[i].exists && !reader->at_snapshot) st = error_set(err, ST_NOT_FOUND, "the topic has been deleted");
+    }
+    mem_free(heads);
+    mem_free(logs);
+    return st;
+}
+
+static void read_newest_batches(struct topic_reader *reader)
+{
+    struct data_session *session = data_session_fork(reader->txn->side);
+    data_set_level(session, (struct level){LEVEL_SESSION});
+    data_see(session, data_token(reader->txn->side));
+    data_session_close(reader->session);
+    reader->session = session;
+    reader->at_snapshot = false;
+}
+
 bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err)
 {
     *reader = (struct topic_reader){.txn = txn, .round_ms = UINT64_MAX};
     if (!topic_check_readable(txn, name, &reader->topic, err)) return false;
-    uint32_t count = reader->topic.partition_count;
-    struct topic_log *logs = mem_alloc(count * sizeof *logs);
-    struct topic_head *heads = mem_alloc(count * sizeof *heads);
-    reader->places = mem_zalloc(count * sizeof *reader->places);
-    for (uint32_t i = 0; i < count; i++) logs[i] = (struct topic_log){txn->side, &reader->topic, i};
-    enum status st = topic_log_heads(logs, count, heads, &txn->data_error);
-    for (uint32_t i = 0; st == ST_OK && i < count; i++) {
-        reader->places[i] = (struct topic_place){heads[i].start, heads[i].end};
-        if (!heads[i].exists) st = error_set(&txn->data_error, ST_NOT_FOUND, "the topic has been deleted");
+    enum status st = read_heads(reader, txn->side, &txn->data_error);
+    read_newest_batches(reader);
+    return topic_status_ok(txn, st, err);
+}
+
+/* A transaction keeps the history of topics only once it has read one, since all the records that retention deletes would stay for as
+ * long as any transaction does. So its first read may come too late. Batches never change, though, unless they are compacted: the
+ * newest rows then still have those of the snapshot, less what retention has taken. Returns ST_TOO_OLD if they do not serve. */
+static enum status do_without_history(struct topic_reader *reader, bool knows_ends, struct error *err)
+{
+    struct sql_txn *txn = reader->txn;
+    struct topic now;
+    struct error cause;
+    if (reader->needs_history) return ST_TOO_OLD;
+    enum status st = topic_open(txn->side, bytes_str(reader->topic.name), MAY_READ, &now, &cause);
+    if (st == ST_NOT_FOUND || (st == ST_OK && (now.id != reader->topic.id ||
+                                               topic_setting_has(&now.settings, TOPIC_CLEANUP_POLICY, "compact"))))
+        return ST_TOO_OLD;
+    if (st != ST_OK) return error_set(err, st, "%s", cause.text);
+    hlc_t snapshot = txn_snapshot_time(reader->session);
+    data_see(txn->side, snapshot);
+    for (uint32_t i = reader->partition; st == ST_OK && i < reader->topic.partition_count; i++) {
+        struct topic_log log = {txn->side, &reader->topic, i};
+        struct topic_place *place = &reader->places[i];
+        struct topic_head head;
+        st = topic_log_head(&log, &head, err);
+        if (st == ST_OK && head.compacted != 0) st = ST_TOO_OLD;
+        if (st != ST_OK || knows_ends) continue;
+        *place = (struct topic_place){head.start, head.end};
+        st = topic_log_end_at(&log, snapshot, head.start, &place->end, err);
     }
-    reader->session = data_session_fork(txn->side);
-    data_set_level(reader->session, (struct level){LEVEL_SESSION});
-    data_see(reader->session, data_token(txn->side));
-    mem_free(heads);
-    mem_free(logs);
+    read_newest_batches(reader);
+    return st;
+}
+
+bool topic_reader_open_at_snapshot(struct topic_reader *reader, struct sql_txn *txn, const struct topic *topic,
+                                   bool needs_history, struct sql_error *err)
+{
+    *reader = (struct topic_reader){
+        .txn = txn, .needs_history = needs_history, .topic = *topic, .round_ms = UINT64_MAX};
+    reader->session = MUTATION("topic_read_passes_its_snapshot") ? data_session_fork(txn->data)
+                                                                 : model_session_open(txn);
+    reader->at_snapshot = txn_active(reader->session);
+    enum status st = read_heads(reader, reader->session, &txn->data_error);
+    if (st == ST_TOO_OLD) st = do_without_history(reader, false, &txn->data_error);
     return topic_status_ok(txn, st, err);
 }
 
@@ -73,6 +145,7 @@ static enum status read_page(struct topic_reader *reader, const struct topic_log
     reader->page_rest = reader_of(buf_view(&reader->page));
     if (st == ST_OK && reader->page.n < PAGE_BYTES && place->next_ms <= reader->round_ms) place->next = place->end;
     if (st != ST_TOO_OLD) return st;
+    if (reader->at_snapshot) return do_without_history(reader, true, err);
     st = topic_log_head(log, &head, err);
     if (st != ST_OK) return st;
     reader->missed += (uint64_t)(MIN(head.start, place->end) - place->next);

@@ -1,8 +1,9 @@
 /* topic_reader.h - reads the records of all partitions of a Kafka topic, for SQL.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   reads up to the ends that the partitions had when it was opened, outside any transaction. It takes from every
- *            partition what had arrived by one time, so no partition runs ahead of the others.
+ * Purpose:   a query reads the topic as it was at its snapshot. A continuous view reads up to the ends that the partitions had
+ *            when the reader was opened. It takes from every partition what had arrived by one time, so no partition runs
+ *            ahead of the others.
  * Threading: the session's fiber.
  * Errors:    false, with the error in err. */
 #ifndef CAIRN_SQL_CONTINUOUS_TOPIC_READER_H
@@ -21,6 +22,8 @@ struct topic_place {
 struct topic_reader {
     struct sql_txn *txn;
     struct data_session *session; /* reads batches from any replica that is as new as the heads */
+    bool at_snapshot;             /* that session is in a transaction at the snapshot */
+    bool needs_history;           /* the client has asked for a past time, so retention must not take records from it */
     struct topic topic;
     struct topic_place *places; /* one for each partition; they begin at its start */
     uint64_t missed;            /* offsets that retention took before they were read */
@@ -35,8 +38,12 @@ struct topic_reader {
 
 bool topic_status_ok(struct sql_txn *txn, enum status st, struct sql_error *err); /* sql_txn_ok for calls on topics */
 bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err);
-/* Close it whatever this returns. */
+/* The same at the snapshot, for a resolved name. A topic that was created after the snapshot is an error only under cairn.as_of. */
+bool topic_open_at_snapshot(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err);
+/* Close it whatever these return. */
 bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err);
+bool topic_reader_open_at_snapshot(struct topic_reader *reader, struct sql_txn *txn, const struct topic *topic,
+                                   bool needs_history, struct sql_error *err);
 void topic_reader_close(struct topic_reader *reader);
 
 /* The next record, which is in reader->partition and valid until the next call. At the end, *out_found is

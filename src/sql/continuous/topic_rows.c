@@ -10,6 +10,7 @@
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/scalar.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/catalog/txn.h"
 #include "sql/continuous/state.h"
 #include "sql/continuous/stream_rows.h"
@@ -224,6 +225,16 @@ struct query_reader {
     struct arena arena, page_arena;
 };
 
+/* A reader on a worker is no part of the transaction, so the client's session reads the heads that the commit is to validate. */
+static bool read_heads_for_commit(struct sql_txn *txn, const struct topic *topic, struct sql_error *err)
+{
+    struct topic_reader reader;
+    bool ok = topic_reader_open_at_snapshot(&reader, txn, topic, false, err);
+    topic_reader_close(&reader);
+    return ok;
+}
+
+/* The split is: whether cairn.as_of is set u8 | the topic's table u32, id u64 and number of partitions u32 | its name. */
 static bool list_splits(struct sql_txn *txn, struct bytes encoded, struct arena *arena, struct split **out,
                         size_t *out_count, struct sql_error *err)
 {
@@ -232,8 +243,35 @@ static bool list_splits(struct sql_txn *txn, struct bytes encoded, struct arena 
     *out = ARENA_NEW(arena, struct split);
     (*out)->node_id = engine_node_id(txn->engine);
     *out_count = 1;
-    return stream_description_decode(encoded, arena, &description, err) &&
-           topic_check_readable(txn, description.name.key, &topic, err);
+    if (!stream_description_decode(encoded, arena, &description, err) ||
+        !branch_resolve(txn, BRANCH_TOPIC, BRANCH_READS, &description.name.key, err) ||
+        !topic_open_at_snapshot(txn, description.name.key, &topic, err))
+        return false;
+    struct buf split = {0};
+    buf_put_u8(&split, txn->settings->as_of[0] != 0);
+    buf_put_u32(&split, topic.table);
+    buf_put_u64(&split, topic.id);
+    buf_put_u32(&split, topic.partition_count);
+    buf_put_text(&split, topic.name);
+    (*out)->bytes = bytes_in_arena(arena, buf_view(&split));
+    buf_deinit(&split);
+    return txn->settings->isolation != SQL_SERIALIZABLE || read_heads_for_commit(txn, &topic, err);
+}
+
+static bool open_topic(struct topic_rows *rows, struct sql_txn *txn, struct bytes split, struct sql_error *err)
+{
+    if (split.n == 0) /* it comes from a node of an earlier release */
+        return topic_reader_open(&rows->reader, txn, rows->description.name.key, err);
+    struct reader in = reader_of(split);
+    bool needs_history = reader_u8(&in) != 0;
+    struct topic topic = {.table = reader_u32(&in)};
+    topic.id = reader_u64(&in);
+    topic.partition_count = reader_u32(&in);
+    struct bytes name = reader_bytes(&in, reader_left(&in));
+    if (in.failed || !topic_is_name(name) || topic.partition_count > TOPIC_PARTITIONS_MAX)
+        return sql_fail(err, "XX000", "a split of a topic can't be decoded");
+    memcpy(topic.name, name.p, name.n);
+    return topic_reader_open_at_snapshot(&rows->reader, txn, &topic, needs_history, err);
 }
 
 static void close_reader(void *ctx)
@@ -251,7 +289,7 @@ static bool open_reader(struct sql_txn *txn, struct bytes encoded, struct bytes 
     struct query_reader *reader = mem_zalloc(sizeof *reader);
     struct topic_rows *rows = &reader->rows;
     if (!stream_description_decode(encoded, &reader->arena, &rows->description, err) ||
-        !topic_reader_open(&rows->reader, txn, rows->description.name.key, err)) {
+        !open_topic(rows, txn, split, err)) {
         close_reader(reader);
         return false;
     }

@@ -7,6 +7,7 @@
 #include "env/fiber_times.h"
 #include "sql/bind/bind.h"
 #include "sql/bind/tokens.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/operator.h"
@@ -180,7 +181,11 @@ bool query_prepare_for(struct sql_txn *txn, const PgQuery__Node *statement, cons
     arena_init(&query->arena, PREPARE_BYTES_MAX);
     struct builder builder;
     builder_init(&builder, &txn->context, &query->arena, err);
-    if (!prepare(&builder, statement, options, values, query)) {
+    bool was_preparing = txn->preparing;
+    txn->preparing = true;
+    bool ok = prepare(&builder, statement, options, values, query);
+    txn->preparing = was_preparing;
+    if (!ok) {
         query_unref(query);
         return false;
     }
@@ -377,7 +382,8 @@ const struct expr *query_lone_expression(const struct query *query)
     const struct plan *root = query->plan.root;
     if (root == NULL || root->kind != PLAN_MAP || root->exprs.count != 1 || root->filter != NULL ||
         query->description.kind != QUERY_SELECT || query->description.column_count != 1 ||
-        query->plan.subquery_count != 0 || query->plan.cte_count != 0)
+        query->plan.subquery_count != 0 || query->plan.cte_count != 0 ||
+        !model_reads_are_none(&query->description.models)) /* which need a statement's snapshot */
         return NULL;
     const struct plan *input = root->inputs[0];
     return input->kind == PLAN_VALUES && input->row_count == 1 && input->produces.count == 0 && input->filter == NULL

@@ -142,7 +142,7 @@ static void walk_below(struct walk *walk, const struct plan *plan)
 static void walk_plan(struct walk *walk)
 {
     const struct finished_plan *plan = walk->run.plan;
-    walk->reads_others = walk->run.description->reads_documents;
+    walk->reads_others = walk->run.description->models.kinds != 0;
     walk_below(walk, plan->root);
     for (size_t i = 0; i < plan->cte_count; i++) walk_below(walk, plan->ctes[i]->finished);
     for (size_t i = 0; i < plan->subquery_count; i++) walk_below(walk, plan->subqueries[i]->finished);

@@ -11,6 +11,7 @@
 #include "blob/files/tree.h"
 #include "env/fiber_away.h"
 #include "sql/catalog/branch_names.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
 
 #define NULL_DIRECTORY "__HIVE_DEFAULT_PARTITION__"
@@ -25,6 +26,7 @@ void files_connect(struct sql_txn *txn, struct input_client *out)
 
 void files_disconnect(struct input_client *client)
 {
+    blob_client_close(&client->names);
     blob_client_close(&client->files);
     arena_deinit(&client->arena);
 }
@@ -43,10 +45,27 @@ bool files_ok(const struct blob_client *client, enum status st, struct sql_error
     case ST_QUOTA: sqlstate = "53400"; break;
     case ST_CONFLICT:
     case ST_DEADLOCK: sqlstate = "40001"; break;
+    case ST_TOO_OLD: sqlstate = "72000"; break;
     case ST_CANCELLED: sqlstate = "57014"; break;
     default: break;
     }
     return sql_fail(err, sqlstate, "%s", client->err.text);
+}
+
+/* Its session is opened late, so that it inherits the check of the grant. A name leads to content that never changes, and that is kept
+ * for a while after the file is deleted. So the snapshot decides only what the names mean. */
+static struct blob_client *names_of(struct input_client *client)
+{
+    if (client->names.session == NULL)
+        client->names = (struct blob_client){client->files.service, model_session_open(client->txn)};
+    return &client->names;
+}
+
+static bool names_ok(struct input_client *client, enum status st, struct sql_error *err)
+{
+    if (st != ST_CONFLICT && st != ST_TOO_OLD) return files_ok(&client->names, st, err);
+    client->txn->data_error = client->names.err;
+    return sql_txn_ok(client->txn, st, err); /* a new snapshot may help */
 }
 
 /* ---- outside buckets ---- */
@@ -76,7 +95,8 @@ static bool begin_request(struct input_client *client, const char *bucket, struc
                           struct sql_error *err)
 {
     *out = (struct outside_request){NULL, is_cancelled, client, &client->files.err};
-    return find_outside(client, bucket + strlen(OUTSIDE_SCHEME), &out->bucket, err) &&
+    return model_check_present(client->txn, bucket, "the bucket is outside the cluster", err) &&
+           find_outside(client, bucket + strlen(OUTSIDE_SCHEME), &out->bucket, err) &&
            (out->bucket != NULL || sql_fail(err, "58P01", "%s is no longer registered", bucket));
 }
 
@@ -91,7 +111,7 @@ bool files_list(struct input_client *client, struct listing *listing, struct sql
     struct outside_client *outside = client->txn->engine->options.outside;
     struct outside_request request;
     if (!name_is_outside((struct file_name){listing->bucket}))
-        return files_ok(&client->files, file_list(&client->files, listing), err);
+        return names_ok(client, file_list(names_of(client), listing), err);
     return begin_request(client, listing->bucket, &request, err) &&
            outside_ok(client, outside->list(outside, request, listing), err);
 }
@@ -249,10 +269,10 @@ bool inputs_find(struct input_client *client, struct arena *arena, struct file_n
              listing_is_denied(client, pattern.bucket, err);
         may_be_pattern = !is_file;
     } else {
-        st = tree_get(&client->files, pattern, &entry);
+        st = tree_get(names_of(client), pattern, &entry);
         is_file = st == ST_OK && !entry.is_directory;
-        may_be_pattern = st == ST_NOT_FOUND && client->files.fault == BLOB_NO_FILE;
-        ok = st == ST_NOT_FOUND || files_ok(&client->files, st, err);
+        may_be_pattern = st == ST_NOT_FOUND && client->names.fault == BLOB_NO_FILE;
+        ok = st == ST_NOT_FOUND || names_ok(client, st, err);
     }
     if (is_file) add_input(&search, pattern.path, &entry.file);
     file_deinit(&entry.file);
@@ -379,8 +399,8 @@ bool input_open(struct input_reader *reader, struct input_client *client, const 
     if (name_is_outside(input->name)) {
         if (!look_up_outside(client, input->name, &reader->file, &found, err)) return false;
     } else {
-        enum status st = file_get(&client->files, input->name, &reader->file);
-        if (st != ST_NOT_FOUND && !files_ok(&client->files, st, err)) return false;
+        enum status st = file_get(names_of(client), input->name, &reader->file);
+        if (st != ST_NOT_FOUND && !names_ok(client, st, err)) return false;
         found = st == ST_OK;
     }
     bool has_size = found && (input->size == INPUT_ANY_SIZE || reader->file.size == input->size);

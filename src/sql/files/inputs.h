@@ -49,7 +49,8 @@ struct inputs {
 
 struct input_client {
     struct sql_txn *txn;
-    struct blob_client files; /* its `err` is that of outside buckets too */
+    struct blob_client files; /* for content and writes. Its `err` is that of outside buckets too */
+    struct blob_client names; /* finds files at the statement's snapshot; it has no session until it is used */
     struct arena arena;
     struct outside_bucket *outside;
     size_t outside_count;

@@ -1,4 +1,4 @@
-/* key_writes.c - cairn.set_key, cairn.delete_key, cairn.add_to_list and cairn.add_to_stream.
+/* key_writes.c - cairn.set_key, cairn.delete_key, cairn.add_to_list and cairn.add_to_stream; and cairn.get_key, which sees them.
  * SPDX-License-Identifier: Apache-2.0
  *
  * A call builds the op of a Redis command, and defers it (data/txn/deferred.h). The commit locks the keys, and has the Redis front
@@ -8,12 +8,15 @@
  *   note     enum command_kind u8 | the op's body */
 #include "base/mem.h"
 #include "data/txn/deferred.h"
+#include "data/txn/key_reads.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build_types.h"
 #include "model/kv/stream/kv_build_stream.h"
 #include "model/result.h"
 #include "router/gate/gate.h"
+#include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/models/models_internal.h"
 
 enum { TABLE, KEY, VALUE, OPTION }; /* the arguments */
@@ -121,16 +124,16 @@ struct key_write {
     struct bytes key;
 };
 
-static bool open_table(struct model_call *call, struct key_write *write)
+static bool open_table(struct model_call *call, unsigned privileges, uint32_t *out_table)
 {
     struct sql_txn *txn = call->txn;
     struct bytes name = value_view(call->args[TABLE]);
     struct access_object object = {ON_TABLE, arena_printf(call->context.arena, "%.*s",
                                                           (int)MIN(name.n, TABLE_NAME_MAX + 1), (const char *)name.p)};
-    enum status st = data_authorize(txn->data, object, MAY_WRITE, &txn->data_error);
-    if (st == ST_OK) st = data_table(txn->data, name, &write->table, &txn->data_error);
+    enum status st = data_authorize(txn->data, object, privileges, &txn->data_error);
+    if (st == ST_OK) st = data_table(txn->data, name, out_table, &txn->data_error);
     if (st == ST_NOT_FOUND) return sql_fail(call->err, "42P01", "key-value table \"%.*s\" does not exist", SHOWN(name));
-    return model_ok(call, st == ST_OK ? txn_check_table(txn->data, write->table, &txn->data_error) : st);
+    return model_ok(call, st == ST_OK ? txn_check_table(txn->data, *out_table, &txn->data_error) : st);
 }
 
 /* Directly after open_table, so that the catalog still has the table. */
@@ -203,12 +206,17 @@ static void build_op(const struct key_write *write, struct buf *body)
 static bool defer(struct model_call *call, struct key_write *write)
 {
     struct buf target = {0}, note = {0};
-    if (!model_bytes(call, KEY, &write->key) || !open_table(call, write) || !check_limits(call, write)) return false;
+    if (!model_bytes(call, KEY, &write->key) || !open_table(call, MAY_WRITE, &write->table) ||
+        !check_limits(call, write))
+        return false;
     buf_put_be32(&target, write->table);
     buf_put_bytes(&target, write->key);
     buf_put_u8(&note, (uint8_t)write->kind);
     build_op(write, &note);
     bool ok = (commands[write->kind].replaces || check_type(call, write, buf_view(&target))) &&
+              model_keys_ok(call->txn, "cairn.entries", write->table,
+                            txn_will_write_key(call->txn->data, write->table, write->key, &call->txn->data_error),
+                            call->err) &&
               model_ok(call, txn_defer(call->txn->data, &deferred_keys, buf_view(&target), buf_view(&note),
                                        model_budget(call), &call->txn->data_error));
     buf_deinit(&target);
@@ -255,4 +263,83 @@ bool model_add_to_stream(struct model_call *call)
     if (write.value_count == 0)
         return sql_fail(call->err, "22023", "an entry of a stream needs a field that is not null");
     return defer(call, &write);
+}
+
+/* ---- reading ---- */
+
+static bool refuse_type(struct model_call *call, struct bytes key, struct bytes type)
+{
+    return sql_fail(call->err, "42809", "key \"%s\" holds a %.*s, not a string", show_key(key).text, SHOWN(type));
+}
+
+static bool read_own_write(struct model_call *call, struct bytes key, const struct deferred_write *write)
+{
+    enum command_kind kind = write->note[0];
+    if (kind == DEL) return give(&call->result, value_null());
+    if (kind != SET) return refuse_type(call, key, bytes_str(commands[kind].type));
+    struct reader body = reader_of(bytes_of(write->note + 1, write->size - 1));
+    reader_lp(&body); /* the key, the flags and the expiry, as kv_build_set has put them */
+    reader_u8(&body);
+    if (reader_u8(&body) == KV_WHEN_RELATIVE) reader_u64(&body);
+    ASSERT(!body.failed);
+    return give(&call->result, value_bytes(reader_bytes(&body, reader_left(&body))));
+}
+
+/* The result points into `encoded`. */
+static bool run_read(struct model_call *call, const struct key_op *op, struct buf *encoded, struct result *out)
+{
+    struct sql_txn *txn = call->txn;
+    buf_clear(encoded);
+    if (!model_keys_ok(txn, "cairn.get_key", op->table, txn_read_key(txn->data, op, encoded, &txn->data_error),
+                       call->err))
+        return false;
+    struct reader in = reader_of(buf_view(encoded));
+    return result_next(&in, out) || sql_fail(call->err, "XX000", "the value of a key can't be decoded");
+}
+
+static bool read_stored(struct model_call *call, uint32_t table, struct bytes key)
+{
+    struct buf encoded = {0};
+    struct result result = {0};
+    bool ok = run_read(call, &(struct key_op){table, key, KV_GET, key}, &encoded, &result);
+    call->result = value_null();
+    if (ok && result.tag == 'e') {
+        ok = run_read(call, &(struct key_op){table, key, KV_TYPE, key}, &encoded, &result) &&
+             refuse_type(call, key, result.bytes);
+    } else if (ok && result.tag == 'b') {
+        ok = value_check_size(&call->context, result.bytes.n) &&
+             give(&call->result, value_copy(call->context.arena, value_bytes(result.bytes)));
+    }
+    buf_deinit(&encoded);
+    return ok;
+}
+
+bool model_get_key_bytes(struct model_call *call)
+{
+    struct sql_txn *txn = call->txn;
+    struct bytes key;
+    uint32_t table = 0;
+    if (!model_ok(call, gate_require_version(data_gate(data_of(txn->data)), FEATURE_ONE_SNAPSHOT, "cairn.get_key",
+                                             &txn->data_error)) ||
+        !model_bytes(call, KEY, &key) || !open_table(call, MAY_READ, &table))
+        return false;
+    if (key.n > DATA_KEY_MAX) return sql_fail(call->err, "54000", "a key is longer than %u bytes", DATA_KEY_MAX);
+    struct buf target = {0};
+    buf_put_be32(&target, table);
+    buf_put_bytes(&target, key);
+    const struct deferred_target *written = txn_deferred_target(txn->data, DEFERRED_KEYS, buf_view(&target));
+    buf_deinit(&target);
+    return written != NULL ? read_own_write(call, key, written->last) : read_stored(call, table, key);
+}
+
+static bool check_text(struct sql_context *context, void *value)
+{
+    return sql_check_utf8(value_view(*(struct value *)value), context->error) ||
+           sql_hint(context->error, "Use cairn.get_key_bytes.");
+}
+
+bool model_get_key(struct model_call *call)
+{
+    return model_get_key_bytes(call) &&
+           (call->result.null || heavy_run_if_large(&call->context, call->result.n, check_text, &call->result));
 }

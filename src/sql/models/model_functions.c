@@ -1,4 +1,4 @@
-/* model_functions.c - the functions that write other data models, and what their calls have in common.
+/* model_functions.c - the functions that read and write other data models, and what their calls have in common.
  * SPDX-License-Identifier: Apache-2.0
  *
  * scalar/func/registry.c has the names of their parameters. */
@@ -92,7 +92,9 @@ enum variant {
     UPDATE_DOCUMENT,
     DELETE_DOCUMENT,
     PUT_FILE,
-    DELETE_FILE
+    DELETE_FILE,
+    GET_KEY,
+    GET_KEY_BYTES
 };
 
 static const struct model_function {
@@ -115,6 +117,8 @@ static const struct model_function {
     [DELETE_DOCUMENT] = {model_delete_document, 3, BRANCH_DOCUMENTS, .frees_space = true},
     [PUT_FILE] = {model_put_file, 2, BRANCH_BUCKET},
     [DELETE_FILE] = {model_delete_file, 1, BRANCH_BUCKET, .frees_space = true},
+    [GET_KEY] = {model_get_key, 2, BRANCH_TABLE},
+    [GET_KEY_BYTES] = {model_get_key_bytes, 2, BRANCH_TABLE},
 };
 
 static bool check_may_write(struct model_call *call, const struct function *function)
@@ -198,5 +202,9 @@ const struct function model_functions[] = {
     WRITER("put_file", PUT_FILE, TYPE_VOID, TYPE_TEXT, TYPE_ANY),
     WRITER("put_file", PUT_FILE, TYPE_VOID, TYPE_TEXT, TYPE_ANY, TYPE_TEXT),
     WRITER("delete_file", DELETE_FILE, TYPE_VOID, TYPE_TEXT),
+    SQL_FUNCTION("cairn.get_key", call_model, TYPE_TEXT, (TYPE_TEXT, TYPE_ANY), .flags = IN_TRANSACTION,
+                 .variant = GET_KEY),
+    SQL_FUNCTION("cairn.get_key_bytes", call_model, TYPE_BYTEA, (TYPE_TEXT, TYPE_ANY), .flags = IN_TRANSACTION,
+                 .variant = GET_KEY_BYTES),
     {0},
 };

@@ -32,6 +32,8 @@ struct arena_budget *model_budget(const struct model_call *call); /* or NULL */
 bool model_produce(struct model_call *call);
 bool model_committed_offset(struct model_call *call);
 bool model_commit_offset(struct model_call *call);
+bool model_get_key(struct model_call *call);
+bool model_get_key_bytes(struct model_call *call);
 bool model_set_key(struct model_call *call);
 bool model_delete_key(struct model_call *call);
 bool model_add_to_list(struct model_call *call);

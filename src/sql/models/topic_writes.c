@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/mutation.h"
+#include "sql/continuous/topic_reader.h"
 #include "sql/models/models_internal.h"
 #include "topic/group_offset.h"
 #include "topic/produce.h"
@@ -32,7 +33,8 @@ struct position {
     int64_t offset; /* 0 if the group has committed none */
 };
 
-static enum status read_position(struct model_call *call, enum data_lock lock, struct position *out)
+/* The caller has opened the topic. */
+static enum status read_position(struct model_call *call, enum data_lock lock, unsigned flags, struct position *out)
 {
     struct sql_txn *txn = call->txn;
     struct error *err = &txn->data_error;
@@ -40,23 +42,40 @@ static enum status read_position(struct model_call *call, enum data_lock lock, s
     int32_t partition = (int32_t)call->args[PARTITION].i;
     struct group_offset stored = {0};
     struct data_value row;
-    enum status st = group_authorize(txn->data, group, MAY_READ, err);
-    if (st == ST_OK) st = topic_open(txn->side, topic, MAY_READ, &out->topic, err);
-    if (st != ST_OK) return st;
     if ((uint32_t)partition >= out->topic.partition_count)
         return error_set(err, ST_INVALID, "topic \"%s\" has no partition %d", out->topic.name, (int)partition);
     struct bytes key = group_offset_key(&out->key, group, topic, partition);
-    if (lock != DATA_NO_LOCK) st = group_ensure_exists(txn->data, out->topic.table, group, err);
-    if (st == ST_OK) st = data_get(txn->data, out->topic.table, &key, 1, lock, DATA_LATEST, &row, err);
+    enum status st = lock != DATA_NO_LOCK ? group_ensure_exists(txn->data, out->topic.table, group, err) : ST_OK;
+    if (st == ST_OK) st = data_get(txn->data, out->topic.table, &key, 1, lock, flags, &row, err);
     if (st == ST_OK && row.found) st = group_offset_decode(row.value, out->topic.id, &stored, err);
     out->offset = MAX(stored.offset, 0);
     return st;
 }
 
+static bool open_group(struct model_call *call, struct position *out)
+{
+    struct sql_txn *txn = call->txn;
+    enum status st = group_authorize(txn->data, value_view(call->args[GROUP]), MAY_READ, &txn->data_error);
+    if (st == ST_OK) st = topic_open(txn->side, value_view(call->args[TOPIC]), MAY_READ, &out->topic, &txn->data_error);
+    return model_ok(call, st);
+}
+
+/* An offset belongs to a topic's id, so under cairn.as_of the topic is the one of that time. Otherwise a transaction whose snapshot
+ * has outlived the history learns nothing wrong from a group that has no offset even now, and for any other it has a conflict. */
 bool model_committed_offset(struct model_call *call)
 {
+    struct sql_txn *txn = call->txn;
     struct position position = {0};
-    enum status st = read_position(call, DATA_NO_LOCK, &position);
+    bool ok = txn->historic ? model_ok(call, group_authorize(txn->data, value_view(call->args[GROUP]), MAY_READ,
+                                                             &txn->data_error)) &&
+                                  topic_open_at_snapshot(txn, value_view(call->args[TOPIC]), &position.topic, call->err)
+                            : open_group(call, &position);
+    if (!ok) return false;
+    enum status st = read_position(call, DATA_NO_LOCK, 0, &position);
+    if (st == ST_TOO_OLD && !txn->historic) {
+        st = read_position(call, DATA_NO_LOCK, DATA_LATEST, &position);
+        if (st == ST_OK && position.offset != 0) st = ST_CONFLICT;
+    }
     buf_deinit(&position.key);
     return model_ok(call, st) && give(&call->result, value_int(position.offset));
 }
@@ -78,9 +97,13 @@ bool model_commit_offset(struct model_call *call)
     struct buf value = {0};
     if (call->args[FROM_OFFSET].i < 0 || offset.offset < 0)
         return sql_fail(call->err, "22023", "an offset must not be negative");
-    bool ok = model_ok(call, read_position(call, DATA_EXCLUSIVE, &position)) && check_unmoved(call, &position) &&
+    bool ok = open_group(call, &position) &&
+              model_ok(call, read_position(call, DATA_EXCLUSIVE, DATA_LATEST, &position)) &&
+              check_unmoved(call, &position) &&
               model_ok(call, data_put(call->txn->data, position.topic.table, buf_view(&position.key),
                                       group_offset_encode(&value, position.topic.id, offset), &call->txn->data_error));
+    /* A consumer has said up to where it has read, and would never commit if every later record were a conflict. */
+    if (ok) topic_forget_reads(call->txn->data, &position.topic);
     buf_deinit(&position.key);
     buf_deinit(&value);
     return ok;

@@ -8,8 +8,8 @@
 
 #include "base/mem.h"
 #include "data/txn/snapshot.h"
-#include "document/collection.h"
 #include "sql/bind/variables.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/continuous/stopped.h"
@@ -216,17 +216,6 @@ static bool snapshot_placed_tables(struct sql_session *session, struct planned_r
     return count == 0 || storage_snapshot(session->txn, read, count, err);
 }
 
-/* The same for the table of collections. A snapshot of two tables is current for all, where cairn.documents shares it. */
-static bool snapshot_documents(struct sql_txn *txn, const struct query_description *description, struct sql_error *err)
-{
-    uint32_t tables[] = {txn->database->table, 0};
-    if (!description->reads_documents || !data_snapshots_cover_all_tables(data_of(txn->data))) return true;
-    enum status st = data_internal_table_open(txn->data, DOCUMENT_TABLE, &tables[1], &txn->data_error);
-    if (st == ST_NOT_FOUND) return true;
-    return sql_txn_ok(txn, st == ST_OK ? txn_snapshot(txn->data, tables, ARRAY_COUNT(tables), &txn->data_error) : st,
-                      err);
-}
-
 /* So that a long statement does not keep the history of the rest of its database. */
 static void name_ranges_read(struct sql_txn *txn, const struct relation *relation, uint32_t table)
 {
@@ -317,7 +306,7 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
                                      session->settings.isolation == SQL_READ_COMMITTED && !session->txn->historic;
     return (!description->writes || !writes_lasting ||
             sql_txn_check_writable(session->txn, command_of(description), err)) &&
-           snapshot_documents(session->txn, description, err) && snapshot_placed_tables(session, run, err) &&
+           model_reads_begin(session->txn, description, err) && snapshot_placed_tables(session, run, err) &&
            note_ctids(session->txn, description, err);
 }
 

@@ -4,6 +4,7 @@
 #include "data/access/access.h"
 #include "document/collection.h"
 #include "scalar/func/support.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/check.h"
@@ -147,13 +148,26 @@ static enum status list_collections(struct data_session *data, void *ctx, struct
     return doc_status(&call->context, err);
 }
 
+static enum status list_at_snapshot(struct document_call *call)
+{
+    struct sql_txn *txn = call->txn;
+    enum status st = data_authorize(txn->data, (struct access_object){ON_CLUSTER}, 0, &txn->data_error);
+    if (st == ST_OK) st = data_internal_table_open(txn->data, DOCUMENT_TABLE, &call->table, &txn->data_error);
+    if (st != ST_OK) return st;
+    call->context = (struct doc_context){.session = model_session_open(txn), .caller = txn->data};
+    st = list_collections(call->context.session, call, &txn->data_error);
+    data_session_close(call->context.session);
+    arena_deinit(&call->context.arena);
+    return st;
+}
+
 bool collections_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
     struct document_call *listing = state->data;
     if (listing == NULL) {
         listing = state->data = ARENA_NEW(call->state_arena, struct document_call);
         *listing = (struct document_call){.txn = call->context->txn, .arena = call->state_arena};
-        enum status st = run_on_documents(listing, list_collections);
+        enum status st = list_at_snapshot(listing);
         if (st != ST_NOT_FOUND && !sql_txn_ok(listing->txn, st, call->context->error)) return false;
     }
     if ((size_t)state->position == listing->name_count) return end_of_set(state);

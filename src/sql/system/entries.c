@@ -1,16 +1,20 @@
 /* entries.c - cairn.entries(table, pattern): the keys of a key-value table as rows.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The keys are listed first, and then read in pages. A page is read in a data session of its own, so that it takes no
- * locks and shows the newest values. */
+ * The keys are listed first, and then read in pages. At READ COMMITTED a page is read in a data session of its own, so that it
+ * takes no locks and shows the newest values. At higher levels the transaction reads at its snapshot (data/txn/key_reads.h). */
 #include "data/access/access.h"
+#include "data/txn/key_reads.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "scalar/func/support.h"
 #include "scalar/value/jsonb.h"
 #include "sql/catalog/branch_names.h"
+#include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/system_internal.h"
+
+#define NAME "cairn.entries"
 
 enum { PAGE_KEYS = 256 };
 enum { KEY, TYPE, VALUE, MEMBERS, KEY_BYTES, VALUE_BYTES, COLUMN_COUNT };
@@ -18,6 +22,7 @@ enum { KEY, TYPE, VALUE, MEMBERS, KEY_BYTES, VALUE_BYTES, COLUMN_COUNT };
 struct listing {
     struct arena *arena;
     uint32_t table;
+    bool at_snapshot;
     struct bytes *keys;
     size_t key_count, next_key;
     struct value *rows; /* of the current page */
@@ -46,6 +51,29 @@ static bool may_read(struct call *call, struct bytes name)
            sql_fail(call->context->error, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", refusal.text);
 }
 
+static bool is_one_key(struct bytes pattern)
+{
+    for (size_t i = 0; i < pattern.n; i++)
+        if (strchr("*?[\\", pattern.p[i]) != NULL) return false;
+    return pattern.n <= DATA_KEY_MAX;
+}
+
+/* A listing conflicts with the deletion of any key, and the read of one key only with its own changes. */
+static enum status list_at_snapshot(struct sql_txn *txn, struct bytes pattern, struct listing *listing)
+{
+    if (!is_one_key(pattern))
+        return txn_list_keys(txn->data, listing->table, pattern, add_key, listing, &txn->data_error);
+    struct buf answer = {0};
+    struct result type;
+    enum status st = txn_read_key(txn->data, &(struct key_op){listing->table, pattern, KV_TYPE, pattern}, &answer,
+                                  &txn->data_error);
+    struct reader in = reader_of(buf_view(&answer));
+    if (st == ST_OK && result_next(&in, &type) && !bytes_equal(type.bytes, BYTES_LIT("none")))
+        add_key(listing, pattern);
+    buf_deinit(&answer);
+    return st;
+}
+
 static bool list_keys(struct call *call, const struct value *args, struct listing *listing)
 {
     struct sql_txn *txn = call->context->txn;
@@ -57,8 +85,12 @@ static bool list_keys(struct call *call, const struct value *args, struct listin
     enum status st = data_table(txn->data, name, &listing->table, &txn->data_error);
     if (st == ST_NOT_FOUND)
         return sql_fail(call->context->error, "42P01", "key-value table \"%.*s\" does not exist", SHOWN(name));
-    if (st == ST_OK) st = data_each_key(txn->data, listing->table, pattern, add_key, listing, &txn->data_error);
-    return sql_txn_ok(txn, st, call->context->error) && !listing->too_large;
+    if (!sql_txn_ok(txn, st, listing->error) ||
+        !model_listing_moment(txn, NAME, listing->table, &listing->at_snapshot, listing->error))
+        return false;
+    st = listing->at_snapshot ? list_at_snapshot(txn, pattern, listing)
+                              : data_each_key(txn->data, listing->table, pattern, add_key, listing, &txn->data_error);
+    return model_keys_ok(txn, NAME, listing->table, st, listing->error) && !listing->too_large;
 }
 
 static struct value text_or_null(struct value bytes)
@@ -90,6 +122,7 @@ struct page_reader {
     struct sql_context context; /* with the listing's arena */
     struct data_session *data;
     uint32_t table;
+    bool at_snapshot;
     struct buf body, answer;
 };
 
@@ -100,9 +133,11 @@ static bool run_on_key(struct page_reader *reader, uint16_t opcode, struct bytes
     buf_clear(&reader->answer);
     if (opcode == KV_HGETALL) kv_build_key_u8(&reader->body, key, KV_HASH_FIELDS | KV_HASH_VALUES);
     else kv_build_key(&reader->body, key);
-    enum status st = data_run(reader->data, reader->table, opcode, OP_READ, buf_view(&reader->body), &reader->answer,
-                              &txn->data_error);
-    return sql_txn_ok(txn, st, reader->context.error) && sql_keep_going(&reader->context);
+    struct key_op op = {reader->table, key, opcode, buf_view(&reader->body)};
+    enum status st = reader->at_snapshot ? txn_read_key(reader->data, &op, &reader->answer, &txn->data_error)
+                                         : data_run(reader->data, op.table, opcode, OP_READ, op.body, &reader->answer,
+                                                    &txn->data_error);
+    return model_keys_ok(txn, NAME, op.table, st, reader->context.error) && sql_keep_going(&reader->context);
 }
 
 /* data_get gives an empty value for a key that is no string, so such a key is asked for its type. */
@@ -129,9 +164,9 @@ static bool read_page(struct page_reader *reader, struct listing *listing)
     struct data_value values[PAGE_KEYS];
     listing->next_key += count;
     listing->row_count = listing->next_row = 0;
-    enum status st = data_get(reader->data, listing->table, keys, count, DATA_NO_LOCK, DATA_LATEST, values,
-                              &txn->data_error);
-    if (!sql_txn_ok(txn, st, reader->context.error)) return false;
+    enum status st = data_get(reader->data, listing->table, keys, count, DATA_NO_LOCK,
+                              reader->at_snapshot ? 0 : DATA_LATEST, values, &txn->data_error);
+    if (!model_keys_ok(txn, NAME, listing->table, st, reader->context.error)) return false;
     for (size_t i = 0; i < count; i++) {
         if (!values[i].found) continue;
         if (!value_check_size(&reader->context, values[i].value.n)) return false;
@@ -159,11 +194,13 @@ bool entries_next(struct call *call, const struct value *args, struct set_state 
     struct listing *listing = state->data;
     while (listing->next_row == listing->row_count) {
         if (listing->next_key == listing->key_count) return end_of_set(state);
-        struct page_reader reader = {
-            .context = *call->context, .data = data_session_fork(txn->data), .table = listing->table};
+        struct page_reader reader = {.context = *call->context,
+                                     .data = listing->at_snapshot ? txn->data : data_session_fork(txn->data),
+                                     .table = listing->table,
+                                     .at_snapshot = listing->at_snapshot};
         reader.context.arena = listing->arena;
         bool ok = read_page(&reader, listing);
-        data_session_close(reader.data);
+        if (!listing->at_snapshot) data_session_close(reader.data);
         buf_deinit(&reader.body);
         buf_deinit(&reader.answer);
         if (!ok) return false;
