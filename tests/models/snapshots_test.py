@@ -11,6 +11,7 @@ from pathlib import Path
 import psycopg2
 import redis
 from cluster import PATIENT, Cluster, by_tier, wait_until
+from kafka.protocol.admin import DeleteTopicsRequest
 from statements import connect, fails, run
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "kafka"))
@@ -50,13 +51,14 @@ def commits(sql, statement):
 
 
 class Clients:
-    """`a` and `b` use different nodes. The key-value table `kept` has a past, and `default` has none."""
+    """`a` and `b` use different nodes. The key-value table `kept` has a past, and the others have none."""
 
     def __init__(self, cluster):
         self.cluster, self.node = cluster, cluster.nodes[1]
         self.a, self.b = connect(cluster.port), connect(self.node.port)
         self.kafka = Connection(self.node.port)
-        self.redis = redis.Redis(self.node.host, self.node.port, decode_responses=True)
+        self.redis, self.kept, self.bare = (redis.Redis(self.node.host, self.node.port, db, decode_responses=True)
+                                            for db in range(3))
 
     def moment(self):
         """A time after all earlier writes, and before all later ones. cairn.as_of counts milliseconds."""
@@ -256,6 +258,40 @@ def test_get_key(c):
         assert commits(c.a, "SELECT cairn.set_key('default', 'other', 1)") == outcome, level
 
 
+def test_no_change_of_a_key_goes_unnoticed(c):
+    for change in (["DEL", "s", "h"], ["RENAME", "s", "t"], ["PEXPIRE", "s", "-1"], ["SETRANGE", "s", "100000", "x"],
+                   ["HSET", "h", "f", "new"], ["FLUSHDB"]):
+        for table, client in ("bare", c.bare), ("kept", c.kept):
+            client.delete("t")
+            client.set("s", "old")
+            client.hset("h", "f", "old")
+            begin(c.a, RR)
+            client.execute_command(*change)
+            query = f"SELECT key, value, members FROM cairn.entries('{table}', '[sht]') ORDER BY 1"
+            if table == "kept":
+                assert run(c.a, query) == [("h", None, {"f": "old"}), ("s", "old", None)], change
+                assert value(c.a, "cairn.get_key('kept', 's')") == "old"
+            else:
+                run(c.a, "SAVEPOINT s")
+                assert fails(c.a, query) == "40001", change
+                run(c.a, "ROLLBACK TO s")
+                assert fails(c.a, "SELECT cairn.get_key('bare', 's')") == (None if "HSET" in change else "40001")
+            run(c.a, "ROLLBACK")
+
+
+def test_a_deleted_topic_is_read_as_it_was(c):
+    c.kafka.create("deleted")
+    run(c.b, "SELECT cairn.produce('deleted', 1, 1), cairn.commit_offset('g', 'deleted', 0, 0, 1)")
+    moment = c.moment()
+    run(c.a, f"SET cairn.as_of = '{moment}'; BEGIN")
+    query = f"SELECT *, cairn.committed_offset('g', 'deleted', 0) FROM {records('deleted')}"
+    assert run(c.a, query) == [(0, "1", 1)]
+    c.kafka.call(DeleteTopicsRequest[0](["deleted"], 0))
+    c.kafka.create("deleted")
+    assert run(c.a, query) == [(0, "1", 1)]
+    run(c.a, "COMMIT; RESET cairn.as_of")
+
+
 def test_two_increments_do_not_both_commit(c):
     readers = ["cairn.get_key('default', '{}')", "(SELECT value FROM cairn.entries('default', '{}'))",
                "(SELECT value FROM cairn.entries('default', '{}*'))",
@@ -331,8 +367,9 @@ def test_a_first_read_after_the_history_is_gone(c):
 def main():
     with Cluster(sys.argv[1], 3, PATIENT) as cluster:  # a failover could fail a transaction
         c = Clients(cluster)
-        subprocess.run([cluster.binary, "table", "create", "kept", "--retention", "1h", "--address", c.node.address],
-                       check=True, capture_output=True)
+        for table in "kept --db 1 --retention 1h", "bare --db 2":
+            subprocess.run([cluster.binary, "table", "create", *table.split(), "--address", c.node.address],
+                           check=True, capture_output=True)
         c.kafka.create("steps")
         assert c.node.http("PUT", "/steps")[0] == 200
         run(c.b, f"""CREATE TABLE steps (n int PRIMARY KEY); {STEP}; SELECT count(cairn.set_key(t, 'left:' || n, 1))
