@@ -12,24 +12,27 @@
 #include "sql/catalog/txn.h"
 
 /* What is stored already has passed this check, on a node whose catalog may have been ahead of this one's. */
-static bool require_feature(struct binder *binder, const char *name, int location)
+static bool require_feature(struct binder *binder, enum cluster_feature feature, const char *name, int location)
 {
     struct sql_txn *txn = binder->builder->txn;
     return binder->is_stored || binder->view_depth > 0 ||
-           gate_has_feature(data_gate(txn->engine->options.data), FEATURE_CATALOG_FUNCTIONS) ||
+           gate_has_feature(data_gate(txn->engine->options.data), feature) ||
            bind_false(binder, location, "0A000", "%s: not until all nodes are upgraded", name);
 }
 
 /* A query may use it at once, because plans go only to nodes of the same build. */
 bool bind_check_added_function(struct binder *binder, const struct function *function, int location)
 {
-    return binder->notes == NULL || !function_is_addition(function) ||
-           require_feature(binder, function->name, location);
+    if (binder->notes == NULL || !function_is_addition(function)) return true;
+    bool gets_key = strncmp(function->name, "cairn.get_key", strlen("cairn.get_key")) == 0;
+    return require_feature(binder, gets_key ? FEATURE_ONE_SNAPSHOT : FEATURE_CATALOG_FUNCTIONS, function->name,
+                           location);
 }
 
 bool bind_check_added_type(struct binder *binder, uint32_t type, int location)
 {
-    return !type_is_addition(type) || require_feature(binder, bind_type_name(binder, type), location);
+    return !type_is_addition(type) ||
+           require_feature(binder, FEATURE_CATALOG_FUNCTIONS, bind_type_name(binder, type), location);
 }
 
 static bool append_keys(struct binder *binder, struct plan_call *call, int location)

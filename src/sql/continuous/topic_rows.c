@@ -260,8 +260,6 @@ static bool list_splits(struct sql_txn *txn, struct bytes encoded, struct arena 
 
 static bool open_topic(struct topic_rows *rows, struct sql_txn *txn, struct bytes split, struct sql_error *err)
 {
-    if (split.n == 0) /* it comes from a node of an earlier release */
-        return topic_reader_open(&rows->reader, txn, rows->description.name.key, err);
     struct reader in = reader_of(split);
     bool needs_history = reader_u8(&in) != 0;
     struct topic topic = {.table = reader_u32(&in)};

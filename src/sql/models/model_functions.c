@@ -202,6 +202,10 @@ const struct function model_functions[] = {
     WRITER("put_file", PUT_FILE, TYPE_VOID, TYPE_TEXT, TYPE_ANY),
     WRITER("put_file", PUT_FILE, TYPE_VOID, TYPE_TEXT, TYPE_ANY, TYPE_TEXT),
     WRITER("delete_file", DELETE_FILE, TYPE_VOID, TYPE_TEXT),
+    {0},
+};
+
+const struct function key_read_functions[] = {
     SQL_FUNCTION("cairn.get_key", call_model, TYPE_TEXT, (TYPE_TEXT, TYPE_ANY), .flags = IN_TRANSACTION,
                  .variant = GET_KEY),
     SQL_FUNCTION("cairn.get_key_bytes", call_model, TYPE_BYTEA, (TYPE_TEXT, TYPE_ANY), .flags = IN_TRANSACTION,
