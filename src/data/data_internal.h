@@ -10,6 +10,7 @@
 #include "data/data_node.h"
 #include "data/txn/deferred.h"
 #include "data/txn/retake.h"
+#include "data/txn/table_locks.h"
 #include "data/txn/write_set.h"
 #include "env/fiber_times.h"
 #include "router/gate/gate.h"
@@ -75,7 +76,8 @@ struct data_session {
     bool cancelled;
     bool frees_space;
     bool is_committing;
-    bool patient; /* data_set_patient */
+    bool patient;      /* data_set_patient */
+    bool must_restart; /* table_watch_take_restart */
     struct link in_sleepers;
     struct fiber *sleeper;
     struct buf results; /* struct buf: what the values of the last data_get point into */
@@ -98,6 +100,7 @@ struct site {
     struct txn_address address;
     uint64_t partition_id;
     struct point lo, hi; /* its bounds when the locks were taken: they follow their keys in a split */
+    uint64_t savepoint;  /* it has no lock under a later one */
 };
 
 struct guard {
@@ -197,6 +200,11 @@ struct txn {
     struct buf key;             /* scratch: a key of the write set */
     struct remote_views *views; /* data_run's; NULL: it was not used */
     struct list cursors;
+    struct list parked; /* struct parked_statement */
+
+    struct table_watch table_watch;
+    struct buf written_ranges, named_ranges; /* table_locks.c's; the second is scratch */
+    uint64_t savepoint;                      /* the number of the newest (savepoint_locks.h); 0: it has had none */
 
     struct deferred_set *deferred[DEFERRED_KINDS]; /* each may be NULL */
     struct write_set *key_writes;                  /* what DEFERRED_KEYS has made; or NULL */
@@ -398,7 +406,23 @@ void retake_promptly(struct txn *t, uint32_t table, struct bytes key);
 void retake_on_heartbeat(struct txn *t);
 /* Between two attempts to commit. ST_CONFLICT: a lock is lost that can't be taken again, or its loss has mattered. */
 enum status retake_locks(struct data_session *s, struct error *err);
+void range_locks_truncate(struct buf *locks, size_t count);
 void range_locks_deinit(struct buf *locks);
+
+/* ---- table_locks.c, savepoint_locks.c, parked.c ---- */
+
+/* These fill in header->statement: for a read, whose ranges are valid until the next call; for LOCK or a piece; for any lock. */
+void table_watch_name_ranges(struct txn *t, uint32_t table, struct txn_header *header);
+void table_watch_name_reads(const struct txn *t, struct txn_header *header);
+void savepoint_name(const struct txn *t, struct txn_header *header);
+void table_watch_note_read(struct txn *t, hlc_t read_at); /* of a value that no lock keeps as it is */
+/* After VERDICT_TABLE_LOCKED. ST_OK: read again. */
+enum status table_watch_await(struct data_session *s, const struct table_ref *table, struct bytes range_lo,
+                              struct error *err);
+enum status table_watch_restart(struct data_session *s, hlc_t commit_ts,
+                                struct error *err); /* after VERDICT_TABLE_CHANGED */
+void table_watch_roll_back(struct txn *t, uint64_t sequence);
+hlc_t parked_oldest_snapshot(const struct txn *t); /* UINT64_MAX: none */
 
 /* ---- fetch.c: reads and locks keys at their partitions ---- */
 
@@ -466,8 +490,8 @@ void followed_answer(struct txn *t, const struct fetch *f); /* the keys that it 
 
 /* ---- scan.c ---- */
 
-void cursors_take_snapshot(struct txn *t); /* those that have none get the transaction's */
-hlc_t cursors_oldest_snapshot(const struct txn *t);
+void cursors_take_snapshot(struct txn *t);          /* those that have none get the transaction's */
+hlc_t cursors_oldest_snapshot(const struct txn *t); /* and of its parked statements */
 void cursors_detach(struct txn *t);
 
 /* ---- resolve.c: the second phase ---- */

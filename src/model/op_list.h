@@ -197,6 +197,7 @@
     X(TXN_OP_LOCK_RANGE,    txn_op_lock_range,    READS,   ONE,   SERVED,   OP_USES_LOCKS) \
     X(TXN_OP_ALIVE,         NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS) \
     X(TXN_OP_RELEASE,       NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS) \
+    X(TXN_OP_UNLOCK,        NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS) \
     X(TXN_OP_LOCKS,         NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS) \
     X(TXN_OP_PREPARE,       txn_op_prepare,       BY_BODY, ONE,   SERVED,   OP_HAS_ITEMS | OP_MAY_BE_BULK) \
     X(TXN_OP_COMMIT,        txn_op_commit,        BY_BODY, PIECE, SERVED,   OP_HAS_ITEMS | OP_APPLIES_PIECE) \

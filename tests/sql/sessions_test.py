@@ -403,6 +403,22 @@ class Sessions(unittest.TestCase):
         self.a("SET idle_in_transaction_session_timeout = 20; BEGIN; DELETE FROM t")
         self.assertEqual(self.b("UPDATE t SET v = 1 WHERE id = 1 RETURNING v"), 1)
 
+    def test_a_portal_with_a_row_limit_locks_what_it_has_sent(self):
+        free = "SELECT array_agg(id) FROM (SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED) free"
+        self.a("INSERT INTO t VALUES (3, 0), (4, 0)")
+        wire = Wire()
+        wire.send(b"QBEGIN\0", parse(b"", b"SELECT id FROM t ORDER BY id FOR UPDATE"), bind(b"p", b""),
+                  execute(b"p", 1), b"S")
+        self.assertEqual(wire.answers() + wire.answers(), "CZ12DsZ")
+        self.assertEqual(self.b(free), [2, 3, 4])
+        wire.send(b"QDELETE FROM t WHERE id = 1\0", execute(b"p", 2), b"S")
+        self.assertEqual(wire.answers() + wire.answers(), "CZDDsZ")
+        self.assertEqual(self.b(free), [4])
+        wire.send(execute(b"p"), b"S")
+        self.assertEqual(wire.answers(), "DCZ")
+        self.assertIsNone(self.b(free))
+        wire.close()
+
     def test_portals_and_pipelines(self):
         wire = Wire()
         wire.send(parse(b"s", b"SELECT id FROM t"), b"DSs\0", bind(b"p", b"s"), bind(b"q", b"s"), execute(b"p", 1),

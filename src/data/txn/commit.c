@@ -347,6 +347,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     if (c->txn->holds_locks) header.flags |= TXN_FLAG_CONFIRMS;
     if (commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_OWN_ROW;
     journal_fill_header(c->txn, &header);
+    table_watch_name_reads(c->txn, &header);
     return header;
 }
 

@@ -135,6 +135,12 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     if (f->scanned_at != 0) header.flags |= TXN_FLAG_SCANNED;
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
     if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
+    if (f->lock != LOCK_NONE) {
+        savepoint_name(t, &header);
+        table_watch_name_reads(t, &header);
+    } else if (!f->unguarded && t->attempt == 0) {
+        table_watch_name_ranges(t, f->table->id, &header);
+    }
     call_init(c, &to, f->lock != LOCK_NONE ? TXN_OP_LOCK : TXN_OP_READ, header);
     c->request.consistency.after = MAX(MAX(f->read_ts, header.above), f->loose ? loose_read_floor(s) : 0);
     if (f->loose) c->request.consistency.level = s->level;
@@ -174,6 +180,8 @@ static enum status take_values(struct data_session *s, const struct fetch *f, st
     }
     if (in.failed || !f->keys[batch.first].done) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
     data_see(s, f->loose ? c->request.consistency.got.ts : c->answer.number);
+    if (s->txn != NULL && !f->unguarded && (f->lock == LOCK_NONE || f->flags & TXN_FLAG_INSTANT))
+        table_watch_note_read(s->txn, c->answer.number);
     if (s->txn != NULL && s->txn->options.as_of != 0) call_count_read(s, c);
     results_keep(f->results, &c->result);
     return ST_OK;
@@ -221,6 +229,8 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
         return st == ST_OK ? take_values(s, f, batch, c, err) : st;
     }
     case VERDICT_GUARD_CHANGED: return guards_refresh(s, f->table, c->answer.number, err);
+    case VERDICT_TABLE_LOCKED: return table_watch_await(s, f->table, c->answer.rest, err);
+    case VERDICT_TABLE_CHANGED: return table_watch_restart(s, c->answer.number, err);
     case VERDICT_BLOCKED:
         /* While it has prepared records of its own, it must not wait for those of others. */
         if (s->txn->attempt != 0) return error_set(err, ST_BUSY, "a key is being committed by another transaction");
@@ -533,9 +543,10 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
     uint64_t asked_ns = env_now_ns(s->data->env);
     bool confirms = commit_confirms_locks(s->data);
     heartbeat_add_site(t, table, at);
-    call_init(
-        &c, &to, TXN_OP_LOCK_RANGE,
-        txn_header_for(t, table->id, (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) | (confirms ? TXN_FLAG_CONFIRMS : 0)));
+    struct txn_header header = txn_header_for(
+        t, table->id, (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) | (confirms ? TXN_FLAG_CONFIRMS : 0));
+    savepoint_name(t, &header);
+    call_init(&c, &to, TXN_OP_LOCK_RANGE, header);
     txn_waiter_put(&t->waiter, &c.request.body);
     buf_put_lp(&c.request.body, range.lo);
     buf_put_lp(&c.request.body, range.hi);

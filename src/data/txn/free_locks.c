@@ -21,8 +21,9 @@ static size_t build_call(struct data_session *s, const struct fetch *f, const st
     else if (t->options.isolation == TXN_READ_COMMITTED && t->snapshot != 0)
         ask.passes = choice->skips_changed ? PASSES_CHANGED : PASSES_DELETED;
     heartbeat_add_site(t, f->table, &at);
-    call_init(c, &to, TXN_OP_LOCK_FREE,
-              txn_header_for(t, f->table->id, f->flags | TXN_FLAG_NOWAIT | TXN_FLAG_CONFIRMS));
+    struct txn_header header = txn_header_for(t, f->table->id, f->flags | TXN_FLAG_NOWAIT | TXN_FLAG_CONFIRMS);
+    savepoint_name(t, &header);
+    call_init(c, &to, TXN_OP_LOCK_FREE, header);
     free_locks_put(&ask, &c->request.body);
     size_t count = 0;
     for (; count < MIN(f->count, FREE_LOCKS_KEYS_MAX) && c->request.body.n < REQUEST_BYTES; count++) {

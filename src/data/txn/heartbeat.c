@@ -252,13 +252,14 @@ static void start_beating(struct txn *t)
 void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at)
 {
     struct partition_ref partition = table_partition(t->data, table, at);
-    struct site site = {table_address(table, at), partition.id, partition.lo, partition.hi};
+    struct site site = {table_address(table, at), partition.id, partition.lo, partition.hi, t->savepoint};
     struct site *sites = BUF_ITEMS(t->sites, struct site);
     size_t count = BUF_COUNT(t->sites, struct site);
     start_beating(t);
     for (size_t i = count; i-- != 0;) {
         if (sites[i].partition_id != site.partition_id || sites[i].address.table != table->id) continue;
         site = sites[i];
+        site.savepoint = t->savepoint;
         if (point_compare(&partition.hi, &site.hi) > 0) site.hi = partition.hi; /* it has grown by a merge */
         sites[i] = sites[count - 1];
         sites[count - 1] = site;

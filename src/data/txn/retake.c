@@ -41,14 +41,20 @@ void txn_found_range_empty(struct data_session *s, uint32_t table, struct data_r
     }
 }
 
-void range_locks_deinit(struct buf *locks)
+void range_locks_truncate(struct buf *locks, size_t count)
 {
-    for (size_t i = 0; i < BUF_COUNT(*locks, struct range_lock); i++) {
+    for (size_t i = count; i < BUF_COUNT(*locks, struct range_lock); i++) {
         struct range_lock *lock = &BUF_ITEMS(*locks, struct range_lock)[i];
         buf_deinit(&lock->lo);
         buf_deinit(&lock->hi);
         buf_deinit(&lock->suffix);
     }
+    locks->n = MIN(locks->n, count * sizeof(struct range_lock));
+}
+
+void range_locks_deinit(struct buf *locks)
+{
+    range_locks_truncate(locks, 0);
     buf_deinit(locks);
 }
 

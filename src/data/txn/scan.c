@@ -130,7 +130,7 @@ void cursors_take_snapshot(struct txn *t)
 
 hlc_t cursors_oldest_snapshot(const struct txn *t)
 {
-    hlc_t oldest = UINT64_MAX;
+    hlc_t oldest = parked_oldest_snapshot(t);
     for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
         const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
         if (c->snapshot != 0 && !c->exhausted) oldest = MIN(oldest, c->snapshot);
@@ -252,6 +252,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | (c->follow != NULL ? TXN_FLAG_FOLLOWS : 0);
     struct txn_header header = txn_header_for(c->txn, c->table.id, flags);
     if (c->takes_snapshot) header.above = s->token;
+    table_watch_name_ranges(c->txn, c->table.id, &header);
     call_init(&call, &to, TXN_OP_SCAN, header);
     if (flags & TXN_FLAG_BULK && c->flags & DATA_BACKGROUND) call.request.op_flags |= OP_BACKGROUND;
     call.request.consistency = (struct consistency){.after = loose ? loose_read_floor(s) : MAX(read_ts, header.above)};
@@ -329,6 +330,7 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     }
     if (verdict == VERDICT_OK) {
         data_see(s, call->answer.number);
+        table_watch_note_read(c->txn, call->answer.number);
         if (c->txn->options.as_of != 0) call_count_read(c->session, call);
         if (read_ts != 0) st = snapshot_check_answer(c->txn, call, err);
         if (st == ST_OK && follows) st = followed_take(c->txn, c->table.id, &call->answer, err);
@@ -336,6 +338,8 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
         if (st == ST_OK && !loose) ask_ahead(s, c);
     } else if (verdict == VERDICT_GUARD_CHANGED) {
         st = guards_refresh(s, &c->table, call->answer.number, err);
+    } else if (verdict == VERDICT_TABLE_LOCKED) {
+        st = table_watch_await(s, &c->table, call->answer.rest, err);
     } else if (verdict != VERDICT_BLOCKED) {
         st = call_error(call, err);
     }

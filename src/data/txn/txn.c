@@ -5,6 +5,7 @@
 #include "data/changes/changes.h"
 #include "data/data_internal.h"
 #include "data/txn/deadlock.h"
+#include "data/txn/late_options.h"
 #include "data/txn/retry.h"
 #include "data/txn/rounds.h"
 #include "data/txn/writers.h"
@@ -30,7 +31,14 @@ void txn_begin(struct data_session *s, struct txn_options options)
     t->snapshot = options.as_of;
     t->waiter.node_id = gate_self(d->gate);
     list_init(&t->cursors);
+    list_init(&t->parked);
     d->stats.open++;
+}
+
+void txn_set_options(struct data_session *s, struct txn_options options)
+{
+    s->txn->options = options;
+    s->txn->snapshot = options.as_of;
 }
 
 /* The member of a cycle with the highest id is its victim (fetch.c). The id keeps 43 random bits. */
@@ -198,7 +206,17 @@ enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct 
                            const struct key_checks *checks, struct error *err)
 {
     t->read_sequence = t->sequence;
-    return write_set_check(writes_of(t), txn_key(t, table, key), checks, err);
+    struct bytes stored = txn_key(t, table, key);
+    if (t->savepoint == 0 || t->options.isolation != TXN_SERIALIZABLE)
+        return write_set_check(writes_of(t), stored, t->savepoint, checks, err);
+    /* A rollback to the savepoint releases the lock, but the transaction has still seen what it read. */
+    struct key_checks lock = {.lock = checks->lock, .locked_at = checks->locked_at, .may_retake = checks->may_retake};
+    struct key_checks read = *checks;
+    read.lock = LOCK_NONE;
+    read.locked_at = 0;
+    read.may_retake = false;
+    enum status st = write_set_check(writes_of(t), stored, 0, &read, err);
+    return st == ST_OK && lock.lock != LOCK_NONE ? write_set_check(t->writes, stored, t->savepoint, &lock, err) : st;
 }
 
 static bool range_has(const struct range_check *range, uint32_t table, struct bytes key)
@@ -409,6 +427,7 @@ void txn_rollback_to(struct data_session *s, uint64_t savepoint)
     if (t->options.isolation == TXN_SERIALIZABLE) set_read_guards_aside(t, savepoint);
     drop_guards_after(t, savepoint);
     deferred_roll_back(t, savepoint);
+    table_watch_roll_back(t, savepoint);
 }
 
 /* ---- the end ---- */
@@ -433,6 +452,9 @@ void txn_end(struct data_session *s)
     if (link_linked(&t->in_beating)) link_remove(&t->in_beating);
     if (t->watch.lost != NULL) map_remove(&d->watched, t->owner);
     cursors_detach(t);
+    while (!list_empty(&t->parked)) list_pop_front(&t->parked);
+    buf_deinit(&t->written_ranges);
+    buf_deinit(&t->named_ranges);
     txn_discard_set(d, t->writes);
     txn_discard_set(d, t->journal.entries);
     buf_deinit(&t->journal.scopes);

@@ -20,9 +20,17 @@ struct version {
     struct key_write write;
 };
 
+/* What a savepoint and the earlier ones have added to a key's checks. */
+struct later_checks {
+    struct later_checks *older;
+    uint64_t savepoint;
+    struct key_checks checks;
+};
+
 struct node {
     struct bytes key;
-    struct key_checks checks;
+    struct key_checks checks; /* under no savepoint */
+    struct later_checks *later;
     const struct version *newest;
     struct node *previous;
     struct node *next[];
@@ -34,9 +42,14 @@ struct chunk {
     _Alignas(8) uint8_t bytes[];
 };
 
-/* The sequence numbers above `after`, up to `last`. */
+/* The numbers above `after`, up to `last`. */
 struct voided {
     uint64_t after, last;
+};
+
+struct voided_list {
+    struct voided *at; /* ascending and apart */
+    size_t count, cap;
 };
 
 struct write_set {
@@ -45,8 +58,7 @@ struct write_set {
     struct node *first[LEVELS];
     struct node *finger[LEVELS]; /* on each level, the last node below the key that was searched last; NULL: none is */
     size_t count;
-    struct voided *voided; /* ascending and apart */
-    size_t voided_count, voided_cap;
+    struct voided_list voided_writes, voided_checks; /* sequence numbers; savepoints */
     struct spill spill;
     struct spill_cursor finder;
     struct buf found; /* the value that write_set_find gave from a run */
@@ -80,7 +92,8 @@ void write_set_free(struct write_set *w)
     spill_cursor_deinit(&w->finder);
     spill_deinit(&w->spill);
     buf_deinit(&w->found);
-    mem_free(w->voided);
+    mem_free(w->voided_writes.at);
+    mem_free(w->voided_checks.at);
     mem_free(w);
 }
 
@@ -88,27 +101,49 @@ uint64_t write_set_spilled_bytes(const struct write_set *w) { return w->spill.fi
 
 /* ---- visibility ---- */
 
-void write_set_roll_back(struct write_set *w, uint64_t keep, uint64_t last)
+static void add_voided(struct voided_list *list, uint64_t keep, uint64_t last)
 {
     if (keep >= last) return;
-    for (; w->voided_count != 0 && w->voided[w->voided_count - 1].last >= keep; w->voided_count--)
-        keep = MIN(keep, w->voided[w->voided_count - 1].after);
-    if (w->voided_count == w->voided_cap) {
-        w->voided_cap = MAX(4, 2 * w->voided_cap);
-        w->voided = mem_realloc(w->voided, w->voided_cap * sizeof *w->voided);
+    for (; list->count != 0 && list->at[list->count - 1].last >= keep; list->count--)
+        keep = MIN(keep, list->at[list->count - 1].after);
+    if (list->count == list->cap) {
+        list->cap = MAX(4, 2 * list->cap);
+        list->at = mem_realloc(list->at, list->cap * sizeof *list->at);
     }
-    w->voided[w->voided_count++] = (struct voided){keep, last};
+    list->at[list->count++] = (struct voided){keep, last};
+}
+
+static bool is_voided(const struct voided_list *list, uint64_t number)
+{
+    size_t at = 0; /* the first that ends at or above it */
+    for (size_t end = list->count; at < end;) {
+        size_t middle = at + (end - at) / 2;
+        if (list->at[middle].last < number) at = middle + 1;
+        else end = middle;
+    }
+    return at != list->count && number > list->at[at].after;
+}
+
+void write_set_roll_back(struct write_set *w, uint64_t keep, uint64_t last)
+{
+    add_voided(&w->voided_writes, keep, last);
+}
+
+void write_set_void_checks(struct write_set *w, uint64_t first, uint64_t last)
+{
+    ASSERT(first != 0);
+    add_voided(&w->voided_checks, first - 1, last);
 }
 
 static bool is_visible(const struct write_set *w, uint64_t sequence, uint64_t sequence_max)
 {
-    size_t at = 0; /* the first that ends at or above it */
-    for (size_t end = w->voided_count; at < end;) {
-        size_t middle = at + (end - at) / 2;
-        if (w->voided[middle].last < sequence) at = middle + 1;
-        else end = middle;
-    }
-    return sequence <= sequence_max && (at == w->voided_count || sequence <= w->voided[at].after);
+    return sequence <= sequence_max && !is_voided(&w->voided_writes, sequence);
+}
+
+static struct later_checks *first_in_force(const struct write_set *w, struct later_checks *later)
+{
+    while (later != NULL && is_voided(&w->voided_checks, later->savepoint)) later = later->older;
+    return later;
 }
 
 static const struct version *first_visible(const struct write_set *w, const struct version *v, uint64_t sequence_max)
@@ -154,18 +189,44 @@ static void fold_older(struct key_state *state, const struct key_checks *checks,
 static void fold_node(const struct write_set *w, const struct node *n, uint64_t sequence_max, struct key_state *state)
 {
     const struct version *v = first_visible(w, n->newest, sequence_max);
+    const struct later_checks *later = first_in_force(w, n->later);
+    if (later != NULL) fold_older(state, &later->checks, NULL, 0);
     fold_older(state, &n->checks, v != NULL ? &v->write : NULL, v != NULL ? v->sequence : 0);
 }
 
-/* A spilled record: the checks, then the writes, newest first. */
+static void put_checks(const struct key_checks *checks, struct buf *out)
+{
+    buf_put_u8(out, (uint8_t)checks->lock);
+    buf_put_u8(out, (uint8_t)(checks->has_version | checks->must_exist << 1 | checks->may_retake << 2));
+    buf_put_varint(out, checks->version);
+    buf_put_varint(out, checks->read_at);
+    buf_put_varint(out, checks->unchanged_since);
+    buf_put_varint(out, checks->locked_at);
+}
+
+static struct key_checks get_checks(struct reader *in)
+{
+    struct key_checks checks = {.lock = (enum lock_mode)reader_u8(in)};
+    uint8_t bits = reader_u8(in);
+    checks.has_version = bits & 1;
+    checks.must_exist = bits & 2;
+    checks.may_retake = bits & 4;
+    checks.version = reader_varint(in);
+    checks.read_at = reader_varint(in);
+    checks.unchanged_since = reader_varint(in);
+    checks.locked_at = reader_varint(in);
+    return checks;
+}
+
+/* A spilled record: each savepoint and its checks, then the writes. Both are newest first, and the savepoints end with 0. */
 static void put_record(const struct write_set *w, const struct node *n, struct buf *out)
 {
-    buf_put_u8(out, (uint8_t)n->checks.lock);
-    buf_put_u8(out, (uint8_t)(n->checks.has_version | n->checks.must_exist << 1 | n->checks.may_retake << 2));
-    buf_put_varint(out, n->checks.version);
-    buf_put_varint(out, n->checks.read_at);
-    buf_put_varint(out, n->checks.unchanged_since);
-    buf_put_varint(out, n->checks.locked_at);
+    for (struct later_checks *later = n->later; (later = first_in_force(w, later)) != NULL; later = later->older) {
+        buf_put_varint(out, later->savepoint);
+        put_checks(&later->checks, out);
+    }
+    buf_put_varint(out, 0);
+    put_checks(&n->checks, out);
     for (const struct version *v = n->newest; (v = first_visible(w, v, UINT64_MAX)) != NULL; v = v->older) {
         buf_put_varint(out, v->sequence);
         buf_put_u8(out, (uint8_t)v->write.kind);
@@ -178,18 +239,17 @@ static void put_record(const struct write_set *w, const struct node *n, struct b
 static void fold_record(const struct write_set *w, struct bytes record, uint64_t sequence_max, struct key_state *state)
 {
     struct reader in = reader_of(record);
-    struct key_checks checks = {.lock = (enum lock_mode)reader_u8(&in)};
+    bool has_later = false;
+    for (uint64_t savepoint; (savepoint = reader_varint(&in)) != 0;) {
+        struct key_checks later = get_checks(&in);
+        if (has_later || is_voided(&w->voided_checks, savepoint)) continue;
+        fold_older(state, &later, NULL, 0);
+        has_later = true;
+    }
+    struct key_checks checks = get_checks(&in);
     struct key_write write = {0};
-    uint8_t bits = reader_u8(&in);
     uint64_t sequence = 0;
     bool visible = false;
-    checks.has_version = bits & 1;
-    checks.must_exist = bits & 2;
-    checks.may_retake = bits & 4;
-    checks.version = reader_varint(&in);
-    checks.read_at = reader_varint(&in);
-    checks.unchanged_since = reader_varint(&in);
-    checks.locked_at = reader_varint(&in);
     while (!visible && reader_left(&in) != 0) {
         sequence = reader_varint(&in);
         visible = is_visible(w, sequence, sequence_max);
@@ -296,10 +356,33 @@ static enum status spill_if_full(struct write_set *w, struct error *err)
     return st;
 }
 
-enum status write_set_check(struct write_set *w, struct bytes key, const struct key_checks *checks, struct error *err)
+static bool demand_the_same(const struct key_checks *a, const struct key_checks *b)
+{
+    return a->lock == b->lock && a->locked_at == b->locked_at && a->may_retake == b->may_retake &&
+           a->has_version == b->has_version && a->must_exist == b->must_exist &&
+           a->unchanged_since == b->unchanged_since && (!a->has_version || a->version == b->version);
+}
+
+/* Checks only grow stronger, so a key's list stays short however many savepoints there are. */
+static void add_later_checks(struct write_set *w, struct node *n, uint64_t savepoint, const struct key_checks *checks)
+{
+    struct later_checks *older = n->later = first_in_force(w, n->later);
+    struct key_checks all = older != NULL ? combine_checks(&older->checks, checks) : *checks;
+    ASSERT(older == NULL || older->savepoint <= savepoint);
+    if (older != NULL && demand_the_same(&older->checks, &all)) return;
+    if (older == NULL || older->savepoint != savepoint) {
+        n->later = allocate(w, sizeof *n->later);
+        *n->later = (struct later_checks){.older = older, .savepoint = savepoint};
+    }
+    n->later->checks = all;
+}
+
+enum status write_set_check(struct write_set *w, struct bytes key, uint64_t savepoint, const struct key_checks *checks,
+                            struct error *err)
 {
     struct node *n = node_for(w, key);
-    n->checks = combine_checks(&n->checks, checks);
+    if (savepoint != 0) add_later_checks(w, n, savepoint, checks);
+    else n->checks = combine_checks(&n->checks, checks);
     return spill_if_full(w, err);
 }
 

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    an ordered map that keeps every write under a rising sequence number, so that a cursor can leave out later writes
- *             and a rollback can void them. Checks are never voided: the transaction has seen what it read.
+ *             and a rollback can void them. Checks are voided apart from writes, by the savepoint under which they
+ *             were added, as a statement that is run again keeps its locks.
  * Memory:     beyond memory_max the keys in memory are written to a temporary file as a sorted run. What stays of a run is an
  *             index of its blocks and a Bloom filter: about two bytes a key.
  * Threading:  one fiber at a time. Once the set has spilled, every call that returns a status may block. */
@@ -53,7 +54,11 @@ struct write_set *write_set_new(const struct write_set_options *options);
 void write_set_free(struct write_set *w);
 uint64_t write_set_spilled_bytes(const struct write_set *w);
 
-enum status write_set_check(struct write_set *w, struct bytes key, const struct key_checks *checks, struct error *err);
+/* Checks under the savepoint 0 are never voided. The other numbers must not fall. */
+enum status write_set_check(struct write_set *w, struct bytes key, uint64_t savepoint, const struct key_checks *checks,
+                            struct error *err);
+/* Voids the checks under the savepoints from `first` up to `last`, which is the highest so far. */
+void write_set_void_checks(struct write_set *w, uint64_t first, uint64_t last);
 /* Sequence numbers must rise. */
 enum status write_set_write(struct write_set *w, struct bytes key, uint64_t sequence, const struct key_write *write,
                             struct error *err);

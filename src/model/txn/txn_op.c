@@ -13,6 +13,11 @@ void txn_header_put(const struct txn_header *h, struct buf *out)
     buf_put_varint(out, h->above);
     buf_put_varint(out, h->guard);
     buf_put_varint(out, h->flags);
+    if (h->flags & TXN_FLAG_STATEMENT) {
+        buf_put_varint(out, h->statement.savepoint);
+        buf_put_varint(out, h->statement.reads_since);
+        buf_put_lp(out, h->statement.written_ranges);
+    }
     if (!(h->flags & TXN_FLAG_STREAMS)) return;
     buf_put_varint(out, h->unfollowed_at);
     buf_put_varint(out, h->changes);
@@ -27,6 +32,12 @@ bool txn_header_get(struct reader *in, struct txn_header *out)
     out->above = reader_varint(in);
     out->guard = reader_varint(in);
     out->flags = (uint32_t)reader_varint(in);
+    out->statement = (struct txn_statement_info){0};
+    if (out->flags & TXN_FLAG_STATEMENT) {
+        out->statement.savepoint = reader_varint(in);
+        out->statement.reads_since = reader_varint(in);
+        out->statement.written_ranges = reader_lp(in);
+    }
     out->unfollowed_at = out->flags & TXN_FLAG_STREAMS ? reader_varint(in) : 0;
     out->changes = out->flags & TXN_FLAG_STREAMS ? reader_varint(in) : 0;
     return !in->failed;

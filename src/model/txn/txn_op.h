@@ -25,8 +25,9 @@
  *   RELEASE     -                                               -                        -
  *   LOCKS       -                                               -                        txn_lock_info, to the end
  *   CONFIRM     items, of which only the locks count            -                        -
+ *   UNLOCK      the savepoint from which on locks are released  -                        -
  *
- * The last five, and the locking of LOCK, act on the leader's memory. */
+ * The last six, and the locking of LOCK, act on the leader's memory. */
 #ifndef CAIRN_MODEL_TXN_OP_H
 #define CAIRN_MODEL_TXN_OP_H
 
@@ -62,6 +63,7 @@ enum txn_opcode {
     TXN_OP_DRAW = OPCODE_TXN + 0x40,    /* txn_counter.h */
     TXN_OP_LOCK_FREE,                   /* txn_free_locks.h */
     TXN_OP_CLONE,                       /* txn_clone.h */
+    TXN_OP_UNLOCK = OPCODE_TXN + 0x48,  /* with FEATURE_RELEASED_LOCKS */
 };
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
 
@@ -113,6 +115,14 @@ enum txn_flags {
     TXN_FLAG_JOURNALED = 1 << 25,   /* also in records: streams get the transaction's changes from its journal */
     TXN_FLAG_FREES_SPACE = 1 << 30, /* PREPARE, COMMIT, with FEATURE_FULL_DISKS: see data_set_frees_space */
 };
+#define TXN_FLAG_STATEMENT (1u << 31) /* with FEATURE_TABLE_LOCKS: the header has a `statement` */
+
+/* What a leader has to know of the statement that sends an op. See data/txn/table_locks.h and data/txn/savepoint_locks.h. */
+struct txn_statement_info {
+    uint64_t savepoint; /* the ops that lock, and UNLOCK: the number of the transaction's newest; 0: it has none */
+    hlc_t reads_since;  /* LOCK, PREPARE, COMMIT: the time of the statement's oldest read; 0: that does not matter */
+    struct bytes written_ranges; /* READ, SCAN: those of the tables that it will change, each lo lp, hi lp */
+};
 
 struct txn_header {
     struct point at;   /* the op is for the partition that has this point */
@@ -124,6 +134,7 @@ struct txn_header {
     uint32_t flags;
     uint64_t unfollowed_at; /* not 0: it lacks a journal, as no stream followed it in the catalog of this epoch */
     uint64_t changes;       /* how many its streams get at most: see txn_versions.h */
+    struct txn_statement_info statement;
 };
 void txn_header_put(const struct txn_header *h, struct buf *out);
 bool txn_header_get(struct reader *in, struct txn_header *out);
@@ -141,6 +152,8 @@ enum txn_verdict {
     VERDICT_REFUSED,       /* rest: why, as text */
     VERDICT_LOCK_LOST,     /* another transaction may have held one of its locks */
     VERDICT_HOLDS_CHANGED, /* since `unfollowed_at`. Number: the catalog's epoch */
+    VERDICT_TABLE_LOCKED,  /* another transaction has locked one of `written_ranges`. Rest: that range's lo */
+    VERDICT_TABLE_CHANGED, /* one that had locked a range around a key has committed after `reads_since`. Number: when */
     VERDICT_COUNT
 };
 #define TXN_KEY_SHOWN 200u /* so that the answer fits an outcome window */
@@ -247,6 +260,14 @@ static inline enum lock_mode txn_item_lock(enum txn_item_kind kind)
     return kind == ITEM_APPEND ? LOCK_SHARE : kind == ITEM_PUT ? LOCK_UPDATE : LOCK_EXCLUSIVE;
 }
 
+/* Appends a key near the start of a range, which nothing is stored under. Whoever locks it with LOCK_KEY_SHARE keeps others from
+ * locking the range, and holds up nothing else. That is the range's *weak lock*. */
+static inline void txn_weak_lock_key(struct bytes range_lo, struct buf *out)
+{
+    buf_put_bytes(out, range_lo);
+    buf_put_bytes(out, BYTES_LIT("\0table lock"));
+}
+
 /* A lock that a commit relies on. */
 struct txn_held {
     enum lock_mode mode;
@@ -286,7 +307,11 @@ struct txn_lock_info {
     struct bytes key, range_hi;
     bool is_range, granted;
     enum lock_mode mode;
-    uint64_t owner, node_id, blocked_by;
+    uint64_t owner, node_id;
+    union {
+        uint64_t blocked_by; /* in the answer of LOCKS */
+        uint64_t savepoint;  /* in a hand-over: the owner's newest when it got the lock in this mode */
+    };
     union {
         uint64_t age_ms;  /* in the answer of LOCKS */
         hlc_t held_since; /* in a hand-over */

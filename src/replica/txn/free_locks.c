@@ -28,7 +28,11 @@ static bool is_passed_over(const struct free_locks_request *request, const struc
 static bool try_lock(const struct free_locks_request *request, const struct free_locks *ask, struct bytes key,
                      struct buf *row)
 {
-    struct lock_request lock = {.key = key, .mode = ask->mode, .keeping = LOCK_TEST, .now = request->now};
+    struct lock_request lock = {.key = key,
+                                .mode = ask->mode,
+                                .keeping = LOCK_TEST,
+                                .now = request->now,
+                                .savepoint = request->header.statement.savepoint};
     if (!lock_acquire(request->table, request->owner, &lock, NULL) || is_passed_over(request, ask, key, row))
         return false;
     lock.keeping = LOCK_KEEP;

@@ -15,11 +15,10 @@
 #define COMPLETE_LIST    BYTES_LIT("\0\1\0\0") /* an ENTRY_LOCKS begins with this if it has all advisory locks */
 #define HANDED_BYTES_MAX (8u << 20)
 
-static bool put_granted(void *out, struct txn_lock_info *info)
+static void put_granted(void *out, struct txn_lock_info *info)
 {
     info->owner = info->node_id = 0;
-    if (info->granted) txn_lock_info_put(info, out);
-    return true;
+    txn_lock_info_put(info, out);
 }
 
 /* False: some did not fit. */
@@ -32,7 +31,7 @@ static bool encode_locks(struct txn_leader *l, struct buf *out)
         if (owner->id == 0) continue;
         hlc_t pinned = CONTAINER_OF(owner, struct holder, locks)->pinned;
         buf_clear(&locks);
-        lock_owner_describe(&l->locks, owner, put_granted, &locks);
+        lock_owner_each_grant(owner, put_granted, &locks);
         if (link_linked(&owner->in_full) && owner->contested.count == 0)
             txn_lock_info_put(&(struct txn_lock_info){.held_since = owner->full_since}, &locks);
         complete = complete && out->n + locks.n <= HANDED_BYTES_MAX;
@@ -65,7 +64,8 @@ static void take_locks_of_one(struct replica *r, const struct point *lo, bool co
                                        .range_hi = info.range_hi,
                                        .is_range = info.is_range,
                                        .mode = info.is_range ? LOCK_EXCLUSIVE : info.mode,
-                                       .now = info.held_since};
+                                       .now = info.held_since,
+                                       .savepoint = info.savepoint};
         if (info.mode == LOCK_NONE) {
             if (point_equal(lo, &r->lo)) lock_owner_full_since(&l->locks, &h->locks, info.held_since);
         } else if (info.is_range ? clip_range(lo, &r->hi, &request) : serves_key(r, info.key))

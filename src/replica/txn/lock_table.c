@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 
 struct lock {
     struct list claims; /* in the order of arrival; a range has one */
@@ -19,6 +20,8 @@ struct lock_claim {
     struct lock_owner *owner;
     enum lock_mode held, wanted; /* wanted: LOCK_NONE unless the owner waits here */
     hlc_t held_since;
+    uint64_t granted_under[LOCK_MODES]; /* for each mode up to `held`: the savepoint under which it got that strong */
+    uint64_t last_savepoint;            /* none of those is later. The owner's claims are in this order */
     bool temporary;
 };
 
@@ -47,6 +50,17 @@ static bool holds_within(const struct lock_owner *owner, const struct lock *rang
     return false;
 }
 
+static struct lock_claim *last_claim(const struct lock_owner *owner)
+{
+    struct link *last = list_last(&owner->claims);
+    return last != NULL ? CONTAINER_OF(last, struct lock_claim, in_owner) : NULL;
+}
+
+static uint64_t last_savepoint(const struct lock_owner *owner)
+{
+    return last_claim(owner) != NULL ? last_claim(owner)->last_savepoint : 0;
+}
+
 /* ---- who is in the way ---- */
 
 struct blockers {
@@ -65,24 +79,7 @@ static bool add_blocker(struct blockers *b, const struct lock_owner *owner)
     return false;
 }
 
-/* An owner that strengthens a lock it holds passes the queue: those in it wait for that owner anyway. */
-static bool find_in_queue(const struct lock_claim *claim, struct blockers *b)
-{
-    bool earlier = claim->held == LOCK_NONE;
-    for (struct link *k = list_first(&claim->lock->claims); k != NULL; k = list_next(&claim->lock->claims, k)) {
-        const struct lock_claim *other = CONTAINER_OF(k, struct lock_claim, in_lock);
-        if (other == claim) {
-            earlier = false;
-            continue;
-        }
-        bool in_the_way = lock_modes_conflict(other->held, claim->wanted) ||
-                          (earlier && lock_modes_conflict(other->wanted, claim->wanted));
-        if (in_the_way && add_blocker(b, other->owner)) return true;
-    }
-    return false;
-}
-
-/* Likewise, a range that is still wanted does not stop those that it waits for. */
+/* A range that is still wanted does not stop those that it waits for. */
 static bool find_in_ranges(const struct lock_table *t, const struct lock_claim *claim, struct blockers *b)
 {
     bool earlier = true;
@@ -97,16 +94,47 @@ static bool find_in_ranges(const struct lock_table *t, const struct lock_claim *
     return false;
 }
 
+/* An owner that strengthens a lock it holds passes the queue: those in it wait for that owner anyway. And a waiter that a
+ * range holds up stops nobody, as those who may pass that range are the ones that it waits for. */
+static bool find_in_queue(const struct lock_table *t, const struct lock_claim *claim, struct blockers *b)
+{
+    bool earlier = claim->held == LOCK_NONE;
+    for (struct link *k = list_first(&claim->lock->claims); k != NULL; k = list_next(&claim->lock->claims, k)) {
+        const struct lock_claim *other = CONTAINER_OF(k, struct lock_claim, in_lock);
+        if (other == claim) {
+            earlier = false;
+            continue;
+        }
+        bool in_the_way = lock_modes_conflict(other->held, claim->wanted) ||
+                          (earlier && lock_modes_conflict(other->wanted, claim->wanted) &&
+                           !find_in_ranges(t, other, &(struct blockers){0}));
+        if (in_the_way && add_blocker(b, other->owner)) return true;
+    }
+    return false;
+}
+
 static struct blockers find_blockers(const struct lock_table *t, const struct lock_claim *claim,
                                      struct txn_probes *out_probes)
 {
     struct blockers b = {.probes = out_probes};
-    if (find_in_queue(claim, &b) || find_in_ranges(t, claim, &b) || !claim->lock->is_range) return b;
+    if (find_in_queue(t, claim, &b) || find_in_ranges(t, claim, &b) || !claim->lock->is_range) return b;
     for (struct link *k = list_first(&t->owners); k != NULL; k = list_next(&t->owners, k)) {
         const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
         if (owner != claim->owner && holds_within(owner, claim->lock) && add_blocker(&b, owner)) break;
     }
     return b;
+}
+
+bool lock_range_is_taken(const struct lock_table *t, const struct lock_owner *owner, struct bytes lo, struct bytes hi)
+{
+    const struct lock asked = {.key = lo, .range_hi = hi, .is_range = true};
+    for (struct link *k = list_first(&t->ranges); k != NULL; k = list_next(&t->ranges, k)) {
+        const struct lock *range = CONTAINER_OF(k, struct lock, in_ranges);
+        const struct lock_claim *other = first_claim(range);
+        if (other->owner == owner || !overlap(range, &asked)) continue;
+        if (other->held != LOCK_NONE || owner == NULL || !holds_within(owner, range)) return true;
+    }
+    return false;
 }
 
 /* ---- waking ---- */
@@ -186,7 +214,8 @@ static struct lock_claim *find_claim(struct lock_table *t, struct lock_owner *ow
         if (claim->owner == owner) return claim;
     }
     struct lock_claim *claim = mem_alloc(sizeof *claim);
-    *claim = (struct lock_claim){.lock = lock, .owner = owner, .temporary = true};
+    *claim = (struct lock_claim){
+        .lock = lock, .owner = owner, .last_savepoint = last_savepoint(owner), .temporary = true};
     list_push_back(&lock->claims, &claim->in_lock);
     list_push_back(&owner->claims, &claim->in_owner);
     owner->claim_count++;
@@ -307,6 +336,16 @@ bool lock_held_since(const struct lock_table *t, const struct lock_owner *owner,
     return was_uncontested(owner, hash, lock->mode, since);
 }
 
+static void strengthen(struct lock_claim *claim, enum lock_mode mode, uint64_t savepoint)
+{
+    if (claim->held >= mode) return;
+    while (claim->held < mode) claim->granted_under[++claim->held] = savepoint;
+    if (savepoint <= claim->last_savepoint) return;
+    claim->last_savepoint = MAX(savepoint, last_savepoint(claim->owner));
+    link_remove(&claim->in_owner);
+    list_push_back(&claim->owner->claims, &claim->in_owner);
+}
+
 bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request,
                   struct txn_probes *out_probes)
 {
@@ -337,7 +376,7 @@ bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct l
     }
     if (granted && has_room && request->keeping != LOCK_TEST) {
         if (claim->held == LOCK_NONE) claim->held_since = request->now;
-        claim->held = MAX(claim->held, request->mode);
+        strengthen(claim, request->mode, request->savepoint);
         claim->temporary = claim->temporary && request->keeping == LOCK_TEMPORARY;
     }
     settle_claim(t, claim, was_queued);
@@ -356,6 +395,24 @@ static void release(struct lock_table *t, struct lock_owner *owner, bool tempora
 }
 
 void lock_release_temporary(struct lock_table *t, struct lock_owner *owner) { release(t, owner, true); }
+
+/* It visits only the claims of those savepoints, so a loop of exception blocks costs what it locks. */
+void lock_release_since(struct lock_table *t, struct lock_owner *owner, uint64_t first, uint64_t last)
+{
+    ASSERT(first != 0);
+    if (last_savepoint(owner) > last) return;
+    lock_stop_waiting(t, owner);
+    for (struct link *k = owner->claims.head.prev; k != &owner->claims.head;) {
+        struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
+        if (claim->last_savepoint < first) break;
+        k = k->prev;
+        claim->last_savepoint = first - 1;
+        while (claim->held != LOCK_NONE && claim->granted_under[claim->held] >= first) claim->held--;
+        if (claim->held == LOCK_NONE || MUTATION("unlock_takes_earlier_locks")) drop_claim(t, claim, true);
+        else wake_queue(t, claim->lock);
+    }
+    wake_ranges(t);
+}
 
 static void cut_claim(struct lock_table *t, struct lock_claim *claim, struct bytes range_end)
 {
@@ -446,5 +503,30 @@ void lock_owner_describe(const struct lock_table *t, const struct lock_owner *ow
     for (struct link *k = list_first(&owner->claims); k != NULL; k = list_next(&owner->claims, k)) {
         struct txn_lock_info info = describe(CONTAINER_OF(k, struct lock_claim, in_owner), true);
         if (info.mode != LOCK_NONE && !each(ctx, &info)) return;
+    }
+}
+
+void lock_owner_each_grant(const struct lock_owner *owner, void (*each)(void *ctx, struct txn_lock_info *info),
+                           void *ctx)
+{
+    for (struct link *k = list_first(&owner->claims); k != NULL; k = list_next(&owner->claims, k)) {
+        const struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
+        for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= claim->held; mode++) {
+            if (mode != claim->held && claim->granted_under[mode] == claim->granted_under[mode + 1]) continue;
+            struct txn_lock_info info = describe(claim, true);
+            info.mode = mode;
+            info.savepoint = claim->granted_under[mode];
+            each(ctx, &info);
+        }
+    }
+}
+
+void lock_owner_each_range(const struct lock_table *t, const struct lock_owner *owner,
+                           void (*each)(void *ctx, struct bytes lo, struct bytes hi), void *ctx)
+{
+    for (struct link *k = list_first(&t->ranges); k != NULL; k = list_next(&t->ranges, k)) {
+        const struct lock *range = CONTAINER_OF(k, struct lock, in_ranges);
+        if (first_claim(range)->owner == owner && first_claim(range)->held != LOCK_NONE)
+            each(ctx, range->key, range->range_hi);
     }
 }

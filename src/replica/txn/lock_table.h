@@ -23,7 +23,7 @@ struct lock_claim;
 struct lock_owner {
     uint64_t id; /* 0: a write outside transactions */
     struct txn_waiter waiter;
-    struct list claims;
+    struct list claims; /* those of later savepoints last */
     size_t claim_count;
     struct lock_claim *waiting; /* NULL: it does not wait */
     struct link in_table, in_woken;
@@ -48,8 +48,9 @@ struct lock_request {
     bool is_range;              /* a range is always locked exclusively */
     enum lock_mode mode;
     enum lock_keeping keeping;
-    bool wait; /* if it is not granted, the owner joins the queue */
-    hlc_t now; /* the partition's time */
+    bool wait;          /* if it is not granted, the owner joins the queue */
+    hlc_t now;          /* the partition's time */
+    uint64_t savepoint; /* the owner's newest: see lock_release_since */
 };
 
 void lock_table_init(struct lock_table *t, uint64_t seed);
@@ -63,6 +64,11 @@ bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct l
                   struct txn_probes *out_probes);
 void lock_stop_waiting(struct lock_table *t, struct lock_owner *owner);
 void lock_release_temporary(struct lock_table *t, struct lock_owner *owner);
+/* Takes back what the owner was granted under the savepoints from `first` on: a lock that it had before gets its earlier mode. It does
+ * nothing if the owner has locked under a savepoint after `last`, as the request is then a late copy. */
+void lock_release_since(struct lock_table *t, struct lock_owner *owner, uint64_t first, uint64_t last);
+/* Whether a lock on a key in the range may have to wait for another's lock on a range. `owner` is NULL if it has no locks here. */
+bool lock_range_is_taken(const struct lock_table *t, const struct lock_owner *owner, struct bytes lo, struct bytes hi);
 /* Whether the owner has held this lock, in this mode or a stronger one, since a time, without anybody else having had it. */
 bool lock_held_since(const struct lock_table *t, const struct lock_owner *owner, const struct lock_request *lock,
                      hlc_t since);
@@ -78,5 +84,10 @@ void lock_table_cut(struct lock_table *t, struct bytes range_end, bool (*keeps)(
 /* Describes an owner's locks, the one it waits for first, until each returns false. It sets held_since. */
 void lock_owner_describe(const struct lock_table *t, const struct lock_owner *owner,
                          bool (*each)(void *ctx, struct txn_lock_info *info), void *ctx);
+/* Describes the locks that it holds, each once for every savepoint under which it became stronger, the weakest mode first. */
+void lock_owner_each_grant(const struct lock_owner *owner, void (*each)(void *ctx, struct txn_lock_info *info),
+                           void *ctx);
+void lock_owner_each_range(const struct lock_table *t, const struct lock_owner *owner,
+                           void (*each)(void *ctx, struct bytes lo, struct bytes hi), void *ctx); /* that it holds */
 
 #endif

@@ -156,6 +156,37 @@ static void test_a_waiter_leaves_the_queue_with_its_key(void **state)
     assert_true(lock(2, "k", LOCK_UPDATE, false)); /* as a merge brings it back */
 }
 
+static bool lock_under(uint64_t savepoint, const char *key, enum lock_mode mode)
+{
+    struct lock_request request = {.key = bytes_str(key), .mode = mode, .savepoint = savepoint};
+    return lock_acquire(&table, &owners[0], &request, NULL);
+}
+
+static bool is_free_for(const char *key, enum lock_mode mode)
+{
+    struct lock_request request = {.key = bytes_str(key), .mode = mode, .keeping = LOCK_TEST};
+    return lock_acquire(&table, &owners[2], &request, NULL);
+}
+
+static void test_a_rollback_takes_back_what_its_savepoints_were_granted(void **state)
+{
+    assert_true(lock_under(0, "k", LOCK_KEY_SHARE) && lock_under(1, "k", LOCK_SHARE) &&
+                lock_under(1, "a", LOCK_UPDATE));
+    assert_true(lock_under(2, "b", LOCK_UPDATE) && lock_under(3, "k", LOCK_EXCLUSIVE) &&
+                lock_under(3, "a", LOCK_SHARE));
+    assert_false(lock(1, "k", LOCK_SHARE, true));
+    lock_release_since(&table, &owners[0], 1, 2); /* a late copy */
+    assert_false(is_free_for("b", LOCK_SHARE));
+    lock_release_since(&table, &owners[0], 3, 3);
+    assert_true(link_linked(&owners[1].in_woken));
+    release_all(1);
+    assert_true(is_free_for("k", LOCK_SHARE));
+    assert_false(is_free_for("k", LOCK_UPDATE) || is_free_for("a", LOCK_SHARE) || is_free_for("b", LOCK_SHARE));
+    lock_release_since(&table, &owners[0], 1, 4);
+    assert_true(is_free_for("k", LOCK_UPDATE) && is_free_for("a", LOCK_EXCLUSIVE) && is_free_for("b", LOCK_EXCLUSIVE));
+    assert_false(is_free_for("k", LOCK_EXCLUSIVE));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +198,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_lock_that_was_not_kept_counts_until_another_gets_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_locks_that_went_with_a_split_do_not_count_after_a_merge, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(test_a_rollback_takes_back_what_its_savepoints_were_granted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_waiter_leaves_the_queue_with_its_key, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -211,6 +211,18 @@ static void ticket_finish(struct txn_ticket *t, enum status st)
     buf_deinit(&result);
 }
 
+struct ending_commit {
+    struct txn_leader *leader;
+    hlc_t commit_ts;
+};
+
+static void note_committed_range(void *ctx, struct bytes lo, struct bytes hi)
+{
+    const struct ending_commit *commit = ctx;
+    struct txn_leader *l = commit->leader;
+    committed_ranges_add(&l->committed, lo, hi, commit->commit_ts, host_now(l->replica->host));
+}
+
 static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
 {
     struct txn_leader *l = t->leader;
@@ -221,6 +233,8 @@ static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
     bool ends = resolved && !(t->header.flags & TXN_FLAG_KEEP_LOCKS);
     /* The pieces that a committed transaction has yet to write have their intents. */
     bool committed = t->op.opcode == TXN_OP_COMMIT || (t->op.opcode == TXN_OP_RESOLVE && t->header.above != 0);
+    struct ending_commit commit = {l, t->op.opcode == TXN_OP_COMMIT ? answer->number : t->header.above};
+    if (committed && succeeded) lock_owner_each_range(&l->locks, &h->locks, note_committed_range, &commit);
     if (committed && succeeded) holder_release(l, t->header.owner);
     else if (ends) holder_revoke(l, h); /* recovery may have aborted an attempt whose coordinator makes another */
     else if (resolved || !succeeded) lock_release_temporary(&l->locks, &h->locks);
@@ -271,6 +285,7 @@ static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_
     struct txn_probes probes = {0};
     request->wait = !(t->header.flags & TXN_FLAG_NOWAIT);
     request->now = partition_time(t->leader->replica);
+    request->savepoint = t->header.statement.savepoint;
     if (lock_acquire(&t->leader->locks, &h->locks, request, expired ? &probes : NULL)) return true;
     if (expired || !request->wait) {
         ticket_locked(t, index, &probes);
@@ -282,6 +297,67 @@ static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_
 }
 
 static void refuse_malformed(struct txn_ticket *t) { ticket_answer(t, ST_INVALID); }
+
+/* ---- the locks of tables: data/txn/table_locks.h has the rules ---- */
+
+/* The start of the first range that the statement will write and another transaction has locked. */
+static bool find_locked_table(const struct txn_leader *l, const struct txn_header *header, struct bytes *out_lo)
+{
+    const struct holder *h = map_get(&l->holders, header->owner);
+    for (struct reader in = reader_of(header->statement.written_ranges); reader_left(&in) != 0;) {
+        struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
+        if (in.failed) break;
+        if (!lock_range_is_taken(&l->locks, h != NULL ? &h->locks : NULL, lo, hi)) continue;
+        *out_lo = lo;
+        return true;
+    }
+    return false;
+}
+
+bool txn_leader_stops_read(const struct replica *r, const struct op *op)
+{
+    const struct txn_leader *l = leader_of(r);
+    if (l == NULL || list_empty(&l->locks.ranges) || (op->opcode != TXN_OP_READ && op->opcode != TXN_OP_SCAN))
+        return false;
+    struct reader in = reader_of(op->body);
+    struct txn_header header;
+    struct bytes ignored;
+    return txn_header_get(&in, &header) && find_locked_table(l, &header, &ignored);
+}
+
+static bool admit_read(struct txn_ticket *t)
+{
+    struct bytes lo;
+    if (!find_locked_table(t->leader, &t->header, &lo)) return true;
+    ticket_verdict(t, VERDICT_TABLE_LOCKED, 0, lo);
+    return false;
+}
+
+/* The range around the key whose lock has ended with a commit since the statement first read; or NULL. */
+static const struct committed_range *missed_commit(const struct txn_ticket *t, struct bytes key)
+{
+    hlc_t since = t->header.statement.reads_since;
+    if (since == 0 || MUTATION("table_lock_unnoticed")) return NULL;
+    return committed_ranges_find(&t->leader->committed, key, since);
+}
+
+/* The statement gets the range's weak lock if that is free, so that its next attempt is not overtaken too. */
+static void answer_table_changed(struct txn_ticket *t, struct holder *h, const struct committed_range *range)
+{
+    struct txn_leader *l = t->leader;
+    struct buf key = {0};
+    txn_weak_lock_key(buf_view(&range->lo), &key);
+    struct lock_request weak = {.key = buf_view(&key),
+                                .mode = LOCK_KEY_SHARE,
+                                .now = partition_time(l->replica),
+                                .savepoint = t->header.statement.savepoint};
+    h->locks.waiter.wait = 0;
+    lock_stop_waiting(&l->locks, &h->locks);
+    if (!(t->header.flags & TXN_FLAG_INSTANT) && serves_key(l->replica, weak.key))
+        lock_acquire(&l->locks, &h->locks, &weak, NULL);
+    buf_deinit(&key);
+    ticket_verdict(t, VERDICT_TABLE_CHANGED, range->commit_ts, (struct bytes){0});
+}
 
 /* ---- advisory locks ----
  *
@@ -343,7 +419,9 @@ static bool admit_lock(struct txn_ticket *t, bool expired)
                                        .mode = (enum lock_mode)mode,
                                        .keeping = t->header.flags & TXN_FLAG_INSTANT ? LOCK_TEST : LOCK_KEEP};
         if (!serves_key(r, request.key)) break;
-        if (!acquire_or_wait(t, h, &request, i, expired)) return false;
+        const struct committed_range *missed = missed_commit(t, request.key);
+        if (missed != NULL) answer_table_changed(t, h, missed);
+        if (missed != NULL || !acquire_or_wait(t, h, &request, i, expired)) return false;
     }
     h->locks.waiter.wait = 0;
     lock_stop_waiting(&t->leader->locks, &h->locks);
@@ -387,6 +465,23 @@ static void answer_alive(struct txn_ticket *t)
     txn_waiter_get(&in, &h->locks.waiter);
     h->pinned = reader_varint(&in);
     if (h->locks.waiter.wait == 0 && h->ticket == NULL) lock_stop_waiting(&t->leader->locks, &h->locks);
+    ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
+}
+
+static void answer_unlock(struct txn_ticket *t)
+{
+    struct txn_leader *l = t->leader;
+    struct holder *h = map_get(&l->holders, t->header.owner);
+    struct reader in = t->body;
+    uint64_t first = reader_varint(&in);
+    if (!reader_done(&in) || first == 0) {
+        refuse_malformed(t);
+        return;
+    }
+    if (h != NULL && !is_committing(l, t->header.owner)) {
+        l->handed_outdated = l->handed_outdated || h->handed;
+        lock_release_since(&l->locks, &h->locks, first, t->header.statement.savepoint);
+    }
     ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
 }
 
@@ -522,7 +617,8 @@ static bool admit_piece(struct txn_ticket *t)
                                        .now = partition_time(l->replica)};
         if (item.kind == ITEM_LOCKED_KEY && t->names_others) last_lock = item;
         if (!txn_item_writes(item.kind) || is_lent(&last_lock, &request)) continue;
-        if (lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
+        /* After a missed commit the coordinator asks for the key's lock too, and learns of that commit then. */
+        if (missed_commit(t, item.key) == NULL && lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
         if (!serves_key(l->replica, item.key)) continue; /* the answer will be VERDICT_MOVED */
         lock_release_temporary(&l->locks, &h->locks);
         if (was_applied(t)) return true; /* the log answers it from the outcome window */
@@ -538,7 +634,10 @@ static bool admit(struct txn_ticket *t, bool expired)
 {
     if (is_plain(t)) return admit_plain(t, expired);
     switch (t->op.opcode) {
+    case TXN_OP_READ:
+    case TXN_OP_SCAN: return admit_read(t);
     case TXN_OP_LOCK: return admit_lock(t, expired);
+    case TXN_OP_UNLOCK: answer_unlock(t); return false;
     case TXN_OP_PREPARE:
     case TXN_OP_COMMIT: return admit_piece(t);
     case TXN_OP_SETTLE: t->makes_record = true; return true;
@@ -596,8 +695,12 @@ bool txn_leader_is_busy(const struct replica *r, uint16_t opcode)
 static bool needs_ticket(const struct replica *r, const struct replica_request *q)
 {
     uint16_t opcode = q->op.n >= 3 ? get_u16(q->op.p + 1) : 0; /* model/op.h has the format */
-    if (q->kind != REPLICA_WRITE) return q->kind == REPLICA_READ && op_has(opcode, OP_USES_LOCKS);
-    return txn_is_op(opcode) || (leader_of(r) != NULL && !q->own);
+    const struct txn_leader *l = leader_of(r);
+    struct op op;
+    if (q->kind == REPLICA_WRITE) return txn_is_op(opcode) || (l != NULL && !q->own);
+    if (q->kind != REPLICA_READ) return false;
+    return op_has(opcode, OP_USES_LOCKS) ||
+           (l != NULL && !list_empty(&l->locks.ranges) && op_decode(q->op, &op) && txn_leader_stops_read(r, &op));
 }
 
 bool txn_leader_holds_back(struct replica *r, struct replica_request *q)
@@ -739,7 +842,7 @@ static bool is_idle(const struct txn_leader *l, uint64_t now_ns)
 {
     return now_ns >= l->used_ns + IDLE_NS && l->holders.count == 0 && l->replica->counters.transactions == 0 &&
            list_empty(&l->waiting) && list_empty(&l->answered) && l->records_logging == 0 &&
-           list_empty(&l->counters.all);
+           list_empty(&l->counters.all) && l->committed.all.n == 0;
 }
 
 void txn_leader_tick(struct replica *r, uint64_t now_ns)
@@ -750,6 +853,7 @@ void txn_leader_tick(struct replica *r, uint64_t now_ns)
     if (l->drain_until_ns <= now_ns) l->drain_until_ns = 0;
     retry_waiting(l, now_ns);
     expire_holders(l, now_ns);
+    committed_ranges_expire(&l->committed, now_ns);
     counters_tick(&l->counters, now_ns);
     if (now_ns >= l->look_ns) {
         l->look_ns = now_ns + SUSPECT_NS;
@@ -782,6 +886,7 @@ void txn_leader_end(struct replica *r)
     while ((k = list_first(&l->locks.owners)) != NULL)
         holder_release(l, CONTAINER_OF(k, struct lock_owner, in_table)->id);
     lock_table_deinit(&l->locks);
+    committed_ranges_deinit(&l->committed);
     map_deinit(&l->holders);
     map_deinit(&l->suspects);
     mem_free(l);

@@ -4,6 +4,7 @@
 #define CAIRN_REPLICA_TXN_LEADER_INTERNAL_H
 
 #include "replica/host/host_internal.h"
+#include "replica/txn/committed_ranges.h"
 #include "replica/txn/counters.h"
 #include "replica/txn/lock_table.h"
 #include "replica/txn/txn_leader.h"
@@ -42,6 +43,7 @@ struct txn_ticket {
 struct txn_leader {
     struct replica *replica;
     struct lock_table locks;
+    struct committed_ranges committed;
     struct counters counters;
     struct map holders; /* by owner id */
     struct list waiting, answered, logging;

@@ -23,6 +23,7 @@
 #include "base/mutation.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
+#include "data/txn/table_locks.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
@@ -349,17 +350,21 @@ bool catalog_lock_definition(struct sql_txn *txn, const struct relation *table, 
     return table_lock_taken(txn, table, flags, st, err);
 }
 
-/* The bare prefix of the table's keys is no row's key, but it lies in a range that catalog_lock_rows takes. */
+/* Nodes of earlier releases lock the bare prefix of the table's keys, which also lies in the range that catalog_lock_rows takes. That
+ * holds up upserts too (storage/locking.c), so it serves only where two weak locks have to meet. */
 bool catalog_lock_weakly(struct sql_txn *txn, const struct relation *table, enum data_lock lock, unsigned flags,
                          struct sql_error *err)
 {
     struct catalog_key key;
     struct rows_range_keys space;
-    struct bytes prefix =
-        (table_is_in_group(table) ? rows_range(&space, table, 0) : catalog_range(&key, table->storage_id)).lo;
+    struct data_range rows = rows_range(&space, table, 0);
     struct data_value unused;
     uint32_t rows_table;
     if (!placement_table(txn, table, &rows_table, err)) return false;
+    if (lock == DATA_KEY_SHARE || gate_has_feature(data_gate(txn->engine->options.data), FEATURE_TABLE_LOCKS))
+        return table_lock_taken(txn, table, flags,
+                                data_lock_weakly(txn->data, rows_table, rows, lock, flags, &txn->data_error), err);
+    struct bytes prefix = (table_is_in_group(table) ? rows : catalog_range(&key, table->storage_id)).lo;
     enum status st = data_get(txn->data, rows_table, &prefix, 1, lock, flags | DATA_LATEST, &unused, &txn->data_error);
     return table_lock_taken(txn, table, flags, st, err);
 }

@@ -176,6 +176,7 @@ static bool run_dynamic(struct routine_frame *frame, const struct row_source *qu
               sql_fail(frame->err, "42P11", "cannot open multi-query plan as cursor");
     options.variables = &arguments.source;
     options.stored |= count > 1;
+    if (count > 1) options.locking = LOCKS_AT_ONCE;
     *out = NULL;
     for (size_t i = 0; i < count; i++) {
         nested_close(frame->txn, *out);
@@ -339,6 +340,9 @@ bool frame_open_rows(struct routine_frame *frame, const struct step *step, struc
 {
     struct nested_options options = {.stored = true};
     bool opens = step->kind == STEP_OPEN;
+    if (opens) options.locking = LOCKS_AT_FETCH;
+    if (step->kind == STEP_FOR_CURSOR) options.locking = LOCKS_EACH_ROW;
+    if (step->kind == STEP_FOR_ROWS) options.locking = LOCKS_IN_BATCHES;
     if (opens && !cursor_name(frame, step->variable, &options.cursor)) return false;
     const struct declaration *declared = opens ? &frame->compiled->program.variables[step->variable] : NULL;
     if (opens && options.cursor == NULL && declared->constant)

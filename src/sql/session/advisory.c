@@ -15,6 +15,7 @@ struct advisory_lock {
     struct data_session *holder;            /* NULL: the session's transaction */
     uint32_t shared_count, exclusive_count; /* for the session */
     bool for_transaction;
+    uint64_t savepoint; /* under which it became that */
     bool asked_exclusive;
 };
 
@@ -99,6 +100,7 @@ bool advisory_lock(struct sql_session *session, struct advisory_request request,
         return sql_unsupported(err, "taking an advisory lock for the session while the transaction holds it");
     enum status st = acquire(session, lock, request);
     *out_granted = st == ST_OK;
+    if (request.for_transaction && !lock->for_transaction) lock->savepoint = txn_newest_lock_mark(session->txn->data);
     if (st != ST_OK) release_unused(session);
     else if (request.for_transaction) lock->for_transaction = true;
     else if (request.shared) lock->shared_count++;
@@ -139,10 +141,12 @@ void advisory_before_commit(struct sql_session *session)
         if (locks[i].holder != NULL) txn_rely_on_locks(session->txn->data, locks[i].holder);
 }
 
-void advisory_end_transaction(struct sql_session *session)
+void advisory_end_transaction(struct sql_session *session) { advisory_roll_back(session, 0); }
+
+void advisory_roll_back(struct sql_session *session, uint64_t savepoint)
 {
     struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
     for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
-        locks[i].for_transaction = false;
+        if (locks[i].savepoint >= savepoint) locks[i].for_transaction = false;
     release_unused(session);
 }

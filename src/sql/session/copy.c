@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "data/txn/writers.h"
 #include "format/copy_format.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/scalar.h"
@@ -17,6 +18,7 @@
 #include "sql/session/session_internal.h"
 #include "sql/storage/copy_lines.h"
 #include "sql/storage/row_change.h"
+#include "sql/storage/triggers.h"
 
 enum header_mode { HEADER_NONE, HEADER_PRESENT, HEADER_MATCH };
 
@@ -372,6 +374,12 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
         (is_table && !storage_await_loads(session->txn, copy->table, err)) ||
         !table_writer_open_authorized(session->txn, copy->table, &in.writer, err))
         return false;
+    /* It can't start again after a table's lock, so its triggers must not read before that has ended. */
+    if (is_table && triggers_watch_inserts(session->txn, copy->table) &&
+        !catalog_lock_weakly(session->txn, copy->table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err)) {
+        table_writer_close(in.writer);
+        return false;
+    }
     session->txn->storage->streaming = session->txn->run->irrevocable = true;
     progress_begin(session->txn, PROGRESS_COPY, copy->table, NULL);
     if (is_table) storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A statement is started in attempts. One that fails because its view of the schema was out of date, or for a conflict
- * at READ COMMITTED, is rolled back and tried again, as long as the client has seen nothing of it. So that this covers
+ * at READ COMMITTED, is rolled back and tried again, as long as the client has seen nothing of it. The commit of a transaction
+ * that had its table locked is such a conflict (data/txn/table_locks.h). So that this covers
  * the commit too, a statement that changes rows and is all of its transaction commits before it returns rows. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -81,7 +82,10 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
         session->txn->run->stale = session->txn->run->conflicted = session->txn->run->read_latest = false;
         session->txn->run->overtaken = false;
-        if (!transaction_enter(session, err) || !catalog_begin_statement(session->txn, err)) return false;
+        if (!(statement_takes_snapshot(node) ? transaction_enter : transaction_enter_without_snapshot)(session, err) ||
+            !catalog_begin_statement(session->txn, err))
+            return false;
+        table_watch_begin(session->txn->data);
         uint64_t view_version = session->txn->catalog.version;
         *out_mark = transaction_mark(session);
         descriptors_begin_statement(session);
@@ -93,6 +97,11 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         enum retry_cause cause = retry_cause_of(session, view_version, err);
         /* No lock is kept through the pause, unless the statement would else be overtaken again and again. */
         bool keeps_locks = session->txn->run->overtaken && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
+        /* After a table's lock there is no rival to fall out of step with, and the weak lock keeps out the next. */
+        if (table_watch_take_restart(session->txn->data) && cause == RETRY_CONFLICT) {
+            cause = RETRY_STALE;
+            keeps_locks = true;
+        }
         if (cause != RETRY_NEVER && session->txn->run->alone && !keeps_locks) txn_abort(session->txn->data);
         if (!sql_txn_retry(session->txn, &retry, cause, err)) return false;
         portal->state = PORTAL_READY;
@@ -108,6 +117,7 @@ static bool send_rows(struct sql_session *session, struct portal *portal, uint64
 {
     *out_ended = false;
     for (*out_sent = 0; rows_max == 0 || *out_sent < rows_max; ++*out_sent) {
+        portal->rows_wanted = rows_max != 0 ? rows_max - *out_sent : UINT64_MAX;
         if (!portal_step(session, portal, true, err)) return false;
         *out_ended = portal->row == NULL;
         if (*out_ended) break;
@@ -142,6 +152,7 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
     if (!starting && !portal->shape.returns_rows)
         return sql_fail(err, "55000", "portal \"%s\" cannot be run", portal->name);
     session->engine->stats.statements += starting;
+    portal->rows_wanted = execute->rows_max;
     bool started = !starting || start(session, portal, &mark, err);
     sequence_end_statement(session->txn);
     if (!started) return false;

@@ -22,6 +22,8 @@
 #include "sql/session/session_internal.h"
 #include "sql/storage/triggers.h"
 
+enum { FIRST_BATCH_ROWS = 10, BATCH_ROWS_LOCKED = 50, RESTARTS_MAX = 30 };
+
 typedef struct statement *statement_pointer;
 
 static struct source *hold_blame(struct sql_session *session)
@@ -163,13 +165,17 @@ static bool start(struct sql_session *session, struct portal *portal, struct nes
                   struct sql_error *err)
 {
     struct sql_txn *txn = session->txn;
+    if (session->transaction.awaits_snapshot && statement_takes_snapshot(portal->statement->node) &&
+        !transaction_enter(session, err))
+        return false; /* after a procedure's COMMIT */
     if (!options.read_only) txn_statement(txn->data);
     if (!statement_check_names(session, portal->statement, err) || !portal_plan(session, portal, true, err) ||
         !check_allowed(portal->statement->node, portal, options.read_only, err))
         return false;
     if (portal->plan != NULL)
         return view_routines_allow(txn, query_describe(portal->plan->query), err) &&
-               portal_start(session, portal, err) && (!options.stored || portal_store(session, portal, err));
+               portal_start(session, portal, err) &&
+               (!options.stored || portal->locks_as_fetched || portal_store(session, portal, err));
     bool ok = utility_run(session, portal, err) && storage_finish_statement(txn, err);
     portal->state = PORTAL_STORED;
     const char *count = strrchr(portal->tag, ' ');
@@ -178,36 +184,68 @@ static bool start(struct sql_session *session, struct portal *portal, struct nes
     return ok;
 }
 
+static bool run_attempt(struct sql_session *session, struct statement *statement, struct nested_options options,
+                        struct portal **out, struct sql_error *err)
+{
+    struct portal *portal;
+    if (!portal_new(session, options.cursor, statement, &portal, err)) return false;
+    portal->variables = options.variables;
+    portal->first_row_only = options.first_row_only;
+    portal->scroll = options.cursor != NULL;
+    portal->opens_idle = options.locking == LOCKS_AT_FETCH;
+    if (options.locking != LOCKS_AT_ONCE)
+        portal->rows_wanted = options.locking == LOCKS_IN_BATCHES ? FIRST_BATCH_ROWS : 1;
+    portal->in_use = true;
+    bool freed = sql_txn_set_frees_space(session->txn, statement_frees_space(statement->node));
+    bool ok = start(session, portal, options, err);
+    sql_txn_set_frees_space(session->txn, freed);
+    portal->in_use = false;
+    if (options.locking == LOCKS_IN_BATCHES) portal->rows_wanted = BATCH_ROWS_LOCKED;
+    if (ok) *out = portal;
+    else portal_free(session, portal);
+    return ok;
+}
+
+/* A statement that has met a table's lock starts again by itself. The routine around it may have done what can't be repeated, and in
+ * PostgreSQL only this statement would have waited. */
+static bool run_behind_table_locks(struct sql_session *session, struct statement *statement,
+                                   struct nested_options options, struct portal **out, struct sql_error *err)
+{
+    struct sql_txn *txn = session->txn;
+    struct savepoint mark = transaction_mark(session);
+    struct table_watch outer = table_watch_begin(txn->data);
+    bool ok;
+    for (unsigned restarts = 0; !(ok = run_attempt(session, statement, options, out, err)); restarts++) {
+        if (options.read_only || txn->run->irrevocable || restarts == RESTARTS_MAX ||
+            !table_watch_take_restart(txn->data))
+            break;
+        transaction_roll_back(session, &mark);
+        txn->run->conflicted = false;
+        session->engine->stats.retries++;
+        table_watch_begin(txn->data);
+    }
+    table_watch_resume(txn->data, outer);
+    return ok;
+}
+
 bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_options options, struct portal **out,
                 struct sql_error *err)
 {
     struct sql_session *session = session_of_txn(txn);
     struct sql_run run;
-    struct portal *portal = NULL;
     if (!sql_txn_push(txn, &run, err)) return false;
     run.alone = false;
     run.shares_snapshot = options.read_only;
     struct source *blamed = hold_blame(session);
     struct arena_mark mark = arena_mark(&txn->arena);
     struct sql_error *outer_error = txn->context.error;
-    bool marked = txn->storage->marked, ok = portal_new(session, options.cursor, statement, &portal, err);
+    bool marked = txn->storage->marked;
     txn->context.error = err;
-    if (ok) {
-        portal->variables = options.variables;
-        portal->first_row_only = options.first_row_only;
-        portal->scroll = options.cursor != NULL;
-        portal->in_use = true;
-        bool freed = sql_txn_set_frees_space(txn, statement_frees_space(statement->node));
-        ok = start(session, portal, options, err);
-        sql_txn_set_frees_space(txn, freed);
-        portal->in_use = false;
-    }
+    bool ok = run_behind_table_locks(session, statement, options, out, err);
     txn->context.error = outer_error;
     txn->storage->marked = marked && options.read_only;
     arena_release(&txn->arena, mark);
     sql_txn_pop(txn, &run);
-    if (ok) *out = portal;
-    else portal_free(session, portal);
     return restore_blame(session, blamed, ok);
 }
 
@@ -260,6 +298,7 @@ bool nested_columns(const struct portal *portal, const struct query_column **out
 bool nested_step(struct sql_txn *txn, struct portal *portal, bool forward, const struct value **out_row,
                  struct sql_error *err)
 {
+    if (portal->name[0] != 0) portal->rows_wanted = 1;
     if (!portal_step(session_of_txn(txn), portal, forward, err)) return false;
     *out_row = portal->row;
     return true;
@@ -276,7 +315,9 @@ const struct query_description *nested_description(const struct portal *portal)
 struct portal *nested_find_cursor(struct sql_txn *txn, const char *name)
 {
     struct portal *portal = *name != 0 ? portal_find(session_of_txn(txn), name) : NULL;
-    return portal != NULL && !portal->in_use && portal->state == PORTAL_STORED ? portal : NULL;
+    if (portal == NULL || portal->in_use) return NULL;
+    return portal->state == PORTAL_STORED || (portal->state == PORTAL_RUNNING && portal->locks_as_fetched) ? portal
+                                                                                                           : NULL;
 }
 
 void nested_close(struct sql_txn *txn, struct portal *portal) { portal_free(session_of_txn(txn), portal); }
@@ -284,10 +325,12 @@ void nested_close(struct sql_txn *txn, struct portal *portal) { portal_free(sess
 bool nested_try(struct sql_txn *txn, bool (*body)(void *ctx), void *ctx)
 {
     struct sql_session *session = session_of_txn(txn);
-    struct savepoint mark = transaction_mark(session);
+    struct savepoint mark = transaction_savepoint(session);
     bool marked = txn->storage->marked;
     if (body(ctx)) return true;
     if (!MUTATION("sql_handler_keeps_writes")) transaction_roll_back(session, &mark);
+    /* No handler takes a conflict, and the statement's next attempt may need the locks. */
+    if (!txn->run->conflicted && !txn->run->stale) transaction_release_locks(session, &mark);
     txn->storage->marked = marked;
     session_apply_settings(session);
     return false;

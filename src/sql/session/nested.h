@@ -35,12 +35,22 @@ bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct va
 const struct expr *nested_built_in_expression(struct sql_txn *txn, const struct statement *statement,
                                               const struct variable_use **out_variables);
 
+/* When a SELECT with FOR UPDATE or its kin locks its rows. Other statements may run between two steps of a portal that has not
+ * locked them all. */
+enum nested_locking {
+    LOCKS_AT_ONCE,
+    LOCKS_IN_BATCHES, /* as PostgreSQL's FOR loop fetches them: 10, and then 50 at a time */
+    LOCKS_EACH_ROW,
+    LOCKS_AT_FETCH, /* each row too, and none before the first step */
+};
+
 struct nested_options {
     struct variable_source *variables;
     bool read_only;      /* it must change nothing, and reads at the snapshot of the statement around it */
     bool stored;         /* all rows are computed now, so that other statements may run while they are read */
     bool first_row_only; /* a SELECT computes and locks no other */
     const char *cursor;  /* the name of a cursor that it is to be, or NULL */
+    enum nested_locking locking;
 };
 
 bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_options options, struct portal **out,

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A portal streams its rows from the executor. It stores the rest of them in memory when it must outlive its snapshot:
- * when another statement runs, when its transaction commits, or when it may be read backward. */
+ * when another statement runs, when its transaction commits, or when it may be read backward. One that locks its rows
+ * does not (locking_cursor.h). */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -12,8 +13,10 @@
 #include "sql/bind/variables.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/catalog/table_group.h"
 #include "sql/continuous/stopped.h"
 #include "sql/exec/reach.h"
+#include "sql/session/locking_cursor.h"
 #include "sql/session/session_internal.h"
 #include "sql/storage/routing.h"
 
@@ -56,6 +59,7 @@ bool portal_new(struct sql_session *session, const char *name, struct statement 
 
 void portal_rewind(struct portal *portal)
 {
+    locking_cursor_end(portal);
     query_close(portal->cursor);
     portal->cursor = NULL;
     portal->batch.row_count = portal->batch_at = 0;
@@ -237,6 +241,14 @@ static void name_ranges_read(struct sql_txn *txn, const struct relation *relatio
             txn_will_read(txn->data, table, catalog_range(&key, relation->indexes[i].storage_id));
 }
 
+/* So that its reads wait for the table's lock. A table in a group has a range in each bucket, and is met at its rows. */
+static void name_range_written(struct sql_txn *txn, const struct relation *relation, uint32_t table)
+{
+    struct rows_range_keys space;
+    if (!relation->temporary && !table_is_in_group(relation))
+        table_watch_add(txn->data, table, rows_range(&space, relation, 0));
+}
+
 static void offer_load(struct sql_txn *txn, const struct query_description *description)
 {
     const struct relation *written = NULL;
@@ -285,6 +297,7 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
     bool writes_lasting = false;
     session->txn->storage->streaming = description->kind == QUERY_INSERT;
     session->txn->storage->routines_read = description->calls_routines;
+    if (description->writes) table_watch_set(session->txn->data, true);
     for (size_t i = 0; i < description->dependency_count; i++) {
         const struct query_dependency *dependency = &description->dependencies[i];
         if (dependency->written && reads_rows_of(session->txn, description, dependency))
@@ -296,6 +309,7 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
             !storage_await_loads_in_block(session->txn, dependency->relation, err))
             return false;
         if (is_table && !table_attach(session->txn, dependency->relation, &table, err)) return false;
+        if (is_table && dependency->written) name_range_written(session->txn, dependency->relation, table);
         if (is_table && dependency->scanned && !description->point)
             name_ranges_read(session->txn, dependency->relation, table);
         if (dependency->relation->continuous.state_id != 0 && !session->txn->historic &&
@@ -321,10 +335,13 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
            note_ctids(session->txn, description, err);
 }
 
-static bool next_batch(struct portal *portal, struct sql_error *err)
+static bool next_batch(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     portal->batch_at = 0;
-    if (!query_next(portal->cursor, &portal->batch, err)) {
+    bool ok = portal->locks_as_fetched ? locking_cursor_next(session, portal, err)
+                                       : query_next(portal->cursor, &portal->batch, err);
+    if (!ok || portal->batch.row_count == 0) locking_cursor_end(portal);
+    if (!ok) {
         portal->batch.row_count = 0;
         portal->state = PORTAL_FAILED;
         return false;
@@ -343,7 +360,7 @@ static bool next_batch(struct portal *portal, struct sql_error *err)
     query_close(portal->cursor);
     portal->cursor = NULL;
     portal->state = PORTAL_STORED;
-    portal->stored_from = portal->position;
+    if (!portal->scroll) portal->stored_from = portal->position;
     return true;
 }
 
@@ -360,10 +377,14 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     const struct query_description *description = query_describe(portal->plan->query);
     if (!privileges_check_query(session->txn, description, err)) return false;
     struct variable_source *variables = portal->variables;
+    portal->locks_as_fetched = locking_cursor_suits(session, portal);
+    bool stays_idle = portal->locks_as_fetched && portal->opens_idle;
+    if (stays_idle && !locking_cursor_await_tables(session->txn, description, err)) return false;
     if (!(portal->variables != NULL ? read_variables(portal, description, err)
                                     : adapt_parameters(session, portal, description, err)) ||
         !prepare_storage(session, query_planned_run(portal->plan->query, portal->parameters), err))
         return false;
+    if (stays_idle && !locking_cursor_take_snapshot(session->txn, description, err)) return false;
     struct query *query;
     if (!portal_query(session, portal, variables, &query, err)) return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
@@ -372,7 +393,11 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     query_unref(query);
     if (portal->first_row_only) query_limit(portal->cursor, 1);
     portal->state = PORTAL_RUNNING;
-    if (!sampled || !next_batch(portal, err)) return false;
+    if (!sampled || (!stays_idle && !next_batch(session, portal, err))) return false;
+    if (portal->locks_as_fetched) {
+        if (portal->state == PORTAL_RUNNING) locking_cursor_park(session, portal);
+        return storage_finish_statement(session->txn, err);
+    }
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
     if ((changes_rows || portal->scroll || (description->writes && session->txn->run->alone)) &&
         !portal_store(session, portal, err))
@@ -412,20 +437,24 @@ static bool check_stored_bytes(struct sql_session *session, const struct portal 
         &(struct arena){.bytes = portal->arena.bytes, .bytes_max = bytes_max, .budget = portal->arena.budget}, 0, err);
 }
 
-bool portal_store(struct sql_session *session, struct portal *portal, struct sql_error *err)
+static bool store_batch(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     if (sql_txn_budget(session->txn) != NULL) portal->arena.budget = &sql_txn_budget(session->txn)->values;
-    while (portal->state == PORTAL_RUNNING) {
-        while (portal->batch_at < portal->batch.row_count) {
-            take_batch_row(portal);
-            portal_add_row(portal, portal->row_buffer);
-        }
-        if (!check_stored_bytes(session, portal, err)) {
-            portal->state = PORTAL_FAILED;
-            return false;
-        }
-        if (!next_batch(portal, err)) return false;
+    while (portal->batch_at < portal->batch.row_count) {
+        take_batch_row(portal);
+        portal_add_row(portal, portal->row_buffer);
     }
+    if (check_stored_bytes(session, portal, err)) return true;
+    locking_cursor_end(portal);
+    portal->state = PORTAL_FAILED;
+    return false;
+}
+
+bool portal_store(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    portal->rows_wanted = UINT64_MAX;
+    while (portal->state == PORTAL_RUNNING)
+        if (!store_batch(session, portal, err) || !next_batch(session, portal, err)) return false;
     return true;
 }
 
@@ -438,9 +467,12 @@ bool portal_step(struct sql_session *session, struct portal *portal, bool forwar
         sql_error_set(err, "55000", "cursor can only scan forward");
         return sql_hint(err, "Declare it with SCROLL option to enable backward scan.");
     }
-    if (portal->state == PORTAL_RUNNING && portal->batch_at == portal->batch.row_count && !next_batch(portal, err))
-        return false;
-    if (portal->state == PORTAL_RUNNING) {
+    /* A cursor that scrolls and is still running keeps the rows that it has fetched so far. */
+    bool needs_row = portal->state == PORTAL_RUNNING &&
+                     (!portal->scroll || (forward && portal->position == portal->stored_count));
+    if (needs_row && portal->batch_at == portal->batch.row_count && !next_batch(session, portal, err)) return false;
+    if (needs_row && portal->scroll && !store_batch(session, portal, err)) return false;
+    if (portal->state == PORTAL_RUNNING && !portal->scroll) {
         take_batch_row(portal);
         portal->row = portal->row_buffer;
         portal->position++;
@@ -464,7 +496,8 @@ bool portals_store_running(struct sql_session *session, const struct portal *exc
 {
     for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link)) {
         struct portal *portal = portal_of(link);
-        if (portal != except && (portal->hold || !held_only) && !portal_store(session, portal, err)) return false;
+        if (portal == except || portal->locks_as_fetched || (held_only && !portal->hold)) continue;
+        if (!portal_store(session, portal, err)) return false;
     }
     return true;
 }

@@ -3,6 +3,8 @@
 #ifndef CAIRN_SQL_SESSION_SESSION_INTERNAL_H
 #define CAIRN_SQL_SESSION_SESSION_INTERNAL_H
 
+#include "data/txn/parked.h"
+#include "data/txn/savepoint_locks.h"
 #include "sql/bind/row_expression.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/sql_settings.h"
@@ -109,6 +111,13 @@ struct portal {
     struct value *row_buffer;
     char tag[COMMAND_TAG_BYTES]; /* of a statement that is not a SELECT */
 
+    /* A SELECT that locks rows may do so as they are fetched: see locking_cursor.h. The first two are set by whoever reads it. */
+    uint64_t rows_wanted; /* how many it may lock when it has none left; 0 at its start: all of them */
+    bool opens_idle;      /* it locks nothing before its first fetch */
+    bool locks_as_fetched;
+    struct link in_parked;
+    struct parked_statement parked;
+
     bool in_use, dropped; /* its statement runs; and has ended the portal's transaction */
     bool simple;          /* of the simple protocol, where a BINARY cursor chooses the format of FETCH */
     uint64_t rows_changed;
@@ -121,6 +130,7 @@ struct portal {
 struct savepoint {
     char name[NAME_BYTES_MAX + 1];
     uint64_t data;
+    struct lock_mark locks; /* all zeros unless transaction_savepoint has made it */
     struct catalog_mark catalog;
     size_t deferred_bytes, deferred_trigger_bytes, timing_bytes, key_change_bytes, settings_undo, listen_bytes;
     uint64_t descriptors_opened;
@@ -142,6 +152,7 @@ struct sql_transaction {
     hlc_t imported_snapshot;         /* by SET TRANSACTION SNAPSHOT; or 0 */
     struct buf exported_snapshots;   /* of hlc_t */
     struct gathered_usage *usage;    /* usage_views.c's; NULL unless the running statement has asked for it */
+    bool awaits_snapshot;            /* no statement has taken one, so its isolation level is still open */
 };
 
 struct sql_session {
@@ -172,6 +183,7 @@ struct sql_session {
 
     struct map prepared; /* by a hash of the name */
     struct list portals;
+    struct list parked_portals; /* also those without a name */
     size_t portal_count;
     struct source *error_source;
     struct env_timer idle_timer;
@@ -197,6 +209,8 @@ void session_begin_message(struct sql_session *session,
 /* ---- transaction.c ---- */
 
 bool transaction_enter(struct sql_session *session, struct sql_error *err); /* before a statement that uses data */
+/* The same for a statement that takes no snapshot, such as LOCK. */
+bool transaction_enter_without_snapshot(struct sql_session *session, struct sql_error *err);
 struct call;
 bool transaction_commit(struct sql_session *session, struct sql_error *err); /* ends it, also on failure */
 void transaction_abort(struct sql_session *session);
@@ -206,6 +220,9 @@ bool session_restart_transaction(struct sql_session *session, struct sql_error *
 bool transaction_end_in_routine(struct sql_session *session, bool commit, struct sql_error *err);
 struct savepoint transaction_mark(struct sql_session *session);
 void transaction_roll_back(struct sql_session *session, const struct savepoint *mark);
+/* As transaction_mark, for a rollback that also releases locks: transaction_release_locks follows transaction_roll_back. */
+struct savepoint transaction_savepoint(struct sql_session *session);
+void transaction_release_locks(struct sql_session *session, const struct savepoint *savepoint);
 bool transaction_control(struct sql_session *session, const PgQuery__TransactionStmt *node, char *tag,
                          struct sql_error *err);
 bool transaction_set_modes(struct sql_session *session, PgQuery__Node *const *options, size_t count, bool as_default,
@@ -272,6 +289,7 @@ bool utility_setting_text(struct sql_session *session, const PgQuery__VariableSe
 bool statement_frees_space(const PgQuery__Node *node); /* see data_set_frees_space */
 bool utility_must_run_alone(const PgQuery__Node *node);
 bool utility_needs_data(const PgQuery__Node *node);
+bool statement_takes_snapshot(const PgQuery__Node *node);
 PgQuery__Node *utility_inner_query(const PgQuery__Node *node); /* of DECLARE or CREATE TABLE AS; else NULL */
 /* Sets the portal's tag, and adds the rows that the statement returns to it. */
 bool utility_run(struct sql_session *session, struct portal *portal, struct sql_error *err);
@@ -308,6 +326,7 @@ bool advisory_at(const struct sql_session *session, size_t index, struct advisor
 const struct data_session *advisory_holder(const struct sql_session *session, size_t index);
 void advisory_before_commit(struct sql_session *session);
 void advisory_unlock_all(struct sql_session *session);
+void advisory_roll_back(struct sql_session *session, uint64_t savepoint); /* of a struct lock_mark */
 void advisory_end_transaction(struct sql_session *session);
 
 #endif

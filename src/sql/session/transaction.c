@@ -3,12 +3,14 @@
 #include <stdio.h>
 
 #include "base/mutation.h"
+#include "data/txn/late_options.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
 #include "sql/session/large_object_functions.h"
 #include "sql/session/listen.h"
+#include "sql/session/locking_cursor.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/usage_views.h"
@@ -25,25 +27,53 @@ static bool sees_past_definitions(struct sql_session *session)
            past_check_access(session->txn, &ignored);
 }
 
-bool transaction_enter(struct sql_session *session, struct sql_error *err)
+static struct txn_options options_of(const struct sql_session *session)
 {
     static const enum txn_isolation levels[] = {[SQL_READ_COMMITTED] = TXN_READ_COMMITTED,
                                                 [SQL_REPEATABLE_READ] = TXN_REPEATABLE_READ,
                                                 [SQL_SERIALIZABLE] = TXN_SERIALIZABLE};
+    return (struct txn_options){.isolation = levels[session->settings.isolation]};
+}
+
+static void begin_data(struct sql_session *session, struct txn_options options)
+{
+    txn_begin(session->txn->data, options);
+    /* Savepoints that were set before the first statement mark the transaction's beginning. */
+    for (size_t i = 0; i < BUF_COUNT(session->transaction.savepoints, struct savepoint); i++) {
+        struct savepoint *savepoint = &BUF_ITEMS(session->transaction.savepoints, struct savepoint)[i];
+        savepoint->data = txn_savepoint(session->txn->data);
+        savepoint->locks = txn_mark_locks(session->txn->data);
+    }
+}
+
+/* A transaction at an earlier time has its snapshot from the start. */
+bool transaction_enter_without_snapshot(struct sql_session *session, struct sql_error *err)
+{
+    bool is_active = txn_active(session->txn->data);
+    if ((is_active && !session->transaction.awaits_snapshot) || session->settings.as_of[0] != 0 ||
+        session->transaction.imported_snapshot != 0)
+        return transaction_enter(session, err);
+    session->transaction.used = session->transaction.awaits_snapshot = true;
+    if (!is_active) begin_data(session, options_of(session));
+    return true;
+}
+
+bool transaction_enter(struct sql_session *session, struct sql_error *err)
+{
+    bool is_active = txn_active(session->txn->data);
     session->transaction.used = session->settings.transaction_started = true;
     usage_forget_gathered(session);
-    if (txn_active(session->txn->data)) {
+    if (is_active && !session->transaction.awaits_snapshot) {
         txn_statement(session->txn->data);
         return true;
     }
-    struct txn_options options = {.isolation = levels[session->settings.isolation]};
+    struct txn_options options = options_of(session);
     if (!snapshots_choose_time(session, &options.as_of, err)) return false;
     session->txn->historic = options.as_of != 0;
     if (sees_past_definitions(session) && !catalog_enter_past(session->txn, options.as_of, err)) return false;
-    txn_begin(session->txn->data, options);
-    /* Savepoints that were set before the first statement mark the transaction's beginning. */
-    for (size_t i = 0; i < BUF_COUNT(session->transaction.savepoints, struct savepoint); i++)
-        BUF_ITEMS(session->transaction.savepoints, struct savepoint)[i].data = txn_savepoint(session->txn->data);
+    if (is_active) txn_set_options(session->txn->data, options);
+    else begin_data(session, options);
+    session->transaction.awaits_snapshot = false;
     if (options.isolation == TXN_READ_COMMITTED || options.as_of != 0) return true;
     /* A snapshot that asks partitions must ask those of every placed table, also of one that this node has not heard of yet. */
     bool covers_all = data_snapshots_cover_all_tables(data_of(session->txn->data));
@@ -60,6 +90,8 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
 {
     bool ok = true, changed_schema = false;
     if (txn_active(session->txn->data)) {
+        /* The last statement has ended, unless it is all of its transaction. */
+        if (!session->txn->run->alone) table_watch_set(session->txn->data, false);
         ok = storage_check_deferred(session->txn, err) && ddl_before_commit(session->txn, err) &&
              following_write_records(session->txn, err) && listen_before_commit(session, err);
         bool freed = sql_txn_set_frees_space(session->txn, true); /* it only records what the statements did */
@@ -142,6 +174,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
 {
     ASSERT(session->txn->bottom.alone);
     session->txn->run->irrevocable = true;
+    if (!locking_cursors_store(session, err)) return false;
     if (!commit) abort_data(session);
     else if (!commit_data(session, err)) return false;
     usage_add_to_database(session->txn, commit ? USAGE_COMMITS : USAGE_ROLLBACKS);
@@ -152,7 +185,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
     session->transaction.id = 0;
     for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
-    return transaction_enter(session, err) && catalog_begin_statement(session->txn, err);
+    return transaction_enter_without_snapshot(session, err) && catalog_begin_statement(session->txn, err);
 }
 
 struct savepoint transaction_mark(struct sql_session *session)
@@ -185,7 +218,22 @@ void transaction_roll_back(struct sql_session *session, const struct savepoint *
     sql_settings_roll_back(&session->settings, mark->settings_undo);
 }
 
-/* Without a savepoint to return to, the locks go at once, so that the others of a deadlock can go on. */
+struct savepoint transaction_savepoint(struct sql_session *session)
+{
+    struct savepoint savepoint = transaction_mark(session);
+    if (txn_active(session->txn->data)) savepoint.locks = txn_mark_locks(session->txn->data);
+    return savepoint;
+}
+
+void transaction_release_locks(struct sql_session *session, const struct savepoint *savepoint)
+{
+    if (savepoint->locks.savepoint == 0 || !txn_active(session->txn->data)) return;
+    buf_clear(&session->txn->storage->awaited);
+    advisory_roll_back(session, savepoint->locks.savepoint);
+    txn_release_locks(session->txn->data, &savepoint->locks);
+}
+
+/* The locks since the last savepoint, or all, go at once, so that the others of a deadlock can go on. */
 void sql_session_fail(struct sql_session *session)
 {
     session->engine->stats.errors++;
@@ -195,7 +243,10 @@ void sql_session_fail(struct sql_session *session)
     }
     session->transaction.block = BLOCK_FAILED;
     storage_discard_statement(session->txn);
-    if (session->transaction.savepoints.n == 0) abort_data(session);
+    const struct savepoint *savepoints = BUF_ITEMS(session->transaction.savepoints, struct savepoint);
+    size_t depth = BUF_COUNT(session->transaction.savepoints, struct savepoint);
+    if (depth == 0) abort_data(session);
+    else if (txn_active(session->txn->data)) txn_release_locks_soon(session->txn->data, &savepoints[depth - 1].locks);
 }
 
 bool sql_session_sync(struct sql_session *session, struct sql_error *err)
@@ -268,7 +319,7 @@ static bool add_savepoint(struct sql_session *session, const char *name, struct 
     if (!check_in_block(session, "SAVEPOINT", err)) return false;
     if (BUF_COUNT(session->transaction.savepoints, struct savepoint) >= SAVEPOINTS_MAX)
         return sql_fail(err, "54000", "a transaction can have at most %d savepoints", SAVEPOINTS_MAX);
-    struct savepoint savepoint = transaction_mark(session);
+    struct savepoint savepoint = transaction_savepoint(session);
     snprintf(savepoint.name, sizeof savepoint.name, "%s", name);
     buf_put(&session->transaction.savepoints, &savepoint, sizeof savepoint);
     return true;
@@ -292,7 +343,10 @@ static bool leave_savepoint(struct sql_session *session, const char *name, bool 
     while (depth > 0 && strcmp(savepoints[depth - 1].name, name) != 0) depth--;
     if (depth == 0) return sql_fail(err, "3B001", "savepoint \"%s\" does not exist", name);
     portals_leave_savepoint(session, depth, roll_back);
-    if (roll_back) transaction_roll_back(session, &savepoints[depth - 1]);
+    if (roll_back) {
+        transaction_roll_back(session, &savepoints[depth - 1]);
+        transaction_release_locks(session, &savepoints[depth - 1]);
+    }
     if (session->settings.read_only && !savepoints[depth - 1].read_only && !allow_writes_again(&session->settings, err))
         return false;
     session->transaction.savepoints.n = (roll_back ? depth : depth - 1) * sizeof *savepoints;

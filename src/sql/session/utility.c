@@ -13,6 +13,7 @@
 #include "sql/ddl/ddl.h"
 #include "sql/session/connection_limits.h"
 #include "sql/session/listen.h"
+#include "sql/session/locking_cursor.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
@@ -272,6 +273,8 @@ static bool run_declare(struct sql_session *session, struct portal *portal, cons
     cursor->binary = (node->options & CURSOR_BINARY) != 0;
     cursor->scroll = (node->options & CURSOR_SCROLL) != 0;
     cursor->hold = (node->options & CURSOR_HOLD) != 0;
+    cursor->rows_wanted = 1;
+    cursor->opens_idle = true;
     if (portal_start(session, cursor, err)) return set_tag(portal, "DECLARE CURSOR");
     portal_free(session, cursor);
     return false;
@@ -309,6 +312,7 @@ static bool move(struct sql_session *session, struct portal *cursor, bool forwar
                  uint64_t *out_moved, struct sql_error *err)
 {
     for (*out_moved = 0; *out_moved < count; ++*out_moved) {
+        cursor->rows_wanted = count - *out_moved;
         if (!portal_step(session, cursor, forward, err)) return false;
         if (cursor->row == NULL) break;
         if (into == NULL) continue;
@@ -410,13 +414,20 @@ static bool lock_access(struct sql_txn *txn, const struct relation *table, int m
     return catalog_lock_definition(txn, table, DATA_KEY_SHARE, flags, err);
 }
 
+struct locked_table {
+    uint32_t oid;
+    uint64_t version;
+};
+
 /* SHARE and the stronger modes keep out writers and every mode but ACCESS SHARE. Of the modes in between, only SHARE UPDATE
  * EXCLUSIVE conflicts with itself. Nothing holds up a plain SELECT, as it takes no lock. */
 static bool lock_table(struct sql_txn *txn, const struct relation *table, const PgQuery__LockStmt *node,
-                       bool with_partitions, struct sql_error *err)
+                       bool with_partitions, struct buf *locked, struct sql_error *err)
 {
     unsigned flags = node->nowait ? DATA_NOWAIT : 0u;
     enum data_lock weak = node->mode == LOCK_MODE_SHARE_UPDATE_EXCLUSIVE ? DATA_UPDATE : DATA_KEY_SHARE;
+    if (node->mode != LOCK_MODE_ACCESS_SHARE)
+        buf_put(locked, &(struct locked_table){table->oid, table->version}, sizeof(struct locked_table));
     if (!lock_access(txn, table, node->mode, flags, err)) return false;
     if (node->mode != LOCK_MODE_ACCESS_SHARE &&
         !(node->mode < LOCK_MODE_SHARE ? catalog_lock_weakly(txn, table, weak, flags, err)
@@ -424,7 +435,34 @@ static bool lock_table(struct sql_txn *txn, const struct relation *table, const 
         return false;
     for (size_t i = 0; with_partitions && i < partition_count(table); i++) {
         const struct relation *partition = partition_at(&txn->names, table, i);
-        if (partition != NULL && !lock_table(txn, partition, node, true, err)) return false;
+        if (partition != NULL && !lock_table(txn, partition, node, true, locked, err)) return false;
+    }
+    return true;
+}
+
+/* DDL that the statement has waited for may have given a table other storage, or its name to another table. The locks are then on
+ * the wrong keys. */
+static bool check_still_defined(struct sql_txn *txn, const struct buf *locked, struct sql_error *err)
+{
+    if (locked->n != 0 && !catalog_refresh(txn, err)) return false;
+    for (size_t i = 0; i < BUF_COUNT(*locked, struct locked_table); i++) {
+        struct locked_table then = BUF_ITEMS(*locked, struct locked_table)[i];
+        const struct relation *now = schema_object(&txn->names, then.oid);
+        if (now == NULL || now->version != then.version) return sql_txn_stale(txn, err);
+    }
+    return true;
+}
+
+static bool lock_named_tables(struct sql_session *session, const PgQuery__LockStmt *node, struct buf *locked,
+                              struct sql_error *err)
+{
+    for (size_t i = 0; i < node->n_relations; i++) {
+        const struct relation *table;
+        if (!ddl_find_relation(session->txn, node->relations[i]->range_var, false, &table, err)) return false;
+        if (!may_lock(session->txn, table, node->mode, err)) return false;
+        if (table->kind != OBJECT_TABLE && node->mode != LOCK_MODE_ACCESS_SHARE)
+            return sql_fail(err, "0A000", "locking \"%s\", which is not a table, is not supported", table->name);
+        if (!lock_table(session->txn, table, node, node->relations[i]->range_var->inh, locked, err)) return false;
     }
     return true;
 }
@@ -432,16 +470,14 @@ static bool lock_table(struct sql_txn *txn, const struct relation *table, const 
 static bool run_lock(struct sql_session *session, struct portal *portal, const PgQuery__LockStmt *node,
                      struct sql_error *err)
 {
+    struct buf locked = {0};
     if (session->txn->run->alone) return sql_fail(err, "25P01", "LOCK TABLE can only be used in transaction blocks");
-    if (!catalog_refresh(session->txn, err)) return false;
-    for (size_t i = 0; i < node->n_relations; i++) {
-        const struct relation *table;
-        if (!ddl_find_relation(session->txn, node->relations[i]->range_var, false, &table, err)) return false;
-        if (!may_lock(session->txn, table, node->mode, err)) return false;
-        if (table->kind != OBJECT_TABLE && node->mode != LOCK_MODE_ACCESS_SHARE)
-            return sql_fail(err, "0A000", "locking \"%s\", which is not a table, is not supported", table->name);
-        if (!lock_table(session->txn, table, node, node->relations[i]->range_var->inh, err)) return false;
-    }
+    struct lock_mark before = txn_mark_locks(session->txn->data);
+    bool ok = catalog_refresh(session->txn, err) && lock_named_tables(session, node, &locked, err) &&
+              check_still_defined(session->txn, &locked, err);
+    buf_deinit(&locked);
+    if (!ok && session->txn->run->stale) txn_release_locks(session->txn->data, &before);
+    if (!ok) return false;
     if (node->mode == LOCK_MODE_ACCESS_EXCLUSIVE)
         sql_txn_notice(
             session->txn, "NOTICE", "00000",
@@ -556,6 +592,20 @@ bool utility_needs_data(const PgQuery__Node *node)
     }
 }
 
+/* As in PostgreSQL. A transaction that begins with LOCK thus sees all that was committed before it got its locks. */
+bool statement_takes_snapshot(const PgQuery__Node *node)
+{
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_LOCK_STMT:
+    case PG_QUERY__NODE__NODE_CONSTRAINTS_SET_STMT:
+    case PG_QUERY__NODE__NODE_LISTEN_STMT:
+    case PG_QUERY__NODE__NODE_UNLISTEN_STMT:
+    case PG_QUERY__NODE__NODE_NOTIFY_STMT:
+    case PG_QUERY__NODE__NODE_CHECK_POINT_STMT: return false;
+    default: return utility_needs_data(node);
+    }
+}
+
 bool utility_must_run_alone(const PgQuery__Node *node)
 {
     switch (node->node_case) {
@@ -616,6 +666,7 @@ bool statement_frees_space(const PgQuery__Node *node)
 static bool run_ddl(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     struct sql_run *run = session->txn->run;
+    if (!locking_cursors_store(session, err)) return false;
     run->portal = portal;
     bool ok = ddl_run(session->txn, portal->statement->node, portal->tag, err);
     run->portal = NULL;

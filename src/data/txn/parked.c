@@ -1,0 +1,46 @@
+/* parked.c - see parked.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "data/txn/parked.h"
+
+#include "data/data_internal.h"
+
+void parked_statement_save(struct data_session *s, struct parked_statement *parked)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL);
+    if (!link_linked(&parked->in_txn)) {
+        list_push_back(&t->parked, &parked->in_txn);
+        parked->mark = t->sequence;
+    }
+    parked->snapshot = t->snapshot;
+    parked->names_its_reads = t->names_its_reads;
+    parked->watch = t->table_watch;
+    parked->watch.end_range = parked->watch.first_range; /* it is past waiting for its tables */
+}
+
+bool parked_statement_restore(struct data_session *s, const struct parked_statement *parked)
+{
+    struct txn *t = s->txn;
+    if (!link_linked(&parked->in_txn)) return false;
+    ASSERT(t != NULL && parked->mark <= t->sequence);
+    if (t->options.isolation == TXN_READ_COMMITTED) t->snapshot = parked->snapshot;
+    t->mark = parked->mark;
+    t->names_its_reads = parked->names_its_reads;
+    t->table_watch = parked->watch;
+    return true;
+}
+
+void parked_statement_deinit(struct parked_statement *parked)
+{
+    if (link_linked(&parked->in_txn)) link_remove(&parked->in_txn);
+}
+
+hlc_t parked_oldest_snapshot(const struct txn *t)
+{
+    hlc_t oldest = UINT64_MAX;
+    for (struct link *k = list_first(&t->parked); k != NULL; k = list_next(&t->parked, k)) {
+        const struct parked_statement *parked = CONTAINER_OF(k, struct parked_statement, in_txn);
+        if (parked->snapshot != 0) oldest = MIN(oldest, parked->snapshot);
+    }
+    return oldest;
+}
