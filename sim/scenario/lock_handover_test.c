@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "data/txn/advisory.h"
+#include "data/txn/savepoint_locks.h"
 #include "model/catalog/catalog.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/scenario/propose_test_util.h"
@@ -228,6 +229,35 @@ static void test_locks_outlast_a_leader_that_stops_at_once(void **state)
 #endif
 }
 
+/* ---- a savepoint ---- */
+
+static struct lock_mark savepoint;
+
+static void lock_more_under_a_savepoint(struct actor *a)
+{
+    lock_both_ends(a);
+    savepoint = txn_mark_locks(a->s);
+    OK(lock_key(a, "z", DATA_EXCLUSIVE, 0));
+    OK(data_lock_range(a->s, a->table, (struct data_range){K("b"), K("c")}, 0, &a->err));
+}
+
+static void roll_back(struct actor *a) { txn_release_locks(a->s, &savepoint); }
+
+static void test_a_rollback_releases_locks_that_were_handed_over(void **state)
+{
+    struct rig g;
+    struct actor holder = {0}, other = {0};
+    uint32_t table = start(&g, 1);
+    for (size_t i = 0; i < ARRAY_COUNT(changes); i++) {
+        actor_run(&g, CLIENT_NODE, &holder, lock_more_under_a_savepoint);
+        changes[i](&g, table);
+        actor_run(&g, CLIENT_NODE, &holder, roll_back);
+        actor_run(&g, CLIENT_NODE, &other, finds_them_locked);
+        actor_run(&g, CLIENT_NODE, &holder, confirm_and_abort);
+    }
+    rig_deinit(&g);
+}
+
 /* ---- a queue that lines up anew ---- */
 
 static void lock_first(struct actor *a)
@@ -432,6 +462,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_locks_outlast_each_change_and_end_with_their_transaction),
         cmocka_unit_test(test_locks_outlast_a_leader_that_stops_at_once),
+        cmocka_unit_test(test_a_rollback_releases_locks_that_were_handed_over),
         cmocka_unit_test(test_a_queue_in_a_new_order_is_no_deadlock),
         cmocka_unit_test(test_no_transaction_fails_or_waits_for_a_lease),
         cmocka_unit_test(test_the_holder_of_an_advisory_lock_is_told_before_another_gets_it),

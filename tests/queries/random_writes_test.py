@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Three sessions change rows and definitions at random, and get PostgreSQL's answers, waits and tables.
+"""Three sessions change and lock rows and tables at random, and get PostgreSQL's answers, waits and tables.
 
 Usage: random_writes_test.py CAIRN [FIRST_SEED SEEDS NODES]. A seed makes a script (interleaving.py) while it runs on
 PostgreSQL, and Cairn then runs that script. A difference is printed as a short case for interleavings/.
@@ -12,6 +12,7 @@ import re
 import subprocess
 import sys
 from collections import Counter
+from copy import deepcopy
 from dataclasses import dataclass, field
 
 from psycopg2.extensions import TRANSACTION_STATUS_IDLE, TRANSACTION_STATUS_INERROR
@@ -20,12 +21,13 @@ from cluster import Cluster, by_tier, is_sanitized
 from interleaving import WAITS, Sessions, Step
 from oracle import Answer, ask, connect, report
 from postgres import Postgres
-from writes import ROLES, Statement, Writes
+from writes import ROLES, STRONG_MODES, WEAK_MODES, Statement, Writes
 
 STATEMENTS_PER_SEED = 250
 SHRINK_RUNS = 150
 WRITERS = [1, 2, 3]
 CHANGES = ["INSERT", "UPDATE", "DELETE", "MERGE", "upsert", "COPY"]
+LEVELS = {"": 8, "READ COMMITTED": 1, "READ UNCOMMITTED": 1, "REPEATABLE READ": 3, "SERIALIZABLE": 2}
 ALWAYS_ALTERS = r"REPLACE TRIGGER|ADD CONSTRAINT low |x TYPE|CREATE POLICY"  # so both servers wait for a writer
 CONTENTS = " UNION ALL ".join(f"SELECT '{name}', id, {name}::text FROM {name}" for name in "abcd")
 EFFECTS = "WITH old AS (DELETE FROM log RETURNING entry) TABLE old UNION ALL SELECT total::text FROM total"
@@ -41,8 +43,12 @@ class EndOfScript(Exception):
 @dataclass
 class Transaction:
     repeatable: bool = False
-    savepoint: bool = False
+    serializable: bool = False
+    overtaken: bool = False  # it is serializable, and another may have committed since its snapshot
+    savepoints: list = field(default_factory=list)  # what it had locked at each
     alone: bool = False  # it holds more locks in Cairn than in PostgreSQL, so other sessions only end theirs
+    has_released: bool = False  # a savepoint
+    has_snapshot: bool = False
     has_locks: bool = False
     frees_keys: bool = False
     reuses_keys: bool = False
@@ -58,6 +64,7 @@ class Waiter:
     blockers: set
     meets_reused_keys: bool = False
     contested: bool = False  # other statements have run meanwhile
+    has_begun: bool = True  # else it waits for its table's lock, and in Cairn too has done nothing yet
 
 
 @dataclass
@@ -82,6 +89,7 @@ class Author:
     def __init__(self, seed, postgres):
         self.writes, self.postgres, self.script = Writes(seed), postgres, Script()
         self.transactions, self.waiters, self.roles = {}, {}, set()
+        self.locked_table = None  # while a session has it in a strong mode
 
     def status(self, session):
         return self.postgres.connections[session].get_transaction_status()
@@ -101,6 +109,8 @@ class Author:
         return [other for other in self.transactions if other != session and self.transactions[other].has_locks]
 
     def is_committed(self, table, column, value):
+        if table is self.locked_table:  # the question might wait
+            return False
         return self.postgres.observe(f"SELECT 1 FROM {self.postgres.schema}.{table.name} WHERE {column} = {value}")
 
     def may_run(self, session, statement):
@@ -133,7 +143,14 @@ class Author:
             errors |= {"40001"}
         return statement.one_row or (errors <= {answer.sqlstate} and not waited)
 
+    def reads_first(self, statement):
+        return statement.kind in ("UPDATE", "DELETE", "MERGE", "SELECT") or "SELECT" in statement.sql
+
     def may_wait(self, session, statement, blockers):
+        if statement.kind == "LOCK":
+            return True
+        if self.locked_table:  # Cairn adds a row without a key, and checks any row, before it meets the lock
+            return self.reads_first(statement) or (statement.table.has_key and not statement.keys)
         if statement.kind == "DDL":
             return not statement.table.partitioned and all(  # whose partitions Cairn locks one by one
                 statement.table.name in self.transaction(other).updated for other in blockers)
@@ -190,6 +207,7 @@ class Author:
     def run(self, session, statement):
         if not self.may_run(session, statement):
             return
+        self.transaction(session).has_snapshot |= statement.kind not in ("LOCK", "savepoint")
         self.postgres.begin(session, statement.sql)
         blockers = self.postgres.blockers(session)
         if not blockers:
@@ -204,7 +222,8 @@ class Author:
                 self.withdraw(session, statement)
         elif self.may_wait(session, statement, blockers) and not self.is_deadlocked(session, blockers):
             self.transaction(session).has_locks = True
-            self.waiters[session] = Waiter(statement, len(self.script.steps), blockers)
+            self.waiters[session] = Waiter(statement, len(self.script.steps), blockers,
+                                           has_begun=not (self.locked_table and self.reads_first(statement)))
             self.script.add(Step(session, statement.sql, True), WAITS)
         else:
             self.postgres.cancel(session)
@@ -216,26 +235,33 @@ class Author:
         transaction = self.transaction(moved)
         if moved not in self.waiters and self.status(moved) == TRANSACTION_STATUS_IDLE:
             self.transactions.pop(moved, None)
+            for other in self.transactions.values():
+                other.overtaken = other.serializable and other.has_snapshot
         woken = [session for session, waiter in self.waiters.items() if moved in waiter.blockers]
         if woken[1:]:
             raise EndOfScript(len(self.script.steps) - 1)
         for session in woken:
             waiter = self.waiters[session]
-            self.transaction(session).alone |= transaction.frees_keys  # Cairn keeps the lock on a key that a row left
-            waiter.meets_reused_keys |= transaction.reuses_keys
+            if waiter.has_begun:  # Cairn keeps the lock on a key that a row left
+                self.transaction(session).alone |= transaction.frees_keys
+                waiter.meets_reused_keys |= transaction.reuses_keys
             waiter.blockers = self.postgres.blockers(session)
             if self.is_deadlocked(session, waiter.blockers):
                 raise EndOfScript(waiter.position)
+            if moved in waiter.blockers and transaction.has_released and transaction.savepoints:
+                raise EndOfScript(waiter.position)  # PostgreSQL waits for all of a transaction, not a released part
             if waiter.blockers:
                 self.script.add(Step(session, waits=True), WAITS)
                 continue
             del self.waiters[session]
             answer = self.postgres.begun.pop(session).result()
             has_new_parent = waiter.meets_reused_keys and answer.sqlstate == "23503"  # which Cairn accepts
-            if self.has_one_outcome(session, waiter.statement, answer, True) and not has_new_parent:
+            fails_early = self.locked_table and waiter.has_begun and answer.sqlstate
+            if self.has_one_outcome(session, waiter.statement, answer, waiter.has_begun) \
+                    and not has_new_parent and not fails_early:
                 self.script.add(Step(session), answer, waiter.statement.kind)
                 self.note_locks(session, waiter.statement, answer)
-            elif waiter.contested or self.waiters or self.transaction(session).savepoint:
+            elif waiter.contested or self.waiters:
                 raise EndOfScript(waiter.position)
             else:
                 steps = self.script.steps
@@ -244,7 +270,8 @@ class Author:
             self.follow_waiters(session)
 
     def end(self, session):
-        commits = self.status(session) != TRANSACTION_STATUS_INERROR and self.writes.chance(0.85)
+        commits = self.status(session) != TRANSACTION_STATUS_INERROR and self.writes.chance(0.85) \
+            and not self.transaction(session).overtaken  # Cairn fails it for any change of what it has read
         self.run(session, Statement("", "COMMIT" if commits else "ROLLBACK", errors={"23503", "23505"}
                                     if self.writes.defers == "keys" else {"23503"}))
 
@@ -265,7 +292,7 @@ class Author:
         writes, free = self.writes, [session for session in WRITERS if session not in self.waiters]
         session = writes.pick(*free)
         if (all(waiter.statement.locks_only is not None for waiter in self.waiters.values()) and writes.chance(0.65)
-                and not self.transaction(session).savepoint
+                and not self.transaction(session).overtaken
                 and not any(transaction.alone for transaction in self.transactions.values())):
             for waiter in self.waiters.values():
                 waiter.contested = True
@@ -275,7 +302,53 @@ class Author:
             blockers = set(free) & set().union(*(waiter.blockers for waiter in self.waiters.values()))
             if session not in blockers and any("DEFERRED" in table.foreign_key for table in writes.tables):
                 session = min(blockers, default=session)  # in Cairn its checks' shared locks would wait behind a waiter
+            if self.transactions[session].savepoints and writes.chance(0.5):
+                return self.use_savepoint(session, "ROLLBACK TO s")
             self.end(session)
+
+    def begin(self, session):
+        """PostgreSQL's SERIALIZABLE differs from Cairn's where two such transactions meet."""
+        level = self.writes.weighted(LEVELS)
+        if level == "SERIALIZABLE" and any(other.serializable for other in self.transactions.values()):
+            level = "REPEATABLE READ"
+        self.transactions[session] = Transaction(level in ("REPEATABLE READ", "SERIALIZABLE"), level == "SERIALIZABLE")
+        self.plain(session, "BEGIN" + f" ISOLATION LEVEL {level}" * bool(level))
+        self.script.kinds[-1] = level
+
+    def lock_table(self, session):
+        """In Cairn a strong mode waits only for locks on rows, and holds up all of them. So the session meets one
+        writer before it, and one statement behind it."""
+        writes = self.writes
+        writers = [(other, table) for other, transaction in self.transactions.items() for table in writes.tables
+                   if other != session and table.name in transaction.updated and not table.partitioned
+                   and self.status(other) != TRANSACTION_STATUS_INERROR]
+        writer, table = writes.pick(*writers) if writers else (None, writes.pick(*writes.tables))
+        self.end_all(but=[session, writer])
+        if session not in self.transactions:
+            self.begin(session)
+        if writes.chance(0.3):
+            self.use_savepoint(session, "SAVEPOINT s")
+        depth = len(self.transactions[session].savepoints)
+        self.run(session, writes.lock(table, writes.pick(*STRONG_MODES)))
+        self.end_all(but=[session])
+        self.locked_table, behind = table, writes.pick(*(other for other in WRITERS if other != session))
+        if writes.chance(0.5):
+            self.begin(behind)
+        statement = writes.change([table], self.transaction(behind).repeatable)
+        if statement.kind != "SELECT":
+            self.run(behind, statement)
+        for _ in range(writes.number(4)):
+            if self.status(session) == TRANSACTION_STATUS_INERROR or self.transactions[session].overtaken \
+                    or any(waiter.has_begun for waiter in self.waiters.values()):
+                break
+            for waiter in self.waiters.values():
+                waiter.contested = True
+            self.run(session, writes.change([table], self.transactions[session].repeatable))
+        if depth and writes.chance(0.5) and not self.transactions[session].savepoints[-1][-1]:
+            self.use_savepoint(session, "ROLLBACK TO s")
+        else:
+            self.end(session)
+        self.locked_table = None
 
     def define(self, session):
         """In Cairn DDL waits for any row lock, and older snapshots can't read a table that it has rewritten."""
@@ -308,13 +381,18 @@ class Author:
         if answer.sqlstate and loss.startswith("DROP TABLE d"):
             raise EndOfScript(len(self.script.steps))
 
-    def use_savepoint(self, session):
+    def use_savepoint(self, session, sql=None):
         transaction = self.transactions[session]
-        sql = self.writes.pick("ROLLBACK TO s", "RELEASE s") if transaction.savepoint else "SAVEPOINT s"
-        if self.status(session) == TRANSACTION_STATUS_INERROR:
-            sql = "ROLLBACK TO s"
-        transaction.savepoint = sql != "RELEASE s"
-        transaction.alone |= sql == "ROLLBACK TO s"  # Cairn keeps the locks
+        sql = sql or self.writes.pick("SAVEPOINT s", *["ROLLBACK TO s", "RELEASE s"] * 2 * bool(transaction.savepoints))
+        if sql == "SAVEPOINT s":
+            transaction.savepoints.append(deepcopy([transaction.alone, transaction.updated, transaction.deleted,
+                                                    transaction.has_locks]))
+        elif sql == "RELEASE s":
+            transaction.savepoints.pop()
+            transaction.has_released = True
+        else:
+            transaction.alone, transaction.updated, transaction.deleted, transaction.has_locks = deepcopy(
+                transaction.savepoints[-1])
         self.run(session, Statement("savepoint", sql))
 
     def choose(self):
@@ -322,26 +400,28 @@ class Author:
         failed = [session for session in self.transactions
                   if session not in self.waiters and self.status(session) == TRANSACTION_STATUS_INERROR]
         if failed:
-            recovers = self.transactions[failed[0]].savepoint and not self.waiters
-            return self.use_savepoint(failed[0]) if recovers else self.end(failed[0])
+            recovers = self.transactions[failed[0]].savepoints
+            return self.use_savepoint(failed[0], "ROLLBACK TO s") if recovers else self.end(failed[0])
         if self.waiters:
             return self.relieve_waiters()
         alone = [session for session, transaction in self.transactions.items() if transaction.alone]
         session = writes.pick(*(alone or WRITERS))
-        if alone[1:]:
+        if alone[1:] or self.transaction(session).overtaken:
             return self.end(session)
         is_open = session in self.transactions
         action = writes.weighted({"change": 20, "define": (session not in self.roles) * (0.4 if is_open else 4),
                                   "compare": 2 * (not alone), "end": (8 if alone else 3) * is_open,
-                                  "savepoint": 1.5 * is_open, "begin": 14 * (not is_open), "role": 2 * (not is_open),
-                                  "undo": 0.15 * (not alone)})
+                                  "savepoint": 4 * is_open, "begin": 14 * (not is_open), "role": 2 * (not is_open),
+                                  "undo": 0.15 * (not alone), "weak lock": 0.5 * is_open, "lock": 2 * (not alone)})
         if action == "change":
             self.run(session, writes.change(writes.tables, self.transaction(session).repeatable))
         elif action == "begin":
-            self.transactions[session] = Transaction(repeatable=writes.chance(0.25))
-            self.plain(session, "BEGIN" + " ISOLATION LEVEL REPEATABLE READ" * self.transactions[session].repeatable)
+            self.begin(session)
             if self.transactions[session].repeatable and writes.chance(0.5):
-                self.plain(session, "TABLE total")  # which takes the snapshot
+                self.transactions[session].has_snapshot = True
+                self.plain(session, "TABLE total")
+        elif action == "weak lock":
+            self.run(session, writes.lock(writes.pick(*writes.tables), writes.pick(*WEAK_MODES)))
         elif action == "role":
             role = writes.pick("NONE", "NONE", *ROLES)
             self.roles = self.roles - {session} if role == "NONE" else self.roles | {session}
@@ -351,7 +431,8 @@ class Author:
         elif action == "undo":
             self.lose_and_undo()
         else:
-            {"define": self.define, "end": self.end, "savepoint": self.use_savepoint}[action](session)
+            {"define": self.define, "end": self.end, "savepoint": self.use_savepoint,
+             "lock": self.lock_table}[action](session)
 
     def write(self):
         for sql in self.writes.setup():
@@ -447,7 +528,8 @@ def compare_seeds(binary, first, seed_count, nodes):
     assert differences == 0
     assert counts["succeeded"] > 0.8 * counts["statements"] and counts["changed rows"] > 0.6 * counts["changes"]
     assert counts["succeeded"] < 0.99 * counts["statements"]
-    assert counts["waited"] > 0.03 * counts["statements"] and all(counts[kind] for kind in [*CHANGES, "DDL"])
+    assert counts["waited"] > 0.03 * counts["statements"]
+    assert all(counts[kind] for kind in [*CHANGES, "DDL", "LOCK", "savepoint", "REPEATABLE READ", "SERIALIZABLE"])
 
 
 def main():

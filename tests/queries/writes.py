@@ -19,6 +19,8 @@ T = TypeVar("T")
 ROLES = ["writer_ann", "writer_bob"]
 COLUMNS = ["id", "u", "ref", "v", "c", "n", "who", "s"]
 ERRORS = {"id": {"23505", "23503"}, "ref": {"23503"}, "c": {"23514"}, "n": {"23502"}}
+WEAK_MODES = ["ACCESS SHARE", "ROW SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE"]
+STRONG_MODES = ["SHARE", "SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE"]
 ACTIONS = ["CASCADE"] * 5 + ["SET NULL", "SET NULL", "SET DEFAULT", "NO ACTION", "RESTRICT"]
 
 # The emulation of undo sets app.undo, as no trigger fires in an undo. A skipped action would break its foreign key.
@@ -392,6 +394,15 @@ class Writes:
                          f"{f'id = {chosen}' if by_key else self.condition(table)}{lock}", table, set(), one_row,
                          chosen if one_row and lock != " FOR UPDATE" else None)
 
+    def copy_rows(self, table: Table) -> Statement:
+        chosen, added = self.known_id(table), self.fresh()
+        table.ids.append(added)
+        return Statement("INSERT", f"INSERT INTO {table.name} (id, v, c) SELECT {added}, max(v), max(c) "
+                         f"FROM {table.name} WHERE id >= {chosen}{self.returning()}", table, set(table.errors), True)
+
+    def lock(self, table: Table, mode: str) -> Statement:
+        return Statement("LOCK", f"LOCK {table.name} IN {mode} MODE", table, one_row=True)
+
     def change(self, tables: Sequence[Table], repeatable: bool = False) -> Statement:
         recent = [table for table, _ in self.recent if any(table is other for other in tables)]
         table = self.pick(*(recent if recent and self.chance(0.5) else tables))
@@ -399,7 +410,7 @@ class Writes:
         makers: dict[Callable[[Table], Statement], float] = {
             self.insert: 4 * growth, self.copy: growth, self.upsert: 3, self.update_row: 7, self.update_rows: 4,
             self.delete: 2, self.replace: 0.7, self.merge: 3, self.select: 2,
-            self.move_rows: 0.5 * (len(tables) == len(self.tables) and table.has_key)}
+            self.copy_rows: growth, self.move_rows: 0.5 * (len(tables) == len(self.tables) and table.has_key)}
         self.risky_keys, self.repeatable = [], repeatable
         statement = self.weighted(makers)(table)
         statement.keys = self.risky_keys

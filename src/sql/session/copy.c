@@ -362,6 +362,19 @@ static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql
     }
 }
 
+/* COPY can't start again, so its triggers must not read before the table's lock has ended. And in a block, rows without a key get no
+ * lock that LOCK TABLE would wait for. The weak lock serves both. It also keeps out loads, so it saves the glance for those. */
+static bool await_table(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    uint32_t unused;
+    bool needs_lock = !table->temporary &&
+                      (triggers_watch_inserts(txn, table) || (!txn->run->alone && relation_primary(table) == NULL));
+    bool saves_glance = needs_lock && table->cache->has_had_rows && table->placement.kind == PLACED_IN_DATABASE;
+    if (!saves_glance && !storage_await_loads(txn, table, err)) return false;
+    return !needs_lock || (table_attach(txn, table, &unused, err) &&
+                           catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err));
+}
+
 static bool copy_from_client(struct copy *copy, struct sql_error *err)
 {
     struct sql_session *session = copy->session;
@@ -371,15 +384,9 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
     in.force_null = named_columns(copy, copy->force_null, err);
     in.force_not_null = named_columns(copy, copy->force_not_null, err);
     if (in.force_null == NULL || in.force_not_null == NULL || !bind_expressions(&in, err) ||
-        (is_table && !storage_await_loads(session->txn, copy->table, err)) ||
+        (is_table && !await_table(session->txn, copy->table, err)) ||
         !table_writer_open_authorized(session->txn, copy->table, &in.writer, err))
         return false;
-    /* It can't start again after a table's lock, so its triggers must not read before that has ended. */
-    if (is_table && triggers_watch_inserts(session->txn, copy->table) &&
-        !catalog_lock_weakly(session->txn, copy->table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err)) {
-        table_writer_close(in.writer);
-        return false;
-    }
     session->txn->storage->streaming = session->txn->run->irrevocable = true;
     progress_begin(session->txn, PROGRESS_COPY, copy->table, NULL);
     if (is_table) storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);

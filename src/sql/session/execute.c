@@ -12,6 +12,7 @@
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
+#include "sql/catalog/partitions.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/large_object_functions.h"
 #include "sql/session/session_internal.h"
@@ -28,14 +29,29 @@ static bool only_reads(const struct portal *portal)
            !query_describe(portal->plan->query)->calls_volatile;
 }
 
+/* The table that the statement has added rows to without locking any, if its weak lock can check the plan as well as a refresh would.
+ * For the same one request, LOCK TABLE and DDL then wait for the transaction. */
+static const struct relation *table_to_lock(const struct sql_txn *txn, const struct portal *portal)
+{
+    const struct query_description *description = portal->plan->description;
+    if (!portal->plan->self_checking || description->kind != QUERY_INSERT || portal->rows_changed == 0) return NULL;
+    const struct relation *table = description->dependencies[0].relation;
+    bool is_guarded = table->placement.kind == PLACED_IN_DATABASE && !table->temporary &&
+                      !relation_is_partitioned(table);
+    return is_guarded && !database_holds_lease(txn->database) ? table : NULL;
+}
+
 /* A plan that checks itself has not done so if it has read nothing: INSERT into a table without keys, or WHERE false. */
 static bool confirm_view(struct sql_session *session, const struct portal *portal, bool is_left_to_read,
                          struct sql_error *err)
 {
-    const struct sql_txn *txn = session->txn;
+    struct sql_txn *txn = session->txn;
     bool is_checked = is_left_to_read ? txn_snapshot_came_with_read(txn->data, txn->database->table)
                                       : txn->schema_checked || (txn->run->alone && portal->rows_changed > 0);
     if (txn->run->fresh || is_checked) return true;
+    const struct relation *table = table_to_lock(txn, portal);
+    if (table != NULL)
+        return txn->schema_checked = catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err);
     return catalog_refresh_for(session->txn, portal->plan->description, err) &&
            (plan_fits_view(session, portal->plan) || sql_txn_stale(session->txn, err));
 }
