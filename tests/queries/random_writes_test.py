@@ -3,6 +3,7 @@
 
 Usage: random_writes_test.py CAIRN [FIRST_SEED SEEDS NODES]. A seed makes a script (interleaving.py) while it runs on
 PostgreSQL, and Cairn then runs that script. A difference is printed as a short case for interleavings/.
+The full tier's 400 seeds make about 85,000 statements; `1 500 1` makes over 100,000.
 
 Some outcomes depend on the order of rows or on a race, and a few differ as the SQL reference says. Author withdraws
 such a statement: it fails on PostgreSQL, by itself or by a cancel, and the script gets a plain error in its place.
@@ -335,7 +336,7 @@ class Author:
         if writes.chance(0.5):
             self.begin(behind)
         statement = writes.change([table], self.transaction(behind).repeatable)
-        if statement.kind != "SELECT":
+        if statement.kind != "SELECT" and not re.search(r"(WHERE|AND) (\w\.)?s = NULL", statement.sql):  # reads no row
             self.run(behind, statement)
         for _ in range(writes.number(4)):
             if self.status(session) == TRANSACTION_STATUS_INERROR or self.transactions[session].overtaken \
