@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A statement is started in attempts. One that fails because its view of the schema was out of date, or for a conflict
- * at READ COMMITTED, is rolled back and tried again, as long as the client has seen nothing of it. So that this covers
+ * at READ COMMITTED, is rolled back and tried again, as long as the client has seen nothing of it. The commit of a transaction
+ * that had its table locked is such a conflict (data/txn/table_locks.h). So that this covers
  * the commit too, a statement that changes rows and is all of its transaction commits before it returns rows. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
+#include "sql/catalog/partitions.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/large_object_functions.h"
 #include "sql/session/session_internal.h"
@@ -27,14 +29,29 @@ static bool only_reads(const struct portal *portal)
            !query_describe(portal->plan->query)->calls_volatile;
 }
 
+/* The table that the statement has added rows to without locking any, if its weak lock can check the plan as well as a refresh would.
+ * For the same one request, LOCK TABLE and DDL then wait for the transaction. */
+static const struct relation *table_to_lock(const struct sql_txn *txn, const struct portal *portal)
+{
+    const struct query_description *description = portal->plan->description;
+    if (!portal->plan->self_checking || description->kind != QUERY_INSERT || portal->rows_changed == 0) return NULL;
+    const struct relation *table = description->dependencies[0].relation;
+    bool is_guarded = table->placement.kind == PLACED_IN_DATABASE && !table->temporary &&
+                      !relation_is_partitioned(table);
+    return is_guarded && !database_holds_lease(txn->database) ? table : NULL;
+}
+
 /* A plan that checks itself has not done so if it has read nothing: INSERT into a table without keys, or WHERE false. */
 static bool confirm_view(struct sql_session *session, const struct portal *portal, bool is_left_to_read,
                          struct sql_error *err)
 {
-    const struct sql_txn *txn = session->txn;
+    struct sql_txn *txn = session->txn;
     bool is_checked = is_left_to_read ? txn_snapshot_came_with_read(txn->data, txn->database->table)
                                       : txn->schema_checked || (txn->run->alone && portal->rows_changed > 0);
     if (txn->run->fresh || is_checked) return true;
+    const struct relation *table = table_to_lock(txn, portal);
+    if (table != NULL)
+        return txn->schema_checked = catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err);
     return catalog_refresh_for(session->txn, portal->plan->description, err) &&
            (plan_fits_view(session, portal->plan) || sql_txn_stale(session->txn, err));
 }
@@ -81,7 +98,10 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
         session->txn->run->stale = session->txn->run->conflicted = session->txn->run->read_latest = false;
         session->txn->run->overtaken = false;
-        if (!transaction_enter(session, err) || !catalog_begin_statement(session->txn, err)) return false;
+        if (!(statement_takes_snapshot(node) ? transaction_enter : transaction_enter_without_snapshot)(session, err) ||
+            !catalog_begin_statement(session->txn, err))
+            return false;
+        table_watch_begin(session->txn->data);
         uint64_t view_version = session->txn->catalog.version;
         *out_mark = transaction_mark(session);
         descriptors_begin_statement(session);
@@ -93,6 +113,11 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         enum retry_cause cause = retry_cause_of(session, view_version, err);
         /* No lock is kept through the pause, unless the statement would else be overtaken again and again. */
         bool keeps_locks = session->txn->run->overtaken && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
+        /* After a table's lock there is no rival to fall out of step with, and the weak lock keeps out the next. */
+        if (table_watch_take_restart(session->txn->data) && cause == RETRY_CONFLICT) {
+            cause = RETRY_STALE;
+            keeps_locks = true;
+        }
         if (cause != RETRY_NEVER && session->txn->run->alone && !keeps_locks) txn_abort(session->txn->data);
         if (!sql_txn_retry(session->txn, &retry, cause, err)) return false;
         portal->state = PORTAL_READY;
@@ -108,6 +133,7 @@ static bool send_rows(struct sql_session *session, struct portal *portal, uint64
 {
     *out_ended = false;
     for (*out_sent = 0; rows_max == 0 || *out_sent < rows_max; ++*out_sent) {
+        portal->rows_wanted = rows_max != 0 ? rows_max - *out_sent : UINT64_MAX;
         if (!portal_step(session, portal, true, err)) return false;
         *out_ended = portal->row == NULL;
         if (*out_ended) break;
@@ -142,6 +168,7 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
     if (!starting && !portal->shape.returns_rows)
         return sql_fail(err, "55000", "portal \"%s\" cannot be run", portal->name);
     session->engine->stats.statements += starting;
+    portal->rows_wanted = execute->rows_max;
     bool started = !starting || start(session, portal, &mark, err);
     sequence_end_statement(session->txn);
     if (!started) return false;
