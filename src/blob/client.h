@@ -15,18 +15,31 @@ struct blob_service;
 struct data_session;
 
 enum blob_fault {
-    BLOB_NO_DETAIL,     /* the status says all */
-    BLOB_NO_BUCKET,     /* ST_NOT_FOUND */
-    BLOB_NO_FILE,       /* ST_NOT_FOUND */
-    BLOB_NO_UPLOAD,     /* ST_NOT_FOUND */
-    BLOB_NO_PART,       /* ST_NOT_FOUND */
-    BLOB_NO_VERSION,    /* ST_NOT_FOUND */
-    BLOB_DELETED,       /* ST_NOT_FOUND: the version is a delete marker */
-    BLOB_BUCKET_STATE,  /* ST_INVALID: versioning and object lock contradict each other */
-    BLOB_NO_LOCKS,      /* ST_INVALID: the bucket has no object lock */
-    BLOB_NOT_EMPTY,     /* ST_EXISTS */
-    BLOB_IS_DIRECTORY,  /* ST_EXISTS */
-    BLOB_NOT_DIRECTORY, /* ST_EXISTS: a parent is a file */
+    BLOB_NO_DETAIL,        /* the status says all */
+    BLOB_NO_BUCKET,        /* ST_NOT_FOUND */
+    BLOB_NO_FILE,          /* ST_NOT_FOUND */
+    BLOB_NO_UPLOAD,        /* ST_NOT_FOUND */
+    BLOB_NO_PART,          /* ST_NOT_FOUND */
+    BLOB_NO_VERSION,       /* ST_NOT_FOUND */
+    BLOB_DELETED,          /* ST_NOT_FOUND: the version is a delete marker */
+    BLOB_BUCKET_STATE,     /* ST_INVALID: versioning and object lock contradict each other */
+    BLOB_NO_LOCKS,         /* ST_INVALID: the bucket has no object lock */
+    BLOB_NOT_EMPTY,        /* ST_EXISTS */
+    BLOB_IS_DIRECTORY,     /* ST_EXISTS */
+    BLOB_NOT_DIRECTORY,    /* ST_EXISTS: a parent is a file */
+    BLOB_DENIED_BY_POLICY, /* ST_DENIED */
+};
+
+/* Whom a bucket's policy is asked about (files/permit.h). */
+struct blob_requester {
+    enum {
+        REQUESTER_OF_SESSION, /* the session's principal; the node's own work is exempt */
+        REQUESTER_NAMED,      /* `principal` */
+        REQUESTER_JUDGED,     /* nobody: the front end has asked the policy */
+    } kind;
+    struct principal principal;
+    uint64_t login_id; /* of the user behind the principal, if that is a role; or 0 */
+    struct client_origin origin;
 };
 
 struct blob_client {
@@ -37,6 +50,7 @@ struct blob_client {
     uint32_t table;      /* internal: of the files, once it is known */
     bool has_table;      /* internal */
     unsigned read_flags; /* internal: how the open transaction reads */
+    struct blob_requester requester;
 };
 
 /* A principal other than the node's is refused until data_authorize has passed on the client's session. */

@@ -88,6 +88,7 @@ void blob_service_free(struct blob_service *s)
     for (size_t at = 0; map_each(&s->peers, &at, &node, &peer);) mem_free(peer);
     map_deinit(&s->peers);
     map_deinit(&s->calls);
+    arena_deinit(&s->policy_arena);
     catalog_unref(s->catalog);
     mem_free(s);
 }

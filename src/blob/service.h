@@ -13,6 +13,7 @@
 struct blob_service;
 struct catalog;
 struct data;
+struct policy_judge;
 
 /* The simulator shrinks all of these. */
 struct blob_limits {
@@ -35,6 +36,7 @@ struct blob_options {
     const char *dir; /* of the node; borrowed */
     struct blob_limits limits;
     uint64_t lost_after_ns; /* fragments on a node that is unreachable for so long are made elsewhere; 0: never */
+    const struct policy_judge *judge; /* of buckets' policies; NULL where no front end can set one */
 };
 
 struct blob_service *blob_service_new(const struct blob_options *options);

@@ -3,6 +3,7 @@
 #ifndef CAIRN_BLOB_SERVICE_INTERNAL_H
 #define CAIRN_BLOB_SERVICE_INTERNAL_H
 
+#include "base/arena.h"
 #include "base/map.h"
 #include "blob/chunk/placement.h"
 #include "blob/client.h"
@@ -22,6 +23,10 @@ struct blob_service {
     uint64_t last_call;   /* 0: none has been made */
     struct map peers;     /* node id → struct peer */
     struct turns storing; /* chunks that are being sent to their nodes */
+    /* The bucket policy that was parsed last (files/permit.c). */
+    struct arena policy_arena;
+    struct bytes policy_document;
+    const void *policy;
     /* Shard 0 only. */
     struct fragment_store *store;
     struct keeper *keeper;

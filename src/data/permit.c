@@ -35,7 +35,8 @@ enum status data_authorize_any(struct data_session *s, struct access_object obje
 enum status session_permit(struct data_session *s, uint32_t table_id, enum table_use use, struct error *err)
 {
     const struct access *access = data_access(s->data);
-    if ((s->principal.is_node && s->principal.only_database == NULL) || !access_is_locked(access)) return ST_OK;
+    if (s->principal.is_node && s->principal.only_database == NULL) return ST_OK;
+    if (!access_is_locked(access) && !s->principal.set_role.is_set) return ST_OK;
     const struct catalog_table *table = gate_table(s->data->gate, table_id);
     if (table == NULL) return table_unknown(s->data, table_id, err);
     if (definition_is_internal(&table->is))

@@ -122,6 +122,7 @@ void shares_deinit(struct data *d)
 
 void share_enter(struct data *d, struct principal principal)
 {
+    principal = principal_login(principal);
     if (d == NULL || principal.is_node || fiber_current() == NULL) return;
     share_count_request(d);
     fiber_join_share(&share_of_user(d, principal.role_id)->fibers);
@@ -217,6 +218,7 @@ static enum status check_storage(struct data *d, struct share *share, uint64_t b
 
 enum status share_check_storage(struct data *d, struct principal principal, uint64_t bytes, struct error *err)
 {
+    principal = principal_login(principal);
     return principal.is_node ? ST_OK : check_storage(d, share_of_user(d, principal.role_id), bytes, err);
 }
 

@@ -56,7 +56,7 @@ struct job {
     enum job_state state;
     uint64_t submitted_ms, ended_ms;
     struct job_spec spec;
-    uint64_t role_id; /* with by_node, the principal of a SQL job */
+    uint64_t role_id; /* with by_node, the principal that has submitted it; a view or a subscription has none */
     bool by_node;
     struct {
         uint64_t tasks, done;

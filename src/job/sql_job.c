@@ -183,7 +183,7 @@ static bool execute(struct execution *execution, struct sql_error *err)
     if (!store_ok(store, st, err)) return false;
     struct principal principal = {job->role_id, job->by_node};
     const char *user = access_name(data_access(data_of(store->client.session)), principal);
-    sql_session_set_principal(session, principal);
+    sql_txn_set_principal(sql_session_txn(session), principal);
     if (!sql_session_start(session, user != NULL ? user : "cairn", job->spec.input, err) ||
         !sql_session_query(session, BYTES_LIT("BEGIN; SET cairn.repeat_lost_tasks = on"), err))
         return false;

@@ -2,9 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "job/submit.h"
 
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 
+#include "blob/files/permit.h"
 #include "blob/files/tree.h"
 #include "job/scheduler.h"
 
@@ -142,6 +144,7 @@ static enum status plan_file(struct blob_client *c, struct file_name name, struc
     if (is_compressed(name.path))
         return error_set(&c->err, ST_UNSUPPORTED, "compressed input is not supported: %s", task.path);
     enum status st = file_get(c, name, &file);
+    if (st == ST_OK) st = file_permit_in(c, (struct file_request){FILE_READ, name, .attributes = file.attributes});
     memcpy(task.etag, file.etag, sizeof task.etag);
     while (st == ST_OK) {
         task.id.index = (uint32_t)(*count)++;
@@ -159,10 +162,32 @@ static enum status plan_file(struct blob_client *c, struct file_name name, struc
     return st;
 }
 
+/* The node publishes the output, so the bucket's policy is asked now, about the files that there will be. */
+static enum status permit_output(struct blob_client *c, const struct job *job)
+{
+    char name[JOB_PATH_BYTES], path[JOB_PATH_BYTES + 32];
+    struct file_name directory = job_file_name(job->spec.output, name);
+    struct file_request request = {FILE_WRITE, {directory.bucket, path}};
+    struct bucket bucket;
+    snprintf(path, sizeof path, "%s/_SUCCESS", directory.path);
+    enum status st = bucket_get(c, directory.bucket, &bucket);
+    if (st == ST_OK) st = file_permit(c, &bucket, request);
+    for (uint64_t part = 0; st == ST_OK && part < job->stages[job_last_stage(job)].tasks; part++) {
+        snprintf(path, sizeof path, "%s/part-%05" PRIu64, directory.path, part);
+        st = file_permit(c, &bucket, request);
+        if (st == ST_OK) st = data_yield(c->session, &c->err);
+    }
+    file_deinit(&bucket.root);
+    return st;
+}
+
 enum status job_submit(struct job_store *s, const struct job_spec *spec, struct bytes files, uint64_t *out_id)
 {
     struct blob_client *c = &s->client;
-    struct job job = {.spec = *spec, .stages[STAGE_REDUCE].tasks = spec->reducers};
+    struct job job = {.spec = *spec,
+                      .role_id = c->requester.principal.role_id,
+                      .by_node = c->requester.principal.is_node,
+                      .stages[STAGE_REDUCE].tasks = spec->reducers};
     struct plan plan = {&job};
     struct layout layout;
     char bucket[JOB_PATH_BYTES];
@@ -172,6 +197,7 @@ enum status job_submit(struct job_store *s, const struct job_spec *spec, struct 
     for (size_t at = 0; st == ST_OK && at < plan.paths.n; at += strlen((const char *)plan.paths.p + at) + 1)
         st = plan_file(c, (struct file_name){bucket, (const char *)plan.paths.p + at}, &plan);
     if (st == ST_OK) st = tree_prepare(c, job_file_name(job.spec.output, bucket), 0, &layout);
+    if (st == ST_OK) st = permit_output(c, &job);
     if (st == ST_OK) st = job_start(s, &job, buf_view(&plan.tasks), files);
     if (st == ST_OK) *out_id = job.id;
     buf_deinit(&plan.paths);

@@ -103,7 +103,7 @@ static void serve_hdfs(struct shard *s, struct http_transfer *t, const char *pee
     enum status st = log_in(s, t, peer, &principal, &err);
     if (st == ST_OK) st = access_check(s->access, principal, (struct access_object){ON_CLUSTER}, 0, &err);
     if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
-    if (st == ST_OK) hdfs_handle(s->blobs, s->access, principal, t);
+    if (st == ST_OK) hdfs_handle(s->blobs, s->access, principal, peer, t);
     else hdfs_refuse(t, node_http_login_status(st), err.text);
 }
 

@@ -124,7 +124,8 @@ static enum status take_spec(json_t *body, struct job_spec *spec, struct buf *fi
 
 /* ---- routes ---- */
 
-static enum status submit_topology(const struct shard *s, const json_t *body, struct job_store *store, uint64_t *out_id)
+static enum status submit_topology(const struct shard *s, const json_t *body, struct principal principal,
+                                   struct job_store *store, uint64_t *out_id)
 {
     const json_t *description = json_object_get(body, "topology"), *list = json_object_get(body, "files");
     struct buf files = {0};
@@ -135,7 +136,8 @@ static enum status submit_topology(const struct shard *s, const json_t *body, st
     size_t length = json_dumpb(description, NULL, 0, JSON_COMPACT);
     json_dumpb(description, (char *)buf_extend(&text, length), length, JSON_COMPACT);
     enum status st = list != NULL ? take_files(list, &files, &store->client.err) : ST_OK;
-    struct topology_submission submission = {buf_view(&text), buf_view(&files), s->sql, s->options.job_programs};
+    struct topology_submission submission = {buf_view(&text), buf_view(&files), s->sql, s->options.job_programs,
+                                             principal};
     if (st == ST_OK) st = topology_submit(store, &submission, out_id);
     buf_deinit(&text);
     buf_deinit(&files);
@@ -179,7 +181,8 @@ static enum status submit(struct shard *s, struct http_transfer *t, struct princ
     enum status st = read_body(t, &body, &store->client.err);
     const char *type = json_string_value(json_object_get(body, "type"));
     if (st == ST_OK && type != NULL && strcmp(type, "sql") == 0) st = submit_sql(body, principal, store, out_id);
-    else if (st == ST_OK && type != NULL && strcmp(type, "topology") == 0) st = submit_topology(s, body, store, out_id);
+    else if (st == ST_OK && type != NULL && strcmp(type, "topology") == 0)
+        st = submit_topology(s, body, principal, store, out_id);
     else if (st == ST_OK) st = submit_mapreduce(s, body, store, out_id);
     json_decref(body);
     return st;
@@ -269,6 +272,8 @@ void node_serve_jobs(struct shard *s, struct http_transfer *t, const char *peer)
     job_store_open(&store, s->blobs);
     int status = admit(s, t, &store.client.err);
     if (status == 200) status = authorize(s, t, peer, &principal, &store.client.err);
+    store.client.requester = (struct blob_requester){
+        REQUESTER_NAMED, principal, .origin = {peer, strcmp(http_transfer_head(t)->scheme, "https") == 0}};
     if (status == 200) status = http_status_of(route(s, t, principal, &store, &answer));
     if (status != 200) {
         struct json j = {&answer};

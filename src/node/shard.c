@@ -41,6 +41,7 @@
 #include "wire/mongo/mongo_server.h"
 #include "wire/pg/pg_server.h"
 #include "wire/resp/resp_deferred.h"
+#include "wire/s3/s3_judge.h"
 
 #define TICK_NS              (50 * NS_PER_MS)
 #define QUIET_NS             NS_PER_S /* between ticks while there is nothing to do */
@@ -957,6 +958,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     if (n->options.cluster_key != NULL) mesh_set_key(s->mesh, n->options.cluster_key);
     struct blob_options blobs = {s->data, s->mesh, index, n->dir, n->options.files, n->options.replace_after_ns};
     blobs.limits.reserve_bytes += n->options.limits.log.reserve_bytes;
+    blobs.judge = &s3_judge;
     s->blobs = blob_service_new(&blobs);
     s->outside = bucket_reader_new(s->loop);
     s->backups = backup_service_new(

@@ -193,12 +193,13 @@ def check_functions_run_as_the_owner(client: Client) -> None:
         client.sql("TABLE early")
         return "".join(client.cursor.connection.notices)
 
-    wait_until(lambda: "has no owner" in warnings(), "a view from before the first user has stopped")
+    client.expect("TABLE early", [(2,)])  # a view from before the first user goes on
     client.sql("REVOKE EXECUTE ON FUNCTION f FROM PUBLIC")
     client.sql("ALTER MATERIALIZED VIEW early OWNER TO ann")
+    client.sql("INSERT INTO t VALUES (2)")
     wait_until(lambda: "permission denied for function f" in warnings(), "the owner's grants apply")
     client.sql("GRANT EXECUTE ON FUNCTION f TO ann")
-    client.expect("TABLE early", [(2,)])
+    client.expect("TABLE early", [(2,), (3,)])
 
 
 def check_indirect_code_runs_as_the_owner(client: Client) -> None:

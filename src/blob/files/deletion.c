@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/lock.h"
+#include "blob/files/permit.h"
 
 enum { DELETE_BATCH = 64 }; /* manifests read at a time */
 
@@ -21,11 +22,15 @@ static enum status ask_guard(const struct deletion *d, const struct file *file)
     return d->guard.check != NULL ? d->guard.check(d->guard.ctx, file) : ST_OK;
 }
 
-static enum status remove_version(struct blob_client *c, struct file_name name, struct deletion *d)
+static enum status remove_version(struct blob_client *c, const struct deleting *all, struct deletion *d)
 {
+    struct file_name name = {all->name, d->path};
     struct file version;
     bool found;
-    enum status st = history_find(c, name, d->version_id, DATA_EXCLUSIVE, &version, &found);
+    enum status st = file_permit(c, &all->bucket,
+                                 (struct file_request){FILE_DELETE_VERSION, name, .version_id = d->version_id});
+    if (st != ST_OK) return st;
+    st = history_find(c, name, d->version_id, DATA_EXCLUSIVE, &version, &found);
     if (st == ST_OK) d->refusal = ask_guard(d, found ? &version : NULL);
     if (st == ST_OK && found && d->refusal == ST_OK) st = history_remove(c, name, &version, d->bypasses_governance);
     if (st == ST_DENIED) d->refusal = st, st = ST_OK;
@@ -65,8 +70,7 @@ static enum status delete_batch(struct blob_client *c, const struct deleting *al
         if (values[i].found) st = manifest_keep(c, keys[i], values[i].value, &files[i]);
     for (size_t i = 0; st == ST_OK && i < count; i++) {
         batch[i]->refusal = ST_OK;
-        if (batch[i]->version_id != NULL)
-            st = remove_version(c, (struct file_name){all->name, batch[i]->path}, batch[i]);
+        if (batch[i]->version_id != NULL) st = remove_version(c, all, batch[i]);
         else st = delete_current(c, all, batch[i], values[i].found ? &files[i] : NULL);
     }
     for (size_t i = 0; i < count; i++) {
@@ -185,6 +189,7 @@ enum status bucket_delete_versions(struct blob_client *c, const char *bucket)
 {
     struct bucket found;
     enum status st = bucket_get(c, bucket, &found);
+    if (st == ST_OK) st = file_permit(c, &found, (struct file_request){FILE_DROP_BUCKET, {bucket, ""}});
     if (st == ST_OK && bucket_has_locks(&found)) st = each_page(c, bucket, check_page);
     if (st == ST_OK && bucket_has_versions(&found)) st = each_page(c, bucket, delete_page);
     file_deinit(&found.root);

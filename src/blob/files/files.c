@@ -10,6 +10,7 @@
 #include "blob/files/bucket_copy.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
+#include "blob/files/permit.h"
 #include "blob/service_internal.h"
 #include "data/audited.h"
 
@@ -362,6 +363,7 @@ static enum status drop_bucket_body(struct blob_client *c, void *ctx)
     struct bucket bucket;
     enum status st = bucket_read_row(c, root.bucket, DATA_EXCLUSIVE, &bucket);
     bool has_versions = bucket_has_versions(&bucket);
+    if (st == ST_OK) st = file_permit(c, &bucket, (struct file_request){FILE_DROP_BUCKET, root});
     file_deinit(&bucket.root);
     if (st == ST_OK) st = scan_prefix(c, ROW_LISTING, root, "", &files);
     if (st == ST_OK && files.count != 0)

@@ -15,6 +15,7 @@
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/lock.h"
+#include "blob/files/permit.h"
 
 static bool is_in_history(const struct file *f) { return f->version.is_deletion || f->version.replaced_ms != 0; }
 
@@ -165,6 +166,10 @@ enum status history_put(struct blob_client *c, const struct bucket *bucket, stru
                         const struct file *current, struct file *file)
 {
     enum status st = lock_check_bucket(c, bucket, &file->version.lock);
+    /* A directory's marker is made for what is put into it, and tree_make_directory asks for itself. */
+    bool is_marker = file->size == 0 && name.path[0] != 0 && name.path[strlen(name.path) - 1] == '/';
+    if (st == ST_OK && !is_marker)
+        st = file_permit(c, bucket, (struct file_request){FILE_WRITE, name, .attributes = file->attributes});
     if (st != ST_OK) return st;
     if (bucket_has_versions(bucket)) st = make_way(c, bucket, name, current, &file->version);
     else if (current != NULL) st = bucket_release(c, name.bucket, bucket, current->extents);
@@ -179,8 +184,10 @@ enum status history_delete(struct blob_client *c, const struct bucket *bucket, s
 {
     struct file marker = {.modified_ms = blob_wall_ms(c)};
     *out_marker = marker.version;
+    enum status st = file_permit(c, bucket, (struct file_request){FILE_DELETE, name});
+    if (st != ST_OK) return st;
     if (!bucket_has_versions(bucket)) return current != NULL ? destroy(c, name, current, false) : ST_OK;
-    enum status st = make_way(c, bucket, name, current, &marker.version);
+    st = make_way(c, bucket, name, current, &marker.version);
     marker.version.is_deletion = true;
     if (st == ST_OK && current != NULL) st = file_delete_rows(c, name);
     *out_marker = marker.version;

@@ -1,6 +1,7 @@
 /* listing.c - lists files, versions and multipart uploads, rolling up common prefixes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/files/files_internal.h"
+#include "blob/files/permit.h"
 
 enum { SKIP_MAX = 16 }; /* rows of a rolled-up prefix that are read and passed over before a new scan seeks past it */
 
@@ -100,7 +101,8 @@ static enum status walk_body(struct blob_client *c, void *ctx)
     w->count = 0;
     listing->truncated = false;
     if (listing->after[0] != 0) seek_past_marker(w, &from);
-    enum status st = bucket_check(c, listing->bucket);
+    enum status st = file_permit_in(
+        c, (struct file_request){FILE_LIST, {listing->bucket, listing->prefix}, listing->delimiter});
     for (bool again = true, sought = false; st == ST_OK && again; sought = w->seek) {
         /* After a seek the next prefix is likely to be large too, so little is asked for. */
         size_t page = sought ? 2 * SKIP_MAX : MIN(listing->max - w->count + 1, (size_t)1024);

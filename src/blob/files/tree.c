@@ -12,6 +12,7 @@
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/lock.h"
+#include "blob/files/permit.h"
 #include "blob/service_internal.h"
 
 enum { REMOVE_BATCH = 10000 };
@@ -138,6 +139,15 @@ enum status tree_get(struct blob_client *c, struct file_name name, struct tree_e
     return st;
 }
 
+enum status tree_open(struct blob_client *c, struct file_name name, struct tree_entry *out)
+{
+    enum status st = tree_get(c, name, out);
+    if (st != ST_OK || out->is_directory) return st;
+    st = file_permit_in(c, (struct file_request){FILE_READ, name, .attributes = out->file.attributes});
+    if (st != ST_OK) file_deinit(&out->file);
+    return st;
+}
+
 /* ---- making ---- */
 
 static struct file new_directory(struct blob_client *c, const struct file *like, bool with_mode)
@@ -192,10 +202,14 @@ static enum status ensure_markers(struct blob_client *c, struct file_name direct
 static enum status make_directory_body(struct blob_client *c, void *ctx)
 {
     struct change *change = ctx;
+    struct path marker;
     enum kind kind = ABSENT;
     enum status st = ensure_bucket(c, change->name.bucket, change->like, change->name.path[0] == 0, &change->layout);
     if (st == ST_OK) st = kind_of(c, change->name, &kind);
     if (st == ST_OK && kind == IS_FILE) return already_exists(c, change->name, false);
+    if (st == ST_OK && kind == ABSENT)
+        st = file_permit_in(
+            c, (struct file_request){FILE_WRITE, joined(change->name.bucket, change->name.path, "/", &marker)});
     return st == ST_OK ? ensure_markers(c, change->name, change->like, true, true) : st;
 }
 
@@ -296,6 +310,7 @@ static enum status edit_body(struct blob_client *c, void *ctx)
                        change->name.path);
     if (st == ST_OK) st = change->editor.edit(change->editor.ctx, &file);
     struct file_name name = joined(change->name.bucket, change->name.path, kind == IS_FILE ? "" : "/", &marker);
+    if (st == ST_OK) st = file_permit_in(c, (struct file_request){FILE_WRITE, name, .attributes = file.attributes});
     if (st == ST_OK && kind == IS_DIRECTORY) st = add_absent(c, name, &file);
     else if (st == ST_OK) st = file_write_rows(c, name, &file);
     file_deinit(&file);
@@ -371,6 +386,8 @@ static enum status append_body(struct blob_client *c, void *ctx)
     file_deinit(&now);
     a->after.modified_ms = blob_wall_ms(c);
     if (st == ST_OK) st = refuse_versions(c, a->name.bucket, "appended to");
+    if (st == ST_OK)
+        st = file_permit_in(c, (struct file_request){FILE_WRITE, a->name, .attributes = a->after.attributes});
     if (st == ST_OK) st = content_adopt(c, a->added);
     if (st == ST_OK) st = convert_added(c, a);
     if (st == ST_OK) st = bucket_release(c, a->name.bucket, NULL, a->replaced);
@@ -472,6 +489,8 @@ static enum status remove_body(struct blob_client *c, void *ctx)
     if (kind == ABSENT) return no_such_file(c, r->name);
     file_deinit(&r->bucket.root);
     st = bucket_get(c, r->name.bucket, &r->bucket);
+    if (st == ST_OK && r->name.path[0] == 0)
+        st = file_permit(c, &r->bucket, (struct file_request){FILE_DROP_BUCKET, r->name});
     /* Delete markers would keep the bucket from being dropped, so it is dropped as it is, or left as it is. */
     if (st != ST_OK || (r->name.path[0] == 0 && bucket_has_versions(&r->bucket))) return st;
     st = ensure_markers(c, parent_of(r->name, &parent), NULL, false, true);
@@ -544,12 +563,17 @@ static enum status move_file(struct blob_client *c, struct renaming *r, const ch
     for (struct pair a; pairs_next(&former, &a);)
         if (stays_in_bucket || strcmp(a.name, FILE_ATTRIBUTE_ACL) != 0) pairs_put(&attributes, a.name, a.value);
     arriving.attributes = buf_view(&attributes);
-    enum status st = stays_in_bucket ? ST_OK : refuse_shared_content(c, (struct file_name){r->from.bucket, path}, file);
+    /* As in S3, a move is a copy and a deletion, so it takes no file out of a policy's reach. */
+    struct file_name source = {r->from.bucket, path};
+    enum status st = file_permit(c, &r->from_bucket,
+                                 (struct file_request){FILE_READ, source, .attributes = file->attributes});
+    if (st == ST_OK) st = file_permit(c, &r->from_bucket, (struct file_request){FILE_DELETE, source});
+    if (st == ST_OK && !stays_in_bucket) st = refuse_shared_content(c, source, file);
     if (st == ST_OK) st = history_put(c, &r->target_bucket, target, NULL, &arriving);
     buf_deinit(&attributes);
     if (st == ST_OK && !layout_equal(r->from_bucket.layout, r->target_bucket.layout))
         st = content_convert(c, file->extents, r->target_bucket.layout);
-    return st == ST_OK ? file_delete_rows(c, (struct file_name){r->from.bucket, path}) : st;
+    return st == ST_OK ? file_delete_rows(c, source) : st;
 }
 
 static enum status move_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
@@ -683,7 +707,10 @@ static enum status add_to_sum(struct blob_client *c, struct summing *s, struct f
         s->sum.directories++;
         buf_clear(&s->previous);
         buf_printf(&s->previous, "%s%s", name.path, separator(name));
-        st = scan_prefix(c, ROW_LISTING, name, separator(name), &scan);
+        struct path prefix;
+        st = file_permit_in(
+            c, (struct file_request){FILE_LIST, joined(name.bucket, name.path, separator(name), &prefix), ""});
+        if (st == ST_OK) st = scan_prefix(c, ROW_LISTING, name, separator(name), &scan);
     } else {
         s->sum.files++;
         s->sum.bytes += entry.file.size;

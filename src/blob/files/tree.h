@@ -24,6 +24,8 @@ struct tree_entry {
 
 enum status tree_get(struct blob_client *c, struct file_name name,
                      struct tree_entry *out); /* file_deinit(&out->file) */
+/* tree_get for a caller that will read the file's content, which the bucket's policy may deny. */
+enum status tree_open(struct blob_client *c, struct file_name name, struct tree_entry *out);
 /* tree_get and, if the path is a directory, file_list, both at one moment. */
 enum status tree_list(struct blob_client *c, const char *path, struct listing *listing, struct tree_entry *out);
 /* Makes the directory and its parents, the bucket included, with the owner and mode of `like`. ST_EXISTS: it is a file. */

@@ -43,6 +43,9 @@ const char *access_name(const struct access *access, struct principal principal)
 /* For the audit log: its name, "(certificate)" for a node's, or NULL. */
 const char *access_audited_name(const struct access *access, struct principal principal);
 unsigned access_privileges(const struct access *access, struct principal principal, struct access_object object);
+/* The next administrator of principal.only_database who lacks the principal's rights, and so limits them outside that database.
+ * NULL after the last. *position starts at 0. */
+const struct role *access_next_limiting_role(const struct access *access, struct principal principal, size_t *position);
 /* No privileges: a login is enough. */
 enum status access_check(const struct access *access, struct principal principal, struct access_object object,
                          unsigned privileges, struct error *err);

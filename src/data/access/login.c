@@ -44,8 +44,9 @@ static uint64_t client_hash(const struct access *access, const struct login *log
 
 const char *access_audited_name(const struct access *access, struct principal principal)
 {
-    const char *name = access_name(access, principal);
-    return name != NULL || !principal.is_node ? name : "(certificate)";
+    struct principal login = principal_login(principal);
+    const char *name = access_name(access, login);
+    return name != NULL || !login.is_node ? name : "(certificate)";
 }
 
 static void audit_login(const char *event, const struct login *login, const char *user, const char *method,

@@ -38,7 +38,8 @@ bool standing_task_decode(struct bytes value, struct standing_task *out)
     return true;
 }
 
-enum status standing_job_add(struct job_store *s, struct standing_task *task, const char *input, const char *output)
+enum status standing_job_add(struct job_store *s, struct standing_task *task, struct principal submitter,
+                             const char *input, const char *output)
 {
     struct data_session *session = s->client.session;
     struct job_key counter = job_key_of_job(JOB_ROW_LAST_ID, 0);
@@ -47,7 +48,11 @@ enum status standing_job_add(struct job_store *s, struct standing_task *task, co
     if (st != ST_OK) return st;
     task->job = (uint64_t)id;
     task->ready_ms = env_wall_ms(env_loop_env(data_loop(data_of(session))));
-    struct job job = {.id = task->job, .kind = task->kind, .submitted_ms = task->ready_ms};
+    struct job job = {.id = task->job,
+                      .kind = task->kind,
+                      .submitted_ms = task->ready_ms,
+                      .role_id = submitter.role_id,
+                      .by_node = submitter.is_node};
     snprintf(job.spec.input, sizeof job.spec.input, "%s", input);
     snprintf(job.spec.output, sizeof job.spec.output, "%s", output);
     buf_clear(&s->value);
@@ -65,7 +70,7 @@ static enum status start_for_object(enum job_kind kind, struct data_session *ses
     snprintf(task.database, sizeof task.database, "%s", database);
     snprintf(output, sizeof output, "%s.%s", database, name);
     enum status st = job_store_attach(&store);
-    if (st == ST_OK) st = standing_job_add(&store, &task, "", output);
+    if (st == ST_OK) st = standing_job_add(&store, &task, (struct principal){0}, "", output);
     buf_deinit(&store.value);
     *out_job = task.job;
     return st == ST_OK ? ST_OK : error_set(err, st, "%s", store.client.err.text);

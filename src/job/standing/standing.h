@@ -31,7 +31,8 @@ void standing_task_encode(const struct standing_task *task, struct buf *out);
 bool standing_task_decode(struct bytes value, struct standing_task *out);
 
 /* Gives the job an id, and writes it and its task in the store's open transaction. */
-enum status standing_job_add(struct job_store *s, struct standing_task *task, const char *input, const char *output);
+enum status standing_job_add(struct job_store *s, struct standing_task *task, struct principal submitter,
+                             const char *input, const char *output);
 /* The same for a view, in a SQL session's transaction: sql_engine_options.start_view. */
 enum status standing_start_view(struct data_session *session, const char *database, uint32_t oid, const char *name,
                                 uint64_t *out_job, struct error *err);

@@ -151,6 +151,7 @@ static enum status put_task(struct supervisor *supervisor, struct standing_task 
 struct task_change {
     struct held_job *job;
     struct standing_task task; /* as it is afterwards */
+    uint64_t role_id;          /* of the user who has submitted the job */
     bool ended, has_log_entry;
     /* As they were at one moment, so that no error or count shows before its log entry. */
     struct attempt log_entry;
@@ -169,6 +170,7 @@ static enum status claim_body(struct job_store *s, void *ctx)
     if (task->ready_ms != change->job->run.task.ready_ms)
         return error_set(&s->client.err, ST_STALE, "the lease has been renewed");
     change->ended = job.state != JOB_RUNNING;
+    change->role_id = change->ended ? 0 : job.role_id;
     if (task->node != 0 && !change->ended)
         st = put_log_entry(s, task,
                            (struct attempt){.outcome = ATTEMPT_LOST, .error = "the node did not renew its lease"});
@@ -226,7 +228,7 @@ static void claim(struct supervisor *supervisor, const struct standing_task *tas
     list_push_back(&supervisor->held, &job->link);
     supervisor->held_count++;
     if (job->ended) return;
-    job->run.session = job_session_new(supervisor->options.engine);
+    job->run.session = job_session_new(supervisor->options.engine, change.role_id);
     job->working = true;
     data_spawn(supervisor->options.data, do_work, job);
 }

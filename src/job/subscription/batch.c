@@ -273,10 +273,8 @@ static bool insert_new_rows(struct subscriber *s, const struct target *target, s
 bool batch_write(struct subscriber *s, struct target *target, struct arena *arena)
 {
     struct table_writer *writer = NULL;
-    struct owner_scope scope;
     if (!job_session_next_statement(s->session, s->err)) return false;
-    bool ok = owner_scope_enter(&scope, s->txn, target->table, s->err) &&
-              table_writer_open_authorized(s->txn, target->table, &writer, s->err);
+    bool ok = table_writer_open_authorized(s->txn, target->table, &writer, s->err);
     if (ok) table_writer_skip(writer, ROW_STEP_STATEMENT_TRIGGERS | ROW_STEP_NULLS_OF_DOMAINS); /* as in PostgreSQL */
     ok = ok && change_old_rows(s, target, writer) && insert_new_rows(s, target, writer, arena) &&
          table_writer_finish(writer, s->err);
@@ -284,5 +282,5 @@ bool batch_write(struct subscriber *s, struct target *target, struct arena *aren
     batch_drop(target);
     ok = ok && storage_finish_statement(s->txn, s->err);
     if (!ok) storage_discard_statement(s->txn);
-    return owner_scope_leave(&scope, s->txn, ok, s->err);
+    return ok;
 }

@@ -197,10 +197,7 @@ static bool take_change(struct follower *f, const struct stream_message *message
     struct target *target = &described->target;
     if (!bind_target(f, described)) return blame(f, described);
     if (target->batch == NULL) buf_put(&f->waiting, &described, sizeof(described_pointer));
-    struct owner_scope scope; /* reading a value may run the checks of a domain */
-    bool ok = owner_scope_enter(&scope, f->s->txn, target->table, f->s->err) &&
-              batch_add(f->s, target, message, &f->changes);
-    if (!owner_scope_leave(&scope, f->s->txn, ok, f->s->err)) return blame(f, described);
+    if (!batch_add(f->s, target, message, &f->changes)) return blame(f, described);
     return (!target->has_triggers && f->changes.bytes < WAITING_BYTES_MAX) || write_changes(f);
 }
 

@@ -8,7 +8,6 @@
 
 #include "job/standing/standing.h"
 #include "sql/replication/publisher.h"
-#include "sql/storage/as_owner.h"
 
 struct subscriber {
     struct standing_run *run;

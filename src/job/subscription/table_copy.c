@@ -63,40 +63,23 @@ static const char *local_name(struct subscriber *s, struct arena *arena, uint32_
                          : qualified(arena, schema_namespace_name(&s->txn->names, table->namespace_oid), table->name);
 }
 
-static bool run_as_owner(struct subscriber *s, uint32_t oid, struct bytes sql)
-{
-    const struct relation *table = schema_object(&s->txn->names, oid);
-    struct owner_scope scope;
-    if (table == NULL) return sql_txn_stale(s->txn, s->err);
-    bool ok = owner_scope_enter(&scope, s->txn, table, s->err) && sql_session_query(s->session, sql, s->err);
-    return owner_scope_leave(&scope, s->txn, ok, s->err);
-}
-
-static uint64_t owner_of(struct subscriber *s, uint32_t oid)
-{
-    const struct relation *table = schema_object(&s->txn->names, oid);
-    const struct stored_grant *owner = table != NULL ? privileges_owner_grant(table) : NULL;
-    return owner != NULL ? owner->role_id : 0;
-}
-
-/* TRUNCATE has one user, and refuses a table that others refer to, which must keep their rows. DELETE is the slow way. */
+/* TRUNCATE refuses a table that others refer to, which must keep their rows. DELETE is the slow way. */
 bool empty_tables(struct subscriber *s, const uint32_t *oids, size_t count, bool restarts_identity)
 {
     struct arena arena = {0};
     struct buf sql = {0};
-    bool has_one_owner = true;
     if (count == 0) return true;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++)
+        if (schema_object(&s->txn->names, oids[i]) == NULL) return sql_txn_stale(s->txn, s->err);
+    for (size_t i = 0; i < count; i++)
         buf_printf(&sql, "%s %s", i == 0 ? "TRUNCATE" : ",", local_name(s, &arena, oids[i]));
-        has_one_owner &= owner_of(s, oids[i]) == owner_of(s, oids[0]);
-    }
     if (restarts_identity) buf_printf(&sql, " RESTART IDENTITY");
-    bool ok = has_one_owner && run_as_owner(s, oids[0], buf_view(&sql));
-    if (!ok && (!has_one_owner || strcmp(s->err->sqlstate, "0A000") == 0)) {
+    bool ok = sql_session_query(s->session, buf_view(&sql), s->err);
+    if (!ok && strcmp(s->err->sqlstate, "0A000") == 0) {
         ok = true;
         for (size_t i = 0; ok && i < count; i++)
-            ok = run_as_owner(s, oids[i],
-                              bytes_str(arena_printf(&arena, "DELETE FROM %s", local_name(s, &arena, oids[i]))));
+            ok = sql_session_query(
+                s->session, bytes_str(arena_printf(&arena, "DELETE FROM %s", local_name(s, &arena, oids[i]))), s->err);
     }
     buf_deinit(&sql);
     arena_deinit(&arena);
@@ -126,10 +109,7 @@ static bool copy_rows(struct table_copy *copy, const struct published_table *pub
                                    *published->filter != 0 ? "WHERE" : "", published->filter);
     const char *in = arena_printf(arena, *columns != 0 ? "COPY %s (%s) FROM STDIN" : "COPY %s%s FROM STDIN",
                                   local_name(s, arena, copy->entry->oid), columns);
-    struct owner_scope scope;
-    bool ok = owner_scope_enter(&scope, s->txn, table, s->err) && remote_copy_begin(copy->remote, out, s->err) &&
-              job_session_copy(s->session, in, read_row, copy, s->err);
-    return owner_scope_leave(&scope, s->txn, ok, s->err) &&
+    return remote_copy_begin(copy->remote, out, s->err) && job_session_copy(s->session, in, read_row, copy, s->err) &&
            (copy->ended || sql_fail(s->err, "08P01", "the source's rows hold the end marker of COPY")) &&
            publisher_check_not_rewritten(copy->remote, published, arena, s->err);
 }

@@ -104,8 +104,8 @@ bool target_bind(struct subscriber *s, const struct stream_relation *source, con
     }
     for (size_t i = 0; i < table->column_count; i++) {
         const struct column *column = &table->columns[i];
-        struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod,
-                                                 column->name};
+        struct row_expression_options options = {NULL,           "DEFAULT expressions", column->type,
+                                                 column->typmod, column->name,          .holder = table};
         const char *text = sent[i] ? NULL : column_default_sql(&s->txn->names, column);
         if (text != NULL && !row_expression_parse(s->txn, text, &options, arena, &out->defaults[i], s->err))
             return false;

@@ -29,13 +29,14 @@ bool subscriber_save(struct subscriber *s, struct data_session *session)
     return subscription_put(&store, &s->it);
 }
 
-/* The tables' triggers, checks and defaults are code that an administrator of the database may have written. */
+/* A subscription needs nothing outside its database. */
 static bool prepare_session(struct subscriber *s)
 {
     struct principal confined = {.is_node = true, .only_database = s->run->task.database};
-    return privileges_become(s->txn, PRINCIPAL_NODE, "cairn", s->err) &&
-           sql_session_query(s->session, bytes_str(session_settings), s->err) &&
-           privileges_become(s->txn, confined, "cairn", s->err);
+    sql_txn_set_principal(s->txn, PRINCIPAL_NODE);
+    if (!sql_session_query(s->session, bytes_str(session_settings), s->err)) return false;
+    sql_txn_set_principal(s->txn, confined);
+    return privileges_connect(s->txn, s->err);
 }
 
 /* From its commit on, a node that worked on the subscription before can commit nothing. */

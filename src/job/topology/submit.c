@@ -41,7 +41,7 @@ static bool check_names(struct sql_session *session, const struct topology_spec 
 static enum status store_topology(struct job_store *s, void *ctx)
 {
     struct new_topology *new = ctx;
-    enum status st = standing_job_add(s, &new->task, new->input, new->spec.name);
+    enum status st = standing_job_add(s, &new->task, new->submission->submitter, new->input, new->spec.name);
     struct job_key key = job_key_of_job(JOB_ROW_STATE, new->task.job);
     put_be16(key.bytes + key.length, SPACE_DESCRIPTION);
     key.length += 2;
@@ -51,7 +51,7 @@ static enum status store_topology(struct job_store *s, void *ctx)
 
 static enum status check_topology(struct new_topology *new, struct arena *arena, struct error *err)
 {
-    struct sql_session *session = job_session_new(new->submission->engine);
+    struct sql_session *session = job_session_new(new->submission->engine, new->submission->submitter.role_id);
     struct sql_error problem = {0};
     bool ok = topology_parse(new->submission->description, arena, &new->spec, &problem) &&
               check_names(session, &new->spec, &problem);

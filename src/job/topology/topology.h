@@ -16,6 +16,7 @@ struct topology_submission {
     struct bytes files;       /* the value of JOB_ROW_FILES */
     struct sql_engine *engine;
     bool may_run_programs;
+    struct principal submitter;
 };
 
 enum status topology_submit(struct job_store *s, const struct topology_submission *submission, uint64_t *out_id);

@@ -187,7 +187,8 @@ static enum status answer(struct console_request *r, const char *name)
 static void serve_request(struct shard *s, struct http_transfer *t, const char *peer, const char *name)
 {
     struct buf body = {0}, out = {0};
-    struct console_request r = {s, .answer = {&out}};
+    struct console_request r = {s, .answer = {&out},
+                                .origin = {peer, strcmp(http_transfer_head(t)->scheme, "https") == 0}};
     int status = transfer_admit(s, t, peer, 0, &r.principal, &r.err);
     if (status == 200) status = transfer_read_body(t, JSON_TYPE, BODY_BYTES_MAX, &body, &r.err);
     json_t *parsed = status == 200 ? json_loadb((const char *)body.p, body.n, 0, NULL) : NULL;

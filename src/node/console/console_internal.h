@@ -14,6 +14,7 @@ struct console_request {
     const json_t *body;
     struct json answer; /* within its object */
     struct error err;
+    struct client_origin origin;
 };
 
 /* A string of the body; "" if there is none. */

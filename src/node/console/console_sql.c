@@ -151,6 +151,7 @@ enum status console_sql(struct console_request *r)
     if (r->shard->sql == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
     e.session = sql_session_new(r->shard->sql, &editor_frontend, &e);
     sql_session_set_principal(e.session, r->principal);
+    sql_session_set_client(e.session, r->origin);
     bool started = sql_session_configure(e.session, "statement_timeout", STATEMENT_TIMEOUT, &error) &&
                    sql_session_configure(e.session, "application_name", "console", &error) &&
                    sql_session_start(e.session, user != NULL ? user : "cairn",

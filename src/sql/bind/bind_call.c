@@ -10,6 +10,7 @@
 #include "sql/bind/bind_hypothetical.h"
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/lsn_as_text.h"
+#include "sql/bind/owned_calls.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
@@ -511,6 +512,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (!bind_collate_call(binder, &call->resolved, call->args.items, &call->argument_count)) return NULL;
     call->args.count = call->argument_count;
     if (syntax->over != NULL) return bind_window_call(binder, syntax, pending);
+    call->resolved.function = bind_owned_call(binder, call->resolved.function);
     bool writes = (call->resolved.function->flags & FUNCTION_WRITES) != 0;
     binder->statement->description.calls_volatile |= writes;
     if (strcmp(name, "cairn.documents") == 0 || (writes && strstr(name, "_document") != NULL))

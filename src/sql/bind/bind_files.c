@@ -3,6 +3,8 @@
 #include "format/column_names.h"
 #include "router/gate/gate.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/owned_calls.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/txn.h"
 #include "sql/files/file_scan.h"
 #include "sql/files/source_sample.h"
@@ -163,9 +165,12 @@ struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syn
         return bind_unsupported(binder, call->location, "ROWS FROM or WITH ORDINALITY for files");
     if (!bind_arguments(binder, call, &called) || !bind_declared_columns(binder, syntax, &called.files)) return NULL;
     if (binder->no_files) return bind_unsupported(binder, call->location, "reading files here");
-    if (called.is_lake ? !describe_lake(binder, &called.lake, &called.files, model.source)
-                       : !describe_files(binder, syntax, &called.files, model.source))
-        return bind_failed_at(binder, -1);
+    struct role_scope scope;
+    model.source->holder_oid = bind_holder_oid(binder);
+    bool ok = role_scope_enter_source(&scope, builder->txn, model.source->holder_oid, builder->error) &&
+              (called.is_lake ? describe_lake(binder, &called.lake, &called.files, model.source)
+                              : describe_files(binder, syntax, &called.files, model.source));
+    if (!role_scope_leave(&scope, builder->txn, ok, builder->error)) return bind_failed_at(binder, -1);
     struct file_scan scan = called.files;
     const struct bytes *names = identifiers_of(binder, &scan);
     if (binder->view_files != NULL) binder->view_files->are_read = true;

@@ -5,6 +5,7 @@
 #include "sql/bind/bind_declared.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/owned_calls.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
@@ -187,7 +188,7 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
     struct bound_query query;
     unsigned invoker_depth = binder->invoker_depth;
     bind_note_access(binder, view, binder->owning_view, false);
-    const struct relation *owning_view = bind_enter_view(binder, view);
+    const struct relation *owning_view = bind_enter_view(binder, view), *holder = bind_enter_holder(binder, view);
     binder->scope = NULL;
     binder->view_depth++;
     if (binder->enforces_policies && (view->view_options & VIEW_SECURITY_INVOKER) != 0)
@@ -197,6 +198,7 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
               (view->kind != OBJECT_VIRTUAL || fit_system_view(binder, view, &query));
     binder->invoker_depth = invoker_depth;
     binder->owning_view = owning_view;
+    binder->holder = holder;
     binder->view_depth--;
     binder->scope = enclosing;
     if (!ok) {

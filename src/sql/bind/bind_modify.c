@@ -5,6 +5,7 @@
 #include "sql/bind/bind_composite.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/bind_rows.h"
+#include "sql/bind/owned_calls.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
@@ -70,12 +71,21 @@ static PgQuery__Node **targets_of_table(struct binder *binder, const struct from
     return renamed;
 }
 
-static struct expr *bind_default(struct binder *binder, const struct column *column)
+/* The defaults that a view gives are that view's. */
+static const struct relation *holder_of_defaults(const struct from_item *table)
+{
+    return table->view_defaults != NULL ? table->view->relation : table->relation;
+}
+
+static struct expr *bind_default(struct binder *binder, const struct relation *holder, const struct column *column)
 {
     const char *text = column_default_sql(&binder->builder->txn->names, column);
     if (text == NULL || column->generated_sql != NULL)
         return expr_constant(binder->builder, column->type, value_null());
-    return bind_assign(binder, bind_stored_expr(binder, text, NULL), column->type, column->typmod, column->name);
+    const struct relation *outer = bind_enter_holder(binder, holder);
+    struct expr *value = bind_stored_expr(binder, text, NULL);
+    binder->holder = outer;
+    return bind_assign(binder, value, column->type, column->typmod, column->name);
 }
 
 static bool bind_returning(struct binder *binder, struct plan *plan, PgQuery__Node **targets, size_t count,
@@ -171,7 +181,7 @@ bool bind_assignments(struct binder *binder, const struct from_item *table, PgQu
         if (row[position] != table->columns.items[position].value && (!part || !in_parts[position]))
             return bind_false(binder, -1, "42601", "multiple assignments to same column \"%s\"", column->name);
         if (value == NULL)
-            value = is_default && !part ? bind_default(binder, column)
+            value = is_default && !part ? bind_default(binder, holder_of_defaults(table), column)
                                         : bind_expr_for(binder, node, part ? TYPE_NONE : column->type, CAST_ASSIGNMENT);
         in_parts[position] = part;
         row[position] = part ? bind_assign_part(binder, row[position], target->indirection, target->n_indirection,
@@ -190,9 +200,10 @@ bool bind_assignments(struct binder *binder, const struct from_item *table, PgQu
 struct insertion {
     const PgQuery__InsertStmt *syntax;
     const struct relation *relation;
-    struct column_list positions; /* of the columns that the statement gives values for */
-    struct expr **row;            /* for each column of the table; NULL: its default */
-    bool has_parts;               /* some values are for an element or a field, so a position may repeat */
+    struct column_list positions;  /* of the columns that the statement gives values for */
+    struct expr **row;             /* for each column of the table; NULL: its default */
+    const struct relation *holder; /* of the defaults */
+    bool has_parts;                /* some values are for an element or a field, so a position may repeat */
 };
 
 static bool bind_insert_columns(struct binder *binder, struct insertion *insertion)
@@ -218,6 +229,7 @@ static bool bind_insert_columns(struct binder *binder, struct insertion *inserti
 static bool bind_view_insert_columns(struct binder *binder, const struct from_item *table, struct insertion *insertion)
 {
     PgQuery__InsertStmt *syntax = arena_copy(binder->arena, insertion->syntax, sizeof *syntax);
+    insertion->holder = holder_of_defaults(table);
     if (table->view_defaults != NULL) {
         struct relation *with_defaults = arena_copy(binder->arena, table->relation, sizeof *with_defaults);
         with_defaults->columns = table->view_defaults;
@@ -256,7 +268,7 @@ static struct expr *bind_inserted_value(struct binder *binder, const struct inse
     if (value == NULL) return NULL;
     if (column->identity != 0 && overriding == PG_QUERY__OVERRIDING_KIND__OVERRIDING_USER_VALUE)
         return bind_assign(binder, value, column->type, column->typmod, column->name) != NULL
-                   ? bind_default(binder, column)
+                   ? bind_default(binder, insertion->holder, column)
                    : NULL;
     if (column->generated_sql == NULL &&
         (column->identity != 'a' || overriding == PG_QUERY__OVERRIDING_KIND__OVERRIDING_SYSTEM_VALUE))
@@ -357,7 +369,8 @@ static struct plan *bind_inserted_values(struct binder *binder, struct insertion
         for (size_t i = 0; i < width && values.row_count > 1; i++) { /* a column in parts is repeated */
             struct expr *value = insertion->row[insertion->positions.ids[i]];
             if (value == NULL && defaults[i] == NULL)
-                defaults[i] = bind_default(binder, &insertion->relation->columns[insertion->positions.ids[i]]);
+                defaults[i] = bind_default(binder, insertion->holder,
+                                           &insertion->relation->columns[insertion->positions.ids[i]]);
             if (value == NULL && defaults[i] == NULL) return NULL;
             expr_list_add(builder, &values.exprs, value != NULL ? value : defaults[i]);
         }
@@ -393,7 +406,7 @@ bool bind_merged_row(struct binder *binder, const struct relation *relation, con
 {
     PgQuery__InsertStmt insert = {
         .n_cols = syntax->n_target_list, .cols = syntax->target_list, .override = syntax->override};
-    struct insertion insertion = {&insert, relation,
+    struct insertion insertion = {&insert, relation, .holder = relation,
                                   .row = ARENA_ARRAY(binder->arena, struct expr *, relation->column_count)};
     struct value_row row = {0};
     binder->scope->clause = (struct clause){"VALUES"};
@@ -402,7 +415,8 @@ bool bind_merged_row(struct binder *binder, const struct relation *relation, con
         return false;
     for (size_t i = 0; i < relation->column_count; i++)
         expr_list_add(binder->builder, out,
-                      insertion.row[i] != NULL ? insertion.row[i] : bind_default(binder, &relation->columns[i]));
+                      insertion.row[i] != NULL ? insertion.row[i]
+                                               : bind_default(binder, insertion.holder, &relation->columns[i]));
     return !binder->builder->failed;
 }
 
@@ -573,7 +587,7 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
     if (table == NULL) return false;
     const struct relation *relation = table->relation;
     bind_depend_on(binder, relation)->inserted = true;
-    struct insertion insertion = {syntax, relation,
+    struct insertion insertion = {syntax, relation, .holder = relation,
                                   .row = ARENA_ARRAY(binder->arena, struct expr *, relation->column_count)};
     bind_note_view_write(binder, table, PLAN_INSERT);
     bool listed = table->view != NULL ? bind_view_insert_columns(binder, table, &insertion)
@@ -587,8 +601,9 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
                           .target_count = 1};
     for (size_t i = 0; i < relation->column_count; i++)
         expr_list_add(binder->builder, &insert.exprs,
-                      insertion.row[i] != NULL ? insertion.row[i]
-                                               : bind_default(binder, &insertion.relation->columns[i]));
+                      insertion.row[i] != NULL
+                          ? insertion.row[i]
+                          : bind_default(binder, insertion.holder, &insertion.relation->columns[i]));
     add_written_item(binder, syntax->relation, table);
     if (binder->builder->failed ||
         (syntax->on_conflict_clause != NULL && !bind_on_conflict(binder, syntax->on_conflict_clause, table, &insert)))

@@ -67,6 +67,7 @@ static struct expr *bind_part(struct binder *binder, const struct from_item *tab
     struct policy_frame frame = {table->relation->oid, binder->policies};
     inner.scope = &scope;
     inner.policies = &frame;
+    inner.holder = table->relation;
     inner.owning_view = table->owning_view;
     inner.invoker_depth += table->owning_view == NULL && binder->view_depth == binder->invoker_depth;
     inner.view_depth++;

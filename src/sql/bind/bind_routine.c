@@ -1,8 +1,10 @@
 /* bind_routine.c - calls of users' functions and procedures, and the variables of a routine's statements.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/bind_collation.h"
+#include "sql/bind/owned_calls.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/privileges.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 
@@ -165,7 +167,10 @@ static bool arrange_arguments(struct binder *binder, const struct match *match, 
             if (match->parameter_of[i] == p) expr_list_add(binder->builder, &own, written.items[i]);
         struct expr *value;
         if (own.count == 0) {
+            const struct relation *holder = binder->holder;
+            if (holder == NULL || privileges_owner_grant(holder) == NULL) bind_enter_holder(binder, match->object);
             value = bind_stored_expr(binder, parameter->default_sql, NULL);
+            binder->holder = holder;
             uint32_t type = routine_actual_type(routine, parameter->type, types);
             if (value != NULL && type != TYPE_NONE && type_is_polymorphic(parameter->type) && expr_is_null(value))
                 value = expr_constant(binder->builder, type, value_null()); /* a bare NULL is stored as text */

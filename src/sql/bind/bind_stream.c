@@ -2,6 +2,7 @@
  * and read_topic, which has no in_table.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/owned_calls.h"
 #include "sql/catalog/txn.h"
 #include "sql/plan/stream_description.h"
 
@@ -105,6 +106,7 @@ struct plan *bind_stream(struct binder *binder, const PgQuery__RangeFunction *sy
                                              bytes_str(reads_topic(call) ? TOPIC_SOURCE_NAME : STREAM_SOURCE_NAME)),
                                          .description = stream_description_encode(&description, binder->arena),
                                          .title = arena_string(binder->arena, description.name.key),
-                                         .rows = ESTIMATED_ROWS};
+                                         .rows = ESTIMATED_ROWS,
+                                         .holder_oid = bind_holder_oid(binder)};
     return plan_make(binder->builder, &model, NULL, NULL);
 }

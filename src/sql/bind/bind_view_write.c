@@ -4,6 +4,7 @@
  * The statement changes the table. The names in it are the view's, and stand for expressions over the table's columns. */
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/owned_calls.h"
 #include "sql/bind/updatable.h"
 
 static void *not_updatable(struct binder *binder, const struct relation *view, const char *action)
@@ -101,9 +102,10 @@ struct from_item *bind_written_view(struct binder *binder, const struct relation
     bind_note_access(binder, view, binder->owning_view, true);
     binder->scope = &scope;
     binder->view_depth++;
-    const struct relation *owning_view = bind_enter_view(binder, view);
+    const struct relation *owning_view = bind_enter_view(binder, view), *holder = bind_enter_holder(binder, view);
     struct from_item *table = bind_definition(binder, view, scope.select, action);
     binder->owning_view = owning_view;
+    binder->holder = holder;
     binder->view_depth--;
     binder->scope = enclosing;
     if (table == NULL) binder->builder->error->position = 0;

@@ -173,6 +173,8 @@ struct binder {
     bool enforces_policies;             /* the statement is to be run, and not only described */
     unsigned invoker_depth;             /* the view_depth at which the user needs grants of its own */
     const struct relation *owning_view; /* whose owner reaches the tables that are named here; NULL: the current user */
+    const struct relation *holder;      /* of the stored text that is being bound (owned_calls.h); or NULL */
+    const struct owned_function *owned_functions;
     const struct policy_frame *policies; /* those that are being bound */
     struct notes *notes;                 /* NULL unless the statement is being resolved to be stored */
     unsigned view_depth, subquery_depth;

@@ -4,7 +4,7 @@
 
 #include "scalar/expr/eval.h"
 #include "sql/bind/bind.h"
-#include "sql/catalog/view_owner.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/plan/planner.h"
 
 struct row_expression {
@@ -14,6 +14,8 @@ struct row_expression {
     const struct expr *expr;
     struct column_set columns;
     size_t column_count; /* of the relation */
+    uint32_t holder_oid; /* 0: it is part of a statement */
+    bool needs_session;
 };
 
 /* Whether it calls a function that is FUNCTION_DECLARED_STABLE, or prints a value of any type, as `at || '!'` does, with a text that
@@ -32,6 +34,14 @@ static bool is_stable_in_postgres(const struct expr *expr)
             return true;
     }
     return false;
+}
+
+static bool needs_session(const struct expr *expr)
+{
+    bool needs = expr->function != NULL && (expr->function->flags & (FUNCTION_ROUTINE | FUNCTION_SESSION)) != 0;
+    for (size_t i = 0; !needs && i < expr->arg_count; i++)
+        needs = expr->args[i] != NULL && needs_session(expr->args[i]);
+    return needs;
 }
 
 bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const struct row_expression_options *options,
@@ -60,21 +70,16 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
                                                               name,
                                                               type_is_collatable(expr->type) ? expr->collation : 0};
     result->expr = plan_finish_expr(&builder, expr);
+    result->needs_session = !builder.failed && needs_session(result->expr);
+    if (options->holder != NULL) result->holder_oid = options->holder->oid;
+    else if (options->is_stored && options->relation != NULL) result->holder_oid = options->relation->oid;
     *out = result;
     return !builder.failed;
 }
 
-static bool needs_session(const struct expr *expr)
-{
-    bool needs = expr->function != NULL && (expr->function->flags & (FUNCTION_ROUTINE | FUNCTION_SESSION)) != 0;
-    for (size_t i = 0; !needs && i < expr->arg_count; i++)
-        needs = expr->args[i] != NULL && needs_session(expr->args[i]);
-    return needs;
-}
-
 bool row_expression_needs_session(const struct row_expression *expression)
 {
-    return expression != NULL && needs_session(expression->expr);
+    return expression != NULL && expression->needs_session;
 }
 
 bool row_expression_parse(struct sql_txn *txn, const char *text, const struct row_expression_options *options,
@@ -114,11 +119,15 @@ static bool evaluate(struct sql_txn *txn, const struct row_expression *expressio
 bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
                          struct arena *scratch, struct value *out, struct sql_error *err)
 {
+    if (!expression->needs_session) return evaluate(txn, expression, row, scratch, out, err);
     const struct relation *view = txn->computed_view;
-    if (view == NULL || !needs_session(expression->expr)) return evaluate(txn, expression, row, scratch, out, err);
-    struct view_owner_scope scope;
+    const struct relation *holder = expression->holder_oid != 0 ? schema_object(&txn->names, expression->holder_oid)
+                                                                : NULL;
+    struct role_scope scope;
+    bool ok = role_scope_enter(&scope, txn, SCOPE_EXPRESSION, holder, err) &&
+              (expression->holder_oid == 0 || role_check_code(txn, err));
     txn->computed_view = NULL;
-    bool ok = view_owner_enter(&scope, txn, view, err) && evaluate(txn, expression, row, scratch, out, err);
+    ok = ok && evaluate(txn, expression, row, scratch, out, err);
     txn->computed_view = view;
-    return view_owner_leave(&scope, txn, ok, err);
+    return role_scope_leave(&scope, txn, ok, err);
 }

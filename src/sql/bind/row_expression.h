@@ -15,6 +15,8 @@ struct row_expression_options {
     bool of_trigger;                 /* it reads two rows of the relation, old and then new */
     bool is_stored;                  /* row_expression_parse sets it */
     bool without_recipes;            /* it is a part of an index that lacks uses_recipes */
+    const struct relation
+        *holder; /* whose owner it belongs to (catalog/effective_role.h); NULL: `relation`, if it is stored */
 };
 
 struct row_expression_description {

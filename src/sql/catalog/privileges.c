@@ -2,8 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/privileges.h"
 
-#include <stdio.h>
-
 #include "sql/catalog/cql_names.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/partitions.h"
@@ -24,13 +22,6 @@ bool privileges_connect(struct sql_txn *txn, struct sql_error *err)
     struct error refusal;
     enum status st = data_authorize(txn->data, database, MAY_CONNECT, &refusal);
     return allowed(st == ST_OK ? data_authorize(txn->side, database, MAY_CONNECT, &refusal) : st, &refusal, err);
-}
-
-bool privileges_become(struct sql_txn *txn, struct principal principal, const char *user, struct sql_error *err)
-{
-    snprintf(txn->names.user, sizeof txn->names.user, "%s", user);
-    sql_txn_set_principal(txn, principal);
-    return privileges_connect(txn, err);
 }
 
 /* ---- roles ---- */
@@ -63,30 +54,6 @@ static bool administers_cluster(const struct sql_txn *txn, uint64_t role_id)
             MAY_ADMINISTER) != 0;
 }
 
-/* Whether the database has an administrator that lacks the role's rights. */
-static bool has_lesser_administrator(const struct sql_txn *txn, uint64_t role_id)
-{
-    const struct policy *policy = access_policy(access_of(txn));
-    for (size_t i = 0; i < policy->grant_count; i++) {
-        const struct grant *grant = &policy->grants[i];
-        if (grant->type == ON_DATABASE && (grant->privileges & MAY_ADMINISTER) != 0 &&
-            strcmp(grant->name, txn->names.database_name) == 0 && !is_member(txn, grant->role_id, role_id, false) &&
-            !administers_cluster(txn, grant->role_id))
-            return true;
-    }
-    return false;
-}
-
-/* An administrator of the database can replace any function, view or trigger that the owner's code reaches. It must not
- * gain the owner's files, other databases or roles by that. */
-struct principal privileges_lent_by(const struct sql_txn *txn, uint64_t role_id)
-{
-    struct principal invoker = data_principal(txn->data);
-    bool gains_nothing = invoker.role_id == role_id && invoker.only_database == NULL;
-    bool confined = !gains_nothing && access_is_locked(access_of(txn)) && has_lesser_administrator(txn, role_id);
-    return (struct principal){role_id, .is_lent = true, .only_database = confined ? txn->names.database_name : NULL};
-}
-
 bool privileges_user_inherits(const struct sql_txn *txn, const char *user, const char *role)
 {
     return strcmp(user, role) == 0 ||
@@ -104,14 +71,14 @@ static const char *session_user(const struct sql_txn *txn)
     return sql_settings_get(txn->settings, "cairn.login", NULL);
 }
 
-/* After SET ROLE the data layer still sees the user that logged in, so the role's privileges are applied here. So are those of
- * a SECURITY DEFINER routine's owner in a cluster without users, where the data layer allows everything. */
+/* Whether a role's privileges take the place of the login's. In a cluster without users, the data layer allows an owner's code
+ * everything, so its privileges in SQL are applied here. */
 static bool acts_as_role(const struct sql_txn *txn)
 {
-    const char *role = txn->settings->role, *user = txn->names.user;
-    bool is_set = role != NULL && strcmp(role, user) == 0;
-    return (is_set || (!access_is_locked(access_of(txn)) && role_named(txn, user) != NULL)) &&
-           strcmp(user, session_user(txn)) != 0;
+    struct principal principal = data_principal(txn->data);
+    return principal.set_role.is_set ||
+           (principal.is_lent && !principal.is_administrators && !access_is_locked(access_of(txn)) &&
+            strcmp(txn->names.user, session_user(txn)) != 0);
 }
 
 bool privileges_are_enforced(const struct sql_txn *txn)
@@ -121,20 +88,20 @@ bool privileges_are_enforced(const struct sql_txn *txn)
 
 static bool may_become(const struct sql_txn *txn, const char *role)
 {
-    return (access_privileges(access_of(txn), data_principal(txn->data), (struct access_object){ON_CLUSTER}) &
-            MAY_ADMINISTER) != 0 ||
-           is_member(txn, data_principal(txn->data).role_id, privileges_role_id(txn, role), false);
+    struct principal login = txn->identity.login;
+    return (access_privileges(access_of(txn), login, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER) != 0 ||
+           is_member(txn, login.role_id, privileges_role_id(txn, role), false);
 }
 
 bool privileges_check_current_role(struct sql_txn *txn, struct sql_error *err)
 {
-    return !acts_as_role(txn) || may_become(txn, txn->names.user) ||
+    return !acts_as_role(txn) || access_name(access_of(txn), data_principal(txn->data)) != NULL ||
            sql_fail(err, "42501", "permission denied to role \"%s\"", txn->names.user);
 }
 
 bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql_error *err)
 {
-    if (data_principal(txn->data).is_lent)
+    if (txn->identity.rules.is_lent)
         return sql_fail(err, "42501", "permission denied to set a role in code that runs with its owner's rights");
     if (strcmp(role, "none") == 0 || strcmp(role, session_user(txn)) == 0) return true;
     const char *user = sql_settings_get(txn->settings, "session_authorization", NULL);
@@ -195,8 +162,8 @@ static unsigned stored_for(const struct sql_txn *txn, const struct relation *rel
 
 static uint64_t current_role_id(const struct sql_txn *txn)
 {
-    if (!acts_as_role(txn)) return data_principal(txn->data).role_id;
-    return may_become(txn, txn->names.user) ? privileges_role_id(txn, txn->names.user) : 0;
+    struct principal principal = data_principal(txn->data);
+    return !principal.set_role.is_set || access_name(access_of(txn), principal) != NULL ? principal.role_id : 0;
 }
 
 static uint64_t role_id_of(const struct sql_txn *txn, const char *user)
@@ -335,11 +302,9 @@ bool privileges_view_under_policies(const struct sql_txn *txn, const struct rela
 bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table)
 {
     if (!table->row_security || !privileges_are_enforced(txn)) return false;
-    if (data_principal(txn->data).is_node && !acts_as_role(txn)) return false; /* also one with only_database */
-    const struct role *role = acts_as_role(txn) ? role_named(txn, txn->names.user) : role_named(txn, session_user(txn));
-    if (role != NULL && role->bypasses_row_security &&
-        (acts_as_role(txn) ? may_become(txn, role->name) : role->id == data_principal(txn->data).role_id))
-        return false;
+    if (data_principal(txn->data).is_node || data_principal(txn->data).is_administrators) return false;
+    const struct role *role = policy_role(access_policy(access_of(txn)), current_role_id(txn));
+    if (role != NULL && role->bypasses_row_security) return false;
     if (data_principal(txn->data).only_database != NULL && privileges_role_administers(txn, txn->names.user))
         return false;
     unsigned privileges = table->forces_row_security ? held_on(txn, (struct access_object){ON_CLUSTER}, NULL)
@@ -394,10 +359,10 @@ static const struct relation *granted_relation(struct sql_txn *txn, const struct
 bool privileges_check_open(struct sql_txn *txn, const struct relation *relation, bool writes, struct sql_error *err)
 {
     if (!access_is_locked(access_of(txn))) return true;
-    if (relation->row_security && (privileges_held(txn, relation) & MAY_OWN) == 0)
+    if (privileges_under_policies(txn, relation) && (privileges_held(txn, relation) & MAY_OWN) == 0)
         return fail_row_security(relation, err);
     unsigned any = (writes ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;
-    unsigned own = stored_for(txn, relation, data_principal(txn->data).role_id) |
+    unsigned own = stored_for(txn, relation, current_role_id(txn)) |
                    (acts_as_role(txn) ? privileges_held(txn, relation) : 0);
     if ((own & (any | MAY_OWN)) != 0) return privileges_check_database(txn, MAY_CONNECT, err);
     struct error refusal;

@@ -48,10 +48,6 @@ bool privileges_in_database(struct sql_txn *txn, const char *user, struct databa
 const struct stored_grant *privileges_owner_grant(const struct relation *object); /* or NULL */
 /* Whether the current user administers the cluster, or is a member of the role. */
 bool privileges_include_role(const struct sql_txn *txn, const char *role);
-/* The principal under which an owner's code runs for the current user. */
-struct principal privileges_lent_by(const struct sql_txn *txn, uint64_t role_id);
-/* Makes this the current user, as for SECURITY DEFINER. The caller changes back in the same way. */
-bool privileges_become(struct sql_txn *txn, struct principal principal, const char *user, struct sql_error *err);
 
 /* Opens the database to the transaction, if its principal may connect. */
 bool privileges_connect(struct sql_txn *txn, struct sql_error *err);

@@ -40,6 +40,8 @@ void sql_txn_free(struct sql_txn *txn)
 
 void sql_txn_set_principal(struct sql_txn *txn, struct principal principal)
 {
+    ASSERT(!txn->identity.rules.is_lent);
+    txn->identity.login = principal;
     data_set_principal(txn->data, principal);
     data_set_principal(txn->side, principal);
 }

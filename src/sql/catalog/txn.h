@@ -38,6 +38,22 @@ struct sql_run {
     bool shares_snapshot;  /* with the statement that it runs inside */
 };
 
+/* What the innermost scope of effective_role.h allows. */
+struct role_rules {
+    bool is_lent;          /* an owner's role is in effect, and SET ROLE can't change it */
+    bool is_restricted;    /* nothing may outlast the scope */
+    bool refuses_deferred; /* … not even a deferred trigger */
+    bool maintains; /* the statement works on objects as a whole, so the code that they hold runs as their owners */
+    const struct relation *refreshed_view; /* the materialized view whose query is running; or NULL */
+};
+
+struct sql_identity {
+    struct principal login; /* or the principal of a job */
+    bool is_client;         /* a client has logged in, perhaps with a node's certificate */
+    struct client_origin origin;
+    struct role_rules rules;
+};
+
 struct sql_txn {
     struct sql_engine *engine;
     struct sql_session *session; /* opaque below session/; NULL on a worker of a distributed query */
@@ -54,6 +70,7 @@ struct sql_txn {
     bool schema_checked; /* the view was found current at some time in the transaction */
     bool historic;       /* cairn.as_of */
 
+    struct sql_identity identity;
     struct sql_names names;
     struct catalog_session catalog;
     struct storage_session *storage;  /* storage/'s own */
@@ -73,7 +90,7 @@ struct sql_txn {
 /* The caller sets `notice`, and `storage` (storage_session_new), which it frees again before sql_txn_free. */
 struct sql_txn *sql_txn_new(struct sql_engine *engine, struct sql_settings *settings, const struct sql_hooks *hooks);
 void sql_txn_free(struct sql_txn *txn);
-/* It may do nothing until privileges_connect has passed, unless the principal is the node. */
+/* Sets the login. It may do nothing until privileges_connect has passed, unless the principal is the node. */
 void sql_txn_set_principal(struct sql_txn *txn, struct principal principal);
 void sql_txn_cancel(struct sql_txn *txn);  /* what waits now fails with 57014 */
 void sql_txn_abandon(struct sql_txn *txn); /* and so does all that follows */

@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "sql/bind/tokens.h"
 #include "sql/catalog/routine.h"
-#include "sql/catalog/view_owner.h"
+#include "sql/catalog/txn.h"
 #include "sql/continuous/rewrite.h"
 
 bool function_changes_by_itself(const struct function *function)
@@ -154,28 +154,6 @@ static void survey_routine(struct survey *survey, const struct relation *object)
 
 /* ---- calls ---- */
 
-static bool run_routine(struct call *call, const struct value *arguments, struct set_state *set, struct value *out)
-{
-    return set != NULL ? routine_runner()->next(call, arguments, set, out)
-                       : routine_runner()->call(call, arguments, out);
-}
-
-/* `set` is NULL for a scalar function. */
-static bool run_as_owner(struct call *call, const struct value *arguments, struct set_state *set, struct value *out)
-{
-    struct sql_txn *txn = call->context->txn;
-    struct sql_error *err = call->context->error;
-    struct view_owner_scope scope;
-    ASSERT(txn->computed_view != NULL);
-    bool ok = view_owner_enter(&scope, txn, txn->computed_view, err) && run_routine(call, arguments, set, out);
-    return view_owner_leave(&scope, txn, ok, err);
-}
-
-static bool call_as_owner(struct call *call, const struct value *arguments, struct value *out)
-{
-    return run_as_owner(call, arguments, NULL, out);
-}
-
 uint64_t view_routine_prepare(struct builder *builder, const struct relation *view, const struct function *function)
 {
     struct sql_names *names = &builder->txn->names;
@@ -193,9 +171,6 @@ uint64_t view_routine_prepare(struct builder *builder, const struct relation *vi
     add_schema(&survey, "public");
     add_routine(&survey, object);
     for (size_t i = 0; i < survey.count && !builder->failed; i++) survey_routine(&survey, survey.routines[i]);
-    struct function *own = (struct function *)function; /* each call site of a routine has its own */
-    own->scalar = call_as_owner;
-    own->next = run_as_owner;
     return survey.hash;
 }
 

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "router/gate/gate.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/database_home.h"
@@ -341,7 +342,9 @@ static bool drop_abandoned(struct ddl *ddl)
 
 static bool temporary_namespace(struct ddl *ddl, uint32_t *out)
 {
-    if (!ddl_check_in_database(ddl, MAY_CREATE_TEMPORARY)) return false;
+    if (!role_check_unrestricted(ddl->txn, "create temporary table", ddl->err) ||
+        !ddl_check_in_database(ddl, MAY_CREATE_TEMPORARY))
+        return false;
     *out = schema_find_namespace(&ddl->txn->names, "pg_temp");
     if (*out != 0) return true;
     if (!drop_abandoned(ddl)) return false;
@@ -620,6 +623,13 @@ static bool cache_new_table(struct ddl *ddl, const PgQuery__Node *node)
     return into == NULL || table_apply_cache_option(ddl, ddl->empty_table, into->options, into->n_options, false);
 }
 
+/* These run a query or a script for the current user. All other DDL is maintenance (catalog/effective_role.h). */
+static bool runs_own_statements(const PgQuery__Node *node)
+{
+    return NODE_IS(node, CREATE_TABLE_AS_STMT) || NODE_IS(node, SELECT_STMT) || NODE_IS(node, CREATE_EXTENSION_STMT) ||
+           NODE_IS(node, ALTER_EXTENSION_STMT);
+}
+
 bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql_error *err)
 {
     struct ddl ddl = ddl_begin(txn, err);
@@ -632,8 +642,11 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
     bool ok = (txn->run->fresh && !database_is_cut_off(txn->database)) || catalog_refresh(txn, err);
     struct catalog_mark began = catalog_mark(txn);
     struct schema_view *before = ok ? schema_view_ref(txn->names.view) : NULL;
+    bool maintained = txn->identity.rules.maintains;
+    txn->identity.rules.maintains = !runs_own_statements(node);
     ok = ok && dispatch(&ddl, node) && drop_incomplete_extensions(&ddl) && cache_new_table(&ddl, node) &&
          prove_changes(&ddl) && regions_finish_statement(&ddl, before, began);
+    txn->identity.rules.maintains = maintained;
     schema_view_unref(before);
     ddl_end(&ddl);
     return ok;

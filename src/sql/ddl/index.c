@@ -91,20 +91,12 @@ struct index_build {
     struct built_index *beside;
 };
 
-static bool build_entries(struct ddl *ddl, const void *ctx)
-{
-    const struct index_build *build = ctx;
-    if (build->way == BUILD_BESIDE)
-        return storage_build_index_beside(ddl->txn, build->table, build->index, build->beside, ddl->err);
-    return (build->way == BUILD_LOCKED ? storage_build_index : storage_build_index_online)(ddl->txn, build->table,
-                                                                                           build->index, ddl->err);
-}
-
 static bool run_build(struct ddl *ddl, struct index_build build)
 {
-    bool computes = build.index->predicate_sql != NULL;
-    for (size_t i = 0; i < build.index->key_count; i++) computes |= build.index->keys[i].column < 0;
-    return computes ? ddl_run_as_owner(ddl, build.table, build_entries, &build) : build_entries(ddl, &build);
+    if (build.way == BUILD_BESIDE)
+        return storage_build_index_beside(ddl->txn, build.table, build.index, build.beside, ddl->err);
+    return (build.way == BUILD_LOCKED ? storage_build_index : storage_build_index_online)(ddl->txn, build.table,
+                                                                                          build.index, ddl->err);
 }
 
 bool index_build(struct ddl *ddl, const struct relation *table, const struct index *index)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "sql/bind/file_views.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
@@ -93,10 +94,13 @@ bool create_materialized_view(struct ddl *ddl, const PgQuery__CreateTableAsStmt 
     return true;
 }
 
-static bool fill_again(struct ddl *ddl, const void *view)
+static bool fill_again(struct ddl *ddl, const struct relation *view)
 {
+    struct role_scope scope;
     uint64_t rows = 0;
-    return materialized_view_fill(ddl, view, &rows);
+    bool ok = role_scope_enter(&scope, ddl->txn, SCOPE_REFRESH, view, ddl->err) &&
+              materialized_view_fill(ddl, view, &rows);
+    return role_scope_leave(&scope, ddl->txn, ok, ddl->err);
 }
 
 bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStmt *node)
@@ -112,6 +116,5 @@ bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStm
     if (view->continuous.state_id != 0)
         return table_renew_storage(ddl, view) && continuous_start(ddl, view, !node->skip_data);
     view->unpopulated = node->skip_data;
-    return table_renew_storage(ddl, view) && ddl_store(ddl, view) &&
-           (node->skip_data || ddl_run_as_owner(ddl, view, fill_again, view));
+    return table_renew_storage(ddl, view) && ddl_store(ddl, view) && (node->skip_data || fill_again(ddl, view));
 }

@@ -7,7 +7,6 @@
 #include "sql/ddl/grants.h"
 #include "sql/ddl/large_object_ddl.h"
 #include "sql/ddl/routine.h"
-#include "sql/storage/as_owner.h"
 
 /* ---- checks ---- */
 
@@ -65,14 +64,6 @@ bool ddl_check_definer(struct ddl *ddl, const struct relation *object)
     const struct routine *routine = object->routine;
     return !routine->security_definer || routine->owner_role == 0 ||
            privileges_include_role(ddl->txn, routine->owner) || fail_membership(ddl, routine->owner);
-}
-
-bool ddl_run_as_owner(struct ddl *ddl, const struct relation *object, bool (*step)(struct ddl *ddl, const void *ctx),
-                      const void *ctx)
-{
-    struct owner_scope scope;
-    bool ok = owner_scope_enter(&scope, ddl->txn, object, ddl->err) && step(ddl, ctx);
-    return owner_scope_leave(&scope, ddl->txn, ok, ddl->err);
 }
 
 /* ---- owners ---- */

@@ -14,10 +14,6 @@ bool ddl_check_administrator(struct ddl *ddl);
 /* Whoever decides what a SECURITY DEFINER routine does must have its owner's rights, which reach beyond the database. */
 bool ddl_check_definer(struct ddl *ddl, const struct relation *routine);
 
-/* Runs a step that calls the owner's functions, with the owner's rights (storage/as_owner.h). */
-bool ddl_run_as_owner(struct ddl *ddl, const struct relation *object, bool (*step)(struct ddl *ddl, const void *ctx),
-                      const void *ctx);
-
 void object_take_creator(struct ddl *ddl, struct relation *object); /* of a new object */
 void object_take_owner_of(struct relation *object, const struct relation *from);
 /* OWNER TO. It does nothing below cluster version 3. */

@@ -15,6 +15,7 @@
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/distribute_internal.h"
+#include "sql/plan/source_scan.h"
 
 uint32_t share_id_of(const struct scan *scan)
 {
@@ -177,8 +178,8 @@ static bool list_splits(struct listing *listing, const struct plan *plan)
 {
     struct split *splits;
     size_t count;
-    if (!plan->source->class->list(exec_evaluator(listing->gather)->txn, plan->source->description, listing->arena,
-                                   &splits, &count, exec_error(listing->gather)))
+    if (!source_scan_list(exec_evaluator(listing->gather)->txn, plan->source, listing->arena, &splits, &count,
+                          exec_error(listing->gather)))
         return false;
     listing->assignment->has_sources = true;
     add_share(listing, true, (uint32_t)plan->number);

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/exec/distribution.h"
 #include "sql/exec/segment_rows.h"
-#include "sql/plan/split_source.h"
+#include "sql/plan/source_scan.h"
 
 struct source_state {
     struct exec_operator base;
@@ -47,9 +47,8 @@ static bool source_start(struct exec_operator *op)
     if (op->execution->task != NULL)
         state->splits =
             exec_distribution(op->execution)->splits(op->execution->task, op->plan, &state->arena, &state->split_count);
-    return op->execution->task != NULL ||
-           source->class->list(exec_evaluator(op)->txn, source->description, &state->arena, &state->splits,
-                               &state->split_count, exec_error(op));
+    return op->execution->task != NULL || source_scan_list(exec_evaluator(op)->txn, source, &state->arena,
+                                                           &state->splits, &state->split_count, exec_error(op));
 }
 
 static bool read_from_split(struct source_state *state)
@@ -64,7 +63,9 @@ static bool read_from_split(struct source_state *state)
     if (state->given == state->row_count) {
         state->given = 0;
         exec_return_to_loop(op->execution);
-        if (!class->next(state->reader, state->columns, &state->row_count, exec_error(op))) return false;
+        if (!source_scan_next(exec_evaluator(op)->txn, op->plan->source, state->reader, state->columns,
+                              &state->row_count, exec_error(op)))
+            return false;
     }
     rows->row_count = MIN(state->row_count - state->given, (size_t)PACKED_ROWS_MAX);
     for (size_t c = 0; c < rows->column_count && rows->row_count != 0; c++)
@@ -83,8 +84,8 @@ static bool read_more(struct source_state *state)
     while (state->rows.row_count == 0 && (state->reader != NULL || state->next_split < state->split_count)) {
         if (state->reader == NULL) exec_return_to_loop(op->execution);
         if (state->reader == NULL &&
-            !source->class->open(exec_evaluator(op)->txn, source->description, state->splits[state->next_split++].bytes,
-                                 source->wanted, &state->reader, exec_error(op)))
+            !source_scan_open(exec_evaluator(op)->txn, source, state->splits[state->next_split++].bytes, source->wanted,
+                              &state->reader, exec_error(op)))
             return false;
         if (!read_from_split(state)) return false;
         if (state->rows.row_count == 0) close_reader(state);

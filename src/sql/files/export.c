@@ -415,7 +415,7 @@ bool export_open(struct sql_txn *txn, const struct export_options *options, stru
                                                               compression_of_path(options->path) != COMPRESSION_NONE);
     note_csv_layout(exporter);
     files_connect(txn, &exporter->contents);
-    blob_client_join(&exporter->transaction, exporter->contents.files.service, txn->data);
+    files_join(&exporter->contents, &exporter->transaction);
     return sql_txn_check_writable(txn, "COPY TO files", err) && choose_columns(exporter, err) &&
            choose_compression(exporter, err) && prepare_target(exporter, err);
 }

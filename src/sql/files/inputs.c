@@ -8,24 +8,44 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "blob/files/permit.h"
 #include "blob/files/tree.h"
+#include "blob/rows.h"
 #include "env/fiber_away.h"
 #include "sql/catalog/branch_names.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/txn.h"
 
 #define NULL_DIRECTORY "__HIVE_DEFAULT_PARTITION__"
 
 enum { LISTED_MAX = 10 * INPUTS_MAX };
 
+/* Nobody has submitted the node's own work, or a job of an earlier release. Other nodes work for a query that has been checked. */
+static struct blob_requester requester_of(const struct sql_txn *txn)
+{
+    struct principal principal = data_principal(txn->data);
+    if (txn->session == NULL || (principal.role_id == 0 && role_is_node(txn))) return (struct blob_requester){0};
+    return (struct blob_requester){REQUESTER_NAMED, principal,
+                                   txn->identity.login.is_node ? 0 : txn->identity.login.role_id, txn->identity.origin};
+}
+
 void files_connect(struct sql_txn *txn, struct input_client *out)
 {
     *out = (struct input_client){txn};
     blob_client_fork(&out->files, txn->engine->options.files, txn->data);
+    out->files.requester = requester_of(txn);
+}
+
+void files_join(const struct input_client *client, struct blob_client *out)
+{
+    blob_client_join(out, client->files.service, client->txn->data);
+    out->requester = client->files.requester;
 }
 
 void files_disconnect(struct input_client *client)
 {
     blob_client_close(&client->files);
+    file_deinit(&client->bucket.root);
     arena_deinit(&client->arena);
 }
 
@@ -44,6 +64,10 @@ bool files_ok(const struct blob_client *client, enum status st, struct sql_error
     case ST_CONFLICT:
     case ST_DEADLOCK: sqlstate = "40001"; break;
     case ST_CANCELLED: sqlstate = "57014"; break;
+    case ST_DENIED:
+        if (client->fault == BLOB_DENIED_BY_POLICY)
+            return sql_fail(err, "42501", "permission denied: %s", client->err.text);
+        break;
     default: break;
     }
     return sql_fail(err, sqlstate, "%s", client->err.text);
@@ -96,11 +120,11 @@ bool files_list(struct input_client *client, struct listing *listing, struct sql
            outside_ok(client, outside->list(outside, request, listing), err);
 }
 
-/* After files_list has failed: whether an outside bucket's key may not list that prefix. */
+/* After files_list has failed: whether an outside bucket's key, or a bucket's policy, does not allow listing that prefix. */
 static bool listing_is_denied(const struct input_client *client, const char *bucket, const struct sql_error *err)
 {
-    return name_is_outside((struct file_name){bucket}) && client->files.err.status == ST_DENIED &&
-           strcmp(err->sqlstate, "58030") == 0;
+    return client->files.err.status == ST_DENIED &&
+           strcmp(err->sqlstate, name_is_outside((struct file_name){bucket}) ? "58030" : "42501") == 0;
 }
 
 struct look_up {
@@ -152,6 +176,18 @@ bool files_resolve(struct input_client *client, struct arena *arena, const char 
     struct access_object object = {ON_FILES, outside != NULL ? bucket : out->bucket};
     enum status st = data_authorize(client->txn->data, object, privileges, &cause);
     return st == ST_OK || sql_fail(err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", cause.text);
+}
+
+bool files_permit_read(struct input_client *client, struct file_name name, struct sql_error *err)
+{
+    if (name_is_outside(name) || client->files.requester.kind != REQUESTER_NAMED) return true;
+    enum status st = ST_OK;
+    if (client->bucket_name == NULL || strcmp(client->bucket_name, name.bucket) != 0) {
+        file_deinit(&client->bucket.root);
+        st = bucket_get(&client->files, name.bucket, &client->bucket);
+        client->bucket_name = st == ST_OK ? arena_strdup(&client->arena, name.bucket) : NULL;
+    }
+    return files_ok(&client->files, st == ST_OK ? file_permit_read(&client->files, &client->bucket, name) : st, err);
 }
 
 /* ---- finding files ---- */
@@ -382,6 +418,7 @@ bool input_open(struct input_reader *reader, struct input_client *client, const 
         enum status st = file_get(&client->files, input->name, &reader->file);
         if (st != ST_NOT_FOUND && !files_ok(&client->files, st, err)) return false;
         found = st == ST_OK;
+        if (found && !files_permit_read(client, input->name, err)) return false;
     }
     bool has_size = found && (input->size == INPUT_ANY_SIZE || reader->file.size == input->size);
     if (input->etag != NULL)

@@ -54,15 +54,21 @@ struct input_client {
     struct outside_bucket *outside;
     size_t outside_count;
     bool knows_outside;
+    const char *bucket_name; /* of the bucket whose policy was asked last; or NULL */
+    struct bucket bucket;
 };
 
 void files_connect(struct sql_txn *txn, struct input_client *out);
 void files_disconnect(struct input_client *client);
+/* A client for the same user that works within the SQL transaction. It needs no closing. */
+void files_join(const struct input_client *client, struct blob_client *out);
 /* True for ST_OK. Otherwise turns the status and client->err into a SQL error. */
 bool files_ok(const struct blob_client *client, enum status st, struct sql_error *err);
 /* Splits "/bucket/path" or "s3://bucket/path", and checks that the session has these privileges on the bucket, if any. */
 bool files_resolve(struct input_client *client, struct arena *arena, const char *path, unsigned privileges,
                    struct file_name *out, struct sql_error *err);
+/* Error 42501 if the bucket's policy denies reading the file. Other nodes read for a query without asking again. */
+bool files_permit_read(struct input_client *client, struct file_name name, struct sql_error *err);
 
 /* As file_list. Only the cluster's own listings show one moment. */
 bool files_list(struct input_client *client, struct listing *listing, struct sql_error *err);

@@ -7,6 +7,7 @@
 #include "sql/catalog/txn.h"
 #include "sql/files/column_cache.h"
 #include "sql/files/file_scan.h"
+#include "sql/plan/source_scan.h"
 
 enum { SPLITS_MAX = 4, SAMPLE_ROWS = 8192, BLOCK_ROWS = 16, BLOCK_STEP = 4 }; /* the blocks between are left out */
 #define SORTED_FRACTION 0.999 /* of the values of a sorted column follow the one before in its order */
@@ -46,7 +47,9 @@ static bool choose_splits(struct sql_txn *txn, const struct source_scan *source,
     struct arena listing = {0};
     struct split *splits;
     size_t count;
-    bool ok = class_of(source)->list(txn, source->description, &listing, &splits, &count, err);
+    struct source_scan uncached = *source;
+    uncached.class = class_of(source);
+    bool ok = source_scan_list(txn, &uncached, &listing, &splits, &count, err);
     if (ok) sampled->split_count = MIN(count, (size_t)SPLITS_MAX);
     sampled->has_all_splits = ok && count <= SPLITS_MAX;
     for (size_t i = 0; ok && i < sampled->split_count; i++)
@@ -97,7 +100,9 @@ static bool sample_split(struct sampling *sampling, struct bytes split, size_t r
     const struct split_source *class = class_of(sampling->source);
     void *reader = NULL;
     size_t count = 1, seen = 0, end = sampling->rows + rows_max;
-    bool ok = class->open(sampling->txn, sampling->source->description, split, sampling->wanted, &reader, err);
+    struct source_scan uncached = *sampling->source;
+    uncached.class = class;
+    bool ok = source_scan_open(sampling->txn, &uncached, split, sampling->wanted, &reader, err);
     while (ok && count != 0 && sampling->rows < end) {
         ok = class->next(reader, sampling->batch, &count, err) && sql_txn_poll(sampling->txn, err);
         for (size_t r = 0; ok && r < count && sampling->rows < end; r++) {

@@ -76,7 +76,7 @@ bool splitter_add(struct splitter *splitter, const struct input *input, split_en
     struct sql_error *err = splitter->context->error;
     struct blob_client *client = &splitter->client->files;
     if (input->size < LOCATED_BYTES_MIN || name_is_outside(input->name))
-        return add_splits(splitter, input, NULL, encode, ctx);
+        return files_permit_read(splitter->client, input->name, err) && add_splits(splitter, input, NULL, encode, ctx);
     struct input_reader reader;
     splitter->placed_count = splitter->count;
     bool ok = input_open(&reader, splitter->client, input, err) && add_splits(splitter, input, &reader, encode, ctx) &&

@@ -190,6 +190,7 @@ struct source_scan {
     double rows;       /* estimated */
     const bool *wanted;
     source_sample_fn *sample; /* or NULL */
+    uint32_t holder_oid;      /* of the view that names it, for role_scope_enter_source; 0: the statement does */
 };
 
 /* A MERGE's input has a NULL key where no row matches, and its filter says whether a row still matches. These follow the new row in

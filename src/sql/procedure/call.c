@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "env/fiber.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/procedure/frame_internal.h"
@@ -359,27 +360,22 @@ static bool run_with_settings(struct routine_frame *frame)
     return ok;
 }
 
-static bool run_as_definer(struct routine_frame *frame)
+/* The one place that enters a routine. A DO block has no object, and is part of its statement. */
+static bool run_as_its_role(struct routine_frame *frame)
 {
-    const struct routine *routine = frame->compiled->routine;
+    const struct relation *object = frame->compiled->object;
     struct sql_txn *txn = frame->txn;
-    if (!routine->security_definer) return run_with_settings(frame);
-    struct principal invoker = data_principal(txn->data);
-    const char *user = arena_strdup(frame->scratch, txn->names.user);
-    if (routine->owner_role != 0 && privileges_role_id(txn, routine->owner) != routine->owner_role)
-        return sql_fail(frame->err, "42501",
-                        "permission denied: the owner of a SECURITY DEFINER routine, \"%s\", no longer exists",
-                        routine->owner);
-    /* What was created before the cluster had users has no role, and lends no rights. */
-    bool ok = privileges_become(txn, routine->owner_role != 0 ? privileges_lent_by(txn, routine->owner_role) : invoker,
-                                routine->owner, frame->err) &&
-              run_with_settings(frame);
-    return privileges_become(txn, invoker, user, ok ? frame->err : ARENA_NEW(frame->scratch, struct sql_error)) && ok;
+    if (object == NULL) return run_with_settings(frame);
+    if (!role_check_code(txn, frame->err)) return false;
+    if (!object->routine->security_definer) return run_with_settings(frame);
+    struct role_scope scope;
+    bool ok = role_scope_enter(&scope, txn, SCOPE_DEFINER, object, frame->err) && run_with_settings(frame);
+    return role_scope_leave(&scope, txn, ok, frame->err);
 }
 
 static bool frame_run_body(struct routine_frame *frame)
 {
-    if (run_as_definer(frame)) return true;
+    if (run_as_its_role(frame)) return true;
     frame_add_context(frame);
     if (frame->statement_number != 0) nested_blame(frame->err, frame->compiled->routine->body, 0);
     frame->err->position = 0;
@@ -412,10 +408,6 @@ static bool pass_arguments(struct routine_frame *frame, const uint32_t *types, c
 static struct routine_frame *begin_call(struct call *call)
 {
     struct sql_context *context = call->context;
-    if (context->txn == NULL || context->txn->session == NULL) {
-        sql_unsupported(context->error, "calling a user's function here");
-        return NULL;
-    }
     struct compiled *compiled = find_compiled(context->txn, (uint32_t)call->function->variant, NULL, context->error);
     if (compiled == NULL || !privileges_check_execute(context->txn, compiled->object, context->error)) {
         compiled_unref(compiled);
@@ -438,28 +430,49 @@ static struct routine_frame *begin_call(struct call *call)
     return frame;
 }
 
-static bool routine_call(struct call *call, const struct value *arguments, struct value *out)
+static bool compute_value(struct call *call, const struct value *arguments, struct value *out)
 {
     struct routine_frame *frame = begin_call(call);
     if (frame == NULL) return false;
     bool ok = pass_arguments(frame, call->argument_types, arguments) && frame_run_body(frame);
     frame_pop(frame, call->context->arena, out);
-    return ok && sql_work(call->context, 256);
+    return ok;
+}
+
+static bool compute_set(struct call *call, const struct value *arguments, struct set_state *state)
+{
+    struct routine_frame *frame = begin_call(call);
+    if (frame == NULL) return false;
+    bool ok = pass_arguments(frame, call->argument_types, arguments) && frame_run_body(frame);
+    state->data = frame->results;
+    state->current.i = (int64_t)frame->result_count;
+    arena_adopt(call->state_arena, &frame->result_memory);
+    frame_pop(frame, NULL, NULL);
+    return ok;
+}
+
+/* The scope also covers the check of EXECUTE, and the domains of the arguments. `set` is NULL for a scalar function. */
+static bool compute_in_scope(struct call *call, const struct value *arguments, struct set_state *set, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error *err = call->context->error;
+    if (txn == NULL || txn->session == NULL) return sql_unsupported(err, "calling a user's function here");
+    const struct relation *object = schema_object(&txn->names, (uint32_t)call->function->variant);
+    struct role_scope scope;
+    bool ok = role_scope_enter(&scope, txn, SCOPE_CALL, object, err) &&
+              (set != NULL ? compute_set(call, arguments, set) : compute_value(call, arguments, out));
+    return role_scope_leave(&scope, txn, ok, err);
+}
+
+static bool routine_call(struct call *call, const struct value *arguments, struct value *out)
+{
+    return compute_in_scope(call, arguments, NULL, out) && sql_work(call->context, 256);
 }
 
 /* The whole set is computed for its first row. state->current.i is its size. */
 static bool routine_next(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
-    if (state->position == 0) {
-        struct routine_frame *frame = begin_call(call);
-        if (frame == NULL) return false;
-        bool ok = pass_arguments(frame, call->argument_types, arguments) && frame_run_body(frame);
-        state->data = frame->results;
-        state->current.i = (int64_t)frame->result_count;
-        arena_adopt(call->state_arena, &frame->result_memory);
-        frame_pop(frame, NULL, NULL);
-        if (!ok) return false;
-    }
+    if (state->position == 0 && !compute_in_scope(call, arguments, state, NULL)) return false;
     state->done = state->position == state->current.i;
     if (state->done) return true;
     struct value result = ((struct value *)state->data)[state->position++];
@@ -517,7 +530,13 @@ static bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, s
     frame->trigger = call;
     bool ok = pass_trigger_variables(frame, call);
     if (arena == NULL) frame->result_type.type = TYPE_VOID;
-    ok = ok && frame_run_body(frame);
+    if (ok) {
+        struct role_scope scope;
+        ok = role_scope_enter(&scope, txn, SCOPE_TRIGGER, role_trigger_holder(txn, call->table, compiled->object),
+                              err) &&
+             frame_run_body(frame);
+        ok = role_scope_leave(&scope, txn, ok, err);
+    }
     frame_pop(frame, arena, &row);
     if (!ok || arena == NULL) return ok;
     *out_row = NULL;

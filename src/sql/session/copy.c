@@ -232,8 +232,8 @@ static bool bind_expressions(struct copy_in *in, struct sql_error *err)
         const struct column *column = &copy->table->columns[i];
         bool copied = false;
         for (size_t k = 0; k < copy->column_count; k++) copied = copied || copy->positions[k] == (int)i;
-        struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod,
-                                                 column->name};
+        struct row_expression_options options = {NULL,           "DEFAULT expressions", column->type,
+                                                 column->typmod, column->name,          .holder = copy->table};
         const char *text = copied ? NULL : column_default_sql(&copy->session->txn->names, column);
         if (text != NULL && !row_expression_parse(copy->session->txn, text, &options, arena, &in->defaults[i], err))
             return false;

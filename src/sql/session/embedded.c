@@ -2,11 +2,17 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/embedded.h"
 
+#include <stdio.h>
+
 #include "data/bulk/transfer.h"
 #include "router/gate/gate.h"
 #include "sql/session/session_internal.h"
 
 enum { ATTEMPTS_MAX = 30 };
+
+/* Sessions start and define objects under this name. So no user's stored settings, schema or default privileges apply, and the
+ * objects belong to the database's administrators. */
+#define ANONYMOUS_USER "cairn"
 
 /* ---- a front end that drops all results ---- */
 
@@ -35,9 +41,37 @@ static void set_detached(struct sql_txn *txn, bool detached)
     data_set_level(txn->side, (struct level){.kind = detached ? LEVEL_AVAILABLE : LEVEL_STRONG});
 }
 
+/* A trigger may have left settings, temporary tables or prepared statements in a session, which must not meet another user. */
+static void close_session_of_other_user(struct embedded_pool *pool, struct principal principal)
+{
+    while (pool->idle_count > 0) {
+        struct sql_session *session = pool->idle[pool->idle_count - 1];
+        struct principal last = session->txn->identity.login;
+        if (session->txn->routines == NULL || (last.role_id == principal.role_id && last.is_node == principal.is_node))
+            return;
+        pool->idle_count--;
+        sql_session_end(session);
+        sql_session_free(session);
+    }
+}
+
+static bool name_user(struct sql_session *session, const char *user, struct sql_error *err)
+{
+    if (strcmp(user, sql_settings_get(&session->settings, "cairn.login", NULL)) == 0 &&
+        strcmp(user, sql_txn_user(session->txn)) == 0)
+        return true;
+    snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s", user);
+    return sql_session_configure(session, "session_authorization", user, err) &&
+           sql_session_configure(session, "cairn.login", user, err);
+}
+
 static bool take(struct embedded_pool *pool, struct principal principal, bool detached, struct sql_txn **out,
                  struct sql_error *err)
 {
+    close_session_of_other_user(pool, principal);
+    const char *name = access_name(data_access(pool->engine->options.data), principal);
+    char user[ROLE_NAME_MAX + 1];
+    snprintf(user, sizeof user, "%s", name != NULL ? name : ANONYMOUS_USER);
     bool reused = pool->idle_count > 0;
     struct sql_session *session = reused ? pool->idle[--pool->idle_count]
                                          : sql_session_new(pool->engine, &silent, NULL);
@@ -47,8 +81,9 @@ static bool take(struct embedded_pool *pool, struct principal principal, bool de
     }
     sql_txn_set_principal(session->txn, principal);
     set_detached(session->txn, detached);
-    if (reused ? privileges_connect(session->txn, err)
-               : sql_session_start(session, "cairn", SQL_DEFAULT_DATABASE, err)) {
+    if ((reused ? privileges_connect(session->txn, err)
+                : sql_session_start(session, ANONYMOUS_USER, SQL_DEFAULT_DATABASE, err)) &&
+        name_user(session, user, err)) {
         *out = session->txn;
         return true;
     }
@@ -128,7 +163,7 @@ bool embedded_define(struct sql_txn *txn, struct bytes text, struct sql_error *e
 {
     struct sql_session *session = session_of_txn(txn);
     struct source *source = NULL;
-    bool ok = source_parse(session, text, &source, err);
+    bool ok = name_user(session, ANONYMOUS_USER, err) && source_parse(session, text, &source, err);
     for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {
         struct statement *statement = statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true);
         struct portal *portal = NULL;
@@ -146,6 +181,7 @@ struct schema_view *embedded_view(const struct sql_txn *txn) { return txn->names
 bool embedded_query(struct sql_txn *txn, struct bytes text, struct sql_error *err)
 {
     struct sql_session *session = session_of_txn(txn);
+    if (!name_user(session, ANONYMOUS_USER, err)) return false;
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX}; !sql_session_query(session, text, err);) {
         sql_session_fail(session);
         if (!sql_txn_retry(txn, &retry, sql_error_class(err) == ERROR_CONFLICT ? RETRY_CONFLICT : RETRY_NEVER, err))

@@ -45,14 +45,14 @@ static bool collect_row(void *ctx, const struct sql_result_shape *shape, const s
            sql_fail(err, "54000", "the statement has returned more than %d MiB for one batch", RESULT_BYTES_MAX >> 20);
 }
 
-struct sql_session *job_session_new(struct sql_engine *engine)
+struct sql_session *job_session_new(struct sql_engine *engine, uint64_t role_id)
 {
     static const struct sql_frontend frontend = {
         .describe = drop_description, .row = collect_row, .complete = drop_tag, .notice = drop_notice};
     struct sql_session *session = sql_session_new(engine, &frontend, NULL);
     map_remove(&engine->registry->sessions, session->key.process_id);
     session->key.process_id = session->txn->process_id = 0;
-    sql_txn_set_principal(session->txn, PRINCIPAL_NODE);
+    sql_txn_set_principal(session->txn, (struct principal){role_id, .is_node = true});
     return session;
 }
 
@@ -131,6 +131,8 @@ bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct sq
     const struct relation *view = schema_object(&session->txn->names, oid);
     bool due[SINK_STEPS] = {false};
     if (view == NULL || view->continuous.sinks.state_id == 0 || view->continuous.sinks.are_off) return true;
+    uint64_t owner_id = view->owner != NULL ? privileges_role_id(session->txn, view->owner) : 0;
+    sql_txn_set_principal(session->txn, (struct principal){owner_id, .is_node = true});
     bool ok = run_sink_step(session, oid, SINK_CAPTURE, due, err), files_are_due = due[SINK_FILES];
     for (int round = 0; ok && due[SINK_TOPIC] && round < SINK_ROUNDS_MAX; round++)
         ok = run_sink_step(session, oid, SINK_TOPIC, due, err);
@@ -143,7 +145,7 @@ static void abandon_session(void *session) { sql_session_abandon(session); }
 bool job_session_view_task(void *engine, struct team *team, struct bytes order, struct sql_error *err)
 {
     char database[NAME_BYTES_MAX + 1];
-    struct sql_session *session = job_session_new(engine);
+    struct sql_session *session = job_session_new(engine, 0);
     team_on_end(team, abandon_session, session);
     bool ok = continuous_task_database(order, database, err) && job_session_start(session, database, err) &&
               job_session_begin(session, err) && continuous_view_task(session->txn, team, order, err);

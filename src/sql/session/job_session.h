@@ -1,8 +1,9 @@
 /* job_session.h - the SQL session of a job that runs in the background, and the transactions of its epochs.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   such a session may do everything: the privileges of whoever started the job were checked then. It is no
- *            client's session, so SQL can neither list it nor signal it. Free it with sql_session_free.
+ * Purpose:   such a session has the node's rights: those of whoever started the job were checked then. Users' code that it
+ *            reaches runs as its owner (catalog/effective_role.h). It is no client's session, so SQL can neither list it
+ *            nor signal it. Free it with sql_session_free.
  * Threading: a fiber of the engine's shard.
  * Errors:    false, with the error in err. */
 #ifndef CAIRN_SQL_SESSION_JOB_SESSION_H
@@ -11,7 +12,8 @@
 #include "sql/continuous/view.h"
 #include "sql/session/session.h"
 
-struct sql_session *job_session_new(struct sql_engine *engine); /* does not block; call job_session_start next */
+/* Does not block; call job_session_start next. `role_id` is the user whom the job works for; 0 if it has none. */
+struct sql_session *job_session_new(struct sql_engine *engine, uint64_t role_id);
 bool job_session_start(struct sql_session *session, const char *database, struct sql_error *err);
 struct sql_context job_session_context(const struct sql_session *session, struct arena *arena, struct sql_error *err);
 

@@ -21,7 +21,7 @@ bool replication_begin_command(struct sql_session *session, bool streams, struct
     if (streams && session->transaction.block != BLOCK_NONE)
         return sql_fail(err, "25001", "START_REPLICATION cannot run inside a transaction block");
     if (streams && !txn->abandoned) {
-        share_enter_uncounted(data_of(txn->data), data_principal(txn->data));
+        share_enter_uncounted(data_of(txn->data), txn->identity.login);
         data_set_deadline(txn->data, 0);
         data_set_deadline(txn->side, 0);
     }

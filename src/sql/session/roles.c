@@ -918,8 +918,9 @@ static bool read_statement(struct role_statement *statement, PgQuery__Node *node
                                      role_name(statement, node->alter_owner_stmt->newowner));
     default: break;
     }
-    /* access_change checks the user that logged in. */
-    if (statement->session->settings.role != NULL &&
+    /* In a cluster without users, access_change allows an owner's code everything. */
+    if (statement->session->settings.role != NULL && !access_is_locked(statement->access) &&
+        statement->session->txn->identity.rules.is_lent &&
         !privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err))
         return false;
     switch (node->node_case) {

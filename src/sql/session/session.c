@@ -6,6 +6,7 @@
 #include "data/backends.h"
 #include "data/shares.h"
 #include "scalar/expr/heavy.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/setting_sources.h"
@@ -206,11 +207,13 @@ bool sql_session_configure(struct sql_session *session, const char *name, const 
 void sql_session_set_principal(struct sql_session *session, struct principal principal)
 {
     sql_txn_set_principal(session->txn, principal);
+    session->txn->identity.is_client = true;
 }
 
-void sql_session_set_client(struct sql_session *session, const char *address)
+void sql_session_set_client(struct sql_session *session, struct client_origin origin)
 {
-    snprintf(session->client, sizeof session->client, "%s", address);
+    snprintf(session->client, sizeof session->client, "%s", origin.peer);
+    session->txn->identity.origin = (struct client_origin){session->client, origin.is_secure};
 }
 
 /* The options of a connection arrive before its login. */
@@ -245,20 +248,11 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
     return ok;
 }
 
-static void session_apply_role(struct sql_session *session)
-{
-    const char *role = session->settings.role != NULL ? session->settings.role : "";
-    if (strcmp(role, session->applied_role) == 0) return;
-    snprintf(session->applied_role, sizeof session->applied_role, "%s", role);
-    snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s",
-             *role != 0 ? role : sql_settings_get(&session->settings, "session_authorization", NULL));
-}
-
 void session_apply_settings(struct sql_session *session)
 {
     session->txn->context.extra_float_digits = session->settings.extra_float_digits;
     session->txn->context.style = session->settings.style;
-    session_apply_role(session);
+    role_follow_settings(session->txn);
     limit_transaction(session);
     data_set_lock_timeout(session->txn->data, session->settings.lock_timeout_ns);
     data_set_level(session->txn->data, session->settings.level);

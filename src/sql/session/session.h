@@ -58,7 +58,7 @@ struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_
 /* A setting that the client gave when it connected; RESET returns to it. */
 bool sql_session_configure(struct sql_session *session, const char *name, const char *value, struct sql_error *err);
 void sql_session_set_principal(struct sql_session *session, struct principal principal); /* before it starts */
-void sql_session_set_client(struct sql_session *session, const char *address);           /* HOST:PORT */
+void sql_session_set_client(struct sql_session *session, struct client_origin origin);   /* it is copied */
 /* Blocks. */
 bool sql_session_start(struct sql_session *session, const char *user, const char *database, struct sql_error *err);
 /* Blocks: rolls back, and gives up locks and temporary tables. Call it before sql_session_free if a fiber is to be had. */

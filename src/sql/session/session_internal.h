@@ -162,7 +162,6 @@ struct sql_session {
     int64_t state_changed_us;
     struct source *running_source; /* of the client's statement while that runs; else NULL */
     struct env_timer transaction_timer;
-    char applied_role[NAME_BYTES_MAX + 1]; /* the setting `role` as txn->names.user follows it */
     struct buf reload;     /* the question of a pg_reload_conf() that the next transaction is to follow */
     char last_query[1024]; /* its beginning, for pg_stat_activity */
     uint64_t last_query_id, last_stats_key;

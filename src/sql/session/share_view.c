@@ -72,7 +72,7 @@ static void put_rows(struct sql_txn *txn, const struct map *sums, struct buf *ou
 {
     struct data *data = data_of(txn->data);
     const struct policy *policy = data_access(data) != NULL ? access_policy(data_access(data)) : &(struct policy){0};
-    uint64_t role_id, user_id = data_principal(txn->data).role_id;
+    uint64_t role_id, user_id = txn->identity.login.role_id;
     const struct role *own = policy_share_holder(policy, user_id);
     struct sql_error ignored;
     bool sees_all = privileges_check_cluster(txn, MAY_MONITOR, &ignored);

@@ -9,6 +9,7 @@
 #include "sql/bind/qualified.h"
 #include "sql/bind/tokens.h"
 #include "sql/bind/variables.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/schema_lease.h"
@@ -228,7 +229,9 @@ bool plan_fits_view(struct sql_session *session, struct plan *plan)
 static uint64_t plan_settings_hash(const struct sql_session *session)
 {
     hlc_t snapshot = snapshot_is_behind_schema(session->txn) ? txn_snapshot_time(session->txn->data) : 0;
-    return session->settings.plan_hash + session->txn->names.temporary_namespace + snapshot;
+    return session->settings.plan_hash + session->txn->names.temporary_namespace + snapshot +
+           ((uint64_t)role_scopes_calls(session->txn) << 63) +
+           ((uint64_t)data_principal(session->txn->data).set_role.is_set << 62);
 }
 
 static bool plan_fits_settings(const struct sql_session *session, const struct plan *plan)

@@ -6,6 +6,7 @@
 
 #include "sql/catalog/authorization.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_definitions.h"
@@ -81,7 +82,7 @@ static bool set_authorization(struct sql_session *session, const char *user, enu
     const char *login = sql_settings_get(&session->settings, "cairn.login", NULL);
     bool is_other = user != NULL && strcmp(user, login) != 0;
     bool changes = is_other || strcmp(login, sql_settings_get(&session->settings, "session_authorization", NULL)) != 0;
-    unsigned held = access_privileges(data_access(txn->engine->options.data), data_principal(txn->data),
+    unsigned held = access_privileges(data_access(txn->engine->options.data), txn->identity.login,
                                       (struct access_object){ON_CLUSTER});
     if (changes && txn->run->depth != 0) return sql_unsupported(err, "SET SESSION AUTHORIZATION within a routine");
     if (is_other && (held & MAY_ADMINISTER) == 0)
@@ -260,10 +261,6 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
 static bool run_declare(struct sql_session *session, struct portal *portal, const PgQuery__DeclareCursorStmt *node,
                         struct sql_error *err)
 {
-    /* A job's commit would run the query with the rights of the node. */
-    if ((node->options & CURSOR_HOLD) != 0 && session->txn->process_id == 0 &&
-        data_principal(session->txn->data).is_lent)
-        return sql_fail(err, "42501", "a function that a job runs can't declare a cursor WITH HOLD");
     if ((node->options & CURSOR_HOLD) == 0 && session->txn->run->depth == 0 &&
         session->transaction.block == BLOCK_NONE && !session->transaction.several)
         return sql_fail(err, "25P01", "DECLARE CURSOR can only be used in transaction blocks");
@@ -272,7 +269,10 @@ static bool run_declare(struct sql_session *session, struct portal *portal, cons
     cursor->binary = (node->options & CURSOR_BINARY) != 0;
     cursor->scroll = (node->options & CURSOR_SCROLL) != 0;
     cursor->hold = (node->options & CURSOR_HOLD) != 0;
-    if (portal_start(session, cursor, err)) return set_tag(portal, "DECLARE CURSOR");
+    /* An owner's query must have run by the time that its caller's rights are back. */
+    if (portal_start(session, cursor, err) &&
+        (!session->txn->identity.rules.is_lent || portal_store(session, cursor, err)))
+        return set_tag(portal, "DECLARE CURSOR");
     portal_free(session, cursor);
     return false;
 }
@@ -622,10 +622,26 @@ static bool run_ddl(struct sql_session *session, struct portal *portal, struct s
     return ok;
 }
 
+/* These change the session itself, which is not the owner's. */
+static bool check_unrestricted(const struct sql_txn *txn, const PgQuery__Node *node, struct sql_error *err)
+{
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_PREPARE_STMT: return role_check_unrestricted(txn, "execute PREPARE", err);
+    case PG_QUERY__NODE__NODE_DEALLOCATE_STMT: return role_check_unrestricted(txn, "execute DEALLOCATE", err);
+    case PG_QUERY__NODE__NODE_CLOSE_PORTAL_STMT: return role_check_unrestricted(txn, "execute CLOSE", err);
+    case PG_QUERY__NODE__NODE_LISTEN_STMT: return role_check_unrestricted(txn, "execute LISTEN", err);
+    case PG_QUERY__NODE__NODE_UNLISTEN_STMT: return role_check_unrestricted(txn, "execute UNLISTEN", err);
+    case PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT:
+        return (node->declare_cursor_stmt->options & CURSOR_HOLD) == 0 ||
+               role_check_unrestricted(txn, "create a cursor WITH HOLD", err);
+    default: return true;
+    }
+}
+
 bool utility_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const PgQuery__Node *node = portal->statement->node;
-    if (!privileges_check_utility(session, node, err)) return false;
+    if (!privileges_check_utility(session, node, err) || !check_unrestricted(session->txn, node, err)) return false;
     if (roles_handles(node)) return roles_run(session, portal, err);
     if (connection_limit_is_altered(node))
         return connection_limit_alter_database(session->txn, node->alter_database_stmt, err) &&

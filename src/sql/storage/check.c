@@ -429,7 +429,10 @@ bool storage_check_table(struct sql_txn *txn, const struct relation *table, stru
         if (index_has_other_icu(&table->indexes[i]))
             findings_note(out, table->indexes[i].name, true, PROBLEM_OTHER_ICU, 0);
     }
+    bool maintained = txn->identity.rules.maintains;
+    txn->identity.rules.maintains = true;
     bool ok = check_all(&check);
+    txn->identity.rules.maintains = maintained;
     for (size_t i = 0; i < table->index_count; i++) index_audit_end(&check.audits[i]);
     entry_scratch_deinit(&check.scratch);
     return ok;

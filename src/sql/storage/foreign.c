@@ -22,6 +22,7 @@
 #include "data/txn/writers.h"
 #include "router/gate/gate.h"
 #include "scalar/func/collator.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
@@ -29,7 +30,6 @@
 #include "sql/catalog/usage.h"
 #include "sql/catalog/user_types.h"
 #include "sql/storage/across.h"
-#include "sql/storage/as_owner.h"
 #include "sql/storage/exclusion.h"
 #include "sql/storage/following.h"
 #include "sql/storage/row_change.h"
@@ -827,17 +827,17 @@ static bool change_children(struct batch *batch, struct sql_error *err)
 {
     const struct relation *child = batch->reference.child;
     struct table_writer *writer = NULL;
-    struct owner_scope owner;
+    struct role_scope owner;
     bool deletes = deletes_children(batch);
     batch->assigned = deletes ? NULL : columns_to_set(batch);
     batch->txn->storage->actions++;
-    bool ok = owner_role_enter(&owner, batch->txn, child, err) &&
+    bool ok = role_scope_enter(&owner, batch->txn, SCOPE_FOREIGN_KEY, child, err) &&
               table_writer_open_authorized(batch->txn, child, &writer, err) &&
               table_writer_begin(writer, deletes ? TRIGGER_DELETE : TRIGGER_UPDATE, batch->assigned, err) &&
               visit_table(batch, child, writer, err) && table_writer_finish(writer, err);
     table_writer_close(writer);
     batch->txn->storage->actions--;
-    return owner_role_leave(&owner, batch->txn, ok, err);
+    return role_scope_leave(&owner, batch->txn, ok, err);
 }
 
 static bool run_batch(struct batch *batch, struct sql_error *err)

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/catalog/partitions.h"
 #include "sql/storage/locking.h"
 #include "sql/storage/storage_internal.h"
@@ -367,8 +368,9 @@ bool triggers_finish_statement(struct sql_txn *txn, struct sql_error *err)
                                     .old_rows = buf_view(&change->old_rows), .new_rows = buf_view(&change->new_rows)};
         size = sizeof event + event.size;
         if (call.trigger == NULL) continue;
-        if (is_deferred(txn, call.trigger)) buf_put(&txn->storage->deferred_triggers, state->events.p + at, size);
-        else ok = fire_event(txn, call, &state->events, at, err);
+        if (!is_deferred(txn, call.trigger)) ok = fire_event(txn, call, &state->events, at, err);
+        else if (!role_check_deferred_trigger(txn, err)) ok = false;
+        else buf_put(&txn->storage->deferred_triggers, state->events.p + at, size);
     }
     for (size_t i = 0; ok && i < BUF_COUNT(state->changes, struct change); i++)
         ok = fire_for_statement(txn, &BUF_ITEMS(state->changes, struct change)[i], 0, err);

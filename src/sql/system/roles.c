@@ -60,12 +60,14 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
 {
     struct sql_error ignored;
     bool administers = privileges_check_cluster(txn, MAY_ADMINISTER, &ignored);
-    bool sees_all = administers || (access_privileges(data_access(txn->engine->options.data), data_principal(txn->data),
-                                                      (struct access_object){ON_CLUSTER}) &
-                                    MAY_ADMINISTER) != 0; /* also after SET ROLE */
+    bool sees_all = administers ||
+                    (access_privileges(data_access(txn->engine->options.data),
+                                       principal_login(data_principal(txn->data)), (struct access_object){ON_CLUSTER}) &
+                     MAY_ADMINISTER) != 0; /* also after SET ROLE */
     const struct policy *policy = policy_of(txn);
     const struct role *own = policy_role_named(policy, bytes_str(sql_txn_user(txn)));
-    sees_all = sees_all || role_has_option(policy, data_principal(txn->data).role_id, ROLE_OPTION_CREATEROLE);
+    sees_all = sees_all || role_has_option(policy, data_principal(txn->data).role_id, ROLE_OPTION_CREATEROLE) ||
+               role_has_option(policy, txn->identity.login.role_id, ROLE_OPTION_CREATEROLE);
     struct shown_roles roles = {
         ARENA_ARRAY(arena, struct shown_role, (sees_all ? policy->role_count : ROLE_REACH_MAX) + 2), 2};
     roles.items[0] = (struct shown_role){OID_DATABASE_OWNER, 0, "pg_database_owner"};

@@ -14,7 +14,7 @@
 bool hdfs_is_route(const char *path);
 /* Answers the request. The caller ends the transfer. */
 void hdfs_handle(struct blob_service *service, const struct access *access, struct principal principal,
-                 struct http_transfer *t);
+                 const char *peer, struct http_transfer *t);
 /* Answers with an AccessControlException. */
 void hdfs_refuse(struct http_transfer *t, int status, const char *why);
 

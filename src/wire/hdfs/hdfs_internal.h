@@ -36,8 +36,8 @@ enum status hdfs_answer_boolean(struct hdfs_request *r, bool value);
 enum status hdfs_answer_empty(struct hdfs_request *r, int status);
 /* The first of two steps: sends the client to this same request with "data=true". */
 enum status hdfs_redirect(struct hdfs_request *r);
-/* The entry of the request's path, which must be a file. */
-enum status hdfs_get_file(struct hdfs_request *r, struct tree_entry *out);
+/* The entry of the request's path, which must be a file. `reads`: the client will get its content. */
+enum status hdfs_get_file(struct hdfs_request *r, bool reads, struct tree_entry *out);
 
 /* hdfs_read.c */
 enum status hdfs_open(struct hdfs_request *r);

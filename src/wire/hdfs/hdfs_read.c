@@ -47,7 +47,7 @@ enum status hdfs_open(struct hdfs_request *r)
     enum status st = hdfs_number_param(r, "offset", &offset);
     if (st == ST_OK) st = hdfs_number_param(r, "length", &d.length);
     if (st == ST_OK) st = hdfs_flag_param(r, "noredirect", &wants_address);
-    if (st == ST_OK) st = hdfs_get_file(r, &entry);
+    if (st == ST_OK) st = hdfs_get_file(r, true, &entry);
     if (st == ST_OK && offset > entry.file.size)
         st = error_set(&r->client.err, ST_IO, "Offset=%" PRIu64 " out of the range [0, %" PRIu64 "]", offset,
                        entry.file.size);
@@ -319,7 +319,7 @@ enum status hdfs_block_locations(struct hdfs_request *r)
     uint64_t offset = 0, length = UINT64_MAX;
     enum status st = hdfs_number_param(r, "offset", &offset);
     if (st == ST_OK) st = hdfs_number_param(r, "length", &length);
-    if (st == ST_OK) st = hdfs_get_file(r, &entry);
+    if (st == ST_OK) st = hdfs_get_file(r, false, &entry);
     json_begin_object(&r->json, "BlockLocations");
     json_begin_array(&r->json, "BlockLocation");
     if (st == ST_OK) st = content_blocks(&r->client, entry.file.extents, offset, length, put_block, r);

@@ -82,10 +82,10 @@ const char *hdfs_user(const struct hdfs_request *r)
     return user != NULL && user[0] != 0 ? user : "cairn";
 }
 
-enum status hdfs_get_file(struct hdfs_request *r, struct tree_entry *out)
+enum status hdfs_get_file(struct hdfs_request *r, bool reads, struct tree_entry *out)
 {
     *out = (struct tree_entry){.is_directory = true};
-    enum status st = r->name.bucket[0] != 0 ? tree_get(&r->client, r->name, out) : ST_OK;
+    enum status st = r->name.bucket[0] != 0 ? (reads ? tree_open : tree_get)(&r->client, r->name, out) : ST_OK;
     if (st != ST_OK || !out->is_directory) return st;
     return blob_fail(&r->client, ST_NOT_FOUND, BLOB_NO_FILE, "Path is not a file: /%s/%s", r->name.bucket,
                      r->name.path);
@@ -236,7 +236,7 @@ static enum status dispatch(struct hdfs_request *r)
 }
 
 void hdfs_handle(struct blob_service *service, const struct access *access, struct principal principal,
-                 struct http_transfer *t)
+                 const char *peer, struct http_transfer *t)
 {
     struct hdfs_request r = {.transfer = t, .head = http_transfer_head(t), .access = access, .principal = principal};
     struct buf name = {0};
@@ -244,6 +244,8 @@ void hdfs_handle(struct blob_service *service, const struct access *access, stru
     r.json.out = &r.body;
     json_begin_object(&r.json, NULL);
     blob_client_open(&r.client, service, principal);
+    r.client.requester = (struct blob_requester){REQUESTER_NAMED, principal,
+                                                 .origin = {peer, strcmp(r.head->scheme, "https") == 0}};
     backend_request_use(http_transfer_listed(t), r.client.session, NULL, USE_LOCKS);
     enum status st = read_params(&r);
     if (st == ST_OK) st = hdfs_parse_name(&r, r.head->path + strlen(HDFS_PREFIX), &name, &r.name);

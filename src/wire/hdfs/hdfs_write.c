@@ -143,7 +143,7 @@ enum status hdfs_append(struct hdfs_request *r)
     struct tree_entry entry = {0};
     bool has_data = false;
     enum status st = hdfs_flag_param(r, "data", &has_data);
-    if (st == ST_OK) st = hdfs_get_file(r, &entry);
+    if (st == ST_OK) st = hdfs_get_file(r, false, &entry);
     if (st == ST_OK) st = has_data ? append_from_body(r, &entry) : hdfs_redirect(r);
     file_deinit(&entry.file);
     return st;
@@ -259,7 +259,7 @@ enum status hdfs_set_replication(struct hdfs_request *r)
     struct tree_entry entry = {0};
     uint64_t wanted = layout_slots(LAYOUT_DEFAULT);
     enum status st = hdfs_number_param(r, "replication", &wanted);
-    if (st == ST_OK) st = hdfs_get_file(r, &entry);
+    if (st == ST_OK) st = hdfs_get_file(r, false, &entry);
     file_deinit(&entry.file);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     return hdfs_answer_boolean(r,

@@ -1,5 +1,6 @@
 /* pg_startup.c - the first message of a connection: a request for encryption, a cancel, or the start of a session.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "env/tls.h"
 #include "sql/catalog/txn.h"
 #include "wire/pg/pg_replication.h"
 
@@ -83,7 +84,9 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     struct buf *out = &connection->base.output;
     struct startup startup = {0};
     connection->session = sql_session_new(connection->base.server, &pg_frontend, connection);
-    sql_session_set_client(connection->session, env_stream_peer(connection->base.stream));
+    sql_session_set_client(connection->session,
+                           (struct client_origin){env_stream_peer(connection->base.stream),
+                                                  tls_stream_state(connection->base.stream) != TLS_PLAIN});
     bool ok = read_parameters(connection, in, &startup, err);
     if (ok && (version != PG_PROTOCOL_3 || startup.unknown_count > 0)) { /* NegotiateProtocolVersion */
         size_t begun = pg_message_begin(out, 'v');

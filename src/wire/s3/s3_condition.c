@@ -321,6 +321,12 @@ bool s3_conditions_hold(struct s3_matcher *m, const struct s3_condition *list)
     return list == NULL;
 }
 
+bool s3_conditions_use_key(const struct s3_condition *list, const char *key)
+{
+    while (list != NULL && strcmp(list->key->name, key) != 0) list = list->next;
+    return list != NULL;
+}
+
 static bool confines(const struct s3_condition *c)
 {
     struct network network;

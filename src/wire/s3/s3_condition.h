@@ -32,6 +32,7 @@ struct s3_condition; /* a list; NULL is the empty one */
 enum status s3_conditions_parse(const struct s3_json *block, bool has_variables, struct arena *arena,
                                 struct s3_condition **out, struct error *err);
 bool s3_conditions_hold(struct s3_matcher *m, const struct s3_condition *list);
+bool s3_conditions_use_key(const struct s3_condition *list, const char *key);
 /* Does one of them admit only a network, or only named users? */
 bool s3_conditions_confine(const struct s3_condition *list);
 

@@ -208,6 +208,13 @@ bool s3_policy_is_public(const struct s3_policy *policy)
     return false;
 }
 
+bool s3_policy_uses_key(const struct s3_policy *policy, const char *key)
+{
+    for (const struct statement *s = policy->statements; s != NULL; s = s->next)
+        if (s3_conditions_use_key(s->conditions, key)) return true;
+    return false;
+}
+
 enum s3_verdict s3_policy_judge(const struct s3_policy *policy, const struct s3_facts *facts)
 {
     struct s3_matcher m = {.facts = facts, .has_variables = policy->has_variables};
@@ -216,6 +223,7 @@ enum s3_verdict s3_policy_judge(const struct s3_policy *policy, const struct s3_
     buf_printf(&resource, "%s%s%s", facts->bucket, facts->key[0] != 0 ? "/" : "", facts->key);
     buf_put_u8(&resource, 0);
     for (const struct statement *s = policy->statements; s != NULL && verdict != S3_POLICY_DENIES; s = s->next) {
+        if (facts->is_job && s3_conditions_use_key(s->conditions, "aws:SourceIp")) continue;
         if (covers_user(&s->principals, facts->user) &&
             covers(&m, &s->actions, facts->action, MATCH_WILDCARDS | MATCH_ANY_CASE) &&
             covers(&m, &s->resources, (const char *)resource.p, MATCH_WILDCARDS) &&

@@ -18,6 +18,7 @@ enum status s3_policy_parse(struct bytes document, const char *bucket, struct ar
                             struct error *err);
 /* Does it allow something to everybody, without confining that to a network or to named users? */
 bool s3_policy_is_public(const struct s3_policy *policy);
+bool s3_policy_uses_key(const struct s3_policy *policy, const char *key); /* in any condition */
 
 /* What is known about a request. A text that is NULL is absent. */
 struct s3_facts {
@@ -26,6 +27,7 @@ struct s3_facts {
     const char *user, *source_ip, *referer, *user_agent;
     const char *version_id, *prefix, *delimiter, *max_keys, *copy_source, *acl;
     bool is_secure;
+    bool is_job; /* it has no client, so statements about the client's address do not apply */
     uint64_t now_ms;
     struct bytes headers, existing_tags, request_tags; /* pairs */
 };

@@ -455,6 +455,7 @@ void s3_handle(const struct s3_options *options, struct http_transfer *t)
     uint8_t id[8];
     r.name = name_of(&r, options->bucket);
     blob_client_open(&r.client, options->service, PRINCIPAL_NODE);
+    r.client.requester.kind = REQUESTER_JUDGED;
     backend_request_use(http_transfer_listed(t), r.client.session, NULL, USE_LOCKS);
     blob_random(&r.client, id, sizeof id);
     hex_format(bytes_of(id, sizeof id), r.id);
