@@ -104,13 +104,14 @@ def jobs_are_denied():
         {"name": "source", "stream": "in"}, {"name": "load", "input": "source", "sql": load}]})
     assert status != 200 and b"policy" in body, body
     session = connect(node.port, user="root", password=root.password)
-    run(session, "CREATE MATERIALIZED VIEW sunk WITH (continuous, files = '/vault/closed/sunk', files_interval = '1 s') "
-                 "AS TABLE loaded")
+    run(session, "CREATE MATERIALIZED VIEW sunk "
+                 "WITH (continuous, files = '/vault/closed/sunk', files_interval = '1 s') AS TABLE loaded")
     deny("PutObject", user="root")
     status, body = submit(type="mapreduce", input="/vault/open", output="/vault/closed/counts", mapper="cat")
     assert status == 403 and b"policy" in body, body
     run(session, "INSERT INTO loaded VALUES ('later')")
-    wait_until(lambda: b"denies s3:PutObject" in root.http("GET", "/api/jobs")[1], "the view's sink is denied")
+    wait_until(lambda: run(session, "SELECT 1 FROM cairn.jobs WHERE error LIKE '%denies s3:PutObject%'"),
+               "the view's sink is denied")
 
 
 with Cluster(CAIRN, 1, ["--shards", "1", "--job-programs"]) as cluster:

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""A function that reports its rights sits in every place that can hold users' code, and every command and job triggers it.
+"""A function that reports its rights is in every place that can hold users' code, and every command and job runs it.
 
-The function `who(place)` sets one of the place's sequences, which no rollback undoes: that of the role that it runs as. The value
-says whether it could read a key that only administrators of the cluster may read."""
+The function `who(place)` sets one of the place's sequences, which no rollback undoes: that of the role that it runs as.
+The value says whether it could read a key that only administrators of the cluster may read."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import time
@@ -15,13 +15,15 @@ from secure_cluster import CAIRN, Client, password_of
 from statements import connect, fails, run
 
 UNSET, DENIED, READS_SECRET = 1, 2, 3
-# Each creates its objects in the schema {s}, with {who} as a condition that is true. {built_in} reports without a routine.
+# Each creates its objects in the schema {s}, with {who} as a condition that is true.
+# {built_in} reports without a routine.
 TABLE = "CREATE TABLE {s}.t (id int PRIMARY KEY, n int)"
 PLACES = {
     "default": "ALTER TABLE {s}.t ADD d bool DEFAULT {who}",
     "built_in_default": "ALTER TABLE {s}.t ADD b text DEFAULT {built_in}",
     "check": "ALTER TABLE {s}.t ADD CONSTRAINT checked CHECK ({who})",
     "domain": "CREATE DOMAIN {s}.dom AS int CHECK ({who}); ALTER TABLE {s}.t ADD m {s}.dom DEFAULT 1",
+    "domain_default": "CREATE DOMAIN {s}.filled AS bool DEFAULT {who}",
     "generated": "ALTER TABLE {s}.t ADD g bool GENERATED ALWAYS AS ({who}) STORED",
     "index_key": "CREATE INDEX ON {s}.t (({who}), n)",
     "index_predicate": "CREATE INDEX ON {s}.t (n) WHERE {who}",
@@ -71,7 +73,7 @@ ARGUMENTS = dict.fromkeys(INDEXES | {"check", "generated", "partition_key", "pol
                                      "index_of_materialized_view"}, "id") | {"domain": "VALUE"}
 ALL_PLACES = [*PLACES, "continuous_view", "foreign_trigger", "expiry", "other_protocol"]
 
-# What an administrator of the cluster runs, and the places that it must reach. No place may run as anyone but its owner.
+# What an administrator of the cluster runs, and the places that it must reach. Each may run only as its owner.
 COMMANDS = [
     ("REFRESH MATERIALIZED VIEW {s}.mv", {"materialized_view", "index_of_materialized_view"}),
     ("REINDEX TABLE {s}.t", INDEXES - {"exclusion"}),
@@ -86,6 +88,7 @@ COMMANDS = [
     ("ALTER TABLE {s}.t ADD noise float8 DEFAULT random()", {"index_key", "generated"}),
     ("ALTER TABLE {s}.t ADD CONSTRAINT later CHECK ({s}.who('check', id)) NOT VALID; "
      "ALTER TABLE {s}.t VALIDATE CONSTRAINT later", {"check"}),
+    ("ALTER TABLE {s}.under ADD f {s}.filled; ALTER TABLE {s}.under DROP f", {"domain_default"}),
     ("ALTER DOMAIN {s}.dom ADD CHECK ({s}.who('domain', VALUE))", {"domain"}),
     ("CREATE TABLE {s}.p2 PARTITION OF {s}.p FOR VALUES IN (false)", {"partition_key"}),
     ("DELETE FROM {s}.parent", {"foreign_key_action"}),
@@ -130,7 +133,7 @@ class Owner:
                     PERFORM FROM cairn.entries('secret');
                 EXCEPTION WHEN insufficient_privilege THEN seen := {DENIED};
                 END;
-                PERFORM setval('{{s}}.' || place || CASE current_user WHEN '{{s}}' THEN '_owner' ELSE '_other' END, seen);
+                PERFORM setval('{{s}}.' || place || CASE user WHEN '{{s}}' THEN '_owner' ELSE '_other' END, seen);
                 RETURN true;
             END $$;
             CREATE FUNCTION {{s}}.fire() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -146,7 +149,8 @@ class Owner:
         run(self.own, self.text(TABLE))
         for place, template in PLACES.items():
             who = f"{self.name}.who('{place}', {ARGUMENTS.get(place, 0)})"
-            built_in = (f"CASE WHEN pg_has_role('root', 'usage') THEN setval('{self.name}.{place}_other', {READS_SECRET}) "
+            built_in = (f"CASE WHEN pg_has_role('root', 'usage') "
+                        f"THEN setval('{self.name}.{place}_other', {READS_SECRET}) "
                         f"ELSE setval('{self.name}.{place}_owner', {DENIED}) END::text")
             run(self.own, self.text(template, who=who, built_in=built_in, place=f"'{place}'"))
         run(self.own, self.text("INSERT INTO {s}.t (id, n) VALUES (1, 1); INSERT INTO {s}.p VALUES (1);"
@@ -207,10 +211,12 @@ def commands_run_code_as_its_owner(owner):
 
 
 def a_clients_own_statement_runs_code_as_the_client(owner):
-    """As in PostgreSQL. It also shows that the function can tell."""
+    """As in PostgreSQL, and so does a SQL job. It also shows that the function can tell."""
+    expected = {f"{place}_other": READS_SECRET for place in STAGES[0][1]}
     run(owner.root, owner.text("INSERT INTO {s}.t (id, n) VALUES (2, 2)"))
-    found = owner.take_reports()
-    assert found == {f"{place}_other": READS_SECRET for place in STAGES[0][1]}, found
+    assert (found := owner.take_reports()) == expected, found
+    owner.client.cairn("job", "sql", "--database", owner.database, owner.text("INSERT INTO {s}.t (id) VALUES (3)"))
+    assert (found := owner.take_reports()) == expected, found
 
 
 def jobs_run_code_as_its_owner(owner):
@@ -218,7 +224,8 @@ def jobs_run_code_as_its_owner(owner):
     owner.expect("a topology", set().union(*(places for _, places in STAGES)))
 
     run(owner.root, owner.text("CREATE TABLE {s}.roots (id int); GRANT TRIGGER ON {s}.roots TO {s}"))
-    run(owner.own, owner.text("CREATE TRIGGER f AFTER INSERT ON {s}.roots EXECUTE FUNCTION {s}.fire('foreign_trigger')"))
+    run(owner.own, owner.text("CREATE TRIGGER f AFTER INSERT ON {s}.roots "
+                              "EXECUTE FUNCTION {s}.fire('foreign_trigger')"))
     assert owner.run_topology(["INSERT INTO {s}.roots SELECT 1 FROM input"]) == []
     owner.expect("a topology, and an administrator's table", {"foreign_trigger"})
 
@@ -277,7 +284,8 @@ def other_protocols_run_code_as_their_user(owner):
     for event, place in ("INSERT", "other_protocol"), ("DELETE", "expiry"):
         run(owner.own, owner.text(f"CREATE TRIGGER {place} AFTER {event} ON {table} FOR EACH ROW "
                                   f"EXECUTE FUNCTION {{s}}.fire('{place}')"))
-    dynamo(own, "PutItem", {"TableName": "items", "Item": {"id": {"S": "a"}, "until": {"N": str(int(time.time()) - 9)}}})
+    item = {"id": {"S": "a"}, "until": {"N": str(int(time.time()) - 9)}}
+    dynamo(own, "PutItem", {"TableName": "items", "Item": item})
     owner.expect("DynamoDB's PutItem", {"other_protocol"})
     dynamo(owner.client, "UpdateTimeToLive", {"TableName": "items",
                                               "TimeToLiveSpecification": {"Enabled": True, "AttributeName": "until"}})

@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 """The effective role decides in every model, and what was stored before a cluster had users keeps working."""
 # SPDX-License-Identifier: Apache-2.0
+import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from cluster import Cluster, wait_until
@@ -65,7 +67,8 @@ def store_objects_without_an_owner(node):
         CREATE FUNCTION early() RETURNS int SECURITY DEFINER RETURN (SELECT n FROM hidden)""")
     status, body = Client(node, None).http("POST", "/api/jobs", {"type": "topology", "topology": {
         "name": "old", "stages": [{"name": "source", "stream": "old"},
-                                  {"name": "copy", "input": "source", "sql": "INSERT INTO copies SELECT '' FROM input"}]}})
+                                  {"name": "copy", "input": "source",
+                                   "sql": "INSERT INTO copies SELECT '' FROM input"}]}})
     assert status == 200, body
 
 
@@ -117,6 +120,24 @@ def a_definer_has_its_owners_bypassrls(session, proxy):
     assert run(proxy, "SELECT counted()") == [(0,)]
 
 
+def a_nodes_certificate_is_an_administrators_login(directory):
+    """But the SQL job that it submits is the node's, and so runs a user's function as that user."""
+    subprocess.run([CAIRN, "cert", "node"], cwd=directory, check=True, stdout=subprocess.DEVNULL)
+    with Cluster(CAIRN, 1, ["--shards", "1", "--tls", f"{directory}/certs/node"]) as secured:
+        def cairn(*words):
+            return subprocess.run([CAIRN, *words, "--address", secured.nodes[0].address, "--tls",
+                                   f"{directory}/certs/node"], input="a password", text=True, check=True,
+                                  stdout=subprocess.PIPE).stdout
+
+        cairn("user", "create", "root", "--role", "admin", "--password-stdin")
+        note = "INSERT INTO log VALUES (who())"
+        cairn("sql", f"""CREATE ROLE app; CREATE TABLE log (name text);
+                         CREATE FUNCTION who() RETURNS text RETURN current_user;
+                         ALTER FUNCTION who OWNER TO app; {note}""")
+        cairn("job", "sql", f"DO $$ BEGIN {note}; END $$")
+        assert cairn("sql", "--csv", "SELECT name FROM log ORDER BY 1").split() == ["name", "app", "cairn"]
+
+
 with Cluster(CAIRN, 1, ["--shards", "1"]) as cluster:
     node = cluster.nodes[0]
     Connection(cluster.port).create("news")
@@ -132,3 +153,5 @@ with Cluster(CAIRN, 1, ["--shards", "1"]) as cluster:
     set_role_decides_in_every_model(root, session, proxy)
     a_definer_has_its_owners_bypassrls(session, proxy)
     objects_without_an_owner_keep_working(root, session, proxy)
+with tempfile.TemporaryDirectory() as scratch:
+    a_nodes_certificate_is_an_administrators_login(scratch)

@@ -71,6 +71,7 @@ bool fill_new_column(struct ddl *ddl, struct relation *table, struct column *col
     const struct row_expression *expression = NULL;
     struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod, column->name};
     const char *text = column_default_sql(&ddl->txn->names, column);
+    if (column->default_sql == NULL) options.holder = schema_domain(&ddl->txn->names, column->typmod);
     if (text != NULL && !row_expression_parse(ddl->txn, text, &options, ddl->arena, &expression, ddl->err))
         return false;
     if (column->generated_sql != NULL || (expression != NULL && row_expression_describe(expression)->is_volatile))
