@@ -5,7 +5,7 @@
 #include "scalar/expr/eval.h"
 #include "sql/bind/bind.h"
 #include "sql/catalog/editions.h"
-#include "sql/catalog/view_owner.h"
+#include "sql/catalog/effective_role.h"
 #include "sql/plan/planner.h"
 
 struct row_expression {
@@ -17,6 +17,8 @@ struct row_expression {
     size_t column_count; /* of the relation */
     enum edition_use edition_use;
     enum edition edition;
+    uint32_t holder_oid; /* 0: it is part of a statement */
+    bool needs_session;
 };
 
 /* Whether it calls a function that is FUNCTION_DECLARED_STABLE, or prints a value of any type, as `at || '!'` does, with a text that
@@ -35,6 +37,14 @@ static bool is_stable_in_postgres(const struct expr *expr)
             return true;
     }
     return false;
+}
+
+static bool needs_session(const struct expr *expr)
+{
+    bool needs = expr->function != NULL && (expr->function->flags & (FUNCTION_ROUTINE | FUNCTION_SESSION)) != 0;
+    for (size_t i = 0; !needs && i < expr->arg_count; i++)
+        needs = expr->args[i] != NULL && needs_session(expr->args[i]);
+    return needs;
 }
 
 static bool bind_expression(struct sql_txn *txn, const PgQuery__Node *node,
@@ -65,12 +75,15 @@ static bool bind_expression(struct sql_txn *txn, const PgQuery__Node *node,
                                                               type_is_collatable(expr->type) ? expr->collation : 0};
     result->edition_use = options->edition_use;
     result->edition = options->edition;
-    if (options->edition_use !=
-        IN_CURRENT_EDITION) /* the newest edition is rarely not the current one, so it is not searched */
+    /* The newest edition is rarely not the current one, so it is not searched. */
+    if (options->edition_use != IN_CURRENT_EDITION)
         result->description.corrections = options->edition == EDITION_NEWEST
                                               ? ALL_CORRECTIONS
                                               : corrections_of_expr(&builder.context, expr);
     result->expr = plan_finish_expr(&builder, expr);
+    result->needs_session = !builder.failed && needs_session(result->expr);
+    if (options->holder != NULL) result->holder_oid = options->holder->oid;
+    else if (options->is_stored && options->relation != NULL) result->holder_oid = options->relation->oid;
     *out = result;
     return !builder.failed;
 }
@@ -86,17 +99,9 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
     return ok;
 }
 
-static bool needs_session(const struct expr *expr)
-{
-    bool needs = expr->function != NULL && (expr->function->flags & (FUNCTION_ROUTINE | FUNCTION_SESSION)) != 0;
-    for (size_t i = 0; !needs && i < expr->arg_count; i++)
-        needs = expr->args[i] != NULL && needs_session(expr->args[i]);
-    return needs;
-}
-
 bool row_expression_needs_session(const struct row_expression *expression)
 {
-    return expression != NULL && needs_session(expression->expr);
+    return expression != NULL && expression->needs_session;
 }
 
 bool row_expression_parse(struct sql_txn *txn, const char *text, const struct row_expression_options *options,
@@ -136,13 +141,17 @@ static bool evaluate(struct sql_txn *txn, const struct row_expression *expressio
 static bool evaluate_with_rights(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
                                  struct arena *scratch, struct value *out, struct sql_error *err)
 {
+    if (!expression->needs_session) return evaluate(txn, expression, row, scratch, out, err);
     const struct relation *view = txn->computed_view;
-    if (view == NULL || !needs_session(expression->expr)) return evaluate(txn, expression, row, scratch, out, err);
-    struct view_owner_scope scope;
+    const struct relation *holder = expression->holder_oid != 0 ? schema_object(&txn->names, expression->holder_oid)
+                                                                : NULL;
+    struct role_scope scope;
+    bool ok = role_scope_enter(&scope, txn, SCOPE_EXPRESSION, holder, err) &&
+              (expression->holder_oid == 0 || role_check_code(txn, err));
     txn->computed_view = NULL;
-    bool ok = view_owner_enter(&scope, txn, view, err) && evaluate(txn, expression, row, scratch, out, err);
+    ok = ok && evaluate(txn, expression, row, scratch, out, err);
     txn->computed_view = view;
-    return view_owner_leave(&scope, txn, ok, err);
+    return role_scope_leave(&scope, txn, ok, err);
 }
 
 /* The edition is set in the transaction, so that the routines that the expression calls have it too. */
@@ -155,7 +164,7 @@ bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expre
     if (expression->edition_use == IN_EITHER_EDITION) {
         bool ok = evaluate_with_rights(txn, expression, row, scratch, out, err);
         bool rejects = ok ? !out->null && out->i == 0
-                          : strncmp(err->sqlstate, "22", 2) == 0 && !needs_session(expression->expr);
+                          : strncmp(err->sqlstate, "22", 2) == 0 && !expression->needs_session;
         if (!rejects) return ok;
     }
     txn->context.edition = expression->edition;

@@ -24,6 +24,8 @@ struct row_expression_options {
     bool without_recipes;            /* it is a part of an index that lacks uses_recipes */
     enum edition_use edition_use;
     uint8_t edition; /* its own */
+    /* Whose owner it belongs to (catalog/effective_role.h). NULL: `relation`, if it is stored. */
+    const struct relation *holder;
 };
 
 struct row_expression_description {
