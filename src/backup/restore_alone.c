@@ -13,6 +13,7 @@
 #include "base/buf_array.h"
 #include "document/collection.h"
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/catalog/partitions.h"
 
 #define DOCUMENTS "_" DOCUMENT_TABLE
@@ -84,7 +85,7 @@ static void report_grants(struct restore *r, const struct policy *users, const s
             options->take_grant(options->ctx, &(struct restored_grant){object->oid, grant->column, grant->role_name,
                                                                        grant->privileges});
     }
-    for (size_t i = 0; i < users->grant_count; i++) {
+    for (size_t i = 0; !listed_grants_are_moved(object) && i < users->grant_count; i++) {
         const struct grant *grant = &users->grants[i];
         const struct role *role = policy_role(users, grant->role_id);
         if (role != NULL && grant->type == ON_RELATION &&

@@ -33,6 +33,7 @@ void check_help(void)
 struct check {
     const char *only; /* the name of one table or collection, or NULL */
     json_t *findings;
+    json_t *warnings; /* about grants, which may be as they are meant: they leave the exit code alone */
     size_t tables, collections, failures;
     bool lost; /* the connection */
 };
@@ -134,6 +135,23 @@ static void check_each(struct check *check, struct sql_client *client, const cha
     json_decref(targets);
 }
 
+static void check_grants(struct check *check, struct sql_client *client, const char *database)
+{
+    struct error err = {0};
+    json_t *rows = ask(check, client, "SELECT role, object, problem, remedy FROM cairn.check_grants()", &err);
+    const char *state = sql_client_sqlstate(client);
+    /* A node of an earlier release lacks the function, and a missing grant was reported for each table. */
+    if (rows == NULL && (check->lost || (strcmp(state, "42883") != 0 && strcmp(state, "42501") != 0)))
+        not_checked(check, database, &err);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        json_array_append_new(check->warnings,
+                              json_pack("{ss ss ss ss ss}", "database", database, "role", cell(row, 0), "object",
+                                        cell(row, 1), "problem", cell(row, 2), "remedy", cell(row, 3)));
+    }
+    json_decref(rows);
+}
+
 static void check_database(struct check *check, const char *database)
 {
     static const char tables[] =
@@ -142,8 +160,12 @@ static void check_database(struct check *check, const char *database)
         "WHERE c.relkind IN ('r', 'm') AND c.relpersistence <> 't' AND c.oid >= 16384 ORDER BY 3";
     struct sql_client *client = NULL;
     struct error err = {0};
-    if (sql_client_open(options.address, database, &client, &err) == ST_OK) check_each(check, client, tables, database);
-    else not_checked(check, database, &err);
+    if (sql_client_open(options.address, database, &client, &err) == ST_OK) {
+        check_each(check, client, tables, database);
+        if (check->only == NULL && !check->lost) check_grants(check, client, database);
+    } else {
+        not_checked(check, database, &err);
+    }
     sql_client_close(client);
 }
 
@@ -206,23 +228,35 @@ static void print_remedies(const json_t *findings)
             "\nSome rows must be changed or deleted. An index with duplicate keys can be rebuilt only after that.\n");
 }
 
+static void print_warnings(const json_t *warnings)
+{
+    if (json_array_size(warnings) != 0) printf("\nGrants to review:\n");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const json_t *warning = json_array_get(warnings, i);
+        printf("  %s: role %s: %s: %s. If that is not meant: %s;\n", field(warning, "database"), field(warning, "role"),
+               field(warning, "object"), field(warning, "problem"), field(warning, "remedy"));
+    }
+}
+
 static const char *plural(size_t count) { return count == 1 ? "" : "s"; }
 
 static void print_result(const struct check *check)
 {
     size_t problems = json_array_size(check->findings);
     if (options.json) {
-        json_t *result = json_pack("{sI sI sI sO}", "tables", (json_int_t)check->tables, "collections",
+        json_t *result = json_pack("{sI sI sI sO sO}", "tables", (json_int_t)check->tables, "collections",
                                    (json_int_t)check->collections, "not_checked", (json_int_t)check->failures,
-                                   "findings", check->findings);
+                                   "findings", check->findings, "warnings", check->warnings);
         json_dumpf(result, stdout, JSON_INDENT(2));
         printf("\n");
         json_decref(result);
         return;
     }
     print_remedies(check->findings);
-    printf("%sChecked %zu table%s and %zu collection%s: %zu problem%s", problems != 0 ? "\n" : "", check->tables,
-           plural(check->tables), check->collections, plural(check->collections), problems, plural(problems));
+    print_warnings(check->warnings);
+    printf("%sChecked %zu table%s and %zu collection%s: %zu problem%s",
+           problems + json_array_size(check->warnings) != 0 ? "\n" : "", check->tables, plural(check->tables),
+           check->collections, plural(check->collections), problems, plural(problems));
     printf("%s\n", check->failures != 0 ? ". The check is incomplete." : ".");
 }
 
@@ -232,7 +266,7 @@ int check_main(int argc, char **argv)
     options.database = NULL;
     options.json = false;
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 1)) return EXIT_USAGE;
-    struct check check = {.only = argc > 1 ? argv[1] : NULL, .findings = json_array()};
+    struct check check = {.only = argc > 1 ? argv[1] : NULL, .findings = json_array(), .warnings = json_array()};
     check_all(&check);
     if (check.tables + check.collections + check.failures == 0 && (check.only != NULL || options.database != NULL)) {
         cli_error("no table or collection matches '%s'", check.only != NULL ? check.only : options.database);
@@ -241,5 +275,6 @@ int check_main(int argc, char **argv)
     print_result(&check);
     bool sound = check.failures == 0 && json_array_size(check.findings) == 0;
     json_decref(check.findings);
+    json_decref(check.warnings);
     return sound ? EXIT_OK : EXIT_FAILED;
 }

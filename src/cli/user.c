@@ -87,11 +87,20 @@ static void print_role(const json_t *role)
     if (json_object_get(role, "share") != NULL) print_share(json_object_get(role, "share"));
 }
 
+static void print_unread(const json_t *answer)
+{
+    const json_t *databases = json_object_get(answer, "unread_databases");
+    for (size_t i = 0; i < json_array_size(databases); i++)
+        cli_error("database '%s' did not answer, so the grants on its relations are not shown",
+                  json_string_value(json_array_get(databases, i)));
+}
+
 static void print_list(const json_t *answer)
 {
     const json_t *roles = json_object_get(answer, "users");
     for (size_t i = 0; i < json_array_size(roles); i++) print_role(json_array_get(roles, i));
     if (json_array_size(roles) == 0) printf("there are no users\n");
+    print_unread(answer);
 }
 
 static void print_self(const json_t *answer)
@@ -100,6 +109,7 @@ static void print_self(const json_t *answer)
     else if (json_is_true(json_object_get(answer, "node_certificate")))
         printf("a node's certificate: all is allowed\n");
     else printf("nobody: the cluster has no users, and all is allowed\n");
+    print_unread(answer);
 }
 
 static void print_key(const json_t *answer)

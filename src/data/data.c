@@ -1,6 +1,7 @@
 /* data.c - the data API's state on a shard, and its sessions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "data/access/draft.h"
 #include "data/backends.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
@@ -153,6 +154,7 @@ void data_session_close(struct data_session *s)
 {
     if (s == NULL) return;
     txn_abort(s);
+    access_draft_roll_back(s, 0);
     results_clear(&s->results);
     buf_deinit(&s->failed_key);
     mem_free(s);

@@ -67,8 +67,9 @@ struct data {
 struct data_session {
     struct data *data;
     struct principal principal;
-    bool authorized; /* it may use internal tables: see permit.c */
-    struct txn *txn; /* NULL: none is open */
+    bool authorized;            /* it may use internal tables: see permit.c */
+    struct access_draft *draft; /* NULL: it has no uncommitted grants; see access/draft.h */
+    struct txn *txn;            /* NULL: none is open */
     struct level level;
     hlc_t token;
     uint64_t deadline_ns, lock_timeout_ns; /* 0: none */

@@ -5,7 +5,7 @@
  * objects (SQL tables, collections, buckets), and only the layer that keeps it knows whose a key is. Such a table is
  * closed to a session until that layer has named an object to data_authorize, and the principal was found to hold the
  * grant. So code that forgets to ask is refused. */
-#include "data/access/access.h"
+#include "data/access/draft.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 
@@ -19,7 +19,9 @@ void data_set_principal(struct data_session *s, struct principal principal)
 
 enum status data_authorize(struct data_session *s, struct access_object object, unsigned privileges, struct error *err)
 {
-    enum status st = access_check(data_access(s->data), s->principal, object, privileges, err);
+    /* A transaction that takes its own CONNECT away must still be able to end. */
+    const struct access *access = privileges == MAY_CONNECT ? data_access(s->data) : session_access(s);
+    enum status st = access_check(access, s->principal, object, privileges, err);
     if (st == ST_OK) s->authorized = true;
     return st;
 }
@@ -28,13 +30,13 @@ enum status data_authorize_any(struct data_session *s, struct access_object obje
                                struct error *err)
 {
     ASSERT(privileges != 0);
-    unsigned held = access_privileges(data_access(s->data), s->principal, object) & privileges;
+    unsigned held = access_privileges(session_access(s), s->principal, object) & privileges;
     return data_authorize(s, object, held != 0 ? held : privileges & -privileges, err);
 }
 
 enum status session_permit(struct data_session *s, uint32_t table_id, enum table_use use, struct error *err)
 {
-    const struct access *access = data_access(s->data);
+    const struct access *access = session_access(s);
     if ((s->principal.is_node && s->principal.only_database == NULL) || !access_is_locked(access)) return ST_OK;
     const struct catalog_table *table = gate_table(s->data->gate, table_id);
     if (table == NULL) return table_unknown(s->data, table_id, err);

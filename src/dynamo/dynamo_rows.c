@@ -54,7 +54,8 @@ bool dynamo_open_table(struct dynamo_request *request, struct bytes name, unsign
     if (*out == NULL)
         return sql_fail(request->err, DYNAMO_NOT_FOUND, "Requested resource not found: Table: %.*s not found",
                         SHOWN(name));
-    return privileges_check_relation(request->txn, (*out)->relation, privileges, request->err);
+    return privileges_check_schema_of(request->txn, (*out)->relation, request->err) &&
+           privileges_check_relation(request->txn, (*out)->relation, privileges, request->err);
 }
 
 bool dynamo_open_named_table(struct dynamo_request *request, struct bytes object, unsigned privileges,

@@ -70,7 +70,8 @@ bool cql_check_privileges(struct cql_request *request, const struct cql_table *t
     if (table->relation == NULL || !access_is_locked(data_access(request->engine->options.data))) return true;
     const struct relation *view = schema_find_relation(&request->txn->names, table->keyspace,
                                                        table->base != NULL ? table->base : table->name);
-    return privileges_check_relation(request->txn, view != NULL ? view : table->relation, privileges,
+    return privileges_check_schema_of(request->txn, table->relation, request->context.error) &&
+           privileges_check_relation(request->txn, view != NULL ? view : table->relation, privileges,
                                      request->context.error);
 }
 

@@ -15,6 +15,7 @@ struct access {
     bool known, locked;
     uint64_t epoch; /* of the catalog's record that `policy` was decoded from */
     struct policy policy;
+    uint32_t last_draft_version;
 
     uint8_t secret[SCRAM_KEY_BYTES]; /* random; keys the digests below */
     struct map verified;             /* role id → a digest of the password that it last logged in with */
@@ -30,6 +31,16 @@ struct access {
     uint64_t token_keys_version;
     uint64_t next_certificate_log_ns;
 };
+
+/* change.c: the steps of access_change */
+enum status access_authorize(const struct access *access, struct principal principal,
+                             const struct policy_change *changes, size_t count, struct error *err);
+void access_copy_policy(const struct access *access, struct policy *out);
+enum status access_encode_policy(const struct policy *policy, struct buf *out, struct error *err); /* ST_TOO_LARGE */
+enum status access_write(struct access *access, struct principal principal, const struct policy_change *changes,
+                         size_t count, struct error *err); /* blocks */
+/* `by` is NULL if the user is not known. */
+void access_log_changes(const char *by, enum status outcome, const struct policy_change *changes, size_t count);
 
 /* login.c */
 void access_forget_passwords(struct access *access);

@@ -3,6 +3,7 @@
 #include "base/audit.h"
 #include "base/diag.h"
 #include "data/access/access_internal.h"
+#include "data/access/draft.h"
 #include "data/access/role_options.h"
 #include "data/data.h"
 #include "model/catalog/catalog_access.h"
@@ -69,8 +70,14 @@ static enum status propose(struct access *access, struct bytes encoded, bool *ou
     return error_set(err, ST_UNAVAILABLE, "this node's catalog is out of date");
 }
 
-static enum status authorize(struct access *access, struct principal principal, const struct policy_change *changes,
-                             size_t count, struct error *err)
+enum status access_catch_up(struct access *access, struct error *err)
+{
+    bool applied;
+    return propose(access, BYTES_LIT(""), &applied, err);
+}
+
+enum status access_authorize(const struct access *access, struct principal principal,
+                             const struct policy_change *changes, size_t count, struct error *err)
 {
     const char *self = principal.only_database == NULL ? access_name(access, principal) : NULL;
     bool own = self != NULL;
@@ -86,21 +93,49 @@ static enum status authorize(struct access *access, struct principal principal, 
                             : access_check(access, principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER, err);
 }
 
+void access_copy_policy(const struct access *access, struct policy *out)
+{
+    struct buf encoded = {0};
+    policy_encode(&access->policy, &encoded);
+    bool copied = policy_decode(buf_view(&encoded), out);
+    ASSERT(copied);
+    buf_deinit(&encoded);
+}
+
+enum status access_encode_policy(const struct policy *policy, struct buf *out, struct error *err)
+{
+    buf_clear(out);
+    policy_encode(policy, out);
+    if (out->n <= CATALOG_ACCESS_BYTES_MAX) return ST_OK;
+    return error_set(err, ST_TOO_LARGE, "users and grants may take at most %u MiB", CATALOG_ACCESS_BYTES_MAX >> 20);
+}
+
 static enum status encode_changed(struct access *access, const struct policy_change *changes, size_t count,
                                   struct buf *out, struct error *err)
 {
     struct policy policy;
-    buf_clear(out);
-    policy_encode(&access->policy, out);
-    bool copied = policy_decode(buf_view(out), &policy);
-    ASSERT(copied);
+    access_copy_policy(access, &policy);
     if (!policy_has_users(&policy)) random_text(access, policy.cluster_key, CLUSTER_KEY_LENGTH);
     enum status st = policy_apply(&policy, changes, count, err);
-    buf_clear(out);
-    policy_encode(&policy, out);
+    if (st == ST_OK) st = access_encode_policy(&policy, out, err);
     policy_deinit(&policy);
-    if (st != ST_OK || out->n <= CATALOG_ACCESS_BYTES_MAX) return st;
-    return error_set(err, ST_TOO_LARGE, "users and grants may take at most %u MiB", CATALOG_ACCESS_BYTES_MAX >> 20);
+    return st;
+}
+
+enum status access_write(struct access *access, struct principal principal, const struct policy_change *changes,
+                         size_t count, struct error *err)
+{
+    struct buf encoded = {0};
+    enum status st = ST_OK;
+    bool applied = false;
+    for (int attempt = 0; st == ST_OK && !applied; attempt++) {
+        st = attempt < ATTEMPTS_MAX ? access_authorize(access, principal, changes, count, err)
+                                    : error_set(err, ST_OVERLOADED, "too many changes of users at the same time");
+        if (st == ST_OK) st = encode_changed(access, changes, count, &encoded, err);
+        if (st == ST_OK) st = propose(access, buf_view(&encoded), &applied, err);
+    }
+    buf_deinit(&encoded);
+    return st;
 }
 
 static const char *const verbs[] = {"create",   "drop",      "login",       "password",  "grant",   "revoke", "key",
@@ -136,22 +171,30 @@ static void audit_change(const char *by, enum status outcome, const struct polic
     audit_end(&audit);
 }
 
-static void log_changes(const char *by, const struct policy_change *changes, size_t count)
+/* The entry of implied_connect.h is no grant of its own. */
+static bool is_audited(const struct policy_change *change)
+{
+    return change->object.type != ON_RELATION || change->object.id != 0;
+}
+
+void access_log_changes(const char *by, enum status outcome, const struct policy_change *changes, size_t count)
 {
     for (size_t i = 0; i < count; i++)
+        if (is_audited(&changes[i])) audit_change(by, outcome, &changes[i]);
+    for (size_t i = 0; outcome == ST_OK && i < count; i++)
         if (i == 0 || changes[i].verb != changes[i - 1].verb || changes[i].role != changes[i - 1].role)
-            diag(DIAG_INFO, "access.changed change=%s role=%s by=%s", verbs[changes[i].verb], changes[i].role, by);
+            diag(DIAG_INFO, "access.changed change=%s role=%s by=%s", verbs[changes[i].verb], changes[i].role,
+                 by != NULL ? by : "(anybody)");
 }
 
 enum status access_change(struct access *access, struct principal principal, const struct policy_change *changes,
                           size_t count, struct error *err)
 {
-    struct buf encoded = {0}, by = {0};
-    bool applied = false;
+    struct buf by = {0};
     const char *name = access_audited_name(access, principal);
     bool is_known = name != NULL;
-    buf_printf(&by, "%s%c", is_known ? name : "(anybody)", 0);
-    enum status st = authorize(access, principal, changes, count, err);
+    buf_printf(&by, "%s%c", is_known ? name : "", 0);
+    enum status st = access_authorize(access, principal, changes, count, err);
     if (st == ST_OK) st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_2, "users", err);
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (changes[i].verb == POLICY_BYPASS_ROW_SECURITY || changes[i].verb == POLICY_INHERIT_NOTHING ||
@@ -164,16 +207,9 @@ enum status access_change(struct access *access, struct principal principal, con
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (changes[i].verb == POLICY_SET_SHARE)
             st = gate_require_version(data_gate(access->data), FEATURE_SHARES, "shares", err);
-    if (st == ST_OK) st = propose(access, BYTES_LIT(""), &applied, err);
-    for (int attempt = 0; st == ST_OK && !applied; attempt++) {
-        st = attempt < ATTEMPTS_MAX ? authorize(access, principal, changes, count, err)
-                                    : error_set(err, ST_OVERLOADED, "too many changes of users at the same time");
-        if (st == ST_OK) st = encode_changed(access, changes, count, &encoded, err);
-        if (st == ST_OK) st = propose(access, buf_view(&encoded), &applied, err);
-    }
-    for (size_t i = 0; i < count; i++) audit_change(is_known ? (const char *)by.p : NULL, st, &changes[i]);
-    if (st == ST_OK) log_changes((const char *)by.p, changes, count);
-    buf_deinit(&encoded);
+    if (st == ST_OK) st = access_catch_up(access, err);
+    if (st == ST_OK) st = access_write(access, principal, changes, count, err);
+    access_log_changes(is_known ? (const char *)by.p : NULL, st, changes, count);
     buf_deinit(&by);
     return st;
 }

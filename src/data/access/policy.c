@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/access/implied_connect.h"
 #include "data/access/role_options.h"
 
 void policy_deinit(struct policy *policy)
@@ -154,12 +155,46 @@ bool policy_is_member(const struct policy *policy, uint64_t member_id, uint64_t 
     return contains(roles, reach(policy, member_id, inheriting, roles), role_id);
 }
 
-static bool has_relation_in(const struct policy *policy, uint64_t role_id, const char *database)
+size_t policy_inherited_roles(const struct policy *policy, uint64_t role_id, uint64_t out[ROLE_REACH_MAX + 1])
 {
-    size_t at = grant_place(policy, role_id, (struct access_object){ON_RELATION, database});
-    if (at == policy->grant_count) return false;
-    const struct grant *next = &policy->grants[at];
-    return next->role_id == role_id && next->type == ON_RELATION && strcmp(next->name, database) == 0;
+    return reach(policy, role_id, true, out);
+}
+
+unsigned policy_own_privileges(const struct policy *policy, uint64_t role_id, struct access_object object)
+{
+    return granted(policy, role_id, object);
+}
+
+const struct grant *policy_own_relations(const struct policy *policy, uint64_t role_id, const char *database,
+                                         size_t *out_count)
+{
+    size_t first = grant_place(policy, role_id, implied_connect_entry(database));
+    *out_count = grant_place(policy, role_id, (struct access_object){ON_RELATION, database, UINT64_MAX}) - first;
+    return *out_count != 0 ? &policy->grants[first] : NULL;
+}
+
+static enum connect_right connect_by_relations(const struct policy *policy, uint64_t role_id, const char *database)
+{
+    size_t count;
+    const struct grant *first = policy_own_relations(policy, role_id, database, &count);
+    if (count == 0 || (first->object_id == 0 && (first->privileges & CONNECT_REVOKED) != 0)) return CONNECT_NEVER;
+    return first->object_id == 0 && count == 1 ? CONNECT_WHILE_GRANTED : CONNECT_ALWAYS;
+}
+
+/* Tools connect to that database to create another. */
+static bool connects_to_create(const struct policy *policy, uint64_t role_id, const char *database)
+{
+    return database != NULL && strcmp(database, "postgres") == 0 &&
+           role_has_option(policy, role_id, ROLE_OPTION_CREATEDB);
+}
+
+enum connect_right policy_own_connect(const struct policy *policy, uint64_t role_id, const char *database)
+{
+    unsigned privileges = granted(policy, role_id, (struct access_object){ON_CLUSTER}) |
+                          granted(policy, role_id, (struct access_object){ON_DATABASE, database});
+    if ((privileges & (MAY_CONNECT | MAY_WRITE | MAY_ADMINISTER)) != 0 || connects_to_create(policy, role_id, database))
+        return CONNECT_ALWAYS;
+    return connect_by_relations(policy, role_id, database);
 }
 
 unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct access_object object)
@@ -170,11 +205,10 @@ unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct
         privileges |= granted(policy, roles[i], (struct access_object){ON_CLUSTER}) | granted(policy, roles[i], object);
         if (object.type == ON_RELATION)
             privileges |= granted(policy, roles[i], (struct access_object){ON_DATABASE, object.name});
-        if (object.type == ON_DATABASE && has_relation_in(policy, roles[i], object.name)) privileges |= MAY_CONNECT;
+        if (object.type == ON_DATABASE && connect_by_relations(policy, roles[i], object.name) != CONNECT_NEVER)
+            privileges |= MAY_CONNECT;
     }
-    if (object.type == ON_DATABASE && object.name != NULL && strcmp(object.name, "postgres") == 0 &&
-        role_has_option(policy, role_id, ROLE_OPTION_CREATEDB))
-        privileges |= MAY_CONNECT; /* where tools connect to create a database */
+    if (object.type == ON_DATABASE && connects_to_create(policy, role_id, object.name)) privileges |= MAY_CONNECT;
     if (object.type == ON_CLUSTER && privileges & MAY_READ) privileges |= MAY_MONITOR;
     return privileges & (MAY_WRITE | MAY_ADMINISTER) ? privileges | MAY_CONNECT : privileges;
 }

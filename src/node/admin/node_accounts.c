@@ -1,10 +1,13 @@
 /* node_accounts.c - users, roles, grants and keys over HTTP: /api/users. docs/reference/users.md has the routes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <jansson.h>
+#include <stdio.h>
 
+#include "base/buf_array.h"
 #include "data/access/role_options.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
+#include "sql/session/catalog_grants.h"
 
 #define ROUTE_PREFIX "/api/users/"
 enum { CHANGES_MAX = ROLE_REACH_MAX + 4 };
@@ -36,7 +39,35 @@ static void put_grant(struct json *j, const struct grant *grant)
     buf_deinit(&privileges);
 }
 
-static void put_role(struct json *j, const struct policy *policy, const struct role *role)
+/* The grants that SQL's catalogs have. Roles are put in the order of their ids, which is that of the listing too. */
+struct catalog_grants {
+    struct grant_listing listing;
+    size_t next;
+};
+
+static void put_catalog_grants(struct json *j, struct catalog_grants *from, uint64_t role_id)
+{
+    const struct listed_grant *listed = BUF_ITEMS(from->listing.grants, struct listed_grant);
+    size_t count = BUF_COUNT(from->listing.grants, struct listed_grant);
+    for (; from->next < count && listed[from->next].role_id <= role_id; from->next++) {
+        struct grant grant = {.type = ON_RELATION, .privileges = (uint8_t)listed[from->next].privileges};
+        snprintf(grant.name, sizeof grant.name, "%s", listed[from->next].database);
+        snprintf(grant.label, sizeof grant.label, "%s", listed[from->next].label);
+        if (listed[from->next].role_id == role_id) put_grant(j, &grant);
+    }
+}
+
+static void put_unread(struct json *j, const struct grant_listing *listing)
+{
+    if (listing->unread.n == 0) return;
+    json_begin_array(j, "unread_databases");
+    for (size_t i = 0; i < BUF_COUNT(listing->unread, const char *); i++)
+        json_put_text(j, NULL, BUF_ITEMS(listing->unread, const char *)[i]);
+    json_end_array(j);
+}
+
+static void put_role(struct json *j, const struct policy *policy, const struct role *role,
+                     struct catalog_grants *of_sql)
 {
     size_t count;
     const struct grant *grants = policy_grants_of(policy, role->id, &count);
@@ -48,8 +79,12 @@ static void put_role(struct json *j, const struct policy *policy, const struct r
         if (grants[i].type == ON_ROLE) json_put_text(j, NULL, grants[i].name);
     json_end_array(j);
     json_begin_array(j, "grants");
-    for (size_t i = 0; i < count; i++)
-        if (grants[i].type != ON_ROLE) put_grant(j, &grants[i]);
+    size_t at = 0;
+    for (; at < count && grants[at].type <= ON_RELATION; at++) /* but for the entry of implied_connect.h */
+        if (grants[at].type != ON_RELATION || grants[at].object_id != 0) put_grant(j, &grants[at]);
+    put_catalog_grants(j, of_sql, role->id);
+    for (; at < count; at++)
+        if (grants[at].type != ON_ROLE) put_grant(j, &grants[at]);
     json_end_array(j);
     json_begin_array(j, "keys");
     for (size_t i = 0; i < policy->key_count; i++)
@@ -63,6 +98,8 @@ static void put_role(struct json *j, const struct policy *policy, const struct r
 
 void accounts_list(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
+    struct catalog_grants of_sql = {0};
+    grant_listing_read(&of_sql.listing, s->sql, 0);
     const struct policy *policy = access_policy(s->access);
     struct buf body = {0};
     struct json j = {&body, false};
@@ -70,23 +107,29 @@ void accounts_list(struct shard *s, struct http_exchange *x, const struct http_r
     json_begin_array(&j, "users");
     for (size_t i = 0; i < policy->role_count; i++) {
         json_begin_object(&j, NULL);
-        put_role(&j, policy, &policy->roles[i]);
+        put_role(&j, policy, &policy->roles[i], &of_sql);
         json_end_object(&j);
     }
     json_end_array(&j);
+    put_unread(&j, &of_sql.listing);
+    grant_listing_deinit(&of_sql.listing);
     answer_object(x, &j);
 }
 
 void accounts_self(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
+    struct catalog_grants of_sql = {0};
+    if (r->principal.role_id != 0) grant_listing_read(&of_sql.listing, s->sql, r->principal.role_id);
     const struct policy *policy = access_policy(s->access);
     const struct role *role = policy_role(policy, r->principal.role_id);
     struct buf body = {0};
     struct json j = {&body, false};
     json_begin_object(&j, NULL);
-    if (role != NULL) put_role(&j, policy, role);
+    if (role != NULL) put_role(&j, policy, role, &of_sql);
     else json_put_null(&j, "name");
     json_put_bool(&j, "node_certificate", r->principal.is_node);
+    put_unread(&j, &of_sql.listing);
+    grant_listing_deinit(&of_sql.listing);
     answer_object(x, &j);
 }
 

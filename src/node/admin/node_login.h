@@ -18,7 +18,7 @@ bool node_http_allows(struct shard *s, struct http_exchange *x, const struct htt
                       struct access_object object, unsigned privileges);
 int node_http_login_status(enum status st); /* for an error of a login */
 
-/* node_accounts.c: /api/users/…; the POSTs block */
+/* node_accounts.c: /api/users/…; all but the cluster key block */
 void accounts_list(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void accounts_self(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void accounts_cluster_key(struct shard *s, struct http_exchange *x, const struct http_request *r);

@@ -565,6 +565,21 @@ static bool returning_reads(struct binder *binder, const struct from_item *table
            reads_of(table) != reads;
 }
 
+/* An INSERT that returns columns of its rows reads them, from the table and from each view above it. */
+static void note_returned_rows(struct binder *binder, const struct from_item *table)
+{
+    const struct query_description *description = &binder->statement->description;
+    binder->view_depth += table->view != NULL; /* through a view, it is not known which columns those are */
+    for (size_t i = 0, count = description->access_count; i < count; i++) {
+        struct query_access access = description->accesses[i];
+        const struct relation *relation = binder->statement->dependencies[access.dependency].relation;
+        bool is_above = table->view != NULL && relation->kind == OBJECT_VIEW;
+        if (access.writes && (relation == table->relation || is_above))
+            bind_note_access(binder, relation, access.view, false);
+    }
+    binder->view_depth -= table->view != NULL;
+}
+
 static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStmt *syntax, struct bound_query *out)
 {
     struct from_item *table = bind_with(binder, syntax->with_clause)
@@ -603,8 +618,12 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
                  (syntax->on_conflict_clause != NULL && syntax->on_conflict_clause->infer != NULL);
     bind_require_new_row(binder, table, POLICY_INSERT, reads, insert.targets);
     if (insert.on_conflict == CONFLICT_UPDATE) bind_require_new_row(binder, table, POLICY_UPDATE, true, insert.targets);
-    return bind_returning(binder, plan_make(binder->builder, &insert, input, NULL), syntax->returning_list,
-                          syntax->n_returning_list, out);
+    size_t reads_before = reads_of(table);
+    if (!bind_returning(binder, plan_make(binder->builder, &insert, input, NULL), syntax->returning_list,
+                        syntax->n_returning_list, out))
+        return false;
+    if (reads_of(table) != reads_before) note_returned_rows(binder, table);
+    return true;
 }
 
 bool bind_insert(struct binder *binder, const PgQuery__InsertStmt *syntax, struct bound_query *out)

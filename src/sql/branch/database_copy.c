@@ -15,7 +15,10 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
+#include "sql/catalog/past_grants.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/schema_log.h"
 #include "sql/catalog/subscription.h"
 #include "sql/replication/conninfo.h"
 
@@ -30,8 +33,10 @@ struct database_copy {
     struct map schemas;      /* their names, by oid */
     struct buf homes;        /* uint32_t: for each placed table its group_oid, and then its home_oid */
     struct buf views;        /* the stored continuous views, each lp */
-    struct buf aliases;      /* the source's, if that is a branch */
-    bool has_locale, has_subscriptions;
+    struct buf granted;      /* in a branch of the past, the other objects that can have grants, each lp */
+    struct later_grants later;
+    struct buf aliases; /* the source's, if that is a branch */
+    bool has_locale, has_subscriptions, has_public;
 };
 
 /* ---- which keys are copied ---- */
@@ -72,6 +77,11 @@ static enum status take_object(struct database_copy *copy, struct bytes stored, 
     *out_is_copied = !object->temporary && object->continuous.state_id == 0;
     if (!object->temporary) note_object(copy, object);
     if (!object->temporary && !*out_is_copied) buf_put_lp(&copy->views, stored);
+    if (copy->branching->is_of_the_past && !object->temporary && privileges_all_on(object->kind) != 0) {
+        later_grants_want(&copy->later, object->oid);
+        if (*out_is_copied) buf_put_lp(&copy->granted, stored);
+        *out_is_copied = false;
+    }
     object_unref(object);
     return ST_OK;
 }
@@ -99,7 +109,9 @@ static enum status take_catalog_row(struct database_copy *copy, const struct dat
 {
     *out_is_copied = true;
     switch (get_be32(row->key.p)) {
-    case PREFIX_OBJECT: return take_object(copy, row->value, out_is_copied, err);
+    case PREFIX_OBJECT:
+        copy->has_public |= get_be32(row->key.p + 4) == OID_NAMESPACE_PUBLIC;
+        return take_object(copy, row->value, out_is_copied, err);
     case PREFIX_GARBAGE: *out_is_copied = take_garbage(copy, row); break;
     case PREFIX_DEFAULTS:
         *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES;
@@ -254,6 +266,34 @@ static enum status put_object(struct database_copy *copy, const struct relation 
     return st;
 }
 
+/* The schema has no row until it is changed, which may have been by a later REVOKE. */
+static void take_original_public(struct database_copy *copy)
+{
+    struct relation *public = schema_original_public();
+    struct buf stored = {0};
+    object_encode(public, &stored);
+    buf_put_lp(&copy->granted, buf_view(&stored));
+    later_grants_want(&copy->later, public->oid);
+    buf_deinit(&stored);
+    object_unref(public);
+}
+
+/* They lose the grants that were revoked after the branch's moment. */
+static enum status put_granted_objects(struct database_copy *copy)
+{
+    struct branching *b = copy->branching;
+    if (b->is_of_the_past && !copy->has_public) take_original_public(copy);
+    enum status st = later_grants_read(&copy->later, b->work->session, copy->from, b->branch->moment, copy->err);
+    for (struct reader in = reader_of(buf_view(&copy->granted)); st == ST_OK && reader_left(&in) != 0;) {
+        struct relation *object = object_decode(reader_lp(&in));
+        later_grants_apply(&copy->later, object);
+        st = put_object(copy, object);
+        object_unref(object);
+        if (st == ST_OK) st = data_yield(b->txn->data, copy->err);
+    }
+    return st;
+}
+
 /* A view keeps its state, and gets a job of its own. That finds no change feed since its checkpoint, and so compares all rows once. */
 static enum status start_view(struct database_copy *copy, struct bytes stored)
 {
@@ -261,6 +301,7 @@ static enum status start_view(struct database_copy *copy, struct bytes stored)
     struct relation *view = object_decode(stored);
     const char *schema = map_get(&copy->schemas, view->namespace_oid);
     const char *name = arena_printf(&work->arena, "%s.%s", schema != NULL ? schema : "public", view->name);
+    later_grants_apply(&copy->later, view);
     view->continuous.sinks.are_off = view->continuous.sinks.state_id != 0;
     enum status st = gate_require_version(branch_work_gate(work), FEATURE_BRANCHES, "a template with a continuous view",
                                           copy->err);
@@ -352,6 +393,7 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     struct database_copy copy = {b, part, &b->work->err};
     enum status st = copy_table(&copy, 0, 0);
     if (st == ST_OK) st = copy_placed_tables(&copy);
+    if (st == ST_OK) st = put_granted_objects(&copy);
     for (struct reader in = reader_of(buf_view(&copy.views)); st == ST_OK && reader_left(&in) != 0;)
         st = start_view(&copy, reader_lp(&in));
     if (st == ST_OK && !copy.has_locale) st = store_locale(&copy);
@@ -363,6 +405,8 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     map_deinit(&copy.schemas);
     buf_deinit(&copy.homes);
     buf_deinit(&copy.views);
+    buf_deinit(&copy.granted);
+    later_grants_deinit(&copy.later);
     buf_deinit(&copy.aliases);
     return st;
 }

@@ -11,7 +11,9 @@ static const struct policy *policy_of(const struct branch_work *work)
 /* Those on the relations of a SQL database count too. */
 static bool is_grant_on(const struct grant *grant, const struct branch_part *part, const char *name, uint64_t oid)
 {
-    if (grant->type == ON_RELATION) return part->kind == BRANCH_DATABASE && grant->object_id >> 32 == oid;
+    if (grant->type == ON_RELATION) /* the id 0 is that of data/access/implied_connect.h */
+        return part->kind == BRANCH_DATABASE &&
+               (grant->object_id != 0 ? grant->object_id >> 32 == oid : oid != 0 && strcmp(grant->name, name) == 0);
     return grant->type == class_of_part(part)->granted_as && strcmp(grant->name, name) == 0;
 }
 
@@ -62,7 +64,7 @@ static void plan_changes(struct branch_work *work, const struct branch_part *par
         if (verb == POLICY_GRANT ? !is_grant_on(grant, part, part->source, part->source_id)
                                  : !is_grant_on(grant, part, part->name, part->id))
             continue;
-        uint64_t relation = grant->type == ON_RELATION ? part->id << 32 | (uint32_t)grant->object_id : 0;
+        uint64_t relation = grant->object_id != 0 ? part->id << 32 | (uint32_t)grant->object_id : 0;
         struct policy_change change = {verb, arena_strdup(&work->arena, policy_role(policy, grant->role_id)->name),
                                        .object = {grant->type, part->name, relation},
                                        .label = arena_strdup(&work->arena, grant->label),

@@ -21,6 +21,7 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/access/draft.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
 #include "router/gate/gate.h"
@@ -145,7 +146,7 @@ void catalog_guard(struct sql_txn *txn, const struct relation *object)
 
 struct catalog_mark catalog_mark(const struct sql_txn *txn)
 {
-    return (struct catalog_mark){txn->catalog.changes.n, txn->catalog.guarded.n};
+    return (struct catalog_mark){txn->catalog.changes.n, txn->catalog.guarded.n, access_draft_mark(txn->data)};
 }
 
 static void drop_changes(struct catalog_session *catalog, size_t keep_bytes)
@@ -162,6 +163,7 @@ static void drop_changes(struct catalog_session *catalog, size_t keep_bytes)
 void catalog_roll_back(struct sql_txn *txn, struct catalog_mark mark)
 {
     struct catalog_session *catalog = &txn->catalog;
+    access_draft_roll_back(txn->data, mark.access_changes);
     catalog->guarded.n = MIN(catalog->guarded.n, mark.guarded);
     if (catalog->changes.n <= mark.changes) return;
     drop_changes(catalog, mark.changes);

@@ -150,7 +150,7 @@ struct catalog_session {
 };
 
 struct catalog_mark {
-    size_t changes, guarded;
+    size_t changes, guarded, access_changes;
 };
 
 /* Takes the shard's newest view, and reads a newer one if the shard has heard that there is one. */

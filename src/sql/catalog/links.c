@@ -9,6 +9,7 @@
 #include "base/buf_array.h"
 #include "base/hash.h"
 #include "scalar/value/type.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/catalog/object.h"
 
 typedef const struct relation *object_pointer;
@@ -136,6 +137,7 @@ void links_of_object(const struct relation *object, struct buf *out)
     add_words(out, object_statements(object));
     add_parts(out, object);
     add_routines(out, object);
+    listed_grants_put_links(object, out);
 
     uint32_t *links = BUF_ITEMS(*out, uint32_t);
     size_t count = BUF_COUNT(*out, uint32_t), kept = 1;

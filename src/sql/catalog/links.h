@@ -17,16 +17,18 @@ enum link_kind {
     LINK_CONSTRAINT_NAME, /* of one of its constraints */
     LINK_WORD,            /* in its stored SQL: see schema_spelling */
     /* With link_of_id. */
-    LINK_PART,      /* the oid of one of its indexes or constraints */
-    LINK_STORAGE,   /* the storage id of its rows, or of one of its indexes */
-    LINK_NAMESPACE, /* that it lies in; 0 lists the namespaces */
-    LINK_USES,      /* a relation that the view names, or the enum of one of its columns */
-    LINK_OWNER,     /* the table that owns the sequence */
-    LINK_PARENT,    /* a table that one of its foreign keys refers to */
-    LINK_PLACED,    /* 0: it has a Cairn table of its own */
-    LINK_UNSAVED,   /* 0: it has view_unsaved */
-    LINK_SHARD,     /* the owner_shard of the temporary namespace */
-    LINK_ROUTINE,   /* with link_of_name: the name of a routine, which several may have */
+    LINK_PART,        /* the oid of one of its indexes or constraints */
+    LINK_STORAGE,     /* the storage id of its rows, or of one of its indexes */
+    LINK_NAMESPACE,   /* that it lies in; 0 lists the namespaces */
+    LINK_USES,        /* a relation that the view names, or the enum of one of its columns */
+    LINK_OWNER,       /* the table that owns the sequence */
+    LINK_PARENT,      /* a table that one of its foreign keys refers to */
+    LINK_PLACED,      /* 0: it has a Cairn table of its own */
+    LINK_UNSAVED,     /* 0: it has view_unsaved */
+    LINK_SHARD,       /* the owner_shard of the temporary namespace */
+    LINK_ROUTINE,     /* with link_of_name: the name of a routine, which several may have */
+    LINK_GRANTEE,     /* with link_of_name and no namespace: a role that has a listed grant on it (listed_grants.h) */
+    LINK_SCHEMA_USER, /* with link_of_name: a role whose grant on it implies USAGE on its schema */
 };
 
 uint32_t link_of_name(enum link_kind kind, uint32_t namespace_oid, const char *name);

@@ -4,14 +4,17 @@
 
 #include <stdio.h>
 
+#include "data/access/draft.h"
 #include "sql/catalog/cql_names.h"
 #include "sql/catalog/defaults.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/past_grants.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/txn.h"
 
-static const struct access *access_of(const struct sql_txn *txn) { return data_access(txn->engine->options.data); }
+static const struct access *access_of(const struct sql_txn *txn) { return session_access(txn->data); }
 
 static bool allowed(enum status st, const struct error *refusal, struct sql_error *err)
 {
@@ -176,7 +179,7 @@ static bool applies_to(const struct sql_txn *txn, const struct stored_grant *gra
 }
 
 /* Column 0 is the whole object. */
-static unsigned stored_on(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id, int column)
+static unsigned stored_in(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id, int column)
 {
     unsigned privileges = 0;
     for (size_t i = 0; relation != NULL && i < relation->grant_count; i++) {
@@ -186,6 +189,16 @@ static unsigned stored_on(const struct sql_txn *txn, const struct relation *rela
         if (meant && applies_to(txn, grant, role_id)) privileges |= grant->privileges;
     }
     return privileges;
+}
+
+/* In a definition of the past, only what still holds counts: see past_grants.h. */
+static unsigned stored_on(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id, int column)
+{
+    const struct relation *present = grants_present_form(txn, relation);
+    unsigned then = stored_in(txn, relation, role_id, column);
+    if (present == relation) return then;
+    unsigned now = stored_in(txn, present, role_id, column);
+    return (then & now) | ((then | now) & USAGE_REVOKED);
 }
 
 static unsigned stored_for(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id)
@@ -250,6 +263,9 @@ bool privileges_in_database(struct sql_txn *txn, const char *user, struct databa
     if ((*out & MAY_ADMINISTER) != 0) return true;
     if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &list, err)) return false;
     uint64_t role_id = privileges_role_id(txn, user);
+    if (access_is_locked(access_of(txn)) && database.oid == txn->database->oid &&
+        !listed_grants_let_connect(txn, role_id))
+        *out &= ~(unsigned)MAY_CONNECT;
     for (size_t i = 0; i < list.count; i++)
         if (list.entries[i].scope == database.oid && applies_to(txn, &list.entries[i].grant, role_id))
             *out |= list.entries[i].grant.privileges & ~(unsigned)MAY_OWN; /* which only names the owner here */
@@ -283,8 +299,9 @@ bool privileges_check_cluster(struct sql_txn *txn, unsigned privileges, struct s
 
 struct access_object privileges_object(const struct sql_txn *txn, const struct relation *relation)
 {
-    return (struct access_object){ON_RELATION, txn->names.database_name,
-                                  (uint64_t)txn->database->oid << 32 | relation->oid};
+    /* No entry of the policy has the database oid 0, so none counts for a relation that has taken its entries over. */
+    uint64_t database = listed_grants_are_moved(relation) ? 0 : txn->database->oid;
+    return (struct access_object){ON_RELATION, txn->names.database_name, database << 32 | relation->oid};
 }
 
 unsigned privileges_held(const struct sql_txn *txn, const struct relation *object)
@@ -497,21 +514,6 @@ bool privileges_show_values(struct sql_txn *txn, const struct relation *table)
     return false;
 }
 
-/* Earlier versions stored no USAGE, and a grant on a relation was enough. So such a grant in the policy includes it. */
-static bool has_listed_relation_in(struct sql_txn *txn, uint64_t role_id, uint32_t namespace_oid)
-{
-    const struct policy *policy = access_policy(access_of(txn));
-    for (size_t i = 0; i < policy->grant_count; i++) {
-        const struct grant *grant = &policy->grants[i];
-        if (grant->type != ON_RELATION || grant->object_id >> 32 != txn->database->oid) continue;
-        const struct relation *relation = schema_view_object(txn->names.view, (uint32_t)grant->object_id);
-        if (relation != NULL && relation->namespace_oid == namespace_oid &&
-            is_member(txn, role_id, grant->role_id, true))
-            return true;
-    }
-    return false;
-}
-
 bool privileges_use_schema(struct sql_txn *txn, const char *user, uint32_t namespace_oid)
 {
     const struct relation *schema = schema_object(&txn->names, namespace_oid);
@@ -519,7 +521,7 @@ bool privileges_use_schema(struct sql_txn *txn, const char *user, uint32_t names
     unsigned held = privileges_of_user(txn, user, privileges_object(txn, schema));
     return (held & (MAY_USE_SCHEMA | MAY_WRITE)) != 0 ||
            (namespace_oid == OID_NAMESPACE_PUBLIC && (held & USAGE_REVOKED) == 0) ||
-           has_listed_relation_in(txn, privileges_role_id(txn, user), namespace_oid);
+           listed_grant_implying_usage(txn, role_id_of(txn, user), namespace_oid) != NULL;
 }
 
 bool privileges_check_schema_of(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
@@ -530,8 +532,8 @@ bool privileges_check_schema_of(struct sql_txn *txn, const struct relation *obje
 
 bool privileges_check_execute(struct sql_txn *txn, const struct relation *routine, struct sql_error *err)
 {
-    return !routine->routine->restricted || !privileges_are_enforced(txn) ||
-           (privileges_held(txn, routine) & MAY_EXECUTE) != 0 ||
+    bool is_restricted = routine->routine->restricted || grants_present_form(txn, routine)->routine->restricted;
+    return !is_restricted || !privileges_are_enforced(txn) || (privileges_held(txn, routine) & MAY_EXECUTE) != 0 ||
            sql_fail(err, "42501", "permission denied for %s %s",
                     routine->routine->is_procedure ? "procedure" : "function", routine->name);
 }

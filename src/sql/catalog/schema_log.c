@@ -271,11 +271,17 @@ static bool scan_objects(struct update *update, struct data_session *data)
     return ok && remove_between(update, last_oid, UINT32_MAX);
 }
 
-static void set_original_public(struct schema_view *view)
+struct relation *schema_original_public(void)
 {
     struct relation *public = object_new(OBJECT_NAMESPACE, OID_NAMESPACE_PUBLIC, 0, "public");
     public->comment = "standard public schema";
     public->version = 0;
+    return public;
+}
+
+static void set_original_public(struct schema_view *view)
+{
+    struct relation *public = schema_original_public();
     schema_view_set(view, public->oid, public);
     object_unref(public);
 }

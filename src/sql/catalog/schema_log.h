@@ -16,5 +16,7 @@ bool schema_view_at(struct sql_txn *txn, const struct schema_view *near, hlc_t t
 bool schema_view_detach(struct sql_txn *txn, struct sql_error *err);
 /* Writes the version key, and logs the transaction's changes. It must be the last thing before the commit. */
 bool schema_log_append(struct sql_txn *txn, struct sql_error *err);
+/* The schema `public` as it is while it has no row. */
+struct relation *schema_original_public(void);
 
 #endif

@@ -3,6 +3,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/ddl_internal.h"
+#include "sql/ddl/grant_warnings.h"
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
@@ -312,6 +313,7 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     case COMMAND(ForceRowSecurity):
     case COMMAND(NoForceRowSecurity):
         table->forces_row_security = command->subtype == COMMAND(ForceRowSecurity);
+        warn_exempt_from_policies(ddl->txn, table);
         return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table) &&
                policy_touch_table(ddl, table->oid);
     case COMMAND(EnableRowSecurity):
@@ -319,6 +321,7 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
         table->row_security = command->subtype == COMMAND(EnableRowSecurity);
         if (table->row_security && relation_holds_cql_rows(ddl->txn, table))
             return sql_unsupported(ddl->err, "row-level security on a CQL table");
+        warn_exempt_from_policies(ddl->txn, table);
         return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table) &&
                policy_touch_table(ddl, table->oid);
     case COMMAND(ReplicaIdentity): return set_replica_identity(ddl, table, command->def->replica_identity_stmt);

@@ -155,7 +155,7 @@ bool ddl_find_relation(struct sql_txn *txn, const PgQuery__RangeVar *name, bool 
     if (*name->catalogname != 0 && strcmp(name->catalogname, txn->names.database_name) != 0)
         return sql_unsupported(err, "a cross-database reference");
     *out = schema_find_relation(&txn->names, schema, name->relname);
-    if (*out != NULL) return true;
+    if (*out != NULL) return privileges_check_schema_of(txn, *out, err);
     if (schema_find_index(&txn->names, schema, name->relname, NULL) != NULL)
         return sql_fail(err, "42809", "\"%s\" is an index", name->relname);
     if (missing_ok) {

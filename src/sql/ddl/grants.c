@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/grants.h"
 
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/listed_grants.h"
+#include "sql/catalog/past_grants.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl_internal.h"
@@ -32,6 +33,7 @@ void grants_change(struct relation *object, struct stored_grant grant, bool add)
     }
     unsigned *privileges = &object->grants[at].privileges;
     *privileges = add ? *privileges | grant.privileges : *privileges & ~grant.privileges;
+    if ((*privileges & MAY_WRITE) == 0) *privileges &= ~(unsigned)LISTED_MARKS;
     if (*privileges == 0) OBJECT_REMOVE(object->grants, object->grant_count, at);
 }
 
@@ -67,9 +69,10 @@ bool grants_begin_change(struct sql_txn *txn, const struct relation *object, con
                                  NULL,
                                  column};
     if ((held & MAY_OWN) != 0) return true;
-    bool held_by_all = object->kind == OBJECT_NAMESPACE || (object->routine != NULL && !object->routine->restricted);
+    bool held_otherwise = object->kind == OBJECT_NAMESPACE ? privileges_use_schema(txn, sql_txn_user(txn), object->oid)
+                                                           : object->routine != NULL && !object->routine->restricted;
     if (column != 0) held |= privileges_on_column(txn, sql_txn_user(txn), object, column);
-    if ((held & all) == 0 && !held_by_all)
+    if ((held & all) == 0 && !held_otherwise)
         return sql_fail(err, "42501", "permission denied for %s %s", ddl_kind_name(object->kind), object->name);
     if (object->grant_count > 0) choose_grantor(txn, object, out);
     else out->privileges = 0;
@@ -164,6 +167,7 @@ static bool grant_for(struct sql_txn *txn, const char *grantee, struct grant_cha
 {
     *out = (struct stored_grant){privileges_role_id(txn, grantee), grantee, grant_change_bits(change), change.grantor,
                                  change.column};
+    if (change.is_listed) out->privileges |= LISTED_MARKS;
     if (*grantee == 0 && change.add && change.option)
         return sql_fail(err, "0LP01", "grant options can only be granted to roles");
     if (*grantee == 0 || out->role_id != 0) return true;
@@ -202,6 +206,25 @@ bool grants_revoke_all(struct sql_txn *txn, uint32_t oid, const char *role, stru
         if (at == object->grant_count) return true;
         if (!store_change(txn, object, object->grants[at], (struct grant_change){.cascade = true}, err)) return false;
     }
+}
+
+/* Nothing says whose the dropped objects were, so only the owner of the schema speaks for them. */
+bool grants_note_bulk(struct sql_txn *txn, const PgQuery__GrantStmt *node, uint32_t namespace_oid,
+                      enum object_kind kind, unsigned privileges, struct sql_error *err)
+{
+    const struct relation *schema = schema_object(&txn->names, namespace_oid);
+    if (node->is_grant || schema == NULL || schema->temporary || (privileges_held(txn, schema) & MAY_OWN) == 0)
+        return true;
+    unsigned revoked = grant_change_bits((struct grant_change){.option = node->grant_option, .privileges = privileges});
+    bool ok = sql_txn_check_writable(txn, "REVOKE", err);
+    for (size_t i = 0; ok && i < node->n_grantees; i++) {
+        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
+        bool is_public = grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC;
+        const char *role = is_public ? "" : ddl_role_name(txn, grantee);
+        if (is_public || privileges_role_id(txn, role) != 0)
+            ok = past_grants_note(txn, (struct bulk_revocation){namespace_oid, (char)kind, revoked, role}, err);
+    }
+    return ok;
 }
 
 /* ---- default privileges ---- */

@@ -14,6 +14,7 @@ struct grant_change {
     unsigned privileges;
     const char *grantor;
     int16_t column; /* column.number; 0: the whole object */
+    bool is_listed; /* see listed_grants.h */
 };
 
 /* Keeps those of the privileges that the current user may grant, and warns of the others. */
@@ -29,6 +30,9 @@ bool grants_apply(struct sql_txn *txn, struct relation *object, struct stored_gr
                   struct sql_error *err);
 unsigned grant_change_bits(struct grant_change change); /* that it sets or clears */
 bool grants_revoke_all(struct sql_txn *txn, uint32_t oid, const char *role, struct sql_error *err);
+/* After a REVOKE on all objects of a kind in a schema: those that are dropped lose the privileges too (past_grants.h). */
+bool grants_note_bulk(struct sql_txn *txn, const PgQuery__GrantStmt *node, uint32_t namespace_oid,
+                      enum object_kind kind, unsigned privileges, struct sql_error *err);
 /* Removes the default privileges and the grants on this database that name the role. */
 bool grants_forget_defaults(struct sql_txn *txn, const char *role, struct sql_error *err);
 bool grants_take_defaults(struct ddl *ddl, struct relation *object); /* for a new one */

@@ -8,9 +8,15 @@
 
 /* ---- privileges ---- */
 
+/* In the past, a grant counts only if it still holds: see past_grants.h. */
 bool large_object_check(const struct large_object *object, unsigned privileges)
 {
-    return (privileges_held(object->txn, object->definition) & privileges) == privileges ||
+    struct relation *present = NULL;
+    if (object->txn->historic && !large_object_present_definition(object, &present)) return false;
+    unsigned held = privileges_held(object->txn, object->definition);
+    if (present != NULL) held &= privileges_held(object->txn, present);
+    object_unref(present);
+    return (held & privileges) == privileges ||
            sql_fail(object->err, "42501", "%s large object %u",
                     privileges == MAY_OWN ? "must be owner of" : "permission denied for", object->oid);
 }

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/owners.h"
 
+#include "sql/catalog/listed_grants.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/ddl/grants.h"
@@ -99,6 +100,7 @@ static void set_owner(struct relation *object, const char *name, uint64_t role_i
 {
     const struct stored_grant *old = privileges_owner_grant(object);
     unsigned privileges = old != NULL ? old->privileges : MAY_OWN | privileges_all_on(object->kind);
+    if (old != NULL && old->role_id != role_id) privileges &= ~(unsigned)LISTED_MARKS;
     if (old != NULL) grants_change(object, *old, false);
     object->owner = object_text(object, name);
     if (role_id != 0) grants_change(object, (struct stored_grant){role_id, name, privileges}, true);

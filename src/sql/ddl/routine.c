@@ -4,7 +4,7 @@
 
 #include "sql/catalog/privileges.h"
 #include "sql/ddl/extension.h"
-#include "sql/ddl/grants.h"
+#include "sql/ddl/grant_warnings.h"
 #include "sql/ddl/owners.h"
 
 static const char *word_of(PgQuery__ObjectType type)
@@ -228,6 +228,7 @@ static bool grant_on(struct ddl *ddl, const PgQuery__GrantStmt *node, uint32_t o
                  : grants_change_stored(ddl->txn, oid, is_public ? "" : ddl_role_name(ddl->txn, grantee), change,
                                         ddl->err);
     }
+    if (ok) warn_kept_on_object(ddl->txn, node, oid, change);
     return ok;
 }
 
@@ -247,7 +248,7 @@ static bool grant_in_schema(struct ddl *ddl, const PgQuery__GrantStmt *node, con
     }
     for (size_t i = 0; i < found; i++)
         if (!grant_on(ddl, node, oids[i])) return false;
-    return true;
+    return grants_note_bulk(ddl->txn, node, namespace_oid, OBJECT_ROUTINE, MAY_EXECUTE, ddl->err);
 }
 
 static bool grant_on_named(struct ddl *ddl, const PgQuery__GrantStmt *node, const PgQuery__ObjectWithArgs *syntax)

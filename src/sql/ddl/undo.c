@@ -10,6 +10,7 @@
 
 #include "sql/bind/routine_body.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/past_grants.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/table_group.h"
@@ -29,6 +30,7 @@ struct undo {
     struct sql_txn *past; /* just before */
     struct map visited;   /* by oid */
     struct buf queries;   /* of oids: the policies and routines that have come back */
+    struct later_grants later;
 };
 
 static bool find_loss(void *ctx, const struct loss *loss)
@@ -43,10 +45,27 @@ static bool find_loss(void *ctx, const struct loss *loss)
     return false;
 }
 
-static struct relation *copy_of(struct ddl *ddl, const struct relation *object)
+/* For every object that may come back. */
+static bool read_later_grants(struct undo *undo)
+{
+    struct sql_txn *txn = undo->ddl->txn;
+    const struct schema_view *view = undo->past->names.view;
+    for (const struct relation *then = schema_view_next(view, 0); then != NULL;
+         then = schema_view_next(view, then->oid)) {
+        const struct relation *now = ddl_object(undo->ddl, then->oid);
+        if (now == NULL || now->version != then->version) later_grants_want(&undo->later, then->oid);
+    }
+    struct data_session *reader = data_session_fork(txn->side);
+    enum status st = later_grants_read(&undo->later, reader, txn->database->table, undo->at - 1, &txn->data_error);
+    data_session_close(reader);
+    return sql_txn_ok(txn, st, undo->ddl->err);
+}
+
+static struct relation *copy_of(struct undo *undo, const struct relation *object)
 {
     struct relation *copy = object_copy(object);
-    buf_put(&ddl->copies, &copy, sizeof(struct relation *));
+    later_grants_apply(&undo->later, copy);
+    buf_put(&undo->ddl->copies, &copy, sizeof(struct relation *));
     return copy;
 }
 
@@ -57,7 +76,7 @@ static bool store_sequence(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
     struct sql_txn *txn = ddl->txn;
-    struct relation *sequence = copy_of(ddl, then);
+    struct relation *sequence = copy_of(undo, then);
     struct catalog_key key;
     struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, then->storage_id);
     struct data_value stored;
@@ -179,7 +198,7 @@ static bool bring_back(struct undo *undo, const struct relation *then)
                         ddl_kind_name(then->kind), then->name);
     if (object_statements(then) != NULL) buf_put(&undo->queries, &then->oid, sizeof then->oid);
     return bring_back_needs(undo, then) &&
-           (then->kind == OBJECT_SEQUENCE ? store_sequence(undo, then) : ddl_store(ddl, copy_of(ddl, then)));
+           (then->kind == OBJECT_SEQUENCE ? store_sequence(undo, then) : ddl_store(ddl, copy_of(undo, then)));
 }
 
 /* ---- the columns that stored queries name ---- */
@@ -320,7 +339,7 @@ static bool define_again(struct undo *undo, const struct relation *then)
     struct ddl *ddl = undo->ddl;
     if (ddl_object(ddl, then->oid) != NULL)
         return sql_fail(ddl->err, "42P07", "table \"%s\" has been brought back already", then->name);
-    struct relation *table = copy_of(ddl, then);
+    struct relation *table = copy_of(undo, then);
     table->cache_id = 0;
     table->followed = false;
     table->truncations++; /* for subscribers, which are not told of a drop: see replication/row_changes.c */
@@ -429,7 +448,8 @@ bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)
     }
     if ((undo.past = past_open(ddl->txn, undo.at - 1, ddl->err)) == NULL) return false;
     const struct relation *then = schema_object(&undo.past->names, undo.oid);
-    bool ok = undo.dropped ? undo_drop(&undo, then) : undo_truncation(&undo, then);
+    bool ok = read_later_grants(&undo) && (undo.dropped ? undo_drop(&undo, then) : undo_truncation(&undo, then));
+    later_grants_deinit(&undo.later);
     past_close(undo.past);
     map_deinit(&undo.visited);
     buf_deinit(&undo.queries);

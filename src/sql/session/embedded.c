@@ -4,6 +4,7 @@
 
 #include "data/bulk/transfer.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/session/session_internal.h"
 
 enum { ATTEMPTS_MAX = 30 };
@@ -22,6 +23,15 @@ static bool drop_row(void *ctx, const struct sql_result_shape *shape, const stru
 static const struct sql_frontend silent = {
     .describe = drop_description, .row = drop_row, .complete = drop_tag, .notice = drop_notice};
 
+struct sql_session *embedded_session_new(struct sql_engine *engine)
+{
+    struct sql_session *session = sql_session_new(engine, &silent, NULL);
+    /* It is no client's session, so SQL can neither list it nor signal it. */
+    map_remove(&engine->registry->sessions, session->key.process_id);
+    session->key.process_id = session->txn->process_id = 0;
+    return session;
+}
+
 /* ---- the pool ---- */
 
 void embedded_pool_deinit(struct embedded_pool *pool)
@@ -39,15 +49,10 @@ static bool take(struct embedded_pool *pool, struct principal principal, bool de
                  struct sql_error *err)
 {
     bool reused = pool->idle_count > 0;
-    struct sql_session *session = reused ? pool->idle[--pool->idle_count]
-                                         : sql_session_new(pool->engine, &silent, NULL);
-    if (!reused) { /* it is no client's session, so SQL can neither list it nor signal it */
-        map_remove(&pool->engine->registry->sessions, session->key.process_id);
-        session->key.process_id = session->txn->process_id = 0;
-    }
+    struct sql_session *session = reused ? pool->idle[--pool->idle_count] : embedded_session_new(pool->engine);
     sql_txn_set_principal(session->txn, principal);
     set_detached(session->txn, detached);
-    if (reused ? privileges_connect(session->txn, err)
+    if (reused ? privileges_connect(session->txn, err) && listed_grants_check_connect(session->txn, false, err)
                : sql_session_start(session, "cairn", SQL_DEFAULT_DATABASE, err)) {
         *out = session->txn;
         return true;

@@ -21,6 +21,8 @@ struct embedded_pool {
 };
 
 void embedded_pool_deinit(struct embedded_pool *pool);
+/* A session that is not yet started, and has no client: for work in another database. sql_session_free frees it. */
+struct sql_session *embedded_session_new(struct sql_engine *engine);
 /* The principal must be allowed to connect to the database. */
 bool embedded_take(struct embedded_pool *pool, struct principal principal, struct sql_txn **out, struct sql_error *err);
 /* Whether some partition of the database is known to have no majority. Does not block. */

@@ -3,17 +3,19 @@
 #include <stdio.h>
 
 #include "base/cluster_version.h"
+#include "data/access/draft.h"
 #include "data/access/role_options.h"
 #include "document/collection.h"
 #include "router/gate/gate.h"
 #include "sql/bind/grammar.h"
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/past_grants.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/ddl.h"
-#include "sql/ddl/grants.h"
+#include "sql/ddl/grant_warnings.h"
 #include "sql/ddl/large_object_ddl.h"
+#include "sql/ddl/listed_changes.h"
 #include "sql/session/connection_limits.h"
 #include "sql/session/session_internal.h"
 
@@ -24,7 +26,9 @@ struct role_statement {
     struct access *access;
     struct buf changes; /* of struct policy_change */
     const char *tag;
-    bool is_authorized; /* the changes follow from CREATEDB, which access_change does not know of */
+    bool is_authorized;    /* the changes follow from CREATEDB, which access_change does not know of */
+    bool has_caught_up;    /* with the policy */
+    bool is_transactional; /* FEATURE_CATALOG_GRANTS, for the whole statement */
     struct sql_error *err;
     const char *limited_role; /* not NULL: it gets this connection limit, once it exists */
     int32_t connection_limit;
@@ -83,9 +87,8 @@ static bool add_membership(struct role_statement *statement, bool grant, const c
 
 static bool user_has_option(struct sql_txn *txn, const char *option)
 {
-    const struct access *access = data_access(txn->engine->options.data);
-    return access != NULL && data_principal(txn->data).only_database == NULL &&
-           role_has_option(access_policy(access), privileges_role_id(txn, sql_txn_user(txn)), option);
+    return data_principal(txn->data).only_database == NULL &&
+           role_has_option(grants_policy(txn), privileges_role_id(txn, sql_txn_user(txn)), option);
 }
 
 static bool add_password(struct role_statement *statement, const char *role, const char *password)
@@ -288,6 +291,20 @@ static bool administers_cluster(struct role_statement *statement)
     return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, &ignored);
 }
 
+/* A user that was just made through another node must be known. The definitions are read first: if one of them shows that its listed
+ * grants have moved, the catalog that is read next has the feature. */
+static bool catch_up(struct role_statement *statement)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct error cause;
+    if (!catalog_refresh(txn, statement->err)) return false;
+    bool has_roles = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_2;
+    statement->has_caught_up = has_roles && administers_cluster(statement);
+    enum status st = statement->has_caught_up ? access_catch_up(statement->access, &cause) : ST_OK;
+    statement->is_transactional = grants_are_in_catalog(txn);
+    return st == ST_OK || failed(statement, st, &cause);
+}
+
 static bool can_store(struct role_statement *statement)
 {
     return gate_cluster_version(data_gate(statement->session->engine->options.data)) >= CLUSTER_VERSION_3;
@@ -311,7 +328,7 @@ static bool is_unlisted_user(struct role_statement *statement, const char *role)
 static unsigned in_policy(struct role_statement *statement, const char *role, struct access_object object)
 {
     size_t count;
-    const struct grant *grants = policy_grants_of(access_policy(statement->access),
+    const struct grant *grants = policy_grants_of(grants_policy(statement->session->txn),
                                                   privileges_role_id(statement->session->txn, role), &count);
     for (size_t i = 0; i < count; i++)
         if (grants[i].type == object.type && grants[i].object_id == object.id &&
@@ -329,14 +346,68 @@ static bool let_connect(struct role_statement *statement, const char *role, cons
                (struct policy_change){.verb = POLICY_GRANT, .role = role, .object = object, .privileges = MAY_CONNECT});
 }
 
-/* An administrator of the cluster puts SELECT, INSERT, UPDATE and DELETE into the cluster's policy, unless the relation has
- * an owner, who must be able to revoke them. Everything else is stored with the object. */
+/* Below FEATURE_CATALOG_GRANTS, a listed grant is an entry of the policy. The lock is for a node that has the feature already: see
+ * listed_changes.c. */
+static bool list_in_policy(struct role_statement *statement, const struct relation *object, struct policy_change listed)
+{
+    return catalog_lock(statement->session->txn, object, DATA_UPDATE, statement->err) && add(statement, listed);
+}
+
+static bool grant_below_feature(struct role_statement *statement, const PgQuery__GrantStmt *node,
+                                const struct relation *object, struct policy_change listed, struct grant_change change)
+{
+    struct sql_txn *txn = statement->session->txn;
+    bool administers = administers_cluster(statement), is_listed = change.is_listed;
+    change.is_listed = false;
+    if (!change.add) {
+        is_listed = change.column == 0 && !change.option && change.grantor == NULL &&
+                    (in_policy(statement, listed.role, listed.object) & listed.privileges) != 0;
+        if (is_listed && !administers)
+            return sql_unsupported(statement->err, "revoking what an administrator of the cluster has granted");
+        return (!is_listed || list_in_policy(statement, object, listed)) &&
+               grants_change_stored(txn, object->oid, listed.role, change, statement->err);
+    }
+    if (is_listed && !list_in_policy(statement, object, listed)) return false;
+    if (is_listed && !change.option) change.privileges &= ~(unsigned)MAY_WRITE;
+    if (can_store(statement) || change.option || change.column != 0 || !administers)
+        return grants_change_stored(txn, object->oid, listed.role, change, statement->err);
+    if ((change.privileges & ~(unsigned)MAY_USE_SCHEMA) != 0 && node->n_privileges != 0)
+        warn_not_stored(statement, listed.role);
+    return true;
+}
+
+static bool has_listed_grant(const struct relation *object, uint64_t role_id, unsigned privileges)
+{
+    for (size_t i = 0; i < object->grant_count; i++)
+        if (object->grants[i].role_id == role_id && (object->grants[i].privileges & GRANT_LISTED) != 0)
+            return (object->grants[i].privileges & privileges) != 0;
+    return false;
+}
+
+static bool grant_in_catalog(struct role_statement *statement, const struct relation *object,
+                             struct policy_change listed, struct grant_change change)
+{
+    struct sql_txn *txn = statement->session->txn;
+    uint32_t oid = object->oid;
+    bool revokes_whole = !change.add && !change.option && change.column == 0 && change.grantor == NULL;
+    bool ends_usage = revokes_whole && object->kind == OBJECT_NAMESPACE && (change.privileges & MAY_USE_SCHEMA) != 0;
+    bool is_audited = change.is_listed ||
+                      (revokes_whole &&
+                       has_listed_grant(object, privileges_role_id(txn, listed.role), listed.privileges));
+    if (change.is_listed && !listed_imply_connect(txn, listed.role, statement->err)) return false;
+    return grants_change_stored(txn, oid, listed.role, change, statement->err) &&
+           (!ends_usage || listed_end_usage(txn, listed.role, oid, statement->err)) &&
+           (!is_audited ||
+            sql_txn_ok(txn, access_draft_add(txn->data, DRAFT_AUDIT, &listed, 1, &txn->data_error), statement->err));
+}
+
+/* A listed grant (listed_grants.h) implies CONNECT. With any other, an administrator of the cluster grants that too. */
 static bool grant_to(struct role_statement *statement, const PgQuery__GrantStmt *node, uint32_t oid, const char *role,
                      struct grant_change change)
 {
     struct sql_txn *txn = statement->session->txn;
     const struct relation *object = schema_object(&txn->names, oid);
-    bool administers = administers_cluster(statement);
+    bool gives_connect = change.add && administers_cluster(statement);
     struct policy_change listed = {.verb = change.add ? POLICY_GRANT : POLICY_REVOKE,
                                    .role = role,
                                    .object = privileges_object(txn, object),
@@ -347,24 +418,11 @@ static bool grant_to(struct role_statement *statement, const PgQuery__GrantStmt 
         listed.label = arena_printf(&txn->arena, "%s.%s", schema_namespace_name(&txn->names, object->namespace_oid),
                                     object->name);
     if (is_unlisted_user(statement, role)) return true;
-    if (!change.add) {
-        bool is_listed = change.column == 0 && !change.option && change.grantor == NULL &&
-                         (in_policy(statement, role, listed.object) & listed.privileges) != 0;
-        if (is_listed && !administers)
-            return sql_unsupported(statement->err, "revoking what an administrator of the cluster has granted");
-        return grants_change_stored(txn, oid, role, change, statement->err) && (!is_listed || add(statement, listed));
-    }
-    if (administers && change.column == 0 && listed.privileges != 0 && privileges_owner_grant(object) == NULL) {
-        if (!add(statement, listed)) return false;
-        if (!change.option) change.privileges &= ~(unsigned)MAY_WRITE;
-    } else if (administers && !let_connect(statement, role, sql_txn_database(txn))) {
-        return false;
-    }
-    if (can_store(statement) || change.option || change.column != 0 || !administers)
-        return grants_change_stored(txn, oid, role, change, statement->err);
-    if ((change.privileges & ~(unsigned)MAY_USE_SCHEMA) != 0 && node->n_privileges != 0)
-        warn_not_stored(statement, role);
-    return true;
+    change.is_listed = gives_connect && change.column == 0 && listed.privileges != 0 &&
+                       privileges_owner_grant(object) == NULL;
+    if (gives_connect && !change.is_listed && !let_connect(statement, role, sql_txn_database(txn))) return false;
+    return statement->is_transactional ? grant_in_catalog(statement, object, listed, change)
+                                       : grant_below_feature(statement, node, object, listed, change);
 }
 
 static bool grant_to_public(struct role_statement *statement, uint32_t oid, struct grant_change change)
@@ -390,6 +448,7 @@ static bool grant_to_all(struct role_statement *statement, const PgQuery__GrantS
         if (!is_public(grantee)) ok = grant_to(statement, node, oid, role_name(statement, grantee), change);
         else if (!of_schema || can_store(statement)) ok = grant_to_public(statement, oid, change);
     }
+    if (ok && statement->is_transactional) warn_kept_on_object(txn, node, oid, change);
     return ok;
 }
 
@@ -416,6 +475,13 @@ static bool grant_on_columns(struct role_statement *statement, const PgQuery__Gr
     return true;
 }
 
+/* Only who has an owner's rights can change a listed grant. */
+static bool move_if_owner(struct role_statement *statement, const struct relation *object)
+{
+    struct sql_txn *txn = statement->session->txn;
+    return (privileges_held(txn, object) & MAY_OWN) == 0 || listed_move(txn, object->oid, statement->err);
+}
+
 static bool grant_on(struct role_statement *statement, const PgQuery__GrantStmt *node, const struct relation *object,
                      unsigned privileges)
 {
@@ -430,7 +496,8 @@ static bool grant_on(struct role_statement *statement, const PgQuery__GrantStmt 
             return sql_fail(statement->err, "0LP01", "invalid privilege type USAGE for table");
         privileges |= MAY_INSERT;
     }
-    bool ok = privileges == 0 || grant_to_all(statement, node, oid, privileges, 0);
+    bool ok = !statement->is_transactional || move_if_owner(statement, object);
+    ok = ok && (privileges == 0 || grant_to_all(statement, node, oid, privileges, 0));
     for (size_t i = 0; ok && i < node->n_privileges; i++)
         ok = grant_on_columns(statement, node, oid, node->privileges[i]->access_priv);
     return ok;
@@ -460,9 +527,12 @@ static bool grant_in_schema(struct role_statement *statement, const PgQuery__Gra
         bool meant = node->objtype == OBJECT_TYPE(SEQUENCE)
                          ? all[i]->kind == OBJECT_SEQUENCE
                          : all[i]->kind == OBJECT_TABLE || all[i]->kind == OBJECT_VIEW;
-        if (meant && all[i]->namespace_oid == schema && !grant_on(statement, node, all[i], privileges)) return false;
+        if (meant && all[i]->namespace_oid == schema &&
+            !grant_on(statement, node, schema_object(&txn->names, all[i]->oid), privileges))
+            return false;
     }
-    return true;
+    return grants_note_bulk(txn, node, schema, node->objtype == OBJECT_TYPE(SEQUENCE) ? OBJECT_SEQUENCE : OBJECT_TABLE,
+                            privileges, statement->err);
 }
 
 /* ---- databases ---- */
@@ -501,6 +571,9 @@ static bool grant_on_database(struct role_statement *statement, const PgQuery__G
     if (*role == 0 && node->is_grant && listed.privileges != 0 && access_is_locked(statement->access))
         return sql_unsupported(statement->err, "a grant of CONNECT or ALL on a database to PUBLIC");
     if (*role != 0 && listed.privileges != 0 && !add(statement, listed)) return false;
+    if (statement->is_transactional && !node->is_grant && (privileges & MAY_CONNECT) != 0 &&
+        !listed_end_connect(statement->session->txn, role, name, statement->err))
+        return false;
     if (stored == 0 || (*role != 0 && node->is_grant && listed.privileges == MAY_ALL)) return true;
     if (!can_store(statement)) {
         if (node->is_grant) warn_not_stored(statement, role);
@@ -680,18 +753,33 @@ static bool drop_database(struct role_statement *statement, PgQuery__Node *node)
     return add(statement, change);
 }
 
+/* So that DROP OWNED finds the role's listed grants, and undo does not bring them back. */
+static bool prepare_drop_owned(struct role_statement *statement, const char *role)
+{
+    struct sql_txn *txn = statement->session->txn;
+    if (role == NULL || privileges_role_id(txn, role) == 0 || !privileges_include_role(txn, role))
+        return true; /* the statement will fail */
+    return sql_txn_check_writable(txn, statement->tag, statement->err) &&
+           listed_move_for_role(txn, role, 0, statement->err) &&
+           past_grants_note(txn, (struct bulk_revocation){.privileges = ~0u, .role = role}, statement->err);
+}
+
 /* DROP OWNED also takes the role's grants in this database out of the cluster's policy. */
 static bool drop_owned(struct role_statement *statement, PgQuery__Node *node)
 {
     struct sql_txn *txn = statement->session->txn;
     char tag[COMMAND_TAG_BYTES];
     statement->tag = "DROP OWNED";
+    if (!catch_up(statement)) return false;
+    for (size_t r = 0; statement->is_transactional && r < node->drop_owned_stmt->n_roles; r++)
+        if (!prepare_drop_owned(statement, role_name(statement, node->drop_owned_stmt->roles[r]->role_spec)))
+            return false;
     if (!ddl_run(txn, node, tag, statement->err)) return false;
     for (size_t r = 0; administers_cluster(statement) && r < node->drop_owned_stmt->n_roles; r++) {
         const char *role = role_name(statement, node->drop_owned_stmt->roles[r]->role_spec);
         size_t count;
-        const struct grant *grants = policy_grants_of(access_policy(statement->access), privileges_role_id(txn, role),
-                                                      &count);
+        const struct grant *grants = policy_grants_of(grants_policy(statement->session->txn),
+                                                      privileges_role_id(txn, role), &count);
         for (size_t i = 0; i < count; i++) {
             struct access_object object = {grants[i].type, sql_txn_database(txn), grants[i].object_id};
             if ((object.type == ON_RELATION || object.type == ON_DATABASE) &&
@@ -786,7 +874,7 @@ static bool grant_privileges(struct role_statement *statement, const PgQuery__Gr
         return sql_fail(statement->err, "0A000", "grantor must be current user");
     if (is_held_by_all(node)) return grant_what_all_hold(statement, node);
     if (node->objtype == OBJECT_TYPE(PARAMETER_ACL)) return grant_on_settings(statement, node);
-    bool ok = read_privileges(statement, node, &privileges) && catalog_refresh(statement->session->txn, statement->err);
+    bool ok = read_privileges(statement, node, &privileges) && catch_up(statement);
     for (size_t i = 0; ok && i < node->n_objects; i++)
         ok = grant_on_named(statement, node, node->objects[i], privileges);
     return ok;
@@ -930,31 +1018,102 @@ static bool read_statement(struct role_statement *statement, PgQuery__Node *node
     }
 }
 
+/* CREATE, ALTER and DROP of roles and databases take effect at once, with the grants that are part of them. */
+static bool waits_for_commit(const struct role_statement *statement, const PgQuery__Node *node)
+{
+    const struct policy_change *changes = BUF_ITEMS(statement->changes, struct policy_change);
+    bool waits = statement->is_transactional && node->node_case != PG_QUERY__NODE__NODE_CREATEDB_STMT &&
+                 node->node_case != PG_QUERY__NODE__NODE_DROPDB_STMT;
+    for (size_t i = 0; waits && i < BUF_COUNT(statement->changes, struct policy_change); i++)
+        waits = (changes[i].verb == POLICY_GRANT || changes[i].verb == POLICY_REVOKE) &&
+                (node->node_case != PG_QUERY__NODE__NODE_ALTER_ROLE_STMT || changes[i].object.type == ON_ROLE);
+    return waits;
+}
+
+static bool change_policy(struct role_statement *statement, const PgQuery__Node *node)
+{
+    struct sql_session *session = statement->session;
+    struct sql_txn *txn = session->txn;
+    const struct policy_change *changes = BUF_ITEMS(statement->changes, struct policy_change);
+    size_t count = BUF_COUNT(statement->changes, struct policy_change);
+    struct error cause;
+    enum status st;
+    if (count == 0) return true;
+    if (waits_for_commit(statement, node)) {
+        st = statement->has_caught_up ? ST_OK : access_catch_up(statement->access, &cause);
+        if (st == ST_OK) st = access_draft_add(txn->data, DRAFT_CHANGE, changes, count, &cause);
+        return st == ST_OK || failed(statement, st, &cause);
+    }
+    txn->run->irrevocable = true;
+    st = access_change(statement->access, statement->is_authorized ? PRINCIPAL_NODE : data_principal(txn->data),
+                       changes, count, &cause);
+    if (st == ST_OK && session->transaction.block != BLOCK_NONE)
+        sql_txn_notice(txn, "WARNING", "01000", "%s takes effect at once, and ROLLBACK does not undo it",
+                       statement->tag);
+    return st == ST_OK || failed(statement, st, &cause);
+}
+
+static bool warn_of_databases(struct role_statement *statement, const PgQuery__GrantStmt *node)
+{
+    struct sql_txn *txn = statement->session->txn;
+    unsigned privileges;
+    bool ok = read_privileges(statement, node, &privileges);
+    for (size_t i = 0; ok && i < node->n_objects * node->n_grantees; i++) {
+        const char *database = node->objects[i / node->n_grantees]->string->sval;
+        const PgQuery__RoleSpec *grantee = node->grantees[i % node->n_grantees]->role_spec;
+        const char *role = is_public(grantee) ? "" : role_name(statement, grantee);
+        if (node->is_grant && (privileges & MAY_ADMINISTER) != 0) warn_made_administrator(txn, role, database);
+        if (!node->is_grant && !node->grant_option)
+            ok = warn_kept_on_database(txn, role, database, privileges, statement->err);
+    }
+    return ok;
+}
+
+/* Once the policy has the statement's changes. */
+static bool warn_of_policy(struct role_statement *statement, const PgQuery__Node *node)
+{
+    const struct policy_change *changes = BUF_ITEMS(statement->changes, struct policy_change);
+    for (size_t i = 0; i < BUF_COUNT(statement->changes, struct policy_change); i++)
+        if (changes[i].verb == POLICY_REVOKE && changes[i].object.type == ON_ROLE)
+            warn_kept_membership(statement->session->txn, changes[i].role, changes[i].object.name);
+    return node->node_case != PG_QUERY__NODE__NODE_GRANT_STMT || node->grant_stmt->objtype != OBJECT_TYPE(DATABASE) ||
+           warn_of_databases(statement, node->grant_stmt);
+}
+
 bool roles_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
+    struct sql_txn *txn = session->txn;
+    PgQuery__Node *node = portal->statement->node;
     struct role_statement statement = {session, data_access(session->engine->options.data), .err = err};
-    struct error cause;
-    if (statement.access == NULL && is_about_database(portal->statement->node))
-        return ddl_run(session->txn, portal->statement->node, portal->tag, err);
+    if (statement.access == NULL && is_about_database(node)) return ddl_run(txn, node, portal->tag, err);
     if (statement.access == NULL) return sql_unsupported(err, "a change of roles without a cluster");
-    bool ok = privileges_check_current_role(session->txn, err) && read_statement(&statement, portal->statement->node) &&
-              sql_txn_check_writable(session->txn, statement.tag, err);
-    size_t count = BUF_COUNT(statement.changes, struct policy_change);
-    if (ok && count != 0) {
-        session->txn->run->irrevocable = true;
-        enum status st = access_change(statement.access,
-                                       statement.is_authorized ? PRINCIPAL_NODE : data_principal(session->txn->data),
-                                       BUF_ITEMS(statement.changes, struct policy_change), count, &cause);
-        ok = st == ST_OK || failed(&statement, st, &cause);
-    }
+    statement.is_transactional = grants_are_in_catalog(txn);
+    bool ok = privileges_check_current_role(txn, err) && read_statement(&statement, node) &&
+              sql_txn_check_writable(txn, statement.tag, err) && change_policy(&statement, node);
     if (ok && statement.limited_role != NULL)
-        ok = connection_limit_set_role(session->txn, statement.limited_role, statement.connection_limit, err);
-    if (ok && count != 0 && session->transaction.block != BLOCK_NONE)
-        sql_txn_notice(session->txn, "WARNING", "01000", "%s takes effect at once, and ROLLBACK does not undo it",
-                       statement.tag);
+        ok = connection_limit_set_role(txn, statement.limited_role, statement.connection_limit, err);
+    ok = ok && warn_of_policy(&statement, node);
     if (ok) snprintf(portal->tag, sizeof portal->tag, "%s", statement.tag);
     buf_deinit(&statement.changes);
     return ok;
+}
+
+bool roles_before_commit(struct sql_session *session, struct sql_error *err)
+{
+    struct error cause;
+    enum status st = access_draft_check(session->txn->data, &cause);
+    return st == ST_OK || failed(&(struct role_statement){.err = err}, st, &cause);
+}
+
+bool roles_after_commit(struct sql_session *session, struct sql_error *err)
+{
+    struct error cause;
+    if (access_draft_apply(session->txn->data, &cause) == ST_OK) return true;
+    session->txn->run->irrevocable = true;
+    sql_error_set(err, "40003",
+                  "the transaction has committed, but its grants of roles and on databases may be lost: %s",
+                  cause.text);
+    return sql_hint(err, "Run its GRANT and REVOKE statements again.");
 }
 
 /* All other statements check for themselves. DDL that forgets to is for administrators: see `unchecked` in struct ddl. */

@@ -6,6 +6,7 @@
 #include "data/backends.h"
 #include "data/shares.h"
 #include "scalar/expr/heavy.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/setting_sources.h"
@@ -237,7 +238,8 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
     bool ok = sql_session_configure(session, "is_superuser", administers ? "on" : "off", err) &&
               session_describe_node(session, administers, err) &&
               database_open(session->txn, session->txn->names.database_name, &session->txn->database, err) &&
-              check_client_settings(session, user, err) && stored_settings_apply(session, err) &&
+              listed_grants_check_connect(session->txn, true, err) && check_client_settings(session, user, err) &&
+              stored_settings_apply(session, err) &&
               (session->settings.role == NULL ||
                privileges_check_set_role(session->txn, session->settings.role, err)) &&
               catalog_begin_statement(session->txn, err);

@@ -288,6 +288,9 @@ bool privileges_check_utility(struct sql_session *session, const PgQuery__Node *
 /* CREATE, ALTER and DROP ROLE, GRANT and REVOKE. They are not part of the transaction. */
 bool roles_handles(const PgQuery__Node *node);
 bool roles_run(struct sql_session *session, struct portal *portal, struct sql_error *err);
+/* Around the commit of the rows, for the grants that the policy has (data/access/draft.h). */
+bool roles_before_commit(struct sql_session *session, struct sql_error *err);
+bool roles_after_commit(struct sql_session *session, struct sql_error *err);
 
 /* ---- copy.c, advisory.c ---- */
 

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "data/access/draft.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/qualified.h"
 #include "sql/bind/tokens.h"
@@ -228,7 +229,9 @@ bool plan_fits_view(struct sql_session *session, struct plan *plan)
 static uint64_t plan_settings_hash(const struct sql_session *session)
 {
     hlc_t snapshot = snapshot_is_behind_schema(session->txn) ? txn_snapshot_time(session->txn->data) : 0;
-    return session->settings.plan_hash + session->txn->names.temporary_namespace + snapshot;
+    /* USAGE on a schema is checked when a statement is bound, and may come from a membership or a level. */
+    uint64_t rights = hash_u64(session_access_version(session->txn->data));
+    return session->settings.plan_hash + session->txn->names.temporary_namespace + snapshot + rights;
 }
 
 static bool plan_fits_settings(const struct sql_session *session, const struct plan *plan)

@@ -5,6 +5,7 @@
 #include "base/mutation.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
 #include "sql/session/large_object_functions.h"
@@ -61,7 +62,8 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
     bool ok = true, changed_schema = false;
     if (txn_active(session->txn->data)) {
         ok = storage_check_deferred(session->txn, err) && ddl_before_commit(session->txn, err) &&
-             following_write_records(session->txn, err) && listen_before_commit(session, err);
+             following_write_records(session->txn, err) && listen_before_commit(session, err) &&
+             roles_before_commit(session, err);
         bool freed = sql_txn_set_frees_space(session->txn, true); /* it only records what the statements did */
         ok = ok && catalog_prepare_commit(session->txn, err);
         sql_txn_set_frees_space(session->txn, freed);
@@ -72,6 +74,7 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
         ok = ok && sql_txn_ok(session->txn, st, err);
         txn_abort(session->txn->data);
     }
+    bool has_granted = ok && roles_after_commit(session, err);
     storage_end_transaction(session->txn, ok);
     catalog_end_transaction(session->txn);
     listen_end_transaction(session, ok);
@@ -80,7 +83,7 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
         catalog_refresh(session->txn, &ignored);
         database_collect_garbage(session->txn->database);
     }
-    return ok;
+    return ok && has_granted;
 }
 
 static void end_transaction(struct sql_session *session, bool committed)
@@ -208,7 +211,9 @@ bool sql_session_sync(struct sql_session *session, struct sql_error *err)
 bool transaction_check_usable(struct sql_session *session, const PgQuery__Node *node, struct sql_error *err)
 {
     /* Every statement passes here, so a user that has lost the database can do nothing more in it. */
-    if (!privileges_check_database(session->txn, MAY_CONNECT, err)) return false;
+    if (!privileges_check_database(session->txn, MAY_CONNECT, err) ||
+        !listed_grants_check_connect(session->txn, false, err))
+        return false;
     if (session->transaction.block != BLOCK_FAILED || node == NULL) return true;
     if (node->node_case == PG_QUERY__NODE__NODE_TRANSACTION_STMT) {
         PgQuery__TransactionStmtKind kind = node->transaction_stmt->kind;

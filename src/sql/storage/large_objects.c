@@ -97,6 +97,19 @@ bool large_object_open(struct large_object *object, bool to_change)
     return true;
 }
 
+bool large_object_present_definition(const struct large_object *object, struct relation **out)
+{
+    struct sql_txn *txn = object->txn;
+    struct large_key space;
+    struct bytes key = key_of(&space, LARGE_HEADERS, object->oid, 0);
+    struct data_value header;
+    enum status st = data_get(txn->side, txn->database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &header,
+                              &txn->data_error);
+    if (!sql_txn_ok(txn, st, object->err)) return false;
+    *out = header.found ? definition_in(header.value) : NULL;
+    return *out != NULL || !header.found || fail_damaged(object->oid, object->err);
+}
+
 bool large_object_open_at(struct large_object *object, hlc_t time)
 {
     object->past = storage_open_past(object->txn, time);

@@ -33,6 +33,8 @@ bool large_objects_exist_in_cluster(const struct sql_txn *txn); /* false until a
 /* Error 42704 if there is none. */
 bool large_object_open(struct large_object *object, bool to_change);
 bool large_object_open_at(struct large_object *object, hlc_t time);
+/* Its newest committed definition, for the caller to unref; NULL if it has been removed. */
+bool large_object_present_definition(const struct large_object *object, struct relation **out);
 /* Takes the oid, or chooses one if that is 0. The caller sets the owner, and saves it. */
 bool large_object_create(struct large_object *object);
 void large_object_close(struct large_object *object);

@@ -12,6 +12,7 @@
 #include "sql/system/bucket_functions.h"
 #include "sql/system/built_in_catalogs.h"
 #include "sql/system/column_statistics.h"
+#include "sql/system/grant_checks.h"
 #include "sql/system/index_properties.h"
 #include "sql/system/key_descriptions.h"
 #include "sql/system/large_object_catalogs.h"
@@ -605,6 +606,8 @@ const struct function system_functions[] = {
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_columns),
     SQL_SET("cairn.collection_size", collection_size_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_size_columns),
+    SQL_SET("cairn.check_grants", check_grants_next, TYPE_RECORD, (TYPE_NONE),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = grant_finding_columns),
     {0},
 };
 

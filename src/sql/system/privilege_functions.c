@@ -202,6 +202,7 @@ static bool holds(const struct question *question, unsigned privilege, bool to_g
                 (to_grant ? MAY_OWN | grant_options_for(MAY_EXECUTE) : MAY_EXECUTE)) != 0;
     if (!to_grant && (question->subject & (OF_FUNCTION | OF_TYPE | OF_LANGUAGE)) != 0) return true; /* PUBLIC's */
     if (!to_grant && question->subject == OF_SCHEMA && privilege == MAY_CONNECT) return question->may_use;
+    if (question->subject == OF_DATABASE) return (question->granted & privilege) != 0;
     if (to_grant) privilege = MAY_OWN | grant_options_for(privilege == MAY_CONNECT ? MAY_USE_SCHEMA : privilege);
     return ((privileges_of_user(txn, question->user, question->target) | question->granted) & privilege) != 0;
 }

@@ -7,7 +7,7 @@
 #include "data/access/access.h"
 #include "data/access/role_options.h"
 #include "sql/catalog/defaults.h"
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/large_object_catalogs.h"
@@ -28,13 +28,6 @@ struct shown_roles {
     struct shown_role *items;
     size_t count;
 };
-
-static const struct policy *policy_of(const struct sql_txn *txn)
-{
-    static const struct policy none;
-    const struct access *access = data_access(txn->engine->options.data);
-    return access != NULL ? access_policy(access) : &none;
-}
 
 static const struct shown_role *role_with_id(struct shown_roles roles, uint64_t id)
 {
@@ -63,7 +56,7 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
     bool sees_all = administers || (access_privileges(data_access(txn->engine->options.data), data_principal(txn->data),
                                                       (struct access_object){ON_CLUSTER}) &
                                     MAY_ADMINISTER) != 0; /* also after SET ROLE */
-    const struct policy *policy = policy_of(txn);
+    const struct policy *policy = grants_policy(txn);
     const struct role *own = policy_role_named(policy, bytes_str(sql_txn_user(txn)));
     sees_all = sees_all || role_has_option(policy, data_principal(txn->data).role_id, ROLE_OPTION_CREATEROLE);
     struct shown_roles roles = {
@@ -148,10 +141,11 @@ void find_relation_grants(struct system_scan *scan, struct map *out)
     struct arena *arena = scan->context.arena;
     struct shown_roles roles = shown_roles(scan->txn, arena);
     for (size_t r = roles.count, count; r-- > 0;) {
-        const struct grant *grants = policy_grants_of(policy_of(scan->txn), roles.items[r].id, &count);
+        const struct grant *grants = policy_grants_of(grants_policy(scan->txn), roles.items[r].id, &count);
         for (size_t g = 0; g < count; g++) {
-            if (grants[g].type != ON_RELATION || grants[g].object_id >> 32 != scan->txn->database->oid) continue;
-            uint32_t oid = (uint32_t)grants[g].object_id;
+            const struct relation *relation = listed_entry_relation(scan->txn, &grants[g]);
+            if (relation == NULL || listed_grants_are_moved(relation)) continue;
+            uint32_t oid = relation->oid;
             struct shown_grant *shown = ARENA_ARRAY(arena, struct shown_grant, 1);
             *shown = (struct shown_grant){map_get(out, oid), roles.items[r].name, grants[g].privileges};
             map_set(out, oid, shown);
@@ -320,8 +314,10 @@ static void row_grants(struct system_scan *scan, const char *column, const struc
     unsigned all = privileges_all_on(object->kind);
     bool restricted = object->routine != NULL && object->routine->restricted;
     bool changed = of_policy != NULL || restricted || object->oid == OID_NAMESPACE_PUBLIC;
-    for (size_t i = 0; i < object->grant_count; i++)
-        changed |= object->grants[i].column == number && object->grants[i].privileges != (all | MAY_OWN);
+    for (size_t i = 0; i < object->grant_count; i++) {
+        unsigned privileges = object->grants[i].privileges & ~(unsigned)(LISTED_MARKS | GRANTS_MOVED);
+        changed |= object->grants[i].column == number && privileges != 0 && privileges != (all | MAY_OWN);
+    }
     if (all == 0 || !changed) return;
     const char *owner = role_name(&scan->context, relation_owner_oid(scan, object));
     if (owner == NULL) owner = "pg_database_owner"; /* as for every owner that the user does not see */
@@ -370,7 +366,7 @@ void row_column_grants(struct system_scan *scan, const struct relation *table, i
 
 static bool has_option(const struct system_scan *scan, const struct shown_role *role, const char *option)
 {
-    return role->is_administrator || role_has_option(policy_of(scan->txn), role->id, option);
+    return role->is_administrator || role_has_option(grants_policy(scan->txn), role->id, option);
 }
 
 /* The role's settings for all databases; NULL if it has none. */
@@ -395,7 +391,7 @@ static void row_role_settings(struct system_scan *scan, const char *column, stru
 static bool may_replicate(struct system_scan *scan, const struct shown_role *role)
 {
     unsigned held = role->id == 0 ? 0
-                                  : policy_privileges(policy_of(scan->txn), role->id,
+                                  : policy_privileges(grants_policy(scan->txn), role->id,
                                                       (struct access_object){ON_DATABASE, sql_txn_database(scan->txn)});
     return role->is_administrator || ((held & MAY_ADMINISTER) != 0 && (held & MAY_READ) != 0);
 }
@@ -453,7 +449,7 @@ bool pg_auth_members_rows(struct system_scan *scan)
     for (const struct shown_role *role = roles.items; role < roles.items + roles.count; role++) {
         /* Adding a row may yield, so the grants are looked up anew for each. */
         for (size_t g = 0, count;; g++) {
-            const struct grant *grants = policy_grants_of(policy_of(scan->txn), role->id, &count);
+            const struct grant *grants = policy_grants_of(grants_policy(scan->txn), role->id, &count);
             if (g >= count) break;
             uint64_t group = grants[g].object_id;
             if (grants[g].type != ON_ROLE) continue;

@@ -1,0 +1,104 @@
+/* grant_checks.c - see grant_checks.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/system/grant_checks.h"
+
+#include "sql/catalog/listed_grants.h"
+#include "sql/catalog/txn.h"
+#include "sql/ddl/grant_warnings.h"
+#include "sql/system/system_internal.h"
+
+enum { ROLE, OBJECT, PROBLEM, REMEDY, COLUMN_COUNT };
+
+const struct function_column grant_finding_columns[] = {[ROLE] = {"role", TYPE_TEXT},
+                                                        [OBJECT] = {"object", TYPE_TEXT},
+                                                        [PROBLEM] = {"problem", TYPE_TEXT},
+                                                        [REMEDY] = {"remedy", TYPE_TEXT},
+                                                        [COLUMN_COUNT] = {0}};
+
+struct grant_check {
+    struct sql_context context;
+    struct role role;     /* a copy, as the policy may change while the check yields */
+    struct value *values; /* COLUMN_COUNT for each finding */
+    size_t count;
+};
+
+static void add_finding(struct grant_check *check, const char *object, const char *problem, const char *remedy)
+{
+    const char *texts[COLUMN_COUNT] = {check->role.name, object, problem, remedy};
+    for (size_t i = 0; i < COLUMN_COUNT; i++) {
+        check->values = arena_grow(check->context.arena, check->values, check->count, sizeof *check->values);
+        check->values[check->count++] = value_string(arena_strdup(check->context.arena, texts[i]));
+    }
+}
+
+static void add_missing_grant(struct grant_check *check, const char *object, const char *problem, const char *grant)
+{
+    add_finding(check, object, problem,
+                arena_printf(check->context.arena, "GRANT %s %s TO %s", grant, object,
+                             quoted_name(&check->context, check->role.name)));
+}
+
+static void check_relation(struct grant_check *check, const struct relation *relation)
+{
+    struct sql_txn *txn = check->context.txn;
+    const char *role = check->role.name, *remedy = exemption_remedy(txn, &check->role, relation);
+    unsigned held = privileges_of_user(txn, role, privileges_object(txn, relation)) |
+                    privileges_on_column(txn, role, relation, ANY_COLUMN);
+    bool only_inserts = (held & (MAY_INSERT | MAY_READ)) == MAY_INSERT;
+    if (remedy == NULL && !only_inserts) return;
+    const char *name = qualified_name(&check->context, relation->namespace_oid, relation->name);
+    if (remedy != NULL) add_finding(check, name, "exempt from row policies", remedy);
+    if (only_inserts) add_missing_grant(check, name, "INSERT without SELECT", "SELECT ON");
+}
+
+static void check_schema(struct grant_check *check, const struct relation *schema)
+{
+    if (usage_is_only_implied(check->context.txn, check->role.name, schema) != NULL)
+        add_missing_grant(check, quoted_name(&check->context, schema->name), "implied USAGE", "USAGE ON SCHEMA");
+}
+
+static bool check_role(struct grant_check *check)
+{
+    struct sql_txn *txn = check->context.txn;
+    const char *database = sql_txn_database(txn);
+    if (connect_is_only_implied(txn, check->role.id, database))
+        add_missing_grant(check, quoted_name(&check->context, database), "implied CONNECT", "CONNECT ON DATABASE");
+    const struct schema_view *view = txn->names.view;
+    for (const struct relation *object = schema_view_next(view, 0); object != NULL;
+         object = schema_view_next(view, object->oid)) {
+        if (object->temporary) continue;
+        if (object->kind == OBJECT_NAMESPACE) check_schema(check, object);
+        if (object->kind == OBJECT_TABLE || object->kind == OBJECT_VIEW) check_relation(check, object);
+        if (!sql_txn_poll(txn, check->context.error)) return false;
+    }
+    return true;
+}
+
+/* Roles are ordered by id. */
+static bool take_next_role(struct grant_check *check)
+{
+    const struct policy *policy = grants_policy(check->context.txn);
+    for (size_t i = 0; i < policy->role_count; i++) {
+        if (policy->roles[i].id <= check->role.id) continue;
+        check->role = policy->roles[i];
+        return true;
+    }
+    return false;
+}
+
+bool check_grants_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    struct grant_check *check = state->data;
+    if (check == NULL) {
+        if (!privileges_check_database(call->context->txn, MAY_ADMINISTER, call->context->error)) return false;
+        check = state->data = ARENA_NEW(call->state_arena, struct grant_check);
+    }
+    check->context = *call->context;
+    check->context.arena = call->state_arena;
+    while ((size_t)state->position == check->count) {
+        if (!take_next_role(check)) return end_of_set(state);
+        if (!check_role(check)) return false;
+    }
+    for (size_t i = 0; i < COLUMN_COUNT; i++) row[i] = check->values[state->position++];
+    return true;
+}
