@@ -11,6 +11,7 @@ The script leaves out what differs as docs/reference/users.md says.
 # SPDX-License-Identifier: Apache-2.0
 import os
 import random
+import re
 import sys
 from collections import Counter
 
@@ -18,11 +19,13 @@ from psycopg2.extensions import TRANSACTION_STATUS_IDLE, TRANSACTION_STATUS_INER
 
 from cluster import Cluster, by_tier
 from interleaving import Sessions, Step
-from oracle import ask, connect, report
+from oracle import Answer, ask, connect, report
 from postgres import Postgres
 
 STATEMENTS_PER_SEED = 250
-SHRINK_RUNS = 120
+SHRINK_RUNS = 60
+# Cairn accepts a circle of grant options, and only warns a role that has no privilege on a column but one on its table.
+ONLY_POSTGRES_REFUSES = "granted back to your own grantor|permission denied for column"
 ROLES = ["ann", "bob", "cy", "team", "staff"]  # a role joins only later ones, as a cycle has another SQLSTATE
 TABLES = ["a", "b", "closed.c", "closed.listed"]
 RELATIONS = [*TABLES, "v"]
@@ -77,9 +80,12 @@ class Author:
         return ", ".join(self.random.sample(choices, self.pick(1, 1, 2)))
 
     def add(self, session, sql):
+        answer = self.postgres.run(session, sql)
+        if sql.startswith(("GRANT", "REVOKE")) and re.search(ONLY_POSTGRES_REFUSES, answer.message):
+            sql, answer = "SELECT 1 / 0", Answer("22012")
         self.steps.append(Step(session, sql))
-        self.answers.append(self.postgres.run(session, sql))
-        return self.answers[-1]
+        self.answers.append(answer)
+        return answer
 
     def is_superuser(self):
         return self.postgres.run(1, "SELECT current_user").rows == [("cairn",)]
@@ -102,7 +108,7 @@ class Author:
 
     def on_columns(self):
         return self.privileges(f"{self.pick('SELECT', 'INSERT', 'UPDATE')} ({self.some(['n', 'm'])})",
-                               self.pick(*TABLES), False)
+                               self.pick(*TABLES[1:]), False)  # on `a` they would not count for the view's owner
 
     def on_other(self):
         return self.pick(
@@ -121,8 +127,12 @@ class Author:
     def change_owner(self):
         if self.random.random() < 0.2:  # an administrator's table would imply USAGE
             return f"ALTER TABLE closed.c OWNER TO {self.pick(*ROLES)}"
-        return f"ALTER {self.pick('TABLE a', 'TABLE b', 'VIEW v', 'SEQUENCE s', 'FUNCTION f')} " \
-               f"OWNER TO {self.pick(*ROLES, 'cairn')}"
+        owner = self.pick(*ROLES, "cairn")
+        target = self.pick("TABLE a", "TABLE b", "VIEW v", "SEQUENCE s", "FUNCTION f")
+        owns = self.postgres.run(1, "SELECT pg_get_userbyid(proowner) FROM pg_proc WHERE oid = 'f'::regproc").rows
+        if target == "FUNCTION f" and owns == [(owner,)]:  # which PostgreSQL allows to everybody
+            target = "TABLE a"
+        return f"ALTER {target} OWNER TO {owner}"
 
     def use(self):
         table, column = self.pick(*TABLES), self.pick("n", "m")

@@ -415,6 +415,7 @@ bool privileges_check_open(struct sql_txn *txn, const struct relation *relation,
         return fail_row_security(relation, err);
     unsigned any = (writes ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;
     unsigned own = stored_for(txn, relation, data_principal(txn->data).role_id) |
+                   stored_for(txn, granted_relation(txn, relation), data_principal(txn->data).role_id) |
                    (acts_as_role(txn) ? privileges_held(txn, relation) : 0);
     if ((own & (any | MAY_OWN)) != 0) return privileges_check_database(txn, MAY_CONNECT, err);
     struct error refusal;

@@ -103,9 +103,10 @@ static void move_database(struct sql_engine *engine, const char *database)
         ok = embedded_run(move.txn, move_relation, &move, &err) || strcmp(err.sqlstate, "55P03") == 0;
     }
     if (ok && move.oids.n != 0) ok = embedded_run(move.txn, forget_entries, &move, &err);
-    if (move.oids.n != 0)
-        diag(DIAG_INFO, "grants.moving database=%s entries=%zu outcome=%s", database, BUF_COUNT(move.oids, uint32_t),
-             ok ? "ok" : err.sqlstate);
+    if (ok && move.oids.n != 0)
+        diag(DIAG_INFO, "grants.moving database=%s entries=%zu", database, BUF_COUNT(move.oids, uint32_t));
+    if (!ok && strcmp(err.sqlstate, "3D000") != 0)
+        diag(DIAG_WARN, "grants.move_failed database=%s why=\"%s\"", database, err.message);
     buf_deinit(&move.oids);
     sql_session_free(session);
 }

@@ -1,0 +1,124 @@
+#!/usr/bin/python3
+"""The grants that 0.3.0 keeps with the users move into SQL's catalog, after an upgrade and after a restore.
+
+They allow the same before, during and after the move, which a locked table and a kill interrupt."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import re
+import sys
+from contextlib import closing
+from pathlib import Path
+
+import psycopg2
+from cluster import Cluster, wait_until
+from statements import connect, fails, run
+
+sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("backup", "upgrade")]
+from backup_client import cairn  # noqa: E402
+from released import RELEASE_COMMITS, released_binary  # noqa: E402
+
+NEW = Path(sys.argv[1]).resolve()
+PASSWORD = "a password"
+AS_ROOT = {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD}
+PROBES = ["TABLE s.t", "TABLE s.busy", "INSERT INTO s.t VALUES (1)", "DELETE FROM s.t WHERE false", "TABLE s.v",
+          "SELECT nextval('s.q')", "TABLE s.open", "TABLE hidden.open", "TRUNCATE s.open"]
+
+
+def login(node, user):
+    return connect(node.port, "shop", user, password=PASSWORD)
+
+
+def outcomes(node, user):
+    try:
+        with closing(login(node, user)) as connection:
+            return [fails(connection, probe) for probe in PROBES]
+    except psycopg2.OperationalError as error:
+        assert "permission denied" in str(error), error
+        return None
+
+
+def state(node):
+    with closing(login(node, "root")) as root:
+        acls = run(root, "SELECT relname, unnest(relacl)::text FROM pg_class WHERE oid >= 16384 ORDER BY 1, 2")
+    return {user: outcomes(node, user) for user in ("ann", "bob", "cy")}, acls, \
+        json.loads(cairn(node, "user", "list", "--json", **AS_ROOT))
+
+
+def entries_left(cluster):
+    """How many each pass of the move has found."""
+    return [int(count) for node in cluster.nodes for count in re.findall(r"grants\.moving .*entries=(\d+)",
+                                                                         node.log.read_text())]
+
+
+def answers(node):
+    try:
+        with closing(login(node, "root")) as root:
+            return fails(root, "TABLE s.t") is None
+    except psycopg2.OperationalError:
+        return False
+
+
+def restart(cluster, nodes):
+    """On the new binary."""
+    for node in nodes:
+        node.kill()
+    for node in nodes:
+        node.binary = NEW
+        node.start()
+    wait_until(lambda: all(answers(node) for node in cluster.nodes), "all nodes answer")
+
+
+def fill(node):
+    run(connect(node.port), "CREATE DATABASE shop")
+    cairn(node, "user", "create", "root", "--role", "admin", "--password-stdin", stdin=PASSWORD)
+    root = login(node, "root")
+    for user in "ann", "bob", "cy":
+        run(root, f"CREATE USER {user} PASSWORD '{PASSWORD}'")
+    run(root, "CREATE ROLE team ROLE bob")
+    run(root, "CREATE SCHEMA s; CREATE SCHEMA hidden; CREATE TABLE s.t (n int); CREATE TABLE s.busy (n int);"
+              "CREATE VIEW s.v AS TABLE s.t; CREATE SEQUENCE s.q; CREATE TABLE s.open (); CREATE TABLE hidden.open ()")
+    run(root, "GRANT SELECT, INSERT ON s.t TO ann; GRANT SELECT ON s.busy, s.v TO team; GRANT ALL ON s.q TO ann;"
+              "GRANT SELECT ON s.open, hidden.open TO PUBLIC")
+
+
+def check_moved(node):
+    """Only a grant that has left the policy can be revoked and rolled back, and takes its CONNECT with it at once."""
+    before, root = state(node), login(node, "root")
+    run(root, "BEGIN; REVOKE ALL ON ALL TABLES IN SCHEMA s FROM ann, team; ROLLBACK")
+    assert state(node) == before
+    run(root, "REVOKE USAGE ON SCHEMA s FROM ann")
+    assert outcomes(node, "ann")[0] == "42501"
+    run(root, "REVOKE ALL ON ALL TABLES IN SCHEMA s FROM team")
+    wait_until(lambda: outcomes(node, "bob") is None, "bob's CONNECT has ended with his last grant")
+
+
+with Cluster(released_binary(RELEASE_COMMITS[4]), 2) as cluster:
+    first, second = cluster.nodes
+    fill(first)
+    restart(cluster, [first])
+    root = login(first, "root")
+    run(root, "GRANT DELETE ON s.t TO ann; GRANT SELECT ON s.t TO cy; REVOKE SELECT ON s.t FROM cy")
+    before = state(first)
+    assert before[0]["ann"] == [None, "42501", None, None, "42501", None, None, "42501", "42501"], before
+    assert before[0]["bob"][1] is None and before[0]["cy"] is None
+    wait_until(lambda: state(second) == before, "the old node agrees")
+    backup = cluster.directory / "backup"
+    cairn(first, "backup", "create", "--to", backup, **AS_ROOT)
+    assert entries_left(cluster) == []
+
+    holder = login(first, "root")
+    run(holder, "BEGIN; LOCK s.busy")
+    restart(cluster, [second])
+    wait_until(lambda: entries_left(cluster), "the move has begun")
+    print("entries that the passes have found:", entries_left(cluster))
+    assert state(first) == before
+    restart(cluster, cluster.nodes)
+    assert state(second) == before
+    check_moved(first)
+
+    with Cluster(NEW, 1) as restored:
+        cairn(restored.nodes[0], "backup", "restore", "--from", backup)
+        assert state(restored.nodes[0]) == before
+        wait_until(lambda: entries_left(restored), "the restored grants have moved")
+        assert entries_left(restored) == [4] and state(restored.nodes[0]) == before
+        check_moved(restored.nodes[0])
