@@ -59,6 +59,8 @@ def check(node, certificates):
     for text in ("INSERT INTO shop.items (k) VALUES (2)", "BEGIN BATCH DELETE FROM shop.items WHERE k = 1 APPLY BATCH",
                  "TRUNCATE shop.items", "DROP KEYSPACE shop", KEYSPACE.format("mine")):
         fails(Unauthorized, "permission denied", clerk.execute, text)
+    sql.cursor().execute("REVOKE USAGE ON SCHEMA shop FROM clerk")
+    fails(Unauthorized, "schema shop", clerk.execute, "SELECT * FROM shop.items")
     cairn_user("grant", "clerk", "write", "--database", "cairn")
     clerk.execute("INSERT INTO shop.items (k) VALUES (2)")
     fails(Unauthorized, "permission denied", clerk.execute, "DROP TABLE shop.items")

@@ -47,12 +47,14 @@ def now(root):
 
 
 def revoke_usage_closes(root, database):
-    run(root, "GRANT USAGE ON SCHEMA s TO ann; GRANT ALL ON s.t TO ann")
+    run(root, "CREATE SEQUENCE s.q; CREATE TABLE numbered (n int DEFAULT nextval('s.q'));"
+              "GRANT USAGE ON SCHEMA s TO ann; GRANT ALL ON s.t, s.q, numbered TO ann")
     ann = login("ann", database)
     assert fails(ann, "TABLE s.t") is None
     assert warnings(root, "REVOKE USAGE ON SCHEMA s FROM ann") == ""
-    for statement in "TABLE s.t", "INSERT INTO s.t VALUES (2)", "TRUNCATE s.t":
+    for statement in "TABLE s.t", "INSERT INTO s.t VALUES (2)", "TRUNCATE s.t", "SELECT nextval('s.q')":
         assert fails(ann, statement) == DENIED, statement
+    assert fails(ann, "INSERT INTO numbered DEFAULT VALUES") is None
     assert fails(ann, "BEGIN; LOCK s.t") == DENIED and fails(ann, "ROLLBACK") is None
     assert run(root, "SELECT has_schema_privilege('ann', 's', 'USAGE'), has_table_privilege('ann', 's.t', 'SELECT')") \
         == [(False, True)]
@@ -129,6 +131,15 @@ def a_commit_meets_other_changes_of_roles(root, database):
     run(root, "COMMIT")
     assert run(root, "SELECT pg_has_role('passing', 'team', 'MEMBER'), pg_has_role('bob', 'team', 'MEMBER')") \
         == [(False, True)]
+
+
+def a_role_gets_nothing_of_its_namesake(root, database):
+    run(root, "CREATE ROLE brief")
+    run(root, "GRANT SELECT ON s.t TO brief; REVOKE ALL ON ALL SEQUENCES IN SCHEMA s FROM brief")
+    run(root, "DROP ROLE brief")
+    run(root, "CREATE ROLE brief")
+    run(root, "GRANT INSERT ON s.t TO brief")
+    assert listed(database) == [("brief", "insert", "s.t")]
 
 
 def returning_needs_select(root, database):
@@ -241,7 +252,8 @@ def a_branch_of_the_past_revives_nothing(root, database):
 
 
 CASES = [revoke_usage_closes, revoke_connect_closes, only_the_same_grants_imply, a_rollback_undoes_grants,
-         a_commit_meets_other_changes_of_roles, returning_needs_select, an_outweighed_revoke_warns,
+         a_commit_meets_other_changes_of_roles, a_role_gets_nothing_of_its_namesake,
+         returning_needs_select, an_outweighed_revoke_warns,
          an_exemption_from_policies_is_named, as_of_revives_nothing, undo_revives_nothing,
          a_branch_of_the_past_revives_nothing]
 

@@ -11,6 +11,7 @@
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/privileges.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 
@@ -473,6 +474,28 @@ static struct expr *within_domain(struct binder *binder, const struct plan_call 
     return bind_coerce(binder, result, result->type, call->args.items[0]->typmod, CAST_ASSIGNMENT);
 }
 
+/* A statement that names a sequence in nextval or its kin needs USAGE on its schema, as for a table. The call reports a wrong name. */
+static bool check_sequence_schema(struct binder *binder, const PgQuery__FuncCall *syntax,
+                                  const struct function *function)
+{
+    if (!binder->enforces_policies || syntax->n_args == 0 || (function->flags & FUNCTION_ROUTINE) != 0 ||
+        (strcmp(function->name, "nextval") != 0 && strcmp(function->name, "currval") != 0 &&
+         strcmp(function->name, "setval") != 0))
+        return true;
+    const PgQuery__Node *name = syntax->args[0];
+    while (NODE_IS(name, TYPE_CAST)) name = name->type_cast->arg;
+    if (!NODE_IS(name, A_CONST) || name->a_const->val_case != PG_QUERY__A__CONST__VAL_SVAL) return true;
+    struct sql_txn *txn = binder->builder->txn;
+    struct sql_error ignored;
+    struct sql_context context = sql_txn_local_context(txn, binder->arena, &ignored);
+    uint32_t oid;
+    if (!privileges_are_enforced(txn) ||
+        !context.hooks->object_oid(&context, TYPE_REGCLASS, bytes_str(name->a_const->sval->sval), &oid))
+        return true;
+    const struct relation *sequence = schema_object(&txn->names, oid);
+    return sequence == NULL || bind_check_schema_of(binder, sequence, syntax->location);
+}
+
 struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
 {
     const size_t *references = count_references(binder);
@@ -486,6 +509,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     call->distinct = syntax->agg_distinct != 0;
     if (!bind_extension_call(binder, syntax, call->resolved.function) ||
         !check_call_syntax(binder, syntax, call->resolved.function) ||
+        !check_sequence_schema(binder, syntax, call->resolved.function) ||
         !bind_check_added_function(binder, call->resolved.function, syntax->location) ||
         !bind_collate_addition(binder, call, syntax->location))
         return NULL;

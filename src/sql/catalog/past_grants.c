@@ -3,12 +3,12 @@
  *
  * A bulk revocation is a key without a value. The row's version says when it last happened, so repeating it adds no row.
  *
- *   offset  size  big-endian
- *   0       8     PREFIX_DEFAULTS, DEFAULT_REVOCATIONS
- *   8       4     namespace oid
- *   12      4     privileges
- *   16      1     object kind
- *   17            the role's name */
+ *   size  big-endian
+ *   8     PREFIX_DEFAULTS, DEFAULT_REVOCATIONS
+ *         the role's name, and a zero byte
+ *   4     namespace oid
+ *   4     privileges
+ *   1     object kind */
 #include "sql/catalog/past_grants.h"
 
 #include "sql/catalog/defaults.h"
@@ -16,7 +16,7 @@
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 
-enum { REVOCATION_HEAD_BYTES = 17, READ_OBJECTS_MAX = 256 };
+enum { KEY_HEAD_BYTES = 8, KEY_TAIL_BYTES = 9, READ_OBJECTS_MAX = 256 };
 /* These marks take something away, so they count if either form has them. */
 enum { DENIALS = USAGE_REVOKED | GRANTS_MOVED };
 
@@ -39,22 +39,50 @@ const struct relation *grants_present_form(const struct sql_txn *txn, const stru
 
 /* ---- bulk revocations ---- */
 
+static void put_role_prefix(const char *role, struct buf *key)
+{
+    buf_put_be32(key, PREFIX_DEFAULTS);
+    buf_put_be32(key, DEFAULT_REVOCATIONS);
+    buf_put(key, role, strlen(role) + 1);
+}
+
+bool past_grants_forget_role(struct sql_txn *txn, const char *role, struct sql_error *err)
+{
+    if (!grants_are_in_catalog(txn)) return true;
+    struct buf low = {0}, high = {0};
+    put_role_prefix(role, &low);
+    put_role_prefix(role, &high);
+    high.p[high.n - 1] = 1;
+    uint32_t table = txn->database->table;
+    struct data_cursor *cursor = data_scan(txn->side, table, (struct data_range){buf_view(&low), buf_view(&high)}, 0,
+                                           0);
+    enum status st = ST_OK;
+    for (size_t count = 1; st == ST_OK && count != 0;) {
+        const struct data_row *rows;
+        st = data_next(cursor, &rows, &count, &txn->data_error);
+        for (size_t i = 0; st == ST_OK && i < count; i++)
+            st = data_delete(txn->data, table, rows[i].key, &txn->data_error);
+    }
+    data_cursor_close(cursor);
+    buf_deinit(&low);
+    buf_deinit(&high);
+    return sql_txn_ok(txn, st, err);
+}
+
 bool past_grants_note(struct sql_txn *txn, struct bulk_revocation revocation, struct sql_error *err)
 {
     if (!grants_are_in_catalog(txn) || revocation.privileges == 0) return true;
     struct buf key = {0};
-    buf_put_be32(&key, PREFIX_DEFAULTS);
-    buf_put_be32(&key, DEFAULT_REVOCATIONS);
+    put_role_prefix(revocation.role, &key);
     buf_put_be32(&key, revocation.namespace_oid);
     buf_put_be32(&key, revocation.privileges);
     buf_put_u8(&key, (uint8_t)revocation.object_kind);
-    buf_put_bytes(&key, bytes_str(revocation.role));
     enum status st = data_put(txn->data, txn->database->table, buf_view(&key), BYTES_LIT(""), &txn->data_error);
     buf_deinit(&key);
     return sql_txn_ok(txn, st, err);
 }
 
-static enum status read_revocations(struct later_grants *later, struct data_session *s, uint32_t table,
+static enum status read_revocations(struct later_grants *later, struct data_session *s, uint32_t table, hlc_t since,
                                     struct error *err)
 {
     struct catalog_key low, high;
@@ -66,10 +94,10 @@ static enum status read_revocations(struct later_grants *later, struct data_sess
     enum status st;
     while ((st = data_next(cursor, &rows, &count, err)) == ST_OK && count != 0) {
         for (const struct data_row *row = rows; row < rows + count; row++) {
-            if (row->key.n < REVOCATION_HEAD_BYTES) continue;
-            const uint8_t *key = row->key.p;
-            struct bytes role = bytes_of(key + REVOCATION_HEAD_BYTES, row->key.n - REVOCATION_HEAD_BYTES);
-            struct bulk_revocation revocation = {get_be32(key + 8), (char)key[16], get_be32(key + 12),
+            if (row->key.n <= KEY_HEAD_BYTES + KEY_TAIL_BYTES || row->version <= since) continue;
+            const uint8_t *tail = row->key.p + row->key.n - KEY_TAIL_BYTES;
+            struct bytes role = bytes_of(row->key.p + KEY_HEAD_BYTES, row->key.n - KEY_HEAD_BYTES - KEY_TAIL_BYTES - 1);
+            struct bulk_revocation revocation = {get_be32(tail), (char)tail[8], get_be32(tail + 4),
                                                  arena_string(&later->arena, role), row->version};
             buf_put(&later->revocations, &revocation, sizeof revocation);
         }
@@ -133,7 +161,7 @@ enum status later_grants_read(struct later_grants *later, struct data_session *s
 {
     struct catalog_key space;
     struct bytes version_key = catalog_key(&space, PREFIX_VERSION, 0);
-    enum status st = later->wanted.n != 0 && later->revocations.n == 0 ? read_revocations(later, s, table, err) : ST_OK;
+    enum status st = later->wanted.n != 0 ? read_revocations(later, s, table, since, err) : ST_OK;
     for (hlc_t next_change = 0; st == ST_OK && later->wanted.n != 0;) {
         struct data_value version;
         txn_begin(s, next_change != 0 ? (struct txn_options){.as_of = next_change - 1}

@@ -27,6 +27,8 @@ struct bulk_revocation {
 };
 /* Records it in the transaction, for the objects that are dropped and might come back. */
 bool past_grants_note(struct sql_txn *txn, struct bulk_revocation revocation, struct sql_error *err);
+/* Removes this database's records of a role that was dropped. Its grants can't come back, as they name its id. */
+bool past_grants_forget_role(struct sql_txn *txn, const char *role, struct sql_error *err);
 
 /* What has become of some objects of a database. It begins as zero. */
 struct later_grants {

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/mutation.h"
 #include "data/access/draft.h"
 #include "sql/catalog/cql_names.h"
 #include "sql/catalog/defaults.h"
@@ -300,7 +301,9 @@ bool privileges_check_cluster(struct sql_txn *txn, unsigned privileges, struct s
 struct access_object privileges_object(const struct sql_txn *txn, const struct relation *relation)
 {
     /* No entry of the policy has the database oid 0, so none counts for a relation that has taken its entries over. */
-    uint64_t database = listed_grants_are_moved(relation) ? 0 : txn->database->oid;
+    uint64_t database = listed_grants_are_moved(relation) && !MUTATION("moved_entries_still_count")
+                            ? 0
+                            : txn->database->oid;
     return (struct access_object){ON_RELATION, txn->names.database_name, database << 32 | relation->oid};
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/grants.h"
 
+#include "data/bulk/transfer.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/routine.h"
@@ -149,6 +150,20 @@ bool grants_apply(struct sql_txn *txn, struct relation *object, struct stored_gr
     return revoke_dependents(txn, object, change.cascade, err);
 }
 
+/* DROP ROLE leaves its grants in place, so short-lived users would fill an object. Ids are never used again, but a node may not yet know
+ * the newest, and a restore brings its roles last. A grant with an option stays, as others may rest on it. */
+static void remove_grants_of_dropped_roles(struct sql_txn *txn, struct relation *object)
+{
+    const struct policy *policy = grants_policy(txn);
+    unsigned kept = MAY_OWN | grant_options_for(privileges_all_on(object->kind));
+    for (size_t i = data_is_being_restored(data_of(txn->data)) ? 0 : object->grant_count; i-- > 0;) {
+        const struct stored_grant *grant = &object->grants[i];
+        if (grant->role_id != 0 && grant->role_id <= policy->last_role_id && (grant->privileges & kept) == 0 &&
+            policy_role(policy, grant->role_id) == NULL)
+            OBJECT_REMOVE(object->grants, object->grant_count, i);
+    }
+}
+
 static bool store_change(struct sql_txn *txn, const struct relation *object, struct stored_grant grant,
                          struct grant_change change, struct sql_error *err)
 {
@@ -156,6 +171,7 @@ static bool store_change(struct sql_txn *txn, const struct relation *object, str
         !sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock(txn, object, DATA_EXCLUSIVE, err))
         return false;
     struct relation *copy = object_copy(object);
+    remove_grants_of_dropped_roles(txn, copy);
     bool ok = grants_apply(txn, copy, grant, change, err) && catalog_store(txn, copy, err);
     object_unref(copy);
     return ok;

@@ -98,11 +98,12 @@ static void move_database(struct sql_engine *engine, const char *database)
               sql_session_configure(session, "default_transaction_isolation", "read committed", &err) &&
               sql_session_start(session, "cairn", database, &err) &&
               embedded_run(move.txn, find_relations, &move, &err);
+    /* Entries go one pass after their move, so statements that began with the earlier definition still find them. */
+    if (ok && move.oids.n != 0) ok = embedded_run(move.txn, forget_entries, &move, &err);
     for (size_t i = 0; ok && i < BUF_COUNT(move.oids, uint32_t); i++) {
         move.oid = BUF_ITEMS(move.oids, uint32_t)[i];
         ok = embedded_run(move.txn, move_relation, &move, &err) || strcmp(err.sqlstate, "55P03") == 0;
     }
-    if (ok && move.oids.n != 0) ok = embedded_run(move.txn, forget_entries, &move, &err);
     if (ok && move.oids.n != 0)
         diag(DIAG_INFO, "grants.moving database=%s entries=%zu", database, BUF_COUNT(move.oids, uint32_t));
     if (!ok && strcmp(err.sqlstate, "3D000") != 0)

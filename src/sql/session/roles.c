@@ -1053,6 +1053,16 @@ static bool change_policy(struct role_statement *statement, const PgQuery__Node 
     return st == ST_OK || failed(statement, st, &cause);
 }
 
+static bool forget_dropped_roles(struct role_statement *statement)
+{
+    const struct policy_change *changes = BUF_ITEMS(statement->changes, struct policy_change);
+    for (size_t i = 0; i < BUF_COUNT(statement->changes, struct policy_change); i++)
+        if (changes[i].verb == POLICY_DROP_ROLE &&
+            !past_grants_forget_role(statement->session->txn, changes[i].role, statement->err))
+            return false;
+    return true;
+}
+
 static bool warn_of_databases(struct role_statement *statement, const PgQuery__GrantStmt *node)
 {
     struct sql_txn *txn = statement->session->txn;
@@ -1092,7 +1102,7 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
               sql_txn_check_writable(txn, statement.tag, err) && change_policy(&statement, node);
     if (ok && statement.limited_role != NULL)
         ok = connection_limit_set_role(txn, statement.limited_role, statement.connection_limit, err);
-    ok = ok && warn_of_policy(&statement, node);
+    ok = ok && forget_dropped_roles(&statement) && warn_of_policy(&statement, node);
     if (ok) snprintf(portal->tag, sizeof portal->tag, "%s", statement.tag);
     buf_deinit(&statement.changes);
     return ok;

@@ -82,7 +82,7 @@ def fill(node):
 
 
 def check_moved(node):
-    """Only a grant that has left the policy can be revoked and rolled back, and takes its CONNECT with it at once."""
+    """A REVOKE of a moved grant rolls back, and ends what the grant implied."""
     before, root = state(node), login(node, "root")
     run(root, "BEGIN; REVOKE ALL ON ALL TABLES IN SCHEMA s FROM ann, team; ROLLBACK")
     assert state(node) == before
@@ -109,8 +109,7 @@ with Cluster(released_binary(RELEASE_COMMITS[4]), 2) as cluster:
     holder = login(first, "root")
     run(holder, "BEGIN; LOCK s.busy")
     restart(cluster, [second])
-    wait_until(lambda: entries_left(cluster), "the move has begun")
-    print("entries that the passes have found:", entries_left(cluster))
+    wait_until(lambda: 1 in entries_left(cluster), "all grants have moved but that on the locked table")
     assert state(first) == before
     restart(cluster, cluster.nodes)
     assert state(second) == before
@@ -119,6 +118,6 @@ with Cluster(released_binary(RELEASE_COMMITS[4]), 2) as cluster:
     with Cluster(NEW, 1) as restored:
         cairn(restored.nodes[0], "backup", "restore", "--from", backup)
         assert state(restored.nodes[0]) == before
-        wait_until(lambda: entries_left(restored), "the restored grants have moved")
-        assert entries_left(restored) == [4] and state(restored.nodes[0]) == before
+        wait_until(lambda: entries_left(restored)[1:], "the restored grants have moved, and left the policy")
+        assert entries_left(restored)[0] == 4 and state(restored.nodes[0]) == before
         check_moved(restored.nodes[0])
