@@ -121,7 +121,8 @@ class Author:
             return self.pick("RESET ROLE", self.use())
         member, group = sorted(self.random.sample(ROLES, 2), key=ROLES.index)
         return self.pick(*[f"GRANT {group} TO {member}", f"REVOKE {group} FROM {member}"] * 3,
-                         f"GRANT CREATE ON DATABASE cairn TO {member}", f"REVOKE CREATE ON DATABASE cairn FROM {member}",
+                         f"GRANT CREATE ON DATABASE cairn TO {member}",
+                         f"REVOKE CREATE ON DATABASE cairn FROM {member}",
                          f"REVOKE {self.some(ON_TABLE)} ON ALL TABLES IN SCHEMA closed FROM {group} CASCADE")
 
     def change_owner(self):

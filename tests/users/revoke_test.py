@@ -238,17 +238,22 @@ def undo_revives_nothing(root, database):
 
 def a_branch_of_the_past_revives_nothing(root, database):
     run(root, "CREATE TABLE s.gone (); CREATE TABLE s.kept (); CREATE FUNCTION s.f() RETURNS int RETURN 1;"
-              "CREATE TABLE open (); GRANT SELECT ON s.other, open TO PUBLIC; GRANT SELECT ON s.gone, s.kept TO ann")
+              "CREATE TABLE open (); GRANT SELECT ON s.other, open TO PUBLIC; GRANT SELECT ON s.gone, s.kept TO ann;"
+              "SELECT lo_from_bytea(7, 'x'), lo_from_bytea(8, 'y'); GRANT SELECT ON LARGE OBJECT 7, 8 TO ann;"
+              "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann")
     moment = now(root)
     run(root, "REVOKE SELECT ON s.other FROM PUBLIC; REVOKE SELECT ON s.gone FROM ann;"
               "REVOKE EXECUTE ON FUNCTION s.f FROM PUBLIC; REVOKE USAGE ON SCHEMA public FROM PUBLIC;"
-              "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY; GRANT SELECT ON s.t TO ann")
+              "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY; GRANT SELECT ON s.t TO ann;"
+              "REVOKE ALL ON LARGE OBJECT 7 FROM ann; ALTER DEFAULT PRIVILEGES REVOKE ALL ON TABLES FROM ann")
     run(root, "DROP TABLE s.gone, s.kept")
-    run(root, f"SELECT cairn.create_branch('then', '{database}', at => '{moment}')")
+    given = warnings(root, f"SELECT cairn.create_branch('then', '{database}', at => '{moment}')")
+    assert '"t" had no row-level security' in given, given
+    run(login("root", f"{database}_then"), "CREATE TABLE s.later ()")
     ann = login("ann", f"{database}_then")
-    for statement in "TABLE s.t", "TABLE s.other", "TABLE s.gone", "SELECT s.f()", "TABLE public.open":
-        assert fails(ann, statement) == DENIED, statement
-    assert fails(ann, "TABLE s.kept") is None
+    for relation in "s.t", "s.other", "s.gone", "s.later", "public.open", "s.f()", "lo_get(7)":
+        assert fails(ann, f"SELECT * FROM {relation}") == DENIED, relation
+    assert fails(ann, "TABLE s.kept") is None and run(ann, "SELECT lo_get(8)::text") == [(r"\x79",)]
 
 
 CASES = [revoke_usage_closes, revoke_connect_closes, only_the_same_grants_imply, a_rollback_undoes_grants,

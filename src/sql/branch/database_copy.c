@@ -21,6 +21,7 @@
 #include "sql/catalog/schema_log.h"
 #include "sql/catalog/subscription.h"
 #include "sql/replication/conninfo.h"
+#include "sql/storage/large_objects.h"
 
 struct database_copy {
     struct branching *branching;
@@ -35,7 +36,8 @@ struct database_copy {
     struct buf views;        /* the stored continuous views, each lp */
     struct buf granted;      /* in a branch of the past, the other objects that can have grants, each lp */
     struct later_grants later;
-    struct buf aliases; /* the source's, if that is a branch */
+    struct data_session *present; /* for reads outside the branch's moment, also during a scan */
+    struct buf aliases;           /* the source's, if that is a branch */
     bool has_locale, has_subscriptions, has_public;
 };
 
@@ -104,6 +106,36 @@ static bool take_garbage(struct database_copy *copy, const struct data_row *row)
     return home_oid != 0;
 }
 
+/* The value that a key has in the source now. It is valid until the next call. */
+static enum status read_present(struct database_copy *copy, struct bytes key, struct data_value *out, struct error *err)
+{
+    return data_get(copy->present, copy->from, &key, 1, DATA_NO_LOCK, DATA_LATEST, out, err);
+}
+
+/* In a branch of the past, it loses the grants that were revoked since. */
+static enum status take_large_object(struct database_copy *copy, const struct data_row *row, bool *out_is_copied,
+                                     struct error *err)
+{
+    if (!copy->branching->is_of_the_past || get_be32(row->key.p + 4) != LARGE_HEADERS) return ST_OK;
+    struct relation *then = large_header_definition(row->value), *now = NULL;
+    if (then == NULL) return error_set(err, ST_CORRUPT, "a large object can't be decoded");
+    struct data_value present = {0};
+    *out_is_copied = then->grant_count == (privileges_owner_grant(then) != NULL ? 1u : 0u);
+    enum status st = *out_is_copied ? ST_OK : read_present(copy, row->key, &present, err);
+    if (st == ST_OK && !*out_is_copied) {
+        struct buf header = {0};
+        now = large_header_definition(present.value);
+        past_grants_keep_held(then, now);
+        buf_put(&header, row->value.p, sizeof(uint64_t)); /* its size */
+        object_encode(then, &header);
+        st = data_put(copy->branching->publisher, copy->to, row->key, buf_view(&header), err);
+        buf_deinit(&header);
+    }
+    object_unref(then);
+    object_unref(now);
+    return st;
+}
+
 static enum status take_catalog_row(struct database_copy *copy, const struct data_row *row, bool *out_is_copied,
                                     struct error *err)
 {
@@ -112,9 +144,10 @@ static enum status take_catalog_row(struct database_copy *copy, const struct dat
     case PREFIX_OBJECT:
         copy->has_public |= get_be32(row->key.p + 4) == OID_NAMESPACE_PUBLIC;
         return take_object(copy, row->value, out_is_copied, err);
+    case PREFIX_LARGE_OBJECT: return take_large_object(copy, row, out_is_copied, err);
     case PREFIX_GARBAGE: *out_is_copied = take_garbage(copy, row); break;
     case PREFIX_DEFAULTS:
-        *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES;
+        *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES && !copy->branching->is_of_the_past;
         if (get_be32(row->key.p + 4) == DEFAULT_BRANCH_NAMES) buf_put_bytes(&copy->aliases, row->value);
         break;
     case PREFIX_SUBSCRIPTION:
@@ -278,15 +311,38 @@ static void take_original_public(struct database_copy *copy)
     object_unref(public);
 }
 
+/* Levels on the database have no history, so nothing tells whether one is newer than the branch's moment. */
+static void warn_of_newer_policies(struct database_copy *copy, const struct relation *then)
+{
+    const struct relation *now = later_grants_form(&copy->later, then->oid);
+    if (now != NULL && now->row_security && !then->row_security)
+        sql_txn_notice(copy->branching->txn, "WARNING", "01000",
+                       "table \"%s\" had no row-level security at that time, so in the branch a user with the grant "
+                       "'read' on the database sees all its rows",
+                       then->name);
+}
+
+/* They apply only to what is created later, so a branch of the past takes those of now. */
+static enum status put_default_privileges(struct database_copy *copy)
+{
+    struct catalog_key space;
+    struct bytes key = catalog_key(&space, PREFIX_DEFAULTS, DEFAULT_PRIVILEGES);
+    struct data_value present;
+    enum status st = read_present(copy, key, &present, copy->err);
+    return st == ST_OK && present.found ? data_put(copy->branching->publisher, copy->to, key, present.value, copy->err)
+                                        : st;
+}
+
 /* They lose the grants that were revoked after the branch's moment. */
 static enum status put_granted_objects(struct database_copy *copy)
 {
     struct branching *b = copy->branching;
     if (b->is_of_the_past && !copy->has_public) take_original_public(copy);
-    enum status st = later_grants_read(&copy->later, b->work->session, copy->from, b->branch->moment, copy->err);
+    enum status st = later_grants_read(&copy->later, copy->present, copy->from, b->branch->moment, copy->err);
     for (struct reader in = reader_of(buf_view(&copy->granted)); st == ST_OK && reader_left(&in) != 0;) {
         struct relation *object = object_decode(reader_lp(&in));
         later_grants_apply(&copy->later, object);
+        warn_of_newer_policies(copy, object);
         st = put_object(copy, object);
         object_unref(object);
         if (st == ST_OK) st = data_yield(b->txn->data, copy->err);
@@ -390,10 +446,11 @@ static enum status store_aliases(struct database_copy *copy)
 
 enum status database_copy(struct branching *b, struct branch_part *part)
 {
-    struct database_copy copy = {b, part, &b->work->err};
+    struct database_copy copy = {b, part, &b->work->err, .present = data_session_fork(b->work->session)};
     enum status st = copy_table(&copy, 0, 0);
     if (st == ST_OK) st = copy_placed_tables(&copy);
     if (st == ST_OK) st = put_granted_objects(&copy);
+    if (st == ST_OK && b->is_of_the_past) st = put_default_privileges(&copy);
     for (struct reader in = reader_of(buf_view(&copy.views)); st == ST_OK && reader_left(&in) != 0;)
         st = start_view(&copy, reader_lp(&in));
     if (st == ST_OK && !copy.has_locale) st = store_locale(&copy);
@@ -407,6 +464,7 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     buf_deinit(&copy.views);
     buf_deinit(&copy.granted);
     later_grants_deinit(&copy.later);
+    data_session_close(copy.present);
     buf_deinit(&copy.aliases);
     return st;
 }

@@ -235,10 +235,8 @@ static void take_listed(struct relation *then, const struct relation *now)
     }
 }
 
-void later_grants_apply(const struct later_grants *later, struct relation *then)
+static void keep_held(const struct later_grants *later, const struct later_form *form, struct relation *then)
 {
-    const struct later_form *form = map_get(&later->forms, then->oid);
-    if (form == NULL) return; /* the schema public has no row until it is changed */
     const struct relation *now = form->object;
     if (listed_grants_are_moved(now) && !listed_grants_are_moved(then)) take_listed(then, now);
     for (size_t i = then->grant_count; i-- > 0;) {
@@ -251,4 +249,22 @@ void later_grants_apply(const struct later_grants *later, struct relation *then)
     add_denials(then, held_in(now, &(struct stored_grant){0}) & DENIALS);
     if (then->routine != NULL && now->routine != NULL)
         then->routine->restricted |= now->routine->restricted || (revoked_in_bulk(later, form, "") & MAY_EXECUTE) != 0;
+}
+
+void later_grants_apply(const struct later_grants *later, struct relation *then)
+{
+    const struct later_form *form = map_get(&later->forms, then->oid);
+    if (form != NULL) keep_held(later, form, then); /* the schema public has no row until it is changed */
+}
+
+const struct relation *later_grants_form(const struct later_grants *later, uint32_t oid)
+{
+    const struct later_form *form = map_get(&later->forms, oid);
+    return form != NULL ? form->object : NULL;
+}
+
+void past_grants_keep_held(struct relation *then, const struct relation *now)
+{
+    static const struct relation without_grants;
+    keep_held(&(struct later_grants){0}, &(struct later_form){now != NULL ? now : &without_grants}, then);
 }

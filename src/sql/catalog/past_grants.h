@@ -44,6 +44,10 @@ enum status later_grants_read(struct later_grants *later, struct data_session *s
                               struct error *err);
 /* Takes from a copy of an earlier definition what no longer holds. Its owner stays. */
 void later_grants_apply(const struct later_grants *later, struct relation *then);
+const struct relation *later_grants_form(const struct later_grants *later, uint32_t oid); /* or NULL */
 void later_grants_deinit(struct later_grants *later);
+
+/* As later_grants_apply, for a large object whose newest definition the caller has read. One that is gone (NULL) keeps only its owner. */
+void past_grants_keep_held(struct relation *then, const struct relation *now);
 
 #endif

@@ -76,7 +76,7 @@ static bool get(struct large_object *object, enum large_part part, int64_t page,
 
 /* ---- headers ---- */
 
-static struct relation *definition_in(struct bytes header)
+struct relation *large_header_definition(struct bytes header)
 {
     if (header.n < 8 || get_be64(header.p) > LARGE_OBJECT_BYTES_MAX) return NULL;
     return object_decode(bytes_of(header.p + 8, header.n - 8));
@@ -88,7 +88,7 @@ bool large_object_open(struct large_object *object, bool to_change)
     ASSERT(object->definition == NULL);
     if (!get(object, LARGE_HEADERS, 0, to_change ? DATA_EXCLUSIVE : DATA_NO_LOCK, 0, &header)) return false;
     if (!header.found) return sql_fail(object->err, "42704", "large object %u does not exist", object->oid);
-    object->definition = definition_in(header.value);
+    object->definition = large_header_definition(header.value);
     if (object->definition == NULL) return fail_damaged(object->oid, object->err);
     object->size = (int64_t)get_be64(header.value.p);
     object->version = header.version;
@@ -106,7 +106,7 @@ bool large_object_present_definition(const struct large_object *object, struct r
     enum status st = data_get(txn->side, txn->database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &header,
                               &txn->data_error);
     if (!sql_txn_ok(txn, st, object->err)) return false;
-    *out = header.found ? definition_in(header.value) : NULL;
+    *out = header.found ? large_header_definition(header.value) : NULL;
     return *out != NULL || !header.found || fail_damaged(object->oid, object->err);
 }
 
@@ -192,7 +192,7 @@ static bool visit_row(const struct part_scan *scan, const struct data_row *row, 
     struct large_item item = {get_be32(row->key.p + (is_page ? 4 : 8)), is_page ? get_be32(row->key.p + 8) : 0,
                               row->value};
     if (is_page && item.data.n > LARGE_PAGE_BYTES) return fail_damaged(item.oid, err);
-    if (scan->part == LARGE_HEADERS && (item.definition = definition_in(row->value)) == NULL)
+    if (scan->part == LARGE_HEADERS && (item.definition = large_header_definition(row->value)) == NULL)
         return fail_damaged(item.oid, err);
     bool ok = scan->visit(scan->ctx, &item);
     object_unref(item.definition);

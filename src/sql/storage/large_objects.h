@@ -49,6 +49,8 @@ bool large_object_remove(struct large_object *object);
 
 enum large_part { LARGE_HEADERS, LARGE_COMMENTS, LARGE_PAGES };
 
+struct relation *large_header_definition(struct bytes header); /* of a stored one; NULL if that is damaged */
+
 struct large_item {
     uint32_t oid, page;
     struct bytes data;                 /* of a comment or a page */
