@@ -49,8 +49,11 @@ QUESTIONS = [
     "has_function_privilege(r, 'f()', 'EXECUTE'), has_sequence_privilege(r, 's', 'USAGE'), "
     f"has_database_privilege(r, 'cairn', 'CREATE') FROM {EACH_ROLE}",
     f"SELECT r, g, pg_has_role(r, g, 'MEMBER'), pg_has_role(r, g, 'USAGE') FROM {EACH_ROLE}, {EACH_ROLE[:-1]}g",
-    "SELECT relname, pg_get_userbyid(relowner), unnest(coalesce(relacl, "
-    f"acldefault(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::\"char\", relowner)))::text FROM {OBJECTS}"]
+    f"SELECT relname, pg_get_userbyid(relowner) FROM {OBJECTS}",
+    # Nothing is stored for a superuser that owns an object, so its own item always shows all privileges.
+    "SELECT * FROM (SELECT relname, unnest(coalesce(relacl, "
+    f"acldefault(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::\"char\", relowner)))::text item FROM {OBJECTS}) acl "
+    "WHERE item NOT LIKE 'cairn=%'"]
 
 
 class GrantSessions(Sessions):

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The grants that 0.3.0 keeps with the users move into SQL's catalog, after an upgrade and after a restore.
 
-They allow the same before, during and after the move, which a locked table and a kill interrupt."""
+They allow the same before, during and after the move, which a kill and a locked table interrupt."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import re
@@ -20,7 +20,7 @@ from released import RELEASE_COMMITS, released_binary  # noqa: E402
 NEW = Path(sys.argv[1]).resolve()
 PASSWORD = "a password"
 AS_ROOT = {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD}
-PROBES = ["TABLE s.t", "TABLE s.busy", "INSERT INTO s.t VALUES (1)", "DELETE FROM s.t WHERE false", "TABLE s.v",
+PROBES = ["TABLE s.t", "TABLE s.u", "INSERT INTO s.t VALUES (1)", "DELETE FROM s.t WHERE false", "TABLE s.v",
           "SELECT nextval('s.q')", "TABLE s.open", "TABLE hidden.open", "TRUNCATE s.open"]
 
 
@@ -72,13 +72,15 @@ def fill(node):
     run(connect(node.port), "CREATE DATABASE shop")
     cairn(node, "user", "create", "root", "--role", "admin", "--password-stdin", stdin=PASSWORD)
     root = login(node, "root")
-    for user in "ann", "bob", "cy":
+    for user in "ann", "bob", "cy", "dan":
         run(root, f"CREATE USER {user} PASSWORD '{PASSWORD}'")
     run(root, "CREATE ROLE team ROLE bob")
-    run(root, "CREATE SCHEMA s; CREATE SCHEMA hidden; CREATE TABLE s.t (n int); CREATE TABLE s.busy (n int);"
+    run(root, "CREATE SCHEMA s; CREATE SCHEMA hidden; CREATE TABLE s.t (n int); CREATE TABLE s.u (n int);"
               "CREATE VIEW s.v AS TABLE s.t; CREATE SEQUENCE s.q; CREATE TABLE s.open (); CREATE TABLE hidden.open ()")
-    run(root, "GRANT SELECT, INSERT ON s.t TO ann; GRANT SELECT ON s.busy, s.v TO team; GRANT ALL ON s.q TO ann;"
+    run(root, "GRANT SELECT, INSERT ON s.t TO ann; GRANT SELECT ON s.u, s.v TO team; GRANT ALL ON s.q TO ann;"
               "GRANT SELECT ON s.open, hidden.open TO PUBLIC")
+    run(root, "CREATE TABLE s.gone (); GRANT SELECT ON s.gone TO dan")
+    run(root, "DROP TABLE s.gone")
 
 
 def check_moved(node):
@@ -90,6 +92,16 @@ def check_moved(node):
     assert outcomes(node, "ann")[0] == "42501"
     run(root, "REVOKE ALL ON ALL TABLES IN SCHEMA s FROM team")
     wait_until(lambda: outcomes(node, "bob") is None, "bob's CONNECT has ended with his last grant")
+
+
+def check_late_move(cluster, node):
+    """The entry of a dropped table waits for undo. The move then waits for the table's lock, and so does no harm."""
+    root, passes = login(node, "root"), len(entries_left(cluster))
+    run(root, "BEGIN; CALL cairn.undo('s.gone'); COMMIT; BEGIN; LOCK s.gone")
+    wait_until(lambda: len(entries_left(cluster)) >= passes + 2, "two passes have found the entry")
+    assert fails(login(node, "dan"), "TABLE s.gone") is None
+    run(root, "REVOKE SELECT ON s.gone FROM dan; COMMIT")
+    wait_until(lambda: outcomes(node, "dan") is None, "his entry has left the policy, and with it his CONNECT")
 
 
 with Cluster(released_binary(RELEASE_COMMITS[4]), 2) as cluster:
@@ -106,14 +118,13 @@ with Cluster(released_binary(RELEASE_COMMITS[4]), 2) as cluster:
     cairn(first, "backup", "create", "--to", backup, **AS_ROOT)
     assert entries_left(cluster) == []
 
-    holder = login(first, "root")
-    run(holder, "BEGIN; LOCK s.busy")
     restart(cluster, [second])
-    wait_until(lambda: 1 in entries_left(cluster), "all grants have moved but that on the locked table")
     assert state(first) == before
-    restart(cluster, cluster.nodes)
+    wait_until(lambda: entries_left(cluster), "the move has begun")
+    restart(cluster, cluster.nodes)  # most likely before the entries have left the policy
     assert state(second) == before
     check_moved(first)
+    check_late_move(cluster, first)
 
     with Cluster(NEW, 1) as restored:
         cairn(restored.nodes[0], "backup", "restore", "--from", backup)
