@@ -15,9 +15,13 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
+#include "sql/catalog/past_grants.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/schema_log.h"
 #include "sql/catalog/subscription.h"
 #include "sql/replication/conninfo.h"
+#include "sql/storage/large_objects.h"
 
 struct database_copy {
     struct branching *branching;
@@ -30,8 +34,11 @@ struct database_copy {
     struct map schemas;      /* their names, by oid */
     struct buf homes;        /* uint32_t: for each placed table its group_oid, and then its home_oid */
     struct buf views;        /* the stored continuous views, each lp */
-    struct buf aliases;      /* the source's, if that is a branch */
-    bool has_locale, has_subscriptions;
+    struct buf granted;      /* in a branch of the past, the other objects that can have grants, each lp */
+    struct later_grants later;
+    struct data_session *present; /* for reads outside the branch's moment, also during a scan */
+    struct buf aliases;           /* the source's, if that is a branch */
+    bool has_locale, has_subscriptions, has_public;
 };
 
 /* ---- which keys are copied ---- */
@@ -72,6 +79,11 @@ static enum status take_object(struct database_copy *copy, struct bytes stored, 
     *out_is_copied = !object->temporary && object->continuous.state_id == 0;
     if (!object->temporary) note_object(copy, object);
     if (!object->temporary && !*out_is_copied) buf_put_lp(&copy->views, stored);
+    if (copy->branching->is_of_the_past && !object->temporary && privileges_all_on(object->kind) != 0) {
+        later_grants_want(&copy->later, object->oid);
+        if (*out_is_copied) buf_put_lp(&copy->granted, stored);
+        *out_is_copied = false;
+    }
     object_unref(object);
     return ST_OK;
 }
@@ -94,15 +106,48 @@ static bool take_garbage(struct database_copy *copy, const struct data_row *row)
     return home_oid != 0;
 }
 
+/* The value that a key has in the source now. It is valid until the next call. */
+static enum status read_present(struct database_copy *copy, struct bytes key, struct data_value *out, struct error *err)
+{
+    return data_get(copy->present, copy->from, &key, 1, DATA_NO_LOCK, DATA_LATEST, out, err);
+}
+
+/* In a branch of the past, it loses the grants that were revoked since. */
+static enum status take_large_object(struct database_copy *copy, const struct data_row *row, bool *out_is_copied,
+                                     struct error *err)
+{
+    if (!copy->branching->is_of_the_past || get_be32(row->key.p + 4) != LARGE_HEADERS) return ST_OK;
+    struct relation *then = large_header_definition(row->value), *now = NULL;
+    if (then == NULL) return error_set(err, ST_CORRUPT, "a large object can't be decoded");
+    struct data_value present = {0};
+    *out_is_copied = then->grant_count == (privileges_owner_grant(then) != NULL ? 1u : 0u);
+    enum status st = *out_is_copied ? ST_OK : read_present(copy, row->key, &present, err);
+    if (st == ST_OK && !*out_is_copied) {
+        struct buf header = {0};
+        now = large_header_definition(present.value);
+        past_grants_keep_held(then, now);
+        buf_put(&header, row->value.p, sizeof(uint64_t)); /* its size */
+        object_encode(then, &header);
+        st = data_put(copy->branching->publisher, copy->to, row->key, buf_view(&header), err);
+        buf_deinit(&header);
+    }
+    object_unref(then);
+    object_unref(now);
+    return st;
+}
+
 static enum status take_catalog_row(struct database_copy *copy, const struct data_row *row, bool *out_is_copied,
                                     struct error *err)
 {
     *out_is_copied = true;
     switch (get_be32(row->key.p)) {
-    case PREFIX_OBJECT: return take_object(copy, row->value, out_is_copied, err);
+    case PREFIX_OBJECT:
+        copy->has_public |= get_be32(row->key.p + 4) == OID_NAMESPACE_PUBLIC;
+        return take_object(copy, row->value, out_is_copied, err);
+    case PREFIX_LARGE_OBJECT: return take_large_object(copy, row, out_is_copied, err);
     case PREFIX_GARBAGE: *out_is_copied = take_garbage(copy, row); break;
     case PREFIX_DEFAULTS:
-        *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES;
+        *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES && !copy->branching->is_of_the_past;
         if (get_be32(row->key.p + 4) == DEFAULT_BRANCH_NAMES) buf_put_bytes(&copy->aliases, row->value);
         break;
     case PREFIX_SUBSCRIPTION:
@@ -254,6 +299,57 @@ static enum status put_object(struct database_copy *copy, const struct relation 
     return st;
 }
 
+/* The schema has no row until it is changed, which may have been by a later REVOKE. */
+static void take_original_public(struct database_copy *copy)
+{
+    struct relation *public = schema_original_public();
+    struct buf stored = {0};
+    object_encode(public, &stored);
+    buf_put_lp(&copy->granted, buf_view(&stored));
+    later_grants_want(&copy->later, public->oid);
+    buf_deinit(&stored);
+    object_unref(public);
+}
+
+/* Levels on the database have no history, so nothing tells whether one is newer than the branch's moment. */
+static void warn_of_newer_policies(struct database_copy *copy, const struct relation *then)
+{
+    const struct relation *now = later_grants_form(&copy->later, then->oid);
+    if (now != NULL && now->row_security && !then->row_security)
+        sql_txn_notice(copy->branching->txn, "WARNING", "01000",
+                       "table \"%s\" had no row-level security at that time, so in the branch a user with the grant "
+                       "'read' on the database sees all its rows",
+                       then->name);
+}
+
+/* They apply only to what is created later, so a branch of the past takes those of now. */
+static enum status put_default_privileges(struct database_copy *copy)
+{
+    struct catalog_key space;
+    struct bytes key = catalog_key(&space, PREFIX_DEFAULTS, DEFAULT_PRIVILEGES);
+    struct data_value present;
+    enum status st = read_present(copy, key, &present, copy->err);
+    return st == ST_OK && present.found ? data_put(copy->branching->publisher, copy->to, key, present.value, copy->err)
+                                        : st;
+}
+
+/* They lose the grants that were revoked after the branch's moment. */
+static enum status put_granted_objects(struct database_copy *copy)
+{
+    struct branching *b = copy->branching;
+    if (b->is_of_the_past && !copy->has_public) take_original_public(copy);
+    enum status st = later_grants_read(&copy->later, copy->present, copy->from, b->branch->moment, copy->err);
+    for (struct reader in = reader_of(buf_view(&copy->granted)); st == ST_OK && reader_left(&in) != 0;) {
+        struct relation *object = object_decode(reader_lp(&in));
+        later_grants_apply(&copy->later, object);
+        warn_of_newer_policies(copy, object);
+        st = put_object(copy, object);
+        object_unref(object);
+        if (st == ST_OK) st = data_yield(b->txn->data, copy->err);
+    }
+    return st;
+}
+
 /* A view keeps its state, and gets a job of its own. That finds no change feed since its checkpoint, and so compares all rows once. */
 static enum status start_view(struct database_copy *copy, struct bytes stored)
 {
@@ -261,6 +357,7 @@ static enum status start_view(struct database_copy *copy, struct bytes stored)
     struct relation *view = object_decode(stored);
     const char *schema = map_get(&copy->schemas, view->namespace_oid);
     const char *name = arena_printf(&work->arena, "%s.%s", schema != NULL ? schema : "public", view->name);
+    later_grants_apply(&copy->later, view);
     view->continuous.sinks.are_off = view->continuous.sinks.state_id != 0;
     enum status st = gate_require_version(branch_work_gate(work), FEATURE_BRANCHES, "a template with a continuous view",
                                           copy->err);
@@ -349,9 +446,11 @@ static enum status store_aliases(struct database_copy *copy)
 
 enum status database_copy(struct branching *b, struct branch_part *part)
 {
-    struct database_copy copy = {b, part, &b->work->err};
+    struct database_copy copy = {b, part, &b->work->err, .present = data_session_fork(b->work->session)};
     enum status st = copy_table(&copy, 0, 0);
     if (st == ST_OK) st = copy_placed_tables(&copy);
+    if (st == ST_OK) st = put_granted_objects(&copy);
+    if (st == ST_OK && b->is_of_the_past) st = put_default_privileges(&copy);
     for (struct reader in = reader_of(buf_view(&copy.views)); st == ST_OK && reader_left(&in) != 0;)
         st = start_view(&copy, reader_lp(&in));
     if (st == ST_OK && !copy.has_locale) st = store_locale(&copy);
@@ -363,6 +462,9 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     map_deinit(&copy.schemas);
     buf_deinit(&copy.homes);
     buf_deinit(&copy.views);
+    buf_deinit(&copy.granted);
+    later_grants_deinit(&copy.later);
+    data_session_close(copy.present);
     buf_deinit(&copy.aliases);
     return st;
 }
