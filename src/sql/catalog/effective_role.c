@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 
+#include "data/access/draft.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
@@ -23,7 +24,7 @@ struct target {
     struct principal principal;
 };
 
-static const struct access *access_of(const struct sql_txn *txn) { return data_access(txn->engine->options.data); }
+static const struct access *access_of(const struct sql_txn *txn) { return session_access(txn->data); }
 
 static const char *login_name(const struct sql_txn *txn)
 {

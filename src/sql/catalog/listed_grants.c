@@ -131,7 +131,7 @@ bool listed_grants_let_connect(const struct sql_txn *txn, uint64_t role_id)
 bool listed_grants_check_connect(struct sql_txn *txn, bool refresh, struct sql_error *err)
 {
     const struct access *access = data_access(txn->engine->options.data);
-    struct principal principal = data_principal(txn->data);
+    struct principal principal = principal_login(data_principal(txn->data)); /* it is the login that connects */
     struct sql_database *database = txn->database;
     const char *name = sql_txn_database(txn);
     if (!access_is_locked(access) || principal.is_node || principal.is_lent ||
