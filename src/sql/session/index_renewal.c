@@ -161,7 +161,7 @@ static bool run_task(struct sql_session *session, const char *database, struct w
 /* Returns as run_task does. */
 static bool renew_indexes(struct sql_engine *engine, const char *database, struct watched *watched)
 {
-    struct sql_session *session = job_session_new(engine);
+    struct sql_session *session = job_session_new(engine, 0);
     struct sql_error err = {0};
     struct arena arena = {0};
     struct buf tasks = {0};
@@ -238,7 +238,7 @@ static void forget_databases(struct map *databases)
 static bool watch_databases(void *ctx, uint64_t now_ms)
 {
     struct renewal *renewal = ctx;
-    struct sql_session *session = job_session_new(renewal->engine);
+    struct sql_session *session = job_session_new(renewal->engine, 0);
     struct sql_error err = {0};
     struct arena arena = {0};
     struct database_entry *databases;
