@@ -38,6 +38,21 @@ void grants_change(struct relation *object, struct stored_grant grant, bool add)
     if (*privileges == 0) OBJECT_REMOVE(object->grants, object->grant_count, at);
 }
 
+void grants_follow_owner(struct relation *object, struct stored_grant old, const char *name, uint64_t role_id)
+{
+    for (size_t i = object->grant_count; i-- > 0;) {
+        struct stored_grant grant = object->grants[i];
+        bool is_to_old = old.role_id != 0 && grant.role_id == old.role_id && old.role_id != role_id;
+        bool is_by_owner = grant.grantor != NULL &&
+                           (same_name(grant.grantor, name) || same_name(grant.grantor, old.role_name));
+        if (!is_to_old && !is_by_owner) continue;
+        OBJECT_REMOVE(object->grants, object->grant_count, i);
+        if (is_by_owner) grant.grantor = NULL;
+        if (is_to_old) grant = (struct stored_grant){role_id, name, grant.privileges, grant.grantor, grant.column};
+        if (!is_to_old || role_id != 0) grants_change(object, grant, true);
+    }
+}
+
 /* ---- GRANT and REVOKE ---- */
 
 static unsigned options_in(unsigned privileges) { return privileges >> GRANT_OPTION_SHIFT; }

@@ -38,5 +38,7 @@ bool grants_forget_defaults(struct sql_txn *txn, const char *role, struct sql_er
 bool grants_take_defaults(struct ddl *ddl, struct relation *object); /* for a new one */
 bool grants_take_routine_defaults(struct ddl *ddl, struct relation *object);
 void grants_change(struct relation *object, struct stored_grant grant, bool add); /* of one that is being edited */
+/* What the old owner was granted passes to the new one, unless its id is 0, and what either has passed on becomes the owner's grant. */
+void grants_follow_owner(struct relation *object, struct stored_grant old, const char *name, uint64_t role_id);
 
 #endif

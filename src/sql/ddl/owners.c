@@ -101,7 +101,9 @@ static void set_owner(struct relation *object, const char *name, uint64_t role_i
     const struct stored_grant *old = privileges_owner_grant(object);
     unsigned privileges = old != NULL ? old->privileges : MAY_OWN | privileges_all_on(object->kind);
     if (old != NULL && old->role_id != role_id) privileges &= ~(unsigned)LISTED_MARKS;
-    if (old != NULL) grants_change(object, *old, false);
+    struct stored_grant former = old != NULL ? *old : (struct stored_grant){0};
+    if (old != NULL) grants_change(object, former, false);
+    grants_follow_owner(object, former, name, role_id);
     object->owner = object_text(object, name);
     if (role_id != 0) grants_change(object, (struct stored_grant){role_id, name, privileges}, true);
 }
