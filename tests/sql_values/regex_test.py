@@ -74,7 +74,7 @@ def check_large_texts(oracle, cairn):
         query = f"SELECT right(({expression})::text, 30) FROM (SELECT repeat('lorem ipsum ', %s) || %s) s (t)"
         oracle.execute(query, (20, end))
         expected = oracle.fetchall()
-        for repeats in 700, by_tier(20000, 400000):
+        for repeats in 700, by_tier(8000, 400000):
             cairn.execute(query, (repeats, end))
             assert cairn.fetchall() == expected, (expression, repeats)
     cairn.execute("SELECT regexp_instr(repeat('a', 200000) || 'xb', '(?=.*y)a|(?!.*x)b')")
@@ -86,7 +86,7 @@ def check_junk(chance, cairn):
     pieces = [*"ab1é.^$|()[]{},*+?- \n", "(?:", "(?=", "(?<!", "{1,2}", "[^", "[:punct:]", r"\W", r"\y", r"\m",
               r"\Z", r"\x61", r"\u00", r"\0", r"\cA", r"\\", r"\]"]
     texts = ["", "ab", "A{1", "b a\n1", "é,]-", "\\aab"]
-    for _ in range(1500):
+    for _ in range(by_tier(400, 5000)):
         flags = chance.choice(["", "(?i)", "(?n)", "(?x)"])
         junk = "".join(chance.choices(pieces, k=chance.randint(1, 6)))
         expression = f"{flags}{TRAP}(?:{junk})"

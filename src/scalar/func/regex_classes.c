@@ -108,10 +108,10 @@ void regex_end_brackets(const struct regex_brackets *brackets, struct buf *out)
     const char *left_out = !brackets->has_punctuation ? WORD
                            : brackets->has_non_word   ? ALNUM
                                                       : ALNUM SPACE "\\p{Cc}\\p{Cn}";
+    bool is_negated = out->p[brackets->start + 1] == '^';
     struct buf others = {0};
     buf_put_bytes(&others, bytes_of(out->p + brackets->start, out->n - brackets->start));
     out->n = brackets->start;
-    bool is_negated = others.p[1] == '^';
     if (others.n == strlen("[" NOTHING "]") + is_negated) buf_printf(out, "[%s%s]", is_negated ? "" : "^", left_out);
     else if (is_negated) buf_printf(out, "(?:(?![^%s])%.*s)", left_out, (int)others.n, (const char *)others.p);
     else buf_printf(out, "(?:(?!(?!%.*s)[%s])[\\s\\S])", (int)others.n, (const char *)others.p, left_out);
