@@ -17,11 +17,13 @@ static uint64_t sim_now_ns(struct env *env)
     return l->mono_seen = now;
 }
 
-static uint64_t sim_wall_ms(struct env *env)
+static uint64_t sim_wall_us(struct env *env)
 {
     struct sim_node *n = process_of(env)->node;
-    return node_wall_ns(n, n->world->at) / NS_PER_MS;
+    return node_wall_ns(n, n->world->at) / NS_PER_US;
 }
+
+static uint64_t sim_wall_ms(struct env *env) { return sim_wall_us(env) / 1000; }
 
 static void sim_random(struct env *env, void *out, size_t n)
 {
@@ -35,6 +37,7 @@ static void sim_random(struct env *env, void *out, size_t n)
 const struct env_ops sim_env_ops = {
     .now_ns = sim_now_ns,
     .wall_ms = sim_wall_ms,
+    .wall_us = sim_wall_us,
     .random = sim_random,
     .defer = sim_defer,
     .post = sim_post,

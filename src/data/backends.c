@@ -247,7 +247,7 @@ void backends_each_session(struct data *data,
 int64_t backends_unix_us(struct data *data, uint64_t ns)
 {
     struct backends *all = data->backends;
-    int64_t offset_us = (int64_t)env_wall_ms(data->env) * 1000 - (int64_t)(env_now_ns(data->env) / NS_PER_US);
+    int64_t offset_us = (int64_t)env_wall_us(data->env) - (int64_t)(env_now_ns(data->env) / NS_PER_US);
     if (llabs(offset_us - all->wall_offset_us) > WALL_TOLERANCE_US) all->wall_offset_us = offset_us;
     return (int64_t)(ns / NS_PER_US) + all->wall_offset_us;
 }

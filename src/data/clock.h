@@ -12,6 +12,7 @@ struct data;
 
 /* Milliseconds since 1970, by the guarded clock (env/clock_guard.h): a step of this node's clock alone does not show. */
 uint64_t data_wall_ms(struct data *d);
+uint64_t data_wall_us(struct data *d);
 /* The setting snapshot-history: how far back a snapshot can be read where no retention keeps more. */
 uint64_t data_history_ms(const struct data *d);
 /* Whether the other nodes have outvoted this one's clock. The guard follows a slow drift, so that time may be wrong

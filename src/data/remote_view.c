@@ -401,7 +401,7 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
     struct remote_view *v = view_of(s, table, &failure);
     struct remote_views *views = s->txn->views;
     struct op_overlay overlay;
-    if (views->ts == 0) views->ts = MAX(hlc_from_ms(env_wall_ms(s->data->env)), s->token);
+    if (views->ts == 0) views->ts = MAX(hlc_from_us(env_wall_us(s->data->env)), s->token);
     op_overlay_init(&overlay, &v->written.view);
     overlay.view.ts = ++views->ts;
     views->ts += op_timestamps(op);

@@ -22,9 +22,8 @@ static uint64_t holdover_ms(const struct clock_guard *g, uint64_t now_ns)
     return g->wall_ms + (now_ns - g->at_ns) / NS_PER_MS;
 }
 
-uint64_t clock_guard_wall_ms(struct clock_guard *g)
+static uint64_t guarded_ms(struct clock_guard *g, uint64_t wall_ms)
 {
-    uint64_t wall_ms = env_wall_ms(g->env);
     if (wall_ms == g->wall_ms && g->trust_ns == 0) return wall_ms; /* the usual case under load */
     uint64_t now_ns = env_now_ns(g->env), held_ms = holdover_ms(g, now_ns);
     bool forward = wall_ms > held_ms + CLOCK_BOUND_MS, back = held_ms > wall_ms + CLOCK_BOUND_MS;
@@ -37,6 +36,15 @@ uint64_t clock_guard_wall_ms(struct clock_guard *g)
     trust(g, wall_ms, now_ns);
     g->starting = false;
     return wall_ms;
+}
+
+uint64_t clock_guard_wall_ms(struct clock_guard *g) { return guarded_ms(g, env_wall_ms(g->env)); }
+
+uint64_t clock_guard_wall_us(struct clock_guard *g)
+{
+    uint64_t wall_us = env_wall_us(g->env);
+    if (guarded_ms(g, wall_us / 1000) == wall_us / 1000) return wall_us;
+    return g->wall_ms * 1000 + (env_now_ns(g->env) - g->at_ns) / NS_PER_US; /* holdover */
 }
 
 void clock_guard_start_in_doubt(struct clock_guard *g)

@@ -31,6 +31,7 @@ struct clock_guard {
 
 void clock_guard_init(struct clock_guard *g, struct env *env, uint64_t probation_ns);
 uint64_t clock_guard_wall_ms(struct clock_guard *g);
+uint64_t clock_guard_wall_us(struct clock_guard *g);
 /* At start: the other nodes' clocks showed at most wall_ms at at_ns. If this one is ahead of that beyond the bound, it has stepped. */
 void clock_guard_compare(struct clock_guard *g, uint64_t wall_ms, uint64_t at_ns);
 /* At start, in a cluster of several nodes: nothing is trusted but what the next three functions tell. */

@@ -6,6 +6,12 @@
 
 uint64_t env_now_ns(struct env *env) { return env->ops->now_ns(env); }
 uint64_t env_wall_ms(struct env *env) { return env->ops->wall_ms(env); }
+
+uint64_t env_wall_us(struct env *env)
+{
+    return env->ops->wall_us != NULL ? env->ops->wall_us(env) : env_wall_ms(env) * 1000;
+}
+
 void env_random(struct env *env, void *out, size_t n) { env->ops->random(env, out, n); }
 
 uint64_t env_random_u64(struct env *env)

@@ -35,6 +35,7 @@ struct env_worker;
 uint64_t env_now_ns(struct env *env);
 /* Milliseconds since 1970 by the wall clock, which may jump. For people and for the HLC only. */
 uint64_t env_wall_ms(struct env *env);
+uint64_t env_wall_us(struct env *env); /* the same clock, in microseconds */
 void env_random(struct env *env, void *out, size_t n);
 uint64_t env_random_u64(struct env *env);
 
@@ -221,6 +222,7 @@ struct env_ops {
     void (*worker_submit)(struct env_worker *, struct env_loop *, struct env_job *);
     void (*worker_free)(struct env_worker *);
     void (*process_stats)(struct env *, struct env_process_stats *); /* NULL: none */
+    uint64_t (*wall_us)(struct env *);                               /* NULL: it has whole milliseconds */
 };
 
 /* Every implementation's object begins with its header; env.c finds the ops table there. */

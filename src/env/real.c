@@ -27,6 +27,7 @@ static uint64_t clock_ns(clockid_t clock)
 
 uint64_t real_now_ns(struct env *env) { return clock_ns(CLOCK_BOOTTIME); }
 static uint64_t real_wall_ms(struct env *env) { return clock_ns(CLOCK_REALTIME) / NS_PER_MS; }
+static uint64_t real_wall_us(struct env *env) { return clock_ns(CLOCK_REALTIME) / NS_PER_US; }
 
 #define PIECE_MIN_NS (500 * NS_PER_US)
 #define REST_MAX_NS  (20 * NS_PER_MS) /* so long it may take until a hurry is noticed */
@@ -92,6 +93,7 @@ enum status real_status_of(int errnum)
 static const struct env_ops real_ops = {
     .now_ns = real_now_ns,
     .wall_ms = real_wall_ms,
+    .wall_us = real_wall_us,
     .random = real_random,
     .rest = real_rest,
     .defer = real_defer,

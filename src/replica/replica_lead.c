@@ -300,7 +300,7 @@ static hlc_t read_timestamp(struct replica *r)
     struct host *h = r->host;
     hlc_t floor = MAX(ahead_ts(r), r->read_ts); /* what is in flight was stamped above both */
     if (in_flight(r)) return floor;
-    hlc_t now = MAX(hlc_from_ms(clock_guard_wall_ms(h->options.clock)), h->clock.last);
+    hlc_t now = MAX(hlc_from_us(clock_guard_wall_us(h->options.clock)), h->clock.last);
     hlc_t limit = raft_hlc_limit(r->raft, host_now(h));
     r->read_ts = MAX(MIN(now, limit), floor);
     hlc_see(&h->clock, r->read_ts);
@@ -396,7 +396,7 @@ static bool propose_batch(struct replica *r)
     uint64_t index, term;
     uint64_t now = host_now(h);
     hlc_t limit = raft_hlc_limit(r->raft, now);
-    hlc_t wall = hlc_from_ms(clock_guard_wall_ms(h->options.clock));
+    hlc_t wall = hlc_from_us(clock_guard_wall_us(h->options.clock));
     hlc_see(&h->clock, raft_hlc_floor(r->raft)); /* a configuration's entry may have raised it */
     if (r->counters.retention_ms != 0) hlc_see(&h->clock, node_time_floor(h->options.time));
     hlc_t first = MAX(MAX(wall, h->clock.last + 1), r->last_ts + 1);

@@ -43,7 +43,7 @@ enum status data_table_time(struct data_session *s, uint32_t table, hlc_t *out, 
 enum status txn_begin_at_moment(struct data_session *s, const uint32_t *tables, size_t count, hlc_t *moment,
                                 struct error *err)
 {
-    hlc_t latest = hlc_from_ms(env_wall_ms(s->data->env));
+    hlc_t latest = hlc_from_us(env_wall_us(s->data->env));
     enum status st = ST_OK;
     if (*moment == 0) {
         st = exchange_times(s, tables, count, 0, &latest, err);

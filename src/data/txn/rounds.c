@@ -90,8 +90,8 @@ static bool is_asked(const struct data *d, const struct catalog_node *node)
 static hlc_t own_time(struct data *d, hlc_t at_least, uint64_t behind_ms)
 {
     struct clock_guard *clock = gate_clock(d->gate);
-    uint64_t wall_ms = clock->fenced ? 0 : clock_guard_wall_ms(clock);
-    hlc_t wall = hlc_from_ms(wall_ms - MIN(wall_ms, behind_ms));
+    uint64_t wall_us = clock->fenced ? 0 : clock_guard_wall_us(clock);
+    hlc_t wall = hlc_from_us(wall_us - MIN(wall_us, behind_ms * 1000));
     return node_time_raise(d->options.time, MAX(at_least, wall));
 }
 

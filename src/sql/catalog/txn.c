@@ -144,7 +144,7 @@ struct sql_context sql_txn_local_context(const struct sql_txn *txn, struct arena
 
 int64_t sql_txn_clock_us(const struct sql_txn *txn)
 {
-    return (int64_t)data_wall_ms(txn->engine->options.data) * 1000 - SQL_EPOCH_UNIX_US;
+    return (int64_t)data_wall_us(txn->engine->options.data) - SQL_EPOCH_UNIX_US;
 }
 
 /* ---- errors and notices ---- */

@@ -114,7 +114,7 @@ static void put_string(struct buf *out, const char *text) { buf_put(out, text, s
 
 static void put_time(struct buf *out, hlc_t ts)
 {
-    buf_put_be64(out, (uint64_t)((int64_t)hlc_ms(ts) * 1000 - SQL_EPOCH_UNIX_US));
+    buf_put_be64(out, (uint64_t)((int64_t)hlc_us(ts) - SQL_EPOCH_UNIX_US));
 }
 
 static bool queue_message(struct pgoutput *p, struct outgoing *queue, struct sql_error *err)

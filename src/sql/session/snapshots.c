@@ -58,7 +58,7 @@ static bool read_as_of(struct sql_session *session, hlc_t *out, struct sql_error
     }
     if (time.i <= 0 || time.i > sql_txn_clock_us(session->txn))
         return sql_fail(err, "22023", "cairn.as_of must lie in the recent past");
-    *out = hlc_from_ms((uint64_t)(time.i + SQL_EPOCH_UNIX_US) / 1000);
+    *out = hlc_from_us((uint64_t)(time.i + SQL_EPOCH_UNIX_US));
     return true;
 }
 

@@ -34,7 +34,7 @@ static bool read_moment(struct sql_context *context, struct value time, hlc_t *o
     if (time.null) return true;
     if (time.i <= 0 || time.i > sql_txn_clock_us(context->txn))
         return sql_fail(context->error, "22023", "the time of a branch must lie in the recent past");
-    *out = hlc_from_ms((uint64_t)(time.i + SQL_EPOCH_UNIX_US) / 1000);
+    *out = hlc_from_us((uint64_t)(time.i + SQL_EPOCH_UNIX_US));
     return true;
 }
 
@@ -155,7 +155,7 @@ static bool branches_next(struct call *call, const struct value *args, struct se
                                    value_string(part->source),
                                    value_string(part->name),
                                    part->redis_number != 0 ? value_int(part->redis_number) : value_null(),
-                                   time_of(hlc_ms(branch->moment)),
+                                   value_int((int64_t)hlc_us(branch->moment) - SQL_EPOCH_UNIX_US),
                                    time_of(branch->created_ms),
                                    branch->lifetime_ms != 0 ? time_of(branch->created_ms + branch->lifetime_ms)
                                                             : value_null(),

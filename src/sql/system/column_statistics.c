@@ -75,8 +75,7 @@ bool sample_time(struct call *call, const struct value *args, struct value *out)
 {
     struct stored_statistics summary;
     if (!read_summary(call->context, (uint32_t)args[0].i, &summary)) return false;
-    *out = summary.sampled_at != 0 ? value_int((int64_t)hlc_ms(summary.sampled_at) * 1000 - SQL_EPOCH_UNIX_US)
-                                   : value_null();
+    *out = summary.sampled_at != 0 ? value_int((int64_t)hlc_us(summary.sampled_at) - SQL_EPOCH_UNIX_US) : value_null();
     return true;
 }
 

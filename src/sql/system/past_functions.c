@@ -102,7 +102,7 @@ static bool open_past_rows(struct call *call, struct value time, int64_t *out_id
         return sql_fail(err, "42804", "the first argument of cairn.past must have the row type of a table");
     if (time.null || time.i <= 0 || time.i > sql_txn_clock_us(txn))
         return sql_fail(err, "22023", "the time of cairn.past must lie in the recent past");
-    return past_scan_open(txn, table, hlc_from_ms((uint64_t)(time.i + SQL_EPOCH_UNIX_US) / 1000), out_id, err);
+    return past_scan_open(txn, table, hlc_from_us((uint64_t)(time.i + SQL_EPOCH_UNIX_US)), out_id, err);
 }
 
 bool past_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)

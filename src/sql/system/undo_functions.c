@@ -123,7 +123,7 @@ bool undoable_next(struct call *call, const struct value *args, struct set_state
     const struct listed_loss *loss = &listing->losses[state->position++];
     row[0] = value_string(loss->name);
     row[1] = value_string(loss->statement);
-    row[2] = value_int((int64_t)hlc_ms(loss->at - 1) * 1000 - SQL_EPOCH_UNIX_US);
+    row[2] = value_int((int64_t)hlc_us(loss->at - 1) - SQL_EPOCH_UNIX_US);
     row[3] = value_string(loss->kind);
     return true;
 }

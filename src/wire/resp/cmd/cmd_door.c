@@ -155,11 +155,11 @@ void cmd_role(struct resp_conn *c, const struct bytes *argv, size_t argc)
 void cmd_time(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf *out = resp_conn_out(c);
-    uint64_t ms = env_wall_ms(c->door->env);
+    uint64_t us = env_wall_us(c->door->env);
     char text[24];
     resp_put_array(out, 2);
-    resp_put_bulk(out, bytes_of(text, u64_to_text(ms / 1000, text)));
-    resp_put_bulk(out, bytes_of(text, u64_to_text(ms % 1000 * 1000, text)));
+    resp_put_bulk(out, bytes_of(text, u64_to_text(us / 1000000, text)));
+    resp_put_bulk(out, bytes_of(text, u64_to_text(us % 1000000, text)));
 }
 
 void cmd_wait(struct resp_conn *c, const struct bytes *argv, size_t argc)

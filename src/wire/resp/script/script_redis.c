@@ -63,11 +63,12 @@ void script_call_select(struct script *s, const struct command *command, const s
 void script_call_time(struct script *s, const struct command *command, const struct bytes *argv, size_t argc)
 {
     struct env *env = s->program->door->env;
-    uint64_t ms = env_wall_ms(env) - (env_now_ns(env) - s->began_ns) / NS_PER_MS;
+    if (s->began_wall_us == 0) s->began_wall_us = env_wall_us(env) - (env_now_ns(env) - s->began_ns) / NS_PER_US;
+    uint64_t us = s->began_wall_us;
     char text[24];
     resp_put_array(&s->reply, 2);
-    resp_put_bulk(&s->reply, bytes_of(text, u64_to_text(ms / 1000, text)));
-    resp_put_bulk(&s->reply, bytes_of(text, u64_to_text(ms % 1000 * 1000, text)));
+    resp_put_bulk(&s->reply, bytes_of(text, u64_to_text(us / 1000000, text)));
+    resp_put_bulk(&s->reply, bytes_of(text, u64_to_text(us % 1000000, text)));
 }
 
 /* PING and ECHO. */

@@ -365,6 +365,7 @@ static void begin(struct script *s, struct resp_program *p, const struct script_
     s->flags |= call->read_only ? SCRIPT_READ_ONLY : 0;
     s->proto = 2;
     s->began_ns = env_now_ns(p->door->env);
+    s->began_wall_us = 0;
     s->waited_ns = s->ticks = s->allocated = 0;
     s->error_line = 0;
     rng_init(&s->rng, env_random_u64(p->door->env));
