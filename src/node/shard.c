@@ -33,6 +33,7 @@
 #include "router/admin/repartition.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/catalog.h"
+#include "sql/session/index_renewal.h"
 #include "sql/session/server_functions.h"
 #include "sql/session/session.h"
 #include "table/place.h"
@@ -846,6 +847,7 @@ void shard_open_doors(struct shard *s)
         s->sql, (struct node_description){n->dir, n->listen, n->advertise, n->started_unix_ms, n->options.tls != NULL});
     if (s->index == 0) database_sweep_garbage(s->data);
     if (s->index == 0) branches_sweep(s->sql);
+    if (s->index == 0) index_renewal_start(s->sql);
     if (s->index == 0) storage_meter_start(s->sql, s->blobs);
     if (s->index == 0 && s->options.job_programs) topology_offer_programs(s->sql, n->dir);
     s->cql = cql_engine_new(

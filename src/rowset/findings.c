@@ -16,7 +16,7 @@ const char *problem_name(enum problem problem)
         [PROBLEM_STRAY_ENTRIES] = "stray entries",      [PROBLEM_NOT_VALID] = "not valid",
         [PROBLEM_VIOLATED] = "violating rows",          [PROBLEM_WRONG_VALUES] = "wrong values",
         [PROBLEM_WRONG_KEYS] = "rows under wrong keys", [PROBLEM_NOT_COMPUTABLE] = "expression fails",
-        [PROBLEM_OTHER_ICU] = "other ICU version",
+        [PROBLEM_OTHER_ICU] = "other ICU version",      [PROBLEM_OUTDATED] = "outdated",
     };
     return names[problem];
 }

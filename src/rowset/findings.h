@@ -22,6 +22,7 @@ enum problem {
     PROBLEM_WRONG_KEYS,      /* rows are stored under other keys than their own */
     PROBLEM_NOT_COMPUTABLE,  /* an expression fails */
     PROBLEM_OTHER_ICU,       /* another version of ICU made the keys, so the entries were not compared */
+    PROBLEM_OUTDATED,        /* a function of the index has been corrected since it was built */
 };
 const char *problem_name(enum problem problem);
 

@@ -17,8 +17,8 @@ def nested(wrap, start):
 
 
 REFUSED = {
-    "SELECT repeat('a', 60) || 'b' ~ '^(a+)+$'": "2201B",
-    "SELECT repeat('a', 100000) ~ '(a|aa)*[bc]'": "2201B",
+    "SELECT repeat('a', 60) || 'b' ~ '^(a+)+\\1$'": "2201B",
+    "SELECT repeat('a', 100000) ~ '(a|aa)*\\1[bc]'": "2201B",
     "SELECT 'a' ~ (repeat('(', 5000) || repeat(')', 5000))": "2201B",
     "SELECT repeat('[', 100000)::jsonb": "54001",
     "SELECT repeat('{', 100000)::int[]": "54000",
@@ -33,6 +33,7 @@ REFUSED = {
 
 # Each would take minutes.
 CANCELLED = [
+    "SELECT repeat('a', 3000000) ~ '(?:a{0,200}){100}[bc]'",
     "SELECT repeat('a', 3000000) LIKE '%' || repeat('a', 100000) || 'b'",
     "SELECT translate(repeat('z', 3000000), repeat('a', 3000000), '')",
     "SELECT j @> j FROM (SELECT jsonb_agg(i) FROM generate_series(1, 200000) i) t(j)",

@@ -11,13 +11,23 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, by_tier  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
 ATOMS = ["a", "a", "b", "b", "é", ".", "[ab]", "[^a]", r"\w", r"\u0061"]
 CONSTRAINTS = ["^", "$", r"\y", "(?=a)", "(?!b)", "(?<=a)", "(?=(b))"]
 QUANTIFIERS = [""] * 8 + ["*", "+", "?"] * 2 + ["*?", "+?", "??", "{2}", "{0,2}", "{1,2}?", "{2,}", "{1,1}?"]
 QUERY = "SELECT regexp_match(t, %s) FROM unnest(%s) t"
+# This changes no match. But it is too much for backtracking on the bait, so an automaton takes over from there.
+TRAP, BAIT = "(?=(?!(?:z|z)+y))", "z" * 30
+LARGE = [  # each on 8 KB and much more of "lorem ipsum ", with a text after that
+    ("t ~ '.*foo.*|bar'", "bar"), ("t ~ '.*foo.*|bar'", ""), ("t ~* '(.*foo.*|.*BAZ.*)$'", "baz"),
+    ("substring(t FROM '.*foo.*|bar')", "bar"), ("regexp_replace(t, '.*foo.*|bar', 'x', 'g')", "bar bar"),
+    ("regexp_match(t, '(.*)foo(.*)|(b)(ar)')", "bar"), ("regexp_match(t, '(.*?)(m+) (\\w*)!|bar')", "m x!"),
+    ("t ~ '^(\\w+\\s?)*$'", "!"), ("t SIMILAR TO '%%a%%o%%m%%z|%%e%%e%%q'", "q"), ("t ~ '.*o.*e.*i.*z'", ""),
+    ("regexp_count(t, '[a-z ]*foo|bar')", "barbar"), ("regexp_match(t, '^(?:(\\w+) )*(x|y)')", "x"),
+    ("to_jsonb(t) @? '$ ? (@ like_regex \".*foo.*|bar\")'", "bar"),
+]
 
 
 def item(chance, depth):
@@ -58,23 +68,47 @@ def connect(port):
     return connection.cursor()
 
 
+def check_large_texts(oracle, cairn):
+    """PostgreSQL takes quadratic time for some of these, so it gets a short text, with an answer that ends alike."""
+    for expression, end in LARGE:
+        query = f"SELECT right(({expression})::text, 30) FROM (SELECT repeat('lorem ipsum ', %s) || %s) s (t)"
+        oracle.execute(query, (20, end))
+        expected = oracle.fetchall()
+        for repeats in 700, by_tier(8000, 400000):
+            cairn.execute(query, (repeats, end))
+            assert cairn.fetchall() == expected, (expression, repeats)
+    cairn.execute("SELECT regexp_instr(repeat('a', 200000) || 'xb', '(?=.*y)a|(?!.*x)b')")
+    assert cairn.fetchall() == [(200002,)]
+
+
+def check_junk(chance, cairn):
+    """Whatever PCRE2 accepts, the automaton reads as PCRE2 does, or leaves to it."""
+    pieces = [*"ab1é.^$|()[]{},*+?- \n", "(?:", "(?=", "(?<!", "{1,2}", "[^", "[:punct:]", r"\W", r"\y", r"\m",
+              r"\Z", r"\x61", r"\u00", r"\0", r"\cA", r"\\", r"\]"]
+    texts = ["", "ab", "A{1", "b a\n1", "é,]-", "\\aab"]
+    for _ in range(by_tier(400, 5000)):
+        flags = chance.choice(["", "(?i)", "(?n)", "(?x)"])
+        junk = "".join(chance.choices(pieces, k=chance.randint(1, 6)))
+        expression = f"{flags}{TRAP}(?:{junk})"
+        expected, found = answers(cairn, expression, texts), answers(cairn, expression, [BAIT, *texts])
+        assert found in (expected, "2201B") or found[1:] == expected, expression
+
+
 def main(binary, count="2100", seed="1"):
-    chance, differences, refused = random.Random(seed), 0, 0
+    chance, differences = random.Random(seed), 0
     with Postgres() as postgres, Cluster(binary) as cluster:
         oracle, cairn = connect(postgres.port), connect(cluster.port)
         for number in range(int(count)):
             expression = flat_pattern(chance) if number % 3 == 2 else pattern(chance, 2)
             rows = 200 if number % 5 == 0 else 8  # so many get machine code, and some of them are equal
             texts = ["".join(chance.choices("aaabbé", k=chance.randint(0, 7))) for _ in range(rows)]
-            found = answers(cairn, expression, texts)
-            refused += found == "2201B"  # it needs too much backtracking
-            if found in ("2201B", answers(oracle, expression, texts)):
-                continue
-            differences += 1
-            for text in texts:
-                if (expected := answers(oracle, expression, [text])) != (found := answers(cairn, expression, [text])):
-                    print(f"{expression} on '{text}': expected {expected}, found {found}")
-                    break
+            if number % 2 == 1:
+                expression, texts = TRAP + expression, [BAIT, *texts]
+            if (expected := answers(oracle, expression, texts)) != (found := answers(cairn, expression, texts)):
+                differences += 1
+                print(expression, next(case for case in zip(texts, expected, found) if case[1] != case[2]))
+        check_large_texts(oracle, cairn)
+        check_junk(chance, cairn)
         assert answers(cairn, "(a|ab)(c|bc)", ["abc"]) == [(["ab", "c"],)]
         assert answers(cairn, "(?=b)(ab)?b", ["ab"]) == [([None],)]
         assert answers(cairn, "(?x) ( a | a b ) (?#c) ( c | b c ) # comment", ["abc"]) == [(["ab", "c"],)]
@@ -95,13 +129,13 @@ def main(binary, count="2100", seed="1"):
         # Machine code has a small stack, and leaves the last text to the interpreter.
         texts = [f"{number}x" for number in range(100)] + ["ab" * 20000 + "x"]
         assert answers(cairn, "^(?:[^x]|y)*(x)$", texts) == [(["x"],)] * len(texts)
-        assert answers(cairn, "^(a+)+$", [*map(str, range(100)), "a" * 60 + "b"]) == "2201B"
+        assert answers(cairn, "^(a+)+$", [*map(str, range(100)), "a" * 60 + "b"]) == [(None,)] * 101
+        assert answers(cairn, r"^(a+)+\1$", ["a" * 60 + "b"]) == "2201B"
         # Rows that share their text, but not their other arguments, do not share a result.
         cairn.execute("SELECT regexp_instr('abab', p, 1 + i % 3) FROM generate_series(0, 59) i, "
                       "LATERAL (SELECT CASE i % 2 WHEN 0 THEN 'a' ELSE 'b' END AS p) s ORDER BY i")
         assert [row[0] for row in cairn.fetchall()] == [1, 2, 3, 2, 3, 4] * 10
     assert differences == 0, f"{differences} of {count} patterns differ"
-    assert refused <= int(count) / 500, f"{refused} of {count} patterns were refused"
 
 
 if __name__ == "__main__":

@@ -98,6 +98,7 @@ STATEMENTS = [
     ("SELECT length((9.9::numeric ^ 130000)::text)", None),
     ("SELECT length(replace(repeat('a', 15000), 'a', repeat('b', 15000)))", None),
     ("SELECT repeat('a', 60000) ~ '\\w+\\s'", None),
+    ("SELECT regexp_match(repeat('a', 100000), '((?:a{0,200}){100})(?=.*b)|(.*)c')", None),
     ("SELECT length(array_fill('calm'::mood, ARRAY[3000000])::text)", None),
     ("SELECT array_fill(1.5::float8, ARRAY[1000000])", None),
     ("SELECT jsonb_array_length('[" + "0," * 1000000 + "0]')", None),

@@ -1,6 +1,7 @@
 /* citext_functions.c - the extension citext: comparisons, patterns and searches that ignore case.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
+#include "scalar/func/collator.h"
 #include "scalar/func/type_functions.h"
 #include "scalar/value/citext.h"
 
@@ -15,10 +16,12 @@ static bool takes_text(const struct function *function, const struct call *call,
 
 struct call call_on_text(const struct call *call, const char *name, size_t count)
 {
-    const struct function *const tables[] = {pattern_functions, text_functions};
+    const struct function *const tables[] = {unicode_pattern_functions, pattern_functions, text_functions};
+    bool knows_unicode = call->function->parameters[0] == TYPE_CITEXT &&
+                         call->context->edition >= EDITION_UNICODE_CLASSES;
     struct call inner = *call;
     inner.function = NULL;
-    for (size_t i = 0; i < ARRAY_COUNT(tables); i++)
+    for (size_t i = knows_unicode ? 0 : 1; i < ARRAY_COUNT(tables); i++)
         for (const struct function *f = tables[i]; f->name != NULL && inner.function == NULL; f++)
             if (f->name[0] == name[0] && strcmp(f->name, name) == 0 && takes_text(f, call, count)) inner.function = f;
     ASSERT(inner.function != NULL);

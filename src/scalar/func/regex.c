@@ -1,5 +1,9 @@
 /* regex.c - PostgreSQL's regular expressions, translated for PCRE2 and run under limits.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * PCRE2 backtracks, which is quickest for most patterns, but takes quadratic or exponential time for some. So it gets a
+ * linear number of steps. If those are not enough, an automaton takes over the pattern (regex_automaton.h). Only a pattern
+ * that can have none, as it has a back reference, goes on with PCRE2 under a much higher limit. */
 #include "base/hex.h"
 #include "env/fiber.h"
 #include "scalar/func/regex_internal.h"
@@ -11,11 +15,16 @@ enum {
     /* PCRE2 counts its own limit anew at each starting point, so steps are counted here, by a callout at each item. */
     STEPS_BASE = 10000000,
     STEPS_PER_BYTE = 100,
+    /* The same limits while an automaton may yet take over. */
+    TRIAL_HEAP_KIB_MAX = 1 << 10,
+    TRIAL_STEPS_BASE = 20000,
+    TRIAL_STEPS_PER_BYTE = 8,
     /* An item that fails may have passed over much text, which no callout shows. So a step counts for much work. */
     WORK_PER_STEP = 512,
     /* Making machine code costs about as much as this many searches. It can't be interrupted, so the pattern must be short. */
     JIT_AFTER_SEARCHES = 64,
     JIT_PATTERN_BYTES_MAX = 1024,
+    JIT_TRANSLATED_BYTES_MAX = 4096,
     JIT_STACK_BYTES = 96 << 10, /* machine code takes 32 KiB of the caller's stack, and its callouts need some more */
     AMBIGUOUS = -1000,          /* beside the errors of PCRE2 */
 };
@@ -122,9 +131,11 @@ static bool put_code_point(struct bytes pattern, size_t *at, struct buf *out)
 
 /* Where a dot does not match a newline, neither does [^x] in PostgreSQL. It becomes (?:(?!\n)[^x]).
  * Parentheses inside a look-ahead or look-behind do not capture. */
-static bool translate(struct sql_context *context, struct bytes pattern, unsigned flags, struct buf *out)
+static bool translate(struct sql_context *context, struct bytes pattern, unsigned flags, bool spells_classes,
+                      struct buf *out)
 {
     size_t brackets_start = 0, brackets_end = 0, looking_depth = 0;
+    struct regex_brackets brackets = {0};
     bool guarded = false;
     for (size_t i = 0; i < pattern.n; i++) {
         if (i >= brackets_end && i + 2 < pattern.n && memcmp(pattern.p + i, "(?#", 3) == 0) {
@@ -136,11 +147,18 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
             while (i + 1 < pattern.n && pattern.p[i + 1] != '\n') i++;
             continue;
         }
+        size_t spelled = !spells_classes     ? 0
+                         : i >= brackets_end ? regex_put_class(text_from(pattern, i), out)
+                                             : regex_put_members(&brackets, text_from(pattern, i),
+                                                                 (flags & REGEX_IGNORE_CASE) != 0, out);
+        i += spelled != 0 ? spelled - 1 : 0;
+        if (spelled != 0) continue;
         if (pattern.p[i] == '[' && i >= brackets_end) {
             brackets_start = i;
             brackets_end = regex_skip_brackets(pattern, i);
             guarded = (flags & REGEX_DOT_STOPS) != 0 && brackets_end <= pattern.n && pattern.p[i + 1] == '^';
             if (guarded) buf_put_text(out, "(?:(?!\\n)");
+            brackets = (struct regex_brackets){out->n};
         }
         if (pattern.p[i] == '(' && i >= brackets_end &&
             (looking_depth > 0 || begins_lookaround(text_from(pattern, i)))) {
@@ -160,6 +178,7 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
         if (digits != 0) continue;
         if (pattern.p[i] != '\\' || i + 1 == pattern.n) {
             buf_put_u8(out, pattern.p[i]);
+            if (i + 1 == brackets_end) regex_end_brackets(&brackets, out);
             if (guarded && i + 1 == brackets_end) buf_put_u8(out, ')');
             continue;
         }
@@ -246,12 +265,31 @@ static int find_rival(pcre2_callout_block *block, void *data)
     return 1;
 }
 
+/* False after an error. Otherwise regex->automaton says whether the pattern can have one. */
+static bool make_automaton(struct sql_context *context, struct regex *regex)
+{
+    struct regex_machine *machine = automaton_machine_new(regex->arena, regex->options);
+    automaton_begin(machine, context, (struct bytes){0});
+    if ((regex->options & PCRE2_LITERAL) == 0)
+        regex->automaton = automaton_new(machine, regex->translated, READS_FORWARD);
+    if (automaton_has_failed(machine)) return false;
+    regex->machine = machine;
+    return true;
+}
+
+/* For a pattern that is too large for PCRE2. */
+static bool require_automaton(struct sql_context *context, struct regex *regex)
+{
+    return make_automaton(context, regex) &&
+           (regex->automaton != NULL || fail_pattern(context, "regular expression is too complex"));
+}
+
 static bool build_exhaustive(struct sql_context *context, struct regex *regex, struct bytes pattern, bool expanded,
                              pcre2_general_context *memory)
 {
     struct regex_outline *outline = &regex->outline;
-    *outline = regex_outline_of(regex->arena, bytes_of(arena_copy(regex->arena, pattern.p, pattern.n), pattern.n),
-                                expanded);
+    *outline = regex_outline_of(regex->arena, pattern, expanded);
+    if (regex->automaton != NULL) return true;
     /* A single quantifier tries its counts in the order of its preference. */
     bool has_choices = outline->choices >= 2 && outline->preference != PREFER_NONE;
     if (!has_choices && outline->grouping == GROUPS_AS_FOUND) return true;
@@ -268,7 +306,7 @@ static bool build_exhaustive(struct sql_context *context, struct regex *regex, s
     regex->exhaustive = pcre2_compile((PCRE2_SPTR)enclosed, regex->exhaustive_length,
                                       regex->options | PCRE2_NO_AUTO_POSSESS | PCRE2_ANCHORED, &problem, &offset,
                                       regex->settings);
-    return regex->exhaustive != NULL || fail_pattern(context, "regular expression is too complex");
+    return regex->exhaustive != NULL || require_automaton(context, regex);
 }
 
 static bool check_references(struct sql_context *context, struct bytes pattern, bool expanded)
@@ -283,56 +321,73 @@ static bool check_references(struct sql_context *context, struct bytes pattern, 
                            "a back reference with a repetition that may be empty or leave its group unset");
 }
 
+/* Sets regex->translated, and regex->code if PCRE2 accepts that. */
+static bool compile(struct sql_context *context, struct regex *regex, struct bytes pattern, unsigned flags,
+                    bool spells_classes)
+{
+    struct buf text = {0};
+    if ((flags & REGEX_LITERAL) != 0) buf_put_bytes(&text, pattern);
+    bool ok = ((flags & REGEX_LITERAL) != 0 || translate(context, pattern, flags, spells_classes, &text)) &&
+              arena_check(regex->arena, text.n, context->error);
+    if (ok) regex->translated = bytes_of(arena_string(regex->arena, buf_view(&text)), text.n);
+    buf_deinit(&text);
+    if (!ok) return false;
+    int problem;
+    size_t offset;
+    regex->code = pcre2_compile(regex->translated.p, regex->translated.n, regex->options, &problem, &offset,
+                                regex->settings);
+    if (regex->code != NULL || spells_classes) return true;
+    PCRE2_UCHAR message[160];
+    pcre2_get_error_message(problem, message, sizeof message);
+    return fail_pattern(context, (const char *)message);
+}
+
 static bool build(struct sql_context *context, struct arena *arena, struct regex *regex)
 {
     struct bytes pattern = regex->pattern;
     unsigned flags = regex->flags;
     if (pattern.n > PATTERN_BYTES_MAX) return fail_pattern(context, "regular expression is too complex");
     if (!take_embedded_flags(context, &pattern, &flags)) return false;
-    struct value translated = value_bytes(pattern);
-    struct buf text = {0};
-    if ((flags & REGEX_LITERAL) == 0 &&
-        !value_from_buf(context, translate(context, pattern, flags, &text), &text, &translated))
-        return false;
 
     pcre2_general_context *memory = pcre2_general_context_create(allocate, leave_to_arena, arena);
-    pcre2_compile_context *settings = regex->settings = pcre2_compile_context_create(memory);
-    pcre2_set_parens_nest_limit(settings, REGEX_NESTING_MAX);
-    int problem;
-    size_t offset;
+    regex->settings = pcre2_compile_context_create(memory);
+    pcre2_set_parens_nest_limit(regex->settings, REGEX_NESTING_MAX);
     regex->arena = arena;
     regex->options = compile_options(flags);
     /* PCRE2 10.42 takes the b of (?=b)a?b for the first character, wants another b after it, and so misses matches. */
     if (pattern.n >= 3 && memmem(pattern.p, pattern.n, "(?=", 3) != NULL) regex->options |= PCRE2_NO_START_OPTIMIZE;
-    if (translated.n <= JIT_PATTERN_BYTES_MAX)
-        regex->translated = bytes_of(arena_copy(arena, value_view(translated).p, translated.n), translated.n);
-    regex->code = pcre2_compile(value_view(translated).p, translated.n, regex->options, &problem, &offset, settings);
-    if (regex->code == NULL) {
-        PCRE2_UCHAR message[160];
-        pcre2_get_error_message(problem, message, sizeof message);
-        return fail_pattern(context, (const char *)message);
+    if (!compile(context, regex, pattern, flags,
+                 (flags & REGEX_UNICODE) != 0 && regex->edition >= EDITION_UNICODE_CLASSES))
+        return false;
+    if (regex->code == NULL) { /* either the pattern is wrong, or its classes have made it too large */
+        struct bytes spelled = regex->translated;
+        if (!compile(context, regex, pattern, flags, false)) return false;
+        regex->translated = spelled;
+        if (!require_automaton(context, regex)) return false;
     }
-    if ((flags & REGEX_LITERAL) == 0 &&
-        !check_references(context, value_view(translated), (flags & REGEX_EXPANDED) != 0))
+    regex->may_get_machine_code = pattern.n <= JIT_PATTERN_BYTES_MAX && regex->translated.n <= JIT_TRANSLATED_BYTES_MAX;
+    if ((flags & REGEX_LITERAL) == 0 && !check_references(context, regex->translated, (flags & REGEX_EXPANDED) != 0))
         return false;
     regex->match = pcre2_match_data_create_from_pattern(regex->code, memory);
     regex->limits = pcre2_match_context_create(memory);
-    pcre2_set_heap_limit(regex->limits, HEAP_KIB_MAX);
     pcre2_set_match_limit(regex->limits, UINT32_MAX);
     return (flags & (REGEX_LITERAL | REGEX_TEST_ONLY)) != 0 ||
-           build_exhaustive(context, regex, value_view(translated), (flags & REGEX_EXPANDED) != 0, memory);
+           build_exhaustive(context, regex, regex->translated, (flags & REGEX_EXPANDED) != 0, memory);
 }
 
 /* Only a call site's first pattern is cached: most sites have one, and the cache arena cannot free. */
 struct regex *regex_compile(struct call *call, struct bytes pattern, unsigned flags)
 {
     struct regex *regex = call->cache;
-    if (regex != NULL && regex->flags == flags && bytes_equal(regex->pattern, pattern)) return regex;
+    if (regex != NULL && regex->flags == flags && regex->edition == call->context->edition &&
+        bytes_equal(regex->pattern, pattern))
+        return regex;
     bool cached = regex == NULL && call->cache_arena != NULL;
     struct arena *arena = cached ? call->cache_arena : call->context->arena;
     regex = ARENA_NEW(arena, struct regex);
     regex->pattern = bytes_of(arena_copy(arena, pattern.p, pattern.n), pattern.n);
     regex->flags = flags;
+    regex->edition = call->context->edition;
     if (!build(call->context, arena, regex)) return NULL;
     if (cached) call->cache = regex;
     return regex;
@@ -395,7 +450,7 @@ static void make_machine_code(struct regex *regex)
 /* Both matchers make the same callouts, so the limits of a search are the same. */
 static int match_first(struct regex *regex, struct bytes text, size_t start)
 {
-    if (++regex->searches == JIT_AFTER_SEARCHES && regex->translated.p != NULL) make_machine_code(regex);
+    if (++regex->searches == JIT_AFTER_SEARCHES && regex->may_get_machine_code) make_machine_code(regex);
     pcre2_set_callout(regex->limits, regex_count_step, regex);
     if (regex->machine_code != NULL && fiber_stack_left() > JIT_STACK_BYTES) {
         int result = pcre2_jit_match(regex->machine_code, text.p, text.n, start, 0, regex->match, regex->limits);
@@ -406,15 +461,47 @@ static int match_first(struct regex *regex, struct bytes text, size_t start)
     return pcre2_match(regex->code, text.p, text.n, start, PCRE2_NO_UTF_CHECK, regex->match, regex->limits);
 }
 
+static int search_by_backtracking(struct regex *regex, struct bytes text, size_t start)
+{
+    bool is_trial = regex->machine == NULL;
+    regex->steps = 0;
+    regex->steps_max = is_trial ? TRIAL_STEPS_BASE + TRIAL_STEPS_PER_BYTE * text.n
+                                : STEPS_BASE + STEPS_PER_BYTE * text.n;
+    regex->last_position = start;
+    pcre2_set_heap_limit(regex->limits, is_trial ? TRIAL_HEAP_KIB_MAX : HEAP_KIB_MAX);
+    int result = match_first(regex, text, start);
+    if (result >= 0 && regex->exhaustive != NULL) result = match_preferred(regex, text);
+    return result >= 0 ? choose_groups(regex, text) : result;
+}
+
+static int search_by_automaton(struct regex *regex, struct bytes text, size_t start)
+{
+    size_t *offsets = pcre2_get_ovector_pointer(regex->match);
+    enum automaton_goal goal = (regex->flags & REGEX_TEST_ONLY) != 0          ? FIND_ANY
+                               : regex->outline.preference == PREFER_SHORTEST ? FIND_SHORTEST
+                                                                              : FIND_LONGEST;
+    automaton_begin(regex->machine, regex->context, text);
+    int result = automaton_find(regex->automaton, start, goal, &offsets[0], &offsets[1]) ? 0 : PCRE2_ERROR_NOMATCH;
+    if (result == 0 && (regex->flags & (REGEX_TEST_ONLY | REGEX_WHOLE_ONLY)) == 0) result = regex_divide(regex, text);
+    return automaton_has_failed(regex->machine) ? PCRE2_ERROR_CALLOUT : result;
+}
+
+static int search(struct regex *regex, struct bytes text, size_t start)
+{
+    return (regex->automaton != NULL ? search_by_automaton : search_by_backtracking)(regex, text, start);
+}
+
+static bool has_met_a_limit(int result)
+{
+    return result < 0 && result != PCRE2_ERROR_NOMATCH && result != PCRE2_ERROR_CALLOUT && result != AMBIGUOUS;
+}
+
 bool regex_search(struct sql_context *context, struct regex *regex, struct bytes text, size_t start, bool *out_found)
 {
     regex->context = context;
-    regex->steps = 0;
-    regex->steps_max = STEPS_BASE + STEPS_PER_BYTE * text.n;
-    regex->last_position = start;
-    int result = match_first(regex, text, start);
-    if (result >= 0 && regex->exhaustive != NULL) result = match_preferred(regex, text);
-    if (result >= 0) result = choose_groups(regex, text);
+    int result = search(regex, text, start);
+    if (has_met_a_limit(result) && regex->machine == NULL)
+        result = make_automaton(context, regex) ? search(regex, text, start) : PCRE2_ERROR_CALLOUT;
     *out_found = result >= 0;
     if (result == AMBIGUOUS)
         return sql_unsupported(context->error,
@@ -422,7 +509,7 @@ bool regex_search(struct sql_context *context, struct regex *regex, struct bytes
     if (result == PCRE2_ERROR_CALLOUT) return false;
     if (result >= 0 || result == PCRE2_ERROR_NOMATCH) return true;
     sql_error_set(context->error, "2201B", "regular expression failed: it needs too much backtracking");
-    return sql_hint(context->error, "Avoid nested repetitions such as (a+)+.");
+    return sql_hint(context->error, "Avoid back references, or nested repetitions such as (a+)+ beside them.");
 }
 
 size_t regex_group_count(const struct regex *regex) { return pcre2_get_ovector_count(regex->match) - 1; }

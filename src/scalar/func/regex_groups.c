@@ -10,7 +10,8 @@
  * - A group that must occur is matched as x{m-1,n-1} and then x. One that may be absent is divided into repetitions from the
  *   left. Only the last repetition captures.
  *
- * So the pattern is read into a tree of parts, and PCRE2 is asked only where a part that starts at some place can end.
+ * So the pattern is read into a tree of parts, and PCRE2, or an automaton that has taken over from it, is asked only
+ * where a part that starts at some place can end.
  *
  * Most patterns need none of this. Without alternatives and repeated groups, and with quantifiers of one kind, the latest
  * boundaries of any two ways to divide a match are a third way, and so are the earliest. Both rules then choose the same.
@@ -30,6 +31,7 @@ struct piece {
     const char *quantifier; /* that is applied to all of the source; may be NULL */
     pcre2_code *code;
     bool looks_ahead;
+    struct automaton *automaton; /* in place of the code. That of a `rest` reads backward */
 };
 
 struct traits {
@@ -373,15 +375,6 @@ struct ends {
     struct buf bits; /* by the distance from the start */
 };
 
-static bool has_bit(const struct buf *bits, size_t i) { return i / 8 < bits->n && (bits->p[i / 8] >> i % 8 & 1) != 0; }
-
-static void set_bit(struct buf *bits, size_t i)
-{
-    size_t more = i / 8 >= bits->n ? i / 8 + 1 - bits->n : 0;
-    if (more != 0) memset(buf_extend(bits, more), 0, more);
-    bits->p[i / 8] |= (uint8_t)(1u << i % 8);
-}
-
 /* Rejects each match, so that the matcher goes through them all. */
 static int note_end(pcre2_callout_block *block, void *data)
 {
@@ -413,11 +406,33 @@ static bool compile(struct division *d, struct piece *piece)
     return piece->code != NULL;
 }
 
+/* The lengths of the piece's matches that begin at `from`, or that end there if it reads backward. */
+static struct buf lengths_by_automaton(struct division *d, struct piece *piece, enum automaton_direction direction,
+                                       size_t from, size_t limit)
+{
+    struct regex *regex = d->regex;
+    struct buf lengths = {0};
+    if (d->error == 0 && piece->automaton == NULL) {
+        const char *source = arena_printf(regex->arena, "(?:%.*s)%s", (int)piece->source.n,
+                                          (const char *)piece->source.p,
+                                          piece->quantifier != NULL ? piece->quantifier : "");
+        piece->automaton = automaton_new(regex->machine, bytes_str(source), direction);
+        if (piece->automaton == NULL) d->error = PCRE2_ERROR_NOMEMORY;
+    }
+    if (d->error == 0) automaton_lengths(piece->automaton, from, limit, &lengths);
+    if (automaton_has_failed(regex->machine)) d->error = PCRE2_ERROR_CALLOUT;
+    return lengths;
+}
+
 /* The caller frees the bits. */
 static struct ends ends_of(struct division *d, struct piece *piece, size_t start, size_t limit)
 {
     struct regex *regex = d->regex;
     struct ends ends = {regex, start, limit};
+    if (regex->automaton != NULL) {
+        ends.bits = lengths_by_automaton(d, piece, READS_FORWARD, start, limit);
+        return ends;
+    }
     if (d->error != 0 || (piece->code == NULL && !compile(d, piece))) return ends;
     /* All but a look-ahead can do with one character beyond the limit. */
     size_t length = piece->looks_ahead || limit == d->text.n ? d->text.n : limit + 1;
@@ -480,12 +495,25 @@ static void divide(struct division *d, struct regex_part *part, size_t start, si
 struct remainder {
     struct piece *piece;
     size_t end;
+    struct buf lengths; /* with an automaton: of its matches that end there */
 };
 
 static bool leaves_a_match(struct division *d, void *ctx, size_t middle)
 {
     const struct remainder *rest = ctx;
-    return matches_exactly(d, rest->piece, middle, rest->end);
+    return d->regex->automaton != NULL ? has_bit(&rest->lengths, rest->end - middle)
+                                       : matches_exactly(d, rest->piece, middle, rest->end);
+}
+
+/* Where a part of a sequence ends, if the sequence ends at `end`. */
+static size_t end_in_sequence(struct division *d, struct regex_part *part, size_t start, size_t end)
+{
+    if (part->next == NULL) return end;
+    struct remainder rest = {&part->rest, end};
+    if (d->regex->automaton != NULL) rest.lengths = lengths_by_automaton(d, &part->rest, READS_BACKWARD, end, start);
+    size_t middle = preferred_end(d, part, start, end, leaves_a_match, &rest);
+    buf_deinit(&rest.lengths);
+    return middle;
 }
 
 static void divide_sequence(struct division *d, struct regex_part *first, size_t start, size_t end)
@@ -494,9 +522,7 @@ static void divide_sequence(struct division *d, struct regex_part *first, size_t
     for (struct regex_part *part = first; part != NULL; part = part->next)
         if (part->traits.captures) last = part;
     for (struct regex_part *part = first; part != NULL; part = part->next) {
-        size_t middle = part->next == NULL
-                            ? end
-                            : preferred_end(d, part, start, end, leaves_a_match, &(struct remainder){&part->rest, end});
+        size_t middle = end_in_sequence(d, part, start, end);
         if (middle == NOWHERE && d->error == 0) d->error = PCRE2_ERROR_INTERNAL;
         if (d->error != 0) return;
         divide(d, part, start, middle);

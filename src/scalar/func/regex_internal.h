@@ -1,9 +1,10 @@
-/* regex_internal.h - what regex.c and regex_groups.c share.
+/* regex_internal.h - what the files of regular expressions share.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SCALAR_FUNC_REGEX_INTERNAL_H
 #define CAIRN_SCALAR_FUNC_REGEX_INTERNAL_H
 
 #include "scalar/func/regex.h"
+#include "scalar/func/regex_automaton.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
@@ -39,9 +40,11 @@ struct regex_outline {
 struct regex {
     struct bytes pattern;
     unsigned flags;
+    enum edition edition;
     struct arena *arena;
     pcre2_code *code;
     struct bytes translated;
+    bool may_get_machine_code;
     size_t searches;
     pcre2_code *machine_code; /* of the same pattern, once it has been used often; or NULL */
     uint32_t options;         /* that it was compiled with */
@@ -59,11 +62,23 @@ struct regex {
     int *workspace;
     size_t best_end;   /* of the preferred match among those that were seen */
     size_t wanted_end; /* a match that ends elsewhere is rejected */
+
+    struct regex_machine *machine; /* not NULL once PCRE2 has been found too slow for the pattern */
+    struct automaton *automaton;   /* not NULL: it does all searches from then on */
 };
 
 /* regex.c */
 size_t regex_skip_brackets(struct bytes pattern, size_t at);  /* where the bracket expression that starts there ends */
 int regex_count_step(pcre2_callout_block *block, void *data); /* of a regex; not 0: an error that ends the search */
+
+/* regex_classes.c. The first two return the length of the class that `rest` begins with, or 0 if it begins with none. */
+struct regex_brackets {
+    size_t start; /* of the bracket expression in the output */
+    bool has_non_word, has_punctuation;
+};
+size_t regex_put_class(struct bytes rest, struct buf *out);
+size_t regex_put_members(struct regex_brackets *brackets, struct bytes rest, bool ignores_case, struct buf *out);
+void regex_end_brackets(const struct regex_brackets *brackets, struct buf *out); /* after the closing bracket was put */
 
 /* regex_groups.c. The pattern is a translated one that PCRE2 has accepted; it must live as long as the arena. */
 struct regex_outline regex_outline_of(struct arena *arena, struct bytes pattern, bool expanded);

@@ -56,6 +56,14 @@ struct row_type {
     size_t count;
 };
 
+/* Each edition corrects the results of some immutable functions. Those functions can still compute as every earlier edition did,
+ * because stored data depends on it (docs/internals/editions.md). These numbers are stored. */
+enum edition {
+    EDITION_FIRST,
+    EDITION_UNICODE_CLASSES, /* the classes of regular expressions are those of PostgreSQL in every script */
+    EDITION_NEWEST = EDITION_UNICODE_CLASSES,
+};
+
 struct value;
 struct heavy_pool;
 struct sql_context;
@@ -96,6 +104,7 @@ struct sql_context {
     bool *too_heavy;
     size_t work; /* since sql_work last polled */
     struct text_style style;
+    enum edition edition;
 };
 
 static inline bool sql_keep_going(struct sql_context *context)

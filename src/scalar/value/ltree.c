@@ -37,7 +37,8 @@ static bool check_label(struct sql_context *context, const char *type, struct by
 {
     size_t count = 0;
     for (size_t at = 0; at < label.n; at += utf8_width(label.p[at])) {
-        if (label.p[at] != '_' && !u_isalnum((UChar32)utf8_decode(label.p + at))) return syntax_error(context, type);
+        UChar32 character = (UChar32)utf8_decode(label.p + at);
+        if (character != '_' && !u_hasBinaryProperty(character, UCHAR_POSIX_ALNUM)) return syntax_error(context, type);
         if (++count > LABEL_CHARACTERS_MAX) return sql_fail(context->error, "42622", "label string is too long");
     }
     return (count != 0 || syntax_error(context, type)) && sql_work(context, 8 * label.n);

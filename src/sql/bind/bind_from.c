@@ -6,6 +6,7 @@
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/variables.h"
+#include "sql/catalog/editions.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
@@ -61,11 +62,15 @@ struct from_item *bind_relation_item(struct binder *binder, const struct relatio
 
 /* It means what it meant when the entries were made. */
 static struct expr *bind_index_part(struct binder *binder, const struct index *index, const char *text,
-                                    struct from_item *item)
+                                    struct from_item *item, struct index_exprs *exprs)
 {
+    struct sql_txn *txn = binder->builder->txn;
     binder->without_recipes = !index->uses_recipes;
     struct expr *expr = bind_stored_expr(binder, text, item);
     binder->without_recipes = false;
+    if (index_has_other_edition(txn, item->relation, index, ALL_CORRECTIONS))
+        exprs->is_outdated |= index_has_other_edition(txn, item->relation, index,
+                                                      corrections_of_expr(&binder->builder->context, expr));
     return expr;
 }
 
@@ -80,15 +85,16 @@ const struct index_exprs *bind_index_exprs(struct binder *binder, struct from_it
             const struct index_key *key = &index->keys[k];
             struct expr *expr = key->column >= 0
                                     ? item->columns.items[key->column].value
-                                    : bind_known(binder, bind_index_part(binder, index, key->expression_sql, item));
+                                    : bind_known(binder,
+                                                 bind_index_part(binder, index, key->expression_sql, item, &all[i]));
             if (expr == NULL) return NULL;
             expr = bind_index_key(binder, key, expr); /* no condition is about a NULL, so it stands for a useless key */
             all[i].keys[k] = expr != NULL ? expr_simplify(binder->builder, expr)
                                           : expr_constant(binder->builder, TYPE_BYTEA, value_null());
         }
         if (index->predicate_sql == NULL) continue;
-        struct expr *predicate = bind_require(binder, bind_index_part(binder, index, index->predicate_sql, item),
-                                              TYPE_BOOL, "WHERE");
+        struct expr *predicate = bind_require(
+            binder, bind_index_part(binder, index, index->predicate_sql, item, &all[i]), TYPE_BOOL, "WHERE");
         if (predicate == NULL) return NULL;
         all[i].predicate = expr_simplify(binder->builder, predicate);
     }

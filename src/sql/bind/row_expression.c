@@ -4,6 +4,7 @@
 
 #include "scalar/expr/eval.h"
 #include "sql/bind/bind.h"
+#include "sql/catalog/editions.h"
 #include "sql/catalog/view_owner.h"
 #include "sql/plan/planner.h"
 
@@ -14,6 +15,8 @@ struct row_expression {
     const struct expr *expr;
     struct column_set columns;
     size_t column_count; /* of the relation */
+    enum edition_use edition_use;
+    enum edition edition;
 };
 
 /* Whether it calls a function that is FUNCTION_DECLARED_STABLE, or prints a value of any type, as `at || '!'` does, with a text that
@@ -34,8 +37,9 @@ static bool is_stable_in_postgres(const struct expr *expr)
     return false;
 }
 
-bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const struct row_expression_options *options,
-                         struct arena *arena, const struct row_expression **out, struct sql_error *err)
+static bool bind_expression(struct sql_txn *txn, const PgQuery__Node *node,
+                            const struct row_expression_options *options, struct arena *arena,
+                            const struct row_expression **out, struct sql_error *err)
 {
     struct builder builder;
     builder_init(&builder, &txn->context, arena, err);
@@ -59,9 +63,27 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
                                                               used,
                                                               name,
                                                               type_is_collatable(expr->type) ? expr->collation : 0};
+    result->edition_use = options->edition_use;
+    result->edition = options->edition;
+    if (options->edition_use !=
+        IN_CURRENT_EDITION) /* the newest edition is rarely not the current one, so it is not searched */
+        result->description.corrections = options->edition == EDITION_NEWEST
+                                              ? ALL_CORRECTIONS
+                                              : corrections_of_expr(&builder.context, expr);
     result->expr = plan_finish_expr(&builder, expr);
     *out = result;
     return !builder.failed;
+}
+
+/* Binding computes the calls of constants, so the edition matters here too. */
+bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const struct row_expression_options *options,
+                         struct arena *arena, const struct row_expression **out, struct sql_error *err)
+{
+    enum edition current = txn->context.edition;
+    if (options->edition_use != IN_CURRENT_EDITION) txn->context.edition = options->edition;
+    bool ok = bind_expression(txn, node, options, arena, out, err);
+    txn->context.edition = current;
+    return ok;
 }
 
 static bool needs_session(const struct expr *expr)
@@ -111,8 +133,8 @@ static bool evaluate(struct sql_txn *txn, const struct row_expression *expressio
 }
 
 /* In a continuous view it is a domain's check or an index's expression. Unlike the query's own functions, those may read tables. */
-bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
-                         struct arena *scratch, struct value *out, struct sql_error *err)
+static bool evaluate_with_rights(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
+                                 struct arena *scratch, struct value *out, struct sql_error *err)
 {
     const struct relation *view = txn->computed_view;
     if (view == NULL || !needs_session(expression->expr)) return evaluate(txn, expression, row, scratch, out, err);
@@ -121,4 +143,23 @@ bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expre
     bool ok = view_owner_enter(&scope, txn, view, err) && evaluate(txn, expression, row, scratch, out, err);
     txn->computed_view = view;
     return view_owner_leave(&scope, txn, ok, err);
+}
+
+/* The edition is set in the transaction, so that the routines that the expression calls have it too. */
+bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
+                         struct arena *scratch, struct value *out, struct sql_error *err)
+{
+    enum edition current = txn->context.edition;
+    if (!editions_differ(expression->description.corrections, expression->edition, current))
+        return evaluate_with_rights(txn, expression, row, scratch, out, err);
+    if (expression->edition_use == IN_EITHER_EDITION) {
+        bool ok = evaluate_with_rights(txn, expression, row, scratch, out, err);
+        bool rejects = ok ? !out->null && out->i == 0
+                          : strncmp(err->sqlstate, "22", 2) == 0 && !needs_session(expression->expr);
+        if (!rejects) return ok;
+    }
+    txn->context.edition = expression->edition;
+    bool ok = evaluate_with_rights(txn, expression, row, scratch, out, err);
+    txn->context.edition = current;
+    return ok;
 }

@@ -6,6 +6,13 @@
 #include "sql/bind/parse.h"
 #include "sql/catalog/schema.h"
 
+/* In which edition an expression is computed (catalog/editions.h). */
+enum edition_use {
+    IN_CURRENT_EDITION,
+    IN_OWN_EDITION,
+    IN_EITHER_EDITION, /* a condition that fails in the current edition is tried in its own */
+};
+
 struct row_expression_options {
     const struct relation *relation; /* whose columns it may name; NULL: none */
     const char *clause;              /* for errors: "check constraints", "DEFAULT expressions" */
@@ -15,6 +22,8 @@ struct row_expression_options {
     bool of_trigger;                 /* it reads two rows of the relation, old and then new */
     bool is_stored;                  /* row_expression_parse sets it */
     bool without_recipes;            /* it is a part of an index that lacks uses_recipes */
+    enum edition_use edition_use;
+    uint8_t edition; /* its own */
 };
 
 struct row_expression_description {
@@ -25,6 +34,7 @@ struct row_expression_description {
     const bool *used_columns; /* for each column of the relation */
     const char *name;         /* what a SELECT would call it */
     uint32_t collation;
+    uint32_t corrections; /* corrections_of_expr; 0 with IN_CURRENT_EDITION */
 };
 
 struct row_expression;

@@ -49,9 +49,11 @@ struct domain_check {
 static bool bind_checks(struct sql_context *context, const struct relation *domain)
 {
     struct domain_check *checks = ARENA_ARRAY(object_arena(domain), struct domain_check, domain->constraint_count);
-    const struct row_expression_options options = {domain, "check constraints", TYPE_BOOL, -1, NULL};
+    struct row_expression_options options = {domain, "check constraints", TYPE_BOOL, -1,
+                                             .edition_use = IN_EITHER_EDITION};
     for (size_t i = 0; i < domain->constraint_count; i++) {
         struct domain_check check = {domain->constraints[i].name};
+        options.edition = domain->constraints[i].edition;
         if (!row_expression_parse(context->txn, domain->constraints[i].check_sql, &options, object_arena(domain),
                                   &check.condition, context->error))
             return false;

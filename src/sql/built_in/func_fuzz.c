@@ -62,7 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena arena;
     struct sql_error error;
     struct sql_hooks hooks = {.keep_going = cancel};
-    struct sql_context context = {.arena = &arena, .error = &error, .hooks = &hooks};
+    struct sql_context context = {.arena = &arena, .error = &error, .hooks = &hooks, .edition = EDITION_NEWEST};
     arena_init(&arena, ARENA_BYTES_MAX);
     const struct function *function;
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {

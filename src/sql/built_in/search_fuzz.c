@@ -106,7 +106,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena arena;
     struct sql_error error;
     struct sql_hooks hooks = {.keep_going = cancel, .has_extension = has_extension};
-    struct sql_context context = {.arena = &arena, .error = &error, .hooks = &hooks};
+    struct sql_context context = {.arena = &arena, .error = &error, .hooks = &hooks, .edition = EDITION_NEWEST};
     arena_init(&arena, 1 << 20);
     for (size_t i = 0; i < ARRAY_COUNT(conditions); i++, arena_reset(&arena), context.work = 0)
         try_condition(&context, conditions[i].type, conditions[i].name, conditions[i].other, lines);

@@ -635,6 +635,23 @@ static void transfer_recipes(struct transfer *transfer, struct relation *object)
     for (size_t i = 0; i < object->index_count; i++) NUMBER(object->indexes[i].uses_recipes);
 }
 
+static bool has_editions(const struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++)
+        if (object->indexes[i].edition != 0) return true;
+    for (size_t i = 0; i < object->constraint_count; i++)
+        if (object->constraints[i].edition != 0) return true;
+    return object->continuous.edition != 0 || (object->partitioning != NULL && object->partitioning->edition != 0);
+}
+
+static void transfer_editions(struct transfer *transfer, struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++) NUMBER(object->indexes[i].edition);
+    for (size_t i = 0; i < object->constraint_count; i++) NUMBER(object->constraints[i].edition);
+    NUMBER(object->continuous.edition);
+    if (has_partition_expressions(object)) NUMBER(object->partitioning->edition);
+}
+
 static bool is_in_table_group(const struct relation *object)
 {
     return object->placement.member_id != 0 || object->move.placement.member_id != 0;
@@ -695,6 +712,7 @@ static const struct section {
     {'J', skips_rejected_rows, transfer_skips_rejected},
     {'j', has_sinks_off, transfer_sinks_off},
     {'L', has_recipes, transfer_recipes},
+    {'d', has_editions, transfer_editions},
     {'M', is_in_table_group, transfer_table_group},
     {'e', is_extension_member, transfer_membership},
     {'E', is_sql_extension, transfer_sql_extension},

@@ -40,7 +40,8 @@ struct partitioning {
     struct partition_expression *expressions; /* for each key; NULL if all are columns */
     uint32_t *partitions;
     size_t partition_count;
-    bool by_region; /* see regional.h */
+    bool by_region;  /* see regional.h */
+    uint8_t edition; /* in which the expressions are computed (editions.h) */
     /* As a partition. */
     uint32_t parent_oid; /* or 0 */
     struct partition_bound bound;

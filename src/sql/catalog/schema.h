@@ -116,6 +116,7 @@ struct index {
     bool clustered;           /* only shown */
     bool stores_included; /* its entries hold the INCLUDE columns; one made below cluster version 3 only lists them */
     bool uses_recipes;    /* its predicate and expressions follow the collations inside a value (bind_collation.c) */
+    uint8_t edition;      /* in which its predicate and expressions are computed (editions.h) */
 };
 
 /* The operator class of a first key that makes the index hold each element of an array (storage/upkeep.c). */
@@ -158,6 +159,7 @@ struct constraint {
     uint32_t set_columns; /* ON DELETE SET NULL (…) and SET DEFAULT (…): a bit for each of columns; 0: all */
     bool match_full, deferrable, initially_deferred, validated;
     const char *comment;
+    uint8_t edition; /* in which a check was made (editions.h) */
 };
 
 struct sequence {
@@ -232,6 +234,7 @@ struct continuous_options {
     bool stop_fails_readers; /* else they get a warning while an error has stopped the view */
     struct view_sinks sinks;
     uint64_t spread_rows; /* an epoch with so many rows of input runs on all nodes; 0: the default */
+    uint8_t edition;      /* in which its state was computed (editions.h) */
 };
 
 /* As in pg_collation. Either `icu_locale` is NULL, or the two before it are. A database's default may have all three. */

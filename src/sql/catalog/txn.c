@@ -8,6 +8,7 @@
 #include "data/clock.h"
 #include "env/fiber_away.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/editions.h"
 #include "sql/catalog/usage.h"
 
 uint64_t engine_node_id(const struct sql_engine *engine) { return gate_self(data_gate(engine->options.data)); }
@@ -24,6 +25,7 @@ struct sql_txn *sql_txn_new(struct sql_engine *engine, struct sql_settings *sett
     txn->run = &txn->bottom;
     txn->context = (struct sql_context){
         .arena = &txn->arena, .time_zone = &settings->time_zone, .hooks = hooks, .txn = txn, .heavy = engine->heavy};
+    txn->context.edition = edition_of_cluster(engine->options.data);
     return txn;
 }
 

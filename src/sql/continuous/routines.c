@@ -225,6 +225,7 @@ bool view_routines_enter(struct routine_scope *scope, struct sql_txn *txn, const
     txn->context.style = txn->settings->style;
     txn->context.extra_float_digits = txn->settings->extra_float_digits;
     txn->context.transaction_time_us = txn->context.statement_time_us = options->created_us;
+    txn->context.edition = options->edition;
     return ok;
 }
 

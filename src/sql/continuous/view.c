@@ -57,6 +57,7 @@ static bool open_flow(struct dataflow *flow, struct sql_txn *txn, const struct r
     context->time_zone = &flow->time_zone;
     context->transaction_time_us = context->statement_time_us = options->created_us;
     context->extra_float_digits = 1;
+    context->edition = options->edition; /* a row must be taken back as it was once added */
     context->style = (struct text_style){0};
     flow->evaluator = (struct evaluator){.txn = txn, .context = *context, .site_arena = &flow->arena};
     return flow_compile(flow);

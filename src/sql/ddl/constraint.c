@@ -40,6 +40,7 @@ static bool add_check(struct ddl *ddl, struct relation *table, struct constraint
     const struct row_expression_description *description;
     struct row_expression_options options = {table, "check constraints", TYPE_BOOL, -1, NULL};
     constraint->kind = CONSTRAINT_CHECK;
+    constraint->edition = (uint8_t)ddl->txn->context.edition;
     if (!expression_store(ddl, table, node->raw_expr, options, &constraint->check_sql, &description)) return false;
     for (size_t i = 0; i < table->column_count; i++)
         if (description->used_columns[i]) add_column(table, constraint, (int)i);

@@ -194,6 +194,7 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill)
         options->zone_name = zone->rules.n != 0 ? object_text(view, zone->name) : NULL;
         options->zone_offset_s = zone->offset_s;
     }
+    options->edition = (uint8_t)txn->context.edition;
     if (is_new && fill && txn->run->alone && !continuous_view_follow_early(txn, view, ddl->err)) return false;
     if (!catalog_new_oid(txn, &options->state_id, ddl->err)) return false;
     const char *name = ddl_qualified(ddl, schema_namespace_name(&txn->names, view->namespace_oid), view->name);

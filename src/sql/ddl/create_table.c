@@ -249,6 +249,7 @@ static bool copy_constraint(struct ddl *ddl, struct relation *table, const struc
                                       .check_sql = object_text(table, from->check_sql),
                                       .deferrable = from->deferrable,
                                       .initially_deferred = from->initially_deferred,
+                                      .edition = from->edition,
                                       .validated = true};
     if ((options & LIKE_COMMENTS) != 0 && index == NULL) constraint->comment = object_text(table, from->comment);
     if (from->kind == CONSTRAINT_EXCLUSION) exclusion_copy(table, constraint, from);

@@ -38,7 +38,8 @@ static bool add_check(struct ddl *ddl, struct relation *domain, const PgQuery__C
     struct constraint check = {
         .name = object_text(domain, *node->conname != 0 ? node->conname : unused_check_name(ddl, domain)),
         .kind = CONSTRAINT_CHECK,
-        .validated = !node->skip_validation};
+        .validated = !node->skip_validation,
+        .edition = (uint8_t)ddl->txn->context.edition};
     struct row_expression_options options = {domain, "check constraints", TYPE_BOOL, -1, NULL};
     if (!catalog_new_oid(ddl->txn, &check.oid, ddl->err) ||
         !expression_store(ddl, domain, node->raw_expr, options, &check.check_sql, NULL))

@@ -90,6 +90,7 @@ bool partition_read_key(struct ddl *ddl, struct relation *table, const PgQuery__
         if (*name == 0 && partitioning->expressions == NULL)
             partitioning->expressions = ARENA_ARRAY(object_arena(table), struct partition_expression,
                                                     spec->n_part_params);
+        if (*name == 0) partitioning->edition = (uint8_t)ddl->txn->context.edition;
         if (!(*name != 0 ? read_column_key(ddl, table, i, name) : read_expression_key(ddl, table, i, element->expr)))
             return false;
         if (!type_is_ordered(partition_key_type(table, i)))

@@ -7,11 +7,13 @@
  *
  * CONCURRENTLY builds a replacement beside the index, as CREATE INDEX CONCURRENTLY would. One transaction then gives the
  * replacement's storage id to the index and removes the replacement. So the index answers queries and enforces uniqueness
- * all the while, and keeps its oid, by which constraints name it.
+ * all the while, and keeps its oid, by which constraints name it. The replacement has the current edition
+ * (catalog/editions.h), and the index gets that with its entries.
  *
  * An index that another version of ICU has made refuses writers (catalog/outdated.h). If it enforces nothing, CONCURRENTLY
  * makes it its own replacement, so that they can go on at once. If it is the primary key, the table is rewritten. */
 #include "base/mutation.h"
+#include "sql/catalog/editions.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/collation.h"
@@ -117,6 +119,7 @@ static bool renew_parents(struct ddl *ddl, void *ctx)
 static bool empty_index(struct ddl *ddl, struct relation *table, struct index *index)
 {
     index->valid = false;
+    index_choose_edition(ddl->txn, index);
     index_keep_sort_keys(table, index);
     return catalog_new_oid(ddl->txn, &index->storage_id, ddl->err) && ddl_store(ddl, table);
 }
@@ -141,10 +144,11 @@ static bool add_replacement(struct ddl *ddl, void *ctx)
     replacement->oid = replacement->storage_id = rebuild->replacement_oid;
     replacement->name = object_text(
         table, ddl_choose_name(ddl, table->namespace_oid, index->name, NULL, INDEX_REPLACEMENT_LABEL));
-    replacement->comment = NULL;
+    replacement->comment = ddl->txn->process_id == 0 ? AUTOMATIC_REPLACEMENT_COMMENT : NULL;
     replacement->valid = replacement->clustered = false;
     replacement->keys = arena_copy(object_arena(table), replacement->keys, index->key_count * sizeof *index->keys);
     index_keep_sort_keys(table, replacement);
+    index_choose_edition(ddl->txn, replacement);
     index_choose_included(ddl, replacement);
     return ddl_store(ddl, table);
 }
@@ -161,6 +165,7 @@ static bool swap_in_replacement(struct ddl *ddl, void *ctx)
     if (table == NULL) return false;
     table->indexes[index - current->indexes].storage_id = replacement->storage_id;
     table->indexes[index - current->indexes].stores_included = replacement->stores_included;
+    table->indexes[index - current->indexes].edition = replacement->edition;
     table->indexes[index - current->indexes].valid = true;
     index_keep_sort_keys(table, &table->indexes[index - current->indexes]);
     if (replacement != index) OBJECT_REMOVE(table->indexes, table->index_count, replacement - current->indexes);

@@ -189,6 +189,7 @@ static void put_setup(const struct session_setup *setup, struct buf *out)
     buf_put_u8(out, setup->style.escapes_bytea);
     buf_put_u8(out, setup->style.xml_is_document);
     buf_put_u64(out, setup->user_id);
+    buf_put_u8(out, (uint8_t)setup->edition);
 }
 
 static bool start_workers(struct gather *gather, const struct session_setup *setup)

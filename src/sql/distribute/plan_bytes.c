@@ -8,7 +8,7 @@
 #include "sql/exec/spill.h"
 #include "sql/plan/split_source.h"
 
-enum { PLAN_FORMAT = 9, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 10, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 

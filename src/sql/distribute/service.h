@@ -38,6 +38,7 @@ struct session_setup {
     struct bytes time_zone;
     struct text_style style;
     uint64_t user_id; /* whose share pays for the work */
+    enum edition edition;
 };
 
 struct query_service *sql_txn_service(struct sql_txn *txn);

@@ -50,6 +50,7 @@ static void get_setup(struct reader *in, struct session_setup *out)
     out->style.escapes_bytea = reader_u8(in) != 0;
     out->style.xml_is_document = reader_u8(in) != 0;
     out->user_id = reader_u64(in);
+    out->edition = reader_u8(in);
 }
 
 static void add_outboxes(struct task *task, const struct plan *plan)

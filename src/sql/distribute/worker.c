@@ -46,7 +46,8 @@ bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, si
                                   txn->settings->query.memory_bytes_max,
                                   bytes_str(sql_settings_get(txn->settings, "TimeZone", NULL)),
                                   txn->context.style,
-                                  share_current_role()};
+                                  share_current_role(),
+                                  txn->context.edition};
     return true;
 }
 
@@ -101,6 +102,7 @@ struct sql_txn *worker_txn_new(struct sql_engine *engine, const struct session_s
     txn->context.statement_time_us = setup->statement_time_us;
     txn->context.extra_float_digits = setup->extra_float_digits;
     txn->context.style = setup->style;
+    txn->context.edition = setup->edition;
     txn->settings->query.memory_bytes_max = setup->memory_bytes_max;
     time_zone_find(setup->time_zone, &txn->settings->time_zone);
     data_see(txn->data, setup->snapshot);

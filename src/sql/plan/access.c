@@ -299,8 +299,9 @@ static bool predicate_holds(const struct request *request, struct expr *predicat
 
 static bool is_readable(const struct request *request, const struct index *index)
 {
-    return index->valid &&
-           snapshot_can_use_index(request->planner->builder->txn, request->logical->scan->relation, index);
+    const struct scan *scan = request->logical->scan;
+    return index->valid && !scan->index_exprs[index - scan->relation->indexes].is_outdated &&
+           snapshot_can_use_index(request->planner->builder->txn, scan->relation, index);
 }
 
 static bool match_index(const struct request *request, size_t position, struct path *path)

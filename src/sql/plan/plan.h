@@ -106,6 +106,7 @@ struct plan_call {
 struct index_exprs {
     struct expr **keys;
     struct expr *predicate;
+    bool is_outdated; /* its entries are not what this statement would compute (catalog/editions.h) */
 };
 
 /* How a scan gets the value of one of the leading keys of its index. */

@@ -6,6 +6,7 @@
 #include "data/backends.h"
 #include "data/shares.h"
 #include "scalar/expr/heavy.h"
+#include "sql/catalog/editions.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/setting_sources.h"
@@ -277,6 +278,7 @@ void session_begin_message(struct sql_session *session, struct sql_error *err)
     session->txn->context.statement_time_us = sql_txn_clock_us(session->txn);
     if (!session->transaction.timed)
         session->txn->context.transaction_time_us = session->txn->context.statement_time_us;
+    if (!session->transaction.timed) session->txn->context.edition = edition_of_cluster(session->engine->options.data);
     if (session->reload.n != 0 && !session->transaction.timed) {
         stored_settings_follow_reload(session);
         session->settings_read_us = session->txn->context.statement_time_us;

@@ -228,7 +228,8 @@ bool plan_fits_view(struct sql_session *session, struct plan *plan)
 static uint64_t plan_settings_hash(const struct sql_session *session)
 {
     hlc_t snapshot = snapshot_is_behind_schema(session->txn) ? txn_snapshot_time(session->txn->data) : 0;
-    return session->settings.plan_hash + session->txn->names.temporary_namespace + snapshot;
+    return session->settings.plan_hash + session->txn->names.temporary_namespace + snapshot +
+           ((uint64_t)session->txn->context.edition << 56);
 }
 
 static bool plan_fits_settings(const struct sql_session *session, const struct plan *plan)

@@ -15,6 +15,7 @@
 #include "sql/catalog/outdated.h"
 #include "sql/storage/across.h"
 #include "sql/storage/buckets.h"
+#include "sql/storage/outdated_index.h"
 #include "sql/storage/rules.h"
 #include "sql/storage/storage_internal.h"
 
@@ -428,6 +429,9 @@ bool storage_check_table(struct sql_txn *txn, const struct relation *table, stru
         if (!table->indexes[i].valid) findings_note(out, table->indexes[i].name, true, PROBLEM_NOT_VALID, 0);
         if (index_has_other_icu(&table->indexes[i]))
             findings_note(out, table->indexes[i].name, true, PROBLEM_OTHER_ICU, 0);
+        bool is_outdated; /* check_all reports expressions that can't be bound */
+        if (index_needs_rebuild(txn, table, &table->indexes[i], &is_outdated, err) && is_outdated)
+            findings_note(out, table->indexes[i].name, true, PROBLEM_OUTDATED, 0);
     }
     bool ok = check_all(&check);
     for (size_t i = 0; i < table->index_count; i++) index_audit_end(&check.audits[i]);

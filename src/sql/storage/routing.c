@@ -30,7 +30,10 @@ static bool with_key_values(struct sql_txn *txn, const struct relation *parent, 
     *out = memcpy(longer, row, parent->column_count * sizeof *row);
     for (size_t i = 0; i < count; i++) {
         struct partition_expression *key = &parent->partitioning->expressions[i];
-        struct row_expression_options options = {.relation = parent, .clause = "partition key expressions"};
+        struct row_expression_options options = {.relation = parent,
+                                                 .clause = "partition key expressions",
+                                                 .edition_use = IN_OWN_EDITION,
+                                                 .edition = parent->partitioning->edition};
         if (key->sql == NULL) continue;
         if ((key->bound == NULL &&
              !row_expression_parse(txn, key->sql, &options, object_arena(parent), &key->bound, err)) ||

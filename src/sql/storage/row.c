@@ -45,18 +45,26 @@ bool table_expressions(struct sql_txn *txn, const struct relation *table, const 
                                                  column->name};
         if (!bind(txn, column->generated_sql, options, &bound->generated[i], err)) return false;
     }
-    for (size_t i = 0; i < table->constraint_count; i++)
-        if (!bind(txn, table->constraints[i].check_sql, condition, &bound->checks[i], err)) return false;
+    for (size_t i = 0; i < table->constraint_count; i++) {
+        struct row_expression_options options = condition;
+        options.edition_use = IN_EITHER_EDITION;
+        options.edition = table->constraints[i].edition;
+        if (!bind(txn, table->constraints[i].check_sql, options, &bound->checks[i], err)) return false;
+    }
     for (size_t i = 0; i < table->index_count; i++) {
         const struct index *index = &table->indexes[i];
         bound->indexes[i].keys = ARENA_ARRAY(arena, expression_pointer, index->key_count);
         struct row_expression_options predicate = condition;
         predicate.without_recipes = !index->uses_recipes;
+        predicate.edition_use = IN_OWN_EDITION;
+        predicate.edition = index->edition;
         if (!bind(txn, index->predicate_sql, predicate, &bound->indexes[i].predicate, err)) return false;
         for (size_t k = 0; k < index->key_count; k++) {
             struct row_expression_options options = {
                 table, "index expressions", index->keys[k].type,
                 -1,    index->name,         .without_recipes = !index->uses_recipes};
+            options.edition_use = IN_OWN_EDITION;
+            options.edition = index->edition;
             if (k == 0 && index_is_of_elements(index)) options.type = type_array_of(options.type);
             if (!bind(txn, index->keys[k].expression_sql, options, &bound->indexes[i].keys[k], err)) return false;
         }

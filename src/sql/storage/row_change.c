@@ -71,13 +71,39 @@ static bool fire_before(struct table_writer *holder, struct row_change *change, 
            triggers_before_row(holder->txn, call_for(holder, change), change->values, change->arena, out_kept, err);
 }
 
+static bool is_same_stored(uint32_t type, struct value a, struct value b)
+{
+    struct buf first = {0}, second = {0};
+    value_encode(type, a, &first);
+    value_encode(type, b, &second);
+    bool same = bytes_equal(buf_view(&first), buf_view(&second));
+    buf_deinit(&first);
+    buf_deinit(&second);
+    return same;
+}
+
+/* As in PostgreSQL, an UPDATE that assigns none of a generated column's inputs leaves its value. So a function that has been
+ * corrected since the row was written can't make such a statement fail. */
+static bool keeps_generated(const struct table_writer *holder, const struct row_change *change, size_t column)
+{
+    if (change->old == NULL || change->assigned == NULL || change->assigned[column]) return false;
+    const bool *inputs = row_expression_describe(holder->expressions->generated[column])->used_columns;
+    for (size_t i = 0; i < holder->table->column_count; i++) {
+        struct value before = change->old->values[i], after = change->values[i];
+        if (inputs[i] && (change->assigned[i] || !is_same_stored(holder->table->columns[i].type, before, after)))
+            return false;
+    }
+    return true;
+}
+
 static bool generate_columns(struct table_writer *holder, struct row_change *change, struct sql_error *err)
 {
     for (size_t i = 0; i < holder->table->column_count; i++) {
         const struct row_expression *generated = holder->expressions->generated[i];
         struct value result;
         if (generated == NULL) continue;
-        if (!row_expression_eval(holder->txn, generated, change->values, &holder->scratch.arena, &result, err))
+        if (keeps_generated(holder, change, i)) result = change->old->values[i];
+        else if (!row_expression_eval(holder->txn, generated, change->values, &holder->scratch.arena, &result, err))
             return false;
         change->values[i] = value_copy(change->arena, result);
     }

@@ -92,7 +92,8 @@ static bool list_for_domain(struct rules *rules, const struct relation *domain, 
     for (size_t i = 0; i < domain->constraint_count; i++) {
         const struct constraint *check = &domain->constraints[i],
                                 *old = was != NULL ? relation_constraint(was, check->oid) : NULL;
-        struct row_expression_options options = {domain, "check constraints", TYPE_BOOL, -1, NULL};
+        struct row_expression_options options = {
+            domain, "check constraints", TYPE_BOOL, -1, .edition_use = IN_EITHER_EDITION, .edition = check->edition};
         struct domain_rule rule = {DOMAIN_CHECK, domain->oid, arena_strdup(rules->arena, check->name)};
         if (!check->validated || (old != NULL && old->validated)) continue;
         if (!row_expression_parse(rules->txn, check->check_sql, &options, rules->arena, &rule.check, err)) return false;

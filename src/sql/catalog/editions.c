@@ -1,0 +1,189 @@
+/* editions.c - see editions.h.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each test here may err in one direction only. To take a call for changed costs a rebuild. To miss one gives wrong answers. */
+#include "sql/catalog/editions.h"
+
+#include "data/data.h"
+#include "router/gate/gate.h"
+#include "scalar/func/collator.h"
+#include "scalar/value/scalar.h"
+#include "sql/catalog/links.h"
+#include "sql/catalog/partitions.h"
+#include "sql/catalog/routine.h"
+#include "sql/catalog/txn.h"
+
+/* A search that would go further takes the expression for changed. */
+enum { ROUTINES_MAX = 32, BODY_BYTES_MAX = 64 << 10, LOOKUPS_MAX = 100000 };
+
+static bool is_word_byte(char c) { return ascii_is_letter(c) || ascii_is_digit(c) || c == '_' || (c & 0x80) != 0; }
+
+/* ---- EDITION_UNICODE_CLASSES ---- */
+
+static bool pattern_may_have_classes(struct expr *pattern)
+{
+    pattern = expr_strip_casts(pattern);
+    if (pattern->kind == EXPR_CALL && pattern->arg_count == 1 && (pattern->function->flags & FUNCTION_ROUTINE) == 0 &&
+        strcmp(pattern->function->name, "similar_to_escape") == 0)
+        pattern = expr_strip_casts(pattern->args[0]);
+    if (pattern->kind != EXPR_CONSTANT || (pattern->type != TYPE_TEXT && pattern->type != TYPE_CITEXT)) return true;
+    struct bytes text = pattern->value.null ? (struct bytes){0} : value_view(pattern->value);
+    for (size_t i = 1; i < text.n; i++)
+        if (text.p[i - 1] == '\\' ? strchr("wWsSDyYmM", text.p[i]) != NULL : text.p[i - 1] == '[' && text.p[i] == ':')
+            return true;
+    return false;
+}
+
+static bool path_may_have_pattern(struct sql_context *context, const struct expr *path)
+{
+    if (path->kind != EXPR_CONSTANT) return true;
+    struct buf text = {0};
+    bool may = !path->value.null && (!value_to_text(context, TYPE_JSONPATH, path->value, &text) ||
+                                     memmem(text.p, text.n, "like_regex", strlen("like_regex")) != NULL);
+    buf_deinit(&text);
+    return may;
+}
+
+static bool call_has_classes(struct sql_context *context, const struct expr *call)
+{
+    const struct function *function = call->function;
+    if (call->arg_count < 2) return false;
+    if (function->parameters[1] == TYPE_JSONPATH) return path_may_have_pattern(context, call->args[1]);
+    bool knows_unicode = function->parameters[0] == TYPE_CITEXT ||
+                         ((function->flags & FUNCTION_HIDDEN) != 0 && (function->variant & BY_UNICODE) != 0);
+    const char *name = function->name + (function->name[0] == '!');
+    bool is_substring = strcmp(name, "substring") == 0;
+    if (!knows_unicode ||
+        !(is_substring || strcmp(name, "~") == 0 || strcmp(name, "~*") == 0 || strstr(name, "regex") != NULL))
+        return false;
+    return (is_substring && call->arg_count == 3) || /* which names its own escape character */
+           pattern_may_have_classes(call->args[1]);
+}
+
+/* ---- the list of corrections ---- */
+
+static const struct correction {
+    enum cluster_feature feature;
+    bool (*changes_call)(struct sql_context *context, const struct expr *call); /* of a built-in function */
+    const char *spellings[8]; /* a routine's body that makes such a call has one of these, in either case */
+} corrections[EDITION_NEWEST + 1] = {
+    [EDITION_UNICODE_CLASSES] = {FEATURE_REBUILT_INDEXES,
+                                 call_has_classes,
+                                 {"~", "regex", "substring", "similar", "jsonb_path", "@?", "@@"}},
+};
+
+enum edition edition_of_cluster(struct data *data)
+{
+    enum edition edition = EDITION_NEWEST;
+    while (edition > EDITION_FIRST && !gate_has_feature(data_gate(data), corrections[edition].feature)) edition--;
+    return edition;
+}
+
+bool editions_differ(uint32_t found, enum edition a, enum edition b)
+{
+    for (unsigned edition = MIN(a, b) + 1; edition <= MAX(a, b); edition++)
+        if ((found >> edition & 1) != 0) return true;
+    return false;
+}
+
+/* ---- searching expressions and routines ---- */
+
+struct search {
+    struct sql_context *context;
+    uint32_t found;
+    uint32_t routines[ROUTINES_MAX]; /* the oids of those that were met */
+    size_t routine_count, lookups;
+};
+
+static void meet_routine(struct search *search, uint32_t oid)
+{
+    for (size_t i = 0; i < search->routine_count; i++)
+        if (search->routines[i] == oid) return;
+    if (search->routine_count == ROUTINES_MAX) search->found = ALL_CORRECTIONS;
+    else search->routines[search->routine_count++] = oid;
+}
+
+static void search_expr(struct search *search, const struct expr *expr)
+{
+    if (expr == NULL) return;
+    if (expr->function != NULL && (expr->function->flags & FUNCTION_ROUTINE) != 0)
+        meet_routine(search, (uint32_t)expr->function->variant);
+    else
+        for (unsigned edition = EDITION_FIRST + 1; expr->function != NULL && edition <= EDITION_NEWEST; edition++)
+            search->found |= (uint32_t)corrections[edition].changes_call(search->context, expr) << edition;
+    for (size_t i = 0; i < expr->arg_count; i++) search_expr(search, expr->args[i]);
+}
+
+/* A body is bound only when it runs, so a name stands for the routines of all schemas that have it. */
+static void meet_name(struct search *search, struct bytes written, bool is_quoted)
+{
+    struct sql_names *names = &search->context->txn->names;
+    char name[NAME_BYTES_MAX + 1] = {0};
+    written = utf8_clip(written, NAME_BYTES_MAX);
+    for (size_t i = 0; i < written.n; i++) name[i] = (char)(is_quoted ? written.p[i] : ascii_lower(written.p[i]));
+    if (!is_quoted && strcmp(name, "execute") == 0) search->found = ALL_CORRECTIONS;
+    uint32_t after_schema = 0;
+    for (const struct relation *schema, *routine;
+         (schema = schema_next_linked(names, link_of_id(LINK_NAMESPACE, 0), &after_schema)) != NULL;) {
+        uint32_t link = link_of_name(LINK_ROUTINE, schema->oid, name), after = 0;
+        if (++search->lookups > LOOKUPS_MAX) search->found = ALL_CORRECTIONS;
+        while ((routine = schema_next_linked(names, link, &after)) != NULL)
+            if (routine->routine != NULL) meet_routine(search, routine->oid);
+    }
+}
+
+static void search_text(struct search *search, const char *text)
+{
+    if (text == NULL) return;
+    if (strlen(text) > BODY_BYTES_MAX) search->found = ALL_CORRECTIONS;
+    for (unsigned edition = EDITION_FIRST + 1; search->found != ALL_CORRECTIONS && edition <= EDITION_NEWEST; edition++)
+        for (const char *const *spelling = corrections[edition].spellings; *spelling != NULL; spelling++)
+            search->found |= (uint32_t)(strcasestr(text, *spelling) != NULL) << edition;
+    for (const char *at = text, *end; *at != 0 && search->found != ALL_CORRECTIONS; at = MAX(end, at + 1)) {
+        const char *quote = *at == '"' ? strchr(at + 1, '"') : NULL;
+        if (quote != NULL) meet_name(search, bytes_of(at + 1, (size_t)(quote - at - 1)), true);
+        for (end = at; is_word_byte(*end) || (end != at && *end == '$');) end++;
+        if (end != at) meet_name(search, bytes_of(at, (size_t)(end - at)), false);
+    }
+}
+
+uint32_t corrections_of_expr(struct sql_context *context, const struct expr *expr)
+{
+    struct search search = {context};
+    search_expr(&search, expr);
+    for (size_t i = 0; i < search.routine_count; i++) {
+        const struct relation *object = schema_object(&context->txn->names, search.routines[i]);
+        if (object == NULL || object->routine->step_oid != 0) return ALL_CORRECTIONS;
+        search_text(&search, object->routine->body);
+        for (size_t k = 0; k < object->routine->parameter_count; k++)
+            search_text(&search, object->routine->parameters[k].default_sql);
+    }
+    return search.found;
+}
+
+/* ---- indexes ---- */
+
+bool index_computes(const struct index *index)
+{
+    for (size_t i = 0; i < index->key_count; i++)
+        if (index->keys[i].column < 0) return true;
+    return index->predicate_sql != NULL;
+}
+
+void index_choose_edition(const struct sql_txn *txn, struct index *index)
+{
+    index->edition = (uint8_t)(index_computes(index) ? txn->context.edition : EDITION_FIRST);
+}
+
+/* The index of a table with PARTITION BY has no entries, so its own edition says nothing. */
+bool index_has_other_edition(struct sql_txn *txn, const struct relation *table, const struct index *index,
+                             uint32_t found)
+{
+    if (!relation_is_partitioned(table)) return editions_differ(found, index->edition, txn->context.edition);
+    for (size_t i = 0; found != 0 && i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        const struct index *own = partition != NULL ? partition_index(partition, index) : NULL;
+        if (own != NULL && index_has_other_edition(txn, partition, own, found)) return true;
+    }
+    return false;
+}

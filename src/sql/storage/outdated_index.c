@@ -1,0 +1,28 @@
+/* outdated_index.c - see outdated_index.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/storage/outdated_index.h"
+
+#include "sql/catalog/editions.h"
+#include "sql/catalog/partitions.h"
+#include "sql/storage/storage_internal.h"
+
+static uint32_t corrections_of(const struct row_expression *expression)
+{
+    return expression != NULL ? row_expression_describe(expression)->corrections : 0;
+}
+
+bool index_needs_rebuild(struct sql_txn *txn, const struct relation *table, const struct index *index, bool *out,
+                         struct sql_error *err)
+{
+    const struct table_expressions *expressions;
+    *out = false;
+    if (index->edition >= txn->context.edition || !index->valid || !index_computes(index) ||
+        relation_is_partitioned(table))
+        return true;
+    if (!table_expressions(txn, table, &expressions, err)) return false;
+    const struct index_expressions *bound = &expressions->indexes[index - table->indexes];
+    uint32_t corrections = corrections_of(bound->predicate);
+    for (size_t i = 0; i < index->key_count; i++) corrections |= corrections_of(bound->keys[i]);
+    *out = index_has_other_edition(txn, table, index, corrections);
+    return true;
+}
