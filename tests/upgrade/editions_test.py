@@ -107,7 +107,8 @@ def logged(cluster, event):
 
 def check_answers(cursor, corrected):
     for _, query, before, after in QUERIES:
-        assert run(cursor, query) == (after if corrected else before), query
+        found = run(cursor, query)
+        assert found == (after if corrected else before), (query, found)
 
 
 def check_mixed(cluster):
