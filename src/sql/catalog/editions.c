@@ -122,6 +122,10 @@ static void meet_name(struct search *search, struct bytes written, bool is_quote
     written = utf8_clip(written, NAME_BYTES_MAX);
     for (size_t i = 0; i < written.n; i++) name[i] = (char)(is_quoted ? written.p[i] : ascii_lower(written.p[i]));
     if (!is_quoted && strcmp(name, "execute") == 0) search->found = ALL_CORRECTIONS;
+    /* A recorded listing would outdate the plan at every change of any object, such as each step of each rebuild. The plan need
+     * not follow these routines: whoever changes an index's function must rebuild the index, which does outdate it. */
+    struct schema_lookups *lookups = names->lookups;
+    names->lookups = NULL;
     uint32_t after_schema = 0;
     for (const struct relation *schema, *routine;
          (schema = schema_next_linked(names, link_of_id(LINK_NAMESPACE, 0), &after_schema)) != NULL;) {
@@ -130,6 +134,7 @@ static void meet_name(struct search *search, struct bytes written, bool is_quote
         while ((routine = schema_next_linked(names, link, &after)) != NULL)
             if (routine->routine != NULL) meet_routine(search, routine->oid);
     }
+    names->lookups = lookups;
 }
 
 static void search_text(struct search *search, const char *text)

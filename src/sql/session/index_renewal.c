@@ -21,6 +21,7 @@
 #include "sql/storage/storage.h"
 
 #define PERIOD_NS    (2 * NS_PER_S)
+#define BETWEEN_NS   (200 * NS_PER_MS) /* statements start again when their table changes, and must get their turn */
 #define REST_MAX_NS  (30 * NS_PER_S)
 #define PAUSE_MAX_NS (3600 * NS_PER_S)
 
@@ -145,6 +146,8 @@ static bool run_task(struct sql_session *session, const char *database, struct w
     struct sql_error err = {0};
     const char *text = arena_printf(arena, "%s INDEX CONCURRENTLY %s", task.command, task.index);
     if (is_refused(watched, task.oid)) return true;
+    struct sql_txn *txn = sql_session_txn(session);
+    if (data_sleep(txn->side, BETWEEN_NS, &txn->data_error) != ST_OK) return false;
     if (sql_session_query(session, bytes_str(text), &err)) {
         if (strcmp(task.command, "REINDEX") == 0)
             diag(DIAG_INFO, "sql.index_rebuilt database=%s index=%s", database, task.index);
@@ -154,7 +157,7 @@ static bool run_task(struct sql_session *session, const char *database, struct w
     diag(DIAG_WARN, "sql.index_not_rebuilt database=%s index=%s sqlstate=%s", database, task.index, err.sqlstate);
     if (sql_error_class(&err) != ERROR_OF_STATEMENT || is_about_definitions(&err)) return false;
     buf_put(&watched->refused, &task.oid, sizeof task.oid);
-    watched->refused_until_ns = sql_txn_clock_ns(sql_session_txn(session)) + PAUSE_MAX_NS;
+    watched->refused_until_ns = sql_txn_clock_ns(txn) + PAUSE_MAX_NS;
     return true;
 }
 
