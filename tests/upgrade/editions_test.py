@@ -105,10 +105,11 @@ def logged(cluster, event):
     return {line.split("index=")[1].split()[0].split(".")[-1].strip('"') for line in lines}
 
 
-def check_answers(cursor, corrected):
+def check_answers(cursor, corrected, may_conflict=False):
+    """As at any change of its table's definition, a scan that calls a routine can fail with 40001."""
     for _, query, before, after in QUERIES:
         found = run(cursor, query)
-        assert found == (after if corrected else before), (query, found)
+        assert found == (after if corrected else before) or (may_conflict and found == "40001"), (query, found)
 
 
 def check_mixed(cluster):
@@ -142,7 +143,7 @@ def check_rebuilding(cluster):
     cursor = connect(node)
 
     def has_settled():
-        check_answers(cursor, corrected=True)
+        check_answers(cursor, corrected=True, may_conflict=True)
         assert run(cursor, "INSERT INTO words VALUES (9, 'किताब')", "DELETE FROM words WHERE id = 9") in (None, "40001")
         assert run(cursor, "DELETE FROM words WHERE id = 9") in (None, "40001")
         rebuilt = logged(cluster, "sql.index_rebuilt")
