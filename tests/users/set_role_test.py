@@ -19,6 +19,9 @@ CALLS = {
     ("database", "shop"): ["cairn.insert_document('shop', 'c', '{}')", "* FROM cairn.documents('shop', 'c')"],
     ("bucket", "papers"): ["cairn.put_file('/papers/b', 'x')", "* FROM read_csv('/papers/a.csv')"],
 }
+SCALAR_READS = ["cairn.get_key('default', 'k')", "cairn.get_key_bytes('default', 'k')",
+                "cairn.committed_offset('readers', 'news', 0)"]
+READS = [calls[1] for calls in CALLS.values()] + SCALAR_READS
 ALL_CALLS = [f"SELECT {call}" for calls in CALLS.values() for call in calls]
 
 
@@ -28,13 +31,13 @@ def outcomes(connection):
 
 def stored_views_keep_reading(session):
     """Only views whose owner may read, and only for themselves."""
-    reads = [calls[1] for calls in CALLS.values()]
-    for number, read in enumerate(reads):
+    for number, read in enumerate(READS):
         run(session, f"CREATE OR REPLACE VIEW v{number} AS SELECT {read}; GRANT SELECT ON v{number} TO anon")
     run(session, "SET ROLE anon")
-    for number, read in enumerate(reads):
+    for number, read in enumerate(READS):
         assert run(session, f"TABLE v{number}"), read
-        assert fails(session, f"SELECT 1 FROM v{number} UNION ALL SELECT 1 FROM (SELECT {read}) own") == "42501", read
+        assert fails(session, f"SELECT v::text FROM v{number} v UNION ALL SELECT own::text FROM (SELECT {read}) own") \
+            == "42501", read
     run(session, "RESET ROLE")
 
 
@@ -95,8 +98,8 @@ def set_role_decides_in_every_model(root, session, proxy):
     assert fails(session, f"SET LOCAL ROLE anon; {ALL_CALLS[0]}") == "42501"
     assert fails(session, ALL_CALLS[0]) is None
     stored_views_keep_reading(session)
-    run(session, "".join(f"ALTER VIEW v{number} OWNER TO anon;" for number in range(len(CALLS))))
-    assert {fails(session, f"SET LOCAL ROLE anon; TABLE v{number}") for number in range(len(CALLS))} == {"42501"}
+    run(session, "".join(f"ALTER VIEW v{number} OWNER TO anon;" for number in range(len(READS))))
+    assert {fails(session, f"SET LOCAL ROLE anon; TABLE v{number}") for number in range(len(READS))} == {"42501"}
     for kind, name in CALLS:
         root.manage("grant", name="worker", level="write", **{kind: name})
     assert outcomes(proxy) == {"42501"}

@@ -3,6 +3,7 @@
 #include "sql/bind/owned_calls.h"
 
 #include "sql/catalog/effective_role.h"
+#include "sql/catalog/model_readers.h"
 
 struct owned_function {
     struct function wrapper;
@@ -11,10 +12,11 @@ struct owned_function {
     const struct owned_function *next;
 };
 
-/* Such as cairn.entries. */
+/* Such as cairn.entries and cairn.get_key. */
 static bool is_source(const struct function *function)
 {
-    return function->kind == FUNCTION_SET && (function->flags & FUNCTION_ROUTINE) == 0;
+    return (function->flags & FUNCTION_ROUTINE) == 0 &&
+           (function->kind == FUNCTION_SET || model_function_only_reads(function));
 }
 
 /* `set` is NULL for a scalar function. */

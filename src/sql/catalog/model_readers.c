@@ -8,6 +8,7 @@
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "scalar/func/func.h"
+#include "scalar/func/writers.h"
 #include "sql/catalog/txn.h"
 #include "topic/topic.h"
 
@@ -41,6 +42,7 @@ static const struct reader_rule {
     {"collection_size", OF_PRESENT},
     {"advise_placement", NO_OTHER_MODEL},
     {"branches", NO_OTHER_MODEL},
+    {"check_grants", NO_OTHER_MODEL},
     {"check_table", NO_OTHER_MODEL},
     {"describe_key", NO_OTHER_MODEL},
     {"late_rows", NO_OTHER_MODEL},
@@ -55,9 +57,19 @@ static const struct reader_rule {
 static const char *const internal_tables[BRANCH_KINDS] = {
     [BRANCH_BUCKET] = BLOB_TABLE, [BRANCH_DOCUMENTS] = DOCUMENT_TABLE, [BRANCH_TOPIC] = TOPIC_TABLE};
 
+static bool needs_rule(const struct function *function)
+{
+    return strncmp(function->name, OWN_SCHEMA, strlen(OWN_SCHEMA)) == 0 && function->result != TYPE_VOID;
+}
+
+bool model_function_only_reads(const struct function *function)
+{
+    return needs_rule(function) && (function->flags & FUNCTION_WRITES) == 0;
+}
+
 bool model_reads_add_call(struct model_reads *reads, const struct function *function)
 {
-    if (strncmp(function->name, OWN_SCHEMA, strlen(OWN_SCHEMA)) != 0 || function->result == TYPE_VOID) return false;
+    if (!needs_rule(function)) return false;
     for (const struct reader_rule *rule = rules; rule < rules + ARRAY_COUNT(rules); rule++) {
         if (strcmp(rule->name, function->name + strlen(OWN_SCHEMA)) != 0) continue;
         if (rule->moment == AT_SNAPSHOT || rule->moment == FINDS_TO_WRITE) model_reads_add(reads, rule->kind);

@@ -17,6 +17,7 @@ struct function;
 
 /* ---- when a statement is bound ---- */
 
+bool model_function_only_reads(const struct function *function); /* for a built-in function, such as cairn.get_key */
 /* For a built-in function. Returns whether the call reads at the statement's snapshot. */
 bool model_reads_add_call(struct model_reads *reads, const struct function *function);
 static inline void model_reads_add(struct model_reads *reads, enum branch_kind kind) { reads->kinds |= 1u << kind; }
