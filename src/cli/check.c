@@ -233,7 +233,7 @@ static void print_warnings(const json_t *warnings)
     if (json_array_size(warnings) != 0) printf("\nGrants to review:\n");
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         const json_t *warning = json_array_get(warnings, i);
-        printf("  %s: role %s: %s: %s. If that is not meant: %s;\n", field(warning, "database"), field(warning, "role"),
+        printf("  %s: role %s: %s: %s. To end this warning: %s;\n", field(warning, "database"), field(warning, "role"),
                field(warning, "object"), field(warning, "problem"), field(warning, "remedy"));
     }
 }

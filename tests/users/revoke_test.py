@@ -201,6 +201,37 @@ def an_exemption_from_policies_is_named(root, database):
     assert run(ann, "TABLE s.t") == [] and found() == others
 
 
+def the_remedy_leaves_a_role_its_objects(root, database):
+    def migrate(user):
+        session = login(user, database)
+        run(session, f"CREATE SCHEMA {user}; CREATE TABLE {user}.t (id serial);"
+                     f"CREATE FUNCTION {user}.n() RETURNS int SECURITY DEFINER RETURN (TABLE {user}.t)")
+        return session, f"INSERT INTO {user}.t DEFAULT VALUES; CREATE INDEX ON {user}.t (id); SELECT {user}.n()"
+
+    run(root, f"GRANT ALL ON DATABASE {database} TO team; GRANT team TO ann, bob;"
+              "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY")
+    (ann, anns_work), (bob, bobs_work) = migrate("ann"), migrate("bob")
+    (remedy,), = run(root, "SELECT remedy FROM cairn.check_grants() WHERE role = 'ann'")
+    given = warnings(root, remedy)
+    assert run(ann, anns_work) == [(1,)] and fails(ann, "TABLE s.t") == DENIED
+    assert given.count("WARNING") == 1 and 'role "bob" no longer owns' in given, given
+    assert fails(bob, bobs_work) == DENIED
+    run(root, given.split("run: ")[1])
+    assert run(bob, bobs_work) == [(1,)]
+
+
+def grants_without_usage_are_named(root, database):
+    check = "SELECT role, object, remedy FROM cairn.check_grants() WHERE problem = 'grants without USAGE'"
+    run(root, "GRANT TRUNCATE ON s.t, s.other TO ann; CREATE SEQUENCE s.q; ALTER SEQUENCE s.q OWNER TO bob")
+    run(root, "SET default_transaction_isolation = serializable")
+    found = run(root, check)
+    assert [row[:2] for row in found] == [("ann", "s"), ("bob", "s")], found
+    ann = login("ann", database)
+    assert fails(ann, "TRUNCATE s.t") == DENIED
+    run(root, ";".join(remedy for *_, remedy in found))
+    assert fails(ann, "TRUNCATE s.t") is None and run(root, check) == []
+
+
 def as_of_revives_nothing(root, database):
     run(root, "GRANT SELECT ON s.t, s.other TO ann; GRANT UPDATE (n), SELECT (n) ON s.t TO bob;"
               "GRANT USAGE ON SCHEMA s TO bob; SELECT lo_from_bytea(7, 'x'); GRANT SELECT ON LARGE OBJECT 7 TO ann")
@@ -259,7 +290,8 @@ def a_branch_of_the_past_revives_nothing(root, database):
 CASES = [revoke_usage_closes, revoke_connect_closes, only_the_same_grants_imply, a_rollback_undoes_grants,
          a_commit_meets_other_changes_of_roles, a_role_gets_nothing_of_its_namesake,
          returning_needs_select, an_outweighed_revoke_warns,
-         an_exemption_from_policies_is_named, as_of_revives_nothing, undo_revives_nothing,
+         an_exemption_from_policies_is_named, the_remedy_leaves_a_role_its_objects, grants_without_usage_are_named,
+         as_of_revives_nothing, undo_revives_nothing,
          a_branch_of_the_past_revives_nothing]
 
 # A shard hears of another's DDL a moment after its commit; with one shard, the sessions of a node need not wait.

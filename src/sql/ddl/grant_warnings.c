@@ -236,6 +236,43 @@ static bool find_stored_on_database(struct sql_txn *txn, const char *role, const
     return true;
 }
 
+/* What an administrator of a database creates belongs to all its administrators. This makes it the role's own. */
+static const char *keeping_objects(struct sql_txn *txn, const char *role)
+{
+    return arena_printf(&txn->arena, "REASSIGN OWNED BY %s TO %s", quoted(txn, role), quoted(txn, role));
+}
+
+static bool has_lost(struct sql_txn *txn, const struct relation *object, const char *revoked_from)
+{
+    if (object->owner == NULL || object->temporary || privileges_owner_grant(object) != NULL ||
+        !privileges_user_inherits(txn, object->owner, revoked_from))
+        return false;
+    unsigned held = policy_privileges(grants_policy(txn), privileges_role_id(txn, object->owner),
+                                      (struct access_object){ON_DATABASE, sql_txn_database(txn)});
+    return (held & MAY_ADMINISTER) == 0;
+}
+
+/* In PostgreSQL, the role and its members would still own what they have created. */
+static bool warn_of_lost_objects(struct sql_txn *txn, const char *role, struct sql_error *err)
+{
+    const char *named[NAMED_ROLES_MAX];
+    size_t count = 0;
+    for (const struct relation *object = schema_view_next(txn->names.view, 0);
+         object != NULL && count < NAMED_ROLES_MAX; object = schema_view_next(txn->names.view, object->oid)) {
+        if (!sql_txn_poll(txn, err)) return false;
+        bool is_new = has_lost(txn, object, role);
+        for (size_t i = 0; is_new && i < count; i++) is_new = strcmp(named[i], object->owner) != 0;
+        if (!is_new) continue;
+        named[count++] = object->owner;
+        sql_txn_notice(txn, "WARNING", "01000",
+                       "role \"%s\" no longer owns what it created as an administrator, such as %s \"%s\"; "
+                       "to give that back, run: %s",
+                       object->owner, ddl_kind_name(relation_shown_kind(object)), object->name,
+                       keeping_objects(txn, object->owner));
+    }
+    return true;
+}
+
 bool warn_kept_on_database(struct sql_txn *txn, const char *role, const char *database, unsigned privileges,
                            struct sql_error *err)
 {
@@ -253,7 +290,8 @@ bool warn_kept_on_database(struct sql_txn *txn, const char *role, const char *da
     if (kept.privileges == 0 && stored != 0 && !find_stored_on_database(txn, role, database, stored, &kept, err))
         return false;
     warn_kept(txn, role, 0, database, kept);
-    return true;
+    return (privileges & MAY_ADMINISTER) == 0 || strcmp(database, sql_txn_database(txn)) != 0 ||
+           warn_of_lost_objects(txn, role, err);
 }
 
 void warn_kept_membership(struct sql_txn *txn, const char *member, const char *group)
@@ -272,12 +310,15 @@ void warn_kept_membership(struct sql_txn *txn, const char *member, const char *g
 
 /* ---- administrators of a database, and row-level security ---- */
 
-static const char *lesser_grant(struct sql_txn *txn, const char *role, const char *database)
+/* `holder` has the grant: it is the role, or one that the role inherits from. REASSIGN OWNED reaches only the current database. */
+static const char *lesser_grant(struct sql_txn *txn, const char *role, const char *holder, const char *database)
 {
-    const char *grantee = quoted(txn, role), *name = quoted(txn, database);
-    return arena_printf(&txn->arena,
-                        "REVOKE ALL ON DATABASE %s FROM %s; GRANT CONNECT, CREATE, TEMPORARY ON DATABASE %s TO %s",
-                        name, grantee, name, grantee);
+    const char *grantee = quoted(txn, holder), *name = quoted(txn, database);
+    const char *lesser = arena_printf(
+        &txn->arena, "REVOKE ALL ON DATABASE %s FROM %s; GRANT CONNECT, CREATE, TEMPORARY ON DATABASE %s TO %s", name,
+        grantee, name, grantee);
+    if (strcmp(database, sql_txn_database(txn)) != 0) return lesser;
+    return arena_printf(&txn->arena, "%s; %s", keeping_objects(txn, role), lesser);
 }
 
 void warn_made_administrator(struct sql_txn *txn, const char *role, const char *database)
@@ -286,7 +327,7 @@ void warn_made_administrator(struct sql_txn *txn, const char *role, const char *
     sql_txn_notice(txn, "WARNING", "01000",
                    "GRANT ALL makes role \"%s\" an administrator of the database, which exempts it from row-level "
                    "security; for what it means in PostgreSQL, run: %s",
-                   role, lesser_grant(txn, role, database));
+                   role, lesser_grant(txn, role, role, database));
 }
 
 const char *exemption_remedy(struct sql_txn *txn, const struct role *role, const struct relation *table)
@@ -299,7 +340,7 @@ const char *exemption_remedy(struct sql_txn *txn, const struct role *role, const
         if ((policy_own_privileges(policy, roles[i], database) & MAY_ADMINISTER) == 0) continue;
         bool owns = table->owner != NULL && privileges_user_inherits(txn, role->name, table->owner);
         if (owns || policy_administers(policy, role->id)) return NULL;
-        return lesser_grant(txn, policy_role(policy, roles[i])->name, database.name);
+        return lesser_grant(txn, role->name, policy_role(policy, roles[i])->name, database.name);
     }
     return NULL;
 }

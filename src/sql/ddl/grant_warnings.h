@@ -11,6 +11,7 @@ struct role;
 
 /* After a REVOKE: if one of its roles still has one of the privileges, names the grant that gives it. */
 void warn_kept_on_object(struct sql_txn *txn, const PgQuery__GrantStmt *node, uint32_t oid, struct grant_change change);
+/* It also names the roles that have lost their objects by ceasing to be administrators. */
 bool warn_kept_on_database(struct sql_txn *txn, const char *role, const char *database, unsigned privileges,
                            struct sql_error *err);
 void warn_kept_membership(struct sql_txn *txn, const char *member, const char *group);

@@ -20,6 +20,8 @@ struct grant_check {
     struct role role;     /* a copy, as the policy may change while the check yields */
     struct value *values; /* COLUMN_COUNT for each finding */
     size_t count;
+    uint32_t *closed; /* the schemas that the role has been found to lack USAGE on */
+    size_t closed_count;
 };
 
 static void add_finding(struct grant_check *check, const char *object, const char *problem, const char *remedy)
@@ -57,18 +59,48 @@ static void check_schema(struct grant_check *check, const struct relation *schem
         add_missing_grant(check, quoted_name(&check->context, schema->name), "implied USAGE", "USAGE ON SCHEMA");
 }
 
+static bool has_own_grant(const struct grant_check *check, const struct relation *object)
+{
+    for (size_t i = 0; i < object->grant_count; i++) {
+        const struct stored_grant *grant = &object->grants[i];
+        if (grant->role_id == check->role.id && privileges_role_exists(check->context.txn, grant) &&
+            (grant->privileges & (privileges_all_on(object->kind) | MAY_OWN)) != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Before 0.4.0, such a grant was enough for TRUNCATE, DDL, nextval, CQL and DynamoDB. */
+static void check_usage(struct grant_check *check, const struct relation *object)
+{
+    struct sql_txn *txn = check->context.txn;
+    uint32_t schema = object->namespace_oid;
+    if (!has_own_grant(check, object)) return;
+    for (size_t i = 0; i < check->closed_count; i++)
+        if (check->closed[i] == schema) return;
+    if (privileges_use_schema(txn, check->role.name, schema)) return;
+    check->closed = arena_grow(check->context.arena, check->closed, check->closed_count, sizeof *check->closed);
+    check->closed[check->closed_count++] = schema;
+    add_missing_grant(check, quoted_name(&check->context, schema_namespace_name(&txn->names, schema)),
+                      "grants without USAGE", "USAGE ON SCHEMA");
+}
+
 static bool check_role(struct grant_check *check)
 {
     struct sql_txn *txn = check->context.txn;
     const char *database = sql_txn_database(txn);
     if (connect_is_only_implied(txn, check->role.id, database))
         add_missing_grant(check, quoted_name(&check->context, database), "implied CONNECT", "CONNECT ON DATABASE");
+    check->closed = NULL;
+    check->closed_count = 0;
     const struct schema_view *view = txn->names.view;
     for (const struct relation *object = schema_view_next(view, 0); object != NULL;
          object = schema_view_next(view, object->oid)) {
         if (object->temporary) continue;
         if (object->kind == OBJECT_NAMESPACE) check_schema(check, object);
         if (object->kind == OBJECT_TABLE || object->kind == OBJECT_VIEW) check_relation(check, object);
+        if (object->kind == OBJECT_TABLE || object->kind == OBJECT_VIEW || object->kind == OBJECT_SEQUENCE)
+            check_usage(check, object);
         if (!sql_txn_poll(txn, check->context.error)) return false;
     }
     return true;
