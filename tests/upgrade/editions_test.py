@@ -160,13 +160,15 @@ def check_rebuilding(cluster):
 
 
 def check_leftovers(cursor):
-    """The replacement of a node that failed is dropped, and that of a user stays."""
+    """The replacement of a node that failed is dropped, and that of a user stays. Stored settings do not stop that."""
+    assert run(cursor, "ALTER DATABASE old SET default_transaction_read_only = on",
+               "ALTER DATABASE old SET statement_timeout = 1") is None
     for name in "users_ccnew", "nodes_ccnew":
         assert run(cursor, f"CREATE UNIQUE INDEX CONCURRENTLY {name} ON twins ((id * 0))") == "23505"
     assert run(cursor, "COMMENT ON INDEX nodes_ccnew IS 'Cairn is rebuilding an outdated index'") is None
     names = "SELECT indexname FROM pg_indexes WHERE indexname LIKE '%ccnew%'"
     wait_until(lambda: run(cursor, names) == ["users_ccnew"], "the leftover is dropped")
-    assert run(cursor, "DROP INDEX users_ccnew") is None
+    assert run(cursor, "DROP INDEX users_ccnew", "ALTER DATABASE old RESET ALL") is None
 
 
 def check_duplicates(cursor):

@@ -13,6 +13,7 @@
 #include "sql/ddl/listed_changes.h"
 #include "sql/session/background_reader.h"
 #include "sql/session/embedded.h"
+#include "sql/session/job_session.h"
 #include "sql/session/session_internal.h"
 
 #define MOVE_PERIOD_NS (2 * NS_PER_S)
@@ -94,9 +95,7 @@ static void move_database(struct sql_engine *engine, const char *database)
     struct sql_error err;
     sql_session_set_principal(session, PRINCIPAL_NODE);
     bool ok = sql_session_configure(session, "lock_timeout", MOVE_LOCK_WAIT, &err) &&
-              sql_session_configure(session, "default_transaction_read_only", "off", &err) &&
-              sql_session_configure(session, "default_transaction_isolation", "read committed", &err) &&
-              sql_session_start(session, "cairn", database, &err) &&
+              job_session_for_upkeep(session, &err) && sql_session_start(session, "cairn", database, &err) &&
               embedded_run(move.txn, find_relations, &move, &err);
     /* Entries go one pass after their move, so statements that began with the earlier definition still find them. */
     if (ok && move.oids.n != 0) ok = embedded_run(move.txn, forget_entries, &move, &err);

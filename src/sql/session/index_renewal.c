@@ -165,7 +165,9 @@ static bool renew_indexes(struct sql_engine *engine, const char *database, struc
     struct sql_error err = {0};
     struct arena arena = {0};
     struct buf tasks = {0};
-    bool listed = job_session_start(session, database, &err) && list_tasks(session, &arena, &tasks, &err), ok = listed;
+    bool listed = job_session_for_upkeep(session, &err) && job_session_start(session, database, &err) &&
+                  list_tasks(session, &arena, &tasks, &err);
+    bool ok = listed;
     for (size_t i = 0; listed && i < BUF_COUNT(tasks, struct task); i++)
         ok &= sweeper_may_run(engine->options.data) &&
               run_task(session, database, watched, BUF_ITEMS(tasks, struct task)[i], &arena);

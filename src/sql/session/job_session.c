@@ -56,6 +56,21 @@ struct sql_session *job_session_new(struct sql_engine *engine, uint64_t role_id)
     return session;
 }
 
+bool job_session_for_upkeep(struct sql_session *session, struct sql_error *err)
+{
+    static const struct {
+        const char *name, *value;
+    } settings[] = {{"statement_timeout", "0"},
+                    {"transaction_timeout", "0"},
+                    {"default_transaction_read_only", "off"},
+                    {"default_transaction_isolation", "read committed"},
+                    {"cairn.as_of", ""},
+                    {"cairn.consistency", "strong"}};
+    for (size_t i = 0; i < ARRAY_COUNT(settings); i++)
+        if (!sql_session_configure(session, settings[i].name, settings[i].value, err)) return false;
+    return true;
+}
+
 bool job_session_start(struct sql_session *session, const char *database, struct sql_error *err)
 {
     return session->txn->names.view != NULL || sql_session_start(session, "cairn", database, err);

@@ -14,6 +14,9 @@
 
 /* Does not block; call job_session_start next. `role_id` is the user whom the job works for; 0 if it has none. */
 struct sql_session *job_session_new(struct sql_engine *engine, uint64_t role_id);
+/* For the upkeep that an upgrade leaves: call it before the session starts. The timeouts and modes that are stored for a database's
+ * clients then do not apply, as they would stop that work at every attempt. */
+bool job_session_for_upkeep(struct sql_session *session, struct sql_error *err);
 bool job_session_start(struct sql_session *session, const char *database, struct sql_error *err);
 struct sql_context job_session_context(const struct sql_session *session, struct arena *arena, struct sql_error *err);
 

@@ -46,7 +46,7 @@ def state(node):
 
 def entries_left(cluster):
     """How many each pass of the move has found."""
-    return [int(count) for node in cluster.nodes for count in re.findall(r"grants\.moving .*entries=(\d+)",
+    return [int(count) for node in cluster.nodes for count in re.findall(r"grants\.moving .*=shop entries=(\d+)",
                                                                          node.log.read_text())]
 
 
@@ -81,6 +81,10 @@ def fill(node):
               "GRANT SELECT ON s.open, hidden.open TO PUBLIC")
     run(root, "CREATE TABLE s.gone (); GRANT SELECT ON s.gone TO dan")
     run(root, "DROP TABLE s.gone")
+    run(root, "CREATE DATABASE reports")
+    run(connect(node.port, "reports", "root", password=PASSWORD),
+        "CREATE TABLE t (); GRANT SELECT ON t TO ann; ALTER DATABASE reports SET cairn.as_of = '-1s';"
+        "ALTER DATABASE reports SET statement_timeout = 1")
 
 
 def check_moved(node):
@@ -125,6 +129,8 @@ with Cluster(released_binary(RELEASE_COMMITS[4]), 2) as cluster:
     assert state(second) == before
     check_moved(first)
     check_late_move(cluster, first)
+    wait_until(lambda: any("grants.moving database=reports" in node.log.read_text() for node in cluster.nodes),
+               "the settings of a database's clients do not stop the move")
 
     with Cluster(NEW, 1) as restored:
         cairn(restored.nodes[0], "backup", "restore", "--from", backup)
