@@ -13,6 +13,7 @@ from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
 failures: list[str] = []
+print_failure = threading.excepthook
 
 
 def is_of_test(file_name: str) -> bool:
@@ -20,7 +21,7 @@ def is_of_test(file_name: str) -> bool:
 
 
 def note_failure(ended: "threading.ExceptHookArgs") -> None:
-    threading.__excepthook__(ended)
+    print_failure(ended)
     is_success = isinstance(ended.exc_value, SystemExit) and not ended.exc_value.code
     if not is_success and any(is_of_test(frame.filename) for frame in traceback.extract_tb(ended.exc_traceback)):
         failures.append(repr(ended.exc_value))
