@@ -16,6 +16,7 @@ outgoing connections, so that a node finds its port free when it restarts.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
+import base64
 import contextlib
 import fnmatch
 import http.client
@@ -108,6 +109,7 @@ class Node:
         self.log = directory.with_suffix(".log")
         self.variables: dict[str, str] = {}  # added to its environment
         self.settings: dict[str, str] = {}  # the same, from its cluster
+        self.login: tuple[str, str] | None = None  # the user and the password of requests to it
         self.process: subprocess.Popen[bytes] | None = None
         self.crashes: list[int] = []  # the exit codes of its processes that ended unasked
 
@@ -158,12 +160,18 @@ class Node:
         context.load_cert_chain(files / "tls.crt", files / "tls.key")
         return context
 
+    def login_header(self) -> dict[str, str]:
+        if self.login is None:
+            return {}
+        return {"Authorization": "Basic " + base64.b64encode(":".join(self.login).encode()).decode()}
+
     def http(self, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
         connection = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_SECONDS)
         if "--tls" in self.options:
             connection = http.client.HTTPSConnection(self.host, self.port, timeout=PATIENCE_SECONDS, context=self.tls())
         try:
-            connection.request(method, path, body, {"Content-Type": "application/json"} if body else {})
+            headers = {"Content-Type": "application/json"} if body else {}
+            connection.request(method, path, body, headers | self.login_header())
             response = connection.getresponse()
             return response.status, response.read()
         finally:

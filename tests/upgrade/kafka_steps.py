@@ -44,10 +44,17 @@ def batch_of(value: str) -> bytes:
 
 
 def exchange(node: Node, call: int, version: int, body: bytes) -> bytes:
-    with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as peer, peer.makefile("rb") as stream:
+    def ask(call: int, version: int, body: bytes) -> bytes:
         peer.sendall(struct.pack(">ihhih", 10 + len(body), call, version, 0, 0) + body)
         size, = struct.unpack(">i", stream.read(4))
         return stream.read(size)[4:]
+
+    with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as peer, peer.makefile("rb") as stream:
+        if node.login:
+            token = "\0".join(("", *node.login)).encode()
+            ask(17, 1, string("PLAIN"))
+            assert ask(36, 0, struct.pack(">i", len(token)) + token)[:2] == bytes(2), f"{node.login[0]} can't log in"
+        return ask(call, version, body)
 
 
 def kafka_step(node: Node, verb: str, topic: str, *words: str) -> tuple[int, str]:

@@ -1,18 +1,24 @@
 """The steps of workloads and transcripts: one line each, run against one node.
 
     redis TABLE COMMAND [ARGUMENT …]    a Redis command on a table
-    cairn COMMAND [ARGUMENT …]          the command line; $address stands for the node's address
+    cairn COMMAND [ARGUMENT …]          the command line; $address is the node's address, and $login the user of a URL
     http METHOD PATH [BODY]             a request to the node's port
     cql STATEMENT                       a CQL statement
+    dynamo OPERATION JSON               a DynamoDB request
     mongo DATABASE JSON                 a MongoDB command
     kafka VERB TOPIC [ARGUMENT …]       see kafka_steps.py
     until STEP                          repeats the step until it succeeds
+    login USER                          creates that user, if the cluster has users already
+    as USER STEP                        the step, as a user that `login` has created
+    denied STEP                         succeeds if the step is refused for lack of a grant
 
 Words are quoted as in a shell. The word TEXT*N stands for N repetitions of TEXT, if N has at least four digits.
 """
 # SPDX-License-Identifier: Apache-2.0
+import copy
 import http.client
 import json
+import os
 import re
 import shlex
 import socket
@@ -23,6 +29,10 @@ from typing import Any, BinaryIO
 
 from cluster import PATIENCE_SECONDS, Node, wait_until
 from kafka_steps import kafka_step
+from scram import Scram
+from sql_steps import sql_step
+
+DENIALS = r"NOPERM|lacks the grant|AccessDenied|^error (42501|13|29|30|00002100)\b"
 
 
 @dataclass(frozen=True)
@@ -57,6 +67,8 @@ def encode_command(words: list[str]) -> bytes:
 def run_redis(node: Node, table: str, *words: str) -> Outcome:
     """The word ';' separates commands that share a connection. The first error or the last reply is the outcome."""
     commands: list[list[str]] = [["TABLE", "USE", table], []]
+    if node.login:
+        commands.insert(0, ["AUTH", *node.login])
     for word in words:
         if word == ";":
             commands.append([])
@@ -71,10 +83,19 @@ def run_redis(node: Node, table: str, *words: str) -> Outcome:
     return Outcome("ok", False, reply)
 
 
+def login_variables(node: Node) -> dict[str, str]:
+    return dict(zip(("CAIRN_USER", "CAIRN_PASSWORD"), node.login or ()))
+
+
 def run_cairn(node: Node, *words: str) -> Outcome:
-    command = [str(node.binary), *(word.replace("$address", node.address) for word in words)]
+    login = ":".join(node.login or ("cairn",))
+    command = [str(node.binary), *(word.replace("$address", node.address).replace("$login", login) for word in words)]
+    plain_sql = re.fullmatch(r"sql --address \$address(?: --database (\S+))?(?: --csv)?", " ".join(words[:-1]))
+    if node.login and plain_sql:
+        sqlstate, text = sql_step(node, plain_sql[1] or "cairn", command[-1])
+        return Outcome(f"error {sqlstate}" if sqlstate else "ok", sqlstate != "", text)
     done = subprocess.run(command, cwd=node.directory.parent, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          timeout=PATIENCE_SECONDS)
+                          timeout=PATIENCE_SECONDS, env=os.environ | login_variables(node))
     return Outcome(f"exit {done.returncode}", done.returncode != 0, done.stderr if done.returncode else done.stdout)
 
 
@@ -83,18 +104,35 @@ def run_http(node: Node, method: str, path: str, body: str | None = None) -> Out
     return Outcome(f"http {code}", code >= 400, answer.decode("latin-1"))
 
 
-def run_mongo(node: Node, database: str, command: str) -> Outcome:
+def ask_mongo(connection: socket.socket, command: dict[str, Any]) -> dict[str, Any]:
     import bson  # not at the top: --cases is asked before the packages are installed
+
+    body = bson.encode(command)
+    connection.sendall(struct.pack("<iiiiIB", 21 + len(body), 1, 0, 2013, 0, 0) + body)  # OP_MSG
+    with connection.makefile("rb") as stream:
+        size, = struct.unpack("<i", stream.read(4))
+        return dict(bson.decode(stream.read(size - 4)[17:]))
+
+
+def log_in_to_mongo(connection: socket.socket, user: str, password: str) -> None:
+    scram = Scram(user, password)
+    reply = ask_mongo(connection, {"saslStart": 1, "mechanism": "SCRAM-SHA-256", "payload": scram.first_message(),
+                                   "options": {"skipEmptyExchange": True}, "$db": "admin"})
+    reply = ask_mongo(connection, {"saslContinue": 1, "conversationId": reply["conversationId"],
+                                   "payload": scram.final_message(reply["payload"]), "$db": "admin"})
+    assert reply.get("done"), f"{user} can't log in: {reply}"
+
+
+def run_mongo(node: Node, database: str, command: str) -> Outcome:
+    import bson
 
     def with_decimals(members: dict[str, Any]) -> Any:
         return bson.Decimal128(members["$numberDecimal"]) if "$numberDecimal" in members else members
 
-    body = bson.encode({**json.loads(command, object_hook=with_decimals), "$db": database})
     with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as connection:
-        connection.sendall(struct.pack("<iiiiIB", 21 + len(body), 1, 0, 2013, 0, 0) + body)  # OP_MSG
-        with connection.makefile("rb") as stream:
-            size, = struct.unpack("<i", stream.read(4))
-            reply = bson.decode(stream.read(size - 4)[17:])
+        if node.login:
+            log_in_to_mongo(connection, *node.login)
+        reply = ask_mongo(connection, {**json.loads(command, object_hook=with_decimals), "$db": database})
     reply.pop("operationTime", None)
     reply.pop("$clusterTime", None)
     error = reply.get("writeErrors", [reply])[0]
@@ -105,7 +143,8 @@ def run_mongo(node: Node, database: str, command: str) -> Outcome:
 
 def run_dynamo(node: Node, operation: str, request: str) -> Outcome:
     connection = http.client.HTTPConnection(node.host, node.port, timeout=PATIENCE_SECONDS)
-    connection.request("POST", "/", request, {"X-Amz-Target": f"DynamoDB_20120810.{operation}"})
+    service = "DynamoDBStreams" if operation in ("DescribeStream", "GetShardIterator", "GetRecords") else "DynamoDB"
+    connection.request("POST", "/", request, {"X-Amz-Target": f"{service}_20120810.{operation}", **node.login_header()})
     response = connection.getresponse()
     answer = response.read().decode("latin-1")
     connection.close()
@@ -115,9 +154,11 @@ def run_dynamo(node: Node, operation: str, request: str) -> Outcome:
 def run_cql(node: Node, statement: str) -> Outcome:
     text = statement.encode()
     startup, query = (1, bytes(2)), (7, struct.pack("!I", len(text)) + text + b"\0\4\0")  # at QUORUM
+    token = "\0".join(("", *(node.login or ()))).encode()
+    login = [(15, struct.pack("!I", len(token)) + token)] if node.login else []
     with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as connection:
         with connection.makefile("rb") as stream:
-            for opcode, body in startup, query:
+            for opcode, body in startup, *login, query:
                 connection.sendall(struct.pack("!BBHBI", 4, 0, 0, opcode, len(body)) + body)
                 answer, size = struct.unpack("!4xBI", stream.read(9))
                 reply = stream.read(size)
@@ -131,11 +172,39 @@ def expand(word: str) -> str:
     return repeated[1] * int(repeated[2]) if repeated else word
 
 
+def login_of(user: str) -> tuple[str, str]:
+    return user, f"password-of-{user}"
+
+
+def create_user(node: Node, user: str, *roles: str) -> Outcome:
+    request = {"name": user, "password": login_of(user)[1], "roles": roles}
+    return run_http(node, "POST", "/api/users/create", json.dumps(request))
+
+
+def run_as(node: Node, user: str, step: str) -> Outcome:
+    client = copy.copy(node)
+    client.login = login_of(user)
+    return run_step(client, step)
+
+
+def run_denied(node: Node, step: str) -> Outcome:
+    outcome = run_step(node, step)
+    if outcome.failed and re.search(DENIALS, f"{outcome.status} {outcome.output}"):
+        return Outcome("ok", False, "denied")
+    return Outcome(outcome.status, True, f"it was not denied: {outcome.output}")
+
+
 def run_step(node: Node, step: str) -> Outcome:
+    if step.startswith("as "):
+        return run_as(node, *step.split(" ", 2)[1:])
+    if step.startswith("denied "):
+        return run_denied(node, step.removeprefix("denied "))
     if step.startswith("until "):
         wait_until(lambda: not run_step(node, step.removeprefix("until ")).failed, f"this succeeds: {step}")
         return Outcome("ok", False, None)
     kind, *words = map(expand, shlex.split(step))
+    if kind == "login":
+        return create_user(node, *words)
     if kind == "redis":
         return run_redis(node, *words)
     if kind == "cairn":

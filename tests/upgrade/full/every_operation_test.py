@@ -1,0 +1,37 @@
+"""Every kind of stored object (workloads/) is taken through every operation (operations.py), in a cluster with users.
+
+Afterwards a whole dump and every read must be as before, and each kind must still work, except as its workload lists.
+"""
+# SPDX-License-Identifier: Apache-2.0
+# test-cases: yes
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from workload import OPERATIONS, all_workloads  # noqa: E402
+
+
+def main(binary, operation):
+    import operations  # not at the top: --cases is asked before the packages are installed
+    from cluster import PATIENT, Cluster
+    from fixture import OPTIONS
+    from released import RELEASE_COMMITS, released_binary
+    from trial import Trial, found_with_users
+
+    is_upgrade = operation == "upgrade"
+    first_binary = released_binary(RELEASE_COMMITS[max(RELEASE_COMMITS)]) if is_upgrade else binary
+    # With the fixtures' few stores and partitions, five nodes with all workloads fit on two cores.
+    with Cluster(first_binary, 0, OPTIONS + PATIENT) as cluster:
+        found_with_users(cluster)
+        trial = Trial(operation, all_workloads(has_users=True))
+        if is_upgrade:
+            operations.upgrade(trial, cluster, binary)
+        else:
+            getattr(operations, operation.replace("-", "_"))(trial, cluster)
+        trial.judge()
+
+
+if sys.argv[1] == "--cases":
+    print(*OPERATIONS)
+else:
+    main(Path(sys.argv[1]).resolve(), sys.argv[2])

@@ -1,0 +1,323 @@
+"""The operations that every kind of stored object is taken through. Each gets three new nodes with users."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import re
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+from cluster import Cluster, Node, wait_until
+from copies import redirect
+from dump import Part, mongo_client, sql_session
+from steps import login_variables, must_run, run_step
+from trial import FIRST, SECOND, Trial, add_node, found, log_in
+from workload import Workload
+
+CAIRN_DATABASE = Part("database", "cairn")
+MISTAKES = ('cairn sql --address $address "DROP TABLE notes CASCADE; UPDATE published SET n = 0"',
+            'cairn sql --address $address "DROP DATABASE press"', "redis default FLUSHDB", "kafka delete bells",
+            """mongo shop '{"dropDatabase": 1}'""", f"http DELETE /replicated/{SECOND}/large",
+            'cql "TRUNCATE meters.hits"', """dynamo DeleteTable '{"TableName": "ranked"}'""")
+BRANCH_KINDS = {"database": "database", "MongoDB database": "mongo-database", "key-value table": "table",
+                "bucket": "bucket", "topic": "topic"}
+
+
+def fill(trial: Trial, node: Node) -> None:
+    trial.set_up(node, trial.workloads)
+    trial.write_round(node, FIRST, trial.workloads)
+    trial.write_round(node, SECOND, trial.workloads)
+    trial.take_dump(node)
+
+
+def names_of(trial: Trial, kind: str) -> list[str]:
+    return [part.name for part in trial.dump if part.kind == kind]
+
+
+def restart(node: Node) -> None:
+    node.stop()
+    node.start()
+
+
+# ---- backups ----
+
+def restore_after_loss(trial: Trial, source: Cluster, options: str) -> None:
+    """All nodes are lost. New ones, without users, take their addresses, which a subscription has stored."""
+    for node in source.nodes:
+        node.kill()
+    with Cluster(source.binary, 0, source.options) as cluster:
+        found(cluster, [node.address for node in source.nodes])
+        left_out: list[str] = []
+        while True:
+            exceptions = f"--except {','.join(left_out)}" if left_out else ""
+            outcome = run_step(cluster.nodes[0], f"cairn backup restore --address $address --quiet "
+                                                 f"--from {source.directory}/place {options} {exceptions}")
+            if not outcome.failed:
+                break
+            named = re.search(r"table '([^']+)'", outcome.output)
+            assert named and named[1] not in left_out, outcome
+            trial.note_failure(None, "restore", outcome)
+            left_out.append(named[1])
+        trial.say("restored")
+        log_in(cluster)
+        absent: dict[Part, str | None] = {Part("table", name): None for name in left_out}
+        trial.dump = {part: items for part, items in trial.dump.items() if part not in absent}
+        trial.compare_dump(cluster.nodes[1])
+        trial.compare_answers(cluster.nodes[2], lambda _, step: redirect(step, absent))
+        trial.use(cluster.nodes[0], lambda _, step: redirect(step, absent))
+        trial.check_indexes(cluster.nodes[0])
+
+
+def backup(trial: Trial, cluster: Cluster) -> None:
+    fill(trial, cluster.nodes[0])
+    must_run(cluster.nodes[1], "cairn backup create --address $address --to place")
+    restore_after_loss(trial, cluster, "")
+
+
+def second(trial: Trial, cluster: Cluster) -> None:
+    """The first round is in the archive's backup, the second in its changes, and mistakes follow."""
+    def wait_archived() -> str:
+        """Returns a second that is in the archive, and began after this call."""
+        moment = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 1))
+
+        def has_moment() -> bool:
+            assert archiver.poll() is None, "the archiver has ended"
+            time.sleep(0.5)
+            listed = run_step(node, "cairn backup list --from place").output
+            return any(end > moment for end in re.findall(r"archived from \S+ to (\S+Z)", listed))
+
+        wait_until(has_moment, f"the archive has {moment}")
+        return moment
+
+    node = cluster.nodes[0]
+    trial.set_up(node, trial.workloads)
+    trial.write_round(node, FIRST, trial.workloads)
+    command = [str(cluster.binary), "backup", "archive", "--address", cluster.nodes[1].address, "--to", "place"]
+    with subprocess.Popen(command, cwd=cluster.directory, env=os.environ | login_variables(node)) as archiver:
+        try:
+            wait_archived()
+            trial.write_round(node, SECOND, trial.workloads)
+            trial.take_dump(node)
+            moment = wait_archived()
+            for step in MISTAKES:
+                must_run(node, step)
+            wait_archived()
+        finally:
+            archiver.kill()
+    restore_after_loss(trial, cluster, f"--at {moment}")
+
+
+# ---- branches ----
+
+def create_branch(trial: Trial, node: Node, name: str, parts: list[Part]) -> dict[Part, str | None]:
+    """Returns the names of the copies, and None for each part that was refused."""
+    copies: dict[Part, str | None] = {}
+    while True:
+        sources = {kind: [part.name for part in parts if part.kind == kind and part not in copies]
+                   for kind in BRANCH_KINDS.values()}
+        options = " ".join(f"--{kind} {','.join(names)}" for kind, names in sources.items() if names)
+        outcome = run_step(node, f"cairn branch create {name} {options} --json --address $address")
+        if not outcome.failed:
+            break
+        named = re.search(r'key-value table "([^"]+)"', outcome.output)
+        assert named and Part("table", named[1]) not in copies, outcome
+        trial.note_failure(None, "branch", outcome)
+        copies[Part("table", named[1])] = None
+    made = json.loads(outcome.output)["branches"][0]["parts"]
+    for protocol in ("cql", "dynamo"):
+        if CAIRN_DATABASE in parts and not any(protocol in part["kind"].lower() for part in made):
+            trial.note(None, f"{protocol}: the branch has no such part")
+    return copies | {Part(BRANCH_KINDS[part["kind"]], part["source"]): part["name"] for part in made}
+
+
+def branch(trial: Trial, cluster: Cluster) -> None:
+    """A branch has one SQL and one MongoDB database at most. So the database cairn is branched with all tables,
+    buckets and topics, every other database alone, and both together for a workload that joins them."""
+    def translate(workload: Workload, step: str) -> str | None:
+        return redirect(step, copies | joint_copies.get(workload.name, {}))
+
+    first, second, third = cluster.nodes
+    fill(trial, first)
+    main = [part for part in trial.dump if part.kind in ("table", "bucket", "topic") or part == CAIRN_DATABASE]
+    copies = create_branch(trial, second, "main", main)
+    databases = [part for part in trial.dump if part.kind.endswith("database") and part not in main]
+    for number, part in enumerate(databases):
+        copies |= create_branch(trial, second, f"b{number}", [part])
+    joint_copies = {}
+    for number, workload in enumerate(trial.workloads):
+        text = " ".join(step for _, step in workload.lines)
+        if named := re.search(r"cairn\.\w*documents?\('([\w-]+)'", text):
+            parts = [part for part in main if copies[part]] + [Part("mongo-database", named[1])]
+            joint_copies[workload.name] = create_branch(trial, second, f"joint{number}", parts)
+    trial.say(f"branched {len(copies)} parts")
+
+    trial.compare_parts(third, {part: name for part, name in copies.items() if name is not None})
+    trial.compare_answers(third, translate)
+    trial.use(first, translate)
+    trial.compare_parts(second, {part: part.name for part in copies}, "parent")  # no write has reached it
+    trial.check_indexes(first)
+
+
+# ---- undo ----
+
+def undo_database(trial: Trial, cluster: Cluster) -> None:
+    """The database cairn can't be dropped, so a branch of it stands in."""
+    first, second, third = cluster.nodes
+    fill(trial, first)
+    copies = create_branch(trial, first, "spare", [CAIRN_DATABASE])
+    spare = Part("database", str(copies[CAIRN_DATABASE]))
+    trial.findings.clear()  # those of branches are another operation's
+    trial.take_dump(first)
+    for name in names_of(trial, "database"):
+        drop = f'cairn sql --address $address "DROP DATABASE {name}"'
+        if (outcome := run_step(first, drop)).failed:
+            trial.note_failure(None, drop, outcome)
+        else:
+            must_run(second, f"cairn undo --address $address --kind database {name}")
+    for name in names_of(trial, "mongo-database"):
+        must_run(first, f"""mongo {name} '{{"dropDatabase": 1}}'""")
+        if (outcome := run_step(second, f"cairn undo --address $address --kind collection {name}")).failed:
+            trial.note_failure(None, f"undo {name}", outcome)
+    trial.say(f"dropped and brought back every database, also {spare.name}")
+    trial.compare(third)
+    trial.use(first)
+    trial.check_indexes(first)
+
+
+def undo_table(trial: Trial, cluster: Cluster) -> None:
+    """Each table is truncated and brought back, and then dropped and brought back, unless something depends on it."""
+    first, second, third = cluster.nodes
+    fill(trial, first)
+    for database in names_of(trial, "database"):
+        with sql_session(first, database) as query:
+            tables = query("SELECT oid::regclass::text FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition"
+                           " AND oid >= 16384 ORDER BY 1")
+        for (table,), verb in ((table, verb) for table in tables for verb in ("TRUNCATE", "DROP TABLE")):
+            step = f"cairn sql --address $address --database {database}"
+            quoted = table.replace('"', '\\"')
+            outcome = run_step(first, f'{step} "{verb} {quoted}"')
+            if not outcome.failed:
+                outcome = run_step(second, f"""{step} "CALL cairn.undo('{quoted}')" """)
+            if outcome.failed:
+                trial.note_failure(None, f"database {database}: {verb} {table}", outcome)
+    with mongo_client(first) as client:
+        for database in names_of(trial, "mongo-database"):
+            for name in client[database].list_collection_names():
+                client[database].drop_collection(name)
+                step = f"""cairn sql --address $address "SELECT cairn.undo_collection('{database}.{name}')" """
+                if (outcome := run_step(second, step)).failed:
+                    trial.note_failure(None, step, outcome)
+    trial.say("dropped and brought back every table and collection")
+    trial.compare(third)
+    trial.use(first)
+    trial.check_indexes(first)
+    for name, drop in (("tills", "cairn table drop tills --yes --force --address $address"),
+                       ("bells", "kafka delete bells"), ("homed-empty", "http DELETE /homed-empty")):
+        must_run(first, drop)
+        if (outcome := run_step(first, f"cairn undo --address $address {name}")).failed:
+            trial.note_failure(None, f"{drop}, and undo", outcome)
+
+
+# ---- nodes and disks ----
+
+def is_healthy(node: Node) -> bool:
+    """Also files have all their fragments, and no replica is on its way."""
+    time.sleep(0.5)
+    return "Healthy." in run_step(node, "cairn status --address $address").output
+
+
+def move(trial: Trial, cluster: Cluster) -> None:
+    """Two nodes join, and two leave. While the third is down, every answer comes from replicas that have moved."""
+    first, second, third = cluster.nodes
+    fill(trial, third)
+    for _ in range(2):
+        add_node(cluster).start()
+        cluster.nodes[-1].wait_ready()
+    fourth, fifth = cluster.nodes[3:]
+    trial.compare_answers(fourth)  # while the balancer moves replicas
+    for number in (1, 2):
+        must_run(third, f"cairn node drain {number} --address $address")
+    for number, node in ((1, first), (2, second)):
+        must_run(third, f"cairn node decommission {number} --wait --address $address")
+        node.wait_for_end()
+    wait_until(lambda: is_healthy(third), "all has moved")
+    trial.say("moved")
+    trial.compare(fifth)
+    trial.use(fourth)
+    trial.check_indexes(fourth)
+
+
+def rebuild(trial: Trial, cluster: Cluster) -> None:
+    """Each node in turn loses its disk, so that in the end every replica and fragment has been rebuilt."""
+    fill(trial, cluster.nodes[0])
+    for number, node in enumerate(cluster.nodes, 1):
+        other = cluster.nodes[number % 3]
+        node.kill()
+        shutil.rmtree(node.directory)
+        if "--join" in node.options:
+            del node.options[(at := node.options.index("--join")):at + 2]
+        node.options += ["--join", other.address]
+        node.start()
+        node.wait_ready()
+        # Without this, the old member is kept for the writes that multi-master tables may have on its disk.
+        must_run(other, f"until cairn node decommission {number} --force --address $address")
+        wait_until(lambda: is_healthy(other), f"node {number} is rebuilt")
+        trial.say(f"rebuilt node {number}")
+    trial.compare(cluster.nodes[1])
+    trial.use(cluster.nodes[0])
+    trial.check_indexes(cluster.nodes[0])
+
+
+def full_disk(trial: Trial, cluster: Cluster) -> None:
+    """On full disks all can be read, each workload is refused before it adds anything, and works again with room."""
+    first, second, third = cluster.nodes
+    fill(trial, first)
+    for node in cluster.nodes:
+        node.options += ["--disk-reserve", "1TiB"]
+        restart(node)
+    for node in cluster.nodes:
+        wait_until(lambda: node.status().get("partitions") and b"is full" in node.http("GET", "/health")[1],
+                   "the disk counts as full")
+    for workload in trial.workloads:
+        for step in workload.steps("write", "full"):
+            if (outcome := run_step(first, step)).failed:
+                if not re.search(r"disk is full|^error 56\b|^http 507", f"{outcome.status} {outcome.output}"):
+                    trial.note_failure(workload, step, outcome)
+                break
+    trial.compare(second)
+    for node in cluster.nodes:
+        del node.options[-2:]
+        restart(node)
+    cluster.wait_healthy()
+    trial.use(third)
+    trial.check_indexes(third)
+
+
+def upgrade(trial: Trial, cluster: Cluster, binary: Path) -> None:
+    """The last release writes the first round, and a new node among old ones the second."""
+    def replace_binary(node: Node) -> None:
+        node.binary = binary
+        restart(node)
+        cluster.wait_healthy()
+
+    first, second, third = cluster.nodes
+    version = first.status()["cluster_version"]
+    released = [workload for workload in trial.workloads if workload.cluster_version <= version]
+    newer = [workload for workload in trial.workloads if workload not in released]
+    trial.set_up(first, released)
+    trial.write_round(first, FIRST, released)
+    replace_binary(first)
+    trial.write_round(first, SECOND, released)
+    trial.take_dump(third)
+    replace_binary(second)
+    trial.compare_answers(third)
+    replace_binary(third)
+    wait_until(lambda: all(node.status().get("cluster_version", 0) > version for node in cluster.nodes),
+               "the cluster version has risen")
+    trial.compare(second)
+    trial.set_up(third, newer)
+    for name in (FIRST, SECOND):
+        trial.write_round(third, name, newer)
+    trial.use(third)
+    trial.check_indexes(third)
