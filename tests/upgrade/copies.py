@@ -6,6 +6,7 @@ from dump import Part
 
 # Where a step names a part.
 NAMES = (("table", r"redis (\S+)"),
+         ("table", r"cairn table \w+ (\S+)"),
          ("mongo-database", r"mongo (\S+)"),
          ("mongo-database", r"cairn undo --address \$address (\w+)\."),
          ("database", r"cairn (?:sql|undo|job sql) --address \$address --database (\S+)"),

@@ -143,7 +143,7 @@ def dump_table(node: Node, name: str) -> Items:
         if isinstance(kind, dict):  # a multi-master table has no TYPE, and two of these reads fail
             return [sorted(reply) if isinstance(reply, list) else reply
                     for reply in (ask(command, key) for command in ("GET", "SMEMBERS", "HGETALL"))]
-        command, *arguments = VALUE_READS[kind].split()
+        command, *arguments = VALUE_READS.get(kind, "GET").split()
         value = ask(command, key, *arguments)
         if kind == "hash":
             fields = sorted(value[::2])
@@ -155,8 +155,8 @@ def dump_table(node: Node, name: str) -> Items:
             value = [value, [(group, ask("XPENDING", key, group[1])) for group in groups]]
         return [kind, ask("PEXPIRETIME", key), value]
 
-    items = {f"option {option}": str(value) for option, value in tables_of(node)[name].items()
-             if option not in TABLE_STATE}
+    items = {f"option {option}": re.sub(r", 'table': \d+", "", str(value))  # the id of a salted key's parts
+             for option, value in tables_of(node)[name].items() if option not in TABLE_STATE}
     with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as peer, peer.makefile("rb") as stream:
         assert [ask("AUTH", *login(node)), ask("TABLE", "USE", name)] == ["OK", "OK"]
         keys = ask("KEYS", "*")
@@ -283,7 +283,7 @@ def dump_dynamo(node: Node, _name: str) -> Items:
         items[f"items of {name}"] = ask("Scan", TableName=name, ConsistentRead=True)["Items"]
         if "LatestStreamArn" in table:
             items[f"stream of {name}"] = read_stream(table["LatestStreamArn"])
-    return {title: json.dumps(value, indent=0) for title, value in items.items()}
+    return {title: json.dumps(value) for title, value in items.items()}
 
 
 DUMPERS: dict[str, Callable[[Node, str], Items]] = {

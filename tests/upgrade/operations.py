@@ -148,7 +148,8 @@ def branch(trial: Trial, cluster: Cluster) -> None:
     for number, workload in enumerate(trial.workloads):
         text = " ".join(step for _, step in workload.lines)
         if named := re.search(r"cairn\.\w*documents?\('([\w-]+)'", text):
-            parts = [part for part in main if copies[part]] + [Part("mongo-database", named[1])]
+            parts = [part for part in main if copies[part] and re.search(rf"\b{part.name}\b", text)]
+            parts.append(Part("mongo-database", named[1]))
             joint_copies[workload.name] = create_branch(trial, second, f"joint{number}", parts)
     trial.say(f"branched {len(copies)} parts")
 
@@ -169,6 +170,8 @@ def undo_database(trial: Trial, cluster: Cluster) -> None:
     spare = Part("database", str(copies[CAIRN_DATABASE]))
     trial.findings.clear()  # those of branches are another operation's
     trial.take_dump(first)
+    with sql_session(first) as query:
+        (before,), = query("SELECT now()::text")
     for name in names_of(trial, "database"):
         drop = f'cairn sql --address $address "DROP DATABASE {name}"'
         if (outcome := run_step(first, drop)).failed:
@@ -183,6 +186,9 @@ def undo_database(trial: Trial, cluster: Cluster) -> None:
     trial.compare(third)
     trial.use(first)
     trial.check_indexes(first)
+    outcome = run_step(first, f"cairn branch create earlier --database office --at '{before}' --address $address")
+    if outcome.failed:
+        trial.note_failure(None, "a branch of the time before the drop", outcome)
 
 
 def undo_table(trial: Trial, cluster: Cluster) -> None:

@@ -246,6 +246,7 @@ class Trial:
         outcome = run_step(node, "cairn check --json --address $address")
         if outcome.failed:
             self.note_failure(None, "cairn check", outcome)
+        self.say("checked the indexes")
 
     # ---- judging ----
 
