@@ -64,7 +64,7 @@ CLUSTER_QUERIES = {
     "registered buckets": "SELECT * FROM cairn.registered_buckets()",
     "branches": "SELECT branch, state, kind, source, name, redis_database, branched_at, expires_at, creator "
                 "FROM cairn.branches()",
-    "homes": "SELECT coalesce(database, table_name), some_keys, home, survive, every_region FROM cairn.homes",
+    "homes": "SELECT DISTINCT coalesce(database, table_name), some_keys, home, survive, every_region FROM cairn.homes",
     "retentions and streams": "SELECT name, retention FROM cairn.holds WHERE retention IS NOT NULL",
     "finished jobs": "SELECT id, type, state, input, output FROM cairn.jobs WHERE state = 'succeeded'",
 }
@@ -95,7 +95,7 @@ def dump_database(node: Node, name: str) -> Items:
     user, password = login(node)
     done = subprocess.run([BIN / "pg_dump", "--create", "-h", node.host, "-p", str(node.port), "-U", user, name],
                           capture_output=True, text=True, env=os.environ | {"PGPASSWORD": password},
-                          timeout=PATIENCE_SECONDS)
+                          timeout=4 * PATIENCE_SECONDS)  # it sends hundreds of queries
     assert done.returncode == 0, f"pg_dump {name}: {done.stderr}"
     script = re.sub(r"(?m)^(\\(un)?restrict|\\connect|SET default_table\w+ =) .*\n", "", done.stdout)
     pieces = re.split(r"(?m)^--\n-- (?:Data for )?Name: (.*); Type: (.*); Schema: (.*); Owner: (.*)\n--\n", script)
@@ -208,7 +208,8 @@ def dump_bucket(node: Node, name: str) -> Items:
         return body.decode("latin-1") if code == 200 else f"http {code}"
 
     items = {setting: get(f"?{setting}").replace(f":::{name}", ":::this") for setting in BUCKET_SETTINGS}
-    facts = (line.split(None, 1) for line in must_run(node, f"cairn bucket show {name} --address $address").splitlines())
+    shown = must_run(node, f"cairn bucket show {name} --address $address")
+    facts = (line.split(None, 1) for line in shown.splitlines())
     items |= {fact: value for fact, value in facts if fact not in ("name", "created")}
     for version in s3_listing(node, f"/{name}?versions", "Version", "DeleteMarker"):
         path = f"/{urllib.parse.quote(version['Key'])}?versionId={version['VersionId']}"

@@ -8,9 +8,10 @@ import subprocess
 import time
 from pathlib import Path
 
+import psycopg2
 from cluster import Cluster, Node, wait_until
 from copies import redirect
-from dump import Part, mongo_client, sql_session
+from dump import CLUSTER_QUERIES, Part, mongo_client, rows_of, sql_session
 from steps import login_variables, must_run, run_step
 from trial import FIRST, SECOND, Trial, add_node, found, log_in
 from workload import Workload
@@ -61,6 +62,9 @@ def restore_after_loss(trial: Trial, source: Cluster, options: str) -> None:
             left_out.append(named[1])
         trial.say("restored")
         log_in(cluster)
+        with sql_session(cluster.nodes[1]) as query:  # a periodic sweep gives keyspaces and buckets their homes again
+            homes = trial.dump[Part("cluster", "")]["homes"]
+            wait_until(lambda: rows_of(query, CLUSTER_QUERIES["homes"]) == homes, "all homes are back")
         absent: dict[Part, str | None] = {Part("table", name): None for name in left_out}
         trial.dump = {part: items for part, items in trial.dump.items() if part not in absent}
         trial.compare_dump(cluster.nodes[1])
@@ -173,7 +177,8 @@ def undo_database(trial: Trial, cluster: Cluster) -> None:
     with sql_session(first) as query:
         (before,), = query("SELECT now()::text")
     for name in names_of(trial, "database"):
-        drop = f'cairn sql --address $address "DROP DATABASE {name}"'
+        other = "postgres" if name == "cairn" else "cairn"
+        drop = f'cairn sql --address $address --database {other} "DROP DATABASE {name}"'
         if (outcome := run_step(first, drop)).failed:
             trial.note_failure(None, drop, outcome)
         else:
@@ -189,24 +194,39 @@ def undo_database(trial: Trial, cluster: Cluster) -> None:
     outcome = run_step(first, f"cairn branch create earlier --database office --at '{before}' --address $address")
     if outcome.failed:
         trial.note_failure(None, "a branch of the time before the drop", outcome)
+    for name, drop in (("tills", "cairn table drop tills --yes --force --address $address"),
+                       ("bells", "kafka delete bells"), ("homed-empty", "http DELETE /homed-empty")):
+        must_run(first, drop)
+        if (outcome := run_step(first, f"cairn undo --address $address {name}")).failed:
+            trial.note_failure(None, f"{drop}, and undo", outcome)
 
 
 def undo_table(trial: Trial, cluster: Cluster) -> None:
-    """Each table is truncated and brought back, and then dropped and brought back, unless something depends on it."""
+    """Each table and collection is dropped and brought back. A table that something depends on is truncated instead,
+    and last, because a refusal of that undo leaves it empty."""
+    def lose_and_undo(database: str, verb: str, schema: str, name: str) -> bool:
+        """Returns false if the table is too much needed for that."""
+        with sql_session(first, database) as query:
+            rows = rows_of(query, f'TABLE "{schema}"."{name}"')
+            try:
+                query(f'{verb} "{schema}"."{name}"')
+            except (psycopg2.errors.DependentObjectsStillExist, psycopg2.errors.FeatureNotSupported):
+                return False
+            step = f"""cairn sql --address $address --database {database} "CALL cairn.undo('{schema}.{name}')" """
+            if (outcome := run_step(second, step)).failed:
+                trial.note_failure(None, f"{verb}, and {step}", outcome)
+            elif rows_of(query, f'TABLE "{schema}"."{name}"') != rows:
+                trial.note(None, f"{verb}, and {step}: the rows differ")
+        return True
+
     first, second, third = cluster.nodes
     fill(trial, first)
+    needed = []
     for database in names_of(trial, "database"):
         with sql_session(first, database) as query:
-            tables = query("SELECT oid::regclass::text FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition"
-                           " AND oid >= 16384 ORDER BY 1")
-        for (table,), verb in ((table, verb) for table in tables for verb in ("TRUNCATE", "DROP TABLE")):
-            step = f"cairn sql --address $address --database {database}"
-            quoted = table.replace('"', '\\"')
-            outcome = run_step(first, f'{step} "{verb} {quoted}"')
-            if not outcome.failed:
-                outcome = run_step(second, f"""{step} "CALL cairn.undo('{quoted}')" """)
-            if outcome.failed:
-                trial.note_failure(None, f"database {database}: {verb} {table}", outcome)
+            tables = query("SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace "
+                           "WHERE relkind IN ('r', 'p') AND NOT relispartition AND c.oid >= 16384 ORDER BY 1, 2")
+        needed += [(database, *table) for table in tables if not lose_and_undo(database, "DROP TABLE", *table)]
     with mongo_client(first) as client:
         for database in names_of(trial, "mongo-database"):
             for name in client[database].list_collection_names():
@@ -217,12 +237,9 @@ def undo_table(trial: Trial, cluster: Cluster) -> None:
     trial.say("dropped and brought back every table and collection")
     trial.compare(third)
     trial.use(first)
+    for database, schema, name in needed:
+        lose_and_undo(database, "TRUNCATE", schema, name)
     trial.check_indexes(first)
-    for name, drop in (("tills", "cairn table drop tills --yes --force --address $address"),
-                       ("bells", "kafka delete bells"), ("homed-empty", "http DELETE /homed-empty")):
-        must_run(first, drop)
-        if (outcome := run_step(first, f"cairn undo --address $address {name}")).failed:
-            trial.note_failure(None, f"{drop}, and undo", outcome)
 
 
 # ---- nodes and disks ----

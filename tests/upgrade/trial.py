@@ -16,7 +16,7 @@ from cluster import PATIENCE_SECONDS, Cluster, Node, wait_until
 from dump import Items, Part, dump_part, parts_of, sql_session
 from fixture import REGIONS
 from steps import Outcome, create_user, login_of, must_run, run_step
-from workload import Workload
+from workload import Workload, all_workloads
 
 ADMINISTRATOR = "operator"
 READ_VERBS = ("check", "history", "volumes")
@@ -123,8 +123,8 @@ class Trial:
     def __init__(self, operation: str, workloads: list[Workload]) -> None:
         self.operation = operation
         self.workloads = workloads
-        self.deviations = [deviation for workload in workloads for deviation in workload.deviations
-                           if operation in deviation.operations]
+        self.deviations = [deviation for workload in all_workloads(has_users=True)
+                           for deviation in workload.deviations if operation in deviation.operations]
         self.findings: list[Finding] = []
         self.starts: dict[str, str] = {}  # of the rounds, in milliseconds
         self.answers: dict[tuple[str, str], list[Any]] = {}  # to the reads of a workload in a round
@@ -260,7 +260,7 @@ class Trial:
             unexplained = [finding for finding in unexplained if finding not in explained]
             if explained:
                 print(f"{deviation.verdict}: {deviation.workload}: {deviation.reason} ({len(explained)})")
-            else:
+            elif self.workloads == all_workloads(has_users=True):
                 complaints.append(f"{deviation.workload}.txt lists what no longer happens: {deviation.reason}")
         complaints += [f"{finding.workload or 'dump'}: {finding.text[:1000]}" for finding in unexplained]
         assert not complaints, f"{self.operation}:\n" + "\n".join(complaints)
