@@ -11,7 +11,7 @@ from pathlib import Path
 import psycopg2
 from cluster import Cluster, Node, wait_until
 from copies import redirect
-from dump import CLUSTER_QUERIES, Part, mongo_client, rows_of, sql_session
+from dump import CLUSTER_QUERIES, Part, dump_part, mongo_client, rows_of, sql_session
 from steps import login_variables, must_run, run_step
 from trial import FIRST, SECOND, Trial, add_node, found, log_in
 from workload import Workload
@@ -245,9 +245,18 @@ def undo_table(trial: Trial, cluster: Cluster) -> None:
 # ---- nodes and disks ----
 
 def is_healthy(node: Node) -> bool:
-    """Also files have all their fragments, and no replica is on its way."""
+    """Also files have all their fragments. The failover of an asynchronous table stays on record, and is no fault."""
     time.sleep(0.5)
-    return "Healthy." in run_step(node, "cairn status --address $address").output
+    status = run_step(node, "cairn status --address $address").output
+    problems = status.partition("\nProblems\n")[2].strip().splitlines()
+    return "Healthy." in status or bool(problems) and all("may have been lost with" in line for line in problems)
+
+
+def is_retired(node: Node, number: int) -> bool:
+    """By itself, Cairn keeps a member whose disk may have writes to multi-master tables that no other has."""
+    outcome = run_step(node, f"cairn node decommission {number} --force --address $address")
+    print(outcome.output if outcome.failed else "", end="", flush=True)
+    return not outcome.failed
 
 
 def move(trial: Trial, cluster: Cluster) -> None:
@@ -283,9 +292,7 @@ def rebuild(trial: Trial, cluster: Cluster) -> None:
         node.options += ["--join", other.address]
         node.start()
         node.wait_ready()
-        # Without this, the old member is kept for the writes that multi-master tables may have on its disk.
-        must_run(other, f"until cairn node decommission {number} --force --address $address")
-        wait_until(lambda: is_healthy(other), f"node {number} is rebuilt")
+        wait_until(lambda: is_retired(other, number) and is_healthy(other), f"node {number} is rebuilt")
         trial.say(f"rebuilt node {number}")
     trial.compare(cluster.nodes[1])
     trial.use(cluster.nodes[0])
@@ -308,7 +315,8 @@ def full_disk(trial: Trial, cluster: Cluster) -> None:
                 if not re.search(r"disk is full|^error 56\b|^http 507", f"{outcome.status} {outcome.output}"):
                     trial.note_failure(workload, step, outcome)
                 break
-    trial.compare(second)
+    trial.compare_dump(second, dump_part)  # without waiting for continuous views, which can't store their progress
+    trial.compare_answers(second)
     for node in cluster.nodes:
         del node.options[-2:]
         restart(node)

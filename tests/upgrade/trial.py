@@ -27,6 +27,7 @@ LISTED_WAIT_SECONDS = 10  # for an `until` that is listed as never succeeding; a
 T = TypeVar("T")
 U = TypeVar("U")
 Dump = dict[Part, Items]
+Reader = Callable[[Node, Part], Items]
 Translation = Callable[[Workload, str], str | None]  # gives the step to run instead, or None to leave it out
 
 
@@ -171,19 +172,19 @@ class Trial:
 
     # ---- comparing ----
 
-    def compare_parts(self, node: Node, names: dict[Part, str], label: str = "") -> None:
+    def compare_parts(self, node: Node, names: dict[Part, str], label: str = "", read: Reader = settled_dump) -> None:
         """Compares each of these parts of the dump with what now has the given name."""
-        dumps = side_by_side(lambda part: settled_dump(node, Part(part.kind, names[part])), names)
+        dumps = side_by_side(lambda part: read(node, Part(part.kind, names[part])), names)
         for part, items in zip(names, dumps):
             for difference in differences(self.dump[part], items):
                 self.note(None, f"{label} {part}: {difference}")
         self.say(f"compared {len(names)} parts of the dump at {node.address}")
 
-    def compare_dump(self, node: Node) -> None:
+    def compare_dump(self, node: Node, read: Reader = settled_dump) -> None:
         parts = parts_of(node)
         for part in sorted(self.dump.keys() ^ parts):
             self.note(None, f"{part}: {'has appeared' if part in parts else 'is missing'}")
-        self.compare_parts(node, {part: part.name for part in parts if part in self.dump})
+        self.compare_parts(node, {part: part.name for part in parts if part in self.dump}, read=read)
 
     def compare_answer(self, node: Node, workload: Workload, step: str, expected: Any,
                        translate: Translation = unchanged) -> None:
