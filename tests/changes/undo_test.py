@@ -109,6 +109,17 @@ def check_a_drop(sql, port, orders, definition):
     assert again.returncode == 1 and "already" in again.stderr, again
 
 
+def check_a_cached_table(sql):
+    run(sql, "CREATE TABLE cached WITH (cache) AS SELECT generate_series(1, 100) AS n")
+    assert run(sql, "SELECT sum(n) FROM cached") == [(5050,)]
+    run(sql, "DROP TABLE cached")
+    run(sql, "CALL cairn.undo('cached')")
+    assert run(sql, "SELECT reloptions FROM pg_class WHERE relname = 'cached'") == [(["cache=true"],)]
+    assert run(sql, "SELECT sum(n) FROM cached") == [(5050,)]
+    run(sql, "DELETE FROM cached WHERE n = 50")
+    assert run(sql, "SELECT sum(n) FROM cached") == [(5000,)]
+
+
 def check_a_truncation(sql):
     run(sql, "INSERT INTO log (line) VALUES ('new')")
     assert fails(sql, "CALL cairn.undo('log')") == "55000"
@@ -235,6 +246,7 @@ def main():
         check_reading(sql, before, orders)
         check_an_update(sql, before)
         check_a_drop(sql, port, orders, definition)
+        check_a_cached_table(sql)
         check_a_truncation(sql)
         check_partitions(sql)
         check_collections(sql, port, carts)

@@ -17,6 +17,7 @@
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/prove.h"
+#include "sql/storage/cached_table.h"
 #include "sql/storage/journaling.h"
 #include "sql/storage/past.h"
 
@@ -340,6 +341,16 @@ static bool define_again(struct undo *undo, const struct relation *then)
     return true;
 }
 
+/* After the rows are copied, as for CREATE TABLE AS: the new cache then begins with all of them. */
+static bool cache_again(struct undo *undo, const struct relation *then)
+{
+    struct ddl *ddl = undo->ddl;
+    if (then->cache_id == 0) return true;
+    struct relation *table = ddl_edit(ddl, then->oid);
+    return table != NULL && catalog_new_oid(ddl->txn, &table->cache_id, ddl->err) && ddl_store(ddl, table) &&
+           cached_table_mark(ddl->txn, table, ddl->err);
+}
+
 static bool undo_drop(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
@@ -348,6 +359,7 @@ static bool undo_drop(struct undo *undo, const struct relation *then)
         return sql_fail(ddl->err, "55000", "table \"%s\" was a partition of \"%s\": bring that back first", then->name,
                         parent->name);
     return each_table(undo, then, define_again) && check_meanings(undo) && each_table(undo, then, copy_rows) &&
+           each_table(undo, then, cache_again) &&
            (parent == NULL || partition_attach_again(ddl, then->oid, then->partitioning));
 }
 
