@@ -261,7 +261,7 @@ class Trial:
             unexplained = [finding for finding in unexplained if finding not in explained]
             if explained:
                 print(f"{deviation.verdict}: {deviation.workload}: {deviation.reason} ({len(explained)})")
-            elif self.workloads == all_workloads(has_users=True):
+            elif deviation.verdict != "sometimes" and self.workloads == all_workloads(has_users=True):
                 complaints.append(f"{deviation.workload}.txt lists what no longer happens: {deviation.reason}")
         complaints += [f"{finding.workload or 'dump'}: {finding.text[:1000]}" for finding in unexplained]
         assert not complaints, f"{self.operation}:\n" + "\n".join(complaints)

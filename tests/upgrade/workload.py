@@ -15,7 +15,7 @@ os.environ["CAIRN_EXTENSION_DIR"] = str(Path(__file__).resolve().with_name("exte
 class Deviation:
     """A known way in which a workload's objects do not come through an operation whole."""
     workload: str
-    verdict: str  # refused, differs or failing
+    verdict: str  # refused, differs, sometimes or failing
     operations: tuple[str, ...]
     pattern: str  # of the findings that it explains
     reason: str
@@ -54,7 +54,7 @@ def read_workload(path: Path) -> Workload:
             refusal = rest
         elif text in ("needs regions", "needs users"):
             needs.add(rest)
-        elif verb in ("refused", "differs", "failing"):
+        elif verb in ("refused", "differs", "sometimes", "failing"):
             deviations.append(read_deviation(path, text))
         elif verb == "tables":
             tables = rest.split()
