@@ -24,9 +24,9 @@ SOURCE = "".join(path.read_text() for path in (Path(__file__).parents[2] / "src/
                  if not path.name.endswith("_test.c") and not path.name.startswith("extended_json"))
 OPERATORS = sorted(set(re.findall(r"\$[a-z][a-zA-Z]+", SOURCE)))
 # Options of other operators, and words of extended JSON and of messages.
-NO_OPERATORS = {"$each", "$position", "$options", "$date", "$oid", "$path", "$variable", "$id", "$ref", "$db", "$value",
+NO_OPERATORS = {"$each", "$position", "$options", "$date", "$oid", "$uuid", "$path", "$variable", "$id", "$ref", "$db",
                 "$natural", "$search", "$language", "$caseSensitive", "$diacriticSensitive", "$geometry", "$box",
-                "$polygon",
+                "$polygon", "$value",
                 "$center", "$centerSphere", "$uniqueDocs", "$minDistance", "$maxDistance"}
 # These have commands of their own, or read no documents.
 ELSEWHERE = {"$collStats", "$indexStats", "$currentOp", "$changeStream"}

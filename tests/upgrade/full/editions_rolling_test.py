@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """../editions_test.py on three nodes of 0.3.0, which are upgraded one after another."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it builds an earlier release
 import subprocess
 import sys
 from pathlib import Path

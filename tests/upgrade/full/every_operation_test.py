@@ -7,6 +7,7 @@ Afterwards a whole dump and every read must be as before, and each kind must sti
 Naming workloads is quicker while you write one. Also name those that set up what they or the operation use.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it builds an earlier release
 # test-cases: yes
 import sys
 from pathlib import Path

@@ -3,6 +3,7 @@
 
 They allow the same before, during and after the move, which a kill and a locked table interrupt."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, it builds an earlier release
 import json
 import re
 import sys
