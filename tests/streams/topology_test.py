@@ -151,6 +151,17 @@ def test_a_broken_program_loses_nothing(client: Client, directory: Path) -> None
     assert wait_until(lambda: client.entries("arrived"), "the record has arrived")[0]["n"] == "1"
 
 
+def test_a_program_that_is_mended_after_the_last_attempt_gets_the_record(client: Client, directory: Path) -> None:
+    """It fails as often as a record may, and works from then on."""
+    starts = directory / "starts"
+    (directory / "mended").write_text(f"echo >>{starts}\n[ $(wc -l <{starts}) -gt 2 ] || exit 1\n{TAG}")
+    start(client, "mended", {"name": "in", "stream": "early"},
+          {"name": "run", "input": "in", "program": f"sh {directory}/mended", "attempts": 2},
+          {"name": "out", "input": "run", "stream": "late"})
+    client.add("early", [{"n": 1}])
+    wait_until(lambda: client.entries("late"), "the record has arrived")
+
+
 def test_bad_descriptions(client: Client, directory: Path) -> None:
     source = {"name": "in", "stream": "s"}
     client.redis.set("text", "no stream")

@@ -361,17 +361,29 @@ static enum answer read_answer(struct bytes line, struct sql_context *context, s
 }
 
 /* A program that can't even start, on any one node, must not turn all records into dead letters. */
+static bool check_program_starts(struct program_stage *stage, const struct instance *instance)
+{
+    size_t place = (size_t)(instance - stage->instances) % stage->places;
+    if ((stage->answering_places >> place & 1) != 0) return true;
+    return try_without_input(stage, place) &&
+           (stage->status == ST_OK ||
+            fail_stage(stage, &stage->instances[place], "even without input, the program", stage->failure.text));
+}
+
+/* A check after the last attempt alone would pass a program that was mended just then, and had never seen the record. */
+static bool check_before_last_attempt(struct program_stage *stage, struct instance *instance)
+{
+    size_t count;
+    const struct waiting_record *waiting = waiting_of(instance, &count);
+    return count == 0 || waiting[0].failures + 1 < stage->spec->attempts || check_program_starts(stage, instance);
+}
+
 static bool give_up(struct program_stage *stage, const struct instance *instance, struct bytes record, const char *why,
                     struct arena *arena)
 {
     const char *error_output = arena_string(arena, buf_view(&instance->error_output));
-    size_t place = (size_t)(instance - stage->instances) % stage->places;
-    if ((stage->answering_places >> place & 1) == 0) {
-        if (!try_without_input(stage, place)) return false;
-        if (stage->status != ST_OK)
-            return fail_stage(stage, &stage->instances[place], "even without input, the program", stage->failure.text);
-    }
-    return topology_give_up(stage->topology, stage->index, record, why, error_output);
+    return check_program_starts(stage, instance) &&
+           topology_give_up(stage->topology, stage->index, record, why, error_output);
 }
 
 /* Leaves the records that are to be sent again in instance->waiting. */
@@ -421,6 +433,8 @@ bool program_stage_run(struct topology *topology, size_t index, struct records i
     for (size_t i = 0; i < input.count; i++) deal_record(stage, input.items[i]);
     for (bool some_wait = true; some_wait;) {
         uint64_t most_failures = 0;
+        for (size_t i = 0; i < stage->spec->parallelism; i++)
+            if (!check_before_last_attempt(stage, &stage->instances[i])) return false;
         for (size_t i = 0; i < stage->spec->parallelism; i++)
             if (!prepare_exchange(&stage->instances[i], exchange_of(stage, i), &context)) return false;
         if (!run_round_everywhere(stage)) return false;

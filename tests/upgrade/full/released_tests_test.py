@@ -7,6 +7,7 @@
 They stand for the programs that were written against that release. Its tree comes from git, and is not built.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, its cases are long, and need the git history
 # test-cases: yes
 import fcntl
 import json
