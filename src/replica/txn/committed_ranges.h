@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a statement that read before such a commit must not write in the range after it (data/txn/table_locks.h). It need
- *             not have waited: the lock may have come and gone between two of its requests. So the leader remembers.
+ *             not have waited: the lock may have come and gone between two of its requests. So the leader remembers, and
+ *             tells the next one in a planned change (lock_handover.c).
  * Bounds:     the newest COMMITTED_RANGES_MAX ranges, each for COMMITTED_RANGE_NS. A statement that is not told goes on, and checks
  *             each row that it locks as it does after any other commit.
  * Threading:  the replica's shard. It reads no clock. */
@@ -12,7 +13,7 @@
 #include "model/txn/txn_op.h"
 
 #define COMMITTED_RANGES_MAX 128u
-#define COMMITTED_RANGE_NS   (10 * NS_PER_S)
+#define COMMITTED_RANGE_NS   (24 * 3600 * NS_PER_S) /* longer than statements run */
 
 struct committed_range {
     struct buf lo, hi; /* an empty hi: no end */

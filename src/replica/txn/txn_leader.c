@@ -51,6 +51,7 @@
 #define LEASE_NS       (2 * NS_PER_S)    /* of a transaction's locks, from when it was last heard */
 #define SUSPECT_NS     (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
 #define IDLE_NS        NS_PER_S
+#define IDLE_TICK_NS   (60 * NS_PER_S) /* of a leader that only remembers committed ranges */
 #define DRAIN_NS       (300 * NS_PER_MS)
 #define DRAIN_PAUSE_NS NS_PER_S
 #define CLAIMED_ITEMS  256u /* of a piece: later ones wait for others' locks, but take none */
@@ -60,6 +61,11 @@
 struct txn_leader *leader_needed(struct replica *r)
 {
     struct txn_leader *l = leader_of(r);
+    if (l != NULL && l->is_dormant) {
+        l->is_dormant = false;
+        l->tick_ns = host_now(r->host) + TICK_NS;
+        host_wake(r);
+    }
     if (l != NULL) return l;
     l = queues(r)->txn = mem_zalloc(sizeof *l);
     l->replica = r;
@@ -842,7 +848,7 @@ static bool is_idle(const struct txn_leader *l, uint64_t now_ns)
 {
     return now_ns >= l->used_ns + IDLE_NS && l->holders.count == 0 && l->replica->counters.transactions == 0 &&
            list_empty(&l->waiting) && list_empty(&l->answered) && l->records_logging == 0 &&
-           list_empty(&l->counters.all) && l->committed.all.n == 0;
+           list_empty(&l->counters.all);
 }
 
 void txn_leader_tick(struct replica *r, uint64_t now_ns)
@@ -860,14 +866,21 @@ void txn_leader_tick(struct replica *r, uint64_t now_ns)
         report_abandoned(l);
     }
     wake_if_needed(l);
-    if (is_idle(l, now_ns) && withdraw_outdated_locks(l)) txn_leader_end(r);
+    if (!is_idle(l, now_ns) || !withdraw_outdated_locks(l)) return;
+    if (l->committed.all.n == 0) {
+        txn_leader_end(r);
+        return;
+    }
+    l->is_dormant = true;
+    l->tick_ns = now_ns + IDLE_TICK_NS;
 }
 
 uint64_t txn_leader_due(const struct replica *r)
 {
     const struct txn_leader *l = leader_of(r);
-    if (l != NULL) return l->tick_ns;
-    return r->counters.transactions != 0 && replica_leads(r) && !r->stopped ? 0 : UINT64_MAX;
+    if (l != NULL && !l->is_dormant) return l->tick_ns;
+    if (r->counters.transactions != 0 && replica_leads(r) && !r->stopped) return 0;
+    return l != NULL ? l->tick_ns : UINT64_MAX;
 }
 
 void txn_leader_end(struct replica *r)

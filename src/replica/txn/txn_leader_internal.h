@@ -52,6 +52,7 @@ struct txn_leader {
     uint64_t tick_ns, look_ns, used_ns;
     uint64_t drain_until_ns, drain_again_ns;
     uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
+    bool is_dormant;        /* it is kept only for `committed`, and hardly ticks until leader_needed is called */
     bool serves_advisory;   /* it has been asked for an advisory lock, or taken over from a leader that had */
     bool handed_outdated;   /* the last ENTRY_LOCKS has locks that were taken from a transaction which may go on */
 };
