@@ -35,6 +35,41 @@ static struct bson generic_binary(struct doc_context *context, struct bytes digi
     return hex_parse(digits, data + 5, digits.n / 2) ? (struct bson){BSON_BINARY, {data, 5 + digits.n / 2}} : BSON_NONE;
 }
 
+/* As jsonb prints a number: no plus sign, exponent or leading zero. */
+static bool is_plain_number(struct bytes text)
+{
+    enum { NUMBER_BYTES_MAX = 64 };
+    size_t first = text.n != 0 && text.p[0] == '-' ? 1 : 0, points = 0;
+    if (text.n == first || text.n > NUMBER_BYTES_MAX || bytes_equal(text, BYTES_LIT("-0"))) return false;
+    for (size_t i = first; i < text.n; i++) {
+        if (text.p[i] == '.' && i != first && i + 1 != text.n) points++;
+        else if (text.p[i] < '0' || text.p[i] > '9') return false;
+    }
+    return points <= 1 && (text.p[first] != '0' || text.n == first + 1 || text.p[first + 1] == '.');
+}
+
+static struct bson shown_number(struct doc_context *context, struct bson string)
+{
+    int64_t whole;
+    bool is_exact;
+    if (bytes_to_i64(bson_string(string), &whole)) return doc_integer(context, whole);
+    struct bson real = extended_json_real(context, bson_text(string), &is_exact);
+    return is_exact ? real : BSON_NONE;
+}
+
+/* A string that only begins like an object is no error. An _id has no operators. */
+static struct bson shown_document(struct doc_context *context, struct bytes text)
+{
+    enum { DOCUMENT_BYTES_MAX = 1024 };
+    if (text.n > DOCUMENT_BYTES_MAX) return BSON_NONE;
+    struct doc_context trial = {0};
+    struct bson parsed = extended_json_parse(&trial, text, false), shown = BSON_NONE;
+    if (doc_ok(&trial) && parsed.type == BSON_DOCUMENT && *bson_first(parsed).name != '$')
+        shown = doc_copy(context, parsed);
+    arena_deinit(&trial.arena);
+    return shown;
+}
+
 /* The value of another type that SQL shows as this string; missing if there is none. */
 static struct bson shown_as(struct doc_context *context, struct bson string)
 {
@@ -44,6 +79,8 @@ static struct bson shown_as(struct doc_context *context, struct bson string)
     if (has_shape(text, "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"))
         return extended_json_object(context, doc_of(context, "$uuid", string), (struct json_place){0});
     if (has_shape(text, "0000-00-00T00:00:00.000Z")) return calendar_parse(context, bson_text(string), NULL, NULL);
+    if (is_plain_number(text)) return shown_number(context, string);
+    if (text.n > 2 && text.p[0] == '{' && text.p[1] == '"') return shown_document(context, text);
     if (text.n < 2 || text.p[0] != '\\' || text.p[1] != 'x') return BSON_NONE;
     return generic_binary(context, bytes_of(text.p + 2, text.n - 2));
 }

@@ -67,6 +67,16 @@ def test_an_id_names_its_document():
         assert value("cairn.delete_document('shop', %s, %s)", name, json.dumps({"_id": made})) == 1
 
 
+def test_an_id_that_was_returned_as_json_names_its_document():
+    for given in "42", "-7", "0", "9007199254740993", "1.5", PRICE, '{"shop": "a", "n": 1}':
+        made = value("cairn.insert_document('shop', 'numbered', %s)", f'{{"_id": {given}}}')
+        assert upsert("numbered", {"_id": made}, {"$inc": {"n": 1}}) == 1
+        assert [(isinstance(each["_id"], str), each["n"]) for each in shop.numbered.find()] == [(False, 1)], given
+        for other in f"0{made}", f"+{made}", f"{made}e0", f"{made},":
+            assert value("cairn.delete_document('shop', 'numbered', %s)", json.dumps({"_id": other})) == 0
+        assert value("cairn.delete_document('shop', 'numbered', %s)", json.dumps({"_id": made})) == 1
+
+
 def test_a_string_stays_a_string():
     assert upsert("strings", {"_id": OID}, {"$set": {"n": 1}}) == 1
     shop.strings.insert_one({"_id": ObjectId(OID), "n": 0})

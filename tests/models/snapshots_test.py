@@ -322,6 +322,15 @@ def test_racing_increments_all_count(c):
     assert c.redis.get("raced") == "60"
 
 
+def test_a_file_loses_no_update(c):
+    for change in "put_file('/steps/counted', 5)", "delete_file('/steps/counted')":
+        run(c.b, "SELECT cairn.put_file('/steps/counted', 1)")
+        begin(c.a, RR)
+        assert value(c.a, "line FROM read_text('/steps/counted')") == "1"
+        run(c.b, f"SELECT cairn.{change}")
+        assert not commits(c.a, "SELECT cairn.put_file('/steps/counted', 2)"), change
+
+
 def test_serializable_has_no_write_skew(c):
     c.kafka.create("claims")
     run(c.a, "SELECT cairn.put_file('/steps/claims/0', 0), cairn.insert_document('walk', 'claims', '{}')")
