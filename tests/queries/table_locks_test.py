@@ -52,6 +52,25 @@ def check_a_lock_that_came_and_went(ports):
     assert behind_a_passing_lock(ports, copy.format("lock")) == ("40001", reloaded)  # that lock would count twice
 
 
+def behind_a_held_lock(ports, held, statement):
+    locker, writer, observer = map(connect, ports)
+    rows(locker, f"BEGIN; LOCK t; {held}")
+    with ThreadPoolExecutor(1) as pool:
+        answer, process_id = pool.submit(ask, writer, statement), writer.get_backend_pid()
+        wait_until(lambda: answer.done() or rows(observer, f"SELECT unnest(pg_blocking_pids({process_id}))"),
+                   "it waits")
+        rows(locker, "COMMIT")
+        return answer.result().tag
+
+
+def check_a_statement_that_matches_nothing_waits(ports, placement):
+    create(connect(ports[0]), placement)
+    assert behind_a_held_lock(ports, "UPDATE t SET n = 7", "UPDATE t SET n = 8 WHERE n = 7") == "UPDATE 2"
+    assert behind_a_held_lock(ports, "INSERT INTO t VALUES (3, 0, 9)", "DELETE FROM t WHERE n = 9") == "DELETE 1"
+    elsewhere = "SET cairn.cache_tables = always; SET cairn.distribute = always; DELETE FROM t WHERE n = 5"
+    assert behind_a_held_lock(ports, "UPDATE t SET n = 5", elsewhere) == "DELETE 2"
+
+
 def check_writers_beside_a_stream_of_locks(ports, placement):
     """No statement fails, misses its row, or stores a generation that a reload has already left behind."""
     locker, rounds = connect(ports[0]), by_tier(12, 500)
@@ -108,6 +127,7 @@ def main():
         check_a_lock_that_came_and_went(ports)
         for placement in PLACEMENTS:
             check_writers_beside_a_stream_of_locks(ports, placement)
+            check_a_statement_that_matches_nothing_waits(ports, placement)
             check_many_locks_are_released(ports, placement)
         check_a_parked_cursor_outlives_ddl(cluster.port)
 

@@ -3,8 +3,9 @@
 #include "data/txn/table_locks.h"
 
 #include "data/data_internal.h"
+#include "data/txn/named_ranges.h"
 
-#define BOUND_BYTES_MAX 4u
+#define BOUND_BYTES_MAX 8u
 #define RANGES_MAX      64u /* of a transaction; the first rule passes over further ones */
 
 struct written_range {
@@ -12,6 +13,7 @@ struct written_range {
     uint8_t lo[BOUND_BYTES_MAX], hi[BOUND_BYTES_MAX];
     uint8_t lo_bytes, hi_bytes;
     bool is_locked;    /* the transaction has its weak lock */
+    bool is_named;     /* by a read */
     uint64_t sequence; /* a rollback to an earlier number forgets it */
 };
 
@@ -70,6 +72,17 @@ void table_watch_add(struct data_session *s, uint32_t table, struct data_range r
     t->table_watch.end_range = range_count(t);
 }
 
+enum range_naming table_watch_naming(const struct data_session *s, uint32_t table, struct bytes range_lo)
+{
+    const struct txn *t = s->txn;
+    for (size_t i = t->table_watch.first_range; i < MIN(t->table_watch.end_range, range_count(t)); i++) {
+        const struct written_range *range = range_at(t, i);
+        if (begins_at(range, table, range_lo) && !range->is_locked)
+            return range->is_named ? RANGE_NAMED : RANGE_UNNAMED;
+    }
+    return RANGE_PASSED_OVER;
+}
+
 bool table_watch_take_restart(struct data_session *s)
 {
     bool must_restart = s->must_restart;
@@ -96,8 +109,9 @@ void table_watch_name_ranges(struct txn *t, uint32_t table, struct txn_header *h
     if (!watch->is_on) return;
     buf_clear(&t->named_ranges);
     for (size_t i = watch->first_range; i < MIN(watch->end_range, range_count(t)); i++) {
-        const struct written_range *range = range_at(t, i);
+        struct written_range *range = range_at(t, i);
         if (range->table != table || range->is_locked) continue;
+        range->is_named = true;
         buf_put_lp(&t->named_ranges, bytes_of(range->lo, range->lo_bytes));
         buf_put_lp(&t->named_ranges, bytes_of(range->hi, range->hi_bytes));
     }

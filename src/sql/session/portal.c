@@ -18,6 +18,7 @@
 #include "sql/exec/reach.h"
 #include "sql/session/locking_cursor.h"
 #include "sql/session/session_internal.h"
+#include "sql/session/unmet_locks.h"
 #include "sql/storage/routing.h"
 
 enum { PORTALS_MAX = 1000 };
@@ -230,12 +231,11 @@ static void name_ranges_read(struct sql_txn *txn, const struct relation *relatio
             txn_will_read(txn->data, table, catalog_range(&key, relation->indexes[i].storage_id));
 }
 
-/* So that its reads wait for the table's lock. A table in a group has a range in each bucket, and is met at its rows. */
+/* So that its reads wait for the table's lock. A table in a group has a range in each bucket, and the first is locked first. */
 static void name_range_written(struct sql_txn *txn, const struct relation *relation, uint32_t table)
 {
     struct rows_range_keys space;
-    if (!relation->temporary && !table_is_in_group(relation))
-        table_watch_add(txn->data, table, rows_range(&space, relation, 0));
+    if (!relation->temporary) table_watch_add(txn->data, table, rows_range(&space, relation, 0));
 }
 
 static void offer_load(struct sql_txn *txn, const struct query_description *description)
@@ -390,6 +390,9 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
     if ((changes_rows || portal->scroll || (description->writes && session->txn->run->alone)) &&
         !portal_store(session, portal, err))
+        return false;
+    if (description->writers != 0 && description->kind != QUERY_EXPLAIN &&
+        !unmet_locks_take(session->txn, description, portal->rows_changed, err))
         return false;
     return !(description->writes || description->calls_volatile) || storage_finish_statement(session->txn, err);
 }
