@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/restored_roles.h"
 
+#include "data/txn/compatible.h"
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/object.h"
@@ -85,6 +86,7 @@ static bool renumber_object(struct role_renumbering roles, struct bytes value, s
     for (size_t i = 0; i < object->grant_count; i++)
         renumber(roles, object->grants[i].role_name, &object->grants[i].role_id);
     if (object->routine != NULL) renumber(roles, object->routine->owner, &object->routine->owner_role);
+    if (compatible_since(value) != 0) compatible_note_put(out, compatible_since(value)); /* a marker's hash covers it */
     object_encode(object, out);
     object_unref(object);
     return true;

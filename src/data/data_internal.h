@@ -197,6 +197,8 @@ struct txn {
     bool guards_ranges;              /* it changes guarded keys, and visits only parts of their table */
     uint32_t announces;         /* the table whose guarded change all nodes are told of after the commit; 0: none */
     struct buf read_guards;     /* struct guard: rolled back, but a SERIALIZABLE read has relied on them */
+    hlc_t accepts_until;        /* txn_accept_compatible */
+    uint64_t guards_advanced;   /* how often a guard has accepted another version */
     uint64_t read_sequence;     /* `sequence` at the last read that the commit validates */
     struct buf key;             /* scratch: a key of the write set */
     struct remote_views *views; /* data_run's; NULL: it was not used */
@@ -467,6 +469,8 @@ void results_keep(struct buf *results, struct buf *result); /* takes the buffer,
 void results_clear(struct buf *results);
 /* A partition has answered VERDICT_GUARD_CHANGED: reads the guards of the table again. ST_STALE if one has changed. */
 enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err);
+/* Likewise, when nothing is known of a change. */
+enum status guards_read_again(struct data_session *s, const struct table_ref *table, struct error *err);
 
 /* ---- scanned_locks.c ---- */
 

@@ -78,6 +78,7 @@ struct commit {
     hlc_t first_prepare; /* the lowest of any record */
     hlc_t above;
     hlc_t commit_ts;
+    uint64_t guards_advanced; /* the transaction's count when the attempt began */
     bool large;
     bool deciding;      /* all items have been added */
     bool only_confirms; /* it commits nothing: its pieces have the locks alone, and go in CONFIRMs */
@@ -295,6 +296,16 @@ static enum status wait_a_moment(struct commit *c, struct error *err)
     return session_back_off(s, c->waits++, err);
 }
 
+/* Guards outside the decider's table are validated by their versions (add_foreign_guards), so a change that they accept shows as a
+ * conflict. Returns whether that may have been the cause. */
+static bool guards_may_have_conflicted(struct commit *c, const struct table_ref *table)
+{
+    struct error ignored;
+    if (c->txn->accepts_until == 0 || !c->deciding || table->id == participant(c, c->decider)->table.id) return false;
+    enum status st = guards_read_again(c->session, table, &ignored);
+    return st == ST_BUSY || (st == ST_OK && c->txn->guards_advanced != c->guards_advanced);
+}
+
 /* Acts on the answer to a piece that was not accepted. ST_OK: its items have been put back, to be sent again. */
 static enum status piece_refused(struct commit *c, size_t i, struct bytes items, const struct call *call,
                                  struct error *err)
@@ -312,6 +323,7 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
         c->lost_lock = c->txn->retake.since != 0 && !c->only_confirms && c->retakes < RETAKES_MAX;
         return c->lost_lock ? ST_BUSY : call_error(call, err);
     case VERDICT_CONFLICT:
+        if (guards_may_have_conflicted(c, &table)) return ST_BUSY;
         if (table.internal || c->txn->key_writes == NULL || c->key_reruns++ == RETAKES_MAX)
             return call_error(call, err);
         c->remedy = deferred_write_keys;
@@ -740,6 +752,7 @@ static enum status outwait_leases(struct commit *c, struct error *err)
 static enum status make_attempt(struct commit *c, struct error *err)
 {
     c->large = c->large || c->txn->guards_ranges;
+    c->guards_advanced = c->txn->guards_advanced;
     enum status st = journal_seal(c->session, c->holds_epoch, err);
     if (st == ST_OK && c->txn->is_group && c->txn->journal.has_readers)
         st = error_set(err, ST_CONFLICT, "a stream has begun, and is to get each transaction of the group by itself");

@@ -9,6 +9,7 @@
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/txn/advisory.h"
+#include "data/txn/compatible.h"
 #include "data/txn/followed.h"
 #include "data/txn/free_locks.h"
 #include "data/txn/regional_internal.h"
@@ -282,27 +283,54 @@ enum status fetch_run(struct data_session *s, const struct fetch *asked, struct 
     return st;
 }
 
-enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err)
+/* Whether the guard holds for the value that its key has now. The shard hears of a version that is accepted, so that the next user of
+ * the cached key does not take this guard for a check of the old one. */
+static bool guard_follows(struct txn *t, struct guard *guard, const struct txn_value *now)
+{
+    if (guard->version == (now->found ? now->version : 0)) return true;
+    uint64_t since = now->found ? compatible_since(now->value) : 0;
+    if (since == 0 || since > guard->version || now->version > t->accepts_until) return false;
+    guard->version = now->version;
+    t->guards_advanced++;
+    data_note_guarded(t->data, guard->table, now->version);
+    return true;
+}
+
+/* Reads the guards that were last read before `before`, at a time that is not below `above`. */
+static enum status read_guards(struct data_session *s, const struct table_ref *table, hlc_t before, hlc_t above,
+                               struct error *err)
 {
     struct txn *t = s->txn;
     struct guard *guards = BUF_ITEMS(t->guards, struct guard);
     struct buf results = {0};
-    struct fetch f = {
-        .table = table, .flags = TXN_FLAG_KEYS_ONLY, .unguarded = true, .above = changed_at, .results = &results};
-    data_note_guarded(s->data, table->id, changed_at);
+    struct fetch f = {.table = table,
+                      .flags = t->accepts_until != 0 ? 0 : TXN_FLAG_KEYS_ONLY,
+                      .unguarded = true,
+                      .above = above,
+                      .results = &results};
     f.keys = mem_alloc((BUF_COUNT(t->guards, struct guard) + 1) * sizeof *f.keys);
     for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
-        if (guards[i].table == table->id && guards[i].read_at < changed_at)
+        if (guards[i].table == table->id && guards[i].read_at < before)
             f.keys[f.count++] = (struct fetched){.key = buf_view(&guards[i].key), .index = i};
     enum status st = fetch_run(s, &f, err);
     for (const struct fetched *key = f.keys; key < f.keys + f.count && st == ST_OK; key++) {
-        if (guards[key->index].version == (key->value.found ? key->value.version : 0))
-            guards[key->index].read_at = key->read_at;
+        if (guard_follows(t, &guards[key->index], &key->value)) guards[key->index].read_at = key->read_at;
         else st = error_set(err, ST_STALE, "a concurrent transaction changed the schema");
     }
     mem_free(f.keys);
     results_clear(&results);
     return st;
+}
+
+enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err)
+{
+    data_note_guarded(s->data, table->id, changed_at);
+    return read_guards(s, table, changed_at, changed_at, err);
+}
+
+enum status guards_read_again(struct data_session *s, const struct table_ref *table, struct error *err)
+{
+    return read_guards(s, table, UINT64_MAX, s->token, err);
 }
 
 /* ---- data_get ---- */

@@ -4,6 +4,7 @@
 #include "base/mutation.h"
 #include "data/changes/changes.h"
 #include "data/data_internal.h"
+#include "data/txn/compatible.h"
 #include "data/txn/deadlock.h"
 #include "data/txn/late_options.h"
 #include "data/txn/retry.h"
@@ -124,6 +125,11 @@ void data_guard(struct data_session *s, uint32_t table, struct bytes key, uint64
     struct guard guard = {.table = table, .version = version, .sequence = ++t->sequence, .read_at = MAX(read_at, 1)};
     buf_put_bytes(&guard.key, key);
     add_guard(&t->guards, guard);
+}
+
+void txn_accept_compatible(struct data_session *s, hlc_t until)
+{
+    if (s->txn != NULL) s->txn->accepts_until = until;
 }
 
 /* A rollback does not undo reads, and a guarded key says where the rows that were read are stored. Once it has changed, others

@@ -9,6 +9,7 @@
 
 #include "data/bulk/range_clone.h"
 #include "data/bulk/table_copy.h"
+#include "data/txn/compatible.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "sql/branch/branch_internal.h"
@@ -288,10 +289,12 @@ static enum status copy_placed_tables(struct database_copy *copy)
 
 /* ---- what differs in the copy ---- */
 
-static enum status put_object(struct database_copy *copy, const struct relation *object)
+/* `since` is from the note of the row that it was decoded from, or 0. The hash in a placed table's marker covers that note. */
+static enum status put_object(struct database_copy *copy, const struct relation *object, uint64_t since)
 {
     struct catalog_key key;
     struct buf stored = {0};
+    if (since != 0) compatible_note_put(&stored, since);
     object_encode(object, &stored);
     enum status st = data_put(copy->branching->publisher, copy->to, catalog_key(&key, PREFIX_OBJECT, object->oid),
                               buf_view(&stored), copy->err);
@@ -340,10 +343,11 @@ static enum status put_granted_objects(struct database_copy *copy)
     if (b->is_of_the_past && !copy->has_public) take_original_public(copy);
     enum status st = later_grants_read(&copy->later, copy->present, copy->from, b->branch->moment, copy->err);
     for (struct reader in = reader_of(buf_view(&copy->granted)); st == ST_OK && reader_left(&in) != 0;) {
-        struct relation *object = object_decode(reader_lp(&in));
+        struct bytes stored = reader_lp(&in);
+        struct relation *object = object_decode(stored);
         later_grants_apply(&copy->later, object);
         warn_of_newer_policies(copy, object);
-        st = put_object(copy, object);
+        st = put_object(copy, object, compatible_since(stored));
         object_unref(object);
         if (st == ST_OK) st = data_yield(b->txn->data, copy->err);
     }
@@ -364,7 +368,7 @@ static enum status start_view(struct database_copy *copy, struct bytes stored)
     if (st == ST_OK)
         st = work->engine->options.start_view(copy->branching->publisher, copy->part->name, view->oid, name,
                                               &view->continuous.job, copy->err);
-    if (st == ST_OK) st = put_object(copy, view);
+    if (st == ST_OK) st = put_object(copy, view, compatible_since(stored));
     object_unref(view);
     return st;
 }
@@ -378,7 +382,7 @@ static enum status store_locale(struct database_copy *copy)
                             &locale, &cause))
         return error_set(copy->err, ST_UNAVAILABLE, "%s", cause.message);
     struct relation *object = locale_object(&locale);
-    enum status st = put_object(copy, object);
+    enum status st = put_object(copy, object, 0);
     object_unref(object);
     return st;
 }

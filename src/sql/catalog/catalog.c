@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/access/draft.h"
+#include "data/txn/compatible.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/table_locks.h"
@@ -29,6 +30,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/dropped_databases.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/links.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement.h"
@@ -311,6 +313,14 @@ bool catalog_renew_storage(struct sql_txn *txn, struct relation *table, struct s
     return catalog_new_oid(txn, &table->storage_id, err);
 }
 
+/* After a change of its grants alone, the row is the transaction's own and the object is not: see catalog_store_grants. */
+static bool is_stored_as(struct sql_txn *txn, const struct relation *object, const struct data_value *stored)
+{
+    if (stored->version != DATA_OWN_VERSION) return stored->version == object->version;
+    const struct relation *now = schema_view_object(txn->names.view, object->oid);
+    return now != NULL && now->version == object->version;
+}
+
 bool catalog_lock(struct sql_txn *txn, const struct relation *object, enum data_lock lock, struct sql_error *err)
 {
     if (object->version == DATA_OWN_VERSION || object->cache == NULL) return true;
@@ -320,7 +330,7 @@ bool catalog_lock(struct sql_txn *txn, const struct relation *object, enum data_
     struct data_value stored;
     enum status st = data_get(txn->data, table, &object_key, 1, lock, DATA_LATEST | DATA_LOCK_RETAKEN, &stored,
                               &txn->data_error);
-    if (st == ST_OK && stored.version != object->version) return sql_txn_stale(txn, err);
+    if (st == ST_OK && !is_stored_as(txn, object, &stored)) return sql_txn_stale(txn, err);
     return sql_txn_ok(txn, st, err) &&
            (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE || placement_is_down(txn, object) ||
             catalog_lock_rows(txn, object, DATA_LOCK_RETAKEN, err));
@@ -348,7 +358,7 @@ bool catalog_lock_definition(struct sql_txn *txn, const struct relation *table, 
     struct data_value stored;
     enum status st = data_get(txn->data, txn->database->table, &object_key, 1, lock, flags | DATA_LATEST, &stored,
                               &txn->data_error);
-    if (st == ST_OK && stored.version != table->version) return sql_txn_stale(txn, err);
+    if (st == ST_OK && !is_stored_as(txn, table, &stored)) return sql_txn_stale(txn, err);
     return table_lock_taken(txn, table, flags, st, err);
 }
 
@@ -537,7 +547,9 @@ static enum status release_parts(struct sql_txn *txn, const struct relation *old
     return st;
 }
 
-static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *object, struct sql_error *err)
+/* `since` is 0, or the version from which on all definitions differ from this one only in their grants. */
+static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *object, uint64_t since,
+                   struct sql_error *err)
 {
     struct catalog_session *catalog = &txn->catalog;
     const struct relation *old = schema_object(&txn->names, oid);
@@ -545,6 +557,7 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
     if (!claim_names(txn, old, object, err) || !change_signature(txn, old, object, err)) return false;
     struct catalog_key key;
     struct buf stored = {0};
+    if (since != 0) compatible_note_put(&stored, since);
     if (object != NULL) object_encode(object, &stored);
     if (object != NULL && gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
         object_unmark_resolved(&stored);
@@ -597,10 +610,47 @@ bool catalog_store(struct sql_txn *txn, struct relation *object, struct sql_erro
     if (old != NULL && old->move.storage_id == object->move.storage_id) object_forget_move(object);
     make_distinct(txn, object);
     object->version = DATA_OWN_VERSION;
-    return change(txn, object->oid, object, err);
+    return change(txn, object->oid, object, 0, err);
 }
 
 bool catalog_remove(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
 {
-    return change(txn, object->oid, NULL, err);
+    return change(txn, object->oid, NULL, 0, err);
+}
+
+/* ---- changes of grants alone ---- */
+
+/* Otherwise they change as by DDL. That ends a move; and the markers of tables with a home stand for other objects too. */
+static bool grants_change_beside_writers(const struct sql_txn *txn, const struct relation *object)
+{
+    return (object->kind == OBJECT_TABLE || object->kind == OBJECT_VIEW || object->kind == OBJECT_SEQUENCE) &&
+           object->version != DATA_OWN_VERSION && object->move.storage_id == 0 && !table_has_home(object) &&
+           !table_is_by_region(object) &&
+           gate_has_feature(data_gate(txn->engine->options.data), FEATURE_CATALOG_GRANTS);
+}
+
+bool catalog_lock_grants(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
+{
+    return catalog_lock(txn, object, grants_change_beside_writers(txn, object) ? DATA_UPDATE : DATA_EXCLUSIVE, err);
+}
+
+/* An object with DATA_OWN_VERSION has no other writers, and much relies on that. So the copy keeps the committed version, and the
+ * committed marker: the transaction's further statements guard it, and lock it for DDL, as they would have done before. */
+bool catalog_store_grants(struct sql_txn *txn, struct relation *object, struct sql_error *err)
+{
+    const struct relation *old = schema_object(&txn->names, object->oid);
+    if (!grants_change_beside_writers(txn, old)) return catalog_store(txn, object, err);
+    struct catalog_key key;
+    struct bytes object_key = catalog_key(&key, PREFIX_OBJECT, object->oid);
+    struct data_value stored;
+    enum status st = data_get(txn->data, txn->database->table, &object_key, 1, DATA_UPDATE,
+                              DATA_LATEST | DATA_LOCK_RETAKEN, &stored, &txn->data_error);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    if (!is_stored_as(txn, old, &stored)) return sql_txn_stale(txn, err);
+    uint64_t since = compatible_since(stored.value);
+    object->version = old->version;
+    object->cache->stored_hash = old->cache->stored_hash;
+    /* Else DDL that stores it unchanged could give it the hash that it had before a GRANT and its REVOKE: see make_distinct. */
+    object->revision += object->placement.kind != PLACED_IN_DATABASE;
+    return change(txn, object->oid, object, since != 0 ? MIN(since, old->version) : old->version, err);
 }

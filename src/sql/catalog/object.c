@@ -18,6 +18,7 @@
 
 #include "base/mem.h"
 #include "data/data.h"
+#include "data/txn/compatible.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
@@ -849,7 +850,7 @@ static bool is_whole(const struct relation *object)
 struct relation *object_decode(struct bytes stored)
 {
     struct relation *object = object_empty();
-    struct transfer transfer = {.in = reader_of(stored), .arena = object_arena(object)};
+    struct transfer transfer = {.in = reader_of(compatible_skip_note(stored)), .arena = object_arena(object)};
     uint8_t format = reader_u8(&transfer.in);
     object->sql_resolved = format == OBJECT_FORMAT_RESOLVED;
     if (format >= OBJECT_FORMAT && format <= OBJECT_FORMAT_EXTENDED) transfer_object(&transfer, object);

@@ -13,6 +13,7 @@
 #include "data/changes/holds.h"
 #include "data/clock.h"
 #include "data/homes.h"
+#include "data/txn/compatible.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/schema_log.h"
@@ -132,10 +133,13 @@ bool placement_is_down(struct sql_txn *txn, const struct relation *relation)
            data_table_is_down(data_of(txn->data), table);
 }
 
-static struct bytes marker_value(uint8_t out[8], struct bytes stored)
+/* The hash of the definition, after the definition's own note if it has one. */
+static struct bytes marker_value(uint8_t out[COMPATIBLE_NOTE_BYTES + 8], struct bytes stored)
 {
-    put_be64(out, hash64(stored, 0));
-    return bytes_of(out, 8);
+    size_t note_bytes = stored.n - compatible_skip_note(stored).n;
+    if (note_bytes != 0) memcpy(out, stored.p, note_bytes);
+    put_be64(out + note_bytes, hash64(stored, 0));
+    return bytes_of(out, note_bytes + 8);
 }
 
 static bool read_marker(struct sql_txn *txn, const struct relation *relation, uint32_t table, struct sql_error *err)
@@ -146,7 +150,8 @@ static bool read_marker(struct sql_txn *txn, const struct relation *relation, ui
     data_see(txn->side, relation->version);
     enum status st = data_get(txn->side, table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &marker, &txn->data_error);
     if (st != ST_OK) return st == ST_NOT_FOUND ? sql_txn_stale(txn, err) : sql_txn_ok(txn, st, err);
-    bool current = marker.found && marker.value.n == 8 && get_be64(marker.value.p) == relation->cache->stored_hash;
+    struct bytes hash = compatible_skip_note(marker.value);
+    bool current = marker.found && hash.n == 8 && get_be64(hash.p) == relation->cache->stored_hash;
     if (!current) return sql_txn_stale(txn, err);
     if (table_has_home(relation) && marker.version > MAX(txn->catalog.version, txn->catalog.read_at)) {
         /* It was rewritten for another object, unless a restore has given it a version of its own. */
@@ -195,7 +200,7 @@ static bool put_marker(struct sql_txn *txn, uint32_t table, const struct relatio
                        struct sql_error *err)
 {
     struct marker_key key;
-    uint8_t value[8];
+    uint8_t value[COMPATIBLE_NOTE_BYTES + 8];
     enum status st = data_put(txn->data, table, marker_key(&key, relation->placement.member_id),
                               marker_value(value, stored), &txn->data_error);
     return sql_txn_ok(txn, st, err);

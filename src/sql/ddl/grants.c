@@ -3,6 +3,7 @@
 #include "sql/ddl/grants.h"
 
 #include "data/bulk/transfer.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/routine.h"
@@ -183,11 +184,11 @@ static bool store_change(struct sql_txn *txn, const struct relation *object, str
                          struct grant_change change, struct sql_error *err)
 {
     if (!ddl_require_version_3(&(struct ddl){.txn = txn, .err = err}, "this kind of grant") ||
-        !sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock(txn, object, DATA_EXCLUSIVE, err))
+        !sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock_grants(txn, object, err))
         return false;
     struct relation *copy = object_copy(object);
     remove_grants_of_dropped_roles(txn, copy);
-    bool ok = grants_apply(txn, copy, grant, change, err) && catalog_store(txn, copy, err);
+    bool ok = grants_apply(txn, copy, grant, change, err) && catalog_store_grants(txn, copy, err);
     object_unref(copy);
     return ok;
 }

@@ -7,6 +7,7 @@
 
 #include "data/access/draft.h"
 #include "data/access/implied_connect.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/txn.h"
 #include "sql/ddl/grants.h"
@@ -38,13 +39,13 @@ bool listed_move(struct sql_txn *txn, uint32_t oid, struct sql_error *err)
 {
     const struct relation *object = schema_object(&txn->names, oid);
     if (object == NULL || listed_grants_are_moved(object) || !copy_entries(txn, object, NULL)) return true;
-    if (!sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock(txn, object, DATA_EXCLUSIVE, err) ||
+    if (!sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock_grants(txn, object, err) ||
         !sql_txn_ok(txn, access_catch_up(data_access(data_of(txn->data)), &txn->data_error), err))
         return false;
     struct relation *copy = object_copy(object);
     copy_entries(txn, object, copy);
     grants_change(copy, (struct stored_grant){0, "", GRANTS_MOVED}, true);
-    bool ok = catalog_store(txn, copy, err);
+    bool ok = catalog_store_grants(txn, copy, err);
     object_unref(copy);
     return ok;
 }
@@ -104,10 +105,10 @@ static bool remove_mark(struct sql_txn *txn, const char *name, unsigned mark, ui
     const struct relation *object;
     for (uint32_t after = 0;
          ok && (object = listed_grant_next(&txn->names, &role, mark, namespace_oid, &after)) != NULL;) {
-        if (!catalog_lock(txn, object, DATA_EXCLUSIVE, err)) return false;
+        if (!catalog_lock_grants(txn, object, err)) return false;
         struct relation *copy = object_copy(object);
         grants_change(copy, (struct stored_grant){role.id, name, mark}, false);
-        ok = catalog_store(txn, copy, err);
+        ok = catalog_store_grants(txn, copy, err);
         object_unref(copy);
     }
     return ok;

@@ -53,7 +53,8 @@ static bool read_later_grants(struct undo *undo)
     for (const struct relation *then = schema_view_next(view, 0); then != NULL;
          then = schema_view_next(view, then->oid)) {
         const struct relation *now = ddl_object(undo->ddl, then->oid);
-        if (now == NULL || now->version != then->version) later_grants_want(&undo->later, then->oid);
+        if (now == NULL || now->version != then->version || now != schema_view_object(txn->catalog.base, now->oid))
+            later_grants_want(&undo->later, then->oid);
     }
     struct data_session *reader = data_session_fork(txn->side);
     enum status st = later_grants_read(&undo->later, reader, txn->database->table, undo->at - 1, &txn->data_error);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "data/shares.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/service.h"
@@ -20,12 +21,12 @@ static bool share_table(struct sql_txn *txn, const struct relation *table, bool 
     struct catalog_key key;
     uint32_t rows_table;
     if (schema_object(&txn->names, table->oid) != table) return sql_txn_stale(txn, err);
-    *out_shared = table->version != DATA_OWN_VERSION && table->version <= txn_snapshot_time(txn->data);
-    return !*out_shared || (table_attach(txn, table, &rows_table, err) &&
-                            sql_txn_ok(txn,
-                                       txn_share_range(txn->data, rows_table, catalog_rows_range(&key, table),
-                                                       out_shared, &txn->data_error),
-                                       err));
+    *out_shared = schema_view_object(txn->catalog.base, table->oid) == table &&
+                  table->version <= txn_snapshot_time(txn->data);
+    struct data_range rows = range_without_marker(table, catalog_rows_range(&key, table));
+    return !*out_shared ||
+           (table_attach(txn, table, &rows_table, err) &&
+            sql_txn_ok(txn, txn_share_range(txn->data, rows_table, rows, out_shared, &txn->data_error), err));
 }
 
 /* Workers check no guards. Reading the schema after the snapshot was taken stands in for that. */

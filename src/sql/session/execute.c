@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/txn/compatible.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
@@ -62,6 +63,9 @@ static bool run_attempt(struct sql_session *session, struct portal *portal, bool
     if (!portal_plan_to_run(session, portal, &is_left_to_read, err)) return false;
     bool freed = sql_txn_set_frees_space(session->txn, statement_frees_space(portal->statement->node));
     session->txn->run->is_query = is_query(portal);
+    /* Statements other than queries never leave the check of their view to a guard. */
+    if (!is_query(portal) || (session->txn->run->fresh && plan_fits_view(session, portal->plan)))
+        txn_accept_compatible(session->txn->data, COMPATIBLE_ALL);
     if (is_query(portal)) {
         session->txn->run->repeatable = first;
         ok = portal_start(session, portal, err) && confirm_view(session, portal, is_left_to_read, err);
@@ -105,7 +109,12 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         uint64_t view_version = session->txn->catalog.version;
         *out_mark = transaction_mark(session);
         descriptors_begin_statement(session);
-        if (run_attempt(session, portal, retry.failures == 0, err)) return true;
+        /* A change of grants that its view lacks may have been committed before the statement began, so it fails the guards, and the
+         * statement starts again. Once the view is known to have been current, no such change concerns the transaction. */
+        txn_accept_compatible(session->txn->data, view_version);
+        bool ok = run_attempt(session, portal, retry.failures == 0, err);
+        txn_accept_compatible(session->txn->data, COMPATIBLE_ALL);
+        if (ok) return true;
         storage_blame_drawn_key(session->txn, err);
         portal_rewind(portal);
         portal->state = PORTAL_FAILED;

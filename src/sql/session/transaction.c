@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mutation.h"
+#include "data/txn/compatible.h"
 #include "data/txn/late_options.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
@@ -188,7 +189,9 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
     session->transaction.id = 0;
     for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
-    return transaction_enter_without_snapshot(session, err) && catalog_begin_statement(session->txn, err);
+    if (!transaction_enter_without_snapshot(session, err)) return false;
+    txn_accept_compatible(session->txn->data, COMPATIBLE_ALL); /* the routine's next statement refreshes the view */
+    return catalog_begin_statement(session->txn, err);
 }
 
 struct savepoint transaction_mark(struct sql_session *session)

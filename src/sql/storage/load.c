@@ -236,6 +236,17 @@ static bool try_lock(struct sql_txn *txn, const struct relation *table, bool *ou
     return *out || strcmp(err->sqlstate, "55P03") == 0;
 }
 
+/* Nor does it wait for a change of the grants, or fail for one. If the definition has changed otherwise, the writer's guard says so. */
+static bool try_lock_definition(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
+{
+    bool was_stale = txn->run->stale;
+    txn->run->stale = false;
+    *out = catalog_lock_definition(txn, table, DATA_EXCLUSIVE, DATA_NOWAIT | DATA_LOCK_RETAKEN, err);
+    bool ok = *out || txn->run->stale || strcmp(err->sqlstate, "55P03") == 0;
+    txn->run->stale = was_stale;
+    return ok;
+}
+
 /* However long the load takes, its commit can then tell whether a lost lock has mattered. */
 static bool note_locked_empty(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
@@ -257,8 +268,8 @@ static bool lock_if_empty(struct sql_txn *txn, const struct relation *table, boo
         if (!seems_empty(txn, table, out, err) || (*out && !try_lock(txn, table, out, err))) return false;
         if (!*out) return true;
     }
-    return has_no_rows(txn, table, out, err) &&
-           (!*out || (catalog_lock(txn, table, DATA_EXCLUSIVE, err) && note_locked_empty(txn, table, err)));
+    return has_no_rows(txn, table, out, err) && (!*out || try_lock_definition(txn, table, out, err)) &&
+           (!*out || note_locked_empty(txn, table, err));
 }
 
 static size_t count_streams(const struct relation *table)

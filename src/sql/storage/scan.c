@@ -6,6 +6,7 @@
 #include "data/txn/followed.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/covering.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/privileges.h"
@@ -524,7 +525,8 @@ static struct data_cursor *open_next_span(struct table_scan *scan, size_t expect
     struct sql_txn *txn = scan->txn;
     struct span *span = &scan->spans[scan->opened_spans++];
     bool with_rows = scan->placed || table_has_home(scan->relation);
-    return span->cursor = data_scan(txn->data, with_rows ? scan->table : txn->database->table, span->range,
+    return span->cursor = data_scan(txn->data, with_rows ? scan->table : txn->database->table,
+                                    range_without_marker(scan->relation, span->range),
                                     storage_read_flags(txn, scan->flags), expected_rows);
 }
 

@@ -12,6 +12,7 @@
 #include "base/mutation.h"
 #include "data/txn/written.h"
 #include "scalar/expr/builder.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/pruning.h"
@@ -303,7 +304,8 @@ static bool finish_build(struct segment_scan *scan, struct build *build, struct 
     if (build->draft.bytes <= PACKED_ON_LOOP_BYTES) pack_draft(build);
     else if (!sql_txn_ok(txn, data_offload(txn->data, pack_draft, build, &txn->data_error), err)) return false;
     diag(DIAG_DEBUG, "columns.packed oid=%u rows=%zu", scan->relation->oid, segment->columns.row_count);
-    enum status st = txn_share_range(txn->data, scan->rows_table, cached_segment_range(segment), &shared,
+    enum status st = txn_share_range(txn->data, scan->rows_table,
+                                     range_without_marker(scan->relation, cached_segment_range(segment)), &shared,
                                      &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     if (cached_segment_recount(segment, scan->used_before) && shared) cached_segment_list(segment);
