@@ -18,6 +18,7 @@ TABLES = {
     "plain": "CREATE TABLE t (id serial PRIMARY KEY, n int)",
     "keyless": "CREATE TABLE t (id serial, n int)",
     "placed": "CREATE TABLE t (id serial PRIMARY KEY, n int) WITH (partitioning = 'hash', partitions = 2)",
+    "grouped": "CREATE TABLE t (id serial PRIMARY KEY, n int) WITH (partitioning = 'group', partitions = 2)",
     "partitioned": "CREATE TABLE t (id serial PRIMARY KEY, n int) PARTITION BY RANGE (id);"
                    "CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (2);"
                    "CREATE TABLE high PARTITION OF t DEFAULT",

@@ -5,7 +5,7 @@
  *            the key has had since some version. A value without a note is compatible with none. So a guard needs only the newest
  *            value to tell whether all changes that it has missed were compatible.
  * Format:    the byte 255 and that version (u64, big-endian). A value without a note must not begin so, unless it is shorter.
- * Threading: the session's fiber. Nothing here blocks. */
+ * Threading: the session's fiber. Only the announcement blocks. */
 #ifndef CAIRN_DATA_TXN_COMPATIBLE_H
 #define CAIRN_DATA_TXN_COMPATIBLE_H
 
@@ -36,5 +36,8 @@ static inline struct bytes compatible_skip_note(struct bytes value)
 /* From now on the transaction's guards accept compatible values whose version is at most `until`, and go on from those. At first
  * they accept none. Does nothing outside a transaction. */
 void txn_accept_compatible(struct data_session *s, hlc_t until);
+/* After the commit of such a change. It fails nobody's commit, so work that sends no request learns of it only from
+ * data_guarded_changed. This tells all nodes once more, and waits for each unless it seems to be down. */
+void data_announce_compatible(struct data_session *s, uint32_t table);
 
 #endif

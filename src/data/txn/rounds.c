@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/compatible.h"
 #include "mesh/mesh.h"
 #include "model/catalog/catalog.h"
 #include "replica/txn/node_time.h"
@@ -352,6 +353,14 @@ void round_announce_guarded(struct data_session *s, uint32_t table, hlc_t change
     node_time_note_guarded(s->data->options.time, table, changed_at);
     send_question(rounds, table, changed_at);
     (void)wait_for_answers(s, &(struct waiter){.patience = HURRIED, .round = rounds->sent}, &interruption);
+}
+
+void data_announce_compatible(struct data_session *s, uint32_t table)
+{
+    struct rounds *rounds = s->data->rounds;
+    struct error interruption; /* the commit stands */
+    send_question(rounds, table, data_guarded_changed(s->data, table));
+    (void)wait_for_answers(s, &(struct waiter){.patience = PATIENT, .round = rounds->sent}, &interruption);
 }
 
 /* ---- beginning and end ---- */

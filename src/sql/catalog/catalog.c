@@ -654,3 +654,11 @@ bool catalog_store_grants(struct sql_txn *txn, struct relation *object, struct s
     object->revision += object->placement.kind != PLACED_IN_DATABASE;
     return change(txn, object->oid, object, since != 0 ? MIN(since, old->version) : old->version, err);
 }
+
+void catalog_announce_grants(struct sql_txn *txn)
+{
+    bool any = false;
+    for (size_t i = 0; !any && i < BUF_COUNT(txn->catalog.changes, struct catalog_change); i++)
+        any = compatible_since(buf_view(&BUF_ITEMS(txn->catalog.changes, struct catalog_change)[i].stored)) != 0;
+    if (any) data_announce_compatible(txn->data, txn->database->table);
+}

@@ -3,7 +3,7 @@
  *
  * Purpose:   such a change locks no rows, and the definition that it stores is compatible (data/txn/compatible.h) with the
  *            earlier ones back to the last DDL. catalog.c has the code.
- * Threading: the calls that take `err` block the session's fiber. */
+ * Threading: the session's fiber, which all calls but the last may block. */
 #ifndef CAIRN_SQL_CATALOG_GRANT_CHANGES_H
 #define CAIRN_SQL_CATALOG_GRANT_CHANGES_H
 
@@ -13,6 +13,8 @@
 bool catalog_lock_grants(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
 /* As catalog_store, for a copy that differs only in its grants from an object that was locked so. */
 bool catalog_store_grants(struct sql_txn *txn, struct relation *object, struct sql_error *err);
+/* Call it when the transaction has committed, before catalog_end_transaction. */
+void catalog_announce_grants(struct sql_txn *txn);
 
 /* A range of a table's stored keys, without the marker that is the lowest key of a placed table (placement.c). A change of grants
  * rewrites that, so a SERIALIZABLE transaction must not count it among the keys that it has read. */

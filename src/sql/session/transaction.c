@@ -7,6 +7,7 @@
 #include "data/txn/late_options.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
@@ -108,6 +109,7 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
         txn_abort(session->txn->data);
     }
     bool has_granted = ok && roles_after_commit(session, err);
+    if (ok) catalog_announce_grants(session->txn);
     storage_end_transaction(session->txn, ok);
     catalog_end_transaction(session->txn);
     listen_end_transaction(session, ok);
