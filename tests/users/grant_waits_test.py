@@ -98,7 +98,7 @@ def grants_hide_no_ddl():
                               (["ALTER TABLE t ADD a int", "GRANT SELECT ON t TO bob"], CONFLICT),
                               (["GRANT INSERT ON t TO bob", "ALTER TABLE t ADD b int"], CONFLICT),
                               (["ALTER TABLE t ADD c int; GRANT UPDATE ON t TO bob"], CONFLICT),
-                              (["GRANT DELETE ON t TO bob; ALTER TABLE t ADD d int; REVOKE ALL ON t FROM bob"], CONFLICT)]:
+                              (["GRANT DELETE ON t TO bob; ALTER TABLE t ADD d int"], CONFLICT)]:
         run(ann, "BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE t; UPDATE other SET n = n + 1")
         for change in changes:
             run(root, change)
@@ -131,7 +131,7 @@ def a_busy_table_sees_no_error():
 
 
 def copy_goes_on():
-    """It can't start again. The table is empty, so it would also like to become a load, which changes the definition."""
+    """It can't start again. The table is empty, so it would like to become a load, which changes the definition."""
     class Rows(io.StringIO):
         def read(self, size=-1):
             if self.tell() == 0:
@@ -149,8 +149,10 @@ def copy_goes_on():
 
 
 def a_branch_of_the_past_opens():
+    """Its definition loses the grant, so the hash in its marker no longer fits."""
     run(root, f"{INSERT}; SELECT pg_sleep(0.01)")
     moment = run(root, "SELECT now()::text FROM pg_sleep(0.01)")[0][0]
+    run(root, "REVOKE ALL ON t FROM ann")
     run(root, f"SELECT cairn.create_branch('{kind}', 'cairn', at => '{moment}')")
     with closing(login("root", 0, f"cairn_{kind}")) as branch:
         assert run(branch, "SELECT n FROM t") == [(1,)]

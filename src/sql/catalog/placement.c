@@ -142,6 +142,19 @@ static struct bytes marker_value(uint8_t out[COMPATIBLE_NOTE_BYTES + 8], struct 
     return bytes_of(out, note_bytes + 8);
 }
 
+/* A restore, and a branch of the past, may rewrite a definition's grants and leave its marker as it was. DDL writes both at once, so
+ * the marker that was just read is still the right one if the definition's row is unchanged afterwards. */
+static bool check_definition(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    struct catalog_key space;
+    struct bytes key = catalog_key(&space, PREFIX_OBJECT, relation->oid);
+    struct data_value stored;
+    enum status st = data_get(txn->side, txn->database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST | DATA_KEYS_ONLY,
+                              &stored, &txn->data_error);
+    return sql_txn_ok(txn, st, err) &&
+           ((stored.found && stored.version == relation->version) || sql_txn_stale(txn, err));
+}
+
 static bool read_marker(struct sql_txn *txn, const struct relation *relation, uint32_t table, struct sql_error *err)
 {
     struct marker_key space;
@@ -152,7 +165,8 @@ static bool read_marker(struct sql_txn *txn, const struct relation *relation, ui
     if (st != ST_OK) return st == ST_NOT_FOUND ? sql_txn_stale(txn, err) : sql_txn_ok(txn, st, err);
     struct bytes hash = compatible_skip_note(marker.value);
     bool current = marker.found && hash.n == 8 && get_be64(hash.p) == relation->cache->stored_hash;
-    if (!current) return sql_txn_stale(txn, err);
+    if (!marker.found || (!current && table_has_home(relation))) return sql_txn_stale(txn, err);
+    if (!current && !check_definition(txn, relation, err)) return false;
     if (table_has_home(relation) && marker.version > MAX(txn->catalog.version, txn->catalog.read_at)) {
         /* It was rewritten for another object, unless a restore has given it a version of its own. */
         if (!database_holds_lease(txn->database) && !schema_log_follow(txn, err)) return false;
