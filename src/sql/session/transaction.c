@@ -3,9 +3,11 @@
 #include <stdio.h>
 
 #include "base/mutation.h"
+#include "data/txn/compatible.h"
 #include "data/txn/late_options.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
@@ -107,6 +109,7 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
         txn_abort(session->txn->data);
     }
     bool has_granted = ok && roles_after_commit(session, err);
+    if (ok) catalog_announce_grants(session->txn);
     storage_end_transaction(session->txn, ok);
     catalog_end_transaction(session->txn);
     listen_end_transaction(session, ok);
@@ -188,7 +191,9 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
     session->transaction.id = 0;
     for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
-    return transaction_enter_without_snapshot(session, err) && catalog_begin_statement(session->txn, err);
+    if (!transaction_enter_without_snapshot(session, err)) return false;
+    txn_accept_compatible(session->txn->data, COMPATIBLE_ALL); /* the routine's next statement refreshes the view */
+    return catalog_begin_statement(session->txn, err);
 }
 
 struct savepoint transaction_mark(struct sql_session *session)
