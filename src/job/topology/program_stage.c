@@ -370,12 +370,14 @@ static bool check_program_starts(struct program_stage *stage, const struct insta
             fail_stage(stage, &stage->instances[place], "even without input, the program", stage->failure.text));
 }
 
-/* A check after the last attempt alone would pass a program that was mended just then, and had never seen the record. */
+/* A check after the last attempt alone would pass a program that was mended just then, and had never seen the record.
+ * There is none before a first attempt, because only a round prepares the program's sandbox. */
 static bool check_before_last_attempt(struct program_stage *stage, struct instance *instance)
 {
     size_t count;
     const struct waiting_record *waiting = waiting_of(instance, &count);
-    return count == 0 || waiting[0].failures + 1 < stage->spec->attempts || check_program_starts(stage, instance);
+    bool is_last = count != 0 && waiting[0].failures != 0 && waiting[0].failures + 1 >= stage->spec->attempts;
+    return !is_last || check_program_starts(stage, instance);
 }
 
 static bool give_up(struct program_stage *stage, const struct instance *instance, struct bytes record, const char *why,

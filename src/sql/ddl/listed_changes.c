@@ -119,7 +119,7 @@ bool listed_end_usage(struct sql_txn *txn, const char *role, uint32_t namespace_
     return remove_mark(txn, role, IMPLIES_USAGE, namespace_oid, err);
 }
 
-/* The grants may be in another database, which this transaction can't change. So they keep their marks for now. */
+/* The grants may be in another database, which this transaction can't change. So they keep their marks. */
 bool listed_end_connect(struct sql_txn *txn, const char *role, const char *database, struct sql_error *err)
 {
     struct policy_change change = {POLICY_GRANT, role, .object = implied_connect_entry(database),
