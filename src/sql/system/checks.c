@@ -170,7 +170,7 @@ bool collections_next(struct call *call, const struct value *args, struct set_st
         enum status st = list_at_snapshot(listing);
         if (st != ST_NOT_FOUND && !sql_txn_ok(listing->txn, st, call->context->error)) return false;
     }
-    if ((size_t)state->position == listing->name_count) return end_of_set(state);
+    if ((size_t)state->position >= listing->name_count) return end_of_set(state);
     row[0] = listing->names[state->position++];
     row[1] = listing->names[state->position++];
     return true;
