@@ -51,7 +51,9 @@ QUESTIONS = [
     f"SELECT r, g, pg_has_role(r, g, 'MEMBER'), pg_has_role(r, g, 'USAGE') FROM {EACH_ROLE}, {EACH_ROLE[:-1]}g",
     f"SELECT relname, pg_get_userbyid(relowner) FROM {OBJECTS}",
     # Nothing is stored for a superuser that owns an object, so its own item always shows all privileges.
-    "SELECT * FROM (SELECT relname, unnest(coalesce(relacl, "
+    # Any owner has all grant options, but PostgreSQL marks those that it had before it became the owner.
+    "SELECT relname, CASE WHEN item LIKE owner || '=%' THEN replace(item, '*', '') ELSE item END "
+    "FROM (SELECT relname, pg_get_userbyid(relowner) AS owner, unnest(coalesce(relacl, "
     f"acldefault(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::\"char\", relowner)))::text item FROM {OBJECTS}) acl "
     "WHERE item NOT LIKE 'cairn=%'"]
 
@@ -110,8 +112,11 @@ class Author:
         return f"{sql}; GRANT USAGE ON SCHEMA closed TO {grantees}"  # which the first implies only in Cairn
 
     def on_columns(self):
-        return self.privileges(f"{self.pick('SELECT', 'INSERT', 'UPDATE')} ({self.some(['n', 'm'])})",
-                               self.pick(*TABLES[1:]), False)  # on `a` they would not count for the view's owner
+        table = self.pick(*TABLES[1:])  # on `a` they would not count for the view's owner
+        owns = f"SELECT pg_has_role(relowner, 'USAGE')::text FROM pg_class WHERE relname = '{table.split('.')[-1]}'"
+        if self.postgres.run(1, owns).rows != [("true",)]:  # in PostgreSQL they would outlast their grant option
+            return self.on_relation()
+        return self.privileges(f"{self.pick('SELECT', 'INSERT', 'UPDATE')} ({self.some(['n', 'm'])})", table, False)
 
     def on_other(self):
         return self.pick(

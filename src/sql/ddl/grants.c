@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/grants.h"
 
+#include "data/access/implied_connect.h"
 #include "data/bulk/transfer.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
@@ -58,20 +59,32 @@ void grants_follow_owner(struct relation *object, struct stored_grant old, const
 
 static unsigned options_in(unsigned privileges) { return privileges >> GRANT_OPTION_SHIFT; }
 
-/* Of the roles that the user is a member of, the one with the most of these grant options is the grantor. */
+/* The privileges that a role has been granted itself, on the object or on this column. */
+static unsigned granted_to(const struct relation *object, uint64_t role_id, int16_t column)
+{
+    unsigned privileges = 0;
+    for (const struct stored_grant *grant = object->grants; grant < object->grants + object->grant_count; grant++)
+        if (grant->role_id == role_id && (grant->column == 0 || grant->column == column))
+            privileges |= grant->privileges;
+    return privileges;
+}
+
+/* Of the user and the roles that it inherits from, the one with the most of these grant options is the grantor. Among equals it is
+ * the nearest, as in PostgreSQL, even if the owner is among them. */
 static void choose_grantor(struct sql_txn *txn, const struct relation *object, struct grant_change *change)
 {
+    const struct policy *policy = grants_policy(txn);
+    uint64_t user_id = privileges_role_id(txn, sql_txn_user(txn)), roles[ROLE_REACH_MAX + 1];
     unsigned asked = change->privileges;
     change->privileges = 0;
-    for (const struct stored_grant *grant = object->grants; grant < object->grants + object->grant_count; grant++) {
-        unsigned options = options_in(grant->privileges) & asked;
-        if (options == 0 || (grant->column != 0 && grant->column != change->column) ||
-            !privileges_role_exists(txn, grant) || !privileges_user_inherits(txn, sql_txn_user(txn), grant->role_name))
-            continue;
-        if (same_name(change->grantor, grant->role_name)) options |= change->privileges;
+    if (user_id == 0 || object->grant_count == 0) return;
+    for (size_t i = 0, count = policy_inherited_roles(policy, user_id, roles); i < count; i++) {
+        unsigned granted = granted_to(object, roles[i], change->column);
+        bool owns = (granted & MAY_OWN) != 0;
+        unsigned options = owns ? asked : options_in(granted) & asked;
         if (__builtin_popcount(options) <= __builtin_popcount(change->privileges)) continue;
         change->privileges = options;
-        change->grantor = arena_strdup(&txn->arena, grant->role_name);
+        change->grantor = owns ? NULL : arena_strdup(&txn->arena, policy_role(policy, roles[i])->name);
     }
 }
 
@@ -85,14 +98,19 @@ bool grants_begin_change(struct sql_txn *txn, const struct relation *object, con
                                  privileges & all,
                                  NULL,
                                  column};
-    if ((held & MAY_OWN) != 0) return true;
+    if ((held & MAY_OWN) != 0) {
+        struct grant_change as_member = *out;
+        if (!privileges_check_database(txn, MAY_ADMINISTER, &(struct sql_error){0}))
+            choose_grantor(txn, object, &as_member);
+        if (as_member.privileges == out->privileges) *out = as_member;
+        return true;
+    }
     bool held_otherwise = object->kind == OBJECT_NAMESPACE ? privileges_use_schema(txn, sql_txn_user(txn), object->oid)
                                                            : object->routine != NULL && !object->routine->restricted;
     if (column != 0) held |= privileges_on_column(txn, sql_txn_user(txn), object, column);
     if ((held & all) == 0 && !held_otherwise)
         return sql_fail(err, "42501", "permission denied for %s %s", ddl_kind_name(object->kind), object->name);
-    if (object->grant_count > 0) choose_grantor(txn, object, out);
-    else out->privileges = 0;
+    choose_grantor(txn, object, out);
     if (out->privileges == 0 || (out->privileges != (privileges & all) && node->n_privileges != 0))
         sql_txn_notice(txn, "WARNING", node->is_grant ? "01007" : "01006", "%s privileges %s for \"%s\"",
                        out->privileges == 0 ? "no" : "not all", node->is_grant ? "were granted" : "could be revoked",

@@ -15,3 +15,11 @@ ALTER TABLE estate OWNER TO heir_new;
 SELECT has_column_privilege('heir_old', 'estate', 'n', 'INSERT');
 REVOKE SELECT ON estate FROM heir_guest;
 SELECT has_table_privilege('heir_guest', 'estate', 'SELECT');
+-- A member of the owner that has a grant option itself grants in its own name, so the owner's REVOKE leaves that grant.
+GRANT heir_new TO heir_old;
+GRANT DELETE ON estate TO heir_old WITH GRANT OPTION;
+SET ROLE heir_old;
+GRANT DELETE ON estate TO heir_guest;
+RESET ROLE;
+REVOKE DELETE ON estate FROM heir_guest;
+SELECT has_table_privilege('heir_guest', 'estate', 'DELETE');
