@@ -2,6 +2,12 @@
 # Compiles the system's time zone files into the library cairn_time_zones, in the layout that
 # src/scalar/value/time_zone.c declares. All nodes of one build then agree on the rules, whatever their hosts have.
 find_path(ZONEINFO Europe/Paris PATHS /usr/share/zoneinfo REQUIRED)
+# An upgrade of the package may leave its files older than the object. But it changes time_zones.s, which holds the version.
+file(STRINGS ${ZONEINFO}/tzdata.zi zone_version LIMIT_COUNT 1)
+if(NOT zone_version MATCHES "^# version ([-.A-Za-z0-9]+)$")
+  message(FATAL_ERROR "${ZONEINFO}/tzdata.zi does not begin with its version")
+endif()
+set(zone_version ${CMAKE_MATCH_1})
 file(GLOB_RECURSE zones RELATIVE ${ZONEINFO} ${ZONEINFO}/[A-Z]*)
 file(GLOB regions RELATIVE ${ZONEINFO} ${ZONEINFO}/[A-Z]*)
 foreach(region IN LISTS regions)
@@ -27,7 +33,9 @@ foreach(zone IN LISTS zones)
 endforeach()
 
 file(CONFIGURE OUTPUT time_zones.s CONTENT ".section .rodata
-.globl time_zone_files, time_zone_file_count, time_zone_data
+.globl time_zone_files, time_zone_file_count, time_zone_data, time_zone_rules_version
+.ascii \"time zone rules \" /* packaging/versions.sh looks for this */
+time_zone_rules_version: .asciz \"${zone_version}\"
 .balign 16
 time_zone_files:
 ${table}time_zone_file_count: .long ${zone_count}

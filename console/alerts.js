@@ -17,7 +17,8 @@ export function alertsPage(root) {
   return () => {
     fill(firing, table(['Alert', 'Severity', 'Since', 'What it means', 'What to do'], having('firing').map(alert => [
       h('strong', {}, titleOf(alert)), badge(toneOf(alert), alert.silenced ? 'silenced' : alert.labels.severity),
-      moment(alert.startsAt), alert.annotations.summary, alert.annotations.action]), 'No alert is firing.'));
+      moment(alert.startsAt),
+      `${alert.annotations.summary} ${alert.annotations.detail ?? ''}`.trim(), alert.annotations.action]), 'No alert is firing.'));
     fill(resolved, table(['Alert', 'Began', 'Lasted'], having('resolved').map(alert => [
       titleOf(alert), moment(alert.startsAt), duration(new Date(alert.endsAt) - new Date(alert.startsAt))]), 'None.'));
   };

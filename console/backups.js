@@ -8,23 +8,41 @@ const command = text => h('code', {}, text);
 
 function archiveFigure(archive, ago) {
   if (!archive) return figure('Archive', 'Off', ['see ', command('cairn backup archive')]);
-  if (archive.lost) return figure('Archive', 'Broken', 'the archiver fell too far behind: start it again', 'bad');
+  if (archive.lost) return figure('Archive', 'Broken', 'the archiver fell too far behind', 'bad');
   return figure('Archive', `${ago(archive.until_ms)} behind`, `has all changes until ${moment(archive.until_ms)}`);
 }
 
+function restorableCard(restorable) {
+  if (!restorable) return false;
+  const { place, spans, unarchived_tables: unarchived = [], backups, oldest_backup_ms: oldest, newest_backup_ms: newest, verified_backup_ms: verified } = restorable;
+  return card('What can be restored', `from ${place}`, table(['Moments', 'From', 'To'], [
+    ...spans.map(span => ['Any second', moment(span.from_ms), moment(span.until_ms)]),
+    [backups === 1 ? '1 backup' : `${backups} backups`, moment(oldest), moment(newest)],
+    verified ? ['The verified backup', moment(verified), ''] : ['No backup is verified', '', ''],
+  ]), unarchived.length > 0 && h('p.muted', {}, `These tables are only in the backups, and not in the archive: ${unarchived.join(', ')}`));
+}
+
+function scheduleFigure(schedule) {
+  if (!schedule) return figure('Schedule', 'None', ['see ', command('cairn backup schedule set')]);
+  const retention = schedule.retain_ms ? `retained for ${duration(schedule.retain_ms)}` : 'all are kept';
+  return figure('Schedule', `Every ${duration(schedule.every_ms)}`, `${retention}, verified every ${duration(schedule.verify_every_ms)}`);
+}
+
 async function state() {
-  const { now_ms: now, last_ms: last, max_age_ms: maxAge, overdue, running, restoring, archive } = await post('backups', {});
+  const { now_ms: now, last_ms: last, max_age_ms: maxAge, overdue, running, restoring, archive, schedule, restorable, problems } =
+    await post('backups', {});
   const ago = time => duration(Math.max(now - time, 0));
   return [
-    overdue && notice('bad', 'A backup is overdue.', 'Look at the output of the command that makes them.'),
+    ...problems.map(problem => notice('bad', 'Backups need attention:', problem)),
     running && notice('plain', 'A backup is running.', 'Meanwhile tables keep their history, and deleted files their space.'),
     restoring && notice('warn', 'A restore is not finished.', 'If it was interrupted, run it again with ', command('--resume'), '.'),
     h('div.figures', {},
       last ? figure('Last good backup', `${ago(last)} ago`, moment(last), overdue && 'bad')
         : figure('Last good backup', 'None', ['see ', command('cairn backup create')], 'warn'),
       maxAge ? figure('Expected every', duration(maxAge), 'or an alert fires') : figure('Expected every', 'Not set', ['see ', command('cairn backup expect')]),
-      archiveFigure(archive, ago)),
-    h('p.muted', {}, 'The cluster does not know where its backups are kept. ', command('cairn backup list --from PLACE'), ' lists those of a place.'),
+      archiveFigure(archive, ago),
+      scheduleFigure(schedule)),
+    restorableCard(restorable),
   ];
 }
 

@@ -1,6 +1,7 @@
 // Lists, creates, resets and drops branches, through SQL's functions.
 // SPDX-License-Identifier: Apache-2.0
-import { literal, query } from './api.js';
+import { get, literal, query } from './api.js';
+import { cluster } from './cluster.js';
 import { badge, card, fill, h, loader, notice, table } from './dom.js';
 import { moment } from './format.js';
 
@@ -23,7 +24,16 @@ const FIELDS = [
   ['expires_in', 'Expires in', 'never, or such as 2 days', text => `${literal(text)}::interval`],
 ];
 
+async function projectBranches() {
+  const { branches } = await get('/api/projects/branches');
+  return card('Branches of the whole project', `cairn branch create NAME --project ${cluster.project} makes one`,
+    table(['Name', 'Of', 'State', 'Masked', 'As of', 'Expires'], branches.map(each => [
+      each.name, each.project, badge(each.state === 'ready' ? 'good' : 'warn', each.state), each.masked ? 'yes' : 'no',
+      each.branched_ms && moment(each.branched_ms), each.expires_ms ? moment(each.expires_ms) : 'never']), 'None that you administer.'));
+}
+
 export function branchesPage(root) {
+  const loadOfProject = cluster.project && loader(root.appendChild(h('div')));
   const inputs = FIELDS.map(([name, , placeholder]) => h('input', { placeholder, required: name === 'name' }));
   root.append(h('form.card', { submit }, h('div.row', {},
     FIELDS.map(([, label], index) => h('label', {}, label, inputs[index])), h('button.primary', {}, 'Create'))));
@@ -61,7 +71,7 @@ export function branchesPage(root) {
 
   async function report() {
     const { rows } = await ask(LISTING);
-    return card('Branches', 'those that you administer', table(['Name', 'State', 'Parts', 'As of', 'Expires', 'Created by', 'Change'],
+    return card(cluster.project ? 'Branches within the project' : 'Branches',  'those that you administer', table(['Name', 'State', 'Parts', 'As of', 'Expires', 'Created by', 'Change'],
       rows.map(({ branch, state, parts, at, expires, creator }) => [
         branch, badge(state === 'ready' ? 'good' : 'warn', state), JSON.parse(parts).map(part => h('div', {}, part)),
         moment(Number(at)), expires ? moment(Number(expires)) : 'never', creator,
@@ -70,5 +80,8 @@ export function branchesPage(root) {
   }
 
   load(report); // a user without the grant `monitor` gets no updates
-  return () => load(report);
+  return () => {
+    loadOfProject?.(projectBranches);
+    load(report);
+  };
 }

@@ -1,13 +1,14 @@
 // What the console knows of the cluster, and how it keeps that up to date.
 // SPDX-License-Identifier: Apache-2.0
-import { get } from './api.js';
+import { get, post } from './api.js';
 import { addHistory, historyPage, samples } from './history.js';
 
 const POLL_MS = 2000;
 const METADATA = { id: 0, name: 'metadata', replication: 'raft', consistency: 'strong' };
 
 export const cluster = {
-  status: null, // the last /status.json
+  project: null, // the name of the login's project, unless that is the default one
+  status: null, // the last /status.json, or in a project the last /api/console/project
   error: null, // why it could not be renewed
   seenAt: 0,
   nodes: [], // the members
@@ -48,12 +49,22 @@ async function renewHistory() {
   Object.assign(cluster, { reporting: answers.length, samples: samples(answers.map(([node]) => node)) });
 }
 
+/** A project's login is refused the cluster's status. */
+async function renewProject() {
+  const status = await post('project', {});
+  const tables = new Map(status.tables.map(table => [table.id, table]));
+  if (status.project) Object.assign(cluster, { project: status.project, status, tables, error: null, seenAt: Date.now() });
+}
+
 /** Never returns. Pauses while the page is hidden, and slows down if the node is slow to answer. */
 export async function watchCluster(changed) {
   for (;;) {
     const began = performance.now();
     let statusTook = 0;
-    if (!document.hidden) {
+    if (!document.hidden && cluster.project) {
+      await renewProject().catch(error => { cluster.error = error; });
+      changed();
+    } else if (!document.hidden) {
       try {
         const [status, alerts] = await Promise.all([get('/status.json'), get('/api/alerts/history')]);
         statusTook = performance.now() - began;
@@ -63,6 +74,7 @@ export async function watchCluster(changed) {
         await renewHistory();
       } catch (error) {
         cluster.error = error;
+        if (error.status === 403) await renewProject().catch(() => {});
       }
       changed();
     }

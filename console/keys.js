@@ -65,6 +65,7 @@ export function keysPage(root) {
 
   get('/api/tables').then(answer => {
     setOptions(choice, answer.tables.map(each => [each.name, each.name]));
-    list();
+    if (answer.tables.length > 0) list();
+    else fill(keys, card('Keys', '', empty('No keys.')));
   }, error => fill(keys, failure(error)));
 }

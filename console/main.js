@@ -15,6 +15,7 @@ import { keysPage } from './keys.js';
 import { onNewNames } from './names.js';
 import { overviewPage } from './overview.js';
 import { partitionsPage } from './partitions.js';
+import { projectsPage } from './projects.js';
 import { sessionsPage } from './sessions.js';
 import { sizesPage } from './sizes.js';
 import { sqlPage } from './sql.js';
@@ -29,30 +30,32 @@ const PAGES = new Map(Object.entries({
   partitions: { title: 'Partitions', show: partitionsPage, icon: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z' },
   hot: { title: 'Hot keys', show: hotPage, icon: 'M13 3 5 14h6l-1 7 9-12h-6z' },
   alerts: { title: 'Alerts', show: alertsPage, icon: 'M12 4 3 20h18zM12 10v4M12 17v.1' },
-  jobs: { title: 'Jobs', show: jobsPage, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
-  sql: { title: 'SQL', show: sqlPage, icon: 'm4 6 6 6-6 6M13 18h7' },
-  sessions: { title: 'Sessions', show: sessionsPage, icon: 'M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0' },
-  statements: { title: 'Statements', show: statementsPage, icon: 'M4 6h16M4 12h11M4 18h6' },
-  tables: { title: 'Tables', show: tablesPage, icon: 'M4 5h16v14H4zM4 10h16M10 10v9' },
-  keys: { title: 'Keys', show: keysPage, icon: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3' },
-  views: { title: 'Views', show: viewsPage, icon: 'M3 5h18l-7 8v6l-4-2v-4z' },
-  topics: { title: 'Topics', show: topicsPage, icon: 'M3 8h13v8H3zM7.5 8v8M12 8v8M19 9l3 3-3 3' },
-  files: { title: 'Files', show: filesPage, icon: 'M3 5h6l2 3h10v11H3z' },
-  sizes: { title: 'Sizes', show: sizesPage, icon: 'M21 12a9 9 0 1 1-9-9v9zM16 3a9 9 0 0 1 5 5h-5z' },
-  users: { title: 'Users', show: usersPage, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
+  jobs: { title: 'Jobs', show: jobsPage, inProject: true, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
+  sql: { title: 'SQL', show: sqlPage, inProject: true, icon: 'm4 6 6 6-6 6M13 18h7' },
+  sessions: { title: 'Sessions', show: sessionsPage, inProject: true, icon: 'M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0' },
+  statements: { title: 'Statements', show: statementsPage, inProject: true, icon: 'M4 6h16M4 12h11M4 18h6' },
+  tables: { title: 'Tables', show: tablesPage, inProject: true, icon: 'M4 5h16v14H4zM4 10h16M10 10v9' },
+  keys: { title: 'Keys', show: keysPage, inProject: true, icon: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3' },
+  views: { title: 'Views', show: viewsPage, inProject: true, icon: 'M3 5h18l-7 8v6l-4-2v-4z' },
+  topics: { title: 'Topics', show: topicsPage, inProject: true, icon: 'M3 8h13v8H3zM7.5 8v8M12 8v8M19 9l3 3-3 3' },
+  files: { title: 'Files', show: filesPage, inProject: true, icon: 'M3 5h6l2 3h10v11H3z' },
+  sizes: { title: 'Sizes', show: sizesPage, inProject: true, icon: 'M21 12a9 9 0 1 1-9-9v9zM16 3a9 9 0 0 1 5 5h-5z' },
+  users: { title: 'Users', show: usersPage, inProject: true, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
+  projects: { title: 'Projects', show: projectsPage, icon: 'm12 3 8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9' },
   backups: { title: 'Backups', show: backupsPage, icon: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4' },
-  branches: { title: 'Branches', show: branchesPage, icon: 'M7 3v18M7 16c0-6 10-3 10-10V3' },
+  branches: { title: 'Branches', show: branchesPage, inProject: true, icon: 'M7 3v18M7 16c0-6 10-3 10-10V3' },
   cut: { title: 'Cut preview', show: cutPage, icon: 'M3 12h5M16 12h5M14 4l-4 16' },
 }));
 
 const element = id => document.getElementById(id);
-let updatePage;
+let updatePage, shownProject = null;
 
 function verdict() {
   const { status, error } = cluster;
   if (error?.status === 403) return badge('plain', 'Status not shown');
   if (error) return badge('bad', 'No contact');
   if (!status) return badge('plain', 'Connecting');
+  if (cluster.project) return badge('plain', `Project ${cluster.project}`);
   if (!status.health.ready) return badge('bad', 'This node does not serve');
   if (status.health.leaderless) return badge('bad', `${counted(status.health.leaderless, 'partition')} without a leader`);
   const down = cluster.nodes.filter(isDown).length;
@@ -70,6 +73,7 @@ function caveat() {
     const since = status ? ` What you see is from ${new Date(cluster.seenAt).toLocaleTimeString()}.` : '';
     return notice('bad', 'No contact with this node.', error.message, since);
   }
+  if (cluster.project) return null;
   const reached = nodes.filter(node => !isDown(node)).length;
   if (status && 2 * reached <= nodes.length) {
     return notice('bad', `This node may be cut off: it reaches ${reached} of ${nodes.length} nodes.`,
@@ -78,11 +82,13 @@ function caveat() {
   return status && !status.health.ready && notice('bad', 'This node does not serve.', status.health.reason);
 }
 
+const place = status => cluster.project ? `${status.user}~${cluster.project}` : `Node ${status.node} · ${status.address}`;
+
 function update() {
   const { status } = cluster;
   fill(element('verdict'), verdict());
   fill(element('caveat'), caveat());
-  fill(element('whereabouts'), status && [h('div', {}, `Node ${status.node} · ${status.address}`), `Cairn ${status.version}`]);
+  fill(element('whereabouts'), status && [h('div', {}, place(status)), `Cairn ${status.version}`]);
   document.body.classList.toggle('outdated', Boolean(cluster.error && status));
   if (status) updatePage?.();
 }
@@ -90,9 +96,11 @@ function update() {
 /** The part of the URL after '#' is the page's name, and after a '/' its argument. */
 function navigate() {
   const [wanted, ...rest] = location.hash.slice(1).split('/');
-  const name = PAGES.has(wanted) ? wanted : 'overview';
+  const pages = new Map([...PAGES].filter(([, page]) => !cluster.project || page.inProject));
+  const name = pages.has(wanted) ? wanted : cluster.project ? 'sizes' : 'overview';
+  shownProject = cluster.project;
   const { title, show } = PAGES.get(name);
-  fill(element('pages'), [...PAGES].map(([each, page]) => h('a', { href: `#${each}`, 'aria-current': each === name && 'page' },
+  fill(element('pages'), [...pages].map(([each, page]) => h('a', { href: `#${each}`, 'aria-current': each === name && 'page' },
     svg('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: page.icon })), page.title)));
   document.title = `${title} · Cairn`;
   element('title').textContent = title;
@@ -123,4 +131,4 @@ addEventListener('hashchange', () => {
 applyTheme();
 navigate();
 onNewNames(update);
-watchCluster(update);
+watchCluster(() => shownProject === cluster.project ? update() : navigate());

@@ -58,7 +58,14 @@ function lookUp(table, hex) {
   return entry;
 }
 
+/** The status names a project's table NAME~PROJECT. Only that project's SQL could say more about it. */
+function titleInProject(name, project) {
+  const [database, home] = sqlParts(name), place = `database ${database === '1' ? 'cairn' : database}`;
+  return `${project}: ${home ? `table ${home} in ${place}` : database ? place : TITLES[name] ?? name}`;
+}
+
 export function tableTitle({ name }) {
+  if (name.includes('~')) return titleInProject(...name.split('~'));
   const [database, home] = sqlParts(name);
   if (!database) return TITLES[name] ?? name;
   const { object } = lookUp(name, ''), place = `database ${databases.get(database) ?? database}`;
@@ -68,7 +75,7 @@ export function tableTitle({ name }) {
 export const tableName = id => cluster.tables.has(id) ? tableTitle(cluster.tables.get(id)) : `table ${id}`;
 
 /** Holds only what Cairn keeps for itself. */
-export const isSystem = table => table.id === 0 || table.name === '_jobs';
+export const isSystem = table => table.id === 0 || table.name.split('~')[0] === '_jobs';
 
 /** Nodes write a key as ASCII, with a backslash before a quote, a backslash, or x and two digits. */
 const hexOfEscaped = text => Array.from(text.matchAll(/\\x(..)|\\?(.)/g),
@@ -79,6 +86,7 @@ export function describeKey(tableId, text) {
   const table = cluster.tables.get(tableId);
   if (!table || !isInternal(table) || text === HIDDEN) return { key: text };
   if (isSystem(table)) return { object: tableTitle(table), key: '' };
+  if (table.name.includes('~')) return { key: text };
   const { object, key } = lookUp(table.name, hexOfEscaped(text));
   return object ? { object, key: key ?? '' } : { key: text };
 }

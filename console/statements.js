@@ -1,6 +1,7 @@
 // The kinds of statement and request that have taken the most time, and what each user's share uses, on all nodes.
 // SPDX-License-Identifier: Apache-2.0
 import { OWN_MARK, query } from './api.js';
+import { cluster } from './cluster.js';
 import { bar, card, h, loader, numbers, oneAtATime, table } from './dom.js';
 import { bytes, count, duration, durationOrDash } from './format.js';
 import { statementPage } from './statement.js';
@@ -35,10 +36,21 @@ async function statements() {
       ...[each.quantile(0.5), each.quantile(0.99), each.total].map(durationOrDash), share(each.total / whole)]), 'No statement has run.'));
 }
 
+const TOTALS = `SELECT query AS text, sum(calls) AS calls, sum(total_exec_time) AS total, max(max_exec_time) AS longest FROM pg_stat_statements
+  WHERE NOT starts_with(query, '${OWN_MARK}') AND query NOT LIKE '%/console' GROUP BY 1 HAVING sum(calls) > 0 ORDER BY 3 DESC LIMIT ${STATEMENTS_SHOWN}`;
+
+/** The nodes keep a history only for the default project. */
+async function totals() {
+  const { rows } = await query(TOTALS);
+  return card('Statements', 'by total time, since each node started', table([['Statement', 'mono'], ...numbers('Calls', 'Mean', 'Longest', 'Total')],
+    rows.map(({ text, calls, total, longest }) => [text, count(calls), ...[total / calls, longest, total].map(duration)]), 'No statement has run.'));
+}
+
 export function statementsPage(root, path) {
-  if (/^\d+\/\d+$/.test(path)) return statementPage(root, path);
+  if (!cluster.project && /^\d+\/\d+$/.test(path)) return statementPage(root, path);
   const list = h('div.stack'), load = loader(list);
-  const show = () => load(() => Promise.all([statements(), shares()]));
-  root.append(spanChoice(show), list);
+  const show = () => load(() => Promise.all([cluster.project ? totals() : statements(), shares()]));
+  if (!cluster.project) root.append(spanChoice(show));
+  root.append(list);
   return oneAtATime(show);
 }

@@ -7,6 +7,13 @@ import { counted } from './format.js';
 const lines = texts => texts.map(text => h('div', {}, text));
 const grantText = ({ level, on, name, database }) => `${level} on ${[on, name, database && `in database ${database}`].filter(Boolean).join(' ')}`;
 
+function passwordBadge(user) {
+  if (!user.has_password) return badge('plain', 'none');
+  if (user.valid_until_ms === undefined) return badge('good', 'set');
+  if (user.valid_until_ms < Date.now()) return badge('warn', 'expired');
+  return badge('good', `until ${new Date(user.valid_until_ms).toLocaleDateString()}`);
+}
+
 async function report() {
   const { users: all } = await get('/api/users');
   const [users, roles] = [all.filter(each => each.login), all.filter(each => !each.login)];
@@ -16,7 +23,7 @@ async function report() {
     users.length === 0 && notice('warn', 'The cluster has no users.', 'Whoever reaches it may do everything. ',
       h('code', {}, 'cairn user create NAME --role admin'), ' locks it.'),
     users.length > 0 && card('Users', counted(users.length, 'user'), table(['Name', 'Password', 'Member of', 'Grants', ['Access keys', 'mono']],
-      users.map(each => [h('strong', {}, each.name), each.has_password ? badge('good', 'set') : badge('plain', 'none'), ...rights(each), lines(each.keys)]))),
+      users.map(each => [h('strong', {}, each.name), passwordBadge(each), ...rights(each), lines(each.keys)]))),
     roles.length > 0 && card('Roles', 'they cannot log in', table(['Name', 'Members', 'Member of', 'Grants'],
       roles.map(each => [h('strong', {}, each.name), members(each), ...rights(each)]))),
     h('p.muted', {}, 'To change them, use ', h('code', {}, 'cairn user'), ', or CREATE ROLE and GRANT in ', h('a', { href: '#sql' }, 'SQL'), '.'),

@@ -9,8 +9,11 @@ here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/debian/cairn
+# shellcheck source=packaging/versions.sh
+source "$here/versions.sh"
+require_fresh_binary "$build/cairn"
 
-DESTDIR=$root cmake --install "$build" --prefix /usr --strip >/dev/null
+DESTDIR=$root cmake --install "$build" --prefix /usr >/dev/null # not stripped: a crash names its functions and lines
 gzip -9n "$root/usr/share/man/man1/cairn.1"
 install -D -m 644 "$here/cairn.conf" "$root/etc/cairn/cairn.conf"
 install -D -m 644 "$here/cairn.service" "$root/lib/systemd/system/cairn.service"

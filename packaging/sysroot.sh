@@ -7,7 +7,6 @@ architecture=${1:?name an architecture}
 root=$(realpath -m "${2:?name a directory}")
 # Of alternatives only the first is a library. As a pattern, it may be missing.
 wanted=$(awk -F '|' '/^(lib|lua|zlib).*-dev/ { print (NF > 1 ? "?exact-name(" $1 ")" : $1) }' "$(dirname "$0")"/../{,tests/}packages.txt)
-[[ $(cat "$root/wanted" 2>/dev/null) == "$wanted" ]] && exit
 
 state=$root/var/lib/apt
 lists=$root/var/lib/dpkg/info
@@ -15,7 +14,8 @@ mkdir -p "$state"/{lists,archives}/partial "$lists" "$root/usr/lib"
 ln -sfn usr/lib "$root/lib"
 apt=(apt-get -qq -o "APT::Architecture=$architecture" -o "APT::Architectures=$architecture" -o "Dir::State=$state"
     -o Dir::State::status=/dev/null -o "Dir::Cache=$state" -o "APT::Sandbox::User=$(id -un)")
-"${apt[@]}" update
+"${apt[@]}" update || true # build-tarball.sh takes newer libraries from these lists, and refuses old lists
+[[ $(cat "$root/wanted" 2>/dev/null) == "$wanted" ]] && exit
 # shellcheck disable=SC2086 # one word for each package
 "${apt[@]}" install --download-only --no-install-recommends libc6-dev libstdc++6 $wanted
 

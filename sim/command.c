@@ -70,6 +70,7 @@ struct totals {
     struct sim_multis_counters multis;
     struct sim_queues_counters queues;
     struct sim_balance_counters balance;
+    struct sim_idle_counters idle;
     struct history_sum histories;
     uint64_t runs, failed, virtual_ns, events;
     double real_s;
@@ -524,6 +525,8 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     if (violation == NULL && !o->beyond && cluster_options.trace == NULL && !cluster_options.far_regions &&
         cluster_options.faults >> FAULT_ADD_NODE & 1)
         violation = sim_balance_check(cluster, &t->balance);
+    if (violation == NULL && !o->beyond && cluster_options.trace == NULL && !cluster_options.far_regions)
+        violation = sim_idle_work_check(cluster, &t->idle);
     if (violation != NULL && sim_cluster_finding(cluster) != NULL)
         violation = sim_cluster_finding(cluster); /* the cause, most likely */
     if (!traced && violation == NULL)
@@ -707,6 +710,8 @@ static void print_totals(const struct totals *t)
                "\n",
                t->balance.rests, (double)t->balance.took_ns_max / 1e9, t->balance.joins, t->balance.drains,
                t->balance.moved_bytes >> 20, t->balance.least_bytes >> 20, t->balance.allowed, t->balance.loaded);
+    printf("without traffic: repairs %" PRIu64 ", moves %" PRIu64 ", splits %" PRIu64 ", merges %" PRIu64 "\n",
+           t->idle.repairs, t->idle.moves, t->idle.splits, t->idle.merges);
     if (t->cluster.beyond_damage != 0)
         printf("beyond the budget: sectors damaged %" PRIu64 ", clusters that served all the same %" PRIu64
                ", that stopped and said so %" PRIu64 "; of these served again after a recovery %" PRIu64 "\n",
@@ -777,6 +782,9 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
         {"replica that was split", c->splits, 100, 1u << FAULT_SPLIT},
         {"request handed over after a split", c->handed_over, 100, 1u << FAULT_SPLIT},
         {"drain whose moves were judged", t->balance.drains, 100, 1u << FAULT_ADD_NODE},
+        {"repair without traffic", t->idle.repairs, 100, ALL_FAULTS},
+        {"move without traffic", t->idle.moves, 100, ALL_FAULTS},
+        {"merge without traffic", t->idle.merges, 100, ALL_FAULTS},
         {"replica that was merged", c->merges, 100, 1u << FAULT_MERGE},
     };
     uint64_t missing = 0;
@@ -860,6 +868,7 @@ static void add_share(struct totals *t, const struct totals *share)
     add_u64(&t->transactions, &share->transactions, sizeof t->transactions);
     add_u64(&t->queues, &share->queues, sizeof t->queues);
     add_u64(&t->multis, &share->multis, sizeof t->multis);
+    add_u64(&t->idle, &share->idle, sizeof t->idle);
     uint64_t took_ns_max = MAX(t->balance.took_ns_max, share->balance.took_ns_max);
     add_u64(&t->balance, &share->balance, sizeof t->balance);
     t->balance.took_ns_max = took_ns_max;

@@ -43,6 +43,7 @@ def loaded_cairn(kept: Path, load: Callable[[Cluster], None]) -> Iterator[Cluste
             load(cluster)
             for node in cluster.nodes:
                 node.stop()
+                shutil.rmtree(node.directory / "columns", ignore_errors=True)  # made while other nodes were stopping
                 shutil.move(node.directory, partial)
             (partial / "addresses").write_text(" ".join(node.address for node in cluster.nodes))
     with Cluster(binary(), 0, OPTIONS, aged=False) as cluster:

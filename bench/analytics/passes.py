@@ -52,9 +52,11 @@ def one_pass(engine: Engine, queries: Queries, meanwhile: Meanwhile) -> tuple[Sa
 
 def compare_passes(run: Run, name: str, engines: Sequence[Engine], queries: Queries, options: argparse.Namespace,
                    targets: dict[str, float], meanwhile: Meanwhile = lambda *_: contextlib.nullcontext(),
-                   ) -> dict[str, list[Answer]]:
+                   first_targets: dict[str, float] | None = None) -> dict[str, list[Answer]]:
     """The rounds follow some passes that warm up, of which the first is shown. Returns the last answers."""
     total = Work(name, SECONDS, pairs=tuple(Pair("Cairn", other, target) for other, target in targets.items()))
+    first = Work("The first pass after the load", SECONDS,
+                 pairs=tuple(Pair("Cairn", other, (first_targets or {}).get(other)) for other in targets))
     each = [Work(f"Query {number}", SECONDS, table="queries") for number in queries]
     answers: dict[str, list[Answer]] = {}
     cpu_times = []
@@ -68,7 +70,7 @@ def compare_passes(run: Run, name: str, engines: Sequence[Engine], queries: Quer
                 if engine.name == "Cairn" and sample.cpu_us is not None:
                     cpu_times.append(sample.cpu_us)
             elif number == 0:
-                run.record(Work("The first pass after the load", SECONDS), engine.name, sample)
+                run.record(first, engine.name, sample)
     if len(cpu_times) > 1:
         run.record(Work("The slowest pass, by CPU time", Unit(" times the fastest", False), limit=2), "Cairn",
                    Sample(max(cpu_times) / min(cpu_times)))

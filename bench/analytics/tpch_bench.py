@@ -5,7 +5,7 @@ name. Cairn has three nodes of one shard and 3 GiB each. All answers are compare
 
 On tables, about 500 rows a second change during a server's pass; DuckDB's tables do not change. Both servers get the
 primary keys, and PostgreSQL also indexes on foreign keys. Cairn's tables have no options and no ANALYZE, unless they
-are --placed.
+are --placed. The servers are started on their loaded data, and the first pass begins a minute later.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15 python3-psycopg2
@@ -32,6 +32,7 @@ from postgres import BIN, Postgres
 from rounds import Failed, Run, System
 from servers import cairn_of, output, scratch
 
+IDLE_SECONDS = 60
 # The primary key, and Cairn's options.
 TABLES = {
     "region": ("r_regionkey", "replicas = 'all'"),
@@ -179,10 +180,12 @@ def on_tables(run: Run, queries: Queries, options: argparse.Namespace) -> None:
     with (loaded_postgres(options.cache / f"{kit.name}-postgres", lambda port: load(port, kit, False, False)) as oracle,
           loaded_cairn(kept, lambda new: load(new.port, kit, True, options.placed)) as cluster,
           duckdb(options, database) as unchanging):
+        started = time.monotonic()
         postgres = System("PostgreSQL", [oracle.port], lambda: [oracle.process.pid] if oracle.process else [])
         ours, theirs = servers = [Server(system, kit) for system in (cairn_of(cluster), postgres)]
+        time.sleep(max(started + IDLE_SECONDS - time.monotonic(), 0))
         compare_passes(run, "TPC-H on tables", [ours, theirs, unchanging], queries, options,
-                       {"PostgreSQL": 3, "DuckDB": 0.65}, meanwhile)
+                       {"PostgreSQL": 3, "DuckDB": 0.65}, meanwhile, {"PostgreSQL": 5})
         for server, restart in (ours, lambda: restart_cairn(cluster)), (theirs, lambda: restart_postgres(oracle)):
             server.connection.close()
             restart()

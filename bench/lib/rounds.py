@@ -24,12 +24,13 @@ from typing import Any, Callable, Iterator, Sequence, TypeVar
 
 from figures import Row, Sample, Work, markdown, number, rows_of
 from page import table_names, write_tables
-from processes import await_rest, cpu_seconds
+from processes import await_rest, cpu_by_process, cpu_seconds
 from slow_disk import SlowDisks
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, PAGE = ROOT / "build" / "bench", ROOT / "docs" / "benchmarks.md"
 ANNOUNCED_ROUNDS = 10  # later samples are not printed as they come
+DISTURBING_CORES = 0.25
 
 T = TypeVar("T")
 S = TypeVar("S", bound="System")
@@ -201,10 +202,16 @@ class Run:
         return (system for round_number in self.rounds for system in rotated(systems, round_number))
 
     def take_turns(self, work: Work, systems: Sequence[S], measure: Callable[[S], Sample]) -> None:
-        """The next round of a work."""
+        """The next round of a work. Cairn may take the turn of a peer for idle time, so a note says if it did."""
         done = max(map(len, self.samples.get(work, {}).values()), default=0)
         for system in rotated(systems, done):
+            others = {pid for other in systems for pid in other.pids()} - set(system.pids())
+            before, began = cpu_by_process(others), time.perf_counter()
             self.record(work, system.name, measure(system))
+            used = sum(seconds - before[pid] for pid, seconds in cpu_by_process(set(before)).items())
+            if used > max(DISTURBING_CORES * (time.perf_counter() - began), 1):
+                self.note(f'In round {done + 1} of "{work.name}", others used {used:.1f} s of CPU time during the turn '
+                          f"of {system.name}.")
 
     def compare(self, work: Work, systems: Sequence[S], measure: Callable[[S], Sample]) -> None:
         """All rounds of a work."""

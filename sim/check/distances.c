@@ -15,7 +15,7 @@ enum { NODES = 9, REPEATS = 4, RESUME_MS_MAX = 5000 };
 enum { LOCAL_MS_MAX = 14 };         /* less than one way to the nearest region */
 #define ARRIVED_NS (50 * NS_PER_MS) /* messages are counted when they arrive */
 enum model { KEY_VALUE, SQL, MODELS };
-enum setting { ZONE_IN_EU, REGION_IN_EU, ZONE_IN_US, SETTINGS };
+enum vantage { ZONE_IN_EU, REGION_IN_EU, ZONE_IN_US, SETTINGS };
 
 static const struct {
     const char *name, *home, *goal;
@@ -23,7 +23,7 @@ static const struct {
 
 struct subject {
     enum model model;
-    enum setting setting;
+    enum vantage setting;
     struct console clients[NODES];
     uint64_t acknowledged, in_doubt;
 };
@@ -159,7 +159,7 @@ static void end_cell(struct trial *t, bool kept)
     t->broken += !kept;
 }
 
-static void show_local(struct trial *t, const char *what, enum setting setting, enum sim_region region, bool writes)
+static void show_local(struct trial *t, const char *what, enum vantage setting, enum sim_region region, bool writes)
 {
     fprintf(t->out, "| %s | no message between regions |", what);
     for (enum model m = 0; m < MODELS; m++) {
@@ -265,7 +265,7 @@ unsigned distances_check(uint64_t seed, FILE *out)
     for (unsigned i = 0; i < MODELS * SETTINGS; i++) {
         struct subject *s = &t.subjects[i / SETTINGS][i % SETTINGS];
         s->model = (enum model)(i / SETTINGS);
-        s->setting = (enum setting)(i % SETTINGS);
+        s->setting = (enum vantage)(i % SETTINGS);
         for (unsigned node = 0; node < NODES; node++) {
             char host[16];
             snprintf(host, sizeof host, "c%u-%u", i, node);

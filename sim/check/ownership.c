@@ -42,7 +42,7 @@ static unsigned strategy_of(struct partitioner by)
 /* A table's rows get a higher number with each repartition. */
 static void count_strategies(struct sim_cluster *c, const struct catalog *x)
 {
-    const struct catalog_table *t = catalog_table_named(x, BYTES_LIT(SIM_RESHAPED));
+    const struct catalog_table *t = catalog_table_named(x, PROJECT_DEFAULT, BYTES_LIT(SIM_RESHAPED));
     if (t == NULL || t->rows <= c->reshaped_rows) return;
     c->counters.strategies_changed += strategy_of(t->is.by) != strategy_of(c->reshaped_by);
     c->reshaped_rows = t->rows;

@@ -69,27 +69,40 @@ static void on_mongo_data(struct env_stream *s, void *ctx, struct bytes data)
 static void on_mongo_closed(struct env_stream *s, void *ctx, enum status st, const char *text) { fail(); }
 static void on_mongo_connected(struct env_stream *s, void *ctx, enum status st) { assert_int_equal(st, ST_OK); }
 
-/* `ask` is "insert ID", "find ID", or "range ID", which finds the same document by a scan. */
+/* `ask` is "insert ID" or "find ID"; or "range ID" or "aggregate ID", which find the same document by a scan. */
+static void put_mongo_command(struct doc_builder *command, const char *ask)
+{
+    struct doc_context *context = command->context;
+    int64_t number = strtol(strchr(ask, ' '), NULL, 10);
+    struct doc_builder bounds = doc_begin(context, BSON_DOCUMENT), list = doc_begin(context, BSON_ARRAY);
+    doc_put_integer(&bounds, "$gte", number);
+    doc_put_integer(&bounds, "$lt", number + 1);
+    struct bson range = doc_of(context, "_id", doc_end(&bounds)),
+                id = doc_of(context, "_id", doc_integer(context, number));
+    if (ask[0] == 'i') {
+        doc_put(&list, "", id);
+        doc_put_text(command, "insert", "documents");
+        doc_put(command, "documents", doc_end(&list));
+    } else if (ask[0] == 'a') {
+        doc_put(&list, "", doc_of(context, "$match", range));
+        doc_put(&list, "", doc_of(context, "$group", id));
+        doc_put_text(command, "aggregate", "documents");
+        doc_put(command, "pipeline", doc_end(&list));
+        doc_put(command, "cursor", BSON_EMPTY);
+    } else {
+        doc_put_text(command, "find", "documents");
+        doc_put(command, "filter", ask[0] == 'r' ? range : id);
+    }
+}
+
 static void send_mongo_command(void *console)
 {
     static const struct env_stream_events events = {.data = on_mongo_data, .closed = on_mongo_closed};
     struct console *c = console;
     struct doc_context context = {0};
     struct buf out = {0};
-    struct bson id = doc_of(&context, "_id", doc_integer(&context, strtol(strchr(c->ask, ' '), NULL, 10)));
-    if (c->ask[0] == 'r') {
-        struct doc_builder bounds = doc_begin(&context, BSON_DOCUMENT);
-        doc_put(&bounds, "$gte", bson_get(id, "_id"));
-        doc_put_integer(&bounds, "$lt", strtol(strchr(c->ask, ' '), NULL, 10) + 1);
-        id = doc_of(&context, "_id", doc_end(&bounds));
-    }
-    struct doc_builder documents = doc_begin(&context, BSON_ARRAY);
-    doc_put(&documents, "", id);
-    struct bson list = doc_end(&documents);
     struct doc_builder command = doc_begin(&context, BSON_DOCUMENT);
-    bool finds = c->ask[0] != 'i';
-    doc_put_text(&command, finds ? "find" : "insert", "documents");
-    doc_put(&command, finds ? "filter" : "documents", finds ? id : list);
+    put_mongo_command(&command, c->ask);
     doc_put_text(&command, "$db", "test");
     struct bytes body = doc_end(&command).data;
     const uint32_t head[] = {MONGO_HEAD_BYTES + (uint32_t)body.n, 1, 0, OP_MSG, 0};
@@ -212,6 +225,7 @@ static void test_sql_reads_send_no_messages(void **state)
 {
     check_messages((struct workload){now.sql, "SELECT n >= 0 FROM t WHERE id = %u", "t", UPDATE});
     check_messages((struct workload){now.sql, "SELECT count(n) FROM t WHERE kind = %u", "2", UPDATE});
+    check_messages((struct workload){now.sql, "SELECT count(n) FROM t WHERE kind IN (%u, 200, 400)", "6", UPDATE});
     check_messages(
         (struct workload){now.sql, "SELECT count(n) FROM t WHERE id BETWEEN %1$u AND %1$u + 99", "100", UPDATE});
     check_messages((struct workload){now.sql, "SELECT count(b.n) FROM t a JOIN t b ON b.id = a.kind WHERE a.id = %u",
@@ -221,12 +235,13 @@ static void test_sql_reads_send_no_messages(void **state)
 static void test_document_reads_send_no_messages(void **state)
 {
     check_messages((struct workload){now.mongo, "find %u", "1", "insert %u"});
+    check_messages((struct workload){now.mongo, "range %u", "1", "insert %u"});
+    check_messages((struct workload){now.mongo, "aggregate %u", "1", "insert %u"});
 }
 
 /* Such a snapshot is of the present time. While a write is in flight below it, the read has to wait at the leader. */
 static void test_reads_at_a_later_snapshot_send_no_messages(void **state)
 {
-    check_messages((struct workload){now.mongo, "range %u", "1"});
     check_messages((struct workload){
         now.sql, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT n FROM t WHERE id = %u; COMMIT", "COMMIT"});
 }
@@ -444,6 +459,67 @@ static void test_the_leader_counts_what_others_read(void **state)
     assert_in_range(hot[0].per_s, PER_S * 8 / 10, PER_S * 12 / 10);
 }
 
+/* ---- through a follower ---- */
+
+static struct replica *database_replica(unsigned server)
+{
+    struct replica *r;
+    for (unsigned k = 0; k < node_of(server)->shard_count; k++)
+        for (size_t at = 0; host_each_replica(node_of(server)->shards[k].hosts[0], &at, &r);)
+            if (r->counters.keys >= 1000) return r;
+    fail_msg("node %u has no replica of the database", server);
+    return NULL;
+}
+
+/* Connections come to shards at random. */
+static uint64_t clients_beside(unsigned server, const struct replica *r)
+{
+    struct list *connections = &node_of(server)->shards[r->host->options.store].connections.list;
+    uint64_t count = 0;
+    for (struct link *k = list_first(connections); k != NULL; k = list_next(connections, k)) count++;
+    return count;
+}
+
+static uint64_t run_joins(struct replica *r)
+{
+    uint64_t before = r->host->stats.reads_near - r->host->stats.reads_shared;
+    run_rounds((struct workload){now.sql, "SELECT b.n FROM t a JOIN t b ON b.id = a.kind WHERE a.id = %u", "0"}, false);
+    world_run(now.rig.w, 100 * NS_PER_MS); /* the store collects the counts */
+    return r->host->stats.reads_near - r->host->stats.reads_shared - before;
+}
+
+static bool other_shards_read_a_follower(uint64_t seed)
+{
+    start_cluster(seed, 3, 4);
+    struct console *writer = now.mongo;
+    start_consoles(writer, 1, 2, "cairn");
+    assert_string_equal(console_ask(writer,
+                                    "CREATE TABLE t (id int PRIMARY KEY, kind int, n int);"
+                                    "INSERT INTO t SELECT n, n / 2, 0 FROM generate_series(0, 999) n; ANALYZE",
+                                    1),
+                        "ANALYZE");
+    world_run(now.rig.w, 15 * NS_PER_S); /* the balancer has placed the leaders */
+    unsigned server = replica_leads(database_replica(1)) ? 2 : 1;
+    struct replica *follower = database_replica(server);
+    start_consoles(now.sql, CLIENTS, 1, "cairn");
+    for (unsigned i = 0; i < CLIENTS; i++) now.sql[i].address = sim_cluster_addresses(now.rig.c)[server];
+    run_joins(follower); /* fills the caches */
+    uint64_t before = follower->host->stats.reads_shared, own = run_joins(follower);
+    uint64_t shared = follower->host->stats.reads_shared - before;
+    printf("the follower's shard ran %u reads, and the other three %u\n", (unsigned)own, (unsigned)shared);
+    assert_true(shared >= ROUNDS * CLIENTS);
+    assert_in_range(own, 0, clients_beside(server, follower) * ROUNDS * 2); /* a join is two reads */
+
+    follower->fetching = true; /* as if its disk did not deliver a row */
+    assert_string_equal(console_ask(writer, "UPDATE t SET n = 1 WHERE id = 1", 1), "UPDATE 1");
+    bool good = true;
+    for (unsigned i = 0; good && i < CLIENTS; i++)
+        good = strcmp(console_ask(&now.sql[i], "SELECT b.n FROM t a JOIN t b ON b.id = a.kind WHERE a.id = 2", 1),
+                      "1") == 0;
+    end_cluster(NULL);
+    return good;
+}
+
 /* ---- when reads must stop. Each of these returns whether all was well. ---- */
 
 static struct place_of_key start_with_key(uint64_t seed, const char *set)
@@ -548,6 +624,7 @@ static void test_lost_lease(void **state) { check(reads_stop_with_the_lease, "sh
 static void test_transfer(void **state) { check(reads_stop_at_a_transfer, "shared_read_under_lost_lease"); }
 static void test_successor(void **state) { check(reads_stop_at_a_transfer, "shared_snapshot_unclaimed"); }
 static void test_snapshot(void **state) { check(writes_come_after_a_snapshot, "shared_snapshot_unclaimed"); }
+static void test_follower(void **state) { check(other_shards_read_a_follower, "shared_read_behind_its_proof"); }
 static void test_expiry(void **state) { check(expired_keys_are_not_read, "shared_read_of_expired_key"); }
 
 int main(void)
@@ -562,7 +639,7 @@ int main(void)
     };
     const struct CMUnitTest guarantees[] = {
         cmocka_unit_test(test_lost_lease), cmocka_unit_test(test_transfer), cmocka_unit_test(test_successor),
-        cmocka_unit_test(test_snapshot),   cmocka_unit_test(test_expiry),
+        cmocka_unit_test(test_snapshot),   cmocka_unit_test(test_expiry),   cmocka_unit_test(test_follower),
     };
     return cmocka_run_group_tests(counts, start_wide_node, end_cluster) +
            cmocka_run_group_tests(guarantees, NULL, NULL);

@@ -9,17 +9,23 @@
  * of every third seed.
  *
  * Seeds from 1001 on archive instead, while archivers replace each other. What the archive gives for a second must equal the
- * snapshot of that second, key for key. `backup_storms_test FIRST LAST [BUG]` runs the given seeds. */
+ * snapshot of that second, key for key.
+ *
+ * Seeds from 2001 on restore a project beside itself, and give some attempts up. Each copy that opens must have all files, the others
+ * must vanish, and every chunk must have exactly its owners. `backup_storms_test FIRST LAST [BUG]` runs the given seeds. */
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdlib.h>
 
 #include "backup/backup_internal.h"
 #include "backup/block_list.h"
 #include "backup/http_wait.h"
 #include "backup/replay.h"
+#include "base/base64.h"
 #include "base/buf_array.h"
 #include "base/hash.h"
 #include "base/mutation.h"
+#include "data/access/project_life.h"
 #include "model/kv/types/kv_hash.h"
 #include "sim/scenario/rig_test_util.h"
 
@@ -28,6 +34,7 @@
 #define F(name)    (1u << FAULT_##name)
 enum { ACCOUNTS = 12, TELLERS = 4, FILES = 4, BACKUPS = 8, ATTEMPTS_MAX = 30, OBJECTS_MAX = 16384, SEEDS = 6 };
 enum { FIRST_ARCHIVE_SEED = 1001, CHECKED_SECONDS = 16, TABLES_MAX = 8 };
+enum { FIRST_PROJECT_SEED = 2001, COPIES = 4, HEADER_BYTES = 200 };
 enum {
     QUICK_BACKUPS = 24
 }; /* before the others: they read at once, while transactions of their moment are still prepared */
@@ -57,6 +64,9 @@ static struct scenario {
     uint64_t archived_second; /* the last, when the archive was last looked at */
     unsigned failed_attempts;
     uint64_t repeated_tasks;
+    char header[HEADER_BYTES]; /* of the clients' requests */
+    char logins[COPIES][HEADER_BYTES];
+    uint64_t project_chunks;
     char finding[500];
 } now;
 
@@ -153,7 +163,8 @@ static void memory_close(struct storage *s) {}
 static const struct storage_ops memory_ops = {memory_put,  memory_get,  memory_remove, memory_has,
                                               memory_list, memory_sync, memory_close};
 static struct storage memory = {&memory_ops, "memory"}, shaky_memory = {&memory_ops, "memory"},
-                      archive_memory = {&memory_ops, "memory"}, scratch = {&memory_ops, "scratch"};
+                      archive_memory = {&memory_ops, "memory", .charges_for_writes = true},
+                      scratch = {&memory_ops, "scratch"};
 
 /* ---- clients ---- */
 
@@ -220,8 +231,7 @@ static void transfer_forever(void *unused)
 
 static int request(const char *method, const char *path, struct bytes body, struct buf *answer)
 {
-    struct http_call_options options = {any_address(), method,  path,         "x-amz-user-agent: sim\r\n",
-                                        body,          1 << 20, 10 * NS_PER_S};
+    struct http_call_options options = {any_address(), method, path, now.header, body, 1 << 20, 10 * NS_PER_S};
     return http_call_wait(now.options.loop, options, answer, NULL);
 }
 
@@ -590,16 +600,8 @@ static int64_t sum_of(const char *prefix, unsigned count, const char *script)
     return sum;
 }
 
-static void check_restored(void)
+static void check_files(void)
 {
-    const char *string = "return tonumber(redis.call('GET', KEYS[1]) or 0)";
-    const char *hash = "local n = 0 for _, v in ipairs(redis.call('HVALS', KEYS[1])) do n = n + v end return n";
-    int64_t total = sum_of("string", ACCOUNTS, string) + sum_of("hash", ACCOUNTS, hash);
-    if (sum_of("key-that-never-changes-", CONSTANTS, string) != CONSTANTS_SUM) FIND("a key was not restored");
-    if (sum_of("long", 1, "return redis.call('HLEN', KEYS[1])") != LONG_HASH_FIELDS) FIND("the long hash is not whole");
-    if (total != 0) FIND("the restored total is %" PRId64, total);
-    if (sum_of("count", TELLERS, string) != now.in_last_backup)
-        FIND("the restored cluster has other transfers than the backup");
     for (unsigned i = 0; i < FILES + SMALL_FILES; i++) {
         struct buf answer = {0}, expected = {0};
         char path[32];
@@ -611,6 +613,118 @@ static void check_restored(void)
         buf_deinit(&answer);
         buf_deinit(&expected);
     }
+}
+
+static void check_restored(void)
+{
+    const char *string = "return tonumber(redis.call('GET', KEYS[1]) or 0)";
+    const char *hash = "local n = 0 for _, v in ipairs(redis.call('HVALS', KEYS[1])) do n = n + v end return n";
+    int64_t total = sum_of("string", ACCOUNTS, string) + sum_of("hash", ACCOUNTS, hash);
+    if (sum_of("key-that-never-changes-", CONSTANTS, string) != CONSTANTS_SUM) FIND("a key was not restored");
+    if (sum_of("long", 1, "return redis.call('HLEN', KEYS[1])") != LONG_HASH_FIELDS) FIND("the long hash is not whole");
+    if (total != 0) FIND("the restored total is %" PRId64, total);
+    if (sum_of("count", TELLERS, string) != now.in_last_backup)
+        FIND("the restored cluster has other transfers than the backup");
+    check_files();
+}
+
+/* ---- one project ---- */
+
+static void change_projects(const char *path, const char *body, struct buf *answer)
+{
+    snprintf(now.header, sizeof now.header, "Content-Type: application/json\r\n");
+    int status = request("POST", path, bytes_str(body), answer);
+    if (status != 200) FIND("%s %s: status %d", path, body, status);
+}
+
+static void login_header(struct bytes answer, char out[HEADER_BYTES])
+{
+    const char *user = "", *password = "";
+    char plain[80], encoded[120];
+    json_t *login = json_loadb((const char *)answer.p, answer.n, 0, NULL);
+    if (json_unpack(login, "{s:s,s:s}", "user", &user, "password", &password) != 0) FIND("there is no login");
+    snprintf(plain, sizeof plain, "%s:%s", user, password);
+    int length = (int)base64_format(bytes_str(plain), encoded);
+    snprintf(out, HEADER_BYTES, "x-amz-user-agent: sim\r\nAuthorization: Basic %.*s\r\n", length, encoded);
+    json_decref(login);
+}
+
+/* Makes a backup, which has the chunks that have an owner. Returns their number. */
+static uint64_t survey_projects(struct policy *out)
+{
+    struct backup_run run = {now.options};
+    struct backup_manifest manifest = {0};
+    run.options.address = any_address();
+    enum status st = backup_create(&run, (struct create_options){0}, (char[BACKUP_NAME_BYTES]){0});
+    if (st == ST_OK) st = backup_open(&run, NULL, &manifest);
+    if (st != ST_OK) FIND("no backup: %s", run.err.text);
+    policy_deinit(out);
+    ASSERT(policy_decode(manifest.inventory.policy, out));
+    uint64_t chunks = manifest.chunks.blocks;
+    backup_manifest_deinit(&manifest);
+    backup_run_deinit(&run);
+    return chunks;
+}
+
+static void back_up_project(void)
+{
+    struct buf answer = {0};
+    struct policy users = {0};
+    change_projects("/api/projects/create", "{\"name\": \"shop\"}", &answer);
+    login_header(buf_view(&answer), now.header);
+    for (unsigned i = 0; i < FILES + SMALL_FILES && now.finding[0] == 0; i++)
+        while (!write_file(i)) fiber_sleep(100 * NS_PER_MS);
+    now.project_chunks = survey_projects(&users);
+    if (now.project_chunks == 0) FIND("the backup has no chunks");
+    policy_deinit(&users);
+    buf_deinit(&answer);
+}
+
+/* The first copy is so slow that it needs its lease renewed. */
+static void restore_copies(void)
+{
+    for (unsigned made = 0; made < COPIES && now.finding[0] == 0; fiber_sleep(NS_PER_S)) {
+        struct backup_run run = {now.options};
+        struct backup_manifest manifest;
+        struct buf login = {0};
+        char name[32];
+        snprintf(name, sizeof name, "copy%u", made + now.failed_attempts);
+        struct restore_options options = {RESTORE_PROJECT, "shop", name, .out_login = &login};
+        run.options.address = any_address();
+        run.options.via = made % 2 == 0 ? VIA_CLIENT : VIA_NODES;
+        ASSERT(backup_open(&run, NULL, &manifest) == ST_OK);
+        run.options.bytes_per_s = manifest.chunks.bytes / (made == 0 ? 3 * PROJECT_BUILD_LEASE_MS / 2000 : 5);
+        if (made != 0) run.options.patience_ns = now.failed_attempts * NS_PER_S / 4;
+        if (backup_restore(&run, &manifest, &options) == ST_OK) login_header(buf_view(&login), now.logins[made++]);
+        else if (++now.failed_attempts == ATTEMPTS_MAX) FIND("no restore: %s", run.err.text);
+        now.repeated_tasks += run.progress.repeated_tasks;
+        buf_deinit(&login);
+        backup_manifest_deinit(&manifest);
+        backup_run_deinit(&run);
+    }
+}
+
+static void check_copies(void)
+{
+    struct policy users = {0};
+    struct buf answer = {0};
+    for (size_t i = 0; i < COPIES; i++) {
+        memcpy(now.header, now.logins[i], HEADER_BYTES);
+        check_files();
+    }
+    uint64_t chunks = survey_projects(&users);
+    if (chunks != users.project_count * now.project_chunks)
+        FIND("%zu projects own %" PRIu64 " chunks", users.project_count, chunks);
+    for (size_t i = 0; i < users.project_count; i++) {
+        char body[120];
+        if (users.projects[i].state != PROJECT_OPEN) FIND("'%s' is left over", users.projects[i].name);
+        snprintf(body, sizeof body, "{\"name\": \"%s\", \"purge\": true}", users.projects[i].name);
+        change_projects("/api/projects/drop", body, &answer);
+    }
+    fiber_sleep(60 * NS_PER_S);
+    if (survey_projects(&users) != 0) FIND("chunks have outlived their projects");
+    policy_deinit(&users);
+    buf_deinit(&answer);
 }
 
 /* ---- worlds ---- */
@@ -672,14 +786,27 @@ static void begin_world(uint64_t seed, unsigned nodes)
     sim_cluster_disturb(now.cluster, true);
 }
 
+static void run_projects(void)
+{
+    sim_cluster_heal(now.cluster);
+    run_client("backup", back_up_project);
+    sim_cluster_disturb(now.cluster, true);
+    if (now.finding[0] == 0) run_client("restore", restore_copies);
+    sim_cluster_heal(now.cluster);
+    world_run(now.world, 3 * NS_PER_MS * PROJECT_BUILD_LEASE_MS);
+    if (now.finding[0] == 0) run_client("check", check_copies);
+}
+
 static bool run_seed(uint64_t seed)
 {
-    now = (struct scenario){.seed = seed};
+    now = (struct scenario){.seed = seed, .header = "x-amz-user-agent: sim\r\n"};
     rng_init(&now.rng, seed);
     begin_world(seed, 3 + seed % 2);
-    run_client("backup", seed >= FIRST_ARCHIVE_SEED ? make_archive : make_backups);
+    bool is_of_projects = seed >= FIRST_PROJECT_SEED;
+    if (is_of_projects) run_projects();
+    else run_client("backup", seed >= FIRST_ARCHIVE_SEED ? make_archive : make_backups);
     world_free(now.world);
-    if (now.finding[0] == 0) {
+    if (now.finding[0] == 0 && !is_of_projects) {
         begin_world(seed + 1000, seed % 2 != 0 ? 3 : 5);
         run_client("restore", restore);
         sim_cluster_heal(now.cluster);
@@ -687,7 +814,7 @@ static bool run_seed(uint64_t seed)
         if (now.finding[0] == 0) run_client("check", check_restored);
         world_free(now.world);
     }
-    if (now.acknowledged < 100) FIND("the clients did too little");
+    if (now.acknowledged < 100 && !is_of_projects) FIND("the clients did too little");
     printf("seed %" PRIu64 ": %" PRId64 " transfers, %u failed attempts, %" PRIu64 " repeated tasks: %s\n", seed,
            now.acknowledged, now.failed_attempts, now.repeated_tasks, now.finding[0] != 0 ? now.finding : "good");
     fflush(stdout);
@@ -714,6 +841,11 @@ static void the_archive_gives_each_second(void **state)
     for (uint64_t i = 0; i < CLEAN_SEEDS; i++) assert_true(run_seed(FIRST_ARCHIVE_SEED + i));
 }
 
+static void a_project_is_restored_whole_or_not_at_all(void **state)
+{
+    for (uint64_t i = 0; i < CLEAN_SEEDS; i++) assert_true(run_seed(FIRST_PROJECT_SEED + i));
+}
+
 static void planted_bugs_are_caught(void **state)
 {
 #ifdef CAIRN_MUTATIONS
@@ -728,6 +860,7 @@ static void planted_bugs_are_caught(void **state)
         if (seed == end) fail_msg("%s was not caught", bugs[i]);
         print_message("%s: caught with seed %" PRIu64 "\n", bugs[i], seed);
     }
+    assert_true(caught("project_blob_keeps_ticket", run_seed, FIRST_PROJECT_SEED));
 #else
     skip();
 #endif
@@ -735,9 +868,9 @@ static void planted_bugs_are_caught(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(backups_show_one_moment),
-                                       cmocka_unit_test(the_archive_gives_each_second),
-                                       cmocka_unit_test(planted_bugs_are_caught)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(backups_show_one_moment), cmocka_unit_test(the_archive_gives_each_second),
+        cmocka_unit_test(a_project_is_restored_whole_or_not_at_all), cmocka_unit_test(planted_bugs_are_caught)};
     if (argc == 1) return cmocka_run_group_tests(tests, NULL, NULL);
     bool good = true;
     if (argc == 4) mutation_set(argv[--argc]);

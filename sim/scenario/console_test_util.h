@@ -34,7 +34,7 @@ static inline void desk_init(struct desk *d, uint64_t seed, unsigned partitions)
 
 static inline const struct catalog_table *desk_table(struct desk *d, const char *name)
 {
-    const struct catalog_table *t = catalog_table_named(cluster_catalog(d->g.c), bytes_str(name));
+    const struct catalog_table *t = catalog_table_named(cluster_catalog(d->g.c), PROJECT_DEFAULT, bytes_str(name));
     assert_non_null(t);
     return t;
 }

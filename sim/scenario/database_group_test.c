@@ -1,5 +1,6 @@
 /* database_group_test.c - a SQL database is one Raft group until its size or a saturated thread asks for more, and its leader
  * follows its clients.
+ * test-sanitizer: no, as it would take a minute or more
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/bulk/bulk.h"
 #include "sim/scenario/data_test_util.h"

@@ -7,7 +7,7 @@
 
 static const struct catalog_table *the_table(struct desk *d)
 {
-    return catalog_table_named(cluster_catalog(d->g.c), BYTES_LIT("log"));
+    return catalog_table_named(cluster_catalog(d->g.c), PROJECT_DEFAULT, BYTES_LIT("log"));
 }
 
 static uint64_t partition_at(struct desk *d, uint32_t slot)

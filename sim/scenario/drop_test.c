@@ -124,7 +124,7 @@ static bool leaves_no_rows(uint64_t seed)
     world_run(g.w, NS_PER_S);
     assert_true(says(&admin, "TABLE CREATE a PARTITIONS 1", "OK") && says(&admin, "TABLE USE a", "OK"));
     assert_true(key_slot(BYTES_LIT("a")) >= SLOTS / 2 && says(&admin, "SET a v", "OK"));
-    uint32_t rows = catalog_table_named(cluster_catalog(g.c), BYTES_LIT("a"))->rows;
+    uint32_t rows = catalog_table_named(cluster_catalog(g.c), PROJECT_DEFAULT, BYTES_LIT("a"))->rows;
     assert_true(catalog_partition_of(cluster_catalog(g.c), rows, &(struct point){0}, &parent));
     world_run(g.w, 2 * NS_PER_S);
     unsigned node = (meta + 1) % 3 != leader_of(&g, parent.id) ? (meta + 1) % 3 : (meta + 2) % 3;

@@ -1,5 +1,7 @@
 /* epoch_test.c - a node that has not heard of a change of a table gets nothing served under the former definition by one that has.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/changes/holds.h"
+#include "model/catalog/catalog_dropped.h"
 #include "sim/scenario/console_test_util.h"
 
 /* The node `stale` is cut off from the leader of meta, and can't ask the node `store` for the catalog: it learns only what that one
@@ -14,7 +16,8 @@ static struct sim_server *server(struct bed *b, unsigned node) { return &b->d.g.
 
 static uint64_t epoch_at(struct bed *b, unsigned node)
 {
-    const struct catalog_table *t = catalog_table_named(server(b, node)->node->shards[0].catalog, BYTES_LIT("t"));
+    const struct catalog_table *t = catalog_table_named(server(b, node)->node->shards[0].catalog, PROJECT_DEFAULT,
+                                                        BYTES_LIT("t"));
     return t != NULL ? t->epoch : UINT64_MAX;
 }
 
@@ -42,9 +45,8 @@ static bool says(struct bed *b, const char *commands, const char *key, const cha
     return strstr(reply, expected) != NULL;
 }
 
-static void begin(struct bed *b, uint64_t seed, const char *create)
+static void create_table(struct bed *b, const char *create)
 {
-    desk_init(&b->d, seed, 1);
     desk_expect(&b->d, 0, create, "OK");
     desk_run(&b->d, 10);
     b->meta = leader_of(&b->d.g, PARTITION_META);
@@ -52,11 +54,22 @@ static void begin(struct bed *b, uint64_t seed, const char *create)
     b->stale = (b->meta + 2) % NODES;
     desk_expect(&b->d, b->stale, "TABLE USE t", "OK");
     desk_expect(&b->d, b->store, "TABLE USE t", "OK");
+}
+
+static void cut_off(struct bed *b)
+{
     b->d.g.c->unheard_node = server(b, b->stale)->node_id;
     net_cut_both(server(b, b->meta)->machine, server(b, b->stale)->machine);
     desk_run(&b->d, 1);
     find_key(b, b->store, b->far);
     find_key(b, b->stale, b->own);
+}
+
+static void begin(struct bed *b, uint64_t seed, const char *create)
+{
+    desk_init(&b->d, seed, 1);
+    create_table(b, create);
+    cut_off(b);
 }
 
 /* Until `store` has heard of a change. */
@@ -154,6 +167,55 @@ static bool loses_its_lease(uint64_t seed)
     return good;
 }
 
+static void hold_all_tables(void *data)
+{
+    struct data_session *s = data_session_open(data, PRINCIPAL_NODE);
+    struct catalog_hold hold = {"archive", "test", HOLD_ALL_TABLES, HOLD_NEEDS_VERSIONS};
+    enum status st = data_hold_ensure(s, &hold, &(struct error){0});
+    ASSERT(st == ST_OK);
+    data_session_close(s);
+}
+
+/* The other replicas stay for the archive. A busy leader needs no lease, and its entries would keep them from electing another. */
+static bool kept_table_is_not_served(uint64_t seed)
+{
+    struct bed b;
+    struct console writer;
+    char set[40];
+    desk_init(&b.d, seed, 1);
+    struct data *data = server(&b, 0)->node->shards[0].data;
+    data_spawn(data, hold_all_tables, data);
+    create_table(&b, "TABLE CREATE t PARTITIONS 6");
+    uint32_t table = desk_table(&b.d, "t")->id;
+    console_init(&writer, b.d.g.w, "writer", server(&b, b.stale)->address);
+    desk_run(&b.d, 1);
+    assert_string_equal(console_ask(&writer, "TABLE USE t", 1), "OK");
+    cut_off(&b);
+    snprintf(set, sizeof set, "SET %s v", b.own);
+    assert_string_equal(console_ask(&writer, set, 1), "OK");
+
+    b.d.g.c->untold_node = server(&b, b.stale)->node_id;
+    console_send(&b.d.at[b.meta], "TABLE DROP t FORCE", 1);
+    for (int i = 0; i < 20000 && !b.d.at[b.meta].answered; i++) {
+        if (writer.answered) console_send(&writer, set, 1);
+        world_run(b.d.g.w, NS_PER_MS);
+    }
+    assert_non_null(strstr(b.d.at[b.meta].replies[0], "OK, but not confirmed"));
+    assert_non_null(catalog_dropped_table(server(&b, b.store)->node->shards[0].catalog, table));
+    assert_true(epoch_at(&b, b.stale) != UINT64_MAX);
+    bool good = says(&b, "GET @", b.own, "UNAVAILABLE") && says(&b, "SET @ w", b.own, "UN");
+    world_free(b.d.g.w);
+    return good;
+}
+
+static void test_kept_table(void **state)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(kept_table_is_not_served(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("dropped_table_follows_fenced_leader", kept_table_is_not_served, 1));
+#endif
+}
+
 /* When an alter is answered, a node that is cut off from meta acts by it, if it reaches any other; else it is named. */
 static bool alter_is_confirmed(uint64_t seed)
 {
@@ -216,6 +278,7 @@ static void test_confirmations(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_requests), cmocka_unit_test(test_confirmations)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_requests), cmocka_unit_test(test_confirmations),
+                                       cmocka_unit_test(test_kept_table)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

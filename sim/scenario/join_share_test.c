@@ -49,7 +49,7 @@ static void make_broadcast_table(struct rig *g)
 static bool on_all_nodes(struct rig *g)
 {
     const struct catalog *c = cluster_catalog(g->c);
-    const struct catalog_table *t = catalog_table_named(c, BYTES_LIT("rates"));
+    const struct catalog_table *t = catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("rates"));
     struct catalog_partition p;
     assert_true(t != NULL && catalog_partition_of(c, t->rows, &(struct point){0}, &p));
     return p.count == g->c->count;

@@ -33,7 +33,8 @@ static void scene_init(struct scene *s, uint64_t seed)
     desk_expect(&s->d, 0, "TABLE CREATE t partitions 1 replication primary:async consistency session", "OK");
     desk_run(&s->d, 15);
     const struct catalog *c = catalog_at(s);
-    assert_true(catalog_each_of(c, catalog_table_named(c, BYTES_LIT("t"))->rows, &(struct catalog_at){0}, &p));
+    assert_true(
+        catalog_each_of(c, catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("t"))->rows, &(struct catalog_at){0}, &p));
     s->partition_id = p.id;
     find_primary(s);
     for (unsigned i = 0; i < NODES; i++) desk_expect(&s->d, i, "TABLE USE t\r\nSET k old", "OK");

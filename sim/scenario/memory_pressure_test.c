@@ -74,13 +74,13 @@ static void test_scans_take_turns_for_the_spare_memory(void **state)
     for (size_t i = 0; i < SCANS; i++) {
         for (uint64_t until_ns = world_now_ns(g.w) + 10 * NS_PER_S; !scans[i].done && world_now_ns(g.w) < until_ns;) {
             world_run(g.w, 20 * NS_PER_US);
-            most = MAX(most, data->page_slots.count);
+            most = MAX(most, data->shard->page_slots.count);
         }
         assert_true(scans[i].done);
         assert_int_equal(scans[i].outcome, ST_OK);
     }
     assert_in_range(most, 5, PAGE_SLOTS_MAX);
-    assert_int_equal(data->page_slots.count, 0);
+    assert_int_equal(data->shard->page_slots.count, 0);
     assert_int_equal(node_memory_account(node(0)->memory)->page_slots, 0);
 }
 

@@ -300,7 +300,7 @@ static bool votes_only_after_catching_up(void)
         limits->snapshot_chunk_bytes = limits->raft.append_bytes_max = 512;
         limits->raft.urgent_bytes_max = 64;
         limits->raft.tail_bytes_max = limits->raft.inflight_bytes_max = 2048;
-        g.c->servers[i].node->options.limits.raft.tail_bytes_max = 2048; /* the store's own follows this cap */
+        g.c->servers[i].node->shards[0].options.limits.raft.tail_bytes_max = 2048; /* the store follows this cap */
     }
     struct buf setting = {0};
     catalog_op_setting(&setting, MOVE_RATE, "4000");

@@ -39,7 +39,7 @@ static void rig_init(struct rig *g, uint64_t seed, unsigned nodes)
 static unsigned look(struct rig *g, const char *table, unsigned *out_anew)
 {
     const struct catalog *c = cluster_catalog(g->c);
-    const struct catalog_table *t = catalog_table_named(c, bytes_str(table));
+    const struct catalog_table *t = catalog_table_named(c, PROJECT_DEFAULT, bytes_str(table));
     struct catalog_partition p;
     unsigned joining = 0, count = 0;
     assert_non_null(t);

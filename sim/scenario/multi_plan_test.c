@@ -43,7 +43,8 @@ static struct catalog_set first_set(struct rig *g)
     const struct catalog *c = cluster_catalog(g->c);
     struct catalog_partition p;
     struct catalog_set set;
-    assert_true(catalog_each_of(c, catalog_table_named(c, BYTES_LIT("m"))->rows, &(struct catalog_at){0}, &p));
+    assert_true(
+        catalog_each_of(c, catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("m"))->rows, &(struct catalog_at){0}, &p));
     assert_true(catalog_set_of(c, &p, &set));
     return set;
 }

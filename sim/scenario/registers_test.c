@@ -58,7 +58,7 @@ static void test_keys_are_listed(void **state)
 
 static struct replica *replica_of(unsigned node)
 {
-    uint32_t rows = catalog_table_named(cluster_catalog(d.g.c), BYTES_LIT("t"))->rows;
+    uint32_t rows = catalog_table_named(cluster_catalog(d.g.c), PROJECT_DEFAULT, BYTES_LIT("t"))->rows;
     struct catalog_partition p;
     struct replica *r = NULL;
     for (struct catalog_at at = {0}; r == NULL && catalog_each_of(cluster_catalog(d.g.c), rows, &at, &p);)

@@ -16,7 +16,7 @@ static void to_range(struct desk *d)
 {
     desk_expect(d, 1, "TABLE REPARTITION t PARTITIONING range TOGETHER until:}", "OK");
     desk_run(d, 10);
-    assert_true(place_ordered(catalog_table_named(cluster_catalog(d->g.c), BYTES_LIT("t"))->is.by));
+    assert_true(place_ordered(catalog_table_named(cluster_catalog(d->g.c), PROJECT_DEFAULT, BYTES_LIT("t"))->is.by));
 }
 
 static void test_keys_that_stay_together(void **state)

@@ -6,6 +6,7 @@
 #include "sim/cluster_internal.h"
 #include "sim/scenario/branches.h"
 #include "sim/scenario/one_commit.h"
+#include "sim/scenario/project_branches.h"
 
 #define ACT_NS_MAX (120 * NS_PER_S)
 
@@ -17,6 +18,7 @@ scenario_fn *scenario_named(const char *name)
     } scenarios[] = {{"branches", branches_under_faults},
                      {"branch-kills", branches_with_dead_coordinators},
                      {"branch-clones", branches_with_failed_clones},
+                     {"project-branches", project_branches_under_faults},
                      {"one-commit", one_commit_under_faults}};
     for (size_t i = 0; i < ARRAY_COUNT(scenarios); i++)
         if (strcmp(name, scenarios[i].name) == 0) return scenarios[i].run;

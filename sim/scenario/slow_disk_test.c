@@ -1,4 +1,5 @@
 /* slow_disk_test.c - counts how many reads of a slow disk a request waits for, one after the other.
+ * test-sanitizer: no, as it would take a minute or more
  * SPDX-License-Identifier: Apache-2.0
  *
  * The engines get a latency and a small block cache (store/engine/twin_cache.h). Times are virtual, and are given in *delays*: the
@@ -68,6 +69,7 @@ static int set_up(void **state)
     struct rig *g = &now.rig;
     g->w = world_new(1);
     g->c = sim_cluster_new(g->w, &(struct sim_cluster_options){.nodes = NODES, .shards = 1, .partitions = 1});
+    g->c->base.column_files_bytes = 0; /* or idle nodes would read `big`, and those reads would be counted too */
     world_run(g->w, 5 * NS_PER_S);
     for (unsigned i = 0; i < NODES; i++) {
         struct sim_disk_options *disk = sim_disk_options(g->c->servers[i].machine);
@@ -198,6 +200,66 @@ static void test_each_client_has_a_read_in_flight(void **state)
 
 /* ---- writes ---- */
 
+static bool is_reading(void)
+{
+    for (unsigned i = 0; i < NODES; i++)
+        if (now.caches[i].in_flight != 0) return true;
+    return false;
+}
+
+/* Only the time in which a disk reads counts here, as ON CONFLICT also makes a request for each row's lock. */
+static void check_statement(const char *statement, const char *expected, uint64_t delays_max)
+{
+    enum { STEPS_PER_DELAY = 10 };
+    uint64_t steps = 0;
+    make_cold();
+    delays_of(now.sql, "SELECT n FROM big WHERE id = 1; BEGIN", "BEGIN");
+    console_send(now.sql, statement, 1);
+    for (unsigned i = 0; i < 1000 * STEPS_PER_DELAY && !now.sql->answered; i++) {
+        world_run(now.rig.w, DELAY_NS / STEPS_PER_DELAY);
+        steps += is_reading();
+    }
+    assert_string_equal(answer_of(now.sql), expected);
+    delays_of(now.sql, "ROLLBACK", "ROLLBACK");
+    printf("%d delays for %d reads: %.70s\n", (int)(steps / STEPS_PER_DELAY), (int)disk_reads(), statement);
+    assert_true(disk_reads() >= 90); /* few of the rows share a block */
+    assert_in_range(steps / STEPS_PER_DELAY, 1, delays_max);
+}
+
+#define HUNDRED "generate_series(200, 20000, 200) i"
+
+static void test_upserts_fetch_together(void **state)
+{
+    check_statement("INSERT INTO big SELECT i FROM " HUNDRED " ON CONFLICT (id) DO UPDATE SET n = 2", "INSERT 0 100",
+                    6);
+    check_statement("INSERT INTO big SELECT i FROM " HUNDRED " ON CONFLICT DO NOTHING", "INSERT 0 0", 6);
+    check_statement("INSERT INTO names SELECT -i, i FROM " HUNDRED " ON CONFLICT (name) DO UPDATE SET big = NULL",
+                    "INSERT 0 100", 6);
+}
+
+static void test_joined_writes_fetch_together(void **state)
+{
+    check_statement("UPDATE big SET n = 2 FROM " HUNDRED " WHERE id = i", "UPDATE 100", 6);
+    check_statement("DELETE FROM big USING " HUNDRED " WHERE id = i", "DELETE 100", 6);
+    check_statement("MERGE INTO big USING " HUNDRED " ON id = i WHEN MATCHED THEN UPDATE SET n = 2 "
+                    "WHEN NOT MATCHED THEN INSERT VALUES (i)",
+                    "MERGE 100", 6);
+    check_statement("SELECT sum((SELECT n FROM big WHERE id = i)) FROM " HUNDRED, "100", 6);
+}
+
+static void test_foreign_keys_fetch_together(void **state)
+{
+    delays_of(
+        now.sql,
+        "CREATE TABLE child (id int PRIMARY KEY, name int REFERENCES names ON DELETE CASCADE); CREATE INDEX ON child (name);"
+        "INSERT INTO child SELECT i, i FROM generate_series(20, 20000, 20) i; ANALYZE child",
+        "ANALYZE");
+    check_statement("INSERT INTO child SELECT -i, i FROM " HUNDRED, "INSERT 0 100", 6);
+    check_statement("SELECT count(*) FROM child WHERE name = ANY (ARRAY(SELECT i FROM " HUNDRED "))", "100", 6);
+    /* 100 parents, and as many children. */
+    check_statement("DELETE FROM names WHERE id = ANY (ARRAY(SELECT i FROM " HUNDRED "))", "DELETE 100", 12);
+}
+
 static bool all_have_applied(void)
 {
     struct replica *r;
@@ -312,6 +374,9 @@ int main(void)
         cmocka_unit_test(test_rows_are_locked_together),
         cmocka_unit_test(test_keys_and_fields_are_fetched_together),
         cmocka_unit_test(test_each_client_has_a_read_in_flight),
+        cmocka_unit_test(test_upserts_fetch_together),
+        cmocka_unit_test(test_joined_writes_fetch_together),
+        cmocka_unit_test(test_foreign_keys_fetch_together),
         cmocka_unit_test(test_small_writes_pass_a_large_delete),
         cmocka_unit_test(test_small_writes_pass_a_large_update),
         cmocka_unit_test(test_small_writes_pass_a_commit_of_few_pieces),

@@ -1,4 +1,5 @@
 /* store_moves_test.c - replicas move between the stores of a node; such work ends without traffic; who takes over has applied its log.
+ * test-sanitizer: no, as it would take a minute or more
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
 #include "cluster/control/move.h"
@@ -209,9 +210,10 @@ static void set_moves_held(const char *value)
 
 /* ---- the planner ---- */
 
-static void eight_busy_partitions_spread(unsigned nodes, unsigned shards)
+static void eight_busy_partitions_spread(uint64_t seed, unsigned nodes, unsigned shards)
 {
-    begin(nodes, nodes, shards, DATABASE);
+    uint64_t leaders[PARTS];
+    begin(seed, nodes, shards, DATABASE);
     set_moves_held("yes");
     for (int i = 1; i < PARTS; i++) split_last((char)('a' + i));
     assert_int_equal(most_on_a_store(), PARTS);
@@ -222,14 +224,22 @@ static void eight_busy_partitions_spread(unsigned nodes, unsigned shards)
     run_for(100);
     uint64_t replicas = cluster_catalog(now.rig.c)->next_replica;
     assert_in_range(most_on_a_store(), 1, 3);
-    run_for(by_tier(60, 300));
+    for (size_t i = 0; i < PARTS; i++) leaders[i] = partition(i)->preferred;
+    run_for(by_tier(100, 300));
+    for (size_t i = 0; i < PARTS; i++) assert_int_equal(partition(i)->preferred, leaders[i]);
     assert_int_equal(cluster_catalog(now.rig.c)->next_replica, replicas);
+    stop_client(); /* beside a writer, a follower may be an entry behind */
+    run_for(1);
     assert_true(end(is_whole()));
 }
 
-static void test_eight_on_one_node(void **state) { eight_busy_partitions_spread(1, STORES); }
-static void test_eight_on_three_nodes(void **state) { eight_busy_partitions_spread(3, 2); }
-static void test_eight_on_five_nodes(void **state) { eight_busy_partitions_spread(5, 1); }
+static void test_eight_on_one_node(void **state) { eight_busy_partitions_spread(1, 1, STORES); }
+static void test_eight_on_five_nodes(void **state) { eight_busy_partitions_spread(5, 5, 1); }
+
+static void test_eight_on_three_nodes(void **state)
+{
+    for (uint64_t seed = 4; seed <= by_tier(4, 7); seed++) eight_busy_partitions_spread(seed, 3, 2);
+}
 
 /* It may split once more before its first move has relieved the thread. */
 static bool is_spread(void) { return partitions() >= 2 && most_on_a_store() == 1; }

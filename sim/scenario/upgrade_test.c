@@ -1,7 +1,9 @@
 /* upgrade_test.c - the cluster version rises when every node runs a newer binary, and not before; older binaries are then refused.
+ * test-sanitizer: no, as it would take a minute or more
  * SPDX-License-Identifier: Apache-2.0
  *
  * A simulated node plays an older binary by claiming an older version. tests/upgrade runs the real one. */
+#include "model/catalog/catalog_version.h"
 #include "model/kv/kv_build.h"
 #include "sim/scenario/rig_test_util.h"
 
@@ -89,6 +91,62 @@ static void test_a_stale_announcement_would_be_noticed(void **state)
 #endif
 }
 
+struct finishing {
+    struct shard *shard;
+    enum status status;
+};
+
+static void run_finish(void *ctx)
+{
+    struct finishing *f = ctx;
+    struct error err = {0};
+    struct data_session *session = data_session_open(f->shard->data, PRINCIPAL_NODE);
+    f->status = upgrade_finish(f->shard, session, &err);
+    data_session_close(session);
+}
+
+static enum status finish(struct rig *rig, unsigned server)
+{
+    struct finishing f = {&rig->c->servers[server].node->shards[0], ST_NOT_READY};
+    data_spawn(f.shard->data, run_finish, &f);
+    for (unsigned i = 0; i < 600 && f.status == ST_NOT_READY; i++) world_run(rig->w, 100 * NS_PER_MS);
+    return f.status;
+}
+
+/* Only one node is started with the hold: the first, the second or the last. */
+static bool hold_lasts_until_finish(uint64_t seed)
+{
+    struct rig rig;
+    found_old_cluster(&rig, seed);
+    for (unsigned i = 0; i < 3; i++) {
+        rig.c->base.hold_upgrade = i == seed % 3;
+        restart_as(&rig, i, CLUSTER_VERSION_2);
+    }
+    rig.c->base.hold_upgrade = false;
+    bool good = cluster_version(&rig) == CLUSTER_VERSION_1;
+    if (good) {
+        restart_as(&rig, seed % 3, CLUSTER_VERSION_1);
+        assert_int_equal(finish(&rig, (seed + 1) % 3), ST_UNSUPPORTED);
+        restart_as(&rig, seed % 3, CLUSTER_VERSION_2);
+        assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_1);
+        assert_int_equal(finish(&rig, (seed + 1) % 3), ST_OK);
+        world_run(rig.w, NS_PER_S);
+        assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_2);
+        assert_false(catalog_version_is_held(cluster_catalog(rig.c)));
+        good = ends_well(&rig);
+    }
+    rig_deinit(&rig);
+    return good;
+}
+
+static void test_a_hold_lasts_until_the_upgrade_is_finished(void **state)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(hold_lasts_until_finish(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("upgrade_hold_ignored", hold_lasts_until_finish, 1));
+#endif
+}
+
 static void on_answer(struct request *r) { buf_deinit(&r->body); }
 
 /* Sends an op of version 2 past the checks of the front ends, by itself or in a MULTI. */
@@ -155,6 +213,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_version_rises_with_the_last_node),
                                        cmocka_unit_test(test_an_older_binary_is_refused_afterwards),
                                        cmocka_unit_test(test_a_stale_announcement_would_be_noticed),
+                                       cmocka_unit_test(test_a_hold_lasts_until_the_upgrade_is_finished),
                                        cmocka_unit_test(test_an_op_waits_for_its_version),
                                        cmocka_unit_test(test_an_op_that_passes_too_early_would_be_noticed)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -274,7 +274,7 @@ static void reshape(void *ctx)
     struct sim_cluster *c = ctx;
     struct rng *rng = world_rng(c->world);
     const struct catalog *x = cluster_catalog(c);
-    const struct catalog_table *t = x != NULL ? catalog_table_named(x, BYTES_LIT(SIM_RESHAPED)) : NULL;
+    const struct catalog_table *t = x != NULL ? catalog_table_named(x, PROJECT_DEFAULT, BYTES_LIT(SIM_RESHAPED)) : NULL;
     char body[sizeof c->admin.body];
     world_at(c->world, world_now_ns(c->world) + rng_between(rng, 10 * NS_PER_MS, AGAIN_NS), reshape, c);
     if (t == NULL || !c->disturbing) return;

@@ -79,6 +79,24 @@ static const char *insert_until_full(bool only_one)
     return only_one || refusals == REFUSALS ? NULL : finding("full disks refuse no write", reply);
 }
 
+/* A follower that has no room for a snapshot gets no more rows, so its disk may never fill. A dropped table is then rightly kept for
+ * its retention. So something else takes the rest of that disk for a moment. */
+static void top_up_small_disk(void)
+{
+    struct sim_cluster *c = fill.cluster;
+    for (unsigned i = 0; i < c->count; i++) {
+        struct sim_server *s = &c->servers[i];
+        if (s->node == NULL || fill.capacities[i] == 0 || s->node->disk.full_stores != 0) continue;
+        struct sim_disk_options *disk = sim_disk_options(s->machine);
+        uint64_t capacity = disk->capacity_bytes;
+        for (unsigned step = 0; step < 50; step++) { /* longer than between two looks at the holds */
+            disk->capacity_bytes = MIN(capacity, sim_disk_used(s->machine) + c->base.limits.log.reserve_bytes);
+            world_run(c->world, 100 * NS_PER_MS);
+        }
+        disk->capacity_bytes = capacity;
+    }
+}
+
 static const char *fill_and_drop(bool only_one)
 {
     struct world *w = fill.cluster->world;
@@ -87,6 +105,7 @@ static const char *fill_and_drop(bool only_one)
     if (why != NULL) return why;
     shrink_disks(only_one);
     why = insert_until_full(only_one);
+    if (why == NULL && only_one) top_up_small_disk();
     if (why == NULL) why = ask_until("DROP TABLE IF EXISTS filling", "DROP");
     for (unsigned seconds = 0; why == NULL && !has_recovered(); seconds++) {
         if (seconds == RECOVERY_S) return "a minute after the drop, a disk has not got its space back";

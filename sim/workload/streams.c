@@ -432,7 +432,9 @@ static size_t on_entries(struct worker *w, const struct token *t, size_t n)
 static void count_due(struct sim_streams *all)
 {
     const struct catalog *c = cluster_catalog(all->options.cluster);
-    const struct catalog_table *t = c != NULL ? catalog_table_named(c, bytes_str(table_names[DEALT_TABLE])) : NULL;
+    const struct catalog_table *t = c != NULL
+                                        ? catalog_table_named(c, PROJECT_DEFAULT, bytes_str(table_names[DEALT_TABLE]))
+                                        : NULL;
     struct catalog_partition p;
     for (struct catalog_at at = {0}; t != NULL && catalog_each_of(c, t->rows, &at, &p);) {
         uint32_t first = dealt_place(t->is.by, p.lo.slot), end = dealt_place(t->is.by, p.hi.slot);

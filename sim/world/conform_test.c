@@ -17,11 +17,12 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "base/tier_test_util.h"
 #include "env/real.h"
 #include "sim/world/net.h"
 #include "sim/world/world.h"
 
-enum { SEEDS = 25 };
+#define SEEDS by_tier(5u, 25u)
 
 struct trial {
     struct env *env;

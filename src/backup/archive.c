@@ -15,19 +15,23 @@
 #define SETTLE_MS       50u /* a round begins so long after a second has */
 #define RETRY_NS        (2 * NS_PER_S)
 #define RETRY_BACKUP_NS (10 * NS_PER_S)
-enum { ADVANCE_EVERY_SECONDS = 3, BLOCK_BYTES_FACTOR = 4 };
+#define RETRY_RECORD_NS (10 * NS_PER_S)
+enum { ADVANCE_EVERY_SECONDS = 3, BLOCK_BYTES_FACTOR = 4, IDLE_WRITE_SECONDS = 5, OLD_VERSIONS_MAX = 10 };
 
 struct archiver {
     struct backup_run *run;
     uint64_t owner;
     bool owns_hold;
-    hlc_t position;            /* of the hold */
-    uint64_t now_ms;           /* of the cluster, before run->cluster was listed */
-    struct segment segment;    /* the newest */
-    bool may_grow;             /* this process has written it */
-    uint32_t tag;              /* in its name, then */
-    struct inventory previous; /* that of the segment */
+    hlc_t position;               /* of the hold */
+    uint64_t now_ms;              /* of the cluster, before run->cluster was listed */
+    struct segment segment;       /* the newest */
+    bool may_grow;                /* this process has written it */
+    struct segment_writer writer; /* then */
+    struct inventory previous;    /* that of the segment */
+    struct buf stored; /* the encoded inventory of the round's seconds; run->cluster has the tables to follow */
+    struct dropped_list dropped;
     struct archive_round round;
+    uint64_t record_ns; /* when to tell the cluster of the chain; UINT64_MAX: it knows */
     struct fiber *main, *backup_maker;
     bool makes_backup, ending;
 };
@@ -68,14 +72,18 @@ static const struct inventory_table *table_with_id(const struct inventory *inven
     return NULL;
 }
 
+bool backup_can_archive(const struct table_definition *table)
+{
+    return !is_dealt(table->by) && definition_replication(table) != REPLICATION_PRIMARY;
+}
+
 /* A table that the inventory lacks is no obstacle. */
 static bool has_versions(const struct inventory *inventory, uint32_t id)
 {
     const struct inventory_table *table = table_with_id(inventory, id);
     for (size_t i = 0; i < inventory->table_count; i++)
         if (inventory->tables[i].salted_in == id) return false;
-    return table == NULL ||
-           (!is_dealt(table->definition.by) && definition_replication(&table->definition) != REPLICATION_PRIMARY);
+    return table == NULL || backup_can_archive(&table->definition);
 }
 
 static struct table_gap *open_gap_of(struct archiver *a, uint32_t table)
@@ -88,22 +96,29 @@ static struct table_gap *open_gap_of(struct archiver *a, uint32_t table)
 
 static struct table_gap *open_gap(struct archiver *a, const struct inventory_table *table, enum gap_cause cause)
 {
-    struct table_gap gap = {table->id, cause, a->round.since, GAP_OPEN};
+    struct table_gap gap = {table->id, cause, a->round.since, GAP_OPEN,
+                            .project = definition_project(&table->definition)};
     snprintf(gap.name, sizeof gap.name, "%s", table->definition.name);
     if (open_gap_of(a, table->id) == NULL) buf_put(&a->segment.gaps, &gap, sizeof gap);
     return open_gap_of(a, table->id);
 }
 
-/* The tables of SQL databases are dropped only once the archive has passed their end. Another takes its last changes with it, at
- * some time before the inventory was listed. */
+/* A table that the cluster has kept is archived up to its drop, and those of the default project's SQL databases are dropped only
+ * once the archive has passed their end. Any other has taken its last changes with it, before the inventory was listed. */
 static void note_dropped_tables(struct archiver *a)
 {
     for (size_t i = 0; i < a->previous.table_count; i++) {
         const struct inventory_table *table = &a->previous.tables[i];
-        bool is_sql = definition_is_internal(&table->definition) && strncmp(table->definition.name + 1, "sql.", 4) == 0;
+        bool is_sql = definition_project(&table->definition) == PROJECT_DEFAULT &&
+                      definition_is_internal(&table->definition) && strncmp(table->definition.name + 1, "sql.", 4) == 0;
         if (table->salted_in != 0 || table_with_id(&a->run->cluster, table->id) != NULL) continue;
-        struct table_gap *gap = is_sql ? open_gap_of(a, table->id) : open_gap(a, table, GAP_DROPPED);
-        if (gap != NULL) gap->until = second_begins(a->now_ms / 1000 + 1);
+        if (!is_sql && dropped_list_find(&a->dropped, table->id) == NULL) open_gap(a, table, GAP_DROPPED);
+    }
+    struct table_gap *gaps = BUF_ITEMS(a->segment.gaps, struct table_gap);
+    for (size_t i = 0; i < BUF_COUNT(a->segment.gaps, struct table_gap); i++) {
+        const struct dropped_table *kept = dropped_list_find(&a->dropped, gaps[i].table);
+        if (gaps[i].until != GAP_OPEN || table_with_id(&a->run->cluster, gaps[i].table) != NULL) continue;
+        gaps[i].until = second_begins(kept != NULL ? second_with(kept->at) : a->now_ms / 1000 + 1);
     }
 }
 
@@ -148,6 +163,7 @@ static enum status follow_table(void *ctx, size_t index, struct error *err)
     }
     enum status st = ST_STALE;
     if (open_gap_of(a, table->id) == NULL && (before == NULL || before->rows == table->rows)) {
+        if (before == NULL && a->previous.table_count != 0) archive_await_new_table(&a->round, table);
         st = archive_changes(&a->round, table, err);
         if (st == ST_STALE) st = confirm_loss(a, table, err);
     }
@@ -177,28 +193,65 @@ static enum status ask_cluster(struct archiver *a, hlc_t archived)
     return st;
 }
 
+/* The end of what the storage has. It may lie before the segment's end, by seconds in which nothing has changed. */
+static hlc_t written_end(const struct archiver *a)
+{
+    return a->may_grow && a->writer.written != 0 ? a->writer.to : a->segment.to;
+}
+
+static bool write_can_wait(const struct archiver *a)
+{
+    return a->run->options.storage->charges_for_writes && a->writer.written != 0 &&
+           a->writer.block_count == BUF_COUNT(a->segment.blocks, struct segment_block) &&
+           a->segment.to < a->writer.to + second_begins(IDLE_WRITE_SECONDS);
+}
+
+static enum status end_segment(struct archiver *a)
+{
+    enum status st = written_end(a) < a->segment.to ? segment_write(a->run, &a->writer, &a->segment) : ST_OK;
+    segment_remove_versions(a->run, &a->writer, 1);
+    return st;
+}
+
 static enum status begin_segment(struct archiver *a)
 {
     struct segment *s = &a->segment;
     struct table_gap *gaps = BUF_ITEMS(s->gaps, struct table_gap);
     struct block_home home = segment_home(s->to);
     size_t kept = 0;
+    enum status st = end_segment(a);
+    if (st != ST_OK) return st;
     for (size_t i = 0; i < BUF_COUNT(s->gaps, struct table_gap); i++)
         if (gaps[i].until > s->to) gaps[kept++] = gaps[i];
     s->gaps.n = kept * sizeof *gaps;
     s->from = s->to;
     buf_clear(&s->blocks);
     a->may_grow = true;
-    a->tag = (uint32_t)env_random_u64(env_loop_env(a->run->options.loop));
-    return repository_put_block_in(a->run, &home, buf_view(&a->run->cluster.encoded), &s->inventory, &a->run->err);
+    a->writer = segment_writer_begin(a->run);
+    return repository_put_block_in(a->run, &home, buf_view(&a->stored), &s->inventory, &a->run->err);
+}
+
+/* Adds the dropped tables that existed during the round to the inventory, and ends the round before the next drop. */
+static enum status choose_tables(struct archiver *a, uint64_t first_second, uint64_t *last_second)
+{
+    struct buf followed = {0};
+    enum status st = dropped_list_ask(a->run, &a->dropped);
+    if (st != ST_OK) return st;
+    *last_second = dropped_list_end_round(&a->dropped, first_second, *last_second);
+    buf_clear(&a->stored);
+    dropped_list_inventories(&a->dropped, &a->run->cluster, *last_second, &followed, &a->stored);
+    st = run_take_inventory(a->run, buf_view(&followed));
+    buf_deinit(&followed);
+    return st;
 }
 
 static enum status run_round(struct archiver *a, uint64_t last_second)
 {
     struct backup_run *run = a->run;
     struct segment *s = &a->segment;
-    bool differs = !bytes_equal(buf_view(&run->cluster.encoded), buf_view(&a->previous.encoded));
+    bool differs = !bytes_equal(buf_view(&a->stored), buf_view(&a->previous.encoded));
     bool is_full = hlc_ms(s->to - s->from) / 1000 >= run->options.limits.segment_seconds;
+    segment_remove_versions(run, &a->writer, OLD_VERSIONS_MAX);
     enum status st = differs || is_full || !a->may_grow ? begin_segment(a) : ST_OK;
     if (differs) s->inventory_seen = hlc_from_ms(a->now_ms);
     a->round = (struct archive_round){run, s, segment_home(s->from), s->to, last_second};
@@ -207,25 +260,35 @@ static enum status run_round(struct archiver *a, uint64_t last_second)
     if (st == ST_OK) st = end_block(&a->round, &run->err);
     buf_deinit(&a->round.batches);
     s->to = second_begins(last_second);
-    if (st == ST_OK) st = segment_write(run, s, a->tag);
+    if (st == ST_OK && !write_can_wait(a)) st = segment_write(run, &a->writer, s);
     if (st != ST_OK) return st;
-    run->progress.archived = s->to;
+    run->progress.archived = written_end(a);
     inventory_deinit(&a->previous);
-    inventory_decode(buf_view(&run->cluster.encoded), &a->previous);
+    inventory_decode(buf_view(&a->stored), &a->previous);
     return ST_OK;
 }
 
 static uint64_t now_ms(const struct archiver *a) { return run_now_ns(a->run) / NS_PER_MS; }
 
+/* After a round, so that the chain exists. A cluster refuses this until all its nodes are upgraded. */
+static void record_progress(struct archiver *a)
+{
+    if (run_now_ns(a->run) < a->record_ns) return;
+    struct backup_chain chain = {0, a->owner, hlc_ms(a->segment.chain_began), hlc_ms(a->run->progress.archived)};
+    a->record_ns = record_chain(a->run, chain) == ST_OK ? UINT64_MAX : run_now_ns(a->run) + RETRY_RECORD_NS;
+}
+
 static enum status run_rounds(struct archiver *a)
 {
     for (;;) {
         uint64_t done = hlc_ms(a->segment.to) / 1000, asked_ms = now_ms(a);
-        bool advances = a->segment.to >= a->position + second_begins(ADVANCE_EVERY_SECONDS);
-        enum status st = ask_cluster(a, advances ? a->segment.to : 0);
+        bool advances = written_end(a) >= a->position + second_begins(ADVANCE_EVERY_SECONDS);
+        enum status st = ask_cluster(a, advances ? written_end(a) : 0);
         uint64_t last_second = MIN(a->now_ms / 1000, done + ROUND_SECONDS_MAX);
+        if (st == ST_OK && last_second > done) st = choose_tables(a, done + 1, &last_second);
         if (st == ST_OK && last_second > done) st = run_round(a, last_second);
         if (st != ST_OK) return st;
+        if (last_second > done) record_progress(a);
         uint64_t due_ms = asked_ms + 1000 + SETTLE_MS - a->now_ms % 1000;
         if (last_second == a->now_ms / 1000 && due_ms > now_ms(a)) fiber_sleep((due_ms - now_ms(a)) * NS_PER_MS);
     }
@@ -241,6 +304,15 @@ static bool has_backup_since(struct backup_run *run, hlc_t time)
     return found;
 }
 
+/* The backups that the archive goes on from may be older than the cluster's record. */
+static void record_place(struct backup_run *run)
+{
+    struct buf names = {0};
+    if (run_call_inventory(run, "inventory", &(struct buf){0}) == ST_OK && backup_list(run, &names) == ST_OK)
+        (void)record_window(run, &names, &run->err);
+    buf_deinit(&names);
+}
+
 static void make_backup(void *ctx)
 {
     struct archiver *a = ctx;
@@ -252,6 +324,7 @@ static void make_backup(void *ctx)
         enum status st = wanted ? backup_create(&run, (struct create_options){0}, name) : ST_OK;
         if (wanted && st == ST_OK) run_note(&run, "made the backup %s, from which the archive goes on", name);
         if (st != ST_OK) run_note(&run, "the archive has no backup to begin with yet: %s", run.err.text);
+        if (!wanted && !a->ending) record_place(&run);
         backup_run_deinit(&run);
         if (st != ST_OK && !a->ending) fiber_suspend_for(RETRY_BACKUP_NS);
     }
@@ -301,6 +374,8 @@ static enum status begin(struct archiver *a)
     }
     a->may_grow = false;
     a->run->progress.chain_began = a->segment.chain_began;
+    a->record_ns = 0;
+    if (a->run->host != NULL) return ST_OK; /* a schedule makes that backup itself */
     if (!a->makes_backup) fiber_start(a->run->options.fibers, make_backup, a);
     a->makes_backup = true;
     return ST_OK;
@@ -308,12 +383,14 @@ static enum status begin(struct archiver *a)
 
 enum status backup_archive(struct backup_run *run)
 {
-    struct archiver a = {run, env_random_u64(env_loop_env(run->options.loop)), .main = fiber_current()};
+    struct archiver a = {run, env_random_u64(env_loop_env(run->options.loop)) | 1, .main = fiber_current()};
     enum status st = begin(&a);
     for (a.ending = st != ST_OK; !a.ending; st = a.ending ? st : begin(&a)) {
         if (st == ST_OK) st = run_rounds(&a);
+        a.ending = a.ending || http_stop_is_due(run_stop(run));
         if (a.ending) continue;
         run_note(run, "archiving is held up: %s", run->err.text);
+        record_attempt(run, ACTIVITY_ARCHIVE, run->err.text);
         run->failed = false;
         fiber_sleep(RETRY_NS);
     }
@@ -321,6 +398,8 @@ enum status backup_archive(struct backup_run *run)
     while (a.makes_backup) fiber_suspend();
     segment_deinit(&a.segment);
     inventory_deinit(&a.previous);
+    buf_deinit(&a.stored);
+    dropped_list_deinit(&a.dropped);
     return st;
 }
 

@@ -22,8 +22,27 @@ struct archive_round {
 /* `batch->changes` may be empty. */
 enum status round_add(struct archive_round *round, const struct change_batch *batch, struct error *err);
 
+/* ---- archive_dropped.c ---- */
+
+/* The dropped tables that the cluster keeps. A zeroed one is empty. */
+struct dropped_list {
+    struct buf answer;
+    struct buf tables; /* struct dropped_table, which point into the answer */
+};
+enum status dropped_list_ask(struct backup_run *run, struct dropped_list *list);
+void dropped_list_deinit(struct dropped_list *list);
+const struct dropped_table *dropped_list_find(const struct dropped_list *list,
+                                              uint32_t table); /* NULL: it is not there */
+/* The last second of a round, which is earlier than `last_second` if a table was dropped between the two. */
+uint64_t dropped_list_end_round(const struct dropped_list *list, uint64_t first_second, uint64_t last_second);
+/* Encodes two inventories for a round that ends at `second`: of the tables to follow, and of those that a restore gives. */
+void dropped_list_inventories(const struct dropped_list *list, const struct inventory *now, uint64_t second,
+                              struct buf *out_followed, struct buf *out_stored);
+
 /* ---- archive_table.c ---- */
 
+/* Gives a table that the archiver sees for the first time a moment to turn its version log on. */
+void archive_await_new_table(struct archive_round *round, const struct inventory_table *table);
 /* Adds what has changed in the table during the round. */
 enum status archive_changes(struct archive_round *round, const struct inventory_table *table, struct error *err);
 /* Adds all that the table holds at the round's last second, if its changes can be followed from there on. */

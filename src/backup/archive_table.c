@@ -11,7 +11,8 @@
 #include "data/bulk/transfer_changes.h"
 #include "model/view/version_notes.h"
 
-enum { PAGE_BLOCKS = 4, KEYS_PER_REQUEST = 16384 };
+#define NEW_TABLE_PAUSE_NS (100 * NS_PER_MS)
+enum { PAGE_BLOCKS = 4, KEYS_PER_REQUEST = 16384, NEW_TABLE_TRIES = 20 };
 
 struct listed_key {
     uint16_t slot;
@@ -222,6 +223,19 @@ static enum status add_page(struct follower *f, struct reader *in, struct error 
     }
     if (st != ST_OK) return st;
     return in->failed ? dispatch_cut_short(err) : add_listed(f, err);
+}
+
+/* A partition that has not been written yet turns its log on at its first sweep. Until then it refuses as if it had lost changes. */
+void archive_await_new_table(struct archive_round *round, const struct inventory_table *table)
+{
+    struct table_second at = follower_of(round, table).at;
+    struct error ignored;
+    for (unsigned tries = 0; tries < NEW_TABLE_TRIES; tries++) {
+        struct buf body = {0};
+        put_request(&at, (struct bytes){0}, &body);
+        if (run_call(round->run, "list-changes", &body, NULL, &ignored) != ST_STALE) return;
+        fiber_sleep(NEW_TABLE_PAUSE_NS);
+    }
 }
 
 enum status archive_changes(struct archive_round *round, const struct inventory_table *table, struct error *err)

@@ -28,6 +28,8 @@ struct backup_limits {
 struct backup_place {
     const char *location;      /* an absolute path, or s3://… */
     struct s3_account account; /* its endpoint is NULL for a directory */
+    /* Nodes get its current keys with each task. NULL: they get the account's. A node that gets none uses its own. */
+    struct aws_keychain *lent_keys;
 };
 
 /* Who moves the data. */
@@ -85,16 +87,25 @@ void backup_run_deinit(struct backup_run *run);
 
 struct create_options {
     bool full;     /* rely on no block that the storage has */
-    uint64_t keep; /* remove all but so many backups afterwards; 0: none is removed */
+    uint64_t keep; /* remove all but so many afterwards, and the schedule's verified one; 0: none is removed */
+    /* For a schedule, in place of `keep`: see schedule_choose_kept. With a retain_ms of 0 none is removed. */
+    uint64_t retain_ms, verified_ms;
+    struct error *out_retention_error; /* why old backups were not removed; may be NULL */
 };
 enum status backup_create(struct backup_run *run, struct create_options options, char out_name[BACKUP_NAME_BYTES]);
 /* Has the cluster raise an alert when its last good backup is older than this. 0: never. */
 enum status backup_expect(struct backup_run *run, uint64_t max_age_ms);
 
+/* Has the cluster run a schedule, in place of any that it had. Notes each node that can't run it. */
+struct backup_schedule;
+enum status backup_set_schedule(struct backup_run *run, const struct backup_schedule *schedule);
+enum status backup_remove_schedule(struct backup_run *run, bool *out_existed);
+
 /* Archives all changes of the cluster, and makes a backup whenever the archive has none to begin with. Once it has begun, it returns
  * only if another archiver takes over or archiving is ended. The cluster keeps its changes for the next archiver until then. */
 enum status backup_archive(struct backup_run *run);
 enum status backup_end_archive(struct backup_run *run);
+bool backup_can_archive(const struct table_definition *table); /* unless it has a salted key */
 
 /* Seconds are counted from 1970. */
 struct archived_span {
@@ -111,8 +122,15 @@ enum status backup_verify_archive(struct backup_run *run);
 enum status backup_list(struct backup_run *run, struct buf *out_names);
 /* `name` NULL: the newest. */
 enum status backup_open(struct backup_run *run, const char *name, struct backup_manifest *out);
-/* Reads every block, and checks it against its hash. */
+/* Reads every block, and checks it against its hash. ST_CORRUPT: some are damaged. It has then tried to record them in the
+ * storage, so that the next backup writes them again. */
 enum status backup_verify(struct backup_run *run, const struct backup_manifest *manifest);
+/* Verifies the named backup, or with NULL the newest and the archive. It calls `on_whole`, unless that is NULL, with the backup's name
+ * and then with NULL for the archive. It tells the cluster what it has found, if options.address is a node of the backup's cluster.
+ * *out_is_recorded says whether that has happened; the pointer may be NULL. */
+enum status backup_verify_place(struct backup_run *run, const char *name,
+                                void (*on_whole)(const struct backup_run *run, const char *name),
+                                bool *out_is_recorded);
 
 enum restore_scope {
     RESTORE_ALL,
@@ -120,7 +138,8 @@ enum restore_scope {
     RESTORE_DATABASE,
     RESTORE_BUCKET,
     RESTORE_COLLECTION,
-    RESTORE_SQL_TABLE
+    RESTORE_SQL_TABLE,
+    RESTORE_PROJECT /* the other parts are the default project's */
 };
 /* What a role could do with a restored SQL table, or with one of its partitions or sequences. */
 struct restored_grant {
@@ -140,17 +159,21 @@ struct restore_options {
     void (*take_grant)(void *ctx,
                        const struct restored_grant *grant); /* RESTORE_SQL_TABLE: for the caller to give again */
     void *ctx;
+    struct buf *out_login; /* RESTORE_PROJECT under another name: gets its new credentials, in JSON */
 };
 /* Writes nothing unless all that it needs is undamaged, and all that it would fill is empty. */
 enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
                            const struct restore_options *options);
 
 struct restore_time {
-    uint64_t second;         /* 0: the latest that is archived; it is then set */
-    const char *backup;      /* to begin with; NULL: the newest before that time */
-    struct storage *scratch; /* an empty one, for the blocks that have changed; it is left empty */
+    uint64_t second;                  /* 0: the newest moment, be it of the archive or of a backup */
+    const char *backup;               /* to begin with; NULL: the newest before that time */
+    struct storage *scratch;          /* an empty one, for the blocks that have changed; it is left empty */
+    char restored[BACKUP_NAME_BYTES]; /* result: the second as text, or the backup's name */
 };
-/* Likewise for what the cluster held at the beginning of a second. All data passes through the client. */
+/* Likewise for what the cluster held at the beginning of a second. What comes from the archive passes through the client. */
 enum status backup_restore_at(struct backup_run *run, struct restore_time *time, const struct restore_options *options);
+/* Tells the user if the storage can restore a later moment than this one. */
+void backup_note_newer(struct backup_run *run, hlc_t moment);
 
 #endif

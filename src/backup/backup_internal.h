@@ -6,10 +6,12 @@
 #define CAIRN_BACKUP_BACKUP_INTERNAL_H
 
 #include "backup/backup.h"
+#include "model/catalog/catalog_backup.h"
 #include "model/txn/txn_transfer.h"
 
 #define FILES_TABLE     "_files"
 #define BLOCKS          "blocks"
+#define WITNESS_PREFIX  "witness-"
 #define MANIFESTS       "manifests"
 #define PAUSE_NS_MIN    (20 * NS_PER_MS) /* before a request is repeated */
 #define PAUSE_NS_MAX    NS_PER_S
@@ -29,8 +31,14 @@ static inline bool describes_chunks(struct bytes key)
 struct run_host {
     int (*serve)(struct run_host *host, const char *verb, struct bytes message, struct buf *out, struct error *err);
     struct http_stop stop;
-    struct buf notes; /* for the client, each lp */
+    struct buf notes; /* for the client, each lp; unless the run's options take notes */
 };
+static inline struct http_stop run_stop(const struct backup_run *run)
+{
+    return run->host != NULL ? run->host->stop : (struct http_stop){0};
+}
+/* Makes the run fail if its host wants it to stop. Returns whether the run has failed, for any reason. */
+bool run_must_stop(struct backup_run *run);
 
 uint64_t run_now_ns(const struct backup_run *run);
 /* Sends a request of protocol.h, and empties `body`. `out` is replaced by the answer, and may be NULL.
@@ -100,6 +108,8 @@ enum status repository_get_block(struct backup_run *run, const struct block_ref 
 /* Likewise into room for block->size bytes. */
 enum status repository_read_block(struct backup_run *run, const struct block_ref *block, uint8_t *out,
                                   struct error *err);
+/* Reads the block only to check it. ST_NOT_FOUND: it is missing. ST_CORRUPT: it is there, and does not fit its hash. */
+enum status repository_check_block(struct backup_run *run, const struct block_ref *block, struct error *err);
 
 /* Blocks that lie elsewhere than in BLOCKS, with a prefix before their names. */
 struct block_home {
@@ -137,8 +147,20 @@ const char *repository_next_name(struct bytes *names);
 
 /* ---- prune.c ---- */
 
-/* Removes all but the newest `keep` backups and the one named, and the blocks and segments that no backup needs. No backup may be under way. */
-enum status repository_prune(struct backup_run *run, uint64_t keep, const char *just_made);
+/* Removes all backups but those in `kept`, which is a part of what backup_list gives; and the blocks and segments that no backup
+ * needs. No backup may be under way. */
+enum status repository_prune(struct backup_run *run, const struct buf *kept);
+
+/* ---- record.c: tells the cluster what the place holds ---- */
+
+/* What can be restored from these backups, which are a part of what backup_list gives, and the archive. */
+struct backup_window window_of_backups(struct backup_run *run, const struct buf *names);
+enum status record_window(struct backup_run *run, const struct buf *names, struct error *err);
+enum status record_chain(struct backup_run *run, struct backup_chain chain);
+/* The newest backup in the place that the cluster's schedule relies on as verified; 0: there is none. */
+enum status record_ask_verified(struct backup_run *run, uint64_t *out_ms);
+/* `cause` is NULL after a success. */
+void record_attempt(struct backup_run *run, enum backup_activity activity, const char *cause);
 
 /* ---- check.c ---- */
 
@@ -149,6 +171,18 @@ struct block_choice {
     const void *ctx;
 };
 enum status check_blocks(struct backup_run *run, const struct backup_manifest *manifest, struct block_choice choice);
+
+/* ---- repair.c ---- */
+
+/* Records in the storage that the block is damaged. */
+enum status repair_report(struct backup_run *run, const struct block_ref *block, struct error *err);
+/* Likewise that a node of an index is, so that some blocks could not be checked. */
+enum status repair_report_index(struct backup_run *run, struct error *err);
+bool repair_parse_report(const char *name, struct block_ref *out);
+/* Removes the reported blocks that are still damaged. The caller must have the cluster's hold. False: some may be left, so the
+ * backup must rely on no block that the storage has. */
+bool repair_reported_blocks(struct backup_run *run);
+void repair_after_full_backup(struct backup_run *run);
 
 /* ---- create_chunks.c ---- */
 

@@ -8,6 +8,7 @@
 #include "backup/storage.h"
 #include "base/mem.h"
 #include "env/tls.h"
+#include "wire/http/http_pool.h"
 #include "wire/s3/s3_text.h"
 #include "wire/s3/s3_xml.h"
 
@@ -16,6 +17,7 @@ enum { PAGE_FILES = 1000, PAGE_BYTES_MAX = 8 << 20, ERROR_BYTES_MAX = 16 << 10 }
 struct bucket_reader {
     struct outside_client client;
     struct env_loop *loop;
+    struct http_pool *connections;
     struct env_worker *worker; /* this and the next: once an endpoint has needed TLS */
     struct tls_context *tls;
 };
@@ -26,13 +28,15 @@ static enum status get(struct outside_client *client, struct outside_request req
     struct bucket_reader *reader = CONTAINER_OF(client, struct bucket_reader, client);
     const struct outside_bucket *bucket = request.bucket;
     struct s3_account account = {bucket->endpoint, bucket->region, bucket->key[0] != 0 ? bucket->key : NULL,
-                                 bucket->secret};
+                                 bucket->secret, .is_users = true};
     struct storage *storage;
     char url[128];
     if (s3_is_encrypted(&account) && reader->worker == NULL)
         reader->worker = env_worker_new(env_loop_env(reader->loop), "buckets", 1);
     enum status st = s3_load_tls(&account, reader->worker, &reader->tls, request.err);
-    struct s3_client s3 = {reader->loop, NULL, reader->tls, {request.is_cancelled, request.ctx}};
+    struct s3_client s3 = {reader->loop,        NULL,
+                           reader->tls,         {request.is_cancelled, request.ctx},
+                           reader->connections, .is_impatient = true};
     snprintf(url, sizeof url, STORAGE_S3_SCHEME "%s", bucket->name);
     if (st == ST_OK) st = storage_open_s3(&s3, url, &account, &storage, request.err);
     if (st != ST_OK) return st;
@@ -144,7 +148,7 @@ static enum status read_range(struct outside_client *client, struct outside_requ
 struct outside_client *bucket_reader_new(struct env_loop *loop)
 {
     struct bucket_reader *reader = mem_alloc(sizeof *reader);
-    *reader = (struct bucket_reader){{list, read_range}, loop};
+    *reader = (struct bucket_reader){{list, read_range}, loop, http_pool_new(loop)};
     return &reader->client;
 }
 
@@ -152,6 +156,7 @@ void bucket_reader_free(struct outside_client *client)
 {
     if (client == NULL) return;
     struct bucket_reader *reader = CONTAINER_OF(client, struct bucket_reader, client);
+    http_pool_free(reader->connections);
     env_worker_free(reader->worker);
     tls_context_close(reader->tls);
     mem_free(reader);

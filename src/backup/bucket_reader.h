@@ -1,6 +1,7 @@
 /* bucket_reader.h - reads outside buckets for SQL, with the S3 client that backups use.
  * SPDX-License-Identifier: Apache-2.0
  *
+ * Purpose:   a request has the keys that the statement's bucket has, or none. It never has the node's.
  * Threading: fibers of one loop. */
 #ifndef CAIRN_BACKUP_BUCKET_READER_H
 #define CAIRN_BACKUP_BUCKET_READER_H

@@ -1,15 +1,26 @@
 /* check.c - reads the blocks of a backup, and checks them against their hashes.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
 #include "backup/block_list.h"
 #include "backup/segment.h"
 #include "backup/task.h"
 #include "base/buf_array.h"
+
+/* What a verification has found. It goes on after damage, so that one backup can repair all of it. */
+struct damage {
+    struct error first;
+    uint64_t blocks;
+    bool hides_blocks;       /* a node of an index is among them */
+    struct error unreported; /* why a report could not be written */
+};
 
 /* One stream of all chosen blocks, from which fibers take a task's worth in turn. */
 struct block_check {
     struct backup_run *run;
     const struct backup_manifest *manifest;
     struct block_choice choice;
+    struct damage *damage; /* NULL: the first damage ends the check */
     struct block_list_cursor cursor;
     size_t next_range; /* range_count stands for the chunks */
     struct turns turns;
@@ -35,6 +46,11 @@ static bool find_more(struct block_check *c)
     return true;
 }
 
+static void note_damage(struct damage *damage, const struct error *err)
+{
+    if (damage->first.status == ST_OK) damage->first = *err;
+}
+
 static enum status take_blocks(struct block_check *c, struct buf *out, struct error *err)
 {
     uint64_t bytes_max = dispatch_task_bytes(c->run), bytes = 0;
@@ -44,6 +60,15 @@ static enum status take_blocks(struct block_check *c, struct buf *out, struct er
         struct chunk_block chunk = {0};
         bool is_chunk = c->cursor.range == &c->manifest->chunks;
         st = is_chunk ? block_list_next_chunk(&c->cursor, &chunk, err) : block_list_next_block(&c->cursor, &block, err);
+        if (st == ST_CORRUPT && c->damage != NULL) { /* a node of the index: on to the next range */
+            note_damage(c->damage, err);
+            c->damage->blocks++;
+            c->damage->hides_blocks = true;
+            block_list_cursor_deinit(&c->cursor);
+            c->cursor = (struct block_list_cursor){0};
+            st = ST_OK;
+            continue;
+        }
         if (is_chunk && c->choice.has_chunk != NULL && !c->choice.has_chunk(c->choice.ctx, &chunk)) {
             c->run->progress.total--;
             continue;
@@ -53,6 +78,22 @@ static enum status take_blocks(struct block_check *c, struct buf *out, struct er
         bytes += block.block.size;
     }
     return st;
+}
+
+/* A task stops at its first damaged block. This reads the task's blocks again, and reports each that is damaged. */
+static enum status find_damaged(struct block_check *c, const struct buf *blocks, struct error *err)
+{
+    struct damage *damage = c->damage;
+    note_damage(damage, err);
+    for (size_t i = 0; i < BUF_COUNT(*blocks, struct table_block) && !c->run->failed; i++) {
+        const struct block_ref *block = &BUF_ITEMS(*blocks, struct table_block)[i].block;
+        enum status st = repository_check_block(c->run, block, err);
+        if (st != ST_OK && st != ST_CORRUPT && st != ST_NOT_FOUND) return st;
+        damage->blocks += st != ST_OK;
+        if (st == ST_CORRUPT && damage->unreported.status == ST_OK)
+            (void)repair_report(c->run, block, &damage->unreported);
+    }
+    return ST_OK;
 }
 
 static enum status check_until_done(void *ctx, size_t lane, struct error *err)
@@ -69,15 +110,17 @@ static enum status check_until_done(void *ctx, size_t lane, struct error *err)
         if (st == ST_OK)
             st = dispatch_blocks(c->run, &call, (struct bytes){0}, (void *)blocks.p,
                                  blocks.n / sizeof(struct table_block), err);
+        if (st == ST_CORRUPT && c->damage != NULL) st = find_damaged(c, &blocks, err);
     } while (st == ST_OK && blocks.n != 0);
     buf_deinit(&blocks);
     task_call_deinit(&call);
     return st;
 }
 
-enum status check_blocks(struct backup_run *run, const struct backup_manifest *manifest, struct block_choice choice)
+static enum status run_check(struct block_check c)
 {
-    struct block_check c = {run, manifest, choice};
+    struct backup_run *run = c.run;
+    const struct backup_manifest *manifest = c.manifest;
     uint64_t total = manifest->chunks.blocks;
     for (size_t i = 0; i < manifest->range_count; i++)
         if (has_table(&c, manifest->ranges[i].table)) total += manifest->ranges[i].blocks;
@@ -87,11 +130,26 @@ enum status check_blocks(struct backup_run *run, const struct backup_manifest *m
     return st;
 }
 
+enum status check_blocks(struct backup_run *run, const struct backup_manifest *manifest, struct block_choice choice)
+{
+    return run_check((struct block_check){run, manifest, choice});
+}
+
 enum status backup_verify(struct backup_run *run, const struct backup_manifest *manifest)
 {
-    enum status st = check_blocks(run, manifest, (struct block_choice){0});
+    struct damage damage = {0};
+    enum status st = run_check((struct block_check){run, manifest, .damage = &damage});
     run->progress.stage = NULL;
-    return st;
+    if (damage.first.status == ST_OK) return st;
+    if (st != ST_OK) run_note(run, "not every block was checked: %s", run->err.text);
+    if (damage.hides_blocks && damage.unreported.status == ST_OK) (void)repair_report_index(run, &damage.unreported);
+    if (damage.blocks == 0)
+        return error_set(&run->err, ST_CORRUPT, "%s, but was whole when it was read again", damage.first.text);
+    if (damage.unreported.status != ST_OK) run_note(run, "the damage can't be recorded: %s", damage.unreported.text);
+    return error_set(&run->err, ST_CORRUPT, "%s. Damaged or missing blocks: %" PRIu64 ". %s", damage.first.text,
+                     damage.blocks,
+                     damage.unreported.status == ST_OK ? "Make a backup now, which writes them again"
+                                                       : "Make a backup with --full now");
 }
 
 /* ---- the archive ---- */
@@ -142,16 +200,20 @@ static enum status check_archived_block(void *ctx, size_t index, struct error *e
 
 enum status backup_verify_archive(struct backup_run *run)
 {
-    struct buf names = {0};
+    struct buf names = {0}, backups = {0};
     hlc_t reached = 0;
-    enum status st = segment_list(run, &names);
+    enum status st = backup_list(run, &backups);
+    if (st == ST_OK) st = segment_list(run, &names);
     run_begin_stage(run, "checking the archive", names.n / BACKUP_NAME_BYTES);
     for (; st == ST_OK && run->progress.done < run->progress.total; run->progress.done++) {
         const char *name = (const char *)names.p + run->progress.done * BACKUP_NAME_BYTES;
         struct segment_check c = {run};
         struct inventory inventory = {0};
         st = segment_read(run, name, &c.segment);
-        if (st == ST_OK && reached != 0 && c.segment.from > reached && c.segment.from != c.segment.chain_began)
+        /* Old segments are removed in any order, so an interruption may leave holes before the oldest backup. */
+        bool is_needed = backups.n == 0 || strcmp(name, backup_name_at(&backups, 0)) > 0;
+        if (st == ST_OK && is_needed && reached != 0 && c.segment.from > reached &&
+            c.segment.from != c.segment.chain_began)
             st = error_set(&run->err, ST_CORRUPT,
                            "the archive is damaged: the segment before " SEGMENTS "/%s is missing", name);
         reached = MAX(reached, c.segment.to);
@@ -164,5 +226,6 @@ enum status backup_verify_archive(struct backup_run *run)
     }
     run->progress.stage = NULL;
     buf_deinit(&names);
+    buf_deinit(&backups);
     return st;
 }

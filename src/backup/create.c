@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/block_list.h"
 #include "backup/protocol.h"
+#include "backup/schedule/policy.h"
 #include "backup/task.h"
 #include "base/cluster_version.h"
 #include "base/mutation.h"
@@ -189,7 +190,7 @@ static enum status copy_cluster(struct creation *c)
     return st == ST_OK ? write_manifest(c) : st;
 }
 
-/* A moment can no longer be read after a table has been dropped, or a new leader has not heard of the hold. Then a later one is
+/* A moment can no longer be read after a dropped table has been given up, or a new leader has not heard of the hold. Then a later one is
  * taken, for which most blocks are stored already. */
 static enum status copy_any_moment(struct creation *c)
 {
@@ -204,20 +205,56 @@ static enum status copy_any_moment(struct creation *c)
     }
 }
 
+static void choose_kept(struct backup_run *run, struct create_options options, const char *just_made,
+                        const struct buf *names, struct buf *out_kept)
+{
+    if (options.retain_ms != 0) {
+        schedule_choose_kept(names, hlc_ms(run->cluster.moment), options.retain_ms, options.verified_ms, out_kept);
+        return;
+    }
+    char verified[BACKUP_NAME_BYTES];
+    backup_name(hlc_from_ms(options.verified_ms), verified);
+    for (size_t i = 0, count = names->n / BACKUP_NAME_BYTES; i < count; i++) {
+        const char *name = backup_name_at(names, i);
+        bool is_new = options.keep == 0 || count - i <= options.keep || strcmp(name, just_made) == 0;
+        if (!is_new && strcmp(name, verified) != 0) continue;
+        if (!is_new) run_note(run, "the backup %s stays too: it is the schedule's newest verified one", name);
+        buf_put(out_kept, name, BACKUP_NAME_BYTES);
+    }
+}
+
+/* The cluster learns what will stay before anything goes, so that it never names a moment which can't be restored. A command goes on
+ * without that, since a cluster that is not yet upgraded keeps no record. */
+static void record_and_prune(struct backup_run *run, struct create_options options, const char *just_made)
+{
+    struct buf names = {0}, kept = {0};
+    bool prunes = options.keep != 0 || options.retain_ms != 0;
+    enum status st = backup_list(run, &names);
+    if (st == ST_OK && options.keep != 0) st = record_ask_verified(run, &options.verified_ms);
+    if (st == ST_OK) choose_kept(run, options, just_made, &names, &kept);
+    if (st == ST_OK && record_window(run, &kept, &run->err) != ST_OK && run->host != NULL) st = run->err.status;
+    if (st == ST_OK && prunes && kept.n != 0) st = repository_prune(run, &kept);
+    if (st != ST_OK && prunes) run_note(run, "old backups were not removed: %s", run->err.text);
+    if (st != ST_OK) error_set(options.out_retention_error, st, "%s", run->err.text);
+    buf_deinit(&names);
+    buf_deinit(&kept);
+}
+
 enum status backup_create(struct backup_run *run, struct create_options options, char out_name[BACKUP_NAME_BYTES])
 {
     struct creation c = {run, .main = fiber_current(), .mode = options.full ? PUT_ALWAYS : PUT_IF_ABSENT};
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
     if (st == ST_OK) st = repository_read_previous(run, &c.previous);
     if (st == ST_OK) st = take_hold(&c);
+    if (st == ST_OK && !repair_reported_blocks(run)) c.mode = PUT_ALWAYS;
     if (st == ST_OK) st = dispatch_begin(run, NULL);
     if (st == ST_OK) st = copy_any_moment(&c);
     dispatch_end(run);
+    if (st == ST_OK && c.mode == PUT_ALWAYS) repair_after_full_backup(run);
     if (st == ST_OK) backup_name(run->cluster.moment, out_name);
     if (st == ST_OK && run->cluster.restore_mark.n != 0)
         run_note(run, "a restore into this cluster is unfinished, and the backup has only what it has written so far");
-    if (st == ST_OK && options.keep != 0 && repository_prune(run, options.keep, out_name) != ST_OK)
-        run_note(run, "old backups were not removed: %s", run->err.text);
+    if (st == ST_OK) record_and_prune(run, options, out_name);
     if (c.holding) release_hold(&c, st == ST_OK ? run->cluster.moment : 0);
     run->progress.stage = NULL;
     backup_manifest_deinit(&c.previous);

@@ -135,7 +135,7 @@ static enum status copy_batch(struct chunk_copy *c, struct block_list_writer *in
 enum status copy_chunks(struct backup_run *run, const struct manifest_range *previous, enum put_mode mode,
                         struct backup_manifest *out)
 {
-    const struct inventory_table *files = inventory_table_named(&run->cluster, FILES_TABLE);
+    const struct inventory_table *files = inventory_table_named(&run->cluster, PROJECT_DEFAULT, FILES_TABLE);
     struct chunk_copy c = {run, mode, .previous = {run, previous}};
     struct block_list_writer index = {run, &out->chunks, out->format};
     if (files == NULL) return ST_OK;

@@ -12,12 +12,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/aws/keychain.h"
 #include "backup/protocol.h"
 #include "backup/task.h"
 #include "base/mem.h"
 
-#define AVOID_NS       (10 * NS_PER_S) /* a node that has failed a task gets none for so long, if there are others */
-#define WITNESS_PREFIX "witness-"
+#define AVOID_NS   (10 * NS_PER_S) /* a node that has failed a task gets none for so long, if there are others */
+#define HELD_UP_NS (50 * NS_PER_S) /* a node gives up a task a little later, if the storage keeps it waiting */
 
 struct task_node {
     char address[300];
@@ -35,37 +36,72 @@ static void put_place(const struct backup_run *run, struct buf *out)
     protocol_put_text(run->options.place.account.endpoint, out);
 }
 
-static void put_access(const struct backup_run *run, struct buf *out)
+static void put_access(const struct backup_run *run, const struct aws_keys *lent, struct buf *out)
 {
     const struct s3_account *account = &run->options.place.account;
+    bool lends = lent->id != NULL;
     put_place(run, out);
     protocol_put_text(account->region, out);
-    protocol_put_text(account->key, out);
-    protocol_put_text(account->secret, out);
-    protocol_put_text(account->session_token, out);
+    protocol_put_text(lends ? lent->id : account->key, out);
+    protocol_put_text(lends ? lent->secret : account->secret, out);
+    protocol_put_text(lends ? lent->session_token : account->session_token, out);
     protocol_put_text(run->witness_folder, out);
     protocol_put_text(run->witness, out);
     const struct backup_key *key = run->options.key;
     buf_put_lp(out, key != NULL ? bytes_of(key->bytes, sizeof key->bytes) : (struct bytes){0});
 }
 
-static enum status ask_node(struct backup_run *run, struct task_node *node, const char *verb,
-                            void (*put_body)(const struct backup_run *run, struct buf *out))
+/* How long a request is repeated. */
+struct patience {
+    uint64_t began_ns, limit_ns;
+    bool was_held_up; /* in the last attempt */
+};
+
+/* One attempt, with the keys as they are now. A node answers within a minute, which is less than S3 may need to recover. So if it
+ * has spent that minute in vain, the request gets the patience that the client itself would have with S3. */
+static enum status call_with_access(struct backup_run *run, const struct task_node *node, const char *verb,
+                                    struct bytes rest, struct patience *patience, struct buf *answer, struct error *err)
 {
-    struct buf message = {0}, answer = {0};
+    const struct backup_place *place = &run->options.place;
+    struct aws_keys lent = {0};
+    struct buf message = {0};
+    patience->was_held_up = false;
+    enum status st = place->lent_keys != NULL ? aws_keychain_copy(place->lent_keys, (struct http_stop){0}, &lent, err)
+                                              : ST_OK;
+    if (st != ST_OK) return st;
     buf_put(&message, run->cluster.cluster_id, CLUSTER_ID_BYTES);
-    put_body(run, &message);
-    enum status st = run_call_node(run, node->address, verb, buf_view(&message), &answer, &node->refusal);
+    put_access(run, &lent, &message);
+    buf_put_bytes(&message, rest);
+    uint64_t sent_ns = run_now_ns(run);
+    st = run_call_node(run, node->address, verb, buf_view(&message), answer, err);
+    bool has_failed = st == ST_UNAVAILABLE && answer->n != 0; /* the node itself is there */
+    patience->was_held_up = has_failed && place->account.endpoint != NULL && run_now_ns(run) - sent_ns >= HELD_UP_NS;
+    if (patience->was_held_up) patience->limit_ns = MAX(patience->limit_ns, S3_PATIENCE_NS);
+    /* The node may have found that the keys were revoked. */
+    if (has_failed && lent.id != NULL) (void)aws_keychain_replace(place->lent_keys, (struct http_stop){0}, &lent);
+    aws_keys_deinit(&lent);
     buf_deinit(&message);
-    buf_deinit(&answer);
     return st;
 }
 
 static enum status probe_node(void *ctx, size_t index, struct error *err)
 {
     struct backup_run *run = ctx;
+    struct storage *storage = run->options.storage;
     struct task_node *node = &run->task_nodes[index];
-    if (ask_node(run, node, "allows", put_place) == ST_OK) (void)ask_node(run, node, "reaches", put_access);
+    struct buf message = {0}, answer = {0};
+    struct patience patience = {0};
+    buf_put(&message, run->cluster.cluster_id, CLUSTER_ID_BYTES);
+    put_place(run, &message);
+    if (run_call_node(run, node->address, "allows", buf_view(&message), &answer, &node->refusal) == ST_OK)
+        (void)call_with_access(run, node, "reaches", (struct bytes){0}, &patience, &answer, &node->refusal);
+    /* Either S3 is busy, or the node is cut off from it. The client's own request waits out the first, and the node gets one more chance. */
+    if (patience.was_held_up && storage->ops->has(storage, (struct storage_name){run->witness_folder, run->witness})) {
+        node->refusal = (struct error){0};
+        (void)call_with_access(run, node, "reaches", (struct bytes){0}, &patience, &answer, &node->refusal);
+    }
+    buf_deinit(&message);
+    buf_deinit(&answer);
     return ST_OK;
 }
 
@@ -173,23 +209,18 @@ static struct task_node *best_node(struct backup_run *run, const struct task_cal
 
 static enum status send_task(struct backup_run *run, struct task_call *call, struct bytes request, struct error *err)
 {
-    struct buf message = {0};
     struct task_node *node = best_node(run, call);
-    uint64_t began_ns = run_now_ns(run);
+    struct patience patience = {run_now_ns(run), run->options.patience_ns};
     enum status st;
-    buf_put(&message, run->cluster.cluster_id, CLUSTER_ID_BYTES);
-    put_access(run, &message);
-    buf_put_bytes(&message, request);
     for (uint64_t pause_ns = PAUSE_NS_MIN;; pause_ns = MIN(2 * pause_ns, PAUSE_NS_MAX)) {
-        st = run_call_node(run, node->address, "task", buf_view(&message), &call->answer, err);
-        if (st != ST_UNAVAILABLE || run->failed || run_now_ns(run) - began_ns > run->options.patience_ns) break;
+        st = call_with_access(run, node, "task", request, &patience, &call->answer, err);
+        if (st != ST_UNAVAILABLE || run->failed || run_now_ns(run) - patience.began_ns > patience.limit_ns) break;
         node->avoided_until_ns = run_now_ns(run) + AVOID_NS;
         call->repeats++;
         run->progress.repeated_tasks++;
         fiber_sleep(pause_ns);
         node = next_node(run);
     }
-    buf_deinit(&message);
     call->result = reader_of(buf_view(&call->answer));
     for (struct reader notes = reader_of(st == ST_OK ? reader_lp(&call->result) : (struct bytes){0});
          reader_left(&notes) != 0;) {
@@ -242,7 +273,7 @@ void task_call_deinit(struct task_call *call)
 enum status dispatch_blocks(struct backup_run *run, struct task_call *call, struct bytes header,
                             const struct table_block *blocks, size_t count, struct error *err)
 {
-    while (count != 0 && !run->failed) {
+    while (count != 0 && !run_must_stop(run)) {
         buf_put_bytes(&call->body, header);
         for (size_t i = 0; i < count; i++) table_block_put(&blocks[i], &call->body);
         enum status st = dispatch_task(run, call, err);

@@ -3,6 +3,7 @@
 #include "backup/http_wait.h"
 
 #include "env/fiber.h"
+#include "env/tls.h"
 
 struct waited_call {
     struct fiber *fiber;
@@ -45,4 +46,26 @@ int http_call_wait_until(struct env_loop *loop, struct http_call_options options
 int http_call_wait(struct env_loop *loop, struct http_call_options options, struct buf *out, struct error *err)
 {
     return http_call_wait_until(loop, options, (struct http_stop){0}, out, err);
+}
+
+struct tls_load {
+    struct tls_context *context;
+    struct error err;
+};
+
+static void load_tls(void *ctx)
+{
+    struct tls_load *load = ctx;
+    (void)tls_context_open(NULL, TLS_CLIENT, &load->context, &load->err);
+}
+
+enum status http_load_tls(struct env_worker *worker, struct tls_context **tls, struct error *err)
+{
+    struct tls_load load = {0};
+    if (*tls != NULL) return ST_OK;
+    fiber_offload(worker, load_tls, &load);
+    if (load.context == NULL) return error_set(err, ST_IO, "%s", load.err.text);
+    if (*tls == NULL) *tls = load.context;
+    else tls_context_close(load.context); /* another fiber was quicker */
+    return ST_OK;
 }

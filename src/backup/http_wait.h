@@ -18,4 +18,7 @@ static inline bool http_stop_is_due(struct http_stop stop) { return stop.is_due 
 int http_call_wait_until(struct env_loop *loop, struct http_call_options options, struct http_stop stop,
                          struct buf *out, struct error *err);
 
+/* Loads the system's authorities on the worker, if *tls is still NULL. */
+enum status http_load_tls(struct env_worker *worker, struct tls_context **tls, struct error *err);
+
 #endif

@@ -2,19 +2,66 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  *   cluster id (16) | moment varint | addresses lp | restore mark lp | policy lp | tables, to the end
- *   table: id varint | rows varint | definition | salted in varint | salted key lp | boundaries lp */
+ *   table: id varint | rows varint | definition | salted in varint | salted key lp | boundaries lp
+ * If the cluster has stored settings, which takes cluster version 5, they stand in place of the catalog's own table:
+ *   TABLE_CATALOG varint | settings lp, each name lp and value lp
+ *
+ * A list of dropped tables has, for each: time of the drop varint | next table varint | table */
 #include "backup/inventory.h"
 
 #include "base/mem.h"
 #include "data/access/policy.h"
 #include "data/bulk/transfer.h"
-#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_cluster_settings.h"
 
 /* Appends the content of `field` after its length, and empties it. */
 static void move_field(struct buf *field, struct buf *out)
 {
     buf_put_lp(out, buf_view(field));
     buf_clear(field);
+}
+
+static void put_settings(struct bytes settings, struct buf *out)
+{
+    if (settings.n == 0) return;
+    buf_put_varint(out, TABLE_CATALOG);
+    buf_put_lp(out, settings);
+}
+
+static void encode_settings(const struct catalog *catalog, struct buf *out)
+{
+    struct buf settings = {0};
+    const char *name, *value;
+    for (size_t at = 0; catalog_next_cluster_setting(catalog, &at, &name, &value);) {
+        buf_put_lp(&settings, bytes_str(name));
+        buf_put_lp(&settings, bytes_str(value));
+    }
+    put_settings(buf_view(&settings), out);
+    buf_deinit(&settings);
+}
+
+static void encode_table(const struct inventory_table *table, struct buf *out)
+{
+    buf_put_varint(out, table->id);
+    buf_put_varint(out, table->rows);
+    definition_encode(&table->definition, out);
+    buf_put_varint(out, table->salted_in);
+    buf_put_lp(out, table->salted_key);
+    buf_put_lp(out, table->boundaries);
+}
+
+static void encode_catalog_table(const struct catalog *catalog, const struct catalog_table *t,
+                                 const struct table_definition *definition, struct buf *out)
+{
+    struct catalog_partition partition;
+    struct buf boundaries = {0};
+    bool first = true;
+    for (struct catalog_at at = {0}; catalog_each_of(catalog, t->rows, &at, &partition); first = false)
+        if (!first) point_put(&partition.lo, &boundaries);
+    encode_table(
+        &(struct inventory_table){t->id, t->rows, *definition, t->salt.of, salt_key(&t->salt), buf_view(&boundaries)},
+        out);
+    buf_deinit(&boundaries);
 }
 
 void inventory_encode(const struct catalog *catalog, const struct policy *policy, hlc_t moment, struct buf *out)
@@ -28,22 +75,34 @@ void inventory_encode(const struct catalog *catalog, const struct policy *policy
     move_field(&field, out);
     buf_put_lp(out, bytes_str(catalog_setting(catalog, DATA_RESTORE_SETTING)));
     memset(users.cluster_key, 0, sizeof users.cluster_key);
-    if (users.last_role_id != 0) policy_encode(&users, &field);
+    if (users.last_role_id != 0 || users.last_project_id != 0) policy_encode(&users, &field);
     move_field(&field, out);
-    for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++) {
-        struct catalog_partition partition;
-        if (t->successor_of != 0 || t->id == TABLE_CATALOG) continue;
-        buf_put_varint(out, t->id);
-        buf_put_varint(out, t->rows);
-        definition_encode(&t->is, out);
-        buf_put_varint(out, t->salt.of);
-        buf_put_lp(out, salt_key(&t->salt));
-        bool first = true;
-        for (struct catalog_at at = {0}; catalog_each_of(catalog, t->rows, &at, &partition); first = false)
-            if (!first) point_put(&partition.lo, &field);
-        move_field(&field, out);
-    }
+    encode_settings(catalog, out);
+    for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++)
+        if (t->successor_of == 0 && t->id != TABLE_CATALOG && !catalog_table_is_dropped(t))
+            encode_catalog_table(catalog, t, &t->is, out);
     buf_deinit(&field);
+}
+
+void inventory_encode_again(const struct inventory *inventory, struct buf *out)
+{
+    buf_put(out, inventory->cluster_id, CLUSTER_ID_BYTES);
+    buf_put_varint(out, inventory->moment);
+    buf_put_lp(out, inventory->addresses);
+    buf_put_lp(out, inventory->restore_mark);
+    buf_put_lp(out, inventory->policy);
+    put_settings(inventory->settings, out);
+    for (size_t i = 0; i < inventory->table_count; i++) encode_table(&inventory->tables[i], out);
+}
+
+void inventory_encode_dropped(const struct catalog *catalog, struct buf *out)
+{
+    for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++) {
+        if (!catalog_table_is_dropped(t)) continue;
+        buf_put_varint(out, t->dropped.at);
+        buf_put_varint(out, t->dropped.next_table);
+        encode_catalog_table(catalog, t, &t->dropped.was, out);
+    }
 }
 
 static bool decode_table(struct reader *in, struct inventory_table *out)
@@ -71,6 +130,11 @@ bool inventory_decode(struct bytes encoded, struct inventory *out)
     out->addresses = reader_lp(&in);
     out->restore_mark = reader_lp(&in);
     out->policy = reader_lp(&in);
+    struct reader ahead = in;
+    if (reader_left(&in) != 0 && reader_varint(&ahead) == TABLE_CATALOG) {
+        out->settings = reader_lp(&ahead);
+        in = ahead;
+    }
     struct reader addresses = reader_of(out->addresses);
     for (; reader_left(&addresses) != 0; out->node_count++) reader_lp(&addresses);
     bool good = !in.failed && !addresses.failed;
@@ -81,6 +145,17 @@ bool inventory_decode(struct bytes encoded, struct inventory *out)
     return good;
 }
 
+bool inventory_decode_dropped(struct bytes encoded, struct buf *out_tables)
+{
+    for (struct reader in = reader_of(encoded); reader_left(&in) != 0;) {
+        struct dropped_table dropped = {.at = reader_varint(&in)};
+        dropped.next_table = (uint32_t)reader_varint(&in);
+        if (!decode_table(&in, &dropped.table) || dropped.at == 0) return false;
+        buf_put(out_tables, &dropped, sizeof dropped);
+    }
+    return true;
+}
+
 void inventory_deinit(struct inventory *inventory)
 {
     buf_deinit(&inventory->encoded);
@@ -88,11 +163,14 @@ void inventory_deinit(struct inventory *inventory)
     *inventory = (struct inventory){0};
 }
 
-const struct inventory_table *inventory_table_named(const struct inventory *inventory, const char *name)
+const struct inventory_table *inventory_table_named(const struct inventory *inventory, uint32_t project,
+                                                    const char *name)
 {
     for (size_t i = 0; i < inventory->table_count; i++) {
         const struct inventory_table *table = &inventory->tables[i];
-        if (table->salted_in == 0 && strcmp(table->definition.name, name) == 0) return table;
+        if (table->salted_in == 0 && definition_project(&table->definition) == project &&
+            strcmp(table->definition.name, name) == 0)
+            return table;
     }
     return NULL;
 }

@@ -31,15 +31,28 @@ struct inventory {
     size_t node_count;
     struct bytes restore_mark; /* the catalog's DATA_RESTORE_SETTING */
     struct bytes policy;       /* data/access/policy.h, without the cluster's key */
+    struct bytes settings;     /* that are stored for the cluster: each name lp and value lp */
     struct inventory_table *tables;
     size_t table_count;
 };
 
+/* A table that the cluster keeps after its drop, which an inventory does not list (model/catalog/catalog_dropped.h). */
+struct dropped_table {
+    struct inventory_table table; /* as it was */
+    hlc_t at;
+    uint32_t next_table; /* tables from this id on were created after the drop */
+};
+
 void inventory_encode(const struct catalog *catalog, const struct policy *policy, hlc_t moment, struct buf *out);
 bool inventory_decode(struct bytes encoded, struct inventory *out);
+void inventory_encode_again(const struct inventory *inventory, struct buf *out); /* from its fields */
+void inventory_encode_dropped(const struct catalog *catalog, struct buf *out);
+/* Appends struct dropped_table, which point into `encoded`. */
+bool inventory_decode_dropped(struct bytes encoded, struct buf *out_tables);
 void inventory_deinit(struct inventory *inventory);
 
 /* NULL: there is none. The parts of salted keys have no name. */
-const struct inventory_table *inventory_table_named(const struct inventory *inventory, const char *name);
+const struct inventory_table *inventory_table_named(const struct inventory *inventory, uint32_t project,
+                                                    const char *name);
 
 #endif

@@ -66,7 +66,9 @@ static void put_inventory_of_one_table(struct buf *out)
     struct table_definition definition;
     definition_init(&definition);
     ASSERT(definition_name(&definition, BYTES_LIT("t"), NULL) == ST_OK);
-    memset(buf_extend(out, CLUSTER_ID_BYTES + 6), 0, CLUSTER_ID_BYTES + 6); /* up to the table's rows */
+    memset(buf_extend(out, CLUSTER_ID_BYTES + 4), 0, CLUSTER_ID_BYTES + 4); /* up to the tables */
+    buf_put_varint(out, 1); /* its id: 0 is the catalog's, which stands for the cluster's settings */
+    buf_put_varint(out, 1); /* its rows */
     definition_encode(&definition, out);
     memset(buf_extend(out, 3), 0, 3);
     struct inventory inventory;
@@ -91,6 +93,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct reader in = reader_of(input);
     (void)import_target_get(&in, &(struct import_target){0});
     for (in = reader_of(input); key_record_get(&in, &record);) ASSERT(key_record_type(&record) != NULL);
+    struct buf dropped_tables = {0};
+    (void)inventory_decode_dropped(input, &dropped_tables);
+    buf_deinit(&dropped_tables);
     buf_deinit(&range.root);
     buf_deinit(&inventory);
     return 0;

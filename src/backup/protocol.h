@@ -12,6 +12,14 @@
  *   release    owner, the moment of the finished backup, or 0      -
  *   expect     the age in ms at which a backup is overdue, or 0    -
  *   version    -                                                   the cluster's version
+ *   set-schedule     a schedule (schedule/policy.h)                -
+ *   check-schedule   -: fails unless this node can run the schedule  -
+ *   remove-schedule  -                                             whether there was one u8
+ *   record-window    place: location, endpoint; the other numbers of struct backup_window  -
+ *   record-chain     place, and likewise of struct backup_chain    -
+ *   record-check     place, enum check_outcome, whether it was of the newest backup and the archive, the backup's ms, cause  -
+ *   record-failure   enum backup_activity, its cause, or none after a success  -
+ *   verified   place: location, endpoint                           the ms of the schedule's newest verified backup there, or 0
  *   allows     place: location, endpoint                           -
  *   reaches    place, region, key, secret, token, witness's folder and name, the backups' key lp  -
  *   task       the same, and a task (task.h)                       notes lp, the task's answer
@@ -19,6 +27,7 @@
  *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records
  *   archive    owner, whether it begins u8, what is archived or 0  the hold's position, the time in ms, an inventory
  *   end-archive  -                                                 -
+ *   dropped    -                                                   the dropped tables that are kept (inventory.c)
  *   list-changes    table, rows, since, until, bytes, resume lp    as data_list_changes (data/bulk/transfer_changes.h)
  *   export-changes  the same, and changed keys                     as data_export_changes
  *   read-chunk blob id, index                                      its bytes
@@ -33,26 +42,36 @@
  *   put-chunk  blob id, index, data slots, parity slots, bytes     -
  *   adopt      blob ids                                            -
  *   imported   table: what nodes have cached of it is out of date  -
+ *   reserve-projects  a policy: its projects get records with their ids  -
+ *   finish-projects   the backup's ms, that policy: they get their users and states  -
+ *   add-project       its name, as a text                          the id of a project that is being built
+ *   renew-project, discard-project  that id                        -
+ *   import-buckets    that id, rows (blob/files/import.h)          -
+ *   open-project      whether it gets new credentials u8, a policy with that project  those credentials, in JSON
+ *   settings   an inventory's; those that the cluster has stay     those that were stored, as text
  *   finish     a policy whose roles are added; clears the mark     the names that existed already, as text */
 #ifndef CAIRN_BACKUP_PROTOCOL_H
 #define CAIRN_BACKUP_PROTOCOL_H
 
 #include "base/bytes.h"
+#include "model/catalog/catalog_backup.h"
 
-#define BACKUP_ROUTE           "/api/backup/"
-#define BACKUP_CONTENT_TYPE    "application/octet-stream"
+#define BACKUP_ROUTE        "/api/backup/"
+#define BACKUP_CONTENT_TYPE "application/octet-stream"
 
 /* A block holds at least one record, and a value of a multi-master table is one record. */
-#define BACKUP_MESSAGE_MAX     (256u << 20)
+#define BACKUP_MESSAGE_MAX  (256u << 20)
 
 /* A hold that has not been renewed for so long is released. */
-#define BACKUP_HOLD_NS         (30 * NS_PER_S)
+#define BACKUP_HOLD_NS      (30 * NS_PER_S)
 
-/* Settings of the catalog. */
-#define BACKUP_LAST_SETTING    "backup-last-ms"
-#define BACKUP_MAX_AGE_SETTING "backup-max-age-ms"
-
-#define ARCHIVE_HOLD           "archive" /* keeps the changes that are not archived yet */
+enum check_outcome {
+    CHECK_WHOLE,
+    CHECK_ARCHIVE_DAMAGED, /* and the backup is whole */
+    CHECK_BACKUP_DAMAGED,
+    CHECK_BACKUP_UNREADABLE, /* its manifest is damaged or missing, so it is not known of which cluster it is */
+    CHECK_OUTCOMES,
+};
 
 /* NULL stands for a text that is absent. */
 static inline void protocol_put_text(const char *text, struct buf *out)

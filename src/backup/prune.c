@@ -27,6 +27,8 @@ struct pruning {
 
 static const char *name_at(const struct buf *names, size_t offset) { return (const char *)names->p + offset; }
 
+static int compare_names(const void *a, const void *b) { return strcmp(a, b); }
+
 static int compare_numbers(const void *a, const void *b)
 {
     uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
@@ -82,15 +84,15 @@ static enum status remove_other_blocks(struct pruning *p)
     char prefix[24] = "";
     if (p->digits != 0) snprintf(prefix, sizeof prefix, "%0*" PRIx64, (int)MIN(p->digits, DIGITS_MAX), p->pass);
     enum status st = storage->ops->list(storage, (struct storage_name){BLOCKS, prefix}, &names, &run->err);
+    struct storage_removal removal = {storage, BLOCKS, run_stop(run)};
     struct bytes left = buf_view(&names);
-    for (const char *name; st == ST_OK && !run->failed && (name = repository_next_name(&left)) != NULL;) {
+    for (const char *name; st == ST_OK && !run_must_stop(run) && (name = repository_next_name(&left)) != NULL;) {
         size_t length = strcspn(name, ".");
         if (!hex_parse(bytes_of(name, length), hash, sizeof hash)) continue;
-        if (name[length] != 0 || !is_needed(p, hash))
-            st = storage->ops->remove(storage, (struct storage_name){BLOCKS, name}, &run->err);
+        if (name[length] != 0 || !is_needed(p, hash)) st = storage_removal_add(&removal, name, &run->err);
     }
     buf_deinit(&names);
-    return st;
+    return storage_removal_end(&removal, st, &run->err);
 }
 
 static enum status choose_digits(struct pruning *p)
@@ -111,20 +113,26 @@ static enum status choose_digits(struct pruning *p)
 static enum status remove_manifests(struct pruning *p)
 {
     struct storage *storage = p->run->options.storage;
+    struct storage_removal removal = {storage, MANIFESTS, run_stop(p->run)};
     enum status st = ST_OK;
     for (size_t at = 0; st == ST_OK && at < p->doomed.n; at += BACKUP_NAME_BYTES)
-        st = storage->ops->remove(storage, (struct storage_name){MANIFESTS, name_at(&p->doomed, at)}, &p->run->err);
+        st = storage_removal_add(&removal, name_at(&p->doomed, at), &p->run->err);
+    st = storage_removal_end(&removal, st, &p->run->err);
     return st == ST_OK ? storage->ops->sync(storage, MANIFESTS, &p->run->err) : st;
 }
 
-enum status repository_prune(struct backup_run *run, uint64_t keep, const char *just_made)
+enum status repository_prune(struct backup_run *run, const struct buf *kept)
 {
     struct pruning p = {run};
     struct buf names = {0};
+    ASSERT(kept->n != 0);
     run_begin_stage(run, "removing old backups", 0);
     enum status st = backup_list(run, &names);
     for (size_t at = 0; at < names.n; at += BACKUP_NAME_BYTES) {
-        bool stays = (names.n - at) / BACKUP_NAME_BYTES <= keep || strcmp(name_at(&names, at), just_made) == 0;
+        /* One that is newer than all of `kept` was not known when those were chosen. */
+        bool stays = strcmp(name_at(&names, at), name_at(kept, kept->n - BACKUP_NAME_BYTES)) > 0 ||
+                     bsearch(name_at(&names, at), kept->p, kept->n / BACKUP_NAME_BYTES, BACKUP_NAME_BYTES,
+                             compare_names);
         buf_put(stays ? &p.kept : &p.doomed, name_at(&names, at), BACKUP_NAME_BYTES);
     }
     if (st == ST_OK) st = choose_digits(&p);

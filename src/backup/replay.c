@@ -61,6 +61,20 @@ enum status backup_archived_spans(struct backup_run *run, struct buf *out_spans)
     return st;
 }
 
+enum status replay_find_newest(struct backup_run *run, struct newest_moment *out)
+{
+    struct buf spans = {0}, names = {0};
+    *out = (struct newest_moment){0};
+    enum status st = backup_list(run, &names);
+    if (names.n != 0)
+        snprintf(out->backup, sizeof out->backup, "%s", backup_name_at(&names, names.n / BACKUP_NAME_BYTES - 1));
+    if (st == ST_OK) st = backup_archived_spans(run, &spans);
+    if (spans.n != 0) out->second = BUF_ITEMS(spans, struct archived_span)[0].last_second;
+    buf_deinit(&spans);
+    buf_deinit(&names);
+    return st;
+}
+
 static enum status refuse_time(struct replay *replay)
 {
     struct backup_run *run = replay->run;
@@ -74,24 +88,14 @@ static enum status refuse_time(struct replay *replay)
     }
     buf_printf(&text, "%s%c", spans.n == 0 ? "`cairn backup archive` has not completed any second there" : "", 0);
     if (st == ST_OK)
-        st = error_set(
-            &run->err, ST_NOT_FOUND, "the archive in %s does not reach %s: %s", run->options.storage->location,
-            replay->second != 0 ? backup_time_text(replay->second, first) : "any time", (const char *)text.p);
+        st = error_set(&run->err, ST_NOT_FOUND, "the archive in %s does not reach %s: %s",
+                       run->options.storage->location, backup_time_text(replay->second, first), (const char *)text.p);
     buf_deinit(&spans);
     buf_deinit(&text);
     return st;
 }
 
 /* ---- opening ---- */
-
-static enum status find_latest(struct replay *replay)
-{
-    struct buf spans = {0};
-    enum status st = backup_archived_spans(replay->run, &spans);
-    if (spans.n != 0) replay->second = BUF_ITEMS(spans, struct archived_span)[0].last_second;
-    buf_deinit(&spans);
-    return st == ST_OK && replay->second == 0 ? refuse_time(replay) : st;
-}
 
 static enum status open_base(struct replay *replay, const char *wanted)
 {
@@ -169,9 +173,9 @@ static enum status open_inventory(struct replay *replay)
 
 enum status replay_open(struct backup_run *run, const struct restore_time *time, struct replay *out)
 {
+    ASSERT(time->second != 0);
     *out = (struct replay){run, time->second};
-    enum status st = time->second == 0 ? find_latest(out) : ST_OK;
-    if (st == ST_OK) st = open_base(out, time->backup);
+    enum status st = open_base(out, time->backup);
     if (st == ST_OK) st = find_segments(out);
     if (st == ST_OK) st = open_inventory(out);
     if (st == ST_OK) replay_storage_open(out, time->scratch);
@@ -208,12 +212,15 @@ enum status replay_refuse_gap(struct replay *replay, const struct table_gap *gap
                                          [GAP_DROPPED] = "it was dropped about then, with its last changes",
                                          [GAP_LOST] = "it was being repartitioned, restored or dropped"};
     char after[BACKUP_NAME_BYTES], until[BACKUP_NAME_BYTES];
+    char project[32] = "";
+    if (gap->project != PROJECT_DEFAULT) snprintf(project, sizeof project, " of project %u", gap->project);
     bool ends = gap->until != GAP_OPEN;
-    return error_set(&replay->run->err, ST_UNSUPPORTED,
-                     "table '%s' was not archived after %s%s%s: %s. Choose another time%s", gap->name,
-                     backup_time_text(hlc_ms(gap->after) / 1000, after), ends ? " and before " : "",
-                     ends ? backup_time_text(hlc_ms(gap->until) / 1000, until) : "", causes[gap->cause],
-                     gap->name[0] != TABLE_INTERNAL_MARK ? ", or leave it out with --except" : "");
+    return error_set(
+        &replay->run->err, ST_UNSUPPORTED, "table '%s'%s was not archived after %s%s%s: %s. Choose another time%s",
+        gap->name, project, backup_time_text(hlc_ms(gap->after) / 1000, after), ends ? " and before " : "",
+        ends ? backup_time_text(hlc_ms(gap->until) / 1000, until) : "", causes[gap->cause],
+        gap->name[0] != TABLE_INTERNAL_MARK && gap->project == PROJECT_DEFAULT ? ", or leave it out with --except"
+                                                                               : "");
 }
 
 /* ---- reading ---- */

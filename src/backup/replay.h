@@ -34,6 +34,13 @@ struct replay {
 
 /* ---- replay.c ---- */
 
+struct newest_moment {
+    uint64_t second;                /* the archive's last; 0: it has none */
+    char backup[BACKUP_NAME_BYTES]; /* empty: there is none */
+};
+/* Finds the archive's last second, and the name of the newest backup. */
+enum status replay_find_newest(struct backup_run *run, struct newest_moment *out);
+
 /* Finds the backup and the segments, and gives the manifest its inventory. Close it also after an error.
  * ST_NOT_FOUND: the archive does not reach that time. */
 enum status replay_open(struct backup_run *run, const struct restore_time *time, struct replay *out);

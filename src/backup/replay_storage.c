@@ -35,9 +35,12 @@ static enum status view_get(struct storage *view, struct storage_name name, stru
     return replay->repository->ops->get(replay->repository, name, out, err);
 }
 
+/* Nothing in the scratch outlasts the replay. */
+static enum status view_sync(struct storage *view, const char *folder, struct error *err) { return ST_OK; }
+
 void replay_storage_open(struct replay *replay, struct storage *scratch)
 {
-    static const struct storage_ops ops = {.put = view_put, .get = view_get};
+    static const struct storage_ops ops = {.put = view_put, .get = view_get, .sync = view_sync};
     replay->repository = replay->run->options.storage;
     replay->scratch = scratch;
     replay->view = (struct storage){&ops, replay->repository->location};

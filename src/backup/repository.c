@@ -114,19 +114,38 @@ static void unpack(void *ctx)
                   0;
 }
 
-enum status repository_read_block_in(struct backup_run *run, const struct block_home *home,
-                                     const struct block_ref *block, uint8_t *out, struct error *err)
+/* ST_NOT_FOUND if it is missing. */
+static enum status read_and_unpack(struct backup_run *run, const struct block_home *home, const struct block_ref *block,
+                                   uint8_t *out, struct error *err)
 {
     struct storage *storage = run->options.storage;
     struct unpacking u = {run->options.key, block};
     u.content = out;
     char name[BLOCK_NAME_BYTES];
     enum status st = storage->ops->get(storage, block_name(home, block, name), &u.packed, err);
-    if (st == ST_OK) fiber_offload(run->options.worker, unpack, &u);
+    if (st == ST_OK && !fiber_offload(run->options.worker, unpack, &u)) st = error_set(err, ST_STOPPED, "stopped");
     buf_deinit(&u.packed);
     if (st != ST_NOT_FOUND && (st != ST_OK || u.good)) return st;
-    return error_set(err, ST_CORRUPT, "the %s is damaged: %s/%s %s", home == &shared_blocks ? "backup" : "archive",
-                     home->folder, name, st == ST_NOT_FOUND ? "is missing" : "fails its checksum");
+    return error_set(err, st == ST_OK ? ST_CORRUPT : st, "the %s is damaged: %s/%s %s",
+                     home == &shared_blocks ? "backup" : "archive", home->folder, name,
+                     st == ST_NOT_FOUND ? "is missing" : "fails its checksum");
+}
+
+enum status repository_read_block_in(struct backup_run *run, const struct block_home *home,
+                                     const struct block_ref *block, uint8_t *out, struct error *err)
+{
+    enum status st = read_and_unpack(run, home, block, out, err);
+    if (st != ST_NOT_FOUND) return st;
+    if (err != NULL) err->status = ST_CORRUPT;
+    return ST_CORRUPT;
+}
+
+enum status repository_check_block(struct backup_run *run, const struct block_ref *block, struct error *err)
+{
+    struct buf content = {0};
+    enum status st = read_and_unpack(run, &shared_blocks, block, buf_extend(&content, block->size), err);
+    buf_deinit(&content);
+    return st;
 }
 
 enum status repository_read_block(struct backup_run *run, const struct block_ref *block, uint8_t *out,

@@ -3,7 +3,8 @@
  *
  *   choose ─► check the blocks ─► check the cluster ─► mark ─► tables ─► chunks ─► records ─► users, and unmark
  *
- * Every step from the mark on can be repeated, so an interrupted restore is resumed by running it again. */
+ * Every step from the mark on can be repeated, so an interrupted restore is resumed by running it again. A single project
+ * takes no mark, and is not resumed (restore_projects.c). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,8 +25,13 @@ static const struct inventory_table *source_table(const struct restore *r, size_
     return &r->manifest->inventory.tables[index];
 }
 
-/* For requests whose answer is an id. */
-static enum status call_for_id(struct restore *r, const char *verb, struct buf *body, uint32_t *out)
+/* The table that the cluster has in its place, or NULL. */
+static const struct inventory_table *existing_table(const struct restore *r, size_t index)
+{
+    return inventory_table_named(&r->run->cluster, restored_project(r, index), r->tables[index].name);
+}
+
+enum status restore_call_for_id(struct restore *r, const char *verb, struct buf *body, uint32_t *out)
 {
     struct buf answer = {0};
     enum status st = run_call(r->run, verb, body, &answer, &r->run->err);
@@ -49,10 +55,6 @@ static bool has_chunk(const void *ctx, const struct chunk_block *chunk) { return
 static enum status check_backup(struct restore *r)
 {
     char name[BACKUP_NAME_BYTES];
-    struct policy users = {0};
-    bool decodes = policy_decode(r->manifest->inventory.policy, &users);
-    policy_deinit(&users);
-    if (!decodes) return error_set(&r->run->err, ST_CORRUPT, "the users can't be decoded");
     backup_name(r->manifest->inventory.moment, name);
     enum status st = dispatch_begin(r->run, &(struct storage_name){MANIFESTS, name});
     if (st == ST_OK) st = check_blocks(r->run, r->manifest, (struct block_choice){has_table, has_chunk, r});
@@ -72,7 +74,7 @@ static enum status check_kinds(struct restore *r)
 {
     for (size_t i = 0; i < r->manifest->inventory.table_count; i++) {
         const struct table_definition *source = &source_table(r, i)->definition;
-        const struct inventory_table *existing = inventory_table_named(&r->run->cluster, r->tables[i].name);
+        const struct inventory_table *existing = existing_table(r, i);
         if (!r->tables[i].chosen || source_table(r, i)->salted_in != 0) continue;
         if (existing != NULL && !same_kind(source, &existing->definition))
             return error_set(&r->run->err, ST_EXISTS,
@@ -141,7 +143,6 @@ static enum status claim_target(struct restore *r)
         r->rules.salt = strtoull(mark + strlen(identity), NULL, 16);
         return ST_OK;
     }
-    r->rules.salt = env_random_u64(env_loop_env(r->run->options.loop)) | 1;
     buf_printf(&body, "%s%016" PRIx64, identity, r->rules.salt);
     return run_call(r->run, "mark", &body, NULL, &r->run->err);
 }
@@ -151,7 +152,7 @@ static enum status open_database(struct restore *r)
     struct buf body = {0};
     uint32_t oid = 0;
     buf_put_bytes(&body, bytes_str(r->options->new_name));
-    enum status st = call_for_id(r, "database", &body, &oid);
+    enum status st = restore_call_for_id(r, "database", &body, &oid);
     return st == ST_OK ? restore_name_database(r, oid) : st;
 }
 
@@ -178,12 +179,16 @@ static enum status create_table(struct restore *r, size_t index)
     const struct inventory_table *source = source_table(r, index);
     struct table_definition definition = source->definition;
     struct buf body = {0}, boundaries = {0};
-    if (strcmp(definition.name, r->tables[index].name) != 0 || definition.database == 0)
+    uint32_t source_project = definition_project(&definition);
+    definition.extra[TABLE_EXTRA_PROJECT] = restored_project(r, index);
+    if (strcmp(definition.name, r->tables[index].name) != 0 ||
+        (definition.database == 0 && source_project == PROJECT_DEFAULT))
         definition.database = TABLE_NO_DATABASE;
     /* Under another name it is no part of a branch, whose FLUSHALL would empty it. */
     if (strcmp(definition.name, r->tables[index].name) != 0) definition.extra[TABLE_EXTRA_BRANCH] = 0;
     snprintf(definition.name, sizeof definition.name, "%s", r->tables[index].name);
-    const struct inventory_table *base = inventory_table_named(&r->manifest->inventory, definition.colocated);
+    const struct inventory_table *base = inventory_table_named(&r->manifest->inventory, source_project,
+                                                               definition.colocated);
     const struct restored_table *restored_base = base != NULL ? &r->tables[base - r->manifest->inventory.tables] : NULL;
     bool colocated = restored_base != NULL && restored_base->id != 0;
     snprintf(definition.colocated, sizeof definition.colocated, "%s", colocated ? restored_base->name : "");
@@ -204,7 +209,7 @@ static enum status create_table(struct restore *r, size_t index)
     definition_encode(&definition, &body);
     buf_put_bytes(&body, buf_view(&boundaries));
     buf_deinit(&boundaries);
-    enum status st = call_for_id(r, "create", &body, &r->tables[index].id);
+    enum status st = restore_call_for_id(r, "create", &body, &r->tables[index].id);
     return st == ST_OK ? run_call_inventory(r->run, "inventory", &body) : st;
 }
 
@@ -216,7 +221,7 @@ static enum status salt_key_again(struct restore *r, size_t index)
     buf_put_lp(&body, parts->salted_key);
     buf_put_varint(&body, parts->definition.by.kind);
     buf_put_varint(&body, parts->definition.by.argument);
-    return call_for_id(r, "salt", &body, &r->tables[index].id);
+    return restore_call_for_id(r, "salt", &body, &r->tables[index].id);
 }
 
 /* Only for much data, so that a small table keeps the layout that it was given. A node of a former version knows no such request. */
@@ -225,7 +230,7 @@ static enum status split_table(struct restore *r, size_t index)
     const struct inventory_table *source = source_table(r, index);
     struct buf body = {0};
     if (r->tables[index].bytes < r->run->options.limits.task_bytes || source->definition.by.kind != ORDERED ||
-        r->options->scope == RESTORE_BUCKET || r->ids.n != 0)
+        chooses_files(r->options->scope) || r->ids.n != 0)
         return ST_OK;
     buf_put_varint(&body, r->tables[index].id);
     put_boundaries(source->boundaries, &body);
@@ -237,7 +242,7 @@ static enum status split_table(struct restore *r, size_t index)
 static enum status open_table(struct restore *r, size_t index)
 {
     const struct inventory_table *source = source_table(r, index);
-    const struct inventory_table *existing = inventory_table_named(&r->run->cluster, r->tables[index].name);
+    const struct inventory_table *existing = existing_table(r, index);
     if (source->salted_in != 0) return salt_key_again(r, index);
     if (existing == NULL) return create_table(r, index);
     r->tables[index].id = existing->id;
@@ -261,6 +266,18 @@ static enum status open_tables(struct restore *r)
 
 /* ---- the whole ---- */
 
+static enum status restore_settings(struct restore *r)
+{
+    struct buf body = {0}, stored = {0};
+    if (r->options->scope != RESTORE_ALL || r->manifest->inventory.settings.n == 0) return ST_OK;
+    buf_put_bytes(&body, r->manifest->inventory.settings);
+    enum status st = run_call(r->run, "settings", &body, &stored, &r->run->err);
+    if (st == ST_OK && stored.n != 0)
+        run_note(r->run, "these cluster settings were restored: %.*s", (int)stored.n, (const char *)stored.p);
+    buf_deinit(&stored);
+    return st;
+}
+
 static enum status finish(struct restore *r)
 {
     struct buf body = {0}, kept = {0};
@@ -270,7 +287,8 @@ static enum status finish(struct restore *r)
         buf_put_varint(&body, r->tables[i].id);
         st = run_call(r->run, "imported", &body, NULL, &r->run->err);
     }
-    if (st != ST_OK) return st;
+    if (st == ST_OK) st = restore_open_projects(r);
+    if (st != ST_OK || r->options->scope == RESTORE_PROJECT) return st;
     if (r->options->scope == RESTORE_ALL) buf_put_bytes(&body, r->manifest->inventory.policy);
     st = run_call(r->run, "finish", &body, &kept, &r->run->err);
     if (st == ST_OK && kept.n != 0)
@@ -282,12 +300,16 @@ static enum status finish(struct restore *r)
 
 static enum status write_all(struct restore *r)
 {
-    enum status st = open_tables(r);
+    enum status st = restore_begin_projects(r);
+    if (st == ST_OK) st = open_tables(r);
     if (st == ST_OK) st = restore_chunks(r);
     if (st == ST_OK) st = restore_ranges(r);
     if (st == ST_OK && r->options->scope == RESTORE_COLLECTION) st = alone_publish_collection(r);
+    if (st == ST_OK) st = restore_settings(r);
     if (st == ST_OK) st = finish(r);
-    if (r->options->scope == RESTORE_SQL_TABLE) return st; /* its database is thrown away */
+    if (st != ST_OK && r->options->scope == RESTORE_PROJECT) restore_discard_project(r);
+    if (r->options->scope == RESTORE_SQL_TABLE || r->options->scope == RESTORE_PROJECT)
+        return st; /* nothing is left to resume */
     return st == ST_OK ? ST_OK
                        : error_prefix(&r->run->err, st, "the restore is unfinished, and --resume continues it: ");
 }
@@ -297,17 +319,20 @@ static enum status restore(struct backup_run *run, const struct backup_manifest 
 {
     struct restore r = {run, manifest, options, replay};
     r.tables = mem_zalloc((manifest->inventory.table_count + 1) * sizeof *r.tables);
-    enum status st = restore_choose(&r);
+    enum status st = restore_read_users(&r);
+    if (st == ST_OK) st = restore_choose(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0});
     if (st == ST_OK) st = check_no_other_restore(&r);
+    if (st == ST_OK) st = restore_check_projects(&r);
     if (st == ST_OK) st = restore_replay_chosen(&r);
     if (st == ST_OK) st = check_backup(&r);
     if (st == ST_OK && fills_database(options->scope)) st = open_database(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0}); /* the check may have taken long */
-    r.rules = (struct restore_rules){options->scope,          options->name,   options->new_name, 0,
-                                     run->cluster.node_count, buf_view(&r.ids)};
-    if (st == ST_OK) st = check_kinds(&r);
-    if (st == ST_OK) st = claim_target(&r);
+    uint64_t salt = env_random_u64(env_loop_env(run->options.loop)) | 1;
+    r.rules = (struct restore_rules){options->scope, options->name,           options->new_name,
+                                     salt,           run->cluster.node_count, buf_view(&r.ids)};
+    if (st == ST_OK && options->scope != RESTORE_PROJECT) st = check_kinds(&r);
+    if (st == ST_OK && options->scope != RESTORE_PROJECT) st = claim_target(&r);
     if (st == ST_OK) st = write_all(&r);
     else error_prefix(&run->err, st, "nothing was restored: ");
     run->progress.stage = NULL;
@@ -316,6 +341,7 @@ static enum status restore(struct backup_run *run, const struct backup_manifest 
     buf_deinit(&r.blobs);
     buf_deinit(&r.ids);
     buf_deinit(&r.descriptor);
+    policy_deinit(&r.users);
     return st;
 }
 
@@ -325,13 +351,66 @@ enum status backup_restore(struct backup_run *run, const struct backup_manifest 
     return restore(run, manifest, options, NULL);
 }
 
-enum status backup_restore_at(struct backup_run *run, struct restore_time *time, const struct restore_options *options)
+/* ---- which moment ---- */
+
+/* A backup's name gives its moment to the millisecond, and the moment lies within that. */
+static bool archive_ends_after(const struct newest_moment *newest, const char *backup)
+{
+    char end[BACKUP_NAME_BYTES];
+    backup_name(second_begins(newest->second), end);
+    return newest->second != 0 && strcmp(end, backup) > 0;
+}
+
+void backup_note_newer(struct backup_run *run, hlc_t moment)
+{
+    struct newest_moment newest;
+    char own[BACKUP_NAME_BYTES], end[BACKUP_NAME_BYTES];
+    backup_name(moment, own);
+    if (replay_find_newest(run, &newest) != ST_OK)
+        run_note(run, "the place may have a newer moment, but its archive can't be read: %s", run->err.text);
+    else if (archive_ends_after(&newest, own) && archive_ends_after(&newest, newest.backup))
+        run_note(run, "the place has a newer moment: its archive reaches %s, which `--at latest` restores",
+                 backup_time_text(newest.second, end));
+    else if (strcmp(newest.backup, own) > 0)
+        run_note(run, "the place has a newer moment: the backup %s", newest.backup);
+    run->err = (struct error){0};
+}
+
+static enum status restore_second(struct backup_run *run, struct restore_time *time,
+                                  const struct restore_options *options)
 {
     struct replay replay;
     run->options.via = VIA_CLIENT; /* nodes can't see its scratch */
+    backup_time_text(time->second, time->restored);
     enum status st = replay_open(run, time, &replay);
-    time->second = replay.second;
     if (st == ST_OK) st = restore(run, &replay.manifest, options, &replay);
     replay_close(&replay);
     return st;
+}
+
+/* The archiver may have stopped while backups went on. If the user names a backup, this is the newest moment that it leads to. */
+static enum status restore_newest(struct backup_run *run, struct restore_time *time,
+                                  const struct restore_options *options)
+{
+    struct newest_moment newest;
+    struct backup_manifest manifest;
+    enum status st = replay_find_newest(run, &newest);
+    if (st != ST_OK) return st;
+    const char *backup = time->backup != NULL ? time->backup : newest.backup;
+    if (archive_ends_after(&newest, backup)) {
+        time->second = newest.second;
+        if (time->backup != NULL) backup_note_newer(run, second_begins(newest.second));
+        return restore_second(run, time, options);
+    }
+    snprintf(time->restored, sizeof time->restored, "%s", backup);
+    st = backup_open(run, backup[0] != 0 ? backup : NULL, &manifest);
+    if (st == ST_OK && time->backup != NULL) backup_note_newer(run, manifest.inventory.moment);
+    if (st == ST_OK) st = backup_restore(run, &manifest, options);
+    backup_manifest_deinit(&manifest);
+    return st;
+}
+
+enum status backup_restore_at(struct backup_run *run, struct restore_time *time, const struct restore_options *options)
+{
+    return (time->second != 0 ? restore_second : restore_newest)(run, time, options);
 }

@@ -42,7 +42,6 @@ typedef struct relation *object_pointer;
 struct object_survey {
     struct buf objects; /* object_pointer: schemas, tables and sequences */
     struct buf long_value;
-    struct policy users;
 };
 
 static enum status take_object(struct restore *r, void *ctx, const struct key_record *record, bool *stop)
@@ -99,11 +98,11 @@ static void choose_with_partitions(struct restore *r, const struct object_survey
 {
     add_id(&r->ids, table->storage_id);
     if (table->placement.kind != PLACED_IN_DATABASE) restore_choose_placed(r, table->placement.home_oid);
-    report_grants(r, &survey->users, table);
+    report_grants(r, &r->users, table);
     for (size_t i = 0; i < BUF_COUNT(survey->objects, object_pointer); i++) {
         const struct relation *other = BUF_ITEMS(survey->objects, object_pointer)[i];
         if (other->kind == OBJECT_SEQUENCE && other->sequence.owner_oid == table->oid)
-            report_grants(r, &survey->users, other);
+            report_grants(r, &r->users, other);
         if (level < PARTITION_LEVELS_MAX && partition_parent_oid(other) == table->oid)
             choose_with_partitions(r, survey, other, level + 1);
     }
@@ -120,15 +119,12 @@ enum status alone_choose_sql_table(struct restore *r, const char *database_table
     if (st == ST_OK && table == NULL)
         st = error_set(&r->run->err, ST_NOT_FOUND, "the backup has no table '%.80s.%.80s' in the database '%.80s'",
                        options->schema, options->table, options->name);
-    if (st == ST_OK && !policy_decode(r->manifest->inventory.policy, &survey.users))
-        st = error_set(&r->run->err, ST_CORRUPT, "the users can't be decoded");
     if (st == ST_OK) choose_with_partitions(r, &survey, table, 0);
     sort_ids(&r->ids);
     for (size_t i = 0; i < BUF_COUNT(survey.objects, object_pointer); i++)
         object_unref(BUF_ITEMS(survey.objects, object_pointer)[i]);
     buf_deinit(&survey.objects);
     buf_deinit(&survey.long_value);
-    policy_deinit(&survey.users);
     return st;
 }
 
@@ -204,7 +200,7 @@ enum status alone_choose_collection(struct restore *r)
     }
     sort_ids(&r->ids);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
-        r->tables[i].chosen = strcmp(r->tables[i].name, DOCUMENTS) == 0;
+        r->tables[i].chosen = strcmp(restore_default_name(r, i), DOCUMENTS) == 0;
     return good ? ST_OK : error_set(&r->run->err, ST_CORRUPT, "the backup has a collection that can't be decoded");
 }
 
@@ -212,7 +208,7 @@ enum status alone_choose_collection(struct restore *r)
 static enum status read_descriptor(struct restore *r, struct buf *out)
 {
     struct descriptor_search search = search_for(r->options->new_name, out);
-    struct table_reader reader = {inventory_table_named(&r->run->cluster, DOCUMENTS)};
+    struct table_reader reader = {inventory_table_named(&r->run->cluster, PROJECT_DEFAULT, DOCUMENTS)};
     struct key_record record;
     enum status st = ST_OK;
     if (reader.table != NULL)
@@ -265,7 +261,7 @@ enum status alone_publish_collection(struct restore *r)
     struct buf body = {0}, found = {0};
     struct descriptor_search search = search_for(r->options->new_name, NULL);
     struct bytes descriptor = new_descriptor(r, &context);
-    buf_put_varint(&body, inventory_table_named(&r->run->cluster, DOCUMENTS)->id);
+    buf_put_varint(&body, inventory_table_named(&r->run->cluster, PROJECT_DEFAULT, DOCUMENTS)->id);
     buf_put_lp(&body, buf_view(&search.key));
     buf_put_bytes(&body, descriptor);
     enum status st = doc_status(&context, &r->run->err);

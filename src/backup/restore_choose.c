@@ -12,17 +12,32 @@
 #include "base/mem.h"
 #include "blob/chunk/content.h"
 #include "blob/files/bucket_copy.h"
+#include "blob/files/import.h"
 #include "blob/files/manifest.h"
 #include "blob/files/names.h"
 #include "blob/files/restored.h"
+#include "blob/files/scope.h"
 #include "job/store.h"
 #include "sql/catalog/database_registry.h"
+#include "sql/catalog/subscription.h"
 
 #define JOBS_TABLE "_" JOB_TABLE
+
+enum { BUCKET_ROWS_BYTES = 1 << 20 }; /* from which they are sent */
+
+static uint32_t source_project(const struct restore *r, uint32_t table)
+{
+    return definition_project(&r->manifest->inventory.tables[table].definition);
+}
 
 static const char *source_name(const struct restore *r, uint32_t table)
 {
     return r->manifest->inventory.tables[table].definition.name;
+}
+
+const char *restore_default_name(const struct restore *r, uint32_t table)
+{
+    return source_project(r, table) == PROJECT_DEFAULT ? source_name(r, table) : "";
 }
 
 static bool has_prefix(struct bytes text, struct bytes prefix)
@@ -37,7 +52,7 @@ static enum status replay_if_needed(struct restore *r, const char *name)
     if (r->replay == NULL) return ST_OK;
     bool *wanted = mem_zalloc(count + 1);
     for (uint32_t i = 0; i < count; i++)
-        wanted[i] = name != NULL ? strcmp(source_name(r, i), name) == 0 : r->tables[i].chosen;
+        wanted[i] = name != NULL ? strcmp(restore_default_name(r, i), name) == 0 : r->tables[i].chosen;
     enum status st = replay_tables(r->replay, wanted);
     mem_free(wanted);
     return st;
@@ -54,7 +69,7 @@ enum status restore_each_record(struct restore *r, const char *table,
     bool stop = false, ignored;
     for (size_t i = 0; st == ST_OK && !stop && i < r->manifest->range_count; i++) {
         struct block_list_cursor cursor = {r->run, &r->manifest->ranges[i]};
-        if (strcmp(source_name(r, cursor.range->table), table) != 0) continue;
+        if (strcmp(restore_default_name(r, cursor.range->table), table) != 0) continue;
         for (struct block_ref block; st == ST_OK && !stop && block_list_has_more(&cursor);) {
             buf_clear(&content);
             st = block_list_next_ref(&cursor, &block, &r->run->err);
@@ -130,14 +145,14 @@ static enum status choose_database(struct restore *r)
     if (st == ST_OK && r->source_oid == 0)
         return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no SQL database '%.80s'", r->options->name);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
-        r->tables[i].chosen = within_database(source_name(r, i), r->source_oid) != NULL;
+        r->tables[i].chosen = within_database(restore_default_name(r, i), r->source_oid) != NULL;
     return st;
 }
 
 void restore_choose_placed(struct restore *r, uint32_t home_oid)
 {
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++) {
-        const char *rest = within_database(source_name(r, i), r->source_oid);
+        const char *rest = within_database(restore_default_name(r, i), r->source_oid);
         if (rest != NULL && *rest != 0 && strtoul(rest + 1, NULL, 10) == home_oid) r->tables[i].chosen = true;
     }
 }
@@ -147,7 +162,7 @@ static enum status choose_sql_table(struct restore *r)
     struct table_name own;
     enum status st = choose_database(r);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
-        r->tables[i].chosen = strcmp(source_name(r, i), database_table(&own, r->source_oid)) == 0;
+        r->tables[i].chosen = strcmp(restore_default_name(r, i), database_table(&own, r->source_oid)) == 0;
     return st == ST_OK ? alone_choose_sql_table(r, database_table(&own, r->source_oid)) : st;
 }
 
@@ -157,7 +172,7 @@ enum status restore_name_database(struct restore *r, uint32_t oid)
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++) {
         if (!r->tables[i].chosen) continue;
         int length = snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s%s", database_table(&own, oid),
-                              within_database(source_name(r, i), r->source_oid));
+                              within_database(restore_default_name(r, i), r->source_oid));
         if (length > (int)TABLE_NAME_MAX)
             return error_set(&r->run->err, ST_TOO_LARGE, "a table's name would be too long");
     }
@@ -179,6 +194,13 @@ static bool within_bucket(struct bytes key, const char *bucket, struct bytes *ou
     return of_file && out_rest->n != 0 && out_rest->p[0] == 0;
 }
 
+/* If the row belongs to one of the project's buckets: its key from the bucket's name on. */
+static bool within_project(struct bytes key, uint32_t project, struct bytes *out_rest)
+{
+    uint32_t owner;
+    return bucket_key_split(key, &owner, out_rest) && owner == project && key.p[0] != ROW_MULTIPART;
+}
+
 static enum status undecodable(struct error *err)
 {
     return error_set(err, ST_CORRUPT, "the backup has a file whose description can't be decoded");
@@ -195,9 +217,10 @@ static enum status survey_bucket(struct restore *r, void *ctx, const struct key_
     struct bytes rest, value;
     struct file file = {0};
     *stop = record->key.n != 0 && record->key.p[0] > ROW_HISTORY;
-    if (!within_bucket(record->key, r->options->name, &rest)) return ST_OK;
+    if (!within_project(record->key, r->project != NULL ? r->project->id : PROJECT_DEFAULT, &rest)) return ST_OK;
+    if (r->project == NULL && !within_bucket(record->key, r->options->name, &rest)) return ST_OK;
     if (!restore_gather_value(record, &survey->long_value, &value)) return ST_OK;
-    if (record->key.p[0] == ROW_BUCKET) survey->found = !bucket_row_is_hidden(value);
+    if (record->key.p[0] == ROW_BUCKET) survey->found = r->project != NULL || !bucket_row_is_hidden(value);
     if (!holds_manifest(record->key.p[0])) return ST_OK;
     if (!manifest_decode(value, &file)) return undecodable(&r->run->err);
     for (struct extent extent; extent_next(&file.extents, &extent);)
@@ -207,24 +230,32 @@ static enum status survey_bucket(struct restore *r, void *ctx, const struct key_
 
 static int compare_blobs(const void *a, const void *b) { return memcmp(a, b, sizeof(struct blob_id)); }
 
-static enum status choose_bucket(struct restore *r)
+/* Of the bucket, or of the project. */
+static enum status choose_files(struct restore *r, bool *out_found)
 {
     struct bucket_survey survey = {0};
-    enum status st = name_check_bucket(r->options->new_name, &r->run->err);
-    if (st == ST_OK) st = restore_each_record(r, FILES_TABLE, survey_bucket, &survey);
+    enum status st = restore_each_record(r, FILES_TABLE, survey_bucket, &survey);
     buf_deinit(&survey.long_value);
-    if (st == ST_OK && !survey.found)
-        return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no bucket '%.80s'", r->options->name);
+    *out_found = survey.found;
     if (r->blobs.n != 0) qsort(r->blobs.p, r->blobs.n / sizeof(struct blob_id), sizeof(struct blob_id), compare_blobs);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
-        r->tables[i].chosen = strcmp(source_name(r, i), FILES_TABLE) == 0;
+        r->tables[i].chosen = survey.found && strcmp(restore_default_name(r, i), FILES_TABLE) == 0;
     return st;
 }
 
-/* A single bucket may return to the cluster that still has its blobs, which would not count it as an owner. So they get new ids. */
+static enum status choose_bucket(struct restore *r)
+{
+    bool found = false;
+    enum status st = name_check_bucket(r->options->new_name, &r->run->err);
+    if (st == ST_OK) st = choose_files(r, &found);
+    if (st != ST_OK || found) return st;
+    return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no bucket '%.80s'", r->options->name);
+}
+
+/* A bucket or project may return to the cluster that still has its blobs, which would not count it as an owner. So they get new ids. */
 struct blob_id restored_blob(const struct restore_rules *rules, struct blob_id blob)
 {
-    if (rules->scope == RESTORE_BUCKET) put_u64(blob.bytes + 8, get_u64(blob.bytes + 8) ^ rules->salt);
+    if (chooses_files(rules->scope)) put_u64(blob.bytes + 8, get_u64(blob.bytes + 8) ^ rules->salt);
     return blob;
 }
 
@@ -244,6 +275,11 @@ static bool is_listed(const char *list, const char *name)
     return false;
 }
 
+static bool is_left_out(const struct restore *r, uint32_t project, const char *table)
+{
+    return !restore_has_project(r, project) || (project == PROJECT_DEFAULT && is_listed(r->options->except, table));
+}
+
 /* A table that the inventory lacks, although it may have existed at the time of the replay. NULL: any that is not left out. */
 static const struct table_gap *dropped_table(const struct restore *r, const char *name)
 {
@@ -252,8 +288,9 @@ static const struct table_gap *dropped_table(const struct restore *r, const char
         bool present = false;
         for (size_t i = 0; i < r->manifest->inventory.table_count; i++)
             present = present || r->manifest->inventory.tables[i].id == gap->table;
-        if (!present && (name != NULL ? strcmp(gap->name, name) == 0 : !is_listed(r->options->except, gap->name)))
-            break;
+        bool is_meant = name != NULL ? gap->project == PROJECT_DEFAULT && strcmp(gap->name, name) == 0
+                                     : !is_left_out(r, gap->project, gap->name);
+        if (!present && is_meant) break;
     }
     return gap;
 }
@@ -262,7 +299,7 @@ static const struct table_gap *dropped_table(const struct restore *r, const char
 static enum status choose_table(struct restore *r)
 {
     const struct inventory *inventory = &r->manifest->inventory;
-    const struct inventory_table *table = inventory_table_named(inventory, r->options->name);
+    const struct inventory_table *table = inventory_table_named(inventory, PROJECT_DEFAULT, r->options->name);
     if (dropped_table(r, r->options->name) != NULL)
         return replay_refuse_gap(r->replay, dropped_table(r, r->options->name));
     if (table == NULL || !definition_is_shown(&table->definition))
@@ -281,19 +318,28 @@ static enum status choose_all(struct restore *r)
     const struct inventory *inventory = &r->manifest->inventory;
     const char *except = r->options->except;
     if (dropped_table(r, NULL) != NULL) return replay_refuse_gap(r->replay, dropped_table(r, NULL));
-    for (uint32_t i = 0; i < inventory->table_count; i++) {
-        const struct inventory_table *table = &inventory->tables[i];
-        r->tables[i].chosen = definition_is_internal(&table->definition) || !is_listed(except, table->definition.name);
-    }
+    for (uint32_t i = 0; i < inventory->table_count; i++)
+        r->tables[i].chosen = !is_left_out(r, source_project(r, i), source_name(r, i));
     for (const char *rest = except; rest != NULL; rest = strchr(rest, ',') != NULL ? strchr(rest, ',') + 1 : NULL) {
         char name[TABLE_NAME_MAX + 2];
         snprintf(name, sizeof name, "%.*s", (int)strcspn(rest, ","), rest);
         if (name[0] == TABLE_INTERNAL_MARK ||
-            (inventory_table_named(inventory, name) == NULL && dropped_table(r, name) == NULL))
+            (inventory_table_named(inventory, PROJECT_DEFAULT, name) == NULL && dropped_table(r, name) == NULL))
             return error_set(&r->run->err, ST_NOT_FOUND, "not all of '%.200s' are key-value tables of the backup",
                              except);
     }
     return ST_OK;
+}
+
+static enum status choose_project(struct restore *r)
+{
+    enum status st = restore_find_project(r);
+    if (st != ST_OK) return st;
+    if (dropped_table(r, NULL) != NULL) return replay_refuse_gap(r->replay, dropped_table(r, NULL));
+    st = choose_files(r, &(bool){false});
+    for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
+        r->tables[i].chosen = r->tables[i].chosen || source_project(r, i) == r->project->id;
+    return st;
 }
 
 enum status restore_choose(struct restore *r)
@@ -303,7 +349,8 @@ enum status restore_choose(struct restore *r)
                                                                   [RESTORE_DATABASE] = choose_database,
                                                                   [RESTORE_BUCKET] = choose_bucket,
                                                                   [RESTORE_COLLECTION] = alone_choose_collection,
-                                                                  [RESTORE_SQL_TABLE] = choose_sql_table};
+                                                                  [RESTORE_SQL_TABLE] = choose_sql_table,
+                                                                  [RESTORE_PROJECT] = choose_project};
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
         snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s", source_name(r, i));
     return choosers[r->options->scope](r);
@@ -396,6 +443,7 @@ enum status restore_check_empty(struct restore *r)
              table++) {
             bool found = table->salted_in != 0; /* a salted key */
             if (strcmp(table->definition.name, r->tables[i].name) != 0) continue;
+            if (definition_project(&table->definition) != restored_project(r, i)) continue;
             enum status st = found ? ST_OK : find_obstacle(r, table, &found);
             if (st != ST_OK) return st;
             if (found) return refuse_overwriting(r, table->definition.name);
@@ -419,11 +467,16 @@ static bool may_renumber_roles(const struct restore *r, const char *table)
            r->options->scope != RESTORE_SQL_TABLE && is_own_table_of_database(table);
 }
 
+/* A project's roles keep their ids. So a whole restore changes nothing in its tables, and the task needs no names for them. */
 struct import_target restore_target(const struct restore *r, uint32_t table)
 {
     const struct inventory *source = &r->manifest->inventory;
-    struct import_target target = {r->tables[table].id, source_name(r, table), source->tables[table].definition.by,
-                                   r->rules};
+    struct import_target target = {r->tables[table].id, restore_default_name(r, table),
+                                   source->tables[table].definition.by, r->rules};
+    if (r->options->scope == RESTORE_PROJECT) {
+        target.source_name = source_name(r, table);
+        return target;
+    }
     if (strcmp(target.source_name, JOBS_TABLE) != 0 && !may_renumber_roles(r, target.source_name)) return target;
     target.source_users = source->policy;
     target.target_users = r->run->cluster.policy;
@@ -444,6 +497,9 @@ void import_target_put(const struct import_target *target, struct buf *out)
     buf_put_lp(out, target->rules.ids);
     buf_put_lp(out, target->source_users);
     buf_put_lp(out, target->target_users);
+    if (target->rules.scope != RESTORE_PROJECT) return;
+    buf_put_varint(out, target->rules.source_project);
+    buf_put_varint(out, target->rules.project);
 }
 
 bool import_target_get(struct reader *in, struct import_target *out)
@@ -460,9 +516,17 @@ bool import_target_get(struct reader *in, struct import_target *out)
     out->rules.ids = reader_lp(in);
     out->source_users = reader_lp(in);
     out->target_users = reader_lp(in);
-    if (in->failed || scope > RESTORE_SQL_TABLE || out->source_name == NULL) return false;
+    out->rules.source_project = scope == RESTORE_PROJECT ? (uint32_t)reader_varint(in) : PROJECT_DEFAULT;
+    out->rules.project = scope == RESTORE_PROJECT ? (uint32_t)reader_varint(in) : PROJECT_DEFAULT;
+    if (in->failed || scope > RESTORE_PROJECT || out->source_name == NULL) return false;
     out->rules.scope = (enum restore_scope)scope;
     return scope == RESTORE_ALL || (out->rules.name != NULL && out->rules.new_name != NULL);
+}
+
+static bool detaches_subscriptions(const struct import_target *target)
+{
+    return target->rules.scope == RESTORE_PROJECT && restore_renames(&target->rules) &&
+           is_own_table_of_database(target->source_name);
 }
 
 bool needs_translation(const struct import_target *target)
@@ -470,6 +534,8 @@ bool needs_translation(const struct import_target *target)
     struct table_name registry;
     const char *table = target->source_name;
     if (target->rules.scope == RESTORE_COLLECTION || target->source_users.n != 0) return true;
+    if (target->rules.scope == RESTORE_PROJECT)
+        return strcmp(table, FILES_TABLE) == 0 || detaches_subscriptions(target);
     if (target->rules.scope == RESTORE_SQL_TABLE) return is_own_table_of_database(table);
     if (target->rules.scope == RESTORE_DATABASE)
         return strcmp(table, database_table(&registry, OID_DEFAULT_DATABASE)) == 0;
@@ -523,7 +589,24 @@ static enum status put_rewritten(struct translator *t, const struct key_record *
     return ST_OK;
 }
 
-/* Rows of the table of files that change: those of buckets, and all of a single bucket. */
+static enum status send_bucket_rows(struct translator *t, struct error *err)
+{
+    if (t->bucket_row_count == 0) return ST_OK;
+    t->keys += t->bucket_row_count;
+    t->bucket_row_count = 0;
+    return run_call(t->run, "import-buckets", &t->bucket_rows, NULL, err);
+}
+
+static enum status add_bucket_row(struct translator *t, struct error *err)
+{
+    if (t->bucket_row_count++ == 0) buf_put_varint(&t->bucket_rows, t->target->rules.project);
+    buf_put_lp(&t->bucket_rows, buf_view(&t->key));
+    buf_put_lp(&t->bucket_rows, buf_view(&t->value));
+    bool is_full = t->bucket_row_count == BUCKET_IMPORT_ROWS_MAX || t->bucket_rows.n >= BUCKET_ROWS_BYTES;
+    return is_full ? send_bucket_rows(t, err) : ST_OK;
+}
+
+/* Rows of the table of files that change: those of buckets, and all of a single bucket or project. */
 static enum status rewrite_row(struct translator *t, const struct key_record *record, struct buf *out,
                                struct error *err)
 {
@@ -534,23 +617,27 @@ static enum status rewrite_row(struct translator *t, const struct key_record *re
     buf_clear(&t->key);
     buf_clear(&t->value);
     if (options->scope == RESTORE_BUCKET && !within_bucket(record->key, options->name, &rest)) return ST_OK;
+    if (options->scope == RESTORE_PROJECT && !within_project(record->key, options->source_project, &rest)) return ST_OK;
     if (!restore_gather_value(record, &t->long_value, &value)) return ST_OK;
     if (options->scope == RESTORE_BUCKET) buf_printf(&t->key, "%c%s", kind, options->new_name);
+    if (options->scope == RESTORE_PROJECT) bucket_put_prefix((enum blob_row)kind, options->project, "", &t->key);
     buf_put_bytes(&t->key, rest);
     if (holds_manifest(kind)) st = change_blobs(t, value, err);
     else buf_put_bytes(&t->value, value);
     if (kind == ROW_BUCKET && value.n >= 2) { /* files/files_internal.h has the format */
+        struct bucket_id bucket = bucket_of_key(buf_view(&t->key));
         struct layout layout = restored_layout(&t->target->rules, (struct layout){value.p[0], value.p[1]});
         if (layout.data != value.p[0])
-            run_note(t->run, "bucket '%.*s' gets 3 replicas: the cluster has too few nodes for erasure %u+%u",
-                     (int)t->key.n - 1, (const char *)t->key.p + 1, value.p[0], value.p[1]);
+            run_note(t->run, "bucket '%s' gets 3 replicas: the cluster has too few nodes for erasure %u+%u",
+                     bucket.name, value.p[0], value.p[1]);
         t->value.p[0] = layout.data;
         t->value.p[1] = layout.parity;
-        const char *how = bucket_row_for_restore(&t->value, !bytes_equal(record->key, buf_view(&t->key)));
-        if (how != NULL)
-            run_note(t->run, "bucket '%.*s' comes back %s", (int)t->key.n - 1, (const char *)t->key.p + 1, how);
+        const char *how = bucket_row_for_restore(&t->value,
+                                                 options->scope == RESTORE_BUCKET && restore_renames(options));
+        if (how != NULL) run_note(t->run, "bucket '%s' comes back %s", bucket.name, how);
     }
-    return st == ST_OK ? put_rewritten(t, record, out, err) : st;
+    if (st != ST_OK) return st;
+    return options->scope == RESTORE_PROJECT ? add_bucket_row(t, err) : put_rewritten(t, record, out, err);
 }
 
 /* A role keeps its name, but not always its id. 0: it was dropped. */
@@ -577,6 +664,7 @@ static enum status rewrite_job(struct translator *t, const struct key_record *re
     return ST_OK;
 }
 
+/* Of an object that names roles, or of a subscription. */
 static enum status rewrite_definition(struct translator *t, const struct key_record *record, struct buf *out,
                                       struct error *err)
 {
@@ -585,9 +673,10 @@ static enum status rewrite_definition(struct translator *t, const struct key_rec
     buf_clear(&t->key);
     buf_clear(&t->value);
     buf_put_bytes(&t->key, record->key);
-    if (!restored_roles_renumber((struct role_renumbering){&t->source_users, &t->target_users}, record->key, value,
-                                 &t->value))
-        return error_set(err, ST_CORRUPT, "the backup has a definition that can't be decoded");
+    struct role_renumbering roles = {&t->source_users, &t->target_users};
+    bool is_valid = subscription_has_key(record->key) ? subscription_detach(value, &t->value)
+                                                      : restored_roles_renumber(roles, record->key, value, &t->value);
+    if (!is_valid) return error_set(err, ST_CORRUPT, "the backup has a definition that can't be decoded");
     return put_rewritten(t, record, out, err);
 }
 
@@ -596,7 +685,7 @@ enum status translate_records(struct translator *t, struct bytes records, struct
     const char *table = t->target->source_name;
     enum restore_scope scope = t->target->rules.scope;
     bool is_files = strcmp(table, FILES_TABLE) == 0, is_jobs = strcmp(table, JOBS_TABLE) == 0;
-    bool renumbers = !is_jobs && t->target->source_users.n != 0;
+    bool renumbers = !is_jobs && t->target->source_users.n != 0, detaches = detaches_subscriptions(t->target);
     bool is_alone = scope == RESTORE_COLLECTION || scope == RESTORE_SQL_TABLE;
     struct reader in = reader_of(records);
     struct key_record record;
@@ -604,17 +693,19 @@ enum status translate_records(struct translator *t, struct bytes records, struct
     while (st == ST_OK && key_record_get(&in, &record)) {
         if (is_alone && !alone_translate(&t->target->rules, &record, &t->key)) continue;
         if (scope == RESTORE_DATABASE && is_registry_row(table, record.key)) continue;
-        if (is_files && record.key.n != 0 && (scope == RESTORE_BUCKET || record.key.p[0] == ROW_BUCKET)) {
+        if (is_files && record.key.n != 0 && (chooses_files(scope) || record.key.p[0] == ROW_BUCKET)) {
             st = rewrite_row(t, &record, out, err);
         } else if (is_jobs && record.key.n != 0 && record.key.p[0] == JOB_ROW_JOB) {
             st = rewrite_job(t, &record, out, err);
-        } else if (renumbers && restored_roles_are_in_row(record.key)) {
+        } else if ((renumbers && restored_roles_are_in_row(record.key)) ||
+                   (detaches && subscription_has_key(record.key))) {
             st = rewrite_definition(t, &record, out, err);
         } else {
             key_record_put(&record, out);
             t->keys += record.head.n != 0;
         }
     }
+    if (st == ST_OK) st = send_bucket_rows(t, err);
     return in.failed ? error_set(err, ST_CORRUPT, "the backup has a record that can't be decoded") : st;
 }
 
@@ -625,4 +716,5 @@ void translator_deinit(struct translator *t)
     buf_deinit(&t->key);
     buf_deinit(&t->value);
     buf_deinit(&t->long_value);
+    buf_deinit(&t->bucket_rows);
 }

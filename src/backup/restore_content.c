@@ -71,14 +71,14 @@ static enum status adopt_batch(struct chunk_batch *batch)
 }
 
 /* Blobs are adopted before the rows that refer to them are written: an interruption between the two then wastes space, and loses
- * nothing. */
+ * nothing. Those of a single project are adopted together with their rows. */
 enum status restore_chunks(struct restore *r)
 {
     enum restore_scope scope = r->options->scope;
-    if (scope != RESTORE_ALL && scope != RESTORE_BUCKET) return ST_OK;
+    if (scope != RESTORE_ALL && !chooses_files(scope)) return ST_OK;
     run_begin_stage(r->run, "restoring files", scope == RESTORE_ALL ? r->manifest->chunks.blocks : 0);
     enum status st = each_chunk_batch(r, write_batch);
-    return st == ST_OK ? each_chunk_batch(r, adopt_batch) : st;
+    return st == ST_OK && scope != RESTORE_PROJECT ? each_chunk_batch(r, adopt_batch) : st;
 }
 
 /* ---- tables ---- */

@@ -4,7 +4,7 @@
 #define CAIRN_BACKUP_RESTORE_INTERNAL_H
 
 #include "backup/backup_internal.h"
-#include "data/access/policy.h"
+#include "data/access/project.h"
 
 /* What becomes of one table of the backup. */
 struct restored_table {
@@ -22,7 +22,13 @@ struct restore_rules {
     uint64_t node_count;
     struct bytes
         ids; /* of the indexes of a collection, or the storage of an SQL table: each 8 bytes big-endian, sorted */
+    uint32_t source_project, project; /* RESTORE_PROJECT: its ids in the backup and in the cluster */
 };
+
+static inline bool restore_renames(const struct restore_rules *rules)
+{
+    return strcmp(rules->name, rules->new_name) != 0;
+}
 
 struct restore {
     struct backup_run *run;
@@ -31,19 +37,51 @@ struct restore {
     struct replay *replay;         /* NULL, or what gives the manifest its ranges */
     struct restored_table *tables; /* as in the manifest's inventory */
     struct restore_rules rules;
-    uint32_t source_oid;   /* of a database */
-    struct buf blobs;      /* RESTORE_BUCKET: struct blob_id, sorted */
-    struct buf ids;        /* for the rules */
-    struct buf descriptor; /* RESTORE_COLLECTION: as the backup has it */
+    uint32_t source_oid;           /* of a database */
+    struct buf blobs;              /* if chooses_files: struct blob_id, sorted */
+    struct buf ids;                /* for the rules */
+    struct buf descriptor;         /* RESTORE_COLLECTION: as the backup has it */
+    struct policy users;           /* and projects, of the moment that is restored */
+    const struct project *project; /* RESTORE_PROJECT: among those */
+    struct {
+        bool is_wanted;
+        struct fiber *builder, *renewer;
+    } lease; /* of that project in the cluster */
 };
+
+/* Whether some of the backup's files are restored, but not all. */
+static inline bool chooses_files(enum restore_scope scope)
+{
+    return scope == RESTORE_BUCKET || scope == RESTORE_PROJECT;
+}
 
 static inline bool fills_database(enum restore_scope scope)
 {
     return scope == RESTORE_DATABASE || scope == RESTORE_SQL_TABLE;
 }
 
+/* ---- restore.c ---- */
+
+/* For requests whose answer is a number. */
+enum status restore_call_for_id(struct restore *r, const char *verb, struct buf *body, uint32_t *out);
+
+/* ---- restore_projects.c ---- */
+
+enum status restore_read_users(struct restore *r);
+/* RESTORE_PROJECT: the open project of that name, or else the one that was dropped last. */
+enum status restore_find_project(struct restore *r);
+bool restore_has_project(const struct restore *r, uint32_t project); /* whether its tables may be chosen */
+uint32_t restored_project(const struct restore *r, size_t table);    /* of a table, in the cluster */
+/* These three do nothing unless the restore brings projects. The first writes nothing. */
+enum status restore_check_projects(struct restore *r);
+enum status restore_begin_projects(struct restore *r);
+enum status restore_open_projects(struct restore *r);
+void restore_discard_project(struct restore *r); /* after RESTORE_PROJECT has failed */
+
 /* ---- restore_choose.c ---- */
 
+/* The name that a table of the backup has in the default project. It is empty for a table of another project. */
+const char *restore_default_name(const struct restore *r, uint32_t table);
 /* Sets `chosen`, and the names but for those of a database. Needs no cluster. */
 enum status restore_choose(struct restore *r);
 /* With a replay: has the chosen tables replayed. */
@@ -81,11 +119,13 @@ struct translator {
     uint64_t keys; /* that it has passed on */
     struct policy source_users, target_users;
     struct buf key, value;
-    struct buf long_value; /* of the key under way */
+    struct buf long_value;  /* of the key under way */
+    struct buf bucket_rows; /* RESTORE_PROJECT: the next request "import-buckets" */
+    size_t bucket_row_count;
 };
 bool needs_translation(const struct import_target *target);
 enum status translator_open(struct translator *t, struct error *err);
-/* Appends records to `out`. A row that is too long for one record is sent to the cluster at once. */
+/* Appends records to `out`. A row that is too long for one record, or of a single project's buckets, is sent to the cluster instead. */
 enum status translate_records(struct translator *t, struct bytes records, struct buf *out, struct error *err);
 void translator_deinit(struct translator *t);
 

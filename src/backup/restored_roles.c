@@ -42,6 +42,8 @@ void restored_roles_plan(const struct policy *from, const struct policy *existin
         add_change(changes, (struct policy_change){POLICY_CREATE_ROLE, role->name, .object.id = role->id});
         add_change(changes, (struct policy_change){POLICY_SET_LOGIN, role->name, .can_log_in = role->can_log_in});
         add_change(changes, (struct policy_change){POLICY_SET_PASSWORD, role->name, .password = role->password});
+        if (role->expiry.is_set)
+            add_change(changes, (struct policy_change){POLICY_SET_EXPIRY, role->name, .expiry = role->expiry});
         if (role->bypasses_row_security)
             add_change(changes, (struct policy_change){POLICY_BYPASS_ROW_SECURITY, role->name});
         if (role->inherits_nothing) add_change(changes, (struct policy_change){POLICY_INHERIT_NOTHING, role->name});

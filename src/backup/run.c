@@ -23,8 +23,15 @@ void run_note(struct backup_run *run, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    if (run->host != NULL) buf_put_lp(&run->host->notes, bytes_str(text));
-    else if (run->options.note != NULL) run->options.note(text);
+    if (run->options.note != NULL) run->options.note(text);
+    else if (run->host != NULL) buf_put_lp(&run->host->notes, bytes_str(text));
+}
+
+bool run_must_stop(struct backup_run *run)
+{
+    if (http_stop_is_due(run_stop(run)))
+        run_fail(run, ST_STOPPED, &(struct error){ST_STOPPED, "the node has stopped the work"});
+    return run->failed;
 }
 
 /* ---- requests ---- */
@@ -56,7 +63,8 @@ static enum status refusal(const char *address, int status, struct bytes answer,
 
 static bool is_quick(const char *verb)
 {
-    return strcmp(verb, "hold") == 0 || strcmp(verb, "allows") == 0 || strcmp(verb, "locate") == 0;
+    return strcmp(verb, "hold") == 0 || strcmp(verb, "allows") == 0 || strcmp(verb, "locate") == 0 ||
+           strncmp(verb, "record-", strlen("record-")) == 0;
 }
 
 enum status run_call_node(struct backup_run *run, const char *address, const char *verb, struct bytes message,
@@ -71,7 +79,8 @@ enum status run_call_node(struct backup_run *run, const char *address, const cha
                                         message,
                                         BACKUP_MESSAGE_MAX,
                                         is_quick(verb) ? QUICK_NS : ANSWER_NS};
-    int status = http_call_wait(run->options.loop, options, out, err);
+    int status = http_call_wait_until(run->options.loop, options, run_stop(run), out, err);
+    (void)run_must_stop(run);
     if (status == 0) return run->cluster.node_count != 0 ? ST_UNAVAILABLE : ST_IO; /* probably a wrong address */
     return status == 200 ? ST_OK : refusal(address, status, buf_view(out), err);
 }
@@ -82,7 +91,7 @@ static enum status call_node(struct backup_run *run, size_t node, const char *ve
     char address[300];
     if (run->host != NULL) {
         enum status st = status_of(run->host->serve(run->host, verb, message, out, err));
-        run->failed = run->failed || http_stop_is_due(run->host->stop);
+        (void)run_must_stop(run);
         return st;
     }
     node_address(run, node, address, sizeof address);
@@ -205,7 +214,7 @@ struct parallel_work {
 static void take_steps(void *ctx)
 {
     struct parallel_work *work = ctx;
-    while (!work->run->failed && work->failure.status == ST_OK && work->next < work->steps.count) {
+    while (!run_must_stop(work->run) && work->failure.status == ST_OK && work->next < work->steps.count) {
         struct error err = {0};
         enum status st = work->steps.step(work->steps.ctx, work->next++, &err);
         if (st != ST_OK && work->failure.status == ST_OK) error_set(&work->failure, st, "%s", err.text);
@@ -241,7 +250,7 @@ enum status run_parallel(struct backup_run *run, size_t count,
                          enum status (*step)(void *ctx, size_t index, struct error *err), void *ctx)
 {
     work_in_fibers(&(struct parallel_work){run, {count, run_lanes(run), step, ctx}, .fails_run = true});
-    return run->failed ? run->err.status : ST_OK;
+    return run_must_stop(run) ? run->err.status : ST_OK;
 }
 
 void run_begin_stage(struct backup_run *run, const char *stage, uint64_t total)

@@ -2,19 +2,26 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  *   segment: "CAIRNARC" | format u8 | chain began | from | to | inventory's block | seen | count, gaps | count, blocks | SHA-256
- *   gap:     table | cause u8 | after | until | name lp
+ *   gap:     table | cause u8 | after | until | name lp | with GAP_HAS_PROJECT in the cause: project
  *   block:   hash (32) | size | first second | last second
  * Other numbers are varints. The SHA-256 is of all that precedes it. */
 #include "backup/segment.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/buf_array.h"
 #include "base/mutation.h"
 
 #define MAGIC BYTES_LIT("CAIRNARC")
-enum { FORMAT = 1, TAG_DIGITS = 8 };
+enum {
+    FORMAT = 1,
+    TAG_DIGITS = 8,
+    VERSIONS_MAX = 512
+}; /* a segment gets at most one version for each of its seconds */
+
+#define GAP_HAS_PROJECT 0x80u /* FEATURE_PROJECTS */
 
 /* ---- encodings ---- */
 
@@ -32,10 +39,11 @@ void segment_encode(const struct segment *segment, struct buf *out)
     for (size_t i = 0; i < BUF_COUNT(segment->gaps, struct table_gap); i++) {
         const struct table_gap *gap = &BUF_ITEMS(segment->gaps, struct table_gap)[i];
         buf_put_varint(out, gap->table);
-        buf_put_u8(out, (uint8_t)gap->cause);
+        buf_put_u8(out, (uint8_t)(gap->cause | (gap->project != PROJECT_DEFAULT ? GAP_HAS_PROJECT : 0)));
         buf_put_varint(out, gap->after);
         buf_put_varint(out, gap->until);
         buf_put_lp(out, bytes_str(gap->name));
+        if (gap->project != PROJECT_DEFAULT) buf_put_varint(out, gap->project);
     }
     buf_put_varint(out, BUF_COUNT(segment->blocks, struct segment_block));
     for (size_t i = 0; i < BUF_COUNT(segment->blocks, struct segment_block); i++) {
@@ -55,6 +63,8 @@ static void take_gap(struct reader *in, struct buf *gaps)
     gap.after = reader_varint(in);
     gap.until = reader_varint(in);
     struct bytes name = reader_lp(in);
+    if (cause & GAP_HAS_PROJECT) gap.project = (uint32_t)reader_varint(in);
+    cause &= (uint8_t)~GAP_HAS_PROJECT;
     in->failed = in->failed || cause >= GAP_CAUSES || name.n == 0 || name.n > TABLE_NAME_MAX;
     if (in->failed) return;
     gap.cause = (enum gap_cause)cause;
@@ -130,9 +140,54 @@ static bool is_segment_name(const char *name)
     return rest[0] == '-' && strspn(rest + 1, "0123456789abcdef") == TAG_DIGITS && rest[1 + TAG_DIGITS] == 0;
 }
 
+static size_t time_length(const char *name) { return (size_t)(repository_after_time(name) - name); }
+
+/* Of two names of segments. */
+static bool are_versions_of_one(const char *a, const char *b)
+{
+    size_t length = time_length(a) + 1;
+    return a[length - 1] == '-' && strncmp(a, b, length) == 0 &&
+           strtoul(a + length, NULL, 16) / VERSIONS_MAX == strtoul(b + length, NULL, 16) / VERSIONS_MAX;
+}
+
 enum status segment_list(struct backup_run *run, struct buf *out_names)
 {
-    return repository_list_times(run, SEGMENTS, is_segment_name, out_names);
+    struct buf names = {0};
+    enum status st = repository_list_times(run, SEGMENTS, is_segment_name, &names);
+    for (size_t i = 0, count = names.n / BACKUP_NAME_BYTES; i < count; i++)
+        if (i + 1 == count || !are_versions_of_one(backup_name_at(&names, i), backup_name_at(&names, i + 1)))
+            buf_put(out_names, backup_name_at(&names, i), BACKUP_NAME_BYTES);
+    buf_deinit(&names);
+    return st;
+}
+
+/* Replaces the name by that of the segment's last version. False if there is no later one. */
+static bool find_later_version(struct backup_run *run, char name[BACKUP_NAME_BYTES])
+{
+    struct storage *storage = run->options.storage;
+    struct buf names = {0};
+    char time[BACKUP_NAME_BYTES];
+    bool found = false;
+    snprintf(time, sizeof time, "%.*s", (int)time_length(name), name);
+    (void)storage->ops->list(storage, (struct storage_name){SEGMENTS, time}, &names, NULL);
+    struct bytes left = buf_view(&names);
+    for (const char *other; (other = repository_next_name(&left)) != NULL;) {
+        if (!is_segment_name(other) || !are_versions_of_one(name, other) || strcmp(other, name) <= 0) continue;
+        snprintf(name, BACKUP_NAME_BYTES, "%s", other);
+        found = true;
+    }
+    buf_deinit(&names);
+    return found;
+}
+
+static enum status get_last_version(struct backup_run *run, const char *listed, struct buf *out)
+{
+    char name[BACKUP_NAME_BYTES];
+    enum status st;
+    snprintf(name, sizeof name, "%s", listed);
+    do st = repository_get_object(run, (struct storage_name){SEGMENTS, name}, out);
+    while (st == ST_NOT_FOUND && find_later_version(run, name));
+    return st;
 }
 
 enum status segment_read(struct backup_run *run, const char *name, struct segment *out)
@@ -140,7 +195,7 @@ enum status segment_read(struct backup_run *run, const char *name, struct segmen
     struct buf encoded = {0};
     char own_name[BACKUP_NAME_BYTES];
     *out = (struct segment){0};
-    enum status st = repository_get_object(run, (struct storage_name){SEGMENTS, name}, &encoded);
+    enum status st = get_last_version(run, name, &encoded);
     if (st == ST_OK) st = segment_decode(buf_view(&encoded), out, &run->err);
     buf_deinit(&encoded);
     if (st == ST_OK) backup_name(out->from, own_name);
@@ -189,15 +244,50 @@ enum status segment_read_inventory(struct backup_run *run, const struct segment 
     return st;
 }
 
-enum status segment_write(struct backup_run *run, const struct segment *segment, uint32_t tag)
+struct segment_writer segment_writer_begin(struct backup_run *run)
+{
+    uint32_t random = (uint32_t)env_random_u64(env_loop_env(run->options.loop));
+    return (struct segment_writer){random / VERSIONS_MAX * VERSIONS_MAX};
+}
+
+static const char *version_name(const struct segment_writer *writer, uint32_t version, char out[BACKUP_NAME_BYTES])
+{
+    backup_name(writer->from, out);
+    size_t length = strlen(out);
+    if (!MUTATION("archive_shares_names"))
+        snprintf(out + length, BACKUP_NAME_BYTES - length, "-%08" PRIx32, writer->first_tag + version);
+    return out;
+}
+
+enum status segment_write(struct backup_run *run, struct segment_writer *writer, const struct segment *segment)
 {
     struct buf encoded = {0};
     char name[BACKUP_NAME_BYTES];
-    backup_name(segment->from, name);
-    size_t length = strlen(name);
-    if (!MUTATION("archive_shares_names")) snprintf(name + length, sizeof name - length, "-%08" PRIx32, tag);
+    ASSERT(writer->written < VERSIONS_MAX);
+    ASSERT(writer->written == 0 || (segment->from == writer->from && segment->to > writer->to));
+    writer->from = segment->from;
     segment_encode(segment, &encoded);
-    return repository_publish(run, CHANGES, (struct storage_name){SEGMENTS, name}, &encoded);
+    enum status st = repository_publish(
+        run, CHANGES, (struct storage_name){SEGMENTS, version_name(writer, writer->written, name)}, &encoded);
+    if (st != ST_OK) return st;
+    writer->written++;
+    writer->to = segment->to;
+    writer->block_count = BUF_COUNT(segment->blocks, struct segment_block);
+    return ST_OK;
+}
+
+void segment_remove_versions(struct backup_run *run, struct segment_writer *writer, uint32_t at_least)
+{
+    struct storage_removal removal = {run->options.storage, SEGMENTS};
+    struct error err = {0};
+    char name[BACKUP_NAME_BYTES];
+    enum status st = ST_OK;
+    if (writer->written <= writer->removed + at_least || MUTATION("archive_shares_names")) return;
+    for (uint32_t version = writer->removed; st == ST_OK && version + 1 < writer->written; version++)
+        st = storage_removal_add(&removal, version_name(writer, version, name), &err);
+    if (storage_removal_end(&removal, st, &err) != ST_OK && writer->removed == 0)
+        run_note(run, "old versions of the archive's segments can't be removed, and will pile up: %s", err.text);
+    writer->removed = writer->written - 1;
 }
 
 /* The names in both folders begin with that of their segment. Other files are not ours, and stay. */
@@ -206,10 +296,12 @@ static enum status remove_before(struct backup_run *run, const char *folder, con
     struct storage *storage = run->options.storage;
     struct buf names = {0};
     enum status st = storage->ops->list(storage, (struct storage_name){folder, ""}, &names, &run->err);
+    struct storage_removal removal = {storage, folder, run_stop(run)};
     struct bytes left = buf_view(&names);
-    for (const char *name; st == ST_OK && !run->failed && (name = repository_next_name(&left)) != NULL;)
+    for (const char *name; st == ST_OK && !run_must_stop(run) && (name = repository_next_name(&left)) != NULL;)
         if (repository_after_time(name) != NULL && strcmp(name, first_kept) < 0)
-            st = storage->ops->remove(storage, (struct storage_name){folder, name}, &run->err);
+            st = storage_removal_add(&removal, name, &run->err);
+    st = storage_removal_end(&removal, st, &run->err);
     buf_deinit(&names);
     return st == ST_OK ? storage->ops->sync(storage, folder, &run->err) : st;
 }

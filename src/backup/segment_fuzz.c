@@ -1,6 +1,7 @@
-/* segment_fuzz.c - any bytes as a segment, a block of changes, an encrypted object, a key file or a time are refused, or read as
- * what is written the same way again. No change of an encrypted object goes unnoticed.
+/* segment_fuzz.c - any bytes as a segment, a block of changes, an encrypted object, a key file, a time or the name of a report of
+ * damage are refused, or read as what is written the same way again. No change of an encrypted object goes unnoticed.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "backup/protocol.h"
 #include "backup/segment.h"
 #include "model/view/version_notes.h"
 
@@ -87,6 +88,16 @@ static void parse_time(struct bytes input)
     buf_deinit(&text);
 }
 
+static void parse_report(struct bytes input)
+{
+    struct buf name = {0};
+    struct block_ref block;
+    buf_put_bytes(&name, input);
+    buf_put_u8(&name, 0);
+    if (repair_parse_report((const char *)name.p, &block)) ASSERT(block.size != 0 && block.size <= BACKUP_MESSAGE_MAX);
+    buf_deinit(&name);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
@@ -94,5 +105,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     decode_changes(input);
     seal(input);
     parse_time(input);
+    parse_report(input);
     return 0;
 }

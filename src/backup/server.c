@@ -10,7 +10,9 @@
 #include "backup/inventory.h"
 #include "backup/server_internal.h"
 #include "base/diag.h"
+#include "base/hash.h"
 #include "blob/transfer.h"
+#include "data/access/project.h"
 #include "data/audited.h"
 #include "model/catalog/catalog.h"
 
@@ -24,12 +26,6 @@ static enum status set_number(struct served *r, const char *name, uint64_t numbe
     char text[24];
     snprintf(text, sizeof text, "%" PRIu64, number);
     return data_set_setting(r->session, name, text, r->err);
-}
-
-bool backup_is_overdue(const struct catalog *catalog, uint64_t wall_ms)
-{
-    uint64_t max_age_ms = setting_number(catalog, BACKUP_MAX_AGE_SETTING);
-    return max_age_ms != 0 && wall_ms - MIN(setting_number(catalog, BACKUP_LAST_SETTING), wall_ms) > max_age_ms;
 }
 
 enum status served_audit(struct served *r, const char *event, enum status st)
@@ -134,7 +130,10 @@ static enum status find_moment(struct served *r, const struct catalog *catalog, 
     enum status st = ST_OK;
     for (size_t i = 0; st == ST_OK && i < catalog->table_count; i++) {
         const struct catalog_table *table = &catalog->tables[i];
+        *out = MAX(*out,
+                   table->dropped.at); /* the backup lacks the table, so the archive must too from the moment on */
         if (table->successor_of != 0 || table->id == TABLE_CATALOG || table->is.by.kind == EVERYWHERE) continue;
+        if (catalog_table_is_dropped(table)) continue;
         if (table->salt.of != 0 && table->salt.state != SALT_SALTED)
             return error_set(r->err, ST_BUSY, "a key of table '%s' is being salted or unsalted", table->is.name);
         st = data_held_time(r->session, table->id, out, r->err);
@@ -143,6 +142,17 @@ static enum status find_moment(struct served *r, const struct catalog *catalog, 
     return st == ST_NOT_FOUND ? ST_BUSY : st; /* dropped meanwhile */
 }
 
+/* It changes when a project becomes whole, or ceases to be. */
+static uint64_t digest_of_whole_projects(const struct served *r)
+{
+    const struct policy *policy = access_policy(data_access(data_of(r->session)));
+    uint64_t digest = 0;
+    for (size_t i = 0; i < policy->project_count; i++)
+        if (project_is_whole(&policy->projects[i])) digest = hash_u64(digest + policy->projects[i].id);
+    return digest;
+}
+
+/* The inventory is listed after the moment is found, so neither the tables nor the whole projects may have changed meanwhile. */
 static enum status serve_moment(struct served *r)
 {
     uint64_t owner = reader_varint(&r->in);
@@ -150,10 +160,13 @@ static enum status serve_moment(struct served *r)
     enum status st = reader_done(&r->in) ? check_owner(r, owner) : served_malformed(r);
     if (st != ST_OK) return st;
     struct catalog *before = catalog_ref((struct catalog *)gate_catalog(r->gate));
+    uint64_t projects_before = digest_of_whole_projects(r);
     st = find_moment(r, before, &moment);
     if (st == ST_OK) st = check_owner(r, owner);
     if (st == ST_OK && gate_catalog(r->gate)->tables_epoch != before->tables_epoch)
         st = error_set(r->err, ST_BUSY, "tables keep being created, changed or dropped");
+    if (st == ST_OK && digest_of_whole_projects(r) != projects_before)
+        st = error_set(r->err, ST_BUSY, "projects keep being created or purged");
     catalog_unref(before);
     if (st == ST_OK) put_inventory(r, moment);
     return st;
@@ -163,7 +176,7 @@ static enum status serve_moment(struct served *r)
 
 static enum status serve_export(struct served *r)
 {
-    struct data_export request = {.table = (uint32_t)reader_varint(&r->in), .background = true};
+    struct data_export request = {.table = (uint32_t)reader_varint(&r->in), .background = true, .for_backup = true};
     request.rows = (uint32_t)reader_varint(&r->in);
     request.ts = reader_varint(&r->in);
     request.keys_only = reader_varint(&r->in) != 0;
@@ -192,6 +205,13 @@ static const struct {
     {"moment", serve_moment},
     {"release", serve_release},
     {"expect", serve_expect},
+    {"set-schedule", serve_set_schedule},
+    {"check-schedule", serve_check_schedule},
+    {"remove-schedule", serve_remove_schedule},
+    {"record-window", serve_record_window},
+    {"record-chain", serve_record_chain},
+    {"record-check", serve_record_check},
+    {"record-failure", serve_record_failure},
     {"export", serve_export},
     {"read-chunk", serve_read_chunk},
     {"mark", serve_mark},
@@ -204,7 +224,16 @@ static const struct {
     {"put-chunk", serve_put_chunk},
     {"adopt", serve_adopt},
     {"imported", serve_imported},
+    {"settings", serve_settings},
     {"finish", serve_finish},
+    {"reserve-projects", serve_reserve_projects},
+    {"finish-projects", serve_finish_projects},
+    {"add-project", serve_add_project},
+    {"renew-project", serve_renew_project},
+    {"discard-project", serve_discard_project},
+    {"import-buckets", serve_import_buckets},
+    {"open-project", serve_open_project},
+    {"verified", serve_verified},
     {"version", serve_version},
     {"allows", serve_allows},
     {"reaches", serve_reaches},
@@ -213,6 +242,7 @@ static const struct {
     {"split", serve_split},
     {"archive", serve_archive},
     {"end-archive", serve_end_archive},
+    {"dropped", serve_dropped},
     {"list-changes", serve_list_changes},
     {"export-changes", serve_export_changes},
 };
@@ -251,11 +281,29 @@ static enum status serve(struct served *r, const char *verb)
     return error_set(r->err, ST_NOT_FOUND, "there is no route " BACKUP_ROUTE "%.40s", verb);
 }
 
+static struct served begin_serving(struct backup_service *service, struct blob_client *client,
+                                   struct principal principal, struct bytes body, struct buf *out)
+{
+    data_set_deadline(client->session, REQUEST_NS);
+    return (struct served){service,         client, client->session, data_gate(data_of(client->session)), principal,
+                           reader_of(body), out,    &client->err};
+}
+
 int backup_serve(struct backup_service *service, struct blob_client *client, struct principal principal,
                  const char *verb, struct bytes body, struct buf *out)
 {
-    struct served r = {service,         client, client->session, data_gate(data_of(client->session)), principal,
-                       reader_of(body), out,    &client->err};
-    data_set_deadline(client->session, REQUEST_NS);
+    if (principal.project != PROJECT_DEFAULT) {
+        error_set(&client->err, ST_DENIED, "a backup concerns the whole cluster, so it is not available in a project");
+        return 403;
+    }
+    struct served r = begin_serving(service, client, principal, body, out);
+    return http_status_of(serve(&r, verb));
+}
+
+int backup_serve_scheduled(struct backup_service *service, struct blob_client *client, const char *verb,
+                           struct bytes body, struct buf *out)
+{
+    struct served r = begin_serving(service, client, PRINCIPAL_NODE, body, out);
+    r.is_scheduled = true;
     return http_status_of(serve(&r, verb));
 }

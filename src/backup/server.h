@@ -25,8 +25,8 @@ int backup_serve(struct backup_service *service, struct blob_client *client, str
 
 /* Call it on one shard for each new catalog; `old` may be NULL. Releases a hold whose owner has gone. */
 void backup_watch_hold(struct data *data, const struct catalog *old, const struct catalog *catalog);
-
-/* Whether backups are expected, and the last good one is too old. */
-bool backup_is_overdue(const struct catalog *catalog, uint64_t wall_ms);
+/* Likewise. While the catalog has a schedule, a fiber takes this node's turns at running it. */
+void backup_watch_schedule(struct backup_service *service, struct data *data, struct blob_service *files,
+                           const struct catalog *catalog);
 
 #endif

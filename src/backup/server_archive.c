@@ -13,15 +13,46 @@
 #include "data/clock.h"
 #include "table/place.h"
 
+static bool schedule_archives(const struct served *r)
+{
+    struct backup_schedule schedule;
+    catalog_backup_schedule(gate_catalog(r->gate), &schedule);
+    return schedule.archives != 0;
+}
+
+/* A command and the schedule would keep taking the hold from each other, and each would lose the changes that the other has stored. */
+static enum status check_archiver(struct served *r)
+{
+    if (r->is_scheduled == schedule_archives(r)) return ST_OK;
+    return error_set(r->err, ST_DENIED, "%s",
+                     r->is_scheduled ? "the schedule no longer archives"
+                                     : "the cluster's schedule archives: change it with `cairn backup schedule`");
+}
+
+enum status served_drop_archive_hold(struct served *r)
+{
+    struct catalog_hold found;
+    enum status st = data_hold_find(r->session, ARCHIVE_HOLD, &found, r->err);
+    if (st == ST_OK) st = served_close_chain(r);
+    if (st == ST_OK) st = data_hold_drop(r->session, ARCHIVE_HOLD, r->err);
+    return st == ST_NOT_FOUND ? ST_OK : served_audit(r, "archiving_ended", st);
+}
+
+/* Whoever removes the schedule drops the hold afterwards, and the schedule's archiver looks for the schedule after it has made the
+ * hold. So one of the two drops it. */
 static enum status take_hold(struct served *r, struct catalog_hold *hold)
 {
     struct catalog_hold found;
     enum status st = data_hold_find(r->session, ARCHIVE_HOLD, &found, r->err);
+    if ((st == ST_OK || st == ST_NOT_FOUND) && check_archiver(r) != ST_OK) return ST_DENIED;
+    if (st == ST_OK) st = served_close_chain(r);
     if (st == ST_OK && found.state == HOLD_LOST) st = data_hold_drop(r->session, ARCHIVE_HOLD, r->err);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     found = *hold;
     st = data_hold_ensure(r->session, hold, r->err);
     if (st == ST_OK) st = data_hold_set_note(r->session, ARCHIVE_HOLD, found.note, r->err);
+    if (st == ST_OK && r->is_scheduled && !schedule_archives(r) && (st = served_drop_archive_hold(r)) == ST_OK)
+        st = error_set(r->err, ST_DENIED, "the schedule no longer archives");
     return served_audit(r, "archiving_begun", st);
 }
 
@@ -62,8 +93,16 @@ enum status serve_archive(struct served *r)
 
 enum status serve_end_archive(struct served *r)
 {
-    enum status st = data_hold_drop(r->session, ARCHIVE_HOLD, r->err);
-    return st == ST_NOT_FOUND ? ST_OK : served_audit(r, "archiving_ended", st);
+    enum status st = data_catch_up_settings(r->session, r->err);
+    if (st == ST_OK) st = check_archiver(r);
+    return st == ST_OK ? served_drop_archive_hold(r) : st;
+}
+
+enum status serve_dropped(struct served *r)
+{
+    enum status st = reader_done(&r->in) ? data_catch_up(r->session, r->err) : served_malformed(r);
+    if (st == ST_OK) inventory_encode_dropped(gate_catalog(r->gate), r->out);
+    return st;
 }
 
 static struct data_change_request take_request(struct reader *in)

@@ -3,9 +3,11 @@
 #ifndef CAIRN_BACKUP_SERVER_INTERNAL_H
 #define CAIRN_BACKUP_SERVER_INTERNAL_H
 
+#include "backup/backup.h"
 #include "backup/protocol.h"
 #include "backup/server.h"
 #include "data/bulk/transfer.h"
+#include "env/path.h"
 #include "router/gate/gate.h"
 
 #define REQUEST_NS (60 * NS_PER_S)
@@ -19,7 +21,12 @@ struct served {
     struct reader in;
     struct buf *out;
     struct error *err;
+    bool is_scheduled; /* the request comes from the cluster's schedule */
 };
+
+/* As backup_serve, for the schedule that this node runs. */
+int backup_serve_scheduled(struct backup_service *service, struct blob_client *client, const char *verb,
+                           struct bytes body, struct buf *out);
 
 static inline struct bytes served_rest(struct served *r) { return reader_bytes(&r->in, reader_left(&r->in)); }
 enum status served_audit(struct served *r, const char *event, enum status st); /* records it, and returns `st` */
@@ -34,12 +41,46 @@ enum status serve_allows(struct served *r);
 enum status serve_reaches(struct served *r);
 enum status serve_task(struct served *r);
 enum status serve_locate(struct served *r);
+/* Opens options->place, if this node's operator allows it and all folders of a repository there. Sets the loop, the fibers, the worker
+ * and the storage of the options. `directory` must outlive the storage. Of `client`, set `stop`, `note` and `is_impatient`. */
+enum status service_open_place(struct backup_service *service, struct data *data, struct s3_client client,
+                               struct backup_options *options, char directory[ENV_PATH_BYTES], struct error *err);
+bool *service_watches_schedule(struct backup_service *service); /* whether that fiber runs */
+
+/* server_record.c */
+enum status serve_record_window(struct served *r);
+enum status serve_record_chain(struct served *r);
+enum status serve_record_check(struct served *r);
+enum status serve_record_failure(struct served *r);
+enum status serve_verified(struct served *r);
+enum status served_read_record(struct served *r, struct backup_record *out); /* with all changes so far */
+enum status served_write(struct served *r, struct backup_setting setting);
+enum status served_write_window(struct served *r, const struct backup_window *window, const char *location);
+/* Call it before the archive's hold is dropped or changes its owner, with a catalog that has caught up. */
+enum status served_close_chain(struct served *r);
+
+/* schedule/server_schedule.c */
+enum status serve_set_schedule(struct served *r);
+enum status serve_check_schedule(struct served *r);
+enum status serve_remove_schedule(struct served *r);
 
 /* server_archive.c */
 enum status serve_archive(struct served *r);
 enum status serve_end_archive(struct served *r);
+enum status served_drop_archive_hold(struct served *r);
+enum status serve_dropped(struct served *r);
 enum status serve_list_changes(struct served *r);
 enum status serve_export_changes(struct served *r);
+
+/* server_projects.c */
+enum status serve_reserve_projects(struct served *r);
+enum status serve_finish_projects(struct served *r);
+enum status serve_add_project(struct served *r);
+enum status serve_renew_project(struct served *r);
+enum status serve_discard_project(struct served *r);
+enum status serve_import_buckets(struct served *r);
+enum status serve_open_project(struct served *r);
+enum status served_check_building(struct served *r, uint32_t project); /* ST_NOT_FOUND */
 
 /* server_restore.c */
 enum status serve_mark(struct served *r);
@@ -53,6 +94,7 @@ enum status serve_insert(struct served *r);
 enum status serve_put_chunk(struct served *r);
 enum status serve_adopt(struct served *r);
 enum status serve_imported(struct served *r);
+enum status serve_settings(struct served *r);
 enum status serve_finish(struct served *r);
 
 #endif

@@ -10,6 +10,7 @@
 #include "blob/transfer.h"
 #include "data/bulk/bulk.h"
 #include "model/catalog/catalog.h"
+#include "model/catalog/catalog_cluster_settings.h"
 #include "model/catalog/catalog_home.h"
 #include "router/admin/table_change.h"
 #include "sql/catalog/database_registry.h"
@@ -49,9 +50,12 @@ enum status serve_create(struct served *r)
         buf_put(&borders, &at, sizeof at);
     }
     change.borders.at = (void *)borders.p;
-    if (!reader_done(&r->in)) {
+    uint32_t project = definition_project(&change.definition);
+    enum status st = reader_done(&r->in) ? ST_OK : served_malformed(r);
+    if (st == ST_OK && project != PROJECT_DEFAULT) st = served_check_building(r, project);
+    if (st != ST_OK) {
         buf_deinit(&borders);
-        return served_malformed(r);
+        return st;
     }
     struct error refusal = {0};
     leave_unmet_home(r, &change.definition);
@@ -60,9 +64,9 @@ enum status serve_create(struct served *r)
     bool records_family = is_copy && gate_has_feature(r->gate, FEATURE_STORE_MOVES);
     change.definition.extra[TABLE_EXTRA_FAMILY] = records_family ? CLONE_FAMILY_OWN : 0;
     enum status created = data_change_table(r->session, &change, &refusal);
-    enum status st = data_catch_up(r->session, r->err);
+    st = data_catch_up(r->session, r->err);
     if (st != ST_OK) return st;
-    const struct catalog_table *table = gate_any_table_named(r->gate, bytes_str(change.definition.name));
+    const struct catalog_table *table = gate_any_table_named(r->gate, project, bytes_str(change.definition.name));
     if (table == NULL) return error_set(r->err, created != ST_OK ? created : ST_NOT_FOUND, "%s", refusal.text);
     buf_put_varint(r->out, table->id);
     return ST_OK;
@@ -124,7 +128,7 @@ enum status serve_salt(struct served *r)
     if (st == ST_OK) st = table_change_key(&change, key, parts, bytes_str(salt_kind_name((uint8_t)kind)), r->err);
     if (st == ST_OK) st = data_catch_up(r->session, r->err);
     if (st != ST_OK) return st;
-    const struct catalog_table *table = gate_table_named(r->gate, name);
+    const struct catalog_table *table = gate_table_named(r->gate, PROJECT_DEFAULT, name);
     const struct catalog_table *salted = table != NULL ? gate_parts_of(r->gate, table, key) : NULL;
     if (salted != NULL && salted->salt.state == SALT_SALTED) {
         buf_put_varint(r->out, salted->id);
@@ -205,6 +209,27 @@ enum status serve_imported(struct served *r)
     if (!reader_done(&r->in)) return served_malformed(r);
     enum status st = gate_table(r->gate, table) == NULL ? data_catch_up(r->session, r->err) : ST_OK;
     return st == ST_OK ? txn_run(r->session, TXN_READ_COMMITTED, announce_change, &table, r->err) : st;
+}
+
+/* ---- settings ---- */
+
+/* A node ignores a name that it does not know and a value that it does not accept, so only their form is checked here. */
+enum status serve_settings(struct served *r)
+{
+    char key[CLUSTER_SETTING_KEY_BYTES], text[CATALOG_NAME_MAX + 1];
+    enum status st = gate_require_version(r->gate, FEATURE_CLUSTER_SETTINGS, "cluster settings", r->err);
+    if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
+    while (st == ST_OK && reader_left(&r->in) != 0) {
+        struct bytes name = reader_lp(&r->in), value = reader_lp(&r->in);
+        if (r->in.failed || !cluster_setting_key(name, key) || value.n == 0 || value.n >= sizeof text)
+            return served_malformed(r);
+        if (catalog_setting(gate_catalog(r->gate), key)[0] != 0) continue;
+        snprintf(text, sizeof text, "%.*s", (int)value.n, (const char *)value.p);
+        st = data_set_setting(r->session, key, text, r->err);
+        if (st == ST_OK)
+            buf_printf(r->out, "%s%.*s = %s", r->out->n != 0 ? ", " : "", (int)name.n, (const char *)name.p, text);
+    }
+    return st;
 }
 
 /* ---- users ---- */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A request names the place and brings its credentials. They live in that request's memory, and go nowhere but to the storage.
+ * If it brings none, the node uses its own, which it does only at a place that it allows.
  *
  * A node hashes, compresses and does file I/O on four threads for each shard. A shard runs at most 16 tasks, each with
  * up to about 25 MiB.
@@ -14,12 +15,14 @@
  *       The client puts a witness with a random name among the blocks; for a restore, the manifest is the witness. A
  *       node looks for it before and after each task
  *   Credentials
- *       The client first asks, without them, whether a node allows the endpoint. They then come with each task, and are
+ *       The client first asks, without them, whether a node allows the place. They then come with each task, and are
  *       neither stored nor logged
  *   The client is killed
  *       Tasks end by themselves. Only the client writes a manifest, after all tasks have answered */
 #include <stdio.h>
 
+#include "backup/aws/keychain.h"
+#include "backup/segment.h"
 #include "backup/server_internal.h"
 #include "backup/task.h"
 #include "base/mem.h"
@@ -27,6 +30,7 @@
 #include "env/tls.h"
 #include "env/yielding.h"
 #include "model/catalog/catalog.h"
+#include "wire/http/http_pool.h"
 
 #define PATIENCE_NS (3 * NS_PER_S) /* with the cluster; then the client repeats the task */
 enum { THREADS = 4, TASKS_MAX = 16 };
@@ -35,9 +39,14 @@ struct backup_service {
     struct backup_service_options options;
     struct env_worker *worker; /* this and the next: once a task has come */
     struct fiber_pool *fibers;
-    struct tls_context *tls; /* once an endpoint has needed it */
+    struct tls_context *tls;       /* once an endpoint has needed it */
+    struct http_pool *connections; /* this and the next: once a task has used S3 */
+    struct aws_keychain *keychain;
     unsigned tasks;
+    bool watches_schedule;
 };
+
+bool *service_watches_schedule(struct backup_service *service) { return &service->watches_schedule; }
 
 struct backup_service *backup_service_new(const struct backup_service_options *options)
 {
@@ -50,6 +59,8 @@ void backup_service_free(struct backup_service *service)
 {
     if (service == NULL) return;
     ASSERT(service->tasks == 0);
+    http_pool_free(service->connections);
+    aws_keychain_free(service->keychain);
     env_worker_free(service->worker);
     fiber_pool_free(service->fibers);
     tls_context_close(service->tls);
@@ -58,37 +69,35 @@ void backup_service_free(struct backup_service *service)
 
 /* ---- which places are allowed ---- */
 
-static struct bytes without_last_slashes(struct bytes text)
-{
-    while (text.n != 0 && text.p[text.n - 1] == '/') text.n--;
-    return text;
-}
-
 struct place_check {
     struct env *env;
     const char *allowed;
     const struct backup_place *place;
+    bool has_archive;               /* the node will use the archive's folders too */
     char directory[ENV_PATH_BYTES]; /* the place, without symbolic links */
     bool passed;
+    bool is_unusable; /* it is allowed, but is a file or can't be read */
 };
 
-static bool folder_is_within(const struct place_check *check, const char *folder, const char *root)
+static bool folder_is_within(struct place_check *check, const char *folder, const char *root)
 {
     char path[ENV_PATH_BYTES + 16], resolved[ENV_PATH_BYTES];
     snprintf(path, sizeof path, "%s/%s", check->directory, folder);
-    return env_path_resolve(check->env, path, resolved) && env_path_is_within(resolved, root);
+    check->is_unusable = !env_path_resolve(check->env, path, resolved);
+    return !check->is_unusable && env_path_is_within(resolved, root);
 }
 
 static bool allows(struct place_check *check, struct bytes allowed)
 {
     const char *endpoint = check->place->account.endpoint;
     char given[ENV_PATH_BYTES], root[ENV_PATH_BYTES];
-    if (endpoint != NULL) return bytes_equal(without_last_slashes(allowed), without_last_slashes(bytes_str(endpoint)));
+    if (endpoint != NULL) return s3_place_is_within(endpoint, check->place->location, allowed);
     snprintf(given, sizeof given, "%.*s", (int)allowed.n, (const char *)allowed.p);
     return env_path_resolve(check->env, given, root) &&
            env_path_resolve(check->env, check->place->location, check->directory) &&
            env_path_is_within(check->directory, root) && folder_is_within(check, BLOCKS, root) &&
-           folder_is_within(check, MANIFESTS, root);
+           folder_is_within(check, MANIFESTS, root) &&
+           (!check->has_archive || (folder_is_within(check, SEGMENTS, root) && folder_is_within(check, CHANGES, root)));
 }
 
 /* On a worker. */
@@ -102,25 +111,35 @@ static void check_place(void *ctx)
     }
 }
 
-static enum status take_place(struct served *r, struct backup_place *out, struct place_check *check)
+static enum status check_allowed(struct backup_service *service, struct env_loop *loop, struct place_check *check,
+                                 struct error *err)
 {
-    struct backup_service *service = r->service;
-    struct env_loop *loop = data_loop(data_of(r->session));
-    *out = (struct backup_place){protocol_take_text(&r->in)};
-    out->account.endpoint = protocol_take_text(&r->in);
-    bool is_s3 = out->location != NULL && strncmp(out->location, STORAGE_S3_SCHEME, strlen(STORAGE_S3_SCHEME)) == 0;
-    if (r->in.failed || out->location == NULL || is_s3 != (out->account.endpoint != NULL)) return served_malformed(r);
-    enum status st = gate_require_version(r->gate, CLUSTER_VERSION_3, "backups by nodes", r->err);
-    if (st != ST_OK) return st;
-    *check = (struct place_check){env_loop_env(loop), service->options.places, out};
+    const struct backup_place *place = check->place;
+    check->env = env_loop_env(loop);
+    check->allowed = service->options.places;
     if (service->worker == NULL && check->allowed[0] != 0) {
         service->worker = env_worker_new_yielding(check->env, "backup", THREADS);
         service->fibers = fiber_pool_new(loop);
     }
     if (service->worker != NULL) fiber_offload(service->worker, check_place, check);
     if (check->passed) return ST_OK;
-    return error_set(r->err, ST_DENIED, "the node's --backup-places does not allow '%.200s'",
-                     is_s3 ? out->account.endpoint : out->location);
+    if (check->is_unusable)
+        return error_set(err, ST_DENIED, "'%.200s' is not a directory that the node can read", place->location);
+    const char *endpoint = place->account.endpoint;
+    return error_set(err, ST_DENIED, "the node's --backup-places does not allow '%.200s'%s%.100s", place->location,
+                     endpoint != NULL ? " at " : "", endpoint != NULL ? endpoint : "");
+}
+
+static enum status take_place(struct served *r, struct backup_place *out, struct place_check *check)
+{
+    *out = (struct backup_place){protocol_take_text(&r->in)};
+    out->account.endpoint = protocol_take_text(&r->in);
+    bool is_s3 = out->location != NULL && strncmp(out->location, STORAGE_S3_SCHEME, strlen(STORAGE_S3_SCHEME)) == 0;
+    if (r->in.failed || out->location == NULL || is_s3 != (out->account.endpoint != NULL)) return served_malformed(r);
+    enum status st = gate_require_version(r->gate, CLUSTER_VERSION_3, "backups by nodes", r->err);
+    if (st != ST_OK) return st;
+    *check = (struct place_check){.place = out};
+    return check_allowed(r->service, data_loop(data_of(r->session)), check, r->err);
 }
 
 enum status serve_allows(struct served *r)
@@ -157,15 +176,41 @@ static bool should_stop(const void *ctx)
     return data_stopping(data_of(task->served->session)) || run_now_ns(&task->run) - task->began_ns > REQUEST_NS;
 }
 
-static enum status open_s3(struct node_task *task)
+/* Of `client`, the caller sets `stop`, `note` and `is_impatient`. */
+static enum status open_allowed(struct backup_service *service, struct s3_client client, struct backup_options *options,
+                                const char *directory, struct error *err)
 {
-    struct backup_service *service = task->served->service;
-    struct backup_options *options = &task->run.options;
-    enum status st = s3_load_tls(&options->place.account, service->worker, &service->tls, task->served->err);
+    if (options->place.account.endpoint == NULL) {
+        options->storage = service->options.simulated;
+        if (options->storage == NULL)
+            options->storage = storage_open_directory(env_loop_env(options->loop), options->worker, directory);
+        return ST_OK;
+    }
+    enum status st = s3_load_tls(&options->place.account, service->worker, &service->tls, err);
     if (st != ST_OK) return st;
-    struct s3_client client = {options->loop, service->worker, service->tls, task->host.stop};
-    return storage_open_s3(&client, options->place.location, &options->place.account, &options->storage,
-                           task->served->err);
+    if (service->connections == NULL) {
+        service->connections = http_pool_new(options->loop);
+        service->keychain = aws_keychain_new(options->loop, service->worker);
+    }
+    client.loop = options->loop;
+    client.worker = service->worker;
+    client.tls = service->tls;
+    client.connections = service->connections;
+    client.keychain = service->keychain;
+    return storage_open_s3(&client, options->place.location, &options->place.account, &options->storage, err);
+}
+
+enum status service_open_place(struct backup_service *service, struct data *data, struct s3_client client,
+                               struct backup_options *options, char directory[ENV_PATH_BYTES], struct error *err)
+{
+    struct place_check check = {.place = &options->place, .has_archive = true};
+    options->loop = data_loop(data);
+    enum status st = check_allowed(service, options->loop, &check, err);
+    if (st != ST_OK) return st;
+    options->worker = service->worker;
+    options->fibers = service->fibers;
+    memcpy(directory, check.directory, ENV_PATH_BYTES);
+    return open_allowed(service, client, options, directory, err);
 }
 
 static bool is_witness(struct storage_name name)
@@ -195,21 +240,25 @@ static enum status open_storage(struct node_task *task)
         options->key = &task->key;
     }
     if (r->in.failed || !is_witness(task->witness) || (key.n != 0 && options->key == NULL) ||
-        (account->endpoint != NULL && (account->region == NULL || account->secret == NULL)))
+        (account->key != NULL && account->secret == NULL))
         return served_malformed(r);
-    if (account->endpoint != NULL) return open_s3(task);
-    options->storage = r->service->options.simulated;
-    if (options->storage == NULL)
-        options->storage = storage_open_directory(task->check.env, options->worker, task->check.directory);
-    return ST_OK;
+    return open_allowed(r->service, (struct s3_client){.stop = task->host.stop}, options, task->check.directory,
+                        r->err);
 }
 
 static enum status check_witness(struct node_task *task)
 {
     struct storage *storage = task->run.options.storage;
     if (storage->ops->has(storage, task->witness)) return ST_OK;
-    return error_set(task->served->err, ST_UNAVAILABLE, "the node does not see the client's files in %.200s",
-                     task->run.options.place.location);
+    struct error why = {0};
+    if (task->run.options.place.account.endpoint != NULL) { /* only a GET tells why */
+        struct buf content = {0};
+        enum status st = storage->ops->get(storage, task->witness, &content, &why);
+        buf_deinit(&content);
+        if (st == ST_OK) return ST_OK;
+    }
+    return error_set(task->served->err, ST_UNAVAILABLE, "the node does not see the client's files in %.200s%s%s",
+                     task->run.options.place.location, why.status != ST_OK ? ": " : "", why.text);
 }
 
 /* The witness is looked for again at the end, because a directory can be unmounted meanwhile. */

@@ -10,6 +10,8 @@
 #include "backup/http_wait.h"
 #include "env/env.h"
 
+struct aws_keychain;
+struct http_pool;
 struct storage;
 
 struct storage_name {
@@ -27,37 +29,71 @@ struct storage_ops {
     /* What was put into the folder, or removed from it, survives a power cut from now on. */
     enum status (*sync)(struct storage *s, const char *folder, struct error *err);
     void (*close)(struct storage *s);
+    /* As storage_remove_each, for up to 1000 names and in any order. May be NULL. */
+    enum status (*remove_batch)(struct storage *s, const char *folder, struct bytes names, struct error *err);
 };
 
 struct storage {
     const struct storage_ops *ops;
-    const char *location; /* as the user gave it; borrowed */
+    const char *location;    /* as the user gave it; borrowed */
+    bool charges_for_writes; /* each costs money, so those that can wait should */
+    bool was_used;           /* a directory has given or taken an object, so it must not turn up empty */
 };
+
+/* Each name has its terminating zero. An object that does not exist is no error. */
+enum status storage_remove_each(struct storage *s, const char *folder, struct bytes names, struct error *err);
+
+/* Removes many objects of a folder, in batches and in any order. Set the first two or three fields, and zero the rest. */
+struct storage_removal {
+    struct storage *storage;
+    const char *folder;
+    struct http_stop stop; /* no removal begins once it is due: ST_STOPPED */
+    struct buf names;
+    size_t count;
+};
+enum status storage_removal_add(struct storage_removal *removal, const char *name, struct error *err);
+/* Removes the last batch if `so_far` is ST_OK, and otherwise returns that. Frees the removal in any case. */
+enum status storage_removal_end(struct storage_removal *removal, enum status so_far, struct error *err);
 
 #define STORAGE_OBJECT_MAX ((size_t)2 << 30)
 #define STORAGE_S3_SCHEME  "s3://"
 
 struct storage *storage_open_directory(struct env *env, struct env_worker *worker, const char *path);
 
-/* All borrowed. Without a key, requests are not signed. */
+/* A service that is busy, or that has worked and fails now, is asked again for so long. */
+#define S3_PATIENCE_NS (600 * NS_PER_S)
+
+/* All borrowed. Without a key, requests are signed with the process's own keys (aws/keychain.h), if it has any. So a node may
+ * open such an account only at a place that its --backup-places allows. */
 struct s3_account {
     const char *endpoint; /* "https://host[:port]" */
-    const char *region, *key, *secret, *session_token;
+    const char *region;   /* NULL: that of the process's settings */
+    const char *key, *secret, *session_token;
+    bool
+        is_users; /* it comes from a user's statement. Nothing of the process's is used: without a key, nothing is signed */
 };
 bool s3_is_encrypted(const struct s3_account *account);
 
 struct s3_client {
     struct env_loop *loop;
-    struct env_worker *worker; /* computes checksums */
+    struct env_worker *worker; /* computes checksums, and reads the files of keys */
     struct tls_context *tls;   /* borrowed; NULL: one is loaded if the endpoint needs it, which blocks */
     struct http_stop stop;
+    /* All of these may be zero. */
+    struct http_pool *connections;  /* borrowed, so that they outlast the storage */
+    struct aws_keychain *keychain;  /* likewise */
+    void (*note)(const char *text); /* tells the user that a request is waiting for the service */
+    bool is_impatient;              /* gives up after seconds, in place of S3_PATIENCE_NS */
 };
-/* `url` is "s3://BUCKET[/PREFIX]". ST_INVALID. */
+/* `url` is "s3://BUCKET[/PREFIX]". Needs a fiber. ST_INVALID. */
 enum status storage_open_s3(const struct s3_client *client, const char *url, const struct s3_account *account,
                             struct storage **out, struct error *err);
 /* Loads the system's authorities on the worker, if the endpoint needs TLS and *tls is still NULL. */
 enum status s3_load_tls(const struct s3_account *account, struct env_worker *worker, struct tls_context **tls,
                         struct error *err);
+
+/* Whether an entry of --backup-places, "https://HOST[:PORT][/BUCKET[/PREFIX]]", includes the place at this endpoint and URL. */
+bool s3_place_is_within(const char *endpoint, const char *url, struct bytes allowed);
 
 struct s3_fetch {
     const char *key;     /* "": the bucket */

@@ -1,5 +1,8 @@
 /* storage_directory.c - backups in a directory. Workers do the blocking calls.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A missing folder is normal in a new place. But a disk that is unmounted leaves no directory, or an empty one, and what was written
+ * there would be lost when the disk returns. So a place that has been used and is now empty fails, until something is in it again. */
 #include <inttypes.h>
 
 #include "backup/storage.h"
@@ -21,6 +24,7 @@ struct file_job {
     struct buf *out;
     struct error *err;
     const char *folder, *name, *path;
+    bool was_used; /* a copy for the worker */
     enum status status;
 };
 
@@ -39,10 +43,29 @@ static enum status offload(struct storage *s, struct storage_name name, struct f
     job.folder = (const char *)folder.p;
     job.name = name.name;
     job.path = (const char *)path.p;
+    job.was_used = s->was_used;
     if (!fiber_offload(job.directory->worker, run_job, &job)) job.status = error_set(job.err, ST_STOPPED, "stopped");
     buf_deinit(&folder);
     buf_deinit(&path);
     return job.status;
+}
+
+static void note_entry(void *has_entry, const char *name) { *(bool *)has_entry = true; }
+
+static enum status check_still_there(const struct file_job *job)
+{
+    const char *place = job->directory->storage.location;
+    bool has_entry = false;
+    if (!job->was_used) return ST_OK;
+    enum status st = env_dir_list(job->directory->env, place, note_entry, &has_entry, job->err);
+    if (has_entry || (st != ST_OK && st != ST_NOT_FOUND)) return st;
+    return error_set(job->err, ST_UNAVAILABLE, "%s is no longer mounted, or was emptied", place);
+}
+
+static enum status create_folder(const struct file_job *job)
+{
+    enum status st = check_still_there(job);
+    return st == ST_OK ? env_dir_create(job->directory->env, job->folder, job->err) : st;
 }
 
 static enum status write_file(struct file_job *job)
@@ -52,7 +75,7 @@ static enum status write_file(struct file_job *job)
     struct buf name = {0};
     buf_printf(&name, "%s.%016" PRIx64 ".new%c", job->path, env_random_u64(env), 0);
     const char *temporary = (const char *)name.p;
-    enum status st = env_exists(env, job->folder) ? ST_OK : env_dir_create(env, job->folder, job->err);
+    enum status st = env_exists(env, job->folder) ? ST_OK : create_folder(job);
     if (st == ST_OK) st = env_file_open_plain(env, temporary, ENV_CREATE, &file, job->err);
     if (st == ST_OK) st = env_file_write_uncached(file, 0, job->data.p, job->data.n, job->err);
     if (st == ST_OK) st = env_file_sync(file, job->err);
@@ -96,25 +119,29 @@ static enum status list_folder(struct file_job *job)
 {
     struct env *env = job->directory->env;
     enum status st = env_dir_list(env, job->folder, add_name, job, job->err);
-    return st == ST_NOT_FOUND ? ST_OK : st;
+    return st == ST_NOT_FOUND ? check_still_there(job) : st;
 }
 
 static enum status sync_folder(struct file_job *job)
 {
     struct env *env = job->directory->env;
-    if (!env_exists(env, job->folder)) return ST_OK;
+    if (!env_exists(env, job->folder)) return check_still_there(job);
     enum status st = env_dir_sync(env, job->folder, job->err);
     return st == ST_OK ? env_dir_sync(env, job->directory->storage.location, job->err) : st;
 }
 
 static enum status directory_put(struct storage *s, struct storage_name name, struct bytes data, struct error *err)
 {
-    return offload(s, name, (struct file_job){.run = write_file, .data = data, .err = err});
+    enum status st = offload(s, name, (struct file_job){.run = write_file, .data = data, .err = err});
+    s->was_used = s->was_used || st == ST_OK;
+    return st;
 }
 
 static enum status directory_get(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
 {
-    return offload(s, name, (struct file_job){.run = read_file, .out = out, .err = err});
+    enum status st = offload(s, name, (struct file_job){.run = read_file, .out = out, .err = err});
+    s->was_used = s->was_used || st == ST_OK;
+    return st;
 }
 
 static enum status directory_remove(struct storage *s, struct storage_name name, struct error *err)

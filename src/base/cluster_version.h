@@ -46,17 +46,27 @@ enum cluster_feature {
     FEATURE_CONSOLE_HISTORY = CLUSTER_VERSION_4,    /* statements' percentiles, and history that is kept on disk */
     FEATURE_BRANCHES = CLUSTER_VERSION_4,           /* branches, and blobs with several owners */
 
-    FEATURE_TABLE_LOCKS = CLUSTER_VERSION_5,     /* a statement that has waited for a table's lock starts again */
-    FEATURE_RELEASED_LOCKS = CLUSTER_VERSION_5,  /* ROLLBACK TO releases the locks that followed its savepoint */
-    FEATURE_ONE_SNAPSHOT = CLUSTER_VERSION_5,    /* SQL reads topics and keys at its transaction's snapshot */
-    FEATURE_CATALOG_GRANTS = CLUSTER_VERSION_5,  /* SQL's grants are rows of the transactional catalog */
-    FEATURE_ORDERED_HASHES = CLUSTER_VERSION_5,  /* a small Redis hash keeps its fields' order of insertion */
-    FEATURE_REBUILT_INDEXES = CLUSTER_VERSION_5, /* an index is rebuilt when a function of it has been corrected */
-    FEATURE_EARLIER_TYPING = CLUSTER_VERSION_5,  /* a scan of files may infer types as 0.2.0 did */
-    FEATURE_BRANCH_FLUSH = CLUSTER_VERSION_5,    /* FLUSHALL names the branch whose address it came to */
-    FEATURE_FOLLOWER_READS = CLUSTER_VERSION_5,  /* TXN_FLAG_PROOF: followers answer transactions' reads */
-    FEATURE_STORE_MOVES = CLUSTER_VERSION_5,     /* replicas move between a node's stores */
-    FEATURE_PATCHED_VALUES = CLUSTER_VERSION_5,  /* a commit may write a large value as a patch (ITEM_PATCH) */
+    FEATURE_TABLE_LOCKS = CLUSTER_VERSION_5,      /* a statement that has waited for a table's lock starts again */
+    FEATURE_RELEASED_LOCKS = CLUSTER_VERSION_5,   /* ROLLBACK TO releases the locks that followed its savepoint */
+    FEATURE_ONE_SNAPSHOT = CLUSTER_VERSION_5,     /* SQL reads topics and keys at its transaction's snapshot */
+    FEATURE_CATALOG_GRANTS = CLUSTER_VERSION_5,   /* SQL's grants are rows of the transactional catalog */
+    FEATURE_ORDERED_HASHES = CLUSTER_VERSION_5,   /* a small Redis hash keeps its fields' order of insertion */
+    FEATURE_REBUILT_INDEXES = CLUSTER_VERSION_5,  /* an index is rebuilt when a function of it has been corrected */
+    FEATURE_EARLIER_TYPING = CLUSTER_VERSION_5,   /* a scan of files may infer types as 0.2.0 did */
+    FEATURE_BRANCH_FLUSH = CLUSTER_VERSION_5,     /* FLUSHALL names the branch whose address it came to */
+    FEATURE_FOLLOWER_READS = CLUSTER_VERSION_5,   /* TXN_FLAG_PROOF: followers answer transactions' reads */
+    FEATURE_STORE_MOVES = CLUSTER_VERSION_5,      /* replicas move between a node's stores */
+    FEATURE_PATCHED_VALUES = CLUSTER_VERSION_5,   /* a commit may write a large value as a patch (ITEM_PATCH) */
+    FEATURE_IDLE_SEGMENTS = CLUSTER_VERSION_5,    /* nodes answer ASK_IDLE */
+    FEATURE_BACKUP_SCHEDULE = CLUSTER_VERSION_5,  /* the cluster runs a schedule of backups, and keeps their record */
+    FEATURE_KEPT_DROPS = CLUSTER_VERSION_5,       /* a dropped table stays while a backup or the archive needs it */
+    FEATURE_CLUSTER_SETTINGS = CLUSTER_VERSION_5, /* nodes obey the settings in the catalog, and backups hold them */
+    FEATURE_PASSWORD_EXPIRY = CLUSTER_VERSION_5,  /* VALID UNTIL */
+    FEATURE_SCRAM_SHA512 = CLUSTER_VERSION_5,     /* a password has keys for SCRAM-SHA-512 too */
+    FEATURE_PROJECTS = CLUSTER_VERSION_5,         /* projects, and the tables and users that belong to one */
+    FEATURE_PREFIX_GRANTS = CLUSTER_VERSION_5,    /* a grant may name all objects with a prefix */
+    FEATURE_SWAPPED_RESETS = CLUSTER_VERSION_5,   /* the reset of a branch copies first, and then swaps */
+    FEATURE_SHARED_REBUILDS = CLUSTER_VERSION_5,  /* a new replica of a branch shares its parent's bytes */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

@@ -6,14 +6,15 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-static diag_sink the_sink;
-static void *the_ctx;
+/* Atomic, because a thread that looks up a name is never joined, so nothing else orders its lines with a later change. */
+static _Atomic(diag_sink) the_sink;
+static _Atomic(void *) the_ctx;
 static _Atomic int the_lowest = DIAG_INFO;
 
 void diag_set_sink(diag_sink sink, void *ctx, enum diag_level lowest)
 {
-    the_sink = sink;
     the_ctx = ctx;
+    the_sink = sink;
     diag_set_lowest(lowest);
 }
 
@@ -26,11 +27,12 @@ bool diag_enabled(enum diag_level level)
 
 void diag(enum diag_level level, const char *fmt, ...)
 {
-    char line[1024];
-    if (!diag_enabled(level)) return;
+    char line[4000]; /* with its time and level, one atomic write to a pipe */
+    diag_sink sink = the_sink;
+    if (sink == NULL || !diag_enabled(level)) return;
     va_list args;
     va_start(args, fmt);
     vsnprintf(line, sizeof line, fmt, args);
     va_end(args);
-    the_sink(the_ctx, level, line);
+    sink(the_ctx, level, line);
 }

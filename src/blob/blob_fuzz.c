@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/chunk/calls.h"
 #include "blob/files/manifest.h"
+#include "blob/files/scope.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -30,6 +31,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_clear(&again);
     buf_put_bytes(&again, input);
     buf_put_u8(&again, 0);
+    /* No name leads out of its project. */
+    for (uint32_t project = 0; project < 2; project++) {
+        struct buf key = {0};
+        bucket_put_prefix(ROW_FILE, project, (const char *)again.p, &key);
+        ASSERT(bucket_of_key(buf_view(&key)).project == project);
+        buf_deinit(&key);
+    }
+    struct bucket_id bucket = bucket_of_key(input);
+    ASSERT(strlen(bucket.name) <= size);
     if (layout_parse((const char *)again.p, &layout, NULL) == ST_OK) ASSERT(layout_slots(layout) <= LAYOUT_SLOTS_MAX);
     buf_deinit(&again);
     return 0;

@@ -51,6 +51,8 @@ struct blob_client {
     bool has_table;      /* internal */
     unsigned read_flags; /* internal: how the open transaction reads */
     struct blob_requester requester;
+    bool has_entered;         /* internal: see blob_client_enter */
+    uint32_t entered_project; /* internal */
 };
 
 /* A principal other than the node's is refused until data_authorize has passed on the client's session. */

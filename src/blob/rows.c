@@ -33,7 +33,7 @@ void blob_random(const struct blob_client *c, void *out, size_t size) { env_rand
 
 void blob_compute(struct blob_client *c, size_t bytes, void (*work)(void *arg), void *arg)
 {
-    service_compute(c->service, bytes, work, arg);
+    service_compute(c->service->shared, bytes, work, arg);
 }
 
 static enum status find_table(struct blob_client *c)

@@ -7,6 +7,7 @@
 #include "blob/chunk/fragment_store.h"
 #include "blob/keeper/keeper.h"
 #include "blob/rows.h"
+#include "blob/service_configure.h"
 #include "blob/service_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_replaced.h"
@@ -48,10 +49,18 @@ struct blob_service *blob_service_new(const struct blob_options *options)
            options->limits.chunk_bytes <= CHUNK_BYTES_MAX);
     struct blob_service *s = mem_zalloc(sizeof *s);
     s->options = *options;
+    s->shared = s;
     s->env = env_loop_env(data_loop(options->data));
     turns_init(&s->storing, STORING_MAX);
     turns_init(&s->serving, SERVING_MAX);
     return s;
+}
+
+struct blob_service *blob_service_new_view(struct blob_service *s, struct data *of_project)
+{
+    struct blob_service view = {.options = s->options, .env = s->env, .shared = s->shared};
+    view.options.data = of_project;
+    return mem_copy(&view, sizeof view);
 }
 
 void blob_service_set_catalog(struct blob_service *s, struct catalog *catalog)
@@ -94,7 +103,7 @@ void blob_service_free(struct blob_service *s)
     mem_free(s);
 }
 
-bool blob_service_in_use(const struct blob_service *s) { return s->in_use; }
+bool blob_service_in_use(const struct blob_service *s) { return s->shared->in_use; }
 
 bool blob_service_holds_fragments(const struct blob_service *s)
 {
@@ -103,7 +112,8 @@ bool blob_service_holds_fragments(const struct blob_service *s)
 
 const char *blob_service_address(const struct blob_service *s, uint64_t node_id)
 {
-    const struct catalog_node *node = s->catalog != NULL ? catalog_node(s->catalog, node_id) : NULL;
+    const struct catalog *catalog = s->shared->catalog;
+    const struct catalog_node *node = catalog != NULL ? catalog_node(catalog, node_id) : NULL;
     return node != NULL ? node->address : NULL;
 }
 
@@ -139,12 +149,18 @@ uint64_t service_now_ns(const struct blob_service *s) { return env_now_ns(s->env
 
 static struct peer *peer_of(struct blob_service *s, uint64_t node)
 {
+    ASSERT(s == s->shared);
     struct peer *peer = map_get(&s->peers, node);
     if (peer == NULL) {
         peer = mem_zalloc(sizeof *peer);
         map_set(&s->peers, node, peer);
     }
     return peer;
+}
+
+void blob_service_set_lost_after(struct blob_service *s, uint64_t lost_after_ns)
+{
+    s->options.lost_after_ns = lost_after_ns;
 }
 
 void blob_service_node_down(struct blob_service *s, uint64_t node_id, bool down)
@@ -204,6 +220,7 @@ static struct member member_of(struct blob_service *s, const struct catalog_node
 
 void service_members(struct blob_service *s, struct members *out)
 {
+    ASSERT(s == s->shared);
     uint64_t now_ns = service_now_ns(s);
     *out = (struct members){.count = s->catalog != NULL ? s->catalog->node_count : 0};
     out->nodes = mem_alloc((out->count + 1) * sizeof *out->nodes);

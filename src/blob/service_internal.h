@@ -14,6 +14,8 @@
 struct blob_service {
     struct blob_options options;
     struct env *env;
+    /* The shard's own service. The fields below are used only there, and not in a project's view of it. */
+    struct blob_service *shared;
     struct catalog *catalog;
     bool in_use, stopping;
     struct env_worker *compute;

@@ -6,6 +6,7 @@
 #include "base/mem_reuse.h"
 #include "blob/chunk/chunk.h"
 #include "blob/rows.h"
+#include "blob/service_internal.h"
 
 #define TICKET_LIFETIME_MS (7ull * 24 * 3600 * 1000)
 
@@ -32,7 +33,7 @@ enum status chunk_export(struct blob_client *c, struct chunk_id id, struct buf *
     while (st == ST_OK && !layout_equal(row.layout, tried.layout)) {
         tried = row;
         out->n = start;
-        reading = chunk_append_range(c->service, &row, 0, row.size, out, &c->err);
+        reading = chunk_append_range(c->service->shared, &row, 0, row.size, out, &c->err);
         if (reading != ST_OK) st = get_row(c, id, DATA_NO_LOCK, &row);
     }
     if (st == ST_OK) st = reading;
@@ -81,7 +82,7 @@ enum status chunk_import(struct blob_client *c, struct chunk_id id, struct layou
     if (st != ST_OK || import.exists) return st;
     buf_reserve(&stripe, chunk_stripe_bytes(layout, data.n));
     buf_put_bytes(&stripe, data);
-    st = chunk_store(c->service, id, layout, stripe.p, data.n, &import.row, &c->err);
+    st = chunk_store(c->service->shared, id, layout, stripe.p, data.n, &import.row, &c->err);
     buf_deinit(&stripe);
     import.stored = true;
     return st == ST_OK ? blob_transact(c, BLOB_LATEST, import_body, &import) : st;

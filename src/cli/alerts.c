@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli/cli.h"
+#include "cli/escape.h"
 #include "wire/http/http_text.h"
 
 static struct {
@@ -36,6 +37,7 @@ static void print_alert(const json_t *alert)
            text_of(alert, "startsAt"), resolved ? ", resolved " : "", resolved ? text_of(alert, "endsAt") : "");
     if (resolved) return;
     printf("  %s\n  %s\n", text_of(notes, "summary"), text_of(notes, "action"));
+    if (text_of(notes, "detail")[0] != 0) printf("  %s\n", text_of(notes, "detail"));
     if (consequences[0] != 0) printf("  It includes: %s\n", consequences);
 }
 
@@ -59,6 +61,8 @@ static bool make_path(int argc, char **argv, struct buf *path)
     else if (argc == 3 && strcmp(argv[1], "webhook") == 0) put_parameter(path, "/settings?webhook", argv[2]);
     else if (argc == 3 && strcmp(argv[1], "long-transaction") == 0)
         put_parameter(path, "/settings?long-transaction", argv[2]);
+    else if (argc == 3 && strcmp(argv[1], "lag") == 0) put_parameter(path, "/settings?lag", argv[2]);
+    else if (argc == 3 && strcmp(argv[1], "disk-free") == 0) put_parameter(path, "/settings?disk-free", argv[2]);
     else if (argc != 1) return false;
     return options.duration == NULL && options.node == NULL;
 }
@@ -70,14 +74,15 @@ int alerts_main(int argc, char **argv)
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 2)) return EXIT_USAGE;
     if (!make_path(argc, argv, &path)) {
         cli_error(
-            "write: cairn alerts [history | silence NAME [--for TIME] [--node ID] | webhook URL | long-transaction TIME]");
+            "write: cairn alerts [history | silence NAME [--for TIME] [--node ID] | webhook URL | long-transaction TIME | "
+            "lag TIME | disk-free PERCENT]");
         buf_deinit(&path);
         return EXIT_USAGE;
     }
     buf_put_u8(&path, 0);
     int status = cli_http(options.address, argc == 3 ? "POST" : "GET", (const char *)path.p, (struct bytes){0},
                           30 * NS_PER_S, &reply, &err);
-    json_t *alerts = json_loadb((const char *)reply.p, reply.n, 0, NULL);
+    json_t *alerts = cli_page(buf_view(&reply));
     if (status != 200) cli_refusal(options.address, status, buf_view(&reply), &err);
     else if (options.json) fwrite(reply.p, 1, reply.n, stdout);
     else if (json_array_size(alerts) == 0) printf(argc == 3 ? "done\n" : "no alerts\n");

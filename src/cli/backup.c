@@ -11,11 +11,16 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "backup/aws/config.h"
+#include "backup/aws/keychain.h"
 #include "backup/backup.h"
 #include "base/buf_array.h"
 #include "base/units.h"
+#include "cli/backup_schedule.h"
 #include "cli/cli.h"
+#include "cli/project_environment.h"
 #include "cli/restore_table.h"
+#include "data/access/project.h"
 #include "env/real.h"
 #include "env/yielding.h"
 
@@ -24,12 +29,13 @@
 
 static struct {
     const char *address, *to, *from, *endpoint, *table, *database, *bucket, *collection, *as, *except, *via, *at,
-        *key_file;
+        *key_file, *project;
     uint64_t keep, every_ns, rate, parallel;
     bool full, resume, quiet;
 } options = {.address = DEFAULT_ADDRESS, .rate = 256u << 20, .parallel = 4};
 
 static struct table_restore sql_table; /* if it has a database */
+static struct buf new_login;           /* of a project that was restored under another name, in JSON */
 
 static const struct cli_option option_table[] = {
     {"to", CLI_TEXT, &options.to, "PLACE", "create, schedule, archive: a directory, or s3://BUCKET/PREFIX"},
@@ -42,7 +48,9 @@ static const struct cli_option option_table[] = {
     {"every", CLI_DURATION, &options.every_ns, "TIME", "schedule: the time between two backups", NS_PER_S,
      8760 * (3600 * NS_PER_S)},
     {"at", CLI_TEXT, &options.at, "TIME",
-     "restore: this second of the archive, such as 2026-12-28T09:14:00Z; or latest"},
+     "restore: this second of the archive, such as 2026-12-28T09:14:00Z; or latest, the place's newest moment"},
+    {"project", CLI_TEXT, &options.project, "NAME",
+     "restore: only this project; with --as, it prints a new environment file"},
     {"table", CLI_TEXT, &options.table, "NAME",
      "restore: only this key-value table, or with --database this SQL table"},
     {"database", CLI_TEXT, &options.database, "NAME", "restore: only this SQL database"},
@@ -64,8 +72,11 @@ static const struct cli_option option_table[] = {
 void backup_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nS3 takes $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY, $AWS_SESSION_TOKEN and $AWS_REGION.\n"
-           "\nExample: cairn backup create --to /mnt/backups/shop --keep 14\n"
+    backup_schedule_help();
+    printf("\nKeys for S3 are found as by the AWS SDKs: in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, a profile,\n"
+           "a web identity, or the role of the container or the instance. $AWS_REGION names the region.\n"
+           "\nExample: cairn backup schedule set --to /mnt/backups/shop --every 6h --retain 14d --archive\n"
+           "         cairn backup create --to /mnt/backups/shop --keep 14\n"
            "         cairn backup restore --from /mnt/backups/shop --database shop --as shop_yesterday\n"
            "         cairn backup restore --from /mnt/backups/shop --at 2026-12-28T09:14:00Z\n");
 }
@@ -78,6 +89,8 @@ struct command {
     enum status status;
     struct backup_key key;
     struct buf path; /* of a directory, made absolute for the nodes */
+    struct aws_config aws;
+    char region[AWS_REGION_BYTES];
 };
 
 /* ---- progress ---- */
@@ -118,11 +131,11 @@ static void show_progress(struct env_timer *timer)
 
 static uint64_t now_ns(const struct backup_run *run) { return env_now_ns(env_loop_env(run->options.loop)); }
 
-static void print_nodes(const struct backup_progress *progress)
+static void print_nodes(const struct backup_progress *progress, FILE *out)
 {
-    if (progress->nodes != 0) printf(", by %u node%s", progress->nodes, progress->nodes == 1 ? "" : "s");
-    if (progress->repeated_tasks != 0) printf(" (tasks repeated: %" PRIu64 ")", progress->repeated_tasks);
-    putchar('\n');
+    if (progress->nodes != 0) fprintf(out, ", by %u node%s", progress->nodes, progress->nodes == 1 ? "" : "s");
+    if (progress->repeated_tasks != 0) fprintf(out, " (tasks repeated: %" PRIu64 ")", progress->repeated_tasks);
+    fputc('\n', out);
 }
 
 static enum status create(struct backup_run *run, const char *unused)
@@ -135,7 +148,7 @@ static enum status create(struct backup_run *run, const char *unused)
     printf("%s: %s keys and %s in %s; %s added to %s", name, cli_thousands(run->progress.keys, keys),
            cli_bytes(run->progress.bytes, bytes), cli_time(now_ns(run) - began_ns, took),
            cli_bytes(run->progress.stored_bytes, stored), options.to);
-    print_nodes(&run->progress);
+    print_nodes(&run->progress, stdout);
     fflush(stdout);
     return ST_OK;
 }
@@ -158,6 +171,7 @@ static enum status schedule(struct backup_run *run, const char *unused)
         if (due_ns > now_ns(run)) fiber_sleep(due_ns - MIN(now_ns(run), due_ns));
         backup_run_deinit(run);
         *run = (struct backup_run){run->options};
+        run->options.storage->was_used = false; /* an operator may move the place away between two backups */
         due_ns = now_ns(run) + options.every_ns;
         if (create(run, NULL) != ST_OK) {
             print_note(run->err.text);
@@ -204,6 +218,20 @@ static enum status list_archive(struct backup_run *run)
     return st;
 }
 
+static void print_projects(const struct inventory *inventory)
+{
+    struct policy users;
+    size_t count = 0;
+    if (!policy_decode(inventory->policy, &users)) return;
+    for (size_t i = 0; i < users.project_count; i++) {
+        const struct project *project = &users.projects[i];
+        const char *kind = project->state == PROJECT_DROPPED ? " (dropped)" : project->branch.n != 0 ? " (branch)" : "";
+        if (project_is_whole(project)) printf("%s%s%s", count++ == 0 ? "  projects: " : ", ", project->name, kind);
+    }
+    if (count != 0) putchar('\n');
+    policy_deinit(&users);
+}
+
 static void print_backup(const char *name, const struct backup_manifest *manifest)
 {
     uint64_t keys = 0, table_bytes = 0;
@@ -214,6 +242,7 @@ static void print_backup(const char *name, const struct backup_manifest *manifes
     }
     printf("%-20s  %5zu  %15s  %10s  %10s\n", name, manifest->inventory.node_count, cli_thousands(keys, texts[0]),
            cli_bytes(table_bytes, texts[1]), cli_bytes(manifest->chunks.bytes, texts[2]));
+    print_projects(&manifest->inventory);
 }
 
 static enum status list(struct backup_run *run, const char *unused)
@@ -242,24 +271,21 @@ static enum status list(struct backup_run *run, const char *unused)
                                        : error_set(&run->err, ST_CORRUPT, "%zu of the backups can't be read", damaged);
 }
 
+static void print_whole(const struct backup_run *run, const char *name)
+{
+    char blocks[32], bytes[32];
+    clear_progress();
+    cli_bytes(run->progress.bytes, bytes);
+    if (name != NULL) printf("%s is whole: %s blocks, %s\n", name, cli_thousands(run->progress.total, blocks), bytes);
+    else if (run->progress.total != 0) printf("the archive is whole: %s\n", bytes);
+}
+
 static enum status verify(struct backup_run *run, const char *wanted)
 {
-    struct backup_manifest manifest;
-    char name[BACKUP_NAME_BYTES], blocks[32], bytes[32];
-    enum status st = backup_open(run, wanted, &manifest);
-    if (st == ST_OK) st = backup_verify(run, &manifest);
-    backup_name(manifest.inventory.moment, name);
-    clear_progress();
-    if (st == ST_OK)
-        printf("%s is whole: %s blocks, %s\n", name, cli_thousands(run->progress.total, blocks),
-               cli_bytes(run->progress.bytes, bytes));
-    backup_manifest_deinit(&manifest);
-    if (st != ST_OK || wanted != NULL) return st;
-    run->progress.bytes = 0;
-    st = backup_verify_archive(run);
-    clear_progress();
-    if (st == ST_OK && run->progress.total != 0)
-        printf("the archive is whole: %s\n", cli_bytes(run->progress.bytes, bytes));
+    bool is_recorded;
+    enum status st = backup_verify_place(run, wanted, print_whole, &is_recorded);
+    if (st == ST_CORRUPT && !is_recorded)
+        print_note("no cluster raises an alert for this: that needs --address of the backup's cluster, and a login");
     return st;
 }
 
@@ -284,7 +310,7 @@ static enum status restore_at(struct backup_run *run, const char *backup, const 
     time.scratch->ops->close(time.scratch);
     (void)env_dir_remove(env, blocks, NULL);
     (void)env_dir_remove(env, directory, NULL);
-    backup_time_text(time.second, out_name);
+    memcpy(out_name, time.restored, BACKUP_NAME_BYTES);
     return st;
 }
 
@@ -293,6 +319,7 @@ static enum status restore_backup(struct backup_run *run, const char *backup, co
 {
     struct backup_manifest manifest;
     enum status st = backup_open(run, backup, &manifest);
+    if (st == ST_OK) backup_note_newer(run, manifest.inventory.moment);
     if (st == ST_OK) st = backup_restore(run, &manifest, what);
     backup_name(manifest.inventory.moment, out_name);
     backup_manifest_deinit(&manifest);
@@ -301,12 +328,13 @@ static enum status restore_backup(struct backup_run *run, const char *backup, co
 
 static enum status restore(struct backup_run *run, const char *wanted)
 {
-    struct restore_options what = {.except = options.except, .resume = options.resume};
+    struct restore_options what = {.except = options.except, .resume = options.resume, .out_login = &new_login};
     const char *const names[] = {[RESTORE_TABLE] = options.table,
                                  [RESTORE_DATABASE] = options.database,
                                  [RESTORE_BUCKET] = options.bucket,
-                                 [RESTORE_COLLECTION] = options.collection};
-    for (enum restore_scope scope = RESTORE_TABLE; scope <= RESTORE_COLLECTION; scope++)
+                                 [RESTORE_COLLECTION] = options.collection,
+                                 [RESTORE_PROJECT] = options.project};
+    for (enum restore_scope scope = RESTORE_TABLE; scope <= RESTORE_PROJECT; scope++)
         if (names[scope] != NULL) what.scope = scope;
     what.name = names[what.scope];
     what.new_name = options.as != NULL ? options.as : what.name;
@@ -321,10 +349,11 @@ static enum status restore(struct backup_run *run, const char *wanted)
     enum status st = (options.at != NULL ? restore_at : restore_backup)(run, wanted, &what, name);
     clear_progress();
     if (st != ST_OK) return st;
-    printf("%s %s keys and %s of %s in %s", sql_table.database != NULL ? "read" : "restored",
-           cli_thousands(run->progress.keys, keys), cli_bytes(run->progress.bytes, bytes), name,
-           cli_time(now_ns(run) - began_ns, took));
-    print_nodes(&run->progress);
+    FILE *report = options.project != NULL ? stderr : stdout; /* the output may go into an environment file */
+    fprintf(report, "%s %s keys and %s of %s in %s", sql_table.database != NULL ? "read" : "restored",
+            cli_thousands(run->progress.keys, keys), cli_bytes(run->progress.bytes, bytes), name,
+            cli_time(now_ns(run) - began_ns, took));
+    print_nodes(&run->progress, report);
     return ST_OK;
 }
 
@@ -356,9 +385,9 @@ static enum backup_via chosen_via(void)
 static const char *misuse(const struct verb *verb, int argc)
 {
     int parts = (options.table != NULL || options.database != NULL) + (options.bucket != NULL) +
-                (options.collection != NULL);
+                (options.collection != NULL) + (options.project != NULL);
     if (verb == NULL || (argc == 3 && !verb->takes_argument))
-        return "write: cairn backup create | schedule | archive | end-archive | list | verify [NAME] | restore [NAME] | expect AGE";
+        return "write: cairn backup create | schedule [set | show | remove] | archive | end-archive | list | verify [NAME] | restore [NAME] | expect AGE";
     if ((verb->place == &options.to) != (options.to != NULL))
         return "create, schedule and archive, and nothing else, need --to PLACE";
     if ((verb->place == &options.from) != (options.from != NULL))
@@ -367,7 +396,7 @@ static const char *misuse(const struct verb *verb, int argc)
     if (verb->run != create && verb->run != schedule && (options.keep != 0 || options.full))
         return "--keep and --full are for create and schedule";
     if (verb->run != restore && (parts != 0 || options.except != NULL || options.resume))
-        return "a backup is always of the whole cluster: --table, --database, --collection, --bucket, --except and --resume are for restore";
+        return "a backup is always of the whole cluster: --project, --table, --database, --collection, --bucket, --except and --resume are for restore";
     if (options.key_file != NULL && verb->place == NULL) return "--key-file goes with --to or --from";
     if (options.at != NULL && verb->run != restore) return "--at is for restore";
     if (options.at != NULL && !backup_time_parse(options.at, &(uint64_t){0}))
@@ -378,10 +407,13 @@ static const char *misuse(const struct verb *verb, int argc)
         return "--via is for create, schedule, archive and restore";
     if (chosen_via() == VIA_CLIENT && strcmp(options.via, "client") != 0) return "--via takes nodes or client";
     if (parts + (options.except != NULL) > 1)
-        return "give only one of --table or --database, --collection, --bucket and --except";
+        return "give only one of --project, --table or --database, --collection, --bucket and --except";
     if (options.table != NULL && options.database != NULL && options.resume)
         return "the restore of an SQL table is atomic: run it again without --resume";
-    return options.as != NULL && parts == 0 ? "--as needs --table, --database, --collection or --bucket" : NULL;
+    if (options.project != NULL && options.resume)
+        return "the restore of a project is atomic: run it again without --resume";
+    return options.as != NULL && parts == 0 ? "--as needs --table, --database, --collection, --bucket or --project"
+                                            : NULL;
 }
 
 static enum status read_key(struct command *c)
@@ -415,19 +447,19 @@ static enum status open_place(struct command *c, const char *place)
         o->place.location = absolute_path(place, &c->path);
         return ST_OK;
     }
-    struct s3_account account = {.endpoint = options.endpoint != NULL ? options.endpoint
-                                                                      : variable("AWS_ENDPOINT_URL", NULL),
-                                 .region = variable("AWS_REGION", variable("AWS_DEFAULT_REGION", "us-east-1")),
-                                 .key = variable("AWS_ACCESS_KEY_ID", NULL),
-                                 .secret = variable("AWS_SECRET_ACCESS_KEY", ""),
-                                 .session_token = variable("AWS_SESSION_TOKEN", NULL)};
     if (strncmp(place, STORAGE_S3_SCHEME, strlen(STORAGE_S3_SCHEME)) != 0)
         return error_set(&run->err, ST_INVALID, "'%.100s' is neither a directory nor s3://BUCKET/PREFIX", place);
+    enum status st = aws_config_load(env_loop_env(o->loop), o->worker, &c->aws, &run->err);
+    if (st != ST_OK) return st;
+    /* Nodes of earlier releases expect a secret even without a key. */
+    struct s3_account account = {options.endpoint != NULL ? options.endpoint : aws_s3_endpoint(&c->aws), .secret = ""};
     if (account.endpoint == NULL)
         return error_set(&run->err, ST_INVALID,
                          "name the S3 service with --s3-endpoint https://HOST, or $AWS_ENDPOINT_URL");
-    o->place = (struct backup_place){place, account};
-    return storage_open_s3(&(struct s3_client){o->loop, o->worker}, place, &account, &o->storage, &run->err);
+    account.region = aws_s3_region(&c->aws, account.endpoint, c->region);
+    o->place = (struct backup_place){place, account, aws_keychain_new(o->loop, o->worker)};
+    struct s3_client client = {o->loop, o->worker, .keychain = o->place.lent_keys, .note = o->note};
+    return storage_open_s3(&client, place, &account, &o->storage, &run->err);
 }
 
 static void run_command(void *ctx)
@@ -464,6 +496,8 @@ static void run_in_loop(struct command *c)
     env_real_loop_run(loop);
     backup_run_deinit(&c->run);
     buf_deinit(&c->path);
+    aws_keychain_free(c->run.options.place.lent_keys);
+    aws_config_deinit(&c->aws);
     env_worker_free(c->run.options.worker);
     fiber_pool_free(c->run.options.fibers);
     env_real_loop_free(loop);
@@ -485,9 +519,18 @@ static void restore_sql_table(struct command *c)
     else if (err.status != ST_OK) print_note(err.text);
 }
 
+static bool print_new_environment(void)
+{
+    json_t *login = json_loadb((const char *)new_login.p, new_login.n, 0, NULL);
+    bool is_printed = project_print_environment(options.address, login);
+    json_decref(login);
+    return is_printed;
+}
+
 int backup_main(int argc, char **argv)
 {
     struct command c = {0};
+    if (backup_schedule_is_meant(argc, argv)) return backup_schedule_main(argc, argv);
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 2)) return EXIT_USAGE;
     for (size_t i = 0; argc > 1 && i < ARRAY_COUNT(verbs); i++)
         if (strcmp(argv[1], verbs[i].name) == 0) c.verb = &verbs[i];
@@ -498,5 +541,7 @@ int backup_main(int argc, char **argv)
     c.argument = argc == 3 ? argv[2] : NULL;
     if (options.table != NULL && options.database != NULL) restore_sql_table(&c);
     else run_in_loop(&c);
-    return c.status == ST_OK ? EXIT_OK : EXIT_FAILED;
+    bool is_done = c.status == ST_OK && (new_login.n == 0 || print_new_environment());
+    buf_deinit(&new_login);
+    return is_done ? EXIT_OK : EXIT_FAILED;
 }

@@ -1,19 +1,25 @@
-/* branch.c - cairn branch: creates, lists, resets, compares and drops branches, through SQL's functions.
+/* branch.c - cairn branch: creates, lists, resets, compares and drops branches, through SQL's functions or branch_project.h.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/branch.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "cli/branch_project.h"
 #include "cli/cli.h"
 #include "cli/connection.h"
 #include "cli/escape.h"
 #include "scalar/value/value.h"
 
 static struct {
-    const char *address, *database, *mongo_database, *tables, *buckets, *topics, *at, *expires_in;
+    const char *address, *project, *mask, *database, *mongo_database, *tables, *buckets, *topics, *at, *expires_in;
     bool since_branching, if_exists, json;
 } options;
 static const struct cli_option option_table[] = {
+    {"project", CLI_TEXT, &options.project, "NAME",
+     "the project that is branched whole; create prints an environment file", 0, 0},
+    {"mask", CLI_TEXT, &options.mask, "FILE",
+     "create, with --project: SQL that runs before the branch opens, and at each reset", 0, 0},
     {"database", CLI_TEXT, &options.database, "NAME", "create: the SQL database to branch; otherwise one to log in to",
      0, 0},
     {"mongo-database", CLI_TEXT, &options.mongo_database, "NAME", "create: a MongoDB database", 0, 0},
@@ -34,7 +40,8 @@ static const struct cli_option option_table[] = {
 void branch_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExample: cairn branch create rehearsal --database shop --table default --bucket uploads --at -5m\n");
+    printf("\nExample: cairn branch create pr42 --project shop --expires-in 2d > pr42.env\n");
+    printf("Example: cairn branch create rehearsal --database shop --table default --bucket uploads --at -5m\n");
 }
 
 /* ---- queries ---- */
@@ -120,9 +127,10 @@ static bool begins_branch(const struct text_rows *parts, size_t i)
     return i == 0 || strcmp(parts->rows[i][BRANCH], parts->rows[i - 1][BRANCH]) != 0;
 }
 
-static void print_text(const struct text_rows *parts)
+static void print_text(const struct text_rows *parts, json_t *of_projects)
 {
-    if (parts->count == 0) printf("There are no branches.\n");
+    if (parts->count == 0 && json_array_size(of_projects) == 0) printf("There are no branches.\n");
+    cli_print_project_branches(of_projects);
     for (size_t i = 0; i < parts->count; i++) {
         const char *const *part = parts->rows[i];
         if (begins_branch(parts, i))
@@ -133,7 +141,7 @@ static void print_text(const struct text_rows *parts)
     }
 }
 
-static void print_json(const struct text_rows *parts)
+static void print_json(const struct text_rows *parts, json_t *of_projects)
 {
     json_t *branches = json_array(), *own = NULL;
     for (size_t i = 0; i < parts->count; i++) {
@@ -149,6 +157,7 @@ static void print_json(const struct text_rows *parts)
                                              part[NAME], "address", address_of(parts->arena, part)));
     }
     json_t *page = json_pack("{so}", "branches", branches);
+    if (json_array_size(of_projects) != 0) json_object_set(page, "project_branches", of_projects);
     json_dumpf(page, stdout, JSON_INDENT(2));
     printf("\n");
     json_decref(page);
@@ -158,8 +167,13 @@ static enum status list(struct command *c)
 {
     struct text_rows parts;
     enum status st = read_parts(c, &parts);
-    if (st == ST_OK) (options.json ? print_json : print_text)(&parts);
-    return st;
+    if (st != ST_OK) return st;
+    json_t *of_projects = c->name == NULL
+                              ? cli_find_project_branches(&(struct project_branch_command){options.address}, true)
+                              : NULL;
+    (options.json ? print_json : print_text)(&parts, of_projects);
+    json_decref(of_projects);
+    return ST_OK;
 }
 
 static enum status list_new(struct command *c)
@@ -167,7 +181,7 @@ static enum status list_new(struct command *c)
     enum status st = list(c);
     if (st != ST_NOT_FOUND) return st;
     cli_error("branch %s was created, but has already expired or been dropped", printable_of(&c->arena, c->name));
-    if (options.json) print_json(&(struct text_rows){0});
+    if (options.json) print_json(&(struct text_rows){0}, NULL);
     return ST_OK;
 }
 
@@ -237,12 +251,14 @@ static enum status diff(struct command *c)
 static const struct verb {
     const char *name;
     enum status (*run)(struct command *c);
-    const char *options; /* beside --address and --database, each between spaces */
-} verbs[] = {{"create", create, " mongo-database table bucket topic at expires-in json "},
-             {"list", list, " json "},
-             {"reset", reset, " at json "},
-             {"diff", diff, " since-branching "},
-             {"drop", drop, " if-exists "}};
+    bool (*run_for_project)(const struct project_branch_command *command);
+    const char *options; /* beside --address, --project and --database, each between spaces */
+} verbs[] = {
+    {"create", create, cli_create_project_branch, " mask mongo-database table bucket topic at expires-in json "},
+    {"list", list, cli_list_project_branches, " json "},
+    {"reset", reset, cli_reset_project_branch, " at json "},
+    {"diff", diff, cli_diff_project_branch, " since-branching "},
+    {"drop", drop, cli_drop_project_branch, " if-exists "}};
 
 /* The last one would win, and the branch would lack a part. */
 static bool repeats_an_option(int argc, char **argv)
@@ -264,11 +280,18 @@ static bool takes_its_options(const struct verb *verb)
         char word[32];
         bool is_given = option->type == CLI_FLAG ? *(bool *)option->out : *(const char **)option->out != NULL;
         snprintf(word, sizeof word, " %s ", option->name);
-        if (!is_given || strstr(" address database ", word) != NULL || strstr(verb->options, word) != NULL) continue;
+        if (!is_given || strstr(" address project database ", word) != NULL || strstr(verb->options, word) != NULL)
+            continue;
         cli_error("'cairn branch %s' takes no --%s", verb->name, option->name);
         return false;
     }
-    return true;
+    bool has_parts = options.database != NULL || options.mongo_database != NULL || options.tables != NULL ||
+                     options.buckets != NULL || options.topics != NULL;
+    if (options.project != NULL && has_parts)
+        cli_error("--project branches all of a project, and takes no list of parts");
+    else if (options.project == NULL && options.mask != NULL) cli_error("--mask needs --project");
+    else return true;
+    return false;
 }
 
 static const struct verb *choose_verb(int argc, char **argv)
@@ -290,6 +313,54 @@ static void print_failure(const struct command *c)
         cli_error("times are written as in --at -5m, --at 2030-01-31T12:00:00Z and --expires-in 2h");
 }
 
+static enum status connect_sql(struct command *c)
+{
+    enum status st = sql_client_open(options.address, options.database != NULL ? options.database : "cairn", &c->client,
+                                     &c->err);
+    return st == ST_OK ? sql_client_query(c->client, "SET TimeZone = 'UTC'; SET statement_timeout = 0", NULL, &c->err)
+                       : st;
+}
+
+/* Without --project, a name means the branch of a project only if no other branch has it. */
+static bool names_project_branch(struct command *c, const struct verb *verb)
+{
+    if (c->name == NULL || verb->run == create || read_parts(c, &(struct text_rows){0}) == ST_OK) return false;
+    json_t *found = cli_find_project_branches(&(struct project_branch_command){options.address, c->name}, true);
+    bool exists = json_array_size(found) != 0;
+    json_decref(found);
+    return exists;
+}
+
+/* SQL reads them, so that they are written alike for both kinds of branches. */
+static enum status read_times(struct command *c, json_t *out)
+{
+    static const char *const members[] = {"at_us", "lifetime_ms"};
+    struct text_rows times;
+    const char *sql = arena_printf(
+        &c->arena, "SELECT (extract(epoch FROM %s) * 1000000)::int8, (extract(epoch FROM %s::interval) * 1000)::int8",
+        moment(&c->arena), literal_of(&c->arena, options.expires_in));
+    enum status st = text_rows_read(c->client, sql, &c->arena, &times, &c->err);
+    for (size_t i = 0; st == ST_OK && times.count == 1 && i < ARRAY_COUNT(members); i++)
+        if (times.rows[0][i][0] != 0)
+            json_object_set_new(out, members[i], json_integer(strtoll(times.rows[0][i], NULL, 10)));
+    return st;
+}
+
+static bool run_verb(struct command *c, const struct verb *verb)
+{
+    struct project_branch_command command = {options.address, c->name,      options.project,  options.mask,
+                                             json_object(),   options.json, options.if_exists};
+    bool has_times = options.at != NULL || options.expires_in != NULL;
+    enum status st = options.project == NULL || has_times ? connect_sql(c) : ST_OK;
+    bool is_of_project = st == ST_OK && (options.project != NULL || names_project_branch(c, verb));
+    if (is_of_project && has_times) st = read_times(c, command.times);
+    if (st == ST_OK && !is_of_project) st = verb->run(c);
+    if (st != ST_OK) print_failure(c);
+    bool ok = st == ST_OK && (!is_of_project || verb->run_for_project(&command));
+    json_decref(command.times);
+    return ok;
+}
+
 int branch_main(int argc, char **argv)
 {
     options.address = DEFAULT_ADDRESS;
@@ -298,12 +369,8 @@ int branch_main(int argc, char **argv)
     const struct verb *verb = choose_verb(argc, argv);
     if (verb == NULL) return EXIT_USAGE;
     struct command c = {.name = argc > 2 ? argv[2] : NULL};
-    enum status st = sql_client_open(options.address, options.database != NULL ? options.database : "cairn", &c.client,
-                                     &c.err);
-    if (st == ST_OK) st = sql_client_query(c.client, "SET TimeZone = 'UTC'; SET statement_timeout = 0", NULL, &c.err);
-    if (st == ST_OK) st = verb->run(&c);
-    if (st != ST_OK) print_failure(&c);
+    bool ok = run_verb(&c, verb);
     arena_deinit(&c.arena);
     sql_client_close(c.client);
-    return st == ST_OK ? EXIT_OK : EXIT_FAILED;
+    return ok ? EXIT_OK : EXIT_FAILED;
 }

@@ -10,7 +10,11 @@
 #include "cli/backup.h"
 #include "cli/branch.h"
 #include "cli/cli.h"
+#include "cli/debug.h"
 #include "cli/job.h"
+#include "cli/project.h"
+#include "cli/settings.h"
+#include "cli/upgrade.h"
 #include "cql/value/cql_sql.h"
 #include "node/settings.h"
 #include "sim/command.h"
@@ -43,12 +47,17 @@ static const struct cli_command commands[] = {
      "their data.\n"
      "Settings after -- apply to every node.",
      local_main, local_help},
-    {"status", "[--all] [--json] [--address HOST:PORT]", "shows nodes, partitions and health of a cluster", NULL,
-     status_main, status_help},
-    {"alerts", "[history | silence NAME [--for TIME] [--node ID] | webhook URL|none | long-transaction TIME]",
+    {"status", "[--all] [--check | --json] [--address HOST:PORT]", "shows nodes, partitions and health of a cluster",
+     NULL, status_main, status_help},
+    {"alerts",
+     "[history | silence NAME [--for TIME] [--node ID] | webhook URL|none | long-transaction TIME | lag TIME | disk-free PERCENT]",
      "shows what is wrong with a cluster, and what to do",
      "One fault raises one alert, which resolves by itself. The webhook gets each alert in Alertmanager's format.",
      alerts_main, alerts_help},
+    {"debug", "bundle [--output FILE] [--address HOST:PORT]", "collects what a bug report needs from all nodes",
+     "The archive has each node's status, settings, metrics, alerts, latest events and last crash report.\n"
+     "It holds no secrets, and no keys or values of users.",
+     debug_main, debug_help},
     {"hot", "[--watch] [--json] [--address HOST:PORT]", "shows the busiest keys and partitions",
      "Covers all nodes over about the last ten seconds, and suggests a remedy for uneven load.", hot_main, hot_help},
     {"node",
@@ -60,6 +69,16 @@ static const struct cli_command commands[] = {
      "decommission (or remove) drains a node and ends it permanently. A change that would break a placement\n"
      "rule is refused, and the message names the rule.",
      node_main, node_help},
+    {"settings", "[set NAME VALUE | reset NAME]  [--this-node] [--json] [--address HOST:PORT]",
+     "shows and changes the settings that apply without a restart",
+     "set stores a value for the whole cluster, and reset removes it. A node keeps a value of its own, from a flag or\n"
+     "from --this-node. 'cairn help serve' explains the settings.",
+     settings_main, settings_help},
+    {"upgrade", "[hold | finish]  [--json] [--address HOST:PORT]",
+     "shows the cluster's version, holds it during an upgrade, or lets it rise",
+     "While the version is held, every node can go back to the older binary. A node that is started with\n"
+     "CAIRN_HOLD_UPGRADE=yes holds it too. finish raises the version, which can't be undone.",
+     upgrade_main, upgrade_help},
     {"rebalance", "--explain  [--json] [--address HOST:PORT]",
      "shows the moves that the cluster plans, with their cost and gain",
      "The cluster moves replicas and leaders automatically. This command only prints the plan.", rebalance_main,
@@ -95,20 +114,28 @@ static const struct cli_command commands[] = {
      "that has not happened yet.",
      partition_main, partition_help},
     {"backup",
+     "schedule set --to PLACE --every TIME | schedule show | schedule remove | "
      "create --to PLACE | schedule --to PLACE --every TIME | archive --to PLACE | end-archive | list | verify [NAME] | "
      "restore [NAME] [--at TIME] --from PLACE | expect AGE",
      "backs up a whole cluster as it was at one moment, and restores it",
      "A backup runs while the cluster serves, and stores only what the place lacks. It can be restored into a cluster of\n"
      "any size. NAME defaults to the newest backup. expect raises an alert when the last good backup is older than AGE.\n"
-     "archive stays in the foreground and stores every change, so that restore --at can give any second.",
+     "archive stays in the foreground and stores every change, so that restore --at can give any second.\n"
+     "schedule set has the cluster itself make, archive, verify and remove backups; schedule alone stays in the foreground.",
      backup_main, backup_help},
     {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are copies of one node",
      "A checkpoint is a directory of hard links in DATA/checkpoints/. Copy it to other storage to "
      "keep it safe.",
      checkpoint_main, checkpoint_help},
-    {"restore", "--from CHECKPOINT --data DIR", "creates the data directory of a new cluster from a checkpoint",
+    {"restore", "--from CHECKPOINT --data DIR",
+     "makes a new cluster's data directory from a checkpoint; for a backup, see 'cairn backup restore'",
      "Reads and checks every row. The new cluster has one node and its own id; other nodes can then join it.",
      restore_main, restore_help},
+    {"project", "list | create NAME | credentials NAME | drop NAME | undo NAME | share NAME … | drop-share NAME",
+     "gives each application its own names, users and limits",
+     "'create' prints an environment file with the URLs and keys for every protocol. They are shown once:\n"
+     "'credentials' replaces them. Only the cluster's administrators can use this command.",
+     project_main, project_help},
     {"user",
      "list | whoami | create NAME | create-role NAME | drop NAME | password NAME | grant NAME … | revoke NAME … | "
      "key NAME | drop-key NAME KEY | cluster-key",
@@ -137,7 +164,7 @@ static const struct cli_command commands[] = {
      "It reaches as far back as the database's retention, which SELECT cairn.set_retention('1 hour') sets.", undo_main,
      undo_help},
     {"branch", "create NAME | list | reset NAME | diff NAME | drop NAME [--address HOST:PORT] …",
-     "makes writable copies of an application's databases, key-value tables and buckets, as of one moment",
+     "makes writable copies of a project, or of some databases, key-value tables and buckets, as of one moment",
      "Without any source, create branches the SQL database cairn. It takes an administrator of every source.",
      branch_main, branch_help},
     {"import", "postgres://USER@HOST/DATABASE [--check | --cutover | --abandon] [--database NAME] …",
@@ -175,6 +202,19 @@ static const struct cli_command commands[] = {
      demo_main, NULL},
     {"version", "", "prints the version", NULL, version_main, NULL},
     {"help", "[COMMAND]", "prints this list, or the help of a command", NULL, help_main, NULL},
+};
+
+/* The order of `cairn help`. Each command is in one group. */
+static const struct {
+    const char *title, *names[10];
+} groups[] = {
+    {"Get started", {"local", "project", "sql", "import", "status"}},
+    {"Work with data", {"query", "table", "load", "fs", "bucket", "job", "branch"}},
+    {"Set up a cluster", {"serve", "init", "cert", "user", "settings", "upgrade"}},
+    {"Find out what is wrong", {"alerts", "top", "hot", "locks", "check", "debug"}},
+    {"Add and remove nodes, and move data", {"node", "moves", "rebalance", "partition"}},
+    {"Back up and recover", {"backup", "undo", "checkpoint", "restore", "recover"}},
+    {"Learn about Cairn", {"demo", "sim", "bench", "version", "help"}},
 };
 
 /* Verbs of a command that have a help of their own. */
@@ -231,10 +271,16 @@ static int help_main(int argc, char **argv)
         help_of(c, argv[2]);
         return EXIT_OK;
     }
-    printf("cairn %s: a distributed data system in one binary\n\n", CAIRN_VERSION);
-    for (size_t i = 0; i < ARRAY_COUNT(commands); i++)
-        printf("  cairn %-10s %s\n", commands[i].name, commands[i].summary);
-    printf("\n'cairn help COMMAND' says more. To try it: cairn serve, then redis-cli -p 7000\n");
+    printf("cairn %s: a distributed data system in one binary\n", CAIRN_VERSION);
+    size_t count = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(groups); i++) {
+        printf("\n%s:\n", groups[i].title);
+        for (const char *const *name = groups[i].names; *name != NULL; name++, count++)
+            printf("  cairn %-10s %s\n", *name, find(*name)->summary);
+    }
+    ASSERT(count == ARRAY_COUNT(commands));
+    printf(
+        "\n'cairn help COMMAND' says more. To try it: cairn local --nodes 3, and then cairn sql in another terminal.\n");
     return EXIT_OK;
 }
 

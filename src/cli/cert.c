@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "data/access/policy.h"
+#include "data/access/project.h"
 #include "env/real.h"
 #include "env/tls.h"
 
@@ -96,8 +96,14 @@ static enum status save_identity(struct env *env, const char *folder, const stru
 static enum status check_user_name(struct error *err)
 {
     struct policy policy = {0};
-    enum status st = policy_apply(&policy, &(struct policy_change){POLICY_CREATE_ROLE, user}, 1, err);
+    char role[sizeof((struct tls_user){0}).name];
+    const char *mark = strchr(user, PROJECT_MARK);
+    snprintf(role, sizeof role, "%.*s", (int)(mark != NULL ? (size_t)(mark - user) : strlen(user)), user);
+    enum status st = policy_apply(&policy, &(struct policy_change){POLICY_CREATE_ROLE, role}, 1, err);
     policy_deinit(&policy);
+    if (st == ST_OK && mark != NULL) st = project_check_name(mark + 1, err);
+    if (st == ST_OK && strlen(user) >= sizeof role)
+        st = error_set(err, ST_INVALID, "a certificate has room for a name of %zu characters", sizeof role - 1);
     return st == ST_OK && user[strspn(user, ".")] == 0 ? error_set(err, ST_INVALID, "a name needs more than dots") : st;
 }
 

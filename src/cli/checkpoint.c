@@ -67,6 +67,8 @@ int checkpoint_main(int argc, char **argv)
     return EXIT_USAGE;
 }
 
+#define FOR_BACKUPS "To restore a backup, use 'cairn backup restore'"
+
 int restore_main(int argc, char **argv)
 {
     struct error err = {0};
@@ -75,7 +77,7 @@ int restore_main(int argc, char **argv)
     char keys[32], rows[32];
     if (!cli_options(restore_options, ARRAY_COUNT(restore_options), &argc, argv, 0)) return EXIT_USAGE;
     if (options.from == NULL || options.data == NULL) {
-        cli_error("specify what to restore, and where: cairn restore --from CHECKPOINT --data DIR");
+        cli_error("specify what to restore, and where: cairn restore --from CHECKPOINT --data DIR. " FOR_BACKUPS);
         return EXIT_USAGE;
     }
     umask(077); /* as a node's own files are */
@@ -86,7 +88,7 @@ int restore_main(int argc, char **argv)
     if (st == ST_OK) st = checkpoint_restore(env, options.from, options.data, &report, &err);
     env_real_free(env);
     if (st != ST_OK) {
-        cli_error("not restored: %s", err.text);
+        cli_error("not restored: %s. " FOR_BACKUPS, err.text);
         return EXIT_FAILED;
     }
     printf("restored %s keys in %" PRIu64

@@ -24,7 +24,7 @@ static struct tls_context *tls; /* lives as long as the process */
 
 static const struct cli_option option_table[] = {
     {"tls", CLI_TEXT, &tls_directory, "DIR",
-     "connects with TLS, trusting DIR/ca.crt; DIR/tls.crt may log in [$CAIRN_TLS]"},
+     "connects with TLS, trusting DIR/ca.crt, a file, or with 'system' public authorities; DIR/tls.crt may log in [$CAIRN_TLS]"},
     {"user", CLI_TEXT, &user, "NAME", "logs in, with $CAIRN_PASSWORD or after asking for the password [$CAIRN_USER]"},
     {"token-file", CLI_TEXT, &token_file, "FILE",
      "logs in with the signed token in this file [or that in $CAIRN_TOKEN]"},
@@ -55,7 +55,7 @@ const char *connection_ask_secret(const char *prompt)
 static bool use_secret(struct bytes secret)
 {
     if (secret.n > (has_token ? TOKEN_BYTES_MAX : PASSWORD_BYTES_MAX) ||
-        (user != NULL && strlen(user) > ROLE_NAME_MAX)) {
+        (user != NULL && strlen(user) > FULL_ROLE_NAME_MAX)) {
         cli_error("the user name or the %s is too long", has_token ? "token" : "password");
         return false;
     }
@@ -128,6 +128,12 @@ static bool prepare_login(void)
     return use_secret(bytes_str(given));
 }
 
+const char *connection_authority_path(void)
+{
+    bool trusts_system = strcmp(tls_directory, "system") == 0 && access("system/" TLS_AUTHORITY_FILE, F_OK) != 0;
+    return trusts_system ? NULL : tls_directory;
+}
+
 /* A certificate is itself a login, so it is presented only where there is no password or token. */
 bool connection_prepare(void)
 {
@@ -136,8 +142,8 @@ bool connection_prepare(void)
     tls_directory = given_or_variable(tls_directory, "CAIRN_TLS");
     if (login_header[0] == 0 && !prepare_login()) return false;
     if (tls_directory == NULL || tls != NULL) return true;
-    if (tls_context_open(tls_directory, login_header[0] != 0 ? TLS_CLIENT : TLS_CLIENT_CERTIFICATE, &tls, &err) !=
-        ST_OK) {
+    if (tls_context_open(connection_authority_path(), login_header[0] != 0 ? TLS_CLIENT : TLS_CLIENT_CERTIFICATE, &tls,
+                         &err) != ST_OK) {
         cli_error("%s", err.text);
         return false;
     }
@@ -145,10 +151,10 @@ bool connection_prepare(void)
     return true;
 }
 
-enum status connection_sql_user(const char *address, char out[ROLE_NAME_MAX + 1], struct error *err)
+enum status connection_sql_user(const char *address, char out[FULL_ROLE_NAME_MAX + 1], struct error *err)
 {
     struct tls_user named;
-    snprintf(out, ROLE_NAME_MAX + 1, "%s", user != NULL ? user : "cairn");
+    snprintf(out, FULL_ROLE_NAME_MAX + 1, "%s", user != NULL ? user : "cairn");
     if (user != NULL || !(has_token || (tls != NULL && tls_context_user(tls, &named)))) return ST_OK;
     struct buf body = {0};
     struct error failure = {0};
@@ -158,7 +164,7 @@ enum status connection_sql_user(const char *address, char out[ROLE_NAME_MAX + 1]
     if (status != 200)
         error_set(err, ST_UNAVAILABLE, "%s%s", text != NULL ? text : failure.text,
                   status == 401 ? connection_login_hint() : "");
-    else if (text != NULL) snprintf(out, ROLE_NAME_MAX + 1, "%s", text);
+    else if (text != NULL) snprintf(out, FULL_ROLE_NAME_MAX + 1, "%s", text);
     json_decref(answer);
     buf_deinit(&body);
     return status == 200 ? ST_OK : ST_UNAVAILABLE;

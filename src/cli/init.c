@@ -3,11 +3,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cli/cli.h"
+#include "cli/escape.h"
+#include "cli/readiness.h"
 #include "env/real.h"
 
 #define ANSWER_NS (10 * NS_PER_S)
 #define READY_NS  (30 * NS_PER_S)
+#define FORMED_NS (120 * NS_PER_S) /* or --wait, if that is longer */
+#define POLL_US   100000
 
 static struct {
     const char *address;
@@ -28,8 +31,9 @@ void init_help(void)
 }
 
 /* Repeats a request while the node is not there, or says "not now". The pauses vary, so that two commands that have stopped each
- * other do not meet again. Returns the last HTTP status, after printing the node's reason if that is not 200. */
-static int ask(struct env *env, const char *method, const char *path, uint64_t wait_ns)
+ * other do not meet again. Returns the last HTTP status, after printing the node's reason if that is not 200.
+ * `out_nodes`, which may be NULL, gets the answer's field "nodes". */
+static int ask(struct env *env, const char *method, const char *path, uint64_t wait_ns, uint64_t *out_nodes)
 {
     for (uint64_t until_ns = env_now_ns(env) + wait_ns;; usleep((useconds_t)(20000 + env_random_u64(env) % 200000))) {
         struct buf body = {0};
@@ -40,22 +44,57 @@ static int ask(struct env *env, const char *method, const char *path, uint64_t w
             cli_error(
                 "only a node's certificate or an administrator may ask for this: give --tls the directory of a node, and no --user");
         else if (status != 200 && !again) cli_refusal(options.address, status, buf_view(&body), &err);
+        json_t *answer = status == 200 ? cli_page(buf_view(&body)) : NULL;
+        if (out_nodes != NULL) *out_nodes = num(answer, "nodes");
+        json_decref(answer);
         buf_deinit(&body);
         if (!again) return status;
     }
+}
+
+/* Until the others vote, the founder has the only copy of the catalog, and its loss would be the end of the cluster. Only the founder
+ * is asked, as this machine may not reach the others. */
+static bool await_voters(struct env *env, uint64_t nodes)
+{
+    uint64_t until_ns = env_now_ns(env) + MAX(options.wait_ns, FORMED_NS);
+    struct error err = {0};
+    json_t *earlier = NULL;
+    bool formed = false;
+    while (!formed && env_now_ns(env) < until_ns) {
+        struct buf body = {0};
+        if (earlier != NULL || err.status != ST_OK) usleep(POLL_US);
+        int status = cli_http(options.address, "GET", STATUS_PATH "?replicas=all", (struct bytes){0}, ANSWER_NS, &body,
+                              &err);
+        json_t *page = status == 200 ? cli_page(buf_view(&body)) : NULL;
+        buf_deinit(&body);
+        if (page == NULL && status != 0)
+            error_set(&err, ST_UNAVAILABLE, "the node answers with HTTP status %d", status);
+        formed = page != NULL && readiness_check_formed(earlier, page, nodes, &err) == ST_OK;
+        json_decref(earlier);
+        earlier = page;
+    }
+    json_decref(earlier);
+    if (!formed)
+        cli_error(
+            "the cluster exists, but would not survive the loss of the node at %s: %s. The other nodes keep trying to join: "
+            "see their logs, and cairn status",
+            options.address, err.text);
+    return formed;
 }
 
 int init_main(int argc, char **argv)
 {
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
     struct env *env = env_real_new();
-    int status = ask(env, "POST", "/api/init", options.wait_ns);
+    uint64_t nodes = 0;
+    int status = ask(env, "POST", "/api/init", options.wait_ns, &nodes);
     if (status == 200)
-        printf(
-            "founded the cluster at %s: the other nodes join by themselves, and cairn status says when it is healthy\n",
-            options.address);
+        printf("founded the cluster at %s: waiting until the other nodes have joined, and vote\n", options.address);
+    fflush(stdout);
     bool may_serve = status == 200 || (status == 409 && options.if_needed);
-    bool done = may_serve && ask(env, "GET", "/health", READY_NS) == 200;
+    bool done = may_serve && ask(env, "GET", "/health", READY_NS, NULL) == 200;
+    if (done && status == 200) done = await_voters(env, nodes);
+    if (done && status == 200) printf("the cluster is ready: every partition has all its voters\n");
     env_real_free(env);
     return done ? EXIT_OK : EXIT_FAILED;
 }

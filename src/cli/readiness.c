@@ -85,3 +85,36 @@ enum status readiness_check(const struct cluster *earlier, const json_t *own, st
     map_deinit(&replicas);
     return st;
 }
+
+/* ---- a new cluster ---- */
+
+/* A joint configuration also needs a majority of the former voters, which may be the founder alone. */
+static bool has_voters(const json_t *replica, uint64_t wanted)
+{
+    size_t former = json_array_size(json_object_get(replica, "voters_out"));
+    return json_array_size(json_object_get(replica, "voters")) >= wanted && (former == 0 || former >= wanted);
+}
+
+/* A replica shows the newest configuration in its log, which the others may lack. They have it once all that was in the log at the
+ * time of the earlier page is committed. */
+static bool has_committed_voters(const json_t *earlier, const json_t *replica, uint64_t wanted)
+{
+    const json_t *before = find(json_object_get(earlier, "replicas"), "replica", num(replica, "replica"));
+    return before != NULL && has_voters(before, wanted) && num(replica, "commit") >= num(before, "last_index");
+}
+
+enum status readiness_check_formed(const json_t *earlier, const json_t *own, uint64_t nodes, struct error *err)
+{
+    const json_t *partitions = json_object_get(own, "partitions");
+    size_t joined = json_array_size(json_object_get(own, "nodes"));
+    if (joined < nodes) return error_set(err, ST_NOT_READY, "only %zu of %" PRIu64 " nodes have joined", joined, nodes);
+    for (size_t i = 0; i < json_array_size(partitions); i++) {
+        const json_t *partition = json_array_get(partitions, i);
+        const json_t *replica = find(json_object_get(own, "replicas"), "partition", num(partition, "id"));
+        uint64_t wanted = num(partition, "voters_wanted");
+        if (num(partition, "voters") < wanted || (replica != NULL && !has_committed_voters(earlier, replica, wanted)))
+            return error_set(err, ST_NOT_READY, "partition %" PRIu64 " does not have its %" PRIu64 " voters yet",
+                             num(partition, "id"), wanted);
+    }
+    return ST_OK;
+}

@@ -13,6 +13,9 @@
 /* `earlier` has been through index_copies, and `own` is the node's later page. All pages list all replicas.
  * ST_NOT_READY: err says what is missing. */
 enum status readiness_check(const struct cluster *earlier, const json_t *own, struct error *err);
+/* Whether a new cluster no longer depends on its founder, by two of that node's pages with all replicas: `nodes` have joined, and
+ * each partition has committed a configuration with all its voters. `earlier` may be NULL. ST_NOT_READY: err says what is missing. */
+enum status readiness_check_formed(const json_t *earlier, const json_t *own, uint64_t nodes, struct error *err);
 /* By a status page: have all chunks been checked since the members last changed, and is none left to repair or move? */
 bool readiness_files_are_placed(const json_t *status);
 

@@ -25,8 +25,11 @@
 #include "base/units.h"
 #include "cli/cli.h"
 #include "cli/key_file.h"
+#include "data/access/token_users.h"
+#include "env/crash.h"
 #include "env/descriptors.h"
 #include "env/real.h"
+#include "node/address_file.h"
 #include "node/certificates.h"
 #include "node/settings.h"
 
@@ -66,7 +69,8 @@ void serve_help(void)
             snprintf(value, sizeof value, "the cores, %u here", cli_cores());
         else if (unset && row->unset != NULL) snprintf(value, sizeof value, "%s", row->unset);
         snprintf(left, sizeof left, "--%s %s", row->name, row->argument != NULL ? row->argument : "");
-        printf("  %-28s %s [%s]%s\n", left, row->help, value, row->runtime ? " (at run time: CONFIG SET)" : "");
+        printf("  %-28s %s [%s]%s\n", left, row->help, value,
+               row->runtime ? " (at run time: CONFIG SET, cairn settings)" : "");
     }
 }
 
@@ -159,10 +163,28 @@ static enum status open_token_keys(struct settings *s, struct error *err)
     return st == ST_OK ? st : error_prefix(err, st, "--token-keys: ");
 }
 
+static enum status open_token_users(struct settings *s, struct error *err)
+{
+    enum status st = expand_home(s->token_users, sizeof s->token_users, err);
+    if (st == ST_OK) st = watched_file_open(s->token_users, token_users_check, &s->logins.token_users, err);
+    return st == ST_OK ? st : error_prefix(err, st, "--token-users: ");
+}
+
+static enum status open_public_tls(struct settings *s, struct error *err)
+{
+    struct tls_context *public;
+    enum status st = expand_home(s->public_tls, sizeof s->public_tls, err);
+    if (st == ST_OK) st = tls_context_open(s->public_tls, TLS_PUBLIC, &public, err);
+    if (st != ST_OK) return error_prefix(err, st, "--public-tls: ");
+    tls_context_add_public(s->node.tls, public);
+    return ST_OK;
+}
+
 static void close_credentials(struct settings *s)
 {
     tls_context_close(s->node.tls);
     watched_file_close(s->logins.token_keys);
+    watched_file_close(s->logins.token_users);
 }
 
 /* File, environment, flags, the later winning; the first look is only for --config. */
@@ -187,7 +209,9 @@ static enum status read_settings(struct env *env, int argc, char **argv, struct 
     if (st == ST_OK) hide_cluster_key(argc, argv, s->cluster_key);
     if (st == ST_OK) st = expand_home(s->tls, sizeof s->tls, err);
     if (st == ST_OK && s->tls[0] != 0) st = tls_context_open(s->tls, TLS_NODE, &s->node.tls, err);
+    if (st == ST_OK && s->public_tls[0] != 0) st = open_public_tls(s, err);
     if (st == ST_OK && s->token_keys[0] != 0) st = open_token_keys(s, err);
+    if (st == ST_OK && s->token_users[0] != 0) st = open_token_users(s, err);
     if (st != ST_OK) close_credentials(s);
     return st;
 }
@@ -369,6 +393,7 @@ int serve_main(int argc, char **argv)
     if (s.settings.shards == 0) s.settings.shards = (uint16_t)MIN(cli_cores(), 256u);
     if (s.settings.node.stores == 0) s.settings.node.stores = MIN(s.settings.shards, STORES_DEFAULT_MAX);
     env_real_diag_stderr(s.settings.node.log_level);
+    crash_install(s.settings.dir);
     latency_log_slow_requests();
     if (budget_descriptors(&s.settings, &err) != ST_OK) {
         cli_error("can't start: %s", err.text);
@@ -393,15 +418,19 @@ int serve_main(int argc, char **argv)
     s.settings.node.ctx = &s;
     struct tls_context *tls = s.settings.node.tls;
     tls_use_for_connections(tls);
-    struct certificate_watch *certificates = certificate_watch_new(s.loops[0], tls, s.settings.logins.token_keys);
+    struct certificate_watch *certificates = certificate_watch_new(s.loops[0], tls, &s.settings.logins);
     struct env_audit_file *audit = NULL;
     enum status st = open_encryption(s.env, &s.settings, &err);
     if (st == ST_OK && s.settings.audit_log[0] != 0) st = env_real_audit_open(s.settings.audit_log, &audit, &err);
+    struct address_file_writer *addresses = NULL;
+    if (st == ST_OK) address_file_read(s.env, s.settings.dir);
     if (st == ST_OK) st = node_start(s.env, s.loops, count, &s.settings.node, &s.node, &err);
     if (st == ST_OK) {
         env_real_on_signal(s.loops[0], on_signal, &s);
         make_ballast(s.settings.dir);
+        addresses = address_file_writer_new(s.loops[0], s.settings.dir);
         run(&s);
+        address_file_writer_stop(addresses);
         node_free(s.node);
     } else {
         cli_error("can't start: %s%s", err.text,
@@ -413,6 +442,7 @@ int serve_main(int argc, char **argv)
     certificate_watch_stop(certificates);
     for (uint16_t i = 0; i < count; i++) env_real_loop_free(s.loops[i]);
     certificate_watch_free(certificates);
+    address_file_writer_free(addresses);
     tls_use_for_connections(NULL);
     close_credentials(&s.settings);
     mem_free(s.loops);

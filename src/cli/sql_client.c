@@ -276,7 +276,7 @@ static struct sql_client *log_in(const char *address, const char *user, const ch
 
 enum status sql_client_open(const char *address, const char *database, struct sql_client **out, struct error *err)
 {
-    char user[ROLE_NAME_MAX + 1];
+    char user[FULL_ROLE_NAME_MAX + 1];
     if (connection_sql_user(address, user, err) != ST_OK) return ST_UNAVAILABLE;
     struct buf storage = {0};
     struct bytes typed = bytes_str(connection_password() != NULL ? connection_password() : "");

@@ -11,11 +11,15 @@
 
 #include "base/mem.h"
 #include "base/units.h"
+#include "cli/backup_schedule.h"
 #include "cli/escape.h"
 #include "cli/files/status_files.h"
+#include "cli/settings.h"
 #include "cli/status.h"
+#include "cli/status_alerts.h"
 #include "cli/status_names.h"
 #include "cli/status_regions.h"
+#include "cli/upgrade.h"
 #include "env/real.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/settings.h"
@@ -25,17 +29,20 @@
 #define ANSWER_MAX       (64u << 20)
 #define ASK_NS           (3 * NS_PER_S)
 #define PARTITIONS_SHOWN 32 /* of more, only those with something to say */
+#define EXIT_WARNINGS    3
 #define STUCK_MS         10000
 #define SAME_MAX         3 /* partitions with the same problem are named; of more, how many they are */
 
 static struct {
     const char *address;
-    bool json, all;
+    bool json, all, check;
     uint64_t hot_percent;
 } options;
 static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"json", CLI_FLAG, &options.json, NULL, "prints that node's own status as JSON", 0, 0},
+    {"check", CLI_FLAG, &options.check, NULL,
+     "exits with 1 if there are problems, and with 3 if there are only warnings", 0, 0},
     {"all", CLI_FLAG, &options.all, NULL, "lists every partition, even if there are more than 32", 0, 0},
     {"hot-key", CLI_NUMBER, &options.hot_percent, "PERCENT",
      "share of a busy node's load above which one key is reported as a problem [25]", 1, 100},
@@ -922,32 +929,48 @@ static size_t print_problems(const struct cluster *c)
         printf("%" PRIu64 " chunks of files lack some of their redundancy; %" PRIu64 " of them can't be read\n",
                num(files, "degraded"), num(files, "unreadable"));
     }
+    json_array_foreach(json_object_get(json_object_get(c->seen, "backups"), "problems"), i, o)
+    {
+        n = problem(n);
+        printf("%s\n", json_is_string(o) ? json_string_value(o) : "?");
+    }
     n = print_stranded(partitions, n);
     n = and_more(n, behind, "replicas are not in sync");
     return and_more(n, few, "partitions have too few replicas");
 }
 
-/* Also names the nodes that an upgrade waits for. Nodes of the first release report no versions, which means version 1. */
-static void print_cluster_version(const struct cluster *c)
+/* A difference is not among the problems, because a rolling upgrade passes through it. Earlier releases report no rules. */
+static void print_time_zone_rules(const struct cluster *c)
 {
-    json_t *nodes = json_object_get(c->seen, "nodes"), *node;
-    uint64_t version = MAX(num(c->seen, "cluster_version"), 1), newest = version;
-    size_t i, waiting = 0;
-    json_array_foreach(nodes, i, node)
-    {
-        if (!is_removed(node)) newest = MAX(newest, num(node, "supports_cluster_version"));
+    const char *newest = "";
+    for (size_t i = 0; i < c->count; i++)
+        if (strcmp(text(c->nodes[i].status, "time_zone_rules"), newest) > 0)
+            newest = text(c->nodes[i].status, "time_zone_rules");
+    if (newest[0] == 0) return;
+    printf("Time zone rules: %s", newest);
+    for (size_t i = 0, older = 0; i < c->count; i++) {
+        const char *rules = text(c->nodes[i].status, "time_zone_rules");
+        if (c->nodes[i].status == NULL || strcmp(rules, newest) == 0) continue;
+        printf("%s %" PRIu64 " (%s)", older++ == 0 ? "; local times may differ on these nodes:" : ",", c->nodes[i].id,
+               rules[0] != 0 ? rules : "unknown");
     }
-    printf("Version of the cluster: %" PRIu64, version);
-    json_array_foreach(nodes, i, node)
-    {
-        if (newest == version || is_removed(node) || num(node, "supports_cluster_version") == newest) continue;
-        if (waiting++ == 0) printf("; it rises to %" PRIu64 " once these nodes are upgraded:", newest);
-        printf(" %" PRIu64, num(node, "id"));
-    }
-    printf("\n\n");
+    printf("\n");
 }
 
-void print_status(struct cluster *c)
+static size_t print_critical_alerts(const struct cluster *c, size_t n)
+{
+    size_t i;
+    json_t *alert;
+    json_array_foreach(json_object_get(c->seen, "alerts"), i, alert)
+    {
+        if (!status_alert_is_problem(alert)) continue;
+        n = problem(n);
+        status_print_alert(alert);
+    }
+    return n;
+}
+
+int print_status(struct cluster *c)
 {
     json_t *node;
     size_t i, members = 0;
@@ -955,15 +978,22 @@ void print_status(struct cluster *c)
     size_t partitions = json_array_size(json_object_get(c->seen, "partitions"));
     printf("Cluster %.8s: %zu node%s, %zu partition%s\n", text(c->seen, "cluster"), members, members == 1 ? "" : "s",
            partitions, partitions == 1 ? "" : "s");
-    print_cluster_version(c);
+    print_time_zone_rules(c);
+    upgrade_print_version(c->seen);
+    printf("\n");
     index_copies(c);
     print_nodes(c);
     status_print_regions(c->seen);
     print_tables(c);
     print_partitions(c);
     status_print_files(json_object_get(c->seen, "files"));
-    if (print_problems(c) == 0) printf("\nHealthy.\n");
+    backup_print_status(json_object_get(c->seen, "backups"));
+    settings_print_disagreements(c);
+    size_t warnings = status_print_warnings(json_object_get(c->seen, "alerts"));
+    size_t problems = print_critical_alerts(c, print_problems(c));
+    if (problems == 0) printf("\nHealthy.\n");
     forget_copies(c);
+    return problems != 0 ? EXIT_FAILED : warnings != 0 ? EXIT_WARNINGS : EXIT_OK;
 }
 
 /* Otherwise SQL might keep the status waiting, just when it is needed most. */
@@ -979,9 +1009,13 @@ int status_main(int argc, char **argv)
 {
     struct cluster c = {0};
     options.address = DEFAULT_ADDRESS;
-    options.json = options.all = false;
+    options.json = options.all = options.check = false;
     options.hot_percent = HOT_KEY_PERCENT;
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
+    if (options.json && options.check) {
+        cli_error("--check judges all nodes, and --json prints the page of one: give only one of them");
+        return EXIT_USAGE;
+    }
     if (options.json) {
         struct buf body = {0};
         int code = fetch(options.address, &body);
@@ -993,8 +1027,14 @@ int status_main(int argc, char **argv)
     if (code != EXIT_OK) return code;
     ask_all(&c, STATUS_PATH);
     if (all_is_served(&c)) status_add_titles(options.address, c.seen);
-    print_status(&c);
+    bool has_alerts = status_add_alerts(options.address, c.seen);
+    int verdict = print_status(&c);
     code = report_refusals(&c);
+    if (options.check && code == EXIT_OK) code = verdict;
+    if (options.check && !has_alerts) {
+        cli_error("%s did not say which alerts fire", options.address);
+        code = EXIT_FAILED;
+    }
     free_cluster(&c);
     return code;
 }

@@ -44,7 +44,7 @@ bool has_parts(const json_t *table); /* round-robin or salted: each key lies in 
 #define INTERVAL_TEXT_MAX 64
 int interval_text(const json_t *partition, char out[INTERVAL_TEXT_MAX]);
 void print_nodes(const struct cluster *c);
-void print_status(struct cluster *c); /* all that cairn status says */
+int print_status(struct cluster *c); /* all that cairn status says; returns the exit code of --check */
 /* Asks whoever decides or knows: this node, and whoever is named instead: that may move while it is asked. NULL: an error was printed. */
 json_t *ask_leader(const char *first, const char *method, const char *path);
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/status_names.h"
 
+#include "base/project_id.h"
 #include "cli/escape.h"
 #include "cli/sql_client.h"
 #include "node/admin/page_read.h"
@@ -30,11 +31,12 @@ static json_t *table_named(const json_t *tables, struct bytes name)
     return NULL;
 }
 
-/* Is there a table whose name is `stem`, a dot and more? */
+/* Has the default project a table whose name is `stem`, a dot and more? */
 static bool has_table_below(const json_t *tables, struct bytes stem)
 {
     for (size_t i = 0; i < json_array_size(tables); i++) {
         struct bytes name = bytes_str(text(json_array_get(tables, i), "name"));
+        if (memchr(name.p, PROJECT_MARK, name.n) != NULL) continue;
         if (name.n > stem.n && name.p[stem.n] == '.' && bytes_equal(bytes_of(name.p, stem.n), stem)) return true;
     }
     return false;

@@ -51,6 +51,28 @@ static void test_a_removed_node(void **state)
     assert_non_null(strstr(status_with(0), "Healthy."));
 }
 
+static const char *status_with_alert(const char *name, const char *severity, bool silenced)
+{
+    struct asked node = {.id = 1};
+    struct cluster c = {.nodes = &node, .count = 1};
+    c.seen = node.status = json_pack("{s:{s:b}, s:[{s:i, s:s}], s:[{s:{s:s, s:s}, s:b}]}", "health", "ready", 1,
+                                     "nodes", "id", 1, "state", "up", "alerts", "labels", "alertname", name, "severity",
+                                     severity, "silenced", silenced);
+    const char *printed = printed_of(&c);
+    json_decref(c.seen);
+    return printed;
+}
+
+static void test_alerts(void **state)
+{
+    const char *printed = status_with_alert("DiskFilling", "critical", false);
+    assert_non_null(strstr(printed, "Problems\n  - DiskFilling"));
+    assert_null(strstr(printed, "Healthy."));
+    assert_non_null(strstr(status_with_alert("DiskLow", "warning", false), "  - DiskLow: \n\nHealthy."));
+    assert_null(strstr(status_with_alert("DiskFilling", "critical", true), "DiskFilling"));
+    assert_non_null(strstr(status_with_alert("NodeDown", "critical", false), "Healthy.")); /* it has just answered */
+}
+
 #define VOTER(node)     "{'node':" #node ",'role':'voter'}"
 #define ON(id, voters)  "{'id':" #id ",'table':1,'replicas':[" voters "]}"
 #define ON_ALL(id)      ON(id, VOTER(1) "," VOTER(2) "," VOTER(3))
@@ -181,6 +203,7 @@ static void test_nodes_that_refuse_are_not_down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_removed_node),
+                                       cmocka_unit_test(test_alerts),
                                        cmocka_unit_test(test_a_node_that_catches_up),
                                        cmocka_unit_test(test_replicas_follow_a_survival_goal),
                                        cmocka_unit_test(test_a_leader_that_is_not_listed),

@@ -2,18 +2,19 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <jansson.h>
 #include <stdio.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/units.h"
 #include "cli/connection.h"
+#include "cli/share_options.h"
 #include "data/access/access.h"
 
 #define ANSWER_NS (90 * NS_PER_S)
 
 static struct {
     const char *address, *role, *table, *database, *bucket, *topic, *group;
-    const char *weight, *long_statements, *memory, *stored;
+    struct share_options share;
     bool password_stdin, no_password, channels, unlock, json;
 } options = {.address = DEFAULT_ADDRESS};
 
@@ -29,11 +30,7 @@ static const struct cli_option option_table[] = {
     {"channels", CLI_FLAG, &options.channels, NULL, "the grant is on all pub/sub channels"},
     {"topic", CLI_TEXT, &options.topic, "NAME", "the grant is on this Kafka topic"},
     {"group", CLI_TEXT, &options.group, "NAME", "the grant is on this Kafka consumer group"},
-    {"weight", CLI_TEXT, &options.weight, "N", "the share's part of a busy node's time, from 1 to 100 [1]"},
-    {"long-statements", CLI_TEXT, &options.long_statements, "N",
-     "how many the share may run at a time on a node; 0: no limit"},
-    {"memory", CLI_TEXT, &options.memory, "SIZE", "for the share's statements on a node; 0: no limit"},
-    {"stored", CLI_TEXT, &options.stored, "SIZE", "of all that the share's users may write to; 0: no limit"},
+    SHARE_OPTION_ROWS(options.share),
     {"unlock", CLI_FLAG, &options.unlock, NULL, "allows dropping the last user, which opens the cluster to everybody"},
     {"json", CLI_FLAG, &options.json, NULL, "prints the node's answer as JSON"},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
@@ -45,6 +42,7 @@ void user_help(void)
     printf("\nExample: cairn user create alice --role admin\n"
            "         cairn user create shop --user alice\n"
            "         cairn user grant shop write --table orders --user alice\n"
+           "         cairn user grant shop admin --topic 'shop-*' --user alice\n"
            "         cairn user share shop --weight 3 --stored 100GiB --user alice\n");
 }
 
@@ -56,19 +54,13 @@ static const char *text_of(const json_t *object, const char *field)
     return text != NULL ? text : "";
 }
 
-static void print_share(const json_t *share)
+static void print_expiry(const json_t *unix_ms)
 {
-    static const char *const sizes[][2] = {{"memory_bytes", "of memory"}, {"stored_bytes", "stored"}};
-    json_int_t long_statements = json_integer_value(json_object_get(share, "long_statements"));
-    printf("  share: weight %lld", json_integer_value(json_object_get(share, "weight")));
-    if (long_statements != 0) printf(", %lld long statement%s", long_statements, long_statements == 1 ? "" : "s");
-    for (size_t i = 0; i < ARRAY_COUNT(sizes); i++) {
-        char shown[32];
-        uint64_t bytes = (uint64_t)json_integer_value(json_object_get(share, sizes[i][0]));
-        format_size(bytes, shown, sizeof shown);
-        if (bytes != 0) printf(", %s %s", shown, sizes[i][1]);
-    }
-    printf("\n");
+    time_t seconds = (time_t)(json_integer_value(unix_ms) / 1000);
+    struct tm civil;
+    char text[40] = "";
+    if (gmtime_r(&seconds, &civil) != NULL) strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &civil);
+    printf("  password valid until %s UTC\n", text);
 }
 
 static void print_role(const json_t *role)
@@ -76,6 +68,7 @@ static void print_role(const json_t *role)
     size_t i;
     json_t *item;
     printf("%s %s\n", json_is_true(json_object_get(role, "login")) ? "user" : "role", text_of(role, "name"));
+    if (json_object_get(role, "valid_until_ms") != NULL) print_expiry(json_object_get(role, "valid_until_ms"));
     json_array_foreach(json_object_get(role, "roles"), i, item) printf("  member of %s\n", json_string_value(item));
     json_array_foreach(json_object_get(role, "grants"), i, item)
     {
@@ -84,7 +77,10 @@ static void print_role(const json_t *role)
                database[0] != 0 ? "." : "", name);
     }
     json_array_foreach(json_object_get(role, "keys"), i, item) printf("  key %s\n", json_string_value(item));
-    if (json_object_get(role, "share") != NULL) print_share(json_object_get(role, "share"));
+    if (json_object_get(role, "share") == NULL) return;
+    printf("  share: ");
+    share_print(json_object_get(role, "share"));
+    printf("\n");
 }
 
 static void print_unread(const json_t *answer)
@@ -144,7 +140,7 @@ static const struct verb verbs[] = {
     {"password", "/api/users/password", "NAME", 1, 1, "password-stdin", NULL, "changed the password of"},
     {"grant", "/api/users/grant", GRANT_USAGE, 1, 2, GRANT_OPTIONS, NULL, "granted to"},
     {"revoke", "/api/users/revoke", GRANT_USAGE, 1, 2, GRANT_OPTIONS, NULL, "revoked from"},
-    {"share", "/api/users/share", "NAME", 1, 1, "weight long-statements memory stored", NULL, "set the share of"},
+    {"share", "/api/users/share", "NAME", 1, 1, SHARE_OPTION_NAMES, NULL, "set the share of"},
     {"drop-share", "/api/users/drop-share", "NAME", 1, 1, "", NULL, "dropped the share of"},
     {"key", "/api/users/key", "NAME", 1, 1, "", print_key},
     {"drop-key", "/api/users/drop-key", "NAME KEY", 2, 2, "", NULL, "dropped the key of"},
@@ -191,16 +187,6 @@ static bool set_text(json_t *body, const char *field, const char *text)
     return false;
 }
 
-static bool set_number(json_t *body, const char *field, const char *text, bool is_size)
-{
-    uint64_t number;
-    if (text == NULL) return true;
-    if ((is_size ? parse_size : parse_number)(text, &number) && number <= INT64_MAX)
-        return json_object_set_new(body, field, json_integer((json_int_t)number)) == 0;
-    cli_error("'%.60s' is not %s", text, is_size ? "a size, such as 512MiB" : "a whole number");
-    return false;
-}
-
 static json_t *role_list(void)
 {
     json_t *roles = json_array();
@@ -226,10 +212,7 @@ static bool fill_body(const struct verb *verb, const char *name, const char *sec
            set_text(body, "role", creates ? NULL : options.role) && set_text(body, "table", options.table) &&
            set_text(body, "database", options.database) && set_text(body, "bucket", options.bucket) &&
            set_text(body, "topic", options.topic) && set_text(body, "group", options.group) &&
-           set_number(body, "weight", options.weight, false) &&
-           set_number(body, "long_statements", options.long_statements, false) &&
-           set_number(body, "memory_bytes", options.memory, true) &&
-           set_number(body, "stored_bytes", options.stored, true) &&
+           share_options_put(&options.share, body) &&
            (!has_password || json_object_set_new(body, "password", read_new_password()) == 0);
 }
 

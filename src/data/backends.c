@@ -49,7 +49,7 @@ void backends_free(struct backends *all)
 
 static uint32_t new_process_id(struct backends *all)
 {
-    const struct data_options *options = &all->data->options;
+    const struct data_options *options = &all->data->shard->options;
     for (;;) {
         uint32_t turn = all->opened++ % (BACKEND_ID_BIT / options->shard_count);
         uint32_t id = (uint32_t)(gate_self(all->data->gate) & 0x7f) << 24 | BACKEND_ID_BIT |

@@ -182,8 +182,8 @@ static void await_answers(struct data_session *s, struct call_group *group, stru
 static void count_read(struct data *d, const struct call *c)
 {
     if (c->status != ST_OK || (c->request.opcode != TXN_OP_READ && c->request.opcode != TXN_OP_SCAN)) return;
-    d->stats.reads++;
-    d->stats.follower_reads += c->request.consistency.got.follower;
+    d->shard->stats.reads++;
+    d->shard->stats.follower_reads += c->request.consistency.got.follower;
 }
 
 /* `s` is NULL if nothing ends the wait. */
@@ -253,6 +253,7 @@ static void on_sent_answered(struct request *r)
 
 void call_send_up_to(struct data *d, struct call *c, const struct point *end)
 {
+    d = data_of_default_project(d); /* the call may outlive its project, which releases its locks this way */
     if (d->stopping || table_is_gone(d, c)) {
         call_deinit(c);
         return;

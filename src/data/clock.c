@@ -24,4 +24,4 @@ bool data_clock_is_wrong(struct data *d)
     return gate_clock(data_gate(d))->fenced && !MUTATION("fenced_clock_hides_rows");
 }
 
-uint64_t data_history_ms(const struct data *d) { return d->options.history_ms; }
+uint64_t data_history_ms(const struct data *d) { return d->shard->options.history_ms; }

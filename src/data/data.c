@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "data/access/draft.h"
 #include "data/backends.h"
+#include "data/data_configure.h"
 #include "data/data_internal.h"
 #include "data/memory_pressure.h"
 #include "data/shares.h"
@@ -23,86 +24,153 @@
 
 static void on_stop_timer(struct env_timer *timer)
 {
-    struct data *d = CONTAINER_OF(timer, struct data, stop_timer);
-    if (fiber_pool_running(d->fibers) != 0) env_timer_start(timer, STOP_POLL_NS);
-    else d->options.stopped(d->options.ctx);
+    struct data *d = CONTAINER_OF(timer, struct data_shard, stop_timer)->of_default;
+    if (fiber_pool_running(d->shard->fibers) != 0) env_timer_start(timer, STOP_POLL_NS);
+    else d->shard->options.stopped(d->shard->options.ctx);
+}
+
+static struct data *new_for_project(struct data_shard *shard, struct gate *gate, uint32_t project)
+{
+    struct data *d = mem_zalloc(sizeof *d);
+    d->shard = shard;
+    d->project = project;
+    d->gate = gate;
+    d->loop = gate_loop(gate);
+    d->env = env_loop_env(d->loop);
+    list_init(&d->sleepers);
+    d->backends = backends_new(d);
+    return d;
+}
+
+struct data *data_new_project(struct data *of_default, uint32_t project)
+{
+    ASSERT(project != PROJECT_DEFAULT && map_get(&of_default->shard->projects, project) == NULL);
+    struct data *d = new_for_project(of_default->shard, of_default->gate, project);
+    map_set(&d->shard->projects, project, d);
+    return d;
 }
 
 struct data *data_new(const struct data_options *options)
 {
-    struct data *d = mem_zalloc(sizeof *d);
-    d->options = *options;
-    if (options->txn_memory_bytes == 0) d->options.txn_memory_bytes = TXN_MEMORY_BYTES;
-    if (options->piece_items == 0) d->options.piece_items = PIECE_ITEMS;
-    d->gate = options->gate;
-    d->loop = gate_loop(d->gate);
-    d->env = env_loop_env(d->loop);
-    d->fibers = fiber_pool_new(d->loop);
-    d->compute = env_worker_new_yielding(d->env, "compute", COMPUTE_THREADS);
-    d->files = env_worker_new(d->env, "spill", 1);
-    d->spill_dir = mem_strdup(options->spill_dir);
-    rng_init(&d->rng, env_random_u64(d->env));
-    list_init(&d->sleepers);
-    list_init(&d->page_slots.waiters);
-    env_timer_init(d->loop, &d->stop_timer, on_stop_timer);
+    struct data *d = new_for_project(mem_zalloc(sizeof *d->shard), options->gate, PROJECT_DEFAULT);
+    d->shard->of_default = d;
+    d->shard->options = *options;
+    if (options->txn_memory_bytes == 0) d->shard->options.txn_memory_bytes = TXN_MEMORY_BYTES;
+    if (options->piece_items == 0) d->shard->options.piece_items = PIECE_ITEMS;
+    d->shard->fibers = fiber_pool_new(d->loop);
+    d->shard->compute = env_worker_new_yielding(d->env, "compute", COMPUTE_THREADS);
+    d->shard->files = env_worker_new(d->env, "spill", 1);
+    d->shard->spill_dir = mem_strdup(options->spill_dir);
+    rng_init(&d->shard->rng, env_random_u64(d->env));
+    list_init(&d->shard->page_slots.waiters);
+    env_timer_init(d->loop, &d->shard->stop_timer, on_stop_timer);
     heartbeat_init(d);
-    d->rounds = rounds_new(d);
-    d->follower_reads = follower_reads_new(d);
-    d->backends = backends_new(d);
+    d->shard->rounds = rounds_new(d);
+    d->shard->follower_reads = follower_reads_new(d);
     return d;
+}
+
+void data_configure(struct data *d, const struct data_options *options)
+{
+    d->shard->options.split_keys = options->split_keys;
+    d->shard->options.split_bytes = options->split_bytes;
+    d->shard->options.database_split_keys = options->database_split_keys;
+    d->shard->options.database_split_bytes = options->database_split_bytes;
+    d->shard->options.databases_merge_soon = options->databases_merge_soon;
+    d->shard->options.history_ms = options->history_ms;
+    d->shard->options.default_retention_ms = options->default_retention_ms;
+    d->shard->options.hold_limit_bytes = options->hold_limit_bytes;
 }
 
 void data_stop(struct data *d)
 {
     if (d->stopping) return;
     d->stopping = true;
-    env_timer_stop(&d->heartbeat);
     for (struct link *k = list_first(&d->sleepers); k != NULL; k = list_next(&d->sleepers, k))
         fiber_wake(CONTAINER_OF(k, struct data_session, in_sleepers)->sleeper);
-    env_timer_start(&d->stop_timer, STOP_POLL_NS);
+    if (d->project != PROJECT_DEFAULT) {
+        map_remove(&d->shard->projects, d->project);
+        return;
+    }
+    env_timer_stop(&d->shard->heartbeat);
+    env_timer_start(&d->shard->stop_timer, STOP_POLL_NS);
+}
+
+static void free_shard(struct data_shard *shard)
+{
+    uint64_t table;
+    void *ts;
+    ASSERT(shard->projects.count == 0);
+    map_deinit(&shard->projects);
+    env_timer_stop(&shard->heartbeat);
+    env_timer_stop(&shard->stop_timer);
+    env_worker_free(shard->compute);
+    env_worker_free(shard->files);
+    fiber_pool_free(shard->fibers);
+    for (size_t i = 0; map_each(&shard->guarded, &i, &table, &ts);) mem_free(ts);
+    rounds_free(shard->rounds);
+    follower_reads_free(shard->follower_reads);
+    map_deinit(&shard->guarded);
+    map_deinit(&shard->followed.scopes);
+    map_deinit(&shard->watched);
+    map_deinit(&shard->recovering);
+    map_deinit(&shard->many_retired);
+    for (size_t i = 0; map_each(&shard->unlocked, &i, &table, &ts);) mem_free(ts);
+    map_deinit(&shard->unlocked);
+    mem_free(shard->spill_dir);
+    mem_free(shard);
 }
 
 void data_free(struct data *d)
 {
-    uint64_t table;
-    void *ts;
     if (d == NULL) return;
-    env_timer_stop(&d->heartbeat);
-    env_timer_stop(&d->stop_timer);
-    env_worker_free(d->compute);
-    env_worker_free(d->files);
-    fiber_pool_free(d->fibers);
-    for (size_t i = 0; map_each(&d->guarded, &i, &table, &ts);) mem_free(ts);
-    rounds_free(d->rounds);
-    follower_reads_free(d->follower_reads);
     backends_free(d->backends);
+    if (d->project == PROJECT_DEFAULT) free_shard(d->shard);
     shares_deinit(d);
-    map_deinit(&d->guarded);
-    map_deinit(&d->followed.scopes);
     map_deinit(&d->lanes);
     bytes_map_deinit(&d->shared_reads);
-    map_deinit(&d->watched);
-    map_deinit(&d->recovering);
-    map_deinit(&d->many_retired);
-    for (size_t i = 0; map_each(&d->unlocked, &i, &table, &ts);) mem_free(ts);
-    map_deinit(&d->unlocked);
     mem_free(d->habits);
-    mem_free(d->spill_dir);
     mem_free(d);
+}
+
+struct project_fiber {
+    struct data *data;
+    void (*run)(void *ctx);
+    void *ctx;
+};
+
+static void run_for_project(void *ctx)
+{
+    struct project_fiber *fiber = ctx;
+    fiber->run(fiber->ctx);
+    data_unref(fiber->data);
+    mem_free(fiber);
+}
+
+void data_spawn(struct data *d, void (*run)(void *ctx), void *ctx)
+{
+    if (d->project == PROJECT_DEFAULT) {
+        fiber_start(d->shard->fibers, run, ctx);
+        return;
+    }
+    struct project_fiber fiber = {data_ref(d), run, ctx};
+    fiber_start(d->shard->fibers, run_for_project, mem_copy(&fiber, sizeof fiber));
 }
 
 struct env_loop *data_loop(struct data *d) { return d->loop; }
 struct gate *data_gate(struct data *d) { return d->gate; }
-void data_spawn(struct data *d, void (*run)(void *ctx), void *ctx) { fiber_start(d->fibers, run, ctx); }
 bool data_stopping(const struct data *d) { return d->stopping; }
-void data_stats(const struct data *d, struct data_stats *out) { *out = d->stats; }
+void data_stats(const struct data *d, struct data_stats *out) { *out = d->shard->stats; }
 
-bool data_disk_is_short(const struct data *d) { return d->options.disk != NULL && disk_is_short(d->options.disk); }
+bool data_disk_is_short(const struct data *d)
+{
+    return d->shard->options.disk != NULL && disk_is_short(d->shard->options.disk);
+}
 
 uint64_t data_oldest_transaction_ns(const struct data *d)
 {
     uint64_t now = env_now_ns(d->env), began_ns = now;
-    for (struct link *k = list_first(&d->beating); k != NULL; k = list_next(&d->beating, k)) {
+    for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
         const struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
         bool marks_a_role = t->watch.lost != NULL && t->watch.asked_ns == 0; /* as the lock of a replication slot */
         if (!marks_a_role) began_ns = MIN(began_ns, t->began_ns);
@@ -119,15 +187,15 @@ const char *txn_abort_cause_name(enum txn_abort_cause cause)
 
 hlc_t data_guarded_changed(const struct data *d, uint32_t table)
 {
-    const hlc_t *ts = map_get(&d->guarded, table);
-    hlc_t announced = node_time_guarded(d->options.time, table);
+    const hlc_t *ts = map_get(&d->shard->guarded, table);
+    hlc_t announced = node_time_guarded(d->shard->options.time, table);
     return ts != NULL ? MAX(*ts, announced) : announced;
 }
 
 void data_note_guarded(struct data *d, uint32_t table, hlc_t ts)
 {
-    hlc_t *known = map_get(&d->guarded, table);
-    if (known == NULL) map_set(&d->guarded, table, mem_copy(&ts, sizeof ts));
+    hlc_t *known = map_get(&d->shard->guarded, table);
+    if (known == NULL) map_set(&d->shard->guarded, table, mem_copy(&ts, sizeof ts));
     else *known = MAX(*known, ts);
 }
 
@@ -136,7 +204,7 @@ void data_note_guarded(struct data *d, uint32_t table, hlc_t ts)
 struct data_session *data_session_open(struct data *d, struct principal principal)
 {
     struct data_session *s = mem_zalloc(sizeof *s);
-    s->data = d;
+    s->data = data_ref(d);
     s->principal = principal;
     return s;
 }
@@ -164,6 +232,7 @@ void data_session_close(struct data_session *s)
     access_draft_roll_back(s, 0);
     results_clear(&s->results);
     buf_deinit(&s->failed_key);
+    data_unref(s->data);
     mem_free(s);
 }
 
@@ -190,7 +259,7 @@ void data_see(struct data_session *s, hlc_t token) { s->token = MAX(s->token, to
 enum status session_check(const struct data_session *s, struct error *err)
 {
     ASSERT(!fiber_is_away(fiber_current()));
-    if (s->data->stopping) return error_set(err, ST_STOPPED, "the node is stopping");
+    if (s->data->stopping) return error_set(err, ST_STOPPED, "%s", data_stop_reason(s->data));
     if (s->cancelled) return error_set(err, ST_CANCELLED, "the request was cancelled");
     if (s->deadline_ns != 0 && env_now_ns(s->data->env) >= s->deadline_ns)
         return error_set(err, ST_TIMEOUT, "the request took longer than its timeout");
@@ -227,7 +296,7 @@ enum status data_sleep(struct data_session *s, uint64_t ns, struct error *err)
 enum status session_back_off(struct data_session *s, unsigned round, struct error *err)
 {
     uint64_t most_ns = MIN((500 * NS_PER_US) << MIN(round, 10), BACK_OFF_MAX_NS);
-    return data_sleep(s, rng_between(&s->data->rng, most_ns / 4, most_ns), err);
+    return data_sleep(s, rng_between(&s->data->shard->rng, most_ns / 4, most_ns), err);
 }
 
 enum status data_offload(struct data_session *s, void (*run)(void *ctx), void *ctx, struct error *err)
@@ -235,7 +304,7 @@ enum status data_offload(struct data_session *s, void (*run)(void *ctx), void *c
     enum status st = session_check(s, err);
     if (st != ST_OK) return st;
     uint64_t mark = fiber_wait_begin();
-    bool ran = fiber_offload(s->data->compute, run, ctx);
+    bool ran = fiber_offload(s->data->shard->compute, run, ctx);
     fiber_wait_end(mark, TIME_CPU);
     return ran ? ST_OK : error_set(err, ST_STOPPED, "the node is stopping");
 }

@@ -7,7 +7,8 @@
  * Model:      a table maps keys to values, both bytes. Writes are buffered in the session and sent at commit; a transaction
  *             reads its own writes. Outside a transaction every call is a transaction of its own.
  * Ownership:  results are borrowed: values until the session's next call, a cursor's rows until its next call.
- * Threading:  one struct data per shard. A session is used by one fiber at a time, and needs no fiber while it is idle.
+ * Threading:  one struct data for each shard and project (projects.h).
+ *             A session is used by one fiber at a time, and needs no fiber while it is idle.
  * Errors:     ST_CONFLICT      a concurrent transaction changed what this one relied on; run it again (SQLSTATE 40001)
  *             ST_DEADLOCK      chosen as the victim of a lock cycle (40P01)
  *             ST_LOCKED        DATA_NOWAIT met a lock, or the lock timeout passed (55P03)
@@ -43,11 +44,12 @@ struct gate;
 
 /* ---- the shard ---- */
 
+uint32_t data_project(const struct data *d); /* in which all its names are resolved; PROJECT_DEFAULT for NULL */
 struct env_loop *data_loop(struct data *d);
 struct gate *data_gate(struct data *d); /* for the cluster's map: nodes, tables and partitions */
 /* Runs the function in a fiber. The shard does not finish stopping until it has returned. */
 void data_spawn(struct data *d, void (*run)(void *ctx), void *ctx);
-/* The node is stopping: every call fails with ST_STOPPED, and background fibers should return. */
+/* The node or the project is stopping: every call fails with ST_STOPPED, and background fibers should return. */
 bool data_stopping(const struct data *d);
 
 /* ---- sessions: none of these block, except data_sleep, data_yield and data_offload ---- */

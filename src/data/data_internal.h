@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "data/data_node.h"
+#include "data/projects.h"
 #include "data/txn/deferred.h"
 #include "data/txn/retake.h"
 #include "data/txn/table_locks.h"
@@ -15,29 +16,21 @@
 #include "env/fiber_times.h"
 #include "router/gate/gate.h"
 
-/* A struct buf used as an array. */
-
-struct data {
+/* What all projects of a shard have in common. Nothing here is found by a name, but only by the ids of tables and transactions. */
+struct data_shard {
     struct data_options options;
-    struct gate *gate;
+    struct data *of_default; /* the default project's, which owns this struct */
+    struct map projects;     /* id → struct data, of the others that are served here */
+    struct project_host host;
     struct multi *multi;
-    struct access *access; /* NULL: there are no users */
-    struct env_loop *loop;
-    struct env *env;
     struct fiber_pool *fibers;
     struct env_worker *compute, *files;
     char *spill_dir;
     struct rng rng;
-    struct list sleepers; /* sessions in data_sleep */
-    struct list beating;  /* transactions that hold locks, records or snapshots */
+    struct list beating; /* transactions that hold locks, records or snapshots */
     struct env_timer heartbeat, stop_timer;
     struct rounds *rounds;
     struct follower_reads *follower_reads;
-    struct backends *backends;
-    struct deferred_front_ends front_ends;
-    struct bytes_map shared_reads;   /* under way, by name */
-    struct map lanes;                /* group_commit.c's */
-    struct map shares, users_shares; /* shares.c: by the id of the role that has it; by the ids of its users */
     uint64_t client_requests;
     struct {
         unsigned count;
@@ -48,6 +41,39 @@ struct data {
     struct map recovering;   /* hashes of the records that data_recover is working on */
     struct map many_retired; /* hashes of retired keys that are too many for transactions (erase.c) */
     struct map unlocked; /* reserve.c: hashes of garbage records → uint64_t: since when they are known to be unlocked */
+    bool resolves_large; /* see resolution_start_large */
+    bool keeps_holds;    /* see data_watch_holds */
+    struct {
+        uint64_t full_since_ns, full_ns; /* when this node's disk became full, and when it last was; 0: never */
+        uint64_t shorten_ns;             /* when holds may be halved again */
+        uint64_t count;                  /* of holds that it has shortened, and dropped tables that it has given up */
+    } giving_way;
+    struct {
+        bool are_watched, are_large;
+    } dropped_tables; /* changes/dropped_tables.h */
+    struct {
+        uint64_t epoch;    /* of the catalog in which … */
+        struct map scopes; /* … streams follow these (changes/journal.h) */
+    } followed;
+    struct data_stats stats;
+};
+
+/* One project on one shard: see projects.h. */
+struct data {
+    struct data_shard *shard;
+    uint32_t project;
+    struct gate *gate;
+    struct access *access; /* NULL: there are no users */
+    struct env_loop *loop;
+    struct env *env;
+    struct project_servers servers;
+    size_t references;    /* data_ref */
+    struct list sleepers; /* sessions in data_sleep */
+    struct backends *backends;
+    struct deferred_front_ends front_ends;
+    struct bytes_map shared_reads;   /* under way, by name */
+    struct map lanes;                /* group_commit.c's */
+    struct map shares, users_shares; /* shares.c: by the id of the role that has it; by the ids of its users */
     struct {
         struct mset_batch *gathering; /* NULL: none waits for its turn */
         bool committing;
@@ -55,19 +81,7 @@ struct data {
     } msets;
     struct unchanged_batch *unchanged; /* the questions that have yet to be sent; NULL: none */
     struct key_habits *habits;         /* guess.h; NULL: no program has read a key */
-    bool resolves_large;               /* see resolution_start_large */
-    bool keeps_holds;                  /* see data_watch_holds */
-    struct {
-        uint64_t full_since_ns, full_ns; /* when this node's disk became full, and when it last was; 0: never */
-        uint64_t shorten_ns;             /* when holds may be halved again */
-        uint64_t count;                  /* of holds that it has shortened */
-    } giving_way;
-    struct {
-        uint64_t epoch;    /* of the catalog in which … */
-        struct map scopes; /* … streams follow these (changes/journal.h) */
-    } followed;
     bool stopping;
-    struct data_stats stats;
 };
 
 struct data_session {
@@ -168,6 +182,7 @@ struct txn {
     uint64_t began_ns;
     hlc_t snapshot;
     uint32_t snapshot_read_from;    /* the table whose first read has given it; or 0 */
+    uint32_t only_table;            /* see txn_reads_only; or 0 */
     hlc_t suspended_snapshot;       /* the oldest of the statements that are suspended; or 0 */
     struct buf tables;              /* struct table_ref */
     struct buf pinning;             /* uint32_t: the tables whose history it needs */
@@ -282,8 +297,16 @@ void data_note_guarded(struct data *d, uint32_t table, hlc_t ts);
 /* ---- tables.c ---- */
 
 /* The table, if it can take part in transactions now. */
+struct table_definition;
+/* Only the table of files is, so that a branch can share its parent's blobs. blob/ keeps the projects' buckets apart. */
+bool table_is_of_all_projects(const struct table_definition *definition);
 enum status table_unknown(struct data *d, uint32_t table, struct error *err); /* why the catalog lacks it */
 enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, struct error *err);
+/* For backups and the archive: these also find a dropped table that is kept for them, and such a table has no grants to check. */
+enum status table_ref_for_backup(struct data *d, uint32_t table, struct table_ref *out, struct error *err);
+enum status session_permit_backup(struct data_session *s, uint32_t table, struct error *err);
+/* For how long this node's disk has been full of rows. 0: it is not, or something else has filled it, which holds can't help. */
+uint64_t data_disk_full_for_ns(struct data *d);
 /* Where a key lies; and the partition that has a point, by this node's map, which may lag: the whole table if it has none. */
 static inline struct point table_point(const struct table_ref *table, struct bytes key)
 {

@@ -19,7 +19,7 @@ struct key_read {
     void *ctx;
 };
 
-void data_use_multi(struct data *d, struct multi *multi) { d->multi = multi; }
+void data_use_multi(struct data *d, struct multi *multi) { d->shard->multi = multi; }
 
 static void finish_with_result(struct key_read *read, struct bytes result, struct receipt receipt)
 {
@@ -80,7 +80,7 @@ enum status data_read_key(struct data *d, uint32_t table, struct bytes key, stru
     if (level_given(definition_replication(&t->is), &level, err) != ST_OK) return err->status = ST_INVALID;
     struct partitioner by = definition_keys_by(&t->is);
     struct key_read read = {.level = level,
-                            .multi = d->multi,
+                            .multi = d->shard->multi,
                             .conflicts = (enum table_conflicts)t->is.conflicts,
                             .done = done,
                             .ctx = ctx};

@@ -20,7 +20,7 @@ struct page_waiter {
  * themselves. They only raise the pressure; the next round lowers it. */
 static enum memory_pressure current_pressure(const struct data *d)
 {
-    struct memory_account *memory = d != NULL ? d->options.memory : NULL;
+    struct memory_account *memory = d != NULL ? d->shard->options.memory : NULL;
     if (memory == NULL || memory->limit_bytes == 0) return PRESSURE_NONE;
     uint64_t now_ns = env_now_ns(d->env);
     if (now_ns < memory->pressure_known_until_ns) return memory->pressure;
@@ -43,7 +43,7 @@ enum status session_check_memory(const struct data_session *s, struct error *err
 {
     if (current_pressure(s->data) != PRESSURE_CRITICAL) return ST_OK;
     if (s->is_committing || s->frees_space || fiber_current_share() == NULL) return ST_OK;
-    s->data->options.memory->refusals++;
+    s->data->shard->options.memory->refusals++;
     return error_set(err, ST_OVERLOADED, "out of memory: the node is near its memory-limit");
 }
 
@@ -51,31 +51,34 @@ enum status session_check_memory(const struct data_session *s, struct error *err
  *
  * A scan waits only while its shard has all of its own slots taken. So an answer is due there, whose slot then goes to a waiter. */
 
-static bool has_limit(const struct data *d) { return d->options.memory != NULL && d->options.memory->limit_bytes != 0; }
+static bool has_limit(const struct data *d)
+{
+    return d->shard->options.memory != NULL && d->shard->options.memory->limit_bytes != 0;
+}
 
 static bool take_free_slot(struct data *d)
 {
-    struct memory_account *memory = d->options.memory;
-    if (d->page_slots.count >= OWN_PAGE_SLOTS) {
+    struct memory_account *memory = d->shard->options.memory;
+    if (d->shard->page_slots.count >= OWN_PAGE_SLOTS) {
         if (memory->page_slots >= memory->spare_bytes / PAGE_BYTES_MAX) return false;
         memory->page_slots++;
     }
-    d->page_slots.count++;
+    d->shard->page_slots.count++;
     return true;
 }
 
 bool page_slot_try_take(struct data *d)
 {
-    return !has_limit(d) || (list_empty(&d->page_slots.waiters) && take_free_slot(d));
+    return !has_limit(d) || (list_empty(&d->shard->page_slots.waiters) && take_free_slot(d));
 }
 
 void page_slot_give(struct data *d)
 {
     if (!has_limit(d)) return;
-    ASSERT(d->page_slots.count != 0);
-    if (d->page_slots.count-- > OWN_PAGE_SLOTS) d->options.memory->page_slots--;
-    while (!list_empty(&d->page_slots.waiters) && take_free_slot(d))
-        fiber_wake(CONTAINER_OF(list_pop_front(&d->page_slots.waiters), struct page_waiter, link)->fiber);
+    ASSERT(d->shard->page_slots.count != 0);
+    if (d->shard->page_slots.count-- > OWN_PAGE_SLOTS) d->shard->options.memory->page_slots--;
+    while (!list_empty(&d->shard->page_slots.waiters) && take_free_slot(d))
+        fiber_wake(CONTAINER_OF(list_pop_front(&d->shard->page_slots.waiters), struct page_waiter, link)->fiber);
 }
 
 enum status page_slot_take(struct data_session *s, struct error *err)
@@ -84,7 +87,7 @@ enum status page_slot_take(struct data_session *s, struct error *err)
     struct page_waiter waiter = {.fiber = fiber_current()};
     enum status st = session_check_memory(s, err);
     if (st != ST_OK || page_slot_try_take(d)) return st;
-    list_push_back(&d->page_slots.waiters, &waiter.link);
+    list_push_back(&d->shard->page_slots.waiters, &waiter.link);
     while (st == ST_OK && link_linked(&waiter.link)) {
         fiber_suspend_for(WAITER_CHECK_NS);
         st = session_check(s, err);

@@ -4,10 +4,13 @@
  * A table that users see is an object of grants, so each call is checked against them here. An internal table holds many
  * objects (SQL tables, collections, buckets), and only the layer that keeps it knows whose a key is. Such a table is
  * closed to a session until that layer has named an object to data_authorize, and the principal was found to hold the
- * grant. So code that forgets to ask is refused. */
+ * grant. So code that forgets to ask is refused.
+ *
+ * A project's session touches only the project's tables, even with the node's rights. So an id that a client has forged, or that a
+ * branch has copied from its parent, reaches nothing. */
 #include "data/access/draft.h"
 #include "data/data_internal.h"
-#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_dropped.h"
 
 struct principal data_principal(const struct data_session *s) { return s->principal; }
 
@@ -37,10 +40,14 @@ enum status data_authorize_any(struct data_session *s, struct access_object obje
 enum status session_permit(struct data_session *s, uint32_t table_id, enum table_use use, struct error *err)
 {
     const struct access *access = session_access(s);
-    if (s->principal.is_node && s->principal.only_database == NULL) return ST_OK;
-    if (!access_is_locked(access) && !s->principal.set_role.is_set) return ST_OK;
+    bool is_node = s->principal.is_node && s->principal.only_database == NULL;
+    bool needs_no_grant = is_node || (!access_is_locked(access) && !s->principal.set_role.is_set);
+    if (needs_no_grant && s->data->project == PROJECT_DEFAULT && s->principal.project == PROJECT_DEFAULT) return ST_OK;
     const struct catalog_table *table = gate_table(s->data->gate, table_id);
     if (table == NULL) return table_unknown(s->data, table_id, err);
+    if (definition_project(&table->is) != s->data->project && !table_is_of_all_projects(&table->is))
+        return error_set(err, ST_DENIED, "the table belongs to another project");
+    if (is_node) return ST_OK;
     if (definition_is_internal(&table->is))
         return s->authorized ? ST_OK : error_set(err, ST_DENIED, "no grant was checked for an internal table");
     struct access_object object = {ON_TABLE, table->is.name};
@@ -48,6 +55,12 @@ enum status session_permit(struct data_session *s, uint32_t table_id, enum table
     unsigned changes = MAY_INSERT | MAY_UPDATE | MAY_DELETE; /* only SQL tells them apart */
     if (use == TABLE_WRITE ? (held & changes) != 0 : (held & MAY_READ) != 0) return ST_OK;
     return access_check(access, s->principal, object, use == TABLE_WRITE ? MAY_WRITE : MAY_READ, err);
+}
+
+enum status session_permit_backup(struct data_session *s, uint32_t table_id, struct error *err)
+{
+    bool is_dropped = catalog_dropped_table(gate_catalog(s->data->gate), table_id) != NULL;
+    return is_dropped ? ST_OK : session_permit(s, table_id, TABLE_READ, err);
 }
 
 enum status session_table(struct data_session *s, uint32_t table_id, enum table_use use, struct table_ref *out,

@@ -1,8 +1,10 @@
 /* shares.c - a shard's record of each user's share.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The stored bytes of a share are the catalog's setting "stored-SLOT": the role's id, a space, and the bytes. With the id, a role
- * that gets the slot of a dropped one does not inherit its figure. */
+ * The stored bytes of a share are the catalog's setting "stored-SLOT": the share's id, a space, and the bytes. With the id, a role
+ * that gets the slot of a dropped one does not inherit its figure.
+ *
+ * The default project's struct data keeps the records of all shares, because a project and its branches have one together. */
 #include "data/shares.h"
 
 #include <inttypes.h>
@@ -11,13 +13,15 @@
 
 #include "base/mem.h"
 #include "base/units.h"
-#include "data/access/access.h"
+#include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
 #include "data/data_internal.h"
 #include "env/fiber_share.h"
 
-#define LONG_STATEMENT_NS (100 * NS_PER_MS)
-#define NOTED_PART        64 /* of the limit: a smaller change of the stored bytes is not worth a write of the catalog */
+#define LONG_STATEMENT_NS    (100 * NS_PER_MS)
+#define NOTED_PART           64 /* of the limit: a smaller change of the stored bytes is not worth a write of the catalog */
+/* One measuring may begin before a write has committed, and another node may note an older sum after it. */
+#define MEASURINGS_AFTER_USE 3
 
 struct share {
     struct fiber_share fibers;
@@ -41,20 +45,39 @@ struct share_use *share_uses_new(struct query_budget *of_node)
 
 /* ---- finding a share ---- */
 
-static const struct role *role_of(const struct data *d, uint64_t role_id)
+static const struct policy *policy_of(const struct data *d)
 {
-    return d->access != NULL ? policy_role(access_policy(d->access), role_id) : NULL;
+    static const struct policy none;
+    return d->access != NULL ? access_cluster_policy(d->access) : &none;
+}
+
+struct share_holder share_holder_of(const struct data *d, uint64_t share_id)
+{
+    if (share_id >> 32 == SHARE_OF_PROJECT >> 32) {
+        const struct project *project = policy_project(policy_of(d), (uint32_t)share_id);
+        return project != NULL ? (struct share_holder){"project", project->name, project->share}
+                               : (struct share_holder){0};
+    }
+    const struct role *role = policy_role(policy_of(d), share_id);
+    return role != NULL ? (struct share_holder){"role", role->name, role->share} : (struct share_holder){0};
+}
+
+uint64_t share_id_of_project(const struct data *d, uint32_t project)
+{
+    const struct project *own = policy_project(policy_of(d), project);
+    bool inherits = own != NULL && own->share.weight == 0 && policy_project(policy_of(d), project_family(own)) != NULL;
+    return SHARE_OF_PROJECT | (inherits ? project_family(own) : project);
 }
 
 static void take_limits(struct data *d, struct share *share)
 {
-    const struct role *role = role_of(d, share->role_id);
-    bool has_share = role != NULL && role->share.weight != 0;
-    share->limits = has_share ? role->share : (struct role_share){.weight = 1};
+    const struct role *role = policy_role(policy_of(d), share->role_id);
+    struct role_share given = share_holder_of(d, share->role_id).share;
+    share->limits = given.weight != 0 ? given : (struct role_share){.weight = 1};
     share->fibers.weight = share->limits.weight;
-    if (has_share && role->can_log_in && policy_administers(access_policy(d->access), role->id))
-        share->limits = (struct role_share){.weight = role->share.weight}; /* it was made one after it got its limits */
-    struct share_use *use = has_share ? &d->options.share_uses[role->share.slot] : NULL;
+    if (given.weight != 0 && role != NULL && role->can_log_in && policy_administers(policy_of(d), role->id))
+        share->limits = (struct role_share){.weight = given.weight}; /* it was made one after it got its limits */
+    struct share_use *use = given.weight != 0 ? &d->shard->options.share_uses[given.slot] : NULL;
     if (use != NULL) {
         size_t limit = share->limits.memory_bytes != 0 ? share->limits.memory_bytes : SIZE_MAX;
         use->memory.bytes_max = MIN(limit, use->operator_bytes_cap);
@@ -77,10 +100,15 @@ static struct share *share_of_role(struct data *d, uint64_t role_id)
 
 static struct share *share_of_user(struct data *d, uint64_t user_id)
 {
-    struct share *share = map_get(&d->users_shares, user_id);
+    /* A project that has stopped no longer follows the policy, so what it has noted may have been freed. */
+    struct share *share = !d->stopping ? map_get(&d->users_shares, user_id) : NULL;
     if (share != NULL) return share;
-    const struct role *holder = d->access != NULL ? policy_share_holder(access_policy(d->access), user_id) : NULL;
-    share = share_of_role(d, holder != NULL ? holder->id : user_id);
+    if (d->project != PROJECT_DEFAULT) {
+        share = share_of_role(d->shard->of_default, share_id_of_project(d, d->project));
+    } else {
+        const struct role *holder = policy_share_holder(policy_of(d), user_id);
+        share = share_of_role(d, holder != NULL ? holder->id : user_id);
+    }
     map_set(&d->users_shares, user_id, share);
     return share;
 }
@@ -100,7 +128,7 @@ void shares_follow_policy(struct data *d)
     map_deinit(&d->users_shares);
     for (size_t at = 0; map_each(&before, &at, &role_id, &each);) {
         struct share *share = each;
-        if (role_id != 0 && role_of(d, role_id) == NULL && share->fibers.fibers == 0) {
+        if (role_id != 0 && share_holder_of(d, role_id).name == NULL && share->fibers.fibers == 0) {
             mem_free(share);
             continue;
         }
@@ -121,16 +149,34 @@ void shares_deinit(struct data *d)
 
 /* ---- requests ---- */
 
+/* It reads first, so that the shards do not take the cache line from each other. */
+static void note_use(const struct share *share)
+{
+    struct share_use *use = share->limits.stored_bytes != 0 ? share->use : NULL;
+    if (use != NULL && use->measurings_due != MEASURINGS_AFTER_USE) use->measurings_due = MEASURINGS_AFTER_USE;
+}
+
 void share_enter(struct data *d, struct principal principal)
 {
     principal = principal_login(principal);
     if (d == NULL || principal.is_node || fiber_current() == NULL) return;
     share_count_request(d);
-    fiber_join_share(&share_of_user(d, principal.role_id)->fibers);
+    struct share *share = share_of_user(d, principal.role_id);
+    note_use(share);
+    fiber_join_share(&share->fibers);
 }
 
-void share_count_request(struct data *d) { d->client_requests++; }
-uint64_t share_request_count(const struct data *d) { return d->client_requests; }
+void share_enter_job(struct data *d)
+{
+    if (d->project == PROJECT_DEFAULT) return;
+    fiber_join_share(&share_of_user(d, 0)->fibers);
+    fiber_skip_counting();
+}
+
+void share_leave_job(struct data *d) { fiber_join_share(fiber_pool_own_share(d->shard->fibers)); }
+
+void share_count_request(struct data *d) { d->shard->client_requests++; }
+uint64_t share_request_count(const struct data *d) { return d->shard->client_requests; }
 
 void share_enter_uncounted(struct data *d, struct principal principal)
 {
@@ -161,8 +207,9 @@ enum status share_check_running(struct data *d, bool frees_space, struct error *
     unsigned limit = share->limits.long_statements;
     if (fiber_count_in(&use->long_statements, limit != 0 ? limit : UINT32_MAX)) return ST_OK;
     share->refusals++;
-    return error_set(err, ST_OVERLOADED, "role \"%s\" is at its limit of %u long statement%s at a time on this node",
-                     role_of(d, share->role_id)->name, limit, limit == 1 ? "" : "s");
+    struct share_holder holder = share_holder_of(d, share->role_id);
+    return error_set(err, ST_OVERLOADED, "%s \"%s\" is at its limit of %u long statement%s at a time on this node",
+                     holder.kind, holder.name, limit, limit == 1 ? "" : "s");
 }
 
 /* ---- stored bytes ---- */
@@ -171,31 +218,53 @@ struct setting_name {
     char text[24];
 };
 
-static struct setting_name setting_of(const struct role *role)
+static struct setting_name setting_of(struct role_share share)
 {
     struct setting_name name;
-    snprintf(name.text, sizeof name.text, "stored-%u", role->share.slot);
+    snprintf(name.text, sizeof name.text, "stored-%u", share.slot);
     return name;
 }
 
-bool share_stored_bytes(struct data *d, const struct role *role, uint64_t *out)
+static bool read_stored(struct data *d, uint64_t share_id, struct role_share share, uint64_t *out)
 {
     char *rest;
-    if (role->share.stored_bytes == 0 || strtoull(data_setting(d, setting_of(role).text), &rest, 10) != role->id)
-        return false;
+    if (strtoull(data_setting(d, setting_of(share).text), &rest, 10) != share_id) return false;
     *out = strtoull(rest, NULL, 10);
     return true;
 }
 
-enum status share_note_stored(struct data_session *s, const struct role *role, uint64_t bytes, struct error *err)
+bool share_stored_bytes(struct data *d, uint64_t share_id, uint64_t *out)
 {
-    uint64_t known, limit = role->share.stored_bytes;
+    struct role_share share = share_holder_of(d, share_id).share;
+    return share.stored_bytes != 0 && read_stored(d, share_id, share, out);
+}
+
+enum status share_note_stored(struct data_session *s, uint64_t share_id, uint64_t bytes, struct error *err)
+{
+    struct role_share share = share_holder_of(s->data, share_id).share;
+    uint64_t known, limit = share.stored_bytes;
     char value[48];
-    if (share_stored_bytes(s->data, role, &known) && (known >= limit) == (bytes >= limit) &&
+    if (limit == 0) return ST_OK;
+    if (read_stored(s->data, share_id, share, &known) && (known >= limit) == (bytes >= limit) &&
         MAX(known, bytes) - MIN(known, bytes) <= MIN(limit / NOTED_PART, MAX(known, bytes) / 8))
         return ST_OK;
-    snprintf(value, sizeof value, "%" PRIu64 " %" PRIu64, role->id, bytes);
-    return data_set_setting(s, setting_of(role).text, value, err);
+    snprintf(value, sizeof value, "%" PRIu64 " %" PRIu64, share_id, bytes);
+    return data_set_setting(s, setting_of(share).text, value, err);
+}
+
+enum status share_forget_stored(struct data_session *s, uint64_t share_id, struct error *err)
+{
+    struct role_share share = share_holder_of(s->data, share_id).share;
+    uint64_t known;
+    return read_stored(s->data, share_id, share, &known) ? data_set_setting(s, setting_of(share).text, "", err) : ST_OK;
+}
+
+bool share_take_measuring(struct data *d, const struct role_share *share)
+{
+    _Atomic unsigned *due = &d->shard->options.share_uses[share->slot].measurings_due;
+    if (*due == 0) return false;
+    --*due; /* only the node's meter lowers it */
+    return true;
 }
 
 /* What a statement writes may replace what is stored, so the two are not added up. */
@@ -204,17 +273,18 @@ static enum status check_storage(struct data *d, struct share *share, uint64_t b
     uint64_t stored = 0, limit = share != NULL ? share->limits.stored_bytes : 0;
     char shown[32];
     if (limit == 0) return ST_OK;
-    const struct role *role = role_of(d, share->role_id);
-    share_stored_bytes(d, role, &stored);
+    struct share_holder holder = share_holder_of(d, share->role_id);
+    note_use(share);
+    read_stored(d, share->role_id, holder.share, &stored);
     if (stored < limit && bytes <= limit) return ST_OK;
     share->refusals++;
     if (limit % 1024 == 0) format_size(limit, shown, sizeof shown);
     else snprintf(shown, sizeof shown, "%" PRIu64 " bytes", limit);
     return error_set(err, ST_QUOTA,
-                     stored < limit ? "role \"%s\" may store %s, and this write alone is larger"
-                                    : "role \"%s\" has reached its limit of %s of stored data: only deletes and drops "
+                     stored < limit ? "%s \"%s\" may store %s, and this write alone is larger"
+                                    : "%s \"%s\" has reached its limit of %s of stored data: only deletes and drops "
                                       "are accepted until it stores less",
-                     role->name, shown);
+                     holder.kind, holder.name, shown);
 }
 
 enum status share_check_storage(struct data *d, struct principal principal, uint64_t bytes, struct error *err)
@@ -230,20 +300,33 @@ enum status share_check_own_storage(struct data *d, uint64_t bytes, struct error
 
 /* ---- showing ---- */
 
+static struct share_counts counts_of(const struct data *d, const struct share *share)
+{
+    const struct share_use *use = d->shard->options.shard == 0 ? share->use : NULL;
+    return (struct share_counts){share->role_id,
+                                 share->fibers.used_ns,
+                                 share->fibers.waited_ns,
+                                 share->refusals,
+                                 use != NULL ? use->long_statements : 0,
+                                 use != NULL ? query_budget_used(&use->memory) + use->memory.values.bytes : 0};
+}
+
 void shares_each(struct data *d, void (*each)(void *ctx, const struct share_counts *counts), void *ctx)
 {
-    const struct policy *policy = d->access != NULL ? access_policy(d->access) : NULL;
-    const struct fiber_share *own = fiber_pool_own_share(d->fibers);
+    const struct policy *policy = policy_of(d);
+    const struct fiber_share *own = fiber_pool_own_share(d->shard->fibers);
+    struct share_counts counts = {SHARE_OF_NODE, own->used_ns, own->waited_ns};
     uint64_t role_id;
-    void *found;
-    each(ctx, &(struct share_counts){SHARE_OF_NODE, own->used_ns, own->waited_ns});
-    for (size_t i = 0; policy != NULL && i < policy->role_count; i++)
+    void *share;
+    if (d->project != PROJECT_DEFAULT) counts = counts_of(d, share_of_user(d, 0));
+    each(ctx, &counts);
+    if (d->project != PROJECT_DEFAULT) return;
+    for (size_t i = 0; i < policy->role_count; i++)
         if (policy->roles[i].share.weight != 0) share_of_role(d, policy->roles[i].id);
-    for (size_t at = 0; map_each(&d->shares, &at, &role_id, &found);) {
-        const struct share *share = found;
-        const struct share_use *use = d->options.shard == 0 ? share->use : NULL;
-        each(ctx, &(struct share_counts){role_id, share->fibers.used_ns, share->fibers.waited_ns, share->refusals,
-                                         use != NULL ? use->long_statements : 0,
-                                         use != NULL ? query_budget_used(&use->memory) + use->memory.values.bytes : 0});
+    for (size_t i = 0; i < policy->project_count; i++)
+        if (policy->projects[i].share.weight != 0) share_of_role(d, SHARE_OF_PROJECT | policy->projects[i].id);
+    for (size_t at = 0; map_each(&d->shares, &at, &role_id, &share);) {
+        counts = counts_of(d, share);
+        each(ctx, &counts);
     }
 }

@@ -3,22 +3,27 @@
  *
  * Purpose:    a role may have a share (access/policy.h): a weight and limits that all its members have together. Any other user is
  *             a share of its own, with the weight 1 and no limits. The administrators of the cluster are never limited.
+ *             All users of a project and of its branches have one share, whether or not it has limits.
  *             docs/internals/shares.md explains the design.
- * Threading:  a shard's loop. Only share_note_stored blocks.
+ * Threading:  a shard's loop. Only the functions that take a session block.
  * Errors:     ST_OVERLOADED: too many long statements. ST_QUOTA: too many stored bytes. */
 #ifndef CAIRN_DATA_SHARES_H
 #define CAIRN_DATA_SHARES_H
 
+#include "data/access/policy.h"
 #include "data/data.h"
 #include "data/query_budget.h"
 
-#define SHARE_OF_NODE UINT64_MAX /* in place of a role's id: the node's own work */
+/* A share's id is that of a role of the default project, or one of these. */
+#define SHARE_OF_NODE    UINT64_MAX          /* the node's own work */
+#define SHARE_OF_PROJECT (UINT64_C(1) << 62) /* with a project's id in the low bits */
 
 /* What one share uses on a node. The node has SHARES_MAX of these, which all its shards use; role_share.slot picks one. */
 struct share_use {
     struct query_budget memory;
     size_t operator_bytes_cap, value_bytes_cap; /* the node's, whose budget is lower while its memory is short */
     _Atomic unsigned long_statements;
+    _Atomic unsigned measurings_due; /* see share_take_measuring */
 };
 struct share_use *share_uses_new(struct query_budget *of_node); /* free it with mem_free */
 
@@ -28,6 +33,9 @@ struct share_use *share_uses_new(struct query_budget *of_node); /* free it with 
 void share_enter(struct data *d, struct principal principal);
 /* The same for work that does not count as a statement here: a part of one that runs on another node, or a stream of changes. */
 void share_enter_uncounted(struct data *d, struct principal principal);
+/* Between these two, a job's fiber works under the share of its project. In the default project a job is the node's own work. */
+void share_enter_job(struct data *d);
+void share_leave_job(struct data *d);
 void share_count_request(struct data *d);           /* for one that needs no fiber */
 uint64_t share_request_count(const struct data *d); /* of clients, on this shard, so far */
 uint64_t share_current_role(void);                  /* that has the current fiber's share; or SHARE_OF_NODE */
@@ -39,15 +47,27 @@ enum status share_check_own_storage(struct data *d, uint64_t bytes,
 
 /* ---- measuring and showing ---- */
 
-bool share_stored_bytes(struct data *d, const struct role *role, uint64_t *out); /* false: it has not been measured */
+struct share_holder {
+    const char *kind,
+        *name; /* "role" or "project"; the name is valid until the fiber blocks, and NULL if that is gone */
+    struct role_share share; /* with the weight 0 if none was set */
+};
+struct share_holder share_holder_of(const struct data *d, uint64_t share_id);
+uint64_t share_id_of_project(const struct data *d, uint32_t project); /* a branch without a share has its origin's */
+
+bool share_stored_bytes(struct data *d, uint64_t share_id, uint64_t *out); /* false: it has not been measured */
 /* Tells all nodes, unless what they know is close enough. */
-enum status share_note_stored(struct data_session *s, const struct role *role, uint64_t bytes, struct error *err);
+enum status share_note_stored(struct data_session *s, uint64_t share_id, uint64_t bytes, struct error *err);
+enum status share_forget_stored(struct data_session *s, uint64_t share_id, struct error *err);
+/* True for a few calls after each request that this node has had under a share with a limit on stored bytes. */
+bool share_take_measuring(struct data *d, const struct role_share *share);
 
 struct share_counts {
     uint64_t role_id; /* 0: the clients of a cluster without users */
     uint64_t used_ns, waited_ns, refusals;
     uint64_t long_statements, memory_bytes; /* of the whole node, so only its first shard gives them */
 };
+/* Outside the default project, only the share of that project. */
 void shares_each(struct data *d, void (*each)(void *ctx, const struct share_counts *counts), void *ctx);
 
 /* ---- for the rest of data/ ---- */

@@ -15,7 +15,10 @@
 
 enum { PACKED_BYTES_MAX = 1 << 20 }; /* a larger block is not compressed */
 
-struct spill_place data_spill_place(struct data *d) { return (struct spill_place){d->env, d->files, d->spill_dir, d}; }
+struct spill_place data_spill_place(struct data *d)
+{
+    return (struct spill_place){d->env, d->shard->files, d->shard->spill_dir, d};
+}
 
 /* ---- I/O, on the worker ---- */
 
@@ -43,7 +46,7 @@ static enum status create(struct env *env, const char *dir, struct env_file **ou
 static enum status check_room(struct spill_place place, size_t bytes, struct error *err)
 {
     uint64_t free_bytes;
-    const struct disk_space *disk = place.data != NULL ? place.data->options.disk : NULL;
+    const struct disk_space *disk = place.data != NULL ? place.data->shard->options.disk : NULL;
     if (disk == NULL || !disk_is_short(disk) || env_disk_free(place.env, place.dir, &free_bytes, NULL) != ST_OK)
         return ST_OK;
     bool frees_space = place.adds_data != NULL && !*place.adds_data;

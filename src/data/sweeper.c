@@ -3,13 +3,16 @@
 #include "data/sweeper.h"
 
 #include "base/mem.h"
+#include "data/access/project.h"
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
 #include "data/data_internal.h"
 #include "router/gate/gate.h"
 #include "store/disk_space.h"
 
-#define PRESSED_PERIOD_NS (2 * NS_PER_S)
+#define PRESSED_PERIOD_NS  (2 * NS_PER_S)
+#define TURN_OF_PROJECT_NS (300 * NS_PER_MS)
+#define STRETCHED_MAX_NS   (60 * NS_PER_S) /* as the period of MongoDB's TTL monitor */
 
 enum { BATCHES_PER_PASS = 50 }; /* of one range; then the others have their turn */
 
@@ -44,7 +47,18 @@ static struct leadership find_leadership(struct data *d, uint32_t table, struct 
 bool sweeper_may_run(struct data *d)
 {
     const struct clock_guard *clock = gate_clock(data_gate(d));
+    const struct project *project = access_project(d->access);
+    if (project != NULL && project->state != PROJECT_OPEN) return false;
     return !data_stopping(d) && !clock->starting && !clock->fenced && !data_is_being_restored(d);
+}
+
+uint64_t sweeper_period_ns(struct data *d, uint64_t period_ns)
+{
+    if (d->project == PROJECT_DEFAULT) return period_ns;
+    uint64_t stretched_ns = MIN(d->shard->projects.count * TURN_OF_PROJECT_NS, STRETCHED_MAX_NS);
+    /* After a restart all projects begin at once. */
+    return stretched_ns > period_ns ? rng_between(&d->shard->rng, MAX(period_ns, stretched_ns / 4 * 3), stretched_ns)
+                                    : period_ns;
 }
 
 bool sweep_range(struct sweep *sweep, struct bytes first_key, bool (*batch)(void *ctx, uint64_t now_ms), void *ctx)
@@ -62,13 +76,13 @@ bool sweep_range(struct sweep *sweep, struct bytes first_key, bool (*batch)(void
 static enum status await_pass(const struct sweep *sweep, const struct sweep_source *source, struct error *err)
 {
     struct data *d = data_of(sweep->session);
-    uint64_t left_ns = sweep->is_behind ? NS_PER_MS : source->period_ns;
+    uint64_t left_ns = sweep->is_behind ? NS_PER_MS : sweeper_period_ns(d, source->period_ns);
     enum status st;
     do {
         uint64_t step_ns = source->erases ? MIN(left_ns, PRESSED_PERIOD_NS) : left_ns;
         st = data_sleep(sweep->session, step_ns, err);
         left_ns -= step_ns;
-    } while (st == ST_OK && left_ns != 0 && !disk_is_pressed(d->options.disk, env_now_ns(d->env)));
+    } while (st == ST_OK && left_ns != 0 && !disk_is_pressed(d->shard->options.disk, env_now_ns(d->env)));
     return st;
 }
 

@@ -29,6 +29,9 @@ struct sweep_source {
 };
 
 bool sweeper_may_run(struct data *d); /* by the invariants above; also for what expires data without a source */
+/* The pause before the next pass of any periodic work. Outside the default project it grows with the number of projects, up to a
+ * minute, so that together they take about as many passes as a few do. */
+uint64_t sweeper_period_ns(struct data *d, uint64_t period_ns);
 void sweeper_start(struct data *d, struct sweep_source source);
 /* If the range is this node's task, calls `batch` until it returns false, which means that nothing is left or that it has
  * failed. After some batches the range has to wait for the next pass, and true is returned. */

@@ -3,10 +3,12 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
 #include "data/data_internal.h"
 #include "data/homes.h"
-#include "model/catalog/catalog.h"
+#include "data/project_tables.h"
+#include "model/catalog/catalog_dropped.h"
 #include "model/txn/txn_directory.h"
 #include "router/admin/table_change.h"
 
@@ -18,10 +20,8 @@ enum status table_unknown(struct data *d, uint32_t table, struct error *err)
     return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
 }
 
-enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, struct error *err)
+static enum status make_ref(struct data *d, const struct catalog_table *t, struct table_ref *out, struct error *err)
 {
-    const struct catalog_table *t = gate_table(d->gate, table);
-    if (t == NULL) return table_unknown(d, table, err);
     enum status st = gate_require_version(d->gate, CLUSTER_VERSION_2, "a transaction", err);
     if (st != ST_OK) return st;
     const char *kind = NULL;
@@ -36,6 +36,18 @@ enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, 
     *out = (struct table_ref){.id = t->id, .rows = t->rows, .by = t->is.by, .internal = definition_is_internal(&t->is)};
     out->global = out->internal && t->is.home.read_replicas == READ_REPLICAS_GLOBAL;
     return ST_OK;
+}
+
+enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, struct error *err)
+{
+    const struct catalog_table *t = gate_table(d->gate, table);
+    return t != NULL ? make_ref(d, t, out, err) : table_unknown(d, table, err);
+}
+
+enum status table_ref_for_backup(struct data *d, uint32_t table, struct table_ref *out, struct error *err)
+{
+    const struct catalog_table *dropped = catalog_dropped_table(gate_catalog(d->gate), table);
+    return dropped != NULL ? make_ref(d, dropped, out, err) : table_ref_of(d, table, out, err);
 }
 
 struct partition_ref table_partition(struct data *d, const struct table_ref *table, const struct point *at)
@@ -95,14 +107,35 @@ static void on_changed(struct table_change *change)
     fiber_wake(w->fiber);
 }
 
+enum status data_check_room_for_table(struct data *d, struct error *err)
+{
+    const struct project *own = access_project(data_access(d));
+    const struct catalog *catalog = own != NULL ? gate_catalog(d->gate) : NULL;
+    size_t count = 0;
+    for (size_t i = 0; catalog != NULL && i < catalog->table_count; i++) {
+        const struct catalog_table *table = &catalog->tables[i];
+        const struct project *other = policy_project(access_cluster_policy(d->access), definition_project(&table->is));
+        count += other != NULL && project_family(other) == project_family(own) && !catalog_table_is_dropped(table);
+    }
+    if (count < FAMILY_TABLES_MAX) return ST_OK;
+    return error_set(
+        err, ST_DENIED,
+        "a project and its branches have at most %d key-value tables, databases and tables with their own partitions",
+        FAMILY_TABLES_MAX);
+}
+
 enum status data_change_table(struct data_session *s, const struct table_change *change, struct error *err)
 {
     struct waited_change w = {.change = *change, .fiber = fiber_current()};
     enum status st = session_check(s, err);
+    if (st == ST_OK && change->verb == TABLE_CREATE) st = data_check_room_for_table(s->data, err);
     if (st != ST_OK) {
         borders_deinit(&w.change.borders);
         return st;
     }
+    /* Only the default project's sessions may name another project, as a restore does. */
+    if (s->data->project != PROJECT_DEFAULT && !table_is_of_all_projects(&change->definition))
+        w.change.definition.extra[TABLE_EXTRA_PROJECT] = s->data->project;
     w.change.done = on_changed;
     table_change_submit(s->data->gate, &w.change);
     while (!w.done) fiber_suspend();
@@ -122,16 +155,37 @@ enum status data_catch_up(struct data_session *s, struct error *err)
     return change_table(s, TABLE_LOOK, &none, err);
 }
 
+/* A project's table `default`, which is Redis's database 0, costs no partition until it is first looked up. */
+static enum status create_default_table(struct data_session *s, struct error *err)
+{
+    struct table_definition definition = {.name = "default", .database = 0, .partitions = 1};
+    const struct catalog_table *of_cluster = gate_table(s->data->gate, TABLE_DEFAULT);
+    if (of_cluster != NULL) definition.retention_ms = of_cluster->is.retention_ms;
+    enum status st = change_table(s, TABLE_CREATE, &definition, err);
+    if (st == ST_EXISTS || st == ST_OUTCOME_UNKNOWN) st = data_catch_up(s, err);
+    if (st != ST_OK || gate_table_named(s->data->gate, s->data->project, bytes_str(definition.name)) != NULL) return st;
+    return error_set(err, ST_UNAVAILABLE, "table 'default' could not be created in time");
+}
+
 enum status data_table(struct data_session *s, struct bytes name, uint32_t *out_table, struct error *err)
 {
     struct gate *gate = s->data->gate;
-    enum status st = gate_table_named(gate, name) == NULL ? data_catch_up(s, err) : ST_OK;
+    enum status st = ST_OK;
+    if (gate_table_named(gate, s->data->project, name) == NULL) {
+        bool is_made_now = s->data->project != PROJECT_DEFAULT && bytes_equal(name, BYTES_LIT("default"));
+        st = is_made_now ? create_default_table(s, err) : data_catch_up(s, err);
+    }
     if (st != ST_OK) return st;
-    const struct catalog_table *t = gate_table_named(gate, name);
+    const struct catalog_table *t = gate_table_named(gate, s->data->project, name);
     if (t == NULL)
         return error_set(err, ST_NOT_FOUND, "table '%.*s' does not exist", (int)MIN(name.n, 80), (const char *)name.p);
     *out_table = t->id;
     return ST_OK;
+}
+
+bool table_is_of_all_projects(const struct table_definition *definition)
+{
+    return definition_is_internal(definition) && strcmp(definition->name + 1, "files") == 0;
 }
 
 static enum status define_internal(const char *name, struct table_definition *out, struct error *err)
@@ -145,7 +199,8 @@ enum status data_internal_table_find(struct data *d, const char *name, uint32_t 
 {
     struct table_definition definition;
     if (define_internal(name, &definition, NULL) != ST_OK) return ST_NOT_FOUND;
-    const struct catalog_table *t = gate_any_table_named(d->gate, bytes_str(definition.name));
+    uint32_t project = table_is_of_all_projects(&definition) ? PROJECT_DEFAULT : d->project;
+    const struct catalog_table *t = gate_any_table_named(d->gate, project, bytes_str(definition.name));
     if (t == NULL) return ST_NOT_FOUND;
     *out_table = t->id;
     return ST_OK;
@@ -168,7 +223,7 @@ enum status data_homed_table_create(struct data_session *s, const char *name, co
     if (st == ST_OK && layout->colocate_with != NULL) st = define_internal(layout->colocate_with, &base, err);
     memcpy(definition.colocated, base.name, sizeof definition.colocated);
     definition.replicas = (uint8_t)layout->replicas;
-    definition.retention_ms = s->data->options.history_ms;
+    definition.retention_ms = s->data->shard->options.history_ms;
     definition.home = *home;
     struct table_change change = {.verb = TABLE_CREATE, .definition = definition, .home_ranges = ranges};
     if (st == ST_OK && ranges.n != 0) st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "a home region", err);
@@ -194,12 +249,13 @@ enum status data_internal_table(struct data_session *s, const char *name, uint32
 }
 
 /* One that is colocated with another comes first. */
-static const struct catalog_table *next_to_drop(struct gate *gate, const char *prefix)
+static const struct catalog_table *next_to_drop(struct data *d, const char *prefix)
 {
-    const struct catalog *catalog = gate_catalog(gate);
+    const struct catalog *catalog = gate_catalog(d->gate);
     const struct catalog_table *found = NULL;
     for (const struct catalog_table *table = catalog->tables; table < catalog->tables + catalog->table_count; table++)
-        if (definition_is_internal(&table->is) && strncmp(table->is.name + 1, prefix, strlen(prefix)) == 0 &&
+        if (definition_project(&table->is) == d->project && definition_is_internal(&table->is) &&
+            strncmp(table->is.name + 1, prefix, strlen(prefix)) == 0 && !catalog_table_is_dropped(table) &&
             (found == NULL || table->is.colocated[0] != 0))
             found = table;
     return found;
@@ -208,8 +264,7 @@ static const struct catalog_table *next_to_drop(struct gate *gate, const char *p
 enum status data_internal_tables_drop(struct data_session *s, const char *name_prefix, struct error *err)
 {
     enum status st = data_catch_up(s, err);
-    for (const struct catalog_table *table;
-         st == ST_OK && (table = next_to_drop(s->data->gate, name_prefix)) != NULL;) {
+    for (const struct catalog_table *table; st == ST_OK && (table = next_to_drop(s->data, name_prefix)) != NULL;) {
         st = change_table(s, TABLE_DROP, &table->is, err);
         if (st == ST_NOT_FOUND) st = data_catch_up(s, err);
     }
@@ -263,11 +318,10 @@ static enum status search_decisions(struct data_session *s, struct decision_sear
     return st;
 }
 
-static enum status await_decisions(struct data_session *s, const char *name, struct error *err)
+static enum status await_decisions(struct data_session *s, uint32_t table, struct error *err)
 {
-    uint32_t table;
     uint64_t began_ns = env_now_ns(s->data->env);
-    enum status st = data_internal_table_open(s, name, &table, err);
+    enum status st = ST_OK;
     for (unsigned round = 0; st == ST_OK; round++) {
         struct decision_search search = {.dropped = table};
         st = search_decisions(s, &search, err);
@@ -284,8 +338,38 @@ enum status data_internal_table_drop(struct data_session *s, const char *name, s
 {
     struct table_definition definition;
     enum status st = define_internal(name, &definition, err);
-    if (st == ST_OK) st = await_decisions(s, name, err);
+    uint32_t table = 0;
+    if (st == ST_OK) st = data_internal_table_open(s, name, &table, err);
+    if (st == ST_OK) st = await_decisions(s, table, err);
     return st == ST_OK ? change_table(s, TABLE_DROP, &definition, err) : st;
+}
+
+/* One that is colocated with another comes first. */
+static const struct catalog_table *next_of_project(const struct catalog *catalog, uint32_t project)
+{
+    const struct catalog_table *found = NULL;
+    for (const struct catalog_table *table = catalog->tables; table < catalog->tables + catalog->table_count; table++)
+        if (definition_project(&table->is) == project && catalog_table_is_own(table) &&
+            !catalog_table_is_dropped(table) && (found == NULL || table->is.colocated[0] != 0))
+            found = table;
+    return found;
+}
+
+/* Decisions matter here too, because a commit may include the table of files, which stays. */
+enum status data_drop_project_tables(struct data_session *s, uint32_t project, struct error *err)
+{
+    ASSERT(project != PROJECT_DEFAULT && s->data->project == PROJECT_DEFAULT);
+    enum status st = data_catch_up(s, err);
+    const struct catalog_table *table;
+    while (st == ST_OK && (table = next_of_project(gate_catalog(s->data->gate), project)) != NULL) {
+        struct table_definition definition = table->is;
+        bool is_repartitioned = catalog_successor(gate_catalog(s->data->gate), table) != NULL;
+        st = await_decisions(s, table->id, err);
+        if (st == ST_OK && is_repartitioned) (void)!change_table(s, TABLE_CANCEL, &definition, err);
+        if (st == ST_OK) st = change_table(s, TABLE_DROP, &definition, err);
+        if (st == ST_NOT_FOUND) st = data_catch_up(s, err);
+    }
+    return st;
 }
 
 /* ---- locks, for people ---- */
@@ -321,6 +405,7 @@ enum status data_each_lock(struct data_session *s, void (*each)(void *ctx, const
     for (size_t i = 0; catalog != NULL && i < catalog->table_count; i++) {
         struct table_ref table;
         if (catalog_table_is_own(&catalog->tables[i]) &&
+            definition_project(&catalog->tables[i].is) == s->data->project &&
             table_ref_of(s->data, catalog->tables[i].id, &table, NULL) == ST_OK)
             buf_put(&tables, &table, sizeof table);
     }

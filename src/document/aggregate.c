@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/aggregate.h"
 
+#include "data/txn/snapshot.h"
 #include "document/geo_query.h"
 #include "document/spool.h"
 
@@ -157,13 +158,18 @@ static struct bson remaining_stages(struct doc_context *context, struct bson_fie
     return doc_end(&rest);
 }
 
-/* A $lookup must see the same moment as the scan. */
+/* A $lookup must see the same moment as the scan. A snapshot that comes with a read waits for no write in flight. */
 static void take_snapshot(struct collection *collection)
 {
     struct doc_context *context = collection->context;
     struct error err;
-    if (!context->reads_nearby && doc_ok(context))
-        doc_check_status(context, txn_snapshot(context->session, &collection->table, 1, &err), &err);
+    struct bytes any_key = BYTES_LIT("c");
+    struct data_value ignored;
+    if (context->reads_nearby || !doc_ok(context)) return;
+    enum status st = txn_snapshot_comes_with_read(context->session, collection->table)
+                         ? data_get(context->session, collection->table, &any_key, 1, DATA_NO_LOCK, 0, &ignored, &err)
+                         : txn_snapshot(context->session, &collection->table, 1, &err);
+    doc_check_status(context, st, &err);
 }
 
 void aggregate_documents(struct collection *beside, struct doc_list documents, struct bson stages,

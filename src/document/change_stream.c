@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "data/changes/holds.h"
+#include "data/changes/project_holds.h"
 #include "data/changes/versions.h"
 #include "document/collection_internal.h"
 #include "document/replacements.h"
@@ -446,7 +446,7 @@ static struct bson database_event(struct doc_context *context, struct change_str
 
 bool change_streams_are_on(const struct doc_context *context)
 {
-    return catalog_find_hold(data_holds(data_of(context->session)), HOLD_NAME, &(struct catalog_hold){0});
+    return data_find_hold(data_of(context->session), HOLD_NAME, &(struct catalog_hold){0});
 }
 
 void change_stream_note_dropped(struct doc_context *context, uint32_t table, const char *database)

@@ -309,7 +309,7 @@ struct doc_list collection_list(struct doc_context *context, uint32_t table, con
     if (database != NULL && strchr(database, '.') != NULL) /* the prefix would reach into another database */
         doc_fail(context, DOC_INVALID_NAMESPACE, "Invalid database name '%s'", database);
     struct bytes prefix = database != NULL ? descriptor_key(context, database, "") : BYTES_LIT("c");
-    stored_each(context, table, stored_range(context, prefix), 0, list_one, &listing);
+    if (table != 0) stored_each(context, table, stored_range(context, prefix), 0, list_one, &listing);
     return listing.descriptors;
 }
 

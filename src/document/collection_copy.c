@@ -68,3 +68,16 @@ void collection_vacate(struct doc_context *context, uint32_t table, const char *
     struct collection *collection = collection_open(context, table, database, name, true);
     if (collection->exists) collection_drop(collection, "drop", &(struct doc_list){0});
 }
+
+void collections_live_ranges(struct doc_context *context, uint32_t table, struct buf *out)
+{
+    struct data_range range = {BYTES_LIT("c"), BYTES_LIT("d")};
+    struct doc_list all = collection_list(context, table, NULL);
+    buf_put(out, &range, sizeof range);
+    for (size_t i = 0; i < all.count && doc_poll(context); i++)
+        for (struct bson_field field = bson_fields(bson_get(all.entries[i].value, "indexes")); bson_next(&field);) {
+            struct collection_index index = {.id = (uint64_t)(int64_t)bson_number(bson_get(field.value, "id"))};
+            range = index_range(context, &index);
+            buf_put(out, &range, sizeof range);
+        }
+}

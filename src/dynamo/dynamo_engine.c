@@ -28,7 +28,9 @@ struct dynamo_engine *dynamo_engine_new(const struct dynamo_options *options)
 
 void dynamo_engine_stop(struct dynamo_engine *engine)
 {
-    if (engine == NULL || engine->stopped) return;
+    if (engine == NULL) return;
+    embedded_pool_deinit(&engine->sessions);
+    if (engine->stopped) return;
     engine->stopped = true;
     env_timer_stop(&engine->upkeep_timer);
 }
@@ -37,7 +39,6 @@ void dynamo_engine_free(struct dynamo_engine *engine)
 {
     if (engine == NULL) return;
     dynamo_engine_stop(engine);
-    embedded_pool_deinit(&engine->sessions);
     mem_free(engine);
 }
 

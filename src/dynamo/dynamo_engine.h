@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   takes an operation with its parameters as JSON, and gives the answer as JSON. It knows nothing of HTTP.
- * Ownership: each shard has one engine. Stop it when the shard stops, and free it before the SQL engine.
+ * Ownership: each project has one engine on each shard. Stop it when the project stops, and free it before the SQL engine.
  * Threading: the shard; dynamo_parse and dynamo_run need a fiber.
  * Errors:    false, with a SQLSTATE or a code of parameters.h in the request's `err`. */
 #ifndef CAIRN_DYNAMO_DYNAMO_ENGINE_H

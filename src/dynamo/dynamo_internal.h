@@ -22,6 +22,8 @@ struct dynamo_engine {
     struct embedded_pool sessions;
     struct row_expiry expiry;
     struct env_timer upkeep_timer;
+    uint64_t next_turn_ns; /* unless a definition changes before */
+    hlc_t surveyed_change; /* the last change of definitions that was known at the last turn */
     bool stopped, building;
 };
 

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "data/changes/project_holds.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/slots.h"
 #include "sql/replication/row_changes.h"
@@ -72,7 +73,7 @@ static bool settle(struct dynamo_request *request, void *ctx)
     for (;;) {
         if (!catalog_refresh(txn, request->err)) return false;
         if (next_streamed(txn, &(uint32_t){0}) != NULL) return ensure_hold(request, &hold);
-        if (!catalog_find_hold(data_holds(data_of(txn->side)), HOLD_NAME, &hold)) return true;
+        if (!data_find_hold(data_of(txn->side), HOLD_NAME, &hold)) return true;
         enum status st = data_hold_drop(txn->side, HOLD_NAME, &txn->data_error);
         if (st != ST_NOT_FOUND && !sql_txn_ok(txn, st, request->err)) return false;
     }

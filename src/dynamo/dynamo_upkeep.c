@@ -6,6 +6,7 @@
  * it does no harm if two nodes take a turn at once, and the next turn takes up what a failure has left undone. */
 #include "base/diag.h"
 #include "base/mem.h"
+#include "data/sweeper.h"
 #include "dynamo/dynamo_internal.h"
 
 #define TURN_NS          NS_PER_S
@@ -112,6 +113,12 @@ static bool survey_tables(struct dynamo_request *request, void *ctx)
     return true;
 }
 
+/* The timers of all projects end together, so that they wake the loop once. */
+static void await_turn(struct dynamo_engine *engine)
+{
+    if (!engine->stopped) env_timer_start(&engine->upkeep_timer, TURN_NS - env_now_ns(engine->env) % TURN_NS);
+}
+
 static void take_turn(void *ctx)
 {
     struct dynamo_engine *engine = ctx;
@@ -126,20 +133,34 @@ static void take_turn(void *ctx)
     }
     dynamo_request_deinit(&request);
     buf_deinit(&survey.statements);
-    if (!engine->stopped) env_timer_start(&engine->upkeep_timer, survey.any_table ? TURN_NS : UNUSED_TURN_NS);
+    uint64_t period_ns = sweeper_period_ns(engine->data, survey.any_table ? TURN_NS : UNUSED_TURN_NS);
+    engine->next_turn_ns = engine->building ? 0 : env_now_ns(engine->env) + period_ns - TURN_NS;
+    await_turn(engine);
+}
+
+/* Among many projects, turns are far apart. So a change of definitions, which the node knows of without a read, also starts one. */
+static bool claim_turn(struct dynamo_engine *engine)
+{
+    uint32_t table;
+    if (!database_find_default(engine->data, &table)) return false;
+    hlc_t change = data_guarded_changed(engine->data, table);
+    if (change == engine->surveyed_change && env_now_ns(engine->env) < engine->next_turn_ns) return false;
+    if (!embedded_leads_database(&engine->sessions) || !sweeper_may_run(engine->data)) return false;
+    engine->surveyed_change = change;
+    return true;
 }
 
 static void on_timer(struct env_timer *timer)
 {
     struct dynamo_engine *engine = CONTAINER_OF(timer, struct dynamo_engine, upkeep_timer);
-    if (embedded_leads_database(&engine->sessions)) data_spawn(engine->data, take_turn, engine);
-    else env_timer_start(timer, TURN_NS);
+    if (claim_turn(engine)) data_spawn(engine->data, take_turn, engine);
+    else await_turn(engine);
 }
 
 void dynamo_start_upkeep(struct dynamo_engine *engine)
 {
     env_timer_init(data_loop(engine->data), &engine->upkeep_timer, on_timer);
-    env_timer_start(&engine->upkeep_timer, TURN_NS);
+    await_turn(engine);
     engine->expiry = (struct row_expiry){&engine->sessions, expiry_index, EXPIRY_AGE_S_MAX};
     row_expiry_start(engine->data, &engine->expiry, EXPIRY_PERIOD_NS);
 }

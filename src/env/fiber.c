@@ -102,7 +102,7 @@ void fiber_run_on_loop(struct fiber *f)
     pool->idle_count++;
 }
 
-static void on_resume(struct env_task *task) { fiber_run_on_loop(CONTAINER_OF(task, struct fiber, resume)); }
+static void on_resume(struct env_task *task) { shares_run_short(CONTAINER_OF(task, struct fiber, resume)); }
 
 static void on_timer(struct env_timer *timer) { fiber_wake(CONTAINER_OF(timer, struct fiber, timer)); }
 

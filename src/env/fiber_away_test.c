@@ -115,9 +115,44 @@ static void the_threads_are_shared_by_weight(void **state)
     env_real_free(rivals.env);
 }
 
+enum { CROWD = 100 };
+
+static struct {
+    struct env *env;
+    struct env_loop *loop;
+    struct env_timer timer;
+    uintptr_t ended, ended_at_timer;
+} crowd;
+
+static void note_progress(struct env_timer *timer) { crowd.ended_at_timer = crowd.ended; }
+
+static void compute_briefly(void *number)
+{
+    ASSERT((uintptr_t)number == crowd.ended); /* they keep their order */
+    if (crowd.ended == 0) env_timer_start(&crowd.timer, 1);
+    for (uint64_t until_ns = env_now_ns(crowd.env) + 200 * NS_PER_US; env_now_ns(crowd.env) < until_ns;) continue;
+    if (++crowd.ended == CROWD) env_real_loop_stop(crowd.loop);
+}
+
+/* A slow machine only lets fewer of them run first. */
+static void the_loop_does_not_wait_for_all_short_fibers(void **state)
+{
+    crowd.env = env_real_new();
+    crowd.loop = env_real_loop_new(crowd.env);
+    struct fiber_pool *pool = fiber_pool_new(crowd.loop);
+    env_timer_init(crowd.loop, &crowd.timer, note_progress);
+    for (uintptr_t i = 0; i < CROWD; i++) fiber_start(pool, compute_briefly, (void *)i);
+    env_real_loop_run(crowd.loop);
+    assert_in_range(crowd.ended_at_timer, 1, CROWD / 4);
+    fiber_pool_free(pool);
+    env_real_loop_free(crowd.loop);
+    env_real_free(crowd.env);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(fibers_leave_and_return),
+                                       cmocka_unit_test(the_loop_does_not_wait_for_all_short_fibers),
                                        cmocka_unit_test(the_threads_are_shared_by_weight)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,10 @@ struct fiber_pool {
     struct list idle;
     size_t idle_count, running;
 
+    struct list postponed; /* short fibers that found their iteration of the loop used up */
+    struct env_task run_postponed;
+    uint64_t last_suspended_ns; /* of any fiber on the loop */
+
     struct fiber_share own_share;
     struct pool_queue {
         struct list shares;  /* struct share_queue */
@@ -28,7 +32,7 @@ struct fiber_pool {
 struct fiber {
     struct coroutine coroutine;
     struct fiber_pool *pool;
-    struct link link; /* in pool.idle, or in a share's queue */
+    struct link link; /* in pool.idle, pool.postponed, or in a share's queue */
     struct env_task resume;
     struct env_timer timer;
     void (*run)(void *ctx); /* NULL: it is idle */
@@ -63,6 +67,7 @@ void shares_init(struct fiber_pool *pool);
 void shares_begin(struct fiber *f);
 void shares_end(struct fiber *f);
 void shares_wake(struct fiber *f);
+void shares_run_short(struct fiber *f); /* now, or after the loop has polled */
 void shares_charge_loop(struct fiber *f, uint64_t took_ns);
 void shares_send_away(struct fiber *f);
 void shares_take_back(struct fiber *f);

@@ -16,6 +16,7 @@
 #define REST_NS      (100 * NS_PER_MS) /* a fiber that has had nothing to do for so long is short again */
 #define SLICE_NS     (250 * NS_PER_US) /* a short request waits about this long for long work */
 #define SLICE_MAX_NS (2 * NS_PER_MS)
+#define QUOTA_NS     (1 * NS_PER_MS)  /* of short fibers in one iteration */
 #define PERIOD_NS    (10 * NS_PER_MS) /* a share is greedy if it takes a quarter of one on the loop */
 #define CONTESTED_NS (100 * NS_PER_MS)
 
@@ -75,7 +76,39 @@ static void advance(struct fiber_share *share, enum fiber_queue which, uint64_t 
     share->queues[which].virtual_ns += 1 + took_ns / (MUTATION("weights_ignored") ? 1 : share->weight);
 }
 
-/* ---- the loop ---- */
+/* ---- short fibers ----
+ *
+ * Other nodes and shards wait for this loop's answers, which cost it little: a follower's proof, a lock, an acknowledgement. If a
+ * busy loop ran all its clients' requests before it polled again, they would stand idle for as long as it works. So short fibers have
+ * a quota in each iteration, and the rest keep their order. A simulated loop has no iterations. */
+
+static void run_postponed(struct env_task *task)
+{
+    struct fiber_pool *pool = CONTAINER_OF(task, struct fiber_pool, run_postponed);
+    uint64_t until_ns = now_of(pool) + QUOTA_NS;
+    while (!list_empty(&pool->postponed) && pool->last_suspended_ns < until_ns)
+        fiber_run_on_loop(CONTAINER_OF(list_pop_front(&pool->postponed), struct fiber, link));
+    if (!list_empty(&pool->postponed)) real_run_last(pool->loop, task);
+}
+
+static bool is_quota_used(const struct fiber_pool *pool)
+{
+    return !env_loop_env(pool->loop)->simulated &&
+           pool->last_suspended_ns > real_loop_of(pool->loop)->woke_ns + QUOTA_NS;
+}
+
+void shares_run_short(struct fiber *f)
+{
+    struct fiber_pool *pool = f->pool;
+    if (list_empty(&pool->postponed) && !is_quota_used(pool)) {
+        fiber_run_on_loop(f);
+        return;
+    }
+    if (list_empty(&pool->postponed)) real_run_last(pool->loop, &pool->run_postponed);
+    list_push_back(&pool->postponed, &f->link);
+}
+
+/* ---- long fibers ---- */
 
 static void ask_for_slice(struct fiber_pool *pool, uint64_t now)
 {
@@ -134,6 +167,7 @@ void shares_charge_loop(struct fiber *f, uint64_t took_ns)
 {
     struct fiber_pool *pool = f->pool;
     struct fiber_share *share = f->share;
+    pool->last_suspended_ns = f->suspended_ns;
     f->computed_ns += took_ns;
     share->used_ns += took_ns;
     if (pool->slice_ends_ns != 0) advance(share, QUEUE_LOOP, took_ns);
@@ -244,6 +278,8 @@ void shares_init(struct fiber_pool *pool)
     fiber_share_init(&pool->own_share);
     for (size_t i = 0; i < FIBER_QUEUES; i++) list_init(&pool->queues[i].shares);
     pool->slice.run = run_slice;
+    list_init(&pool->postponed);
+    pool->run_postponed.run = run_postponed;
 }
 
 struct fiber_share *fiber_pool_own_share(struct fiber_pool *pool) { return &pool->own_share; }

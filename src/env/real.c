@@ -1,6 +1,7 @@
 /* real.c - the real environment of a process: clocks, randomness, threads, and the ops table.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/real.h"
+#include "env/crash.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -215,7 +216,7 @@ static void *thread_main(void *arg)
     struct env_thread *t = arg;
     real_thread_prompt();
     pthread_setname_np(pthread_self(), t->name);
-    t->fn(t->arg);
+    crash_run_thread(t->fn, t->arg);
     return NULL;
 }
 

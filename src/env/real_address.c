@@ -62,6 +62,13 @@ socklen_t real_address_size(const struct real_address *a)
     return a->any.sa_family == AF_INET6 ? sizeof a->v6 : sizeof a->v4;
 }
 
+void real_address_set_port(struct real_address *a, const char *port)
+{
+    uint64_t number = 0;
+    ASSERT(bytes_to_u64(bytes_str(port), &number));
+    *(a->any.sa_family == AF_INET6 ? &a->v6.sin6_port : &a->v4.sin_port) = htons((uint16_t)number);
+}
+
 void real_address_text(const struct real_address *a, char *out, size_t n)
 {
     char host[INET6_ADDRSTRLEN] = "?";

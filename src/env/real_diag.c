@@ -1,11 +1,13 @@
 /* real_diag.c - prints events to stderr, one line and one write each.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "env/real_internal.h"
+#include "env/recent_events.h"
 
 void real_time_text(char out[REAL_TIME_TEXT_BYTES])
 {
@@ -20,13 +22,15 @@ void real_time_text(char out[REAL_TIME_TEXT_BYTES])
 static void print(void *ctx, enum diag_level level, const char *line)
 {
     static const char *const names[] = {"debug", "info", "warn", "error"};
-    char out[1200], when[REAL_TIME_TEXT_BYTES];
+    char out[PIPE_BUF], when[REAL_TIME_TEXT_BYTES];
     real_time_text(when);
     const char *name = (unsigned)level < ARRAY_COUNT(names) ? names[level] : "?";
-    int n = snprintf(out, sizeof out - 1, "%s %-5s %s", when, name, line);
-    size_t size = n < 0 ? 0 : MIN((size_t)n, sizeof out - 2);
+    size_t head = (size_t)snprintf(out, sizeof out, "%s %-5s ", when, name);
+    snprintf(out + head, sizeof out - head, "%s", line);
+    size_t size = strlen(out);
     for (size_t i = 0; i < size; i++) /* users' text must not begin a line, nor steer a terminal */
         if ((uint8_t)out[i] < ' ' || out[i] == 0x7f) out[i] = '?';
+    if (level != DIAG_DEBUG) recent_events_add(out, out + head);
     out[size++] = '\n';
     int errnum = errno; /* an event must not disturb who reports it */
     ssize_t rc = write(STDERR_FILENO, out, size);

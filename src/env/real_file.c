@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "env/disk_size.h"
 #include "env/encrypted_internal.h"
 #include "env/file_cipher.h"
 #include "env/real_internal.h"
@@ -244,8 +245,15 @@ enum status real_dir_create(struct env *env, const char *path, struct error *err
 enum status real_dir_list(struct env *env, const char *path, void (*each)(void *ctx, const char *name), void *ctx,
                           struct error *err)
 {
-    DIR *dir = opendir(path);
-    if (dir == NULL) return fail(err, errno, "open directory", path);
+    /* Not opendir: ThreadSanitizer does not see that open a descriptor, nor libuv close one. It would take closedir for a race with
+     * the thread whose socket last had this number. */
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    if (dir == NULL) {
+        int errnum = errno;
+        if (fd >= 0) close(fd);
+        return fail(err, errnum, "open directory", path);
+    }
     enum status st = ST_OK;
     for (;;) {
         errno = 0;
@@ -337,6 +345,13 @@ enum status real_disk_free(struct env *env, const char *path, uint64_t *out_byte
     if (statvfs(path, &s) != 0) return fail(err, errno, "statvfs", path);
     *out_bytes = (uint64_t)s.f_bavail * s.f_frsize;
     return ST_OK;
+}
+
+uint64_t env_disk_size(struct env *env, const char *path)
+{
+    struct statvfs s;
+    if (env->simulated || statvfs(path, &s) != 0) return 0;
+    return (uint64_t)(s.f_blocks - s.f_bfree + s.f_bavail) * s.f_frsize;
 }
 
 /* ---- direct I/O ----

@@ -5,6 +5,7 @@
  * real_loop.c    a loop's turn: posted and deferred tasks, sleeping and waking, signals
  * real_timer.c   timers: a heap and one timerfd
  * real_address.c "host:port" to socket addresses
+ * real_names.c   host names to addresses
  * real_listen.c  listeners
  * real_stream.c  streams
  * real_file.c    files and directories
@@ -159,6 +160,20 @@ bool real_address_numeric(const char *host, const char *port, struct real_addres
 unsigned real_address_list(const struct addrinfo *found, struct real_address out[REAL_ADDRESSES_MAX]);
 socklen_t real_address_size(const struct real_address *a);
 void real_address_text(const struct real_address *a, char *out, size_t n); /* "1.2.3.4:5" or "[::1]:5" */
+void real_address_set_port(struct real_address *a, const char *port);      /* as real_address_split gave it */
+
+/* real_names.c */
+struct name_addresses {
+    unsigned count;                             /* 0: the name has none */
+    struct real_address at[REAL_ADDRESSES_MAX]; /* without a port */
+};
+struct name_wait;
+typedef void (*name_found_fn)(void *ctx, const struct name_addresses *addresses);
+/* `found` runs once, on the loop, unless the wait is cancelled before. The addresses of a node's name are stored (names.h). */
+struct name_wait *real_name_resolve(struct real_loop *loop, const char *host, bool is_node, name_found_fn found,
+                                    void *ctx);
+void real_name_cancel(struct name_wait *wait);
+enum status real_name_resolve_now(const char *host, struct name_addresses *out, struct error *err); /* it blocks */
 
 /* real_listen.c */
 enum status real_listen(struct env_loop *loop, const char *address, env_accept_fn accept, void *ctx,

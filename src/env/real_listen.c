@@ -5,7 +5,6 @@
  * answer to a lack of descriptors can spin. */
 #include <errno.h>
 #include <fcntl.h>
-#include <netdb.h>
 #include <netinet/tcp.h>
 #include <string.h>
 #include <unistd.h>
@@ -138,16 +137,13 @@ static enum status listener_address(const char *address, struct real_address *ou
     char host[256], port[8];
     enum status st = real_address_split(address, host, port, err);
     if (st != ST_OK || real_address_numeric(host, port, out)) return st;
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
-    struct addrinfo *found = NULL;
-    int rc = getaddrinfo(host, port, &hints, &found);
-    if (rc != 0) return error_set(err, ST_NOT_FOUND, "listen on '%s': %s", address, gai_strerror(rc));
-    struct real_address all[REAL_ADDRESSES_MAX];
-    unsigned n = real_address_list(found, all), i = 0;
-    freeaddrinfo(found);
-    if (n == 0) return error_set(err, ST_NOT_FOUND, "listen on '%s': the name has no IP address", address);
-    while (i < n && all[i].any.sa_family != AF_INET) i++;
-    *out = all[i < n ? i : 0];
+    struct name_addresses all;
+    if ((st = real_name_resolve_now(host, &all, err)) != ST_OK)
+        return error_prefix(err, st, "listen on '%s': ", address);
+    unsigned i = 0;
+    while (i < all.count && all.at[i].any.sa_family != AF_INET) i++;
+    *out = all.at[i < all.count ? i : 0];
+    real_address_set_port(out, port);
     return ST_OK;
 }
 

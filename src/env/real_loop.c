@@ -303,7 +303,7 @@ void env_real_loop_free(struct env_loop *loop)
     uv_close((uv_handle_t *)&l->wake, NULL);
     if (l->signals_on)
         for (size_t i = 0; i < ARRAY_COUNT(l->signals); i++) uv_close((uv_handle_t *)&l->signals[i], NULL);
-    uv_run(&l->uv, UV_RUN_DEFAULT); /* until all handles are closed and name lookups have come back */
+    uv_run(&l->uv, UV_RUN_DEFAULT); /* until all handles are closed */
     int rc = uv_loop_close(&l->uv);
     ASSERT(rc == 0);
     ASSERT(list_empty(&l->streams) && list_empty(&l->listeners));

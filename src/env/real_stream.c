@@ -13,9 +13,9 @@
  * Output: `inflight` is with libuv, `pending` waits for it. Only one uv_write is under way, so small writes to a slow
  * peer are joined. With TLS both hold encrypted bytes. */
 #include <fcntl.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -28,13 +28,12 @@ enum { TLS_WRITE_PIECE = 256 * 1024 }; /* encrypted at a time, which bounds the 
 
 enum stream_state { STREAM_CONNECTING, STREAM_OPEN, STREAM_FAILED, STREAM_CLOSING };
 
-/* What is needed until the connection stands. A name lookup that can't be cancelled outlives the stream (stream: NULL).
- */
+/* What is needed until the connection stands. */
 struct stream_connect {
     struct real_stream *stream;
     uv_connect_t request;
-    uv_getaddrinfo_t lookup;
-    bool looking_up;
+    struct name_wait *lookup; /* NULL: it has its addresses */
+    char port[8];
     unsigned n;
     unsigned next;
     struct real_address addresses[REAL_ADDRESSES_MAX];
@@ -384,25 +383,21 @@ static void connect_next(struct real_stream *r)
     if (rc != 0) connect_failed(r, rc);
 }
 
-static void on_lookup(uv_getaddrinfo_t *lookup, int rc, struct addrinfo *found)
+static void on_lookup(void *ctx, const struct name_addresses *found)
 {
-    struct stream_connect *c = CONTAINER_OF(lookup, struct stream_connect, lookup);
-    struct real_stream *r = c->stream;
-    c->looking_up = false;
-    if (rc == 0) c->n = real_address_list(found, c->addresses);
-    uv_freeaddrinfo(found);
-    if (r == NULL) {
-        mem_free(c);
-        return;
+    struct stream_connect *c = ctx;
+    c->lookup = NULL;
+    for (; c->n < found->count; c->n++) {
+        c->addresses[c->n] = found->at[c->n];
+        real_address_set_port(&c->addresses[c->n], c->port);
     }
-    real_loop_awake(loop_of(r));
-    if (c->n > 0) connect_next(r);
-    else stream_finish_later(r, rc != 0 ? rc : UV_EAI_NODATA);
+    if (c->n > 0) connect_next(c->stream);
+    else stream_finish_later(c->stream, UV_EAI_NONAME);
 }
 
-struct env_stream *tls_connect(struct env_loop *loop, struct tls_context *context, const char *address,
-                               const struct env_stream_events *events, void *ctx,
-                               void (*connected)(struct env_stream *, void *, enum status))
+static struct env_stream *connect_to(struct env_loop *loop, struct tls_context *context, const char *address,
+                                     bool is_node, const struct env_stream_events *events, void *ctx,
+                                     void (*connected)(struct env_stream *, void *, enum status))
 {
     struct real_loop *l = real_loop_of(loop);
     struct real_stream *r = stream_new(l);
@@ -413,28 +408,32 @@ struct env_stream *tls_connect(struct env_loop *loop, struct tls_context *contex
     snprintf(r->peer, sizeof r->peer, "%s", address);
     struct stream_connect *c = r->connect = mem_zalloc(sizeof *c);
     c->stream = r;
-    char host[256], port[8];
-    if (real_address_split(address, host, port, NULL) != ST_OK) {
+    char host[256];
+    if (real_address_split(address, host, c->port, NULL) != ST_OK) {
         stream_finish_later(r, UV_EINVAL);
         return &r->base;
     }
     if (context != NULL) r->tls = tls_session_connect(context, host, true, &r->pending);
-    if (real_address_numeric(host, port, &c->addresses[0])) {
+    if (real_address_numeric(host, c->port, &c->addresses[0])) {
         c->n = 1;
         connect_next(r);
     } else {
-        struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | AI_ADDRCONFIG};
-        int rc = uv_getaddrinfo(&l->uv, &c->lookup, on_lookup, host, port, &hints);
-        c->looking_up = rc == 0;
-        if (rc != 0) stream_finish_later(r, rc);
+        c->lookup = real_name_resolve(l, host, is_node, on_lookup, c);
     }
     return &r->base;
+}
+
+struct env_stream *tls_connect(struct env_loop *loop, struct tls_context *context, const char *address,
+                               const struct env_stream_events *events, void *ctx,
+                               void (*connected)(struct env_stream *, void *, enum status))
+{
+    return connect_to(loop, context, address, false, events, ctx, connected);
 }
 
 struct env_stream *real_connect(struct env_loop *loop, const char *address, const struct env_stream_events *events,
                                 void *ctx, void (*connected)(struct env_stream *, void *, enum status))
 {
-    return tls_connect(loop, tls_context_for_connections(), address, events, ctx, connected);
+    return connect_to(loop, tls_context_for_connections(), address, true, events, ctx, connected);
 }
 
 struct env_stream *tls_connect_plain(struct env_loop *loop, const char *address, const struct env_stream_events *events,
@@ -464,6 +463,11 @@ enum tls_state tls_stream_state(const struct env_stream *s)
 {
     bool encrypted = s->loop->env->ops->stream_write == real_stream_write && stream_of(s)->tls != NULL;
     return encrypted ? tls_session_state(stream_of(s)->tls) : TLS_PLAIN;
+}
+
+size_t tls_stream_certificate_hash(const struct env_stream *s, uint8_t out[TLS_CERTIFICATE_HASH_BYTES_MAX])
+{
+    return tls_stream_state(s) >= TLS_ENCRYPTED ? tls_session_certificate_hash(stream_of(s)->tls, out) : 0;
 }
 
 const struct tls_user *tls_stream_user(const struct env_stream *s)
@@ -512,7 +516,8 @@ static void stream_flush(struct real_stream *r)
         ssize_t n = send(fd, parts[i].p, parts[i].n, MSG_DONTWAIT | MSG_NOSIGNAL);
         if (n < 0 || (size_t)n < parts[i].n) break;
     }
-    recv(fd, NULL, 16 << 20, MSG_DONTWAIT | MSG_TRUNC);
+    /* With MSG_TRUNC, TCP discards the bytes and needs no buffer. The sanitizers' recv takes them to be written all the same. */
+    syscall(SYS_recvfrom, fd, NULL, (size_t)16 << 20, MSG_DONTWAIT | MSG_TRUNC, NULL, NULL);
 }
 
 void real_stream_close(struct env_stream *s)
@@ -523,11 +528,7 @@ void real_stream_close(struct env_stream *s)
     stream_flush(r);
     r->state = STREAM_CLOSING;
     real_undefer(&r->report);
-    if (r->connect != NULL && r->connect->looking_up) { /* it is freed when the lookup comes back */
-        r->connect->stream = NULL;
-        uv_cancel((uv_req_t *)&r->connect->lookup);
-        r->connect = NULL;
-    }
+    if (r->connect != NULL && r->connect->lookup != NULL) real_name_cancel(r->connect->lookup);
     if (!uv_is_closing((uv_handle_t *)&r->tcp)) uv_close((uv_handle_t *)&r->tcp, on_closed); /* else on_retry sees it */
 }
 

@@ -11,13 +11,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "env/names.h"
 #include "env/real_test_util.h"
 
 enum { READ_BUFFER = 64 * 1024 }; /* as real_internal.h says */
 
 /* Names for these tests, in place of the C library's: "two.test" has two addresses, of which only the second is ever
  * listened on. libuv calls this on its own threads. */
-static const char *const names[][3] = {{"localhost", "127.0.0.1"}, {"two.test", "127.0.0.2", "127.0.0.1"}};
+static const char *const names[][3] = {
+    {"localhost", "127.0.0.1"}, {"hangs.test", "127.0.0.1"}, {"two.test", "127.0.0.2", "127.0.0.1"}};
 
 static struct addrinfo *address_entry(const char *number, const char *port)
 {
@@ -40,6 +42,7 @@ static struct addrinfo *address_entry(const char *number, const char *port)
 }
 
 static atomic_uint lookups_done;
+static atomic_bool server_hangs; /* for "hangs.test", and afterwards it fails for that name once */
 
 int getaddrinfo(const char *node, const char *service, const struct addrinfo *hints, struct addrinfo **out)
 {
@@ -49,6 +52,10 @@ int getaddrinfo(const char *node, const char *service, const struct addrinfo *hi
         return 0;
     }
     if ((hints->ai_flags & AI_NUMERICHOST) != 0) return EAI_NONAME;
+    if (strcmp(node, "hangs.test") == 0 && atomic_load(&server_hangs)) {
+        while (atomic_load(&server_hangs)) usleep(1000);
+        return EAI_AGAIN;
+    }
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         if (strcmp(names[i][0], node) != 0) continue;
         struct addrinfo **end = out;
@@ -305,6 +312,28 @@ static void test_connect_outcomes(void **state)
     assert_int_equal(connect_outcome(w.loop, "missing.test:1"), ST_UNAVAILABLE);
     static const char *const wrong[] = {"", "127.0.0.1", ":80", "127.0.0.1:", "127.0.0.1:65536", "::1:80", "[::1:80"};
     for (size_t i = 0; i < ARRAY_COUNT(wrong); i++) assert_int_equal(connect_outcome(w.loop, wrong[i]), ST_INVALID);
+    world_free(&w);
+}
+
+static void test_last_good_address(void **state)
+{
+    struct world w = world_new();
+    char address[32], name[32];
+    struct buf stored = {0};
+    struct env_listener *l = listen_any(w.loop, set_ignore, NULL, address);
+    snprintf(name, sizeof name, "hangs.test:%u", env_listener_port(l));
+    assert_int_equal(connect_outcome(w.loop, name), ST_OK);
+    atomic_store(&server_hangs, true);
+    for (int i = 0; i < 3; i++) assert_int_equal(connect_outcome(w.loop, name), ST_OK);
+
+    names_decode(BYTES_LIT("damaged 127.0\nstored.test 127.0.0.1\n"));
+    snprintf(name, sizeof name, "stored.test:%u", env_listener_port(l));
+    assert_int_equal(connect_outcome(w.loop, name), ST_OK);
+    atomic_store(&server_hangs, false);
+    names_encode(&stored);
+    buf_put_u8(&stored, 0);
+    assert_non_null(strstr((const char *)stored.p, "hangs.test 127.0.0.1\nstored.test 127.0.0.1\n"));
+    buf_deinit(&stored);
     world_free(&w);
 }
 
@@ -996,6 +1025,7 @@ int main(void)
         cmocka_unit_test(test_connect_outcomes),
         cmocka_unit_test(test_connect_abandoned),
         cmocka_unit_test(test_connect_abandoned_between_addresses),
+        cmocka_unit_test(test_last_good_address),
         cmocka_unit_test(test_listen_errors),
         cmocka_unit_test(test_close_inside_callbacks),
         cmocka_unit_test(test_writes_around_connecting_keep_their_order),

@@ -8,6 +8,8 @@
  *             check each other's host names, because all nodes have the same rights. Clients do check them.
  * Users:      any other valid certificate names a user, by its one common name. A node's directory may also hold
  *             users-ca.crt, with authorities that vouch for users and never for nodes.
+ * Public:     a node may have a second certificate, of a public authority, for the clients that ask for one of its names
+ *             (SNI). Nodes ask for no name, so they never see it.
  * Threading:  a context may be used and reloaded from any thread. */
 #ifndef CAIRN_ENV_TLS_H
 #define CAIRN_ENV_TLS_H
@@ -28,17 +30,23 @@ enum tls_role {
     TLS_CLIENT_CERTIFICATE, /* the same, and presents tls.crt if it and its key can be read */
     TLS_CLIENT_OF_FILE,     /* as TLS_CLIENT, but in place of a directory it is given the file of the authorities */
     TLS_CLIENT_UNVERIFIED,  /* needs no files, and accepts any server */
+    TLS_PUBLIC,             /* needs tls.crt and tls.key; it serves only through tls_context_add_public */
 };
 
 /* Reads the files, so it blocks. The error names the file and what is wrong with it. */
 enum status tls_context_open(const char *directory, enum tls_role role, struct tls_context **out, struct error *err);
 void tls_context_close(struct tls_context *context); /* NULL is fine; streams that use it keep working */
+/* Gives a node's context a second certificate, and closes that with it. Call it before other threads use the context. */
+void tls_context_add_public(struct tls_context *context, struct tls_context *public);
+struct tls_context *tls_context_public(const struct tls_context *context); /* or NULL; it is reloaded by itself */
 /* Reads the files again, and uses them for new connections if they have changed and are valid. Each change is reported
  * once, by *out_changed or by the error. Blocks; one caller at a time. */
 enum status tls_context_reload(struct tls_context *context, bool *out_changed, struct error *err);
-/* When the certificate in use or one of its issuers expires, in milliseconds since 1970. */
+/* When the certificate in use or one of its issuers, or the public one, expires, in milliseconds since 1970. */
 uint64_t tls_context_expiry_ms(const struct tls_context *context);
-/* Whether the certificate in use is valid for this host name, by a wildcard too. */
+/* When one of them has only a fifth of its life left, or 30 days if that is less. Tools renew at a third, so they have failed then. */
+uint64_t tls_context_overdue_ms(const struct tls_context *context);
+/* Whether the certificate in use, or the public one, is valid for this host name, by a wildcard too. */
 bool tls_context_names_host(struct tls_context *context, struct bytes host);
 
 /* Makes every later env_connect of this process use TLS. Call it before other threads start. NULL ends that. */
@@ -58,6 +66,11 @@ void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes 
 
 enum tls_state { TLS_PLAIN, TLS_HANDSHAKING, TLS_ENCRYPTED, TLS_FROM_NODE };
 enum tls_state tls_stream_state(const struct env_stream *s); /* of any stream, simulated ones too */
+
+enum { TLS_CERTIFICATE_HASH_BYTES_MAX = 64 };
+/* For channel binding: the hash of the certificate that this server has presented (RFC 5929, 4.1). Returns its size, or 0 without
+ * TLS, or if the certificate's signature has no hash, as with Ed25519. */
+size_t tls_stream_certificate_hash(const struct env_stream *s, uint8_t out[TLS_CERTIFICATE_HASH_BYTES_MAX]);
 
 struct tls_user {
     char name[65];     /* the common name */

@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -27,17 +28,30 @@ struct tls_context {
     enum tls_role role;
     pthread_mutex_t mutex;
     SSL_CTX *current; /* under the mutex */
-    _Atomic uint64_t expiry_ms;
+    _Atomic uint64_t expiry_ms, overdue_ms;
     uint8_t seen[SHA256_DIGEST_LENGTH]; /* of the files as they were read last, valid or not */
     bool is_early;                      /* those files were refused because a certificate is not valid yet */
+    struct tls_context *public;
 };
 
 static struct tls_context *for_connections;
 
 void tls_use_for_connections(struct tls_context *context) { for_connections = context; }
 struct tls_context *tls_context_for_connections(void) { return for_connections; }
+struct tls_context *tls_context_public(const struct tls_context *context) { return context->public; }
 enum tls_role tls_context_role(const struct tls_context *context) { return context->role; }
-uint64_t tls_context_expiry_ms(const struct tls_context *context) { return context->expiry_ms; }
+
+uint64_t tls_context_expiry_ms(const struct tls_context *context)
+{
+    uint64_t own = context->expiry_ms, public = context->public != NULL ? context->public->expiry_ms : UINT64_MAX;
+    return MIN(own, public);
+}
+
+uint64_t tls_context_overdue_ms(const struct tls_context *context)
+{
+    uint64_t own = context->overdue_ms, public = context->public != NULL ? context->public->overdue_ms : UINT64_MAX;
+    return MIN(own, public);
+}
 
 const char *tls_last_error(void)
 {
@@ -100,11 +114,19 @@ static int read_file(const char *directory, const char *name, struct buf *out)
     return small_file_read(path, out);
 }
 
+static bool has_only_file(const struct tls_context *context)
+{
+    struct stat found;
+    if (context->role != TLS_CLIENT && context->role != TLS_CLIENT_CERTIFICATE)
+        return context->role == TLS_CLIENT_OF_FILE;
+    return stat(context->directory, &found) == 0 && S_ISREG(found.st_mode);
+}
+
 static void files_read(const struct tls_context *context, struct files *out, uint8_t digest[SHA256_DIGEST_LENGTH])
 {
     uint8_t digests[FILE_COUNT][SHA256_DIGEST_LENGTH] = {0};
     *out = (struct files){.error = {ENOENT, ENOENT, ENOENT, ENOENT}};
-    bool is_file = context->role == TLS_CLIENT_OF_FILE;
+    bool is_file = has_only_file(context);
     size_t count = context->directory[0] == 0 ? 0 : context->role == TLS_CLIENT || is_file ? 1 : FILE_COUNT;
     for (size_t i = 0; i < count; i++) {
         out->error[i] = read_file(context->directory, is_file ? "" : file_names[i], &out->content[i]);
@@ -179,19 +201,29 @@ static enum status load_identity(SSL_CTX *ssl, const struct files *files, struct
     return used ? ST_OK : error_set(err, ST_INVALID, TLS_KEY_FILE " is not the key of " TLS_CERTIFICATE_FILE);
 }
 
-static uint64_t earliest_expiry_ms(STACK_OF(X509) * chain)
+struct expiry {
+    uint64_t at_ms, overdue_ms;
+};
+
+static struct expiry earliest_expiry(STACK_OF(X509) * chain)
 {
-    uint64_t earliest = UINT64_MAX;
+    enum { LIFE_LEFT_DIVISOR = 5, LEFT_S_MAX = 30 * 24 * 3600 };
+    struct expiry earliest = {UINT64_MAX, UINT64_MAX};
     for (int i = 0; i < sk_X509_num(chain); i++) {
-        struct tm end;
-        if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &end) == 1)
-            earliest = MIN(earliest, (uint64_t)timegm(&end) * 1000);
+        const X509 *certificate = sk_X509_value(chain, i);
+        struct tm start, end;
+        if (ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &start) != 1 ||
+            ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1)
+            continue;
+        time_t end_s = timegm(&end), left_s = (end_s - timegm(&start)) / LIFE_LEFT_DIVISOR;
+        earliest.at_ms = MIN(earliest.at_ms, (uint64_t)end_s * 1000);
+        earliest.overdue_ms = MIN(earliest.overdue_ms, (uint64_t)(end_s - MIN(left_s, (time_t)LEFT_S_MAX)) * 1000);
     }
     return earliest;
 }
 
 /* Checks the node's own certificate as its peers will, so that the error appears where it can be mended. */
-static enum status check_node_certificate(SSL_CTX *ssl, uint64_t *out_expiry_ms, bool *out_early, struct error *err)
+static enum status check_node_certificate(SSL_CTX *ssl, struct expiry *out_expiry, bool *out_early, struct error *err)
 {
     static const int purposes[] = {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT};
     X509 *certificate = SSL_CTX_get0_certificate(ssl);
@@ -202,7 +234,7 @@ static enum status check_node_certificate(SSL_CTX *ssl, uint64_t *out_expiry_ms,
         bool valid = check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(ssl), certificate, issuers) &&
                      X509_STORE_CTX_set_purpose(check, purposes[i]) && X509_verify_cert(check) == 1;
         int reason = check != NULL ? X509_STORE_CTX_get_error(check) : X509_V_ERR_OUT_OF_MEM;
-        if (valid) *out_expiry_ms = earliest_expiry_ms(X509_STORE_CTX_get0_chain(check));
+        if (valid) *out_expiry = earliest_expiry(X509_STORE_CTX_get0_chain(check));
         X509_STORE_CTX_free(check);
         *out_early = !valid && reason == X509_V_ERR_CERT_NOT_YET_VALID;
         if (!valid)
@@ -212,6 +244,27 @@ static enum status check_node_certificate(SSL_CTX *ssl, uint64_t *out_expiry_ms,
     }
     if (tls_certificate_is_node(certificate)) return ST_OK;
     return error_set(err, ST_INVALID, "the subject of " TLS_CERTIFICATE_FILE " needs OU=" TLS_NODE_UNIT);
+}
+
+/* Its authority is the clients' business. An expired one is loaded, as it must not keep a node from its cluster. */
+static enum status check_public_certificate(SSL_CTX *ssl, struct expiry *out_expiry, bool *out_early, struct error *err)
+{
+    X509 *certificate = SSL_CTX_get0_certificate(ssl);
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    bool names_host = false;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) names_host |= sk_GENERAL_NAME_value(names, i)->type == GEN_DNS;
+    GENERAL_NAMES_free(names);
+    if (!names_host)
+        return error_set(err, ST_INVALID, TLS_CERTIFICATE_FILE " names no host, so no client could ask for it");
+    if (X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, 0) != 1)
+        return error_set(err, ST_INVALID, TLS_CERTIFICATE_FILE " is not valid for a TLS server");
+    *out_early = X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0;
+    if (*out_early) return error_set(err, ST_INVALID, TLS_CERTIFICATE_FILE " is not valid yet");
+    STACK_OF(X509) *alone = sk_X509_new_null(); /* clients may know another path than that of its issuers */
+    sk_X509_push(alone, certificate);
+    *out_expiry = earliest_expiry(alone);
+    sk_X509_free(alone);
+    return ST_OK;
 }
 
 static int select_protocol(SSL *ssl, const uint8_t **out, uint8_t *out_size, const uint8_t *offered, unsigned size,
@@ -248,6 +301,15 @@ static void load_other_systems_authorities(SSL_CTX *ssl)
     ERR_clear_error();
 }
 
+/* See wants_own_certificate. A long list is a bundle of public authorities, and no cluster's. */
+static void name_trusted_authorities(SSL_CTX *ssl)
+{
+    enum { NAMED_MAX = 16 };
+    const STACK_OF(X509_NAME) *names = SSL_CTX_get_client_CA_list(ssl);
+    if (sk_X509_NAME_num(names) > 0 && sk_X509_NAME_num(names) <= NAMED_MAX)
+        SSL_CTX_set0_CA_list(ssl, SSL_dup_CA_list(names));
+}
+
 static enum status install(struct tls_context *context, const struct files *files, struct error *err)
 {
     SSL_CTX *ssl = SSL_CTX_new(TLS_method());
@@ -255,14 +317,19 @@ static enum status install(struct tls_context *context, const struct files *file
     set_policy(ssl);
     if (context->role != TLS_CLIENT_UNVERIFIED && context->directory[0] == 0) load_other_systems_authorities(ssl);
     enum status st = ST_OK;
-    uint64_t expiry_ms = UINT64_MAX;
+    struct expiry expiry = {UINT64_MAX, UINT64_MAX};
     if (context->role == TLS_CLIENT_UNVERIFIED) SSL_CTX_set_verify(ssl, SSL_VERIFY_NONE, NULL);
     else if (context->directory[0] == 0) SSL_CTX_set_default_verify_paths(ssl);
-    else st = load_authorities(ssl, SSL_CTX_get_cert_store(ssl), files, AUTHORITY, err);
+    else if (context->role != TLS_PUBLIC)
+        st = load_authorities(ssl, SSL_CTX_get_cert_store(ssl), files, AUTHORITY, err);
+    if (context->role == TLS_CLIENT || context->role == TLS_CLIENT_CERTIFICATE) name_trusted_authorities(ssl);
     if (st == ST_OK && context->role == TLS_NODE) st = load_users_authorities(ssl, files, err);
     bool has_identity = files->error[CERTIFICATE] == 0 && files->error[KEY] == 0;
-    if (st == ST_OK && (context->role == TLS_NODE || has_identity)) st = load_identity(ssl, files, err);
-    if (st == ST_OK && context->role == TLS_NODE) st = check_node_certificate(ssl, &expiry_ms, &context->is_early, err);
+    if (st == ST_OK && (context->role == TLS_NODE || context->role == TLS_PUBLIC || has_identity))
+        st = load_identity(ssl, files, err);
+    if (st == ST_OK && context->role == TLS_NODE) st = check_node_certificate(ssl, &expiry, &context->is_early, err);
+    if (st == ST_OK && context->role == TLS_PUBLIC)
+        st = check_public_certificate(ssl, &expiry, &context->is_early, err);
     ERR_clear_error();
     if (st != ST_OK) {
         SSL_CTX_free(ssl);
@@ -271,7 +338,8 @@ static enum status install(struct tls_context *context, const struct files *file
     pthread_mutex_lock(&context->mutex);
     SSL_CTX *previous = context->current;
     context->current = ssl;
-    context->expiry_ms = expiry_ms;
+    context->expiry_ms = expiry.at_ms;
+    context->overdue_ms = expiry.overdue_ms;
     pthread_mutex_unlock(&context->mutex);
     SSL_CTX_free(previous); /* its connections hold references */
     return ST_OK;
@@ -308,19 +376,25 @@ enum status tls_context_open(const char *directory, enum tls_role role, struct t
 void tls_context_close(struct tls_context *context)
 {
     if (context == NULL) return;
+    tls_context_close(context->public);
     SSL_CTX_free(context->current);
     pthread_mutex_destroy(&context->mutex);
     mem_free(context);
 }
 
-bool tls_context_names_host(struct tls_context *context, struct bytes host)
+static bool names_host(const SSL_CTX *ssl, struct bytes host)
 {
     if (host.n == 0 || host.p[0] == '.') return false; /* OpenSSL reads a leading dot as any subdomain */
+    X509 *certificate = SSL_CTX_get0_certificate(ssl);
+    return certificate != NULL && X509_check_host(certificate, (const char *)host.p, host.n, 0, NULL) == 1;
+}
+
+bool tls_context_names_host(struct tls_context *context, struct bytes host)
+{
     pthread_mutex_lock(&context->mutex);
-    X509 *certificate = SSL_CTX_get0_certificate(context->current);
-    bool named = certificate != NULL && X509_check_host(certificate, (const char *)host.p, host.n, 0, NULL) == 1;
+    bool named = names_host(context->current, host);
     pthread_mutex_unlock(&context->mutex);
-    return named;
+    return named || (context->public != NULL && tls_context_names_host(context->public, host));
 }
 
 bool tls_context_user(struct tls_context *context, struct tls_user *out)
@@ -339,4 +413,51 @@ SSL *tls_context_new_connection(struct tls_context *context)
     pthread_mutex_unlock(&context->mutex);
     ASSERT(ssl != NULL); /* out of memory, as in base/mem.h */
     return ssl;
+}
+
+/* ---- the public certificate ---- */
+
+void tls_context_add_public(struct tls_context *context, struct tls_context *public)
+{
+    ASSERT(context->role == TLS_NODE && public->role == TLS_PUBLIC);
+    ASSERT(context->public == NULL);
+    context->public = public;
+}
+
+/* Both certificates may name a host. Cairn's commands trust only ca.crt, and list its authorities in their first message (RFC 8446,
+ * 4.2.4), so they get the cluster's certificate. */
+static bool wants_own_certificate(SSL *connection, struct bytes host)
+{
+    const SSL_CTX *own = SSL_get_SSL_CTX(connection);
+    const STACK_OF(X509_NAME) *trusted = SSL_get0_peer_CA_list(connection), *ours = SSL_CTX_get_client_CA_list(own);
+    for (int i = 0; i < sk_X509_NAME_num(trusted); i++)
+        for (int k = 0; k < sk_X509_NAME_num(ours); k++)
+            if (X509_NAME_cmp(sk_X509_NAME_value(trusted, i), sk_X509_NAME_value(ours, k)) == 0)
+                return names_host(own, host);
+    return false;
+}
+
+/* Only the certificate is replaced. The authorities that vouch for clients stay those of the node. */
+static int choose_certificate(SSL *connection, void *ctx)
+{
+    SSL_CTX *public = ctx;
+    const char *host = SSL_get_servername(connection, TLSEXT_NAMETYPE_host_name);
+    if (host == NULL || !names_host(public, bytes_str(host)) || wants_own_certificate(connection, bytes_str(host)))
+        return 1;
+    STACK_OF(X509) *issuers = NULL;
+    SSL_CTX_get0_chain_certs(public, &issuers);
+    SSL_certs_clear(connection);
+    return SSL_use_cert_and_key(connection, SSL_CTX_get0_certificate(public), SSL_CTX_get0_privatekey(public), issuers,
+                                1);
+}
+
+SSL_CTX *tls_context_offer_public(struct tls_context *context, SSL *connection)
+{
+    if (context->public == NULL) return NULL;
+    pthread_mutex_lock(&context->public->mutex);
+    SSL_CTX *public = context->public->current;
+    SSL_CTX_up_ref(public);
+    pthread_mutex_unlock(&context->public->mutex);
+    SSL_set_cert_cb(connection, choose_certificate, public);
+    return public;
 }

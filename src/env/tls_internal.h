@@ -6,11 +6,15 @@
 #include "env/tls.h"
 
 struct ssl_st;
+struct ssl_ctx_st;
 struct x509_st;
 struct tls_session;
 
 /* tls_context.c */
 struct ssl_st *tls_context_new_connection(struct tls_context *context);
+/* Makes a server's connection present the public certificate to clients that want it. Returns what must be freed after the
+ * connection, with SSL_CTX_free; NULL if there is no such certificate. */
+struct ssl_ctx_st *tls_context_offer_public(struct tls_context *context, struct ssl_st *connection);
 enum tls_role tls_context_role(const struct tls_context *context);
 struct tls_context *tls_context_for_connections(void);
 bool tls_certificate_is_node(const struct x509_st *certificate);
@@ -32,6 +36,7 @@ void tls_session_end(struct tls_session *session, struct buf *wire);
 size_t tls_session_waiting(const struct tls_session *session); /* bytes that wait for the handshake */
 enum tls_state tls_session_state(const struct tls_session *session);
 const struct tls_user *tls_session_user(const struct tls_session *session);
+size_t tls_session_certificate_hash(const struct tls_session *session, uint8_t out[TLS_CERTIFICATE_HASH_BYTES_MAX]);
 const char *tls_session_failure(const struct tls_session *session); /* NULL: none */
 
 #endif

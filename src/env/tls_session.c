@@ -11,6 +11,7 @@
 
 struct tls_session {
     SSL *ssl;
+    SSL_CTX *public; /* holds the public certificate; or NULL */
     enum tls_state state;
     bool needs_node;       /* the peer must be a node */
     struct bytes received; /* what OpenSSL has yet to read, during a call */
@@ -79,6 +80,7 @@ void tls_session_free(struct tls_session *session)
 {
     if (session == NULL) return;
     SSL_free(session->ssl);
+    SSL_CTX_free(session->public);
     buf_deinit(&session->waiting);
     mem_free(session->user);
     mem_free(session);
@@ -127,6 +129,7 @@ static enum status continue_handshake(struct tls_session *session)
 struct tls_session *tls_session_accept(struct tls_context *context)
 {
     struct tls_session *session = session_new(context);
+    session->public = tls_context_offer_public(context, session->ssl);
     SSL_set_accept_state(session->ssl);
     return session;
 }
@@ -193,6 +196,17 @@ void tls_session_end(struct tls_session *session, struct buf *wire)
 size_t tls_session_waiting(const struct tls_session *session) { return session->waiting.n; }
 const struct tls_user *tls_session_user(const struct tls_session *session) { return session->user; }
 enum tls_state tls_session_state(const struct tls_session *session) { return session->state; }
+
+size_t tls_session_certificate_hash(const struct tls_session *session, uint8_t out[TLS_CERTIFICATE_HASH_BYTES_MAX])
+{
+    _Static_assert(TLS_CERTIFICATE_HASH_BYTES_MAX >= EVP_MAX_MD_SIZE, "any hash fits");
+    X509 *certificate = SSL_get_certificate(session->ssl);
+    int hash = NID_undef;
+    unsigned size = 0;
+    if (certificate == NULL || X509_get_signature_info(certificate, &hash, NULL, NULL, NULL) != 1) return 0;
+    const EVP_MD *digest = hash == NID_md5 || hash == NID_sha1 ? EVP_sha256() : EVP_get_digestbynid(hash);
+    return digest != NULL && X509_digest(certificate, digest, out, &size) == 1 ? size : 0;
+}
 
 const char *tls_session_failure(const struct tls_session *session)
 {

@@ -7,6 +7,7 @@
 #include "env/program.h"
 #include "env/stall.h"
 #include "job/mapreduce.h"
+#include "job/polling.h"
 #include "job/scheduler.h"
 #include "router/gate/gate.h"
 
@@ -24,11 +25,9 @@ struct slot {
 struct runner {
     struct job_runner_options options;
     struct env *env;
-    struct fiber *fiber;
     struct task_host host;
     struct job_store store;
     unsigned busy;
-    bool waiting; /* the fiber is between two rounds, and may be woken */
     struct slot slots[];
 };
 
@@ -41,7 +40,7 @@ static void run_attempt(void *ctx)
     else mapreduce_run(&r->host, &slot->task, &slot->control.stop);
     slot->busy = false;
     r->busy--;
-    if (r->waiting) fiber_wake(r->fiber);
+    job_polling_wake(r->options.polling, POLLER_OF_TASKS);
 }
 
 static void stop_attempt(struct slot *slot)
@@ -81,9 +80,7 @@ static bool claim_task(struct runner *r)
 
 static void pause_runner(struct runner *r)
 {
-    r->waiting = true;
-    fiber_suspend_for(POLL_NS);
-    r->waiting = false;
+    job_polling_pause(r->options.polling, POLLER_OF_TASKS, r->options.data, POLL_NS, r->busy != 0);
 }
 
 static void remove_stale_sandboxes(void *ctx)
@@ -95,7 +92,6 @@ static void remove_stale_sandboxes(void *ctx)
 static void run(void *ctx)
 {
     struct runner *r = ctx;
-    r->fiber = fiber_current();
     r->host = (struct task_host){r->options.files, NULL, r->options.dir, r->options.sandboxes};
     job_store_open(&r->store, r->options.files);
     data_set_lock_timeout(r->store.client.session,

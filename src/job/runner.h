@@ -25,6 +25,7 @@ struct job_runner_options {
     const struct sandbox_calls *sandboxes; /* NULL: this node runs no programs */
     void (*run_sql)(void *ctx, const struct task *task, struct task_control *control);
     void *ctx;
+    struct job_polling *polling;
 };
 
 void job_runner_start(struct job_runner_options options);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "blob/rows.h"
+#include "data/shares.h"
 #include "job/scheduler.h"
 #include "sql/catalog/txn.h"
 #include "sql/files/export.h"
@@ -212,7 +213,9 @@ void sql_job_run(struct sql_engine *engine, struct blob_service *files, const st
     execution.session = sql_session_new(engine, &frontend, &execution);
     control->interrupt = interrupt;
     control->ctx = &execution;
+    share_enter_job(engine->options.data);
     bool ok = execute(&execution, &err);
+    share_leave_job(engine->options.data); /* no limit may keep a failure from being recorded */
     control->interrupt = NULL;
     if (!ok) sql_session_fail(execution.session);
     sql_session_end(execution.session);

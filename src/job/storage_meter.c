@@ -1,21 +1,27 @@
-/* storage_meter.c - goes through all stored objects, and adds the size of each to the shares that may write to it.
+/* storage_meter.c - goes through all stored objects, and adds the size of each to the shares that it counts for.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A pass that meets an error notes nothing, because a sum that lacks a part would lift a limit. */
+ * A pass that meets an error notes nothing, because a sum that lacks a part would lift a limit.
+ *
+ * The node that leads the default table's first partition measures the roles' shares. A project is measured by the nodes that have had
+ * requests for it, so an idle one costs nothing. That leader also measures them in turn, slowly, for what expires by itself. */
 #include "job/storage_meter.h"
 
 #include "base/buf_array.h"
 #include "base/diag.h"
-#include "base/mem.h"
 #include "blob/files/tree.h"
-#include "data/access/access.h"
+#include "blob/rows.h"
+#include "data/access/implied_connect.h"
+#include "data/access/project.h"
 #include "data/bulk/transfer.h"
+#include "data/projects.h"
 #include "data/shares.h"
 #include "document/collection.h"
+#include "job/store.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_transfer.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/privileges.h"
+#include "rowset/estimate.h"
 #include "sql/session/stored_sizes.h"
 #include "topic/topic_log.h"
 
@@ -24,70 +30,75 @@
 #define PAGE_BYTES   (256u << 10)
 #define SAMPLED_BYTES \
     (8u << 20) /* of a hashed table, and at least SAMPLED_SLOTS; the other slots are taken to be alike */
-#define SAMPLED_SLOTS 256u
-
-struct metered_share {
-    struct role role;
-    uint64_t bytes;
-    bool writes_object; /* the one that is being measured */
-};
-
-struct metered_user {
-    uint64_t id;
-    size_t share; /* its position in meter.shares */
-};
+#define SAMPLED_SLOTS   256u
+#define PASSES_PER_TURN 5 /* of an idle project */
 
 struct meter {
-    struct sql_engine *engine;
-    struct blob_service *files;
-    struct data *data;
+    struct buf accounts; /* struct storage_account: of the measuring under way */
+    struct buf chosen;   /* struct storage_account *: those that the present object counts for */
+    struct data *data;   /* of the project that is being read */
     struct data_session *session;
-    struct buf shares, users; /* of the pass under way */
+    uint64_t passes;
+    uint32_t last_in_turn; /* the project that was last measured without a request */
     struct error err;
 };
 
 /* ---- who writes what ---- */
 
-static const struct policy *policy_of(const struct meter *m) { return access_policy(data_access(m->data)); }
-static struct metered_share *shares_of(const struct meter *m) { return BUF_ITEMS(m->shares, struct metered_share); }
-static size_t share_count(const struct meter *m) { return BUF_COUNT(m->shares, struct metered_share); }
-
-static void list_shares(struct meter *m)
+static const struct policy *policy_of(const struct data *d) { return access_cluster_policy(data_access(d)); }
+static struct storage_account *accounts_of(const struct meter *m)
 {
-    const struct policy *policy = policy_of(m);
-    buf_clear(&m->shares);
-    buf_clear(&m->users);
-    for (const struct role *role = policy->roles; role < policy->roles + policy->role_count; role++)
-        if (role->share.stored_bytes != 0)
-            buf_put(&m->shares, &(struct metered_share){*role}, sizeof(struct metered_share));
-    for (size_t r = 0; r < policy->role_count && share_count(m) != 0; r++) {
-        const struct role *user = &policy->roles[r], *holder = policy_share_holder(policy, user->id);
-        for (size_t i = 0; holder != NULL && user->can_log_in && i < share_count(m); i++)
-            if (shares_of(m)[i].role.id == holder->id)
-                buf_put(&m->users, &(struct metered_user){user->id, i}, sizeof(struct metered_user));
+    return BUF_ITEMS(m->accounts, struct storage_account);
+}
+static size_t account_count(const struct meter *m) { return BUF_COUNT(m->accounts, struct storage_account); }
+
+/* Adds the role, and those whose rights it gets only by SET ROLE. */
+static void add_role(const struct policy *policy, uint64_t role_id, struct map *roles)
+{
+    uint64_t inherited[ROLE_REACH_MAX + 1];
+    if (map_set(roles, role_id, roles) != NULL) return;
+    for (size_t i = policy_inherited_roles(policy, role_id, inherited), count; i-- != 0;) {
+        const struct role *role = policy_role(policy, inherited[i]);
+        if (role == NULL || !role->inherits_nothing) continue;
+        const struct grant *grants = policy_grants_of(policy, role->id, &count);
+        for (size_t g = 0; g < count; g++)
+            if (grants[g].type == ON_ROLE) add_role(policy, grants[g].object_id, roles);
     }
 }
 
-/* Marks the shares that may write to the object, and returns whether there are any. With `txn`, SQL's own grants count too. */
-static bool choose_writers(struct meter *m, struct access_object object, struct sql_txn *txn)
+static void open_accounts_of_roles(struct meter *m, const struct policy *policy)
 {
-    bool any = false;
-    for (size_t i = 0; i < share_count(m); i++) shares_of(m)[i].writes_object = false;
-    for (size_t i = 0; i < BUF_COUNT(m->users, struct metered_user); i++) {
-        struct metered_user user = BUF_ITEMS(m->users, struct metered_user)[i];
-        const struct role *role = policy_role(policy_of(m), user.id);
-        if (role == NULL || shares_of(m)[user.share].writes_object) continue;
-        unsigned held = txn != NULL ? privileges_of_user(txn, role->name, object)
-                                    : policy_privileges(policy_of(m), user.id, object);
-        any |= shares_of(m)[user.share].writes_object = (held & (MAY_INSERT | MAY_UPDATE)) != 0;
+    for (size_t r = 0; r < policy->role_count; r++)
+        if (policy->roles[r].share.stored_bytes != 0)
+            buf_put(&m->accounts, &(struct storage_account){policy->roles[r].id}, sizeof(struct storage_account));
+    for (size_t r = 0; r < policy->role_count && account_count(m) != 0; r++) {
+        const struct role *holder = policy_share_holder(policy, policy->roles[r].id);
+        for (size_t i = 0; holder != NULL && i < account_count(m); i++)
+            if (accounts_of(m)[i].share_id == holder->id)
+                add_role(policy, policy->roles[r].id, &accounts_of(m)[i].roles);
     }
-    return any;
 }
 
-static void add_bytes(void *meter, uint64_t bytes)
+/* Chooses the accounts that may write to the object, and returns whether there are any. */
+static bool choose_writers(struct meter *m, struct access_object object)
 {
-    struct meter *m = meter;
-    for (size_t i = 0; i < share_count(m); i++) shares_of(m)[i].bytes += shares_of(m)[i].writes_object ? bytes : 0;
+    buf_clear(&m->chosen);
+    for (size_t i = 0; i < account_count(m); i++) {
+        struct storage_account *account = &accounts_of(m)[i];
+        bool writes = account->has_everything;
+        uint64_t role_id;
+        void *unused;
+        for (size_t at = 0; !writes && map_each(&account->roles, &at, &role_id, &unused);)
+            writes = (policy_privileges(policy_of(m->data), role_id, object) & (MAY_INSERT | MAY_UPDATE)) != 0;
+        if (writes) buf_put(&m->chosen, &account, sizeof account);
+    }
+    return m->chosen.n != 0;
+}
+
+static void add_bytes(struct meter *m, uint64_t bytes)
+{
+    for (size_t i = 0; i < BUF_COUNT(m->chosen, struct storage_account *); i++)
+        BUF_ITEMS(m->chosen, struct storage_account *)[i]->bytes += bytes;
 }
 
 /* ---- key-value tables ---- */
@@ -126,25 +137,19 @@ static enum status measure_tables(struct meter *m)
 {
     enum status st = ST_OK;
     const struct catalog_table *table;
-    for (size_t at = 0; st == ST_OK && (table = gate_each_table(data_gate(m->data), &at)) != NULL;)
-        if (!definition_is_internal(&table->is) &&
-            choose_writers(m, (struct access_object){ON_TABLE, table->is.name}, NULL))
+    for (size_t at = 0;
+         st == ST_OK && (table = gate_each_table(data_gate(m->data), data_project(m->data), &at)) != NULL;)
+        if (!definition_is_internal(&table->is) && choose_writers(m, (struct access_object){ON_TABLE, table->is.name}))
             st = measure_table(m, table);
     return st;
 }
 
 /* ---- SQL, and so CQL and DynamoDB ---- */
 
-static bool wants_sql_table(void *meter, struct sql_txn *txn, const struct relation *table)
-{
-    return choose_writers(meter, privileges_object(txn, table), txn);
-}
-
 static enum status measure_sql(struct meter *m)
 {
     struct sql_error error;
-    if (stored_sizes_visit(m->engine, &(struct stored_sizes_visitor){wants_sql_table, add_bytes, m}, &error))
-        return ST_OK;
+    if (stored_sizes_add(data_servers(m->data)->sql, accounts_of(m), account_count(m), &error)) return ST_OK;
     return error_set(&m->err, ST_UNAVAILABLE, "%.200s", error.message);
 }
 
@@ -159,7 +164,7 @@ static enum status measure_collections(struct meter *m)
     struct doc_list all = collection_list(&context, table, NULL);
     for (size_t i = 0; i < all.count && doc_poll(&context); i++) {
         const char *database = bson_text(bson_get(all.entries[i].value, "database"));
-        if (!choose_writers(m, (struct access_object){ON_DATABASE, database}, NULL)) continue;
+        if (!choose_writers(m, (struct access_object){ON_DATABASE, database})) continue;
         struct arena_mark mark = arena_mark(&context.arena);
         txn_statement(m->session);
         struct collection *collection = collection_open(&context, table, database,
@@ -186,12 +191,14 @@ static enum status measure_buckets(struct meter *m)
 {
     struct blob_client client;
     struct buf names = {0};
-    blob_client_open(&client, m->files, PRINCIPAL_NODE);
+    uint32_t table;
+    if (data_internal_table_find(m->data, BLOB_TABLE, &table) != ST_OK) return ST_OK;
+    blob_client_open(&client, data_servers(m->data)->files, PRINCIPAL_NODE);
     enum status st = bucket_list(&client, note_bucket, &names);
     for (size_t at = 0; st == ST_OK && at < names.n; at += strlen((const char *)names.p + at) + 1) {
         const char *name = (const char *)names.p + at;
         uint64_t bytes;
-        if (!choose_writers(m, (struct access_object){ON_FILES, name}, NULL)) continue;
+        if (!choose_writers(m, (struct access_object){ON_FILES, name})) continue;
         st = bucket_stored_bytes(&client, name, &bytes);
         if (st == ST_OK) add_bytes(m, bytes);
     }
@@ -206,7 +213,7 @@ static enum status measure_buckets(struct meter *m)
 static bool measure_topic(void *meter, const struct topic *topic)
 {
     struct meter *m = meter;
-    if (!choose_writers(m, (struct access_object){ON_TOPIC, topic->name}, NULL)) return true;
+    if (!choose_writers(m, (struct access_object){ON_TOPIC, topic->name})) return true;
     for (uint32_t partition = 0; partition < topic->partition_count; partition++) {
         struct topic_head head;
         if (topic_log_head(&(struct topic_log){m->session, topic, partition}, &head, &m->err) != ST_OK) return false;
@@ -222,45 +229,122 @@ static enum status measure_topics(struct meter *m)
     return st != ST_OK ? st : m->err.status == ST_NOT_FOUND ? ST_OK : m->err.status;
 }
 
-/* ---- passes ---- */
+/* ---- jobs ---- */
 
-static void run_pass(struct meter *m)
+/* In the default project only administrators have jobs. */
+static enum status measure_jobs(struct meter *m)
 {
-    static enum status (*const steps[])(struct meter * m) = {measure_tables, measure_sql, measure_collections,
-                                                             measure_buckets, measure_topics};
-    enum status st = ST_OK;
-    for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(steps); i++) st = steps[i](m);
-    for (size_t i = 0; st == ST_OK && i < share_count(m); i++)
-        st = share_note_stored(m->session, &shares_of(m)[i].role, shares_of(m)[i].bytes, &m->err);
-    if (st != ST_OK && !data_stopping(m->data)) diag(DIAG_INFO, "share.unmeasured why=\"%s\"", m->err.text);
+    struct range_size size;
+    uint32_t table;
+    if (data_project(m->data) == PROJECT_DEFAULT || data_internal_table_find(m->data, JOB_TABLE, &table) != ST_OK)
+        return ST_OK;
+    enum status st = range_estimate(m->session, table, (struct data_range){0}, table, &size, &m->err);
+    if (st == ST_OK) accounts_of(m)->bytes += size.key_bytes + size.value_bytes;
+    return st;
 }
 
-static void run(void *ctx)
+/* ---- passes ---- */
+
+static enum status measure_project(struct meter *m, struct data *data)
 {
-    struct meter *m = ctx;
-    struct env *env = env_loop_env(data_loop(m->data));
-    m->session = data_session_open(m->data, PRINCIPAL_NODE);
+    static enum status (*const steps[])(struct meter * m) = {measure_tables,  measure_sql,    measure_collections,
+                                                             measure_buckets, measure_topics, measure_jobs};
+    if (data == NULL) return error_set(&m->err, ST_STOPPED, "the node is stopping");
+    enum status st = ST_OK;
+    m->data = data;
+    m->session = data_session_open(data, PRINCIPAL_NODE);
+    for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(steps); i++) st = steps[i](m);
+    data_session_close(m->session);
+    return st;
+}
+
+/* `st` is the outcome of the measuring. */
+static void close_accounts(struct meter *m, struct data_session *s, enum status st)
+{
+    for (size_t i = 0; i < account_count(m); i++) {
+        struct storage_account *account = &accounts_of(m)[i];
+        if (st == ST_OK) st = share_note_stored(s, account->share_id, account->bytes, &m->err);
+        map_deinit(&account->roles);
+    }
+    buf_clear(&m->accounts);
+    if (st != ST_OK && !data_stopping(data_of(s))) diag(DIAG_INFO, "share.unmeasured why=\"%s\"", m->err.text);
+}
+
+/* By ids, because the policy may change while the meter waits. NULL after the last. */
+static const struct project *project_after(const struct data *d, uint32_t id)
+{
+    const struct policy *policy = policy_of(d);
+    const struct project *known = policy_project(policy, id);
+    for (size_t i = known != NULL ? (size_t)(known - policy->projects) : 0; i < policy->project_count; i++)
+        if (policy->projects[i].id > id) return &policy->projects[i];
+    return NULL;
+}
+
+static enum status measure_with_branches(struct meter *m, struct data *d, uint64_t share_id)
+{
+    const struct project *project;
+    enum status st = ST_OK;
+    buf_put(&m->accounts, &(struct storage_account){share_id, .has_everything = true}, sizeof(struct storage_account));
+    for (uint32_t id = 0; st == ST_OK && (project = project_after(d, id)) != NULL;) {
+        id = project->id;
+        if (project->state == PROJECT_OPEN && share_id_of_project(d, id) == share_id)
+            st = measure_project(m, data_of_project(d, id));
+    }
+    return st;
+}
+
+enum status storage_meter_with_copy(struct data *d, uint32_t family, uint32_t copied, uint64_t *out_bytes,
+                                    struct error *err)
+{
+    struct meter m = {0};
+    enum status st = measure_with_branches(&m, d, SHARE_OF_PROJECT | family);
+    if (st == ST_OK) st = measure_project(&m, data_of_project(d, copied));
+    *out_bytes = accounts_of(&m)->bytes;
+    buf_deinit(&m.accounts);
+    buf_deinit(&m.chosen);
+    return st == ST_OK ? ST_OK : error_set(err, st, "%s", m.err.text);
+}
+
+static void run_pass(struct meter *m, struct data_session *s)
+{
+    struct data *d = data_of(s);
+    bool leads = data_leads_first_partition(d, TABLE_DEFAULT), has_turn = leads && m->passes++ % PASSES_PER_TURN == 0;
+    const struct project *project;
+    if (leads) open_accounts_of_roles(m, policy_of(d));
+    if (account_count(m) != 0) close_accounts(m, s, measure_project(m, d));
+    for (uint32_t id = 0; !data_stopping(d) && (project = project_after(d, id)) != NULL;) {
+        id = project->id;
+        if (project->share.stored_bytes == 0 || project->state == PROJECT_PURGING) continue;
+        uint64_t known;
+        bool is_in_turn = has_turn && id > m->last_in_turn;
+        if (is_in_turn) m->last_in_turn = id;
+        has_turn = has_turn && !is_in_turn;
+        if (share_take_measuring(d, &project->share) || is_in_turn ||
+            (leads && !share_stored_bytes(d, SHARE_OF_PROJECT | id, &known)))
+            close_accounts(m, s, measure_with_branches(m, d, SHARE_OF_PROJECT | id));
+    }
+    if (has_turn) m->last_in_turn = 0;
+}
+
+static void run(void *of_default)
+{
+    struct data *d = of_default;
+    struct env *env = env_loop_env(data_loop(d));
+    struct data_session *s = data_session_open(d, PRINCIPAL_NODE);
+    struct meter m = {0};
     uint64_t took_before_ns = 0;
-    for (uint64_t pause_ns = PAUSE_NS; data_sleep(m->session, pause_ns, &m->err) == ST_OK;) {
+    for (uint64_t pause_ns = PAUSE_NS; data_sleep(s, pause_ns, &m.err) == ST_OK;) {
         uint64_t began_ns = env_now_ns(env);
-        if (policy_of(m)->role_count == 0 || !data_leads_first_partition(m->data, TABLE_DEFAULT) ||
-            data_is_being_restored(m->data))
-            continue;
-        list_shares(m);
-        if (share_count(m) != 0) run_pass(m);
+        if (policy_of(d)->role_count + policy_of(d)->project_count == 0 || data_is_being_restored(d)) continue;
+        run_pass(&m, s);
         /* One slow pass may only have waited for an election, so it takes two to lengthen the pause. */
         uint64_t took_ns = env_now_ns(env) - began_ns;
         pause_ns = MAX(MIN(took_ns, took_before_ns) * PAUSE_FACTOR, PAUSE_NS);
         took_before_ns = took_ns;
     }
-    data_session_close(m->session);
-    buf_deinit(&m->shares);
-    buf_deinit(&m->users);
-    mem_free(m);
+    data_session_close(s);
+    buf_deinit(&m.accounts);
+    buf_deinit(&m.chosen);
 }
 
-void storage_meter_start(struct sql_engine *engine, struct blob_service *files)
-{
-    struct meter meter = {engine, files, engine->options.data};
-    data_spawn(meter.data, run, mem_copy(&meter, sizeof meter));
-}
+void storage_meter_start(struct data *of_default) { data_spawn(of_default, run, of_default); }

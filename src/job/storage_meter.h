@@ -1,16 +1,23 @@
 /* storage_meter.h - measures what the users of each share store, for the shares that have a limit on it (data/shares.h).
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a share stores everything that one of its users may add data to: key-value tables, SQL tables, MongoDB's databases,
- *            buckets and topics. Sizes are those of live data before compression and replication, so a delete frees its bytes with
- *            the next measuring, long before the disk has them back.
- * Threading: a fiber on one shard of each node. Only the node that leads the default table's first partition measures. */
+ * Purpose:   a project's share stores all that the project and its branches have. A role's share stores its SQL objects
+ *            (sql/session/stored_charges.h). Key-value tables, MongoDB's databases, buckets and topics have no owner, so they count for
+ *            each share that may add data to them. Sizes are those of live data before compression and replication, so a delete frees
+ *            its bytes with the next measuring, long before the disk has them back.
+ * Threading: a fiber on one shard of each node. */
 #ifndef CAIRN_JOB_STORAGE_METER_H
 #define CAIRN_JOB_STORAGE_METER_H
 
-struct blob_service;
-struct sql_engine;
+#include <stdint.h>
 
-void storage_meter_start(struct sql_engine *engine, struct blob_service *files);
+#include "base/status.h"
+
+struct data;
+
+void storage_meter_start(struct data *of_default);
+/* What the share of the project `family` would store with one more copy of the project `copied`. Blocks; on any shard. */
+enum status storage_meter_with_copy(struct data *d, uint32_t family, uint32_t copied, uint64_t *out_bytes,
+                                    struct error *err);
 
 #endif

@@ -78,6 +78,7 @@ enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_PINS,  /* data → stores: the history that long readers need (replica/txn/pins.h) */
                  MESH_EMPTY, /* node: is this node in a cluster, and which directory has it? A call (node/founding.h) */
                  MESH_EMPTY_REPLY,
+                 MESH_PROJECT, /* node: a frame for the servers of one project (data/projects.h) */
                  MESH_KIND_COUNT
 };
 

@@ -208,20 +208,20 @@
     X(TXN_OP_LOCKS,         NULL,                 READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
     X(TXN_OP_PREPARE,       txn_op_prepare,       BY_BODY, ONE,   SERVED,   2, OP_HAS_ITEMS | OP_MAY_BE_BULK) \
     X(TXN_OP_COMMIT,        txn_op_commit,        BY_BODY, PIECE, SERVED,   2, OP_HAS_ITEMS | OP_APPLIES_PIECE) \
-    X(TXN_OP_RESOLVE,       txn_op_resolve,       KEEPS,   PIECE, ALWAYS,   2, OP_APPLIES_PIECE | OP_MAY_BE_BULK) \
-    X(TXN_OP_SETTLE,        txn_op_settle,        KEEPS,   ONE,   ALWAYS,   2, 0) \
-    X(TXN_OP_FORGET,        txn_op_forget,        KEEPS,   ONE,   ALWAYS,   2, 0) \
+    X(TXN_OP_RESOLVE,       txn_op_resolve,       KEEPS,   PIECE, ALWAYS,   2, OP_APPLIES_PIECE | OP_MAY_BE_BULK | OP_AFTER_DROP) \
+    X(TXN_OP_SETTLE,        txn_op_settle,        KEEPS,   ONE,   ALWAYS,   2, OP_AFTER_DROP) \
+    X(TXN_OP_FORGET,        txn_op_forget,        KEEPS,   ONE,   ALWAYS,   2, OP_AFTER_DROP) \
     X(TXN_OP_HELD_TIME,     txn_op_held_time,     READS,   ONE,   ALWAYS,   2, 0) \
-    X(TXN_OP_EXPORT,        txn_op_export,        READS,   ONE,   READABLE, 2, 0) \
+    X(TXN_OP_EXPORT,        txn_op_export,        READS,   ONE,   READABLE, 2, OP_AFTER_DROP) \
     X(TXN_OP_IMPORT,        txn_op_import,        GROWS,   PIECE, IDLE,     2, 0) \
     X(TXN_OP_CONFIRM,       txn_op_confirm,       READS,   ONE,   SERVED,   3, OP_USES_LOCKS) \
     X(TXN_OP_RUN,           txn_op_run,           GROWS,   PIECE, REFUSED,  3, OP_OWN_ENTRY) \
     X(TXN_OP_CLONE,         txn_op_clone,         GROWS,   ONE,   REFUSED,  4, OP_OWN_ENTRY) \
     X(TXN_OP_HOLD,          txn_op_hold,          KEEPS,   ONE,   ALWAYS,   3, 0) \
-    X(TXN_OP_VERSIONS,      txn_op_versions,      READS,   ONE,   SERVED,   3, 0) \
+    X(TXN_OP_VERSIONS,      txn_op_versions,      READS,   ONE,   SERVED,   3, OP_AFTER_DROP) \
     X(TXN_OP_ERASE,         txn_op_erase,         SHRINKS, ONE,   REFUSED,  3, OP_OWN_ENTRY) \
     X(TXN_OP_ERASE_HISTORY, txn_op_erase_history, SHRINKS, ONE,   REFUSED,  3, OP_OWN_ENTRY) \
-    X(TXN_OP_CHANGED,       txn_op_changed,       READS,   ONE,   SERVED,   3, 0) \
+    X(TXN_OP_CHANGED,       txn_op_changed,       READS,   ONE,   SERVED,   3, OP_AFTER_DROP) \
     X(TXN_OP_WRITTEN,       txn_op_written,       READS,   ONE,   SERVED,   3, 0) \
     X(TXN_OP_READ_AT,       txn_op_read_at,       READS,   ONE,   SERVED,   5, 0) \
     X(TXN_OP_DRAW,          txn_op_draw,          READS,   ONE,   SERVED,   4, 0) \
@@ -262,7 +262,8 @@
     X(CATALOG_ACCESS,             change_run_access,             GROWS, 2, 0) \
     X(CATALOG_HOLD,               change_run_hold,               GROWS, 3, 0) \
     X(CATALOG_HOMES,              change_run_homes,              GROWS, 3, 0) \
-    X(CATALOG_HOMED_CREATE,       run_homed_create,              GROWS, 3, 0)
+    X(CATALOG_HOMED_CREATE,       run_homed_create,              GROWS, 3, 0) \
+    X(CATALOG_TABLE_PURGE,        change_run_table_purge,        GROWS, 5, 0)
 
 /* clang-format on */
 

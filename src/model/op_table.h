@@ -100,6 +100,7 @@ enum op_traits {
     OP_HAS_ITEMS = 1 << 14,     /* txn_items_of finds them */
     OP_APPLIES_PIECE = 1 << 15, /* it writes a transaction's keys, and its locks end with it */
     OP_MAY_BE_BULK = 1 << 16,   /* with TXN_FLAG_BULK it has an entry of its own */
+    OP_AFTER_DROP = 1 << 18,    /* it also runs in a dropped table that is kept (catalog_dropped.h) */
 
     /* Ops of the catalog. */
     OP_BEFORE_INIT = 1 << 17, /* it runs in a cluster that is not initialised */

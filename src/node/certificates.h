@@ -1,4 +1,4 @@
-/* certificates.h - makes a running node use its renewed certificates and keys of tokens.
+/* certificates.h - makes a running node use its renewed certificates and files for tokens.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    reads their files every second, on a thread of its own. Files that are not valid are logged and
@@ -7,14 +7,15 @@
 #ifndef CAIRN_NODE_CERTIFICATES_H
 #define CAIRN_NODE_CERTIFICATES_H
 
+#include "data/access/external.h"
 #include "env/tls.h"
 #include "env/watched_file.h"
 
 struct certificate_watch;
 
-/* Either may be NULL. With neither, it returns NULL. */
+/* The context may be NULL. With no file to watch, it returns NULL. */
 struct certificate_watch *certificate_watch_new(struct env_loop *loop, struct tls_context *context,
-                                                struct watched_file *token_keys);
+                                                const struct external_logins *logins);
 void certificate_watch_stop(struct certificate_watch *watch); /* NULL is fine */
 void certificate_watch_free(struct certificate_watch *watch); /* NULL is fine */
 

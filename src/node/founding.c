@@ -83,6 +83,17 @@ enum founding_step founding_hear(struct founding *f, size_t entry, const struct 
     return FOUNDING_ASK_AGAIN;
 }
 
+size_t founding_node_count(const struct founding *f)
+{
+    size_t nodes = f->lists_itself ? 0 : 1;
+    for (size_t i = 0; i < f->count; i++) {
+        size_t first = 0;
+        while (memcmp(f->uuids[first], f->uuids[i], sizeof f->uuids[i]) != 0) first++;
+        nodes += first == i;
+    }
+    return nodes;
+}
+
 bool founding_was_mistaken(uint64_t founded_ns, uint64_t now_ns, bool has_peers)
 {
     return founded_ns != 0 && now_ns - founded_ns < FOUNDING_DOUBT_NS && !has_peers;

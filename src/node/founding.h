@@ -71,6 +71,8 @@ enum founding_step { FOUNDING_WAIT, FOUNDING_ASK_AGAIN, FOUNDING_GO, FOUNDING_RE
 void founding_init(struct founding *f, const uint8_t own_uuid[16], size_t count);
 enum founding_step founding_hear(struct founding *f, size_t entry,
                                  const struct founding_answer *answer /* NULL: none */);
+/* After FOUNDING_GO: how many different nodes have answered, with this one. Two entries may name the same node. */
+size_t founding_node_count(const struct founding *f);
 
 /* Members of another cluster have reached this node as one of theirs. founded_ns is when this process founded the node's cluster,
  * or 0. Returns true if the node is most likely that member without its disk, and must stop serving. */

@@ -67,7 +67,7 @@ struct init {
     struct node *node;
     struct founding founding;
     struct init_call calls[ADDRESS_LIST_MAX]; /* one for each entry of --join */
-    void (*done)(void *ctx, enum status st, const char *text);
+    init_done_fn done;
     void *ctx;
 };
 
@@ -104,7 +104,7 @@ static void finish(struct init *init)
     enum status st = n->stopping ? error_set(&err, ST_UNAVAILABLE, "the node is stopping") : explain(init, &err);
     n->init = NULL;
     if (st == ST_OK) st = node_found_now(n, &err);
-    init->done(init->ctx, st, err.text);
+    init->done(init->ctx, st, err.text, st == ST_OK ? founding_node_count(&init->founding) : 0);
     mem_free(init);
     node_leave(n);
 }
@@ -139,14 +139,14 @@ static void ask_round(struct init *init)
     }
 }
 
-void init_begin(struct node *n, void (*done)(void *ctx, enum status st, const char *text), void *ctx)
+void init_begin(struct node *n, init_done_fn done, void *ctx)
 {
     if (n->identity.node_id != 0) {
-        done(ctx, ST_DENIED, "this node is in a cluster already");
+        done(ctx, ST_DENIED, "this node is in a cluster already", 0);
     } else if (n->init != NULL) {
-        done(ctx, ST_UNAVAILABLE, "another cairn init is under way at this node");
+        done(ctx, ST_UNAVAILABLE, "another cairn init is under way at this node", 0);
     } else if (!node_enter(n)) {
-        done(ctx, ST_UNAVAILABLE, "the node is stopping");
+        done(ctx, ST_UNAVAILABLE, "the node is stopping", 0);
     } else {
         n->init = mem_copy(&(struct init){.node = n, .done = done, .ctx = ctx}, sizeof *n->init);
         n->join_void = true;

@@ -18,8 +18,9 @@ struct shard;
     "the new cluster, start it with --keep-new-cluster"
 
 /* `done` runs once, perhaps before this returns. ST_OK: the cluster is founded. ST_UNAVAILABLE: not now, but perhaps in a moment.
- * ST_DENIED: not with these nodes. */
-void init_begin(struct node *n, void (*done)(void *ctx, enum status st, const char *text), void *ctx);
+ * ST_DENIED: not with these nodes. With ST_OK, `nodes` is how many the cluster has once those of --join have joined. */
+typedef void (*init_done_fn)(void *ctx, enum status st, const char *text, size_t nodes);
+void init_begin(struct node *n, init_done_fn done, void *ctx);
 void init_on_question(struct node *n, const struct mesh_frame *f); /* MESH_EMPTY */
 /* Calls MESH_EMPTY at an address. */
 void init_ask(struct node *n, const char *address, bool founds,

@@ -1,6 +1,7 @@
 /* node.c - starting and stopping a node, and how its shards reach one another.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "node/node.h"
+#include "node/project/served.h"
 
 #include <stdio.h>
 
@@ -241,28 +242,22 @@ static void propose(void *ctx, uint16_t opcode, struct bytes body)
 
 void node_make_control(struct node *n, struct catalog *first)
 {
-    struct control_options options = {
-        .loop = n->shards[0].loop,
-        .mesh = n->shards[0].mesh,
-        .dir = n->dir,
-        .node_id = n->identity.node_id,
-        .boot = lineage_now(&n->identity.lineage).boot,
-        .report_ns = 200 * NS_PER_MS,
-        .split = {n->options.split_keys, n->options.split_load, n->options.limits.split_bytes},
-        .databases = n->options.databases,
-        .replace_after_ns = n->options.replace_after_ns,
-        .move_spread_ns = n->options.move_spread_ns,
-        .merge_after_ns = n->options.merge_after_ns,
-        .meta = meta_replica,
-        .publish = publish,
-        .saved = saved,
-        .leader = leader_heard,
-        .copying = copying_heard,
-        .clock_off = clock_judged,
-        .node_down = node_judged,
-        .propose = propose,
-        .ctx = n};
-    options.split.busy_us = options.databases.split.busy_us; /* a saturated thread splits any table */
+    struct control_options options = {.loop = n->shards[0].loop,
+                                      .mesh = n->shards[0].mesh,
+                                      .dir = n->dir,
+                                      .node_id = n->identity.node_id,
+                                      .boot = lineage_now(&n->identity.lineage).boot,
+                                      .report_ns = 200 * NS_PER_MS,
+                                      .meta = meta_replica,
+                                      .publish = publish,
+                                      .saved = saved,
+                                      .leader = leader_heard,
+                                      .copying = copying_heard,
+                                      .clock_off = clock_judged,
+                                      .node_down = node_judged,
+                                      .propose = propose,
+                                      .ctx = n};
+    live_settings_for_control(&n->shards[0].options, &options);
     n->repartitioner = repartition_new(n->shards[0].gate, n->shards[0].options.repartition_linger_ns);
     n->salter = salter_new(n->shards[0].gate, n->shards[0].options.salt_grace_ns);
     n->peers = peers_new(n);
@@ -481,8 +476,11 @@ static void on_gone_quiet(struct env_timer *timer)
 /* Open transactions and requests under way may end, and no new transactions begin. Otherwise the node works as before. */
 static size_t drain(struct shard *s)
 {
-    return connections_drain(&s->connections, SERVING_DRAINS) + (s->mongo != NULL ? mongo_server_drain(s->mongo) : 0) +
-           (s->resp != NULL ? resp_door_drain(s->resp) : 0);
+    size_t count = connections_drain(&s->connections, SERVING_DRAINS);
+    struct data *each;
+    for (size_t at = 0; s->sql != NULL && (each = data_next_project(s->data, &at)) != NULL;)
+        count += mongo_server_drain(data_servers(each)->mongo);
+    return count + (s->resp != NULL ? resp_door_drain(s->resp) : 0);
 }
 
 /* Successors are ready before anybody has to look for them. Clients are served meanwhile, but Kafka's follow the leaders. */

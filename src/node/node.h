@@ -22,12 +22,15 @@ struct external_logins;
 struct storage;
 struct tls_context;
 
+enum { NODE_SETTINGS_MAX = 128 }; /* rows of node/settings.c */
+
 struct node_options {
     const char *dir;
     const char *listen;    /* "host:port"; port 0: any free one */
     const char *advertise; /* the address told to others; NULL: listen, with the port taken */
     const char *join;      /* addresses of other nodes (address_list.h), or NULL: an empty node founds a cluster */
     bool keep_new_cluster; /* it serves even if it seems to have founded its cluster by mistake */
+    bool hold_upgrade;     /* the cluster version does not rise to this binary's before `cairn upgrade finish` */
     uint16_t stores;       /* when the directory is new; later what is there counts */
     uint32_t partitions;   /* of the default table, when founding */
     uint8_t replicas;      /* wanted copies of the default table's partitions, when founding */
@@ -72,6 +75,8 @@ struct node_options {
     bool always_locked;                   /* access_options.always_locked */
     uint64_t column_cache_bytes;          /* 0: as cache_bytes */
     uint64_t column_files_bytes;
+    bool is_given
+        [NODE_SETTINGS_MAX]; /* by setting_index: a flag, variable or file names it, so it wins over the cluster's */
     struct host_limits limits;
     struct blob_limits files;
     char mongo_replica_set[64];            /* "": to MongoDB drivers the node is a router */
@@ -79,6 +84,7 @@ struct node_options {
     bool job_programs;                     /* the node runs the programs of jobs */
     uint16_t job_tasks;                    /* … so many at a time; 0: as many as it has shards */
     const struct sandbox_calls *sandboxes; /* the simulator's; NULL: real ones */
+    char project_hosts[1024];
     char backup_places
         [1024]; /* the directories and S3 endpoints that backups may use from this node, separated by commas */
     char password_dir[1024];        /* holds the files that subscriptions may take their passwords from */

@@ -12,6 +12,7 @@
 #include "node/admin/node_transfer.h"
 #include "node/console/console.h"
 #include "node/node_jobs.h"
+#include "node/project/served.h"
 #include "wire/dynamo/dynamo.h"
 #include "wire/hdfs/hdfs.h"
 #include "wire/http/http_guard.h"
@@ -88,7 +89,8 @@ static enum status log_in(struct shard *s, struct http_transfer *t, const char *
 {
     const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
     *out = http_transfer_request(t).principal;
-    if (authorization == NULL || s3_is_signature(authorization) || !access_is_locked(s->access)) return ST_OK;
+    if (authorization == NULL || s3_is_signature(authorization) || !node_checks_login(s, bytes_str(authorization)))
+        return ST_OK;
     return access_login_http(s->access, peer, bytes_str(authorization), out, err);
 }
 
@@ -101,9 +103,11 @@ static void serve_hdfs(struct shard *s, struct http_transfer *t, const char *pee
         return;
     }
     enum status st = log_in(s, t, peer, &principal, &err);
-    if (st == ST_OK) st = access_check(s->access, principal, (struct access_object){ON_CLUSTER}, 0, &err);
+    if (st == ST_OK) st = http_transfer_enter_project(t, principal.project, &err);
+    struct data *data = http_transfer_data(t);
+    if (st == ST_OK) st = access_check(data_access(data), principal, (struct access_object){ON_CLUSTER}, 0, &err);
     if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
-    if (st == ST_OK) hdfs_handle(s->blobs, s->access, principal, peer, t);
+    if (st == ST_OK) hdfs_handle(data_servers(data)->files, data_access(data), principal, peer, t);
     else hdfs_refuse(t, node_http_login_status(st), err.text);
 }
 
@@ -122,7 +126,7 @@ static void serve_dynamo(struct shard *s, struct http_transfer *t, const char *p
     struct principal principal;
     struct error err = {0};
     if (guard(s, t, &err) == ST_OK && log_in(s, t, peer, &principal, &err) == ST_OK)
-        dynamo_handle(s->dynamo, t, principal, peer);
+        dynamo_handle(data_servers(s->data)->dynamo, t, principal, peer);
     else dynamo_refuse(t, err.text);
     http_transfer_end(t);
 }

@@ -11,6 +11,7 @@
 #include "node/address_list.h"
 #include "node/alert/rules.h"
 #include "node/identity.h"
+#include "node/live_settings.h"
 #include "node/node.h"
 #include "node/peers.h"
 #include "node/upgrade.h"
@@ -64,7 +65,8 @@ struct shard {
     struct node *node;
     uint16_t index;
     struct env_loop *loop;
-    struct node_options options; /* the shard's copy: what may change at run time changes here (node_info.c) */
+    struct node_options options; /* the shard's copy: what may change at run time changes here (live_settings.h) */
+    struct live_settings live;
     /* Copies from the node's identity, which shard 0 writes while the doors of all shards are open. Zeros: it has not joined. */
     uint64_t node_id;
     uint8_t cluster_id[16];
@@ -76,16 +78,12 @@ struct shard {
     struct resp_door *resp;
     uint64_t alert_visits;          /* see shard_stats */
     struct connections connections; /* of PostgreSQL's, MongoDB's, CQL's and Kafka's clients */
-    struct sql_engine *sql;
-    struct dynamo_engine *dynamo;
-    struct mongo_server *mongo;
-    struct cql_engine *cql;
-    struct kafka_server *kafka;
+    struct list projects;           /* project/served.h */
+    struct sql_engine *sql;         /* the default project's, as are `access`, `data` and `blobs` */
     struct http_door *http;
     struct blob_service *blobs;
     struct backup_service *backups;
     struct outside_client *outside;
-    bool runs_jobs; /* its runner has been started */
     struct salvage *salvage;
     struct host **hosts; /* of stores index, index + shards, …: by store / shards */
     size_t host_count;
@@ -201,7 +199,7 @@ void node_judge(struct node *n, struct incarnation known);
 void node_fence(struct node *n,
                 const char *text); /* as node_fail; for ever: the directory says so from then on. Any shard */
 
-/* shard.c */
+/* shard.c and the other files of shard_internal.h */
 enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct env_loop *loop, struct error *err);
 void shard_open_doors(struct shard *s);                                        /* once the port is known */
 enum status shard_replaceable(void *shard, uint16_t store, struct error *err); /* host_options.replaceable */

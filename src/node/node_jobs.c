@@ -16,6 +16,7 @@
 #include "job/topology/topology.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_transfer.h"
+#include "node/project/served.h"
 #include "sql/session/session.h"
 #include "wire/http/http_guard.h"
 
@@ -136,8 +137,9 @@ static enum status submit_topology(const struct shard *s, const json_t *body, st
     size_t length = json_dumpb(description, NULL, 0, JSON_COMPACT);
     json_dumpb(description, (char *)buf_extend(&text, length), length, JSON_COMPACT);
     enum status st = list != NULL ? take_files(list, &files, &store->client.err) : ST_OK;
-    struct topology_submission submission = {buf_view(&text), buf_view(&files), s->sql, s->options.job_programs,
-                                             principal};
+    struct data *data = data_of(store->client.session);
+    struct topology_submission submission = {buf_view(&text), buf_view(&files), data_servers(data)->sql,
+                                             s->options.job_programs, principal};
     if (st == ST_OK) st = topology_submit(store, &submission, out_id);
     buf_deinit(&text);
     buf_deinit(&files);
@@ -163,6 +165,9 @@ static enum status submit_mapreduce(const struct shard *s, json_t *body, struct 
 {
     struct job_spec spec;
     struct buf files = {0};
+    if (data_refuse_in_project(data_of(store->client.session), "running programs on the nodes", &store->client.err) !=
+        ST_OK)
+        return ST_DENIED;
     if (!s->options.job_programs)
         return error_set(
             &store->client.err, ST_DENIED,
@@ -184,19 +189,31 @@ static enum status submit(struct shard *s, struct http_transfer *t, struct princ
     else if (st == ST_OK && type != NULL && strcmp(type, "topology") == 0)
         st = submit_topology(s, body, principal, store, out_id);
     else if (st == ST_OK) st = submit_mapreduce(s, body, store, out_id);
+    if (st == ST_OK) project_expect_job(data_of(store->client.session));
     json_decref(body);
     return st;
+}
+
+/* A project gets no partition for a mere look. */
+static enum status list_jobs(struct job_store *store, struct buf *out)
+{
+    struct data_session *session = store->client.session;
+    if (data_project(data_of(session)) != PROJECT_DEFAULT &&
+        data_internal_table_open(session, JOB_TABLE, &store->table, &store->client.err) == ST_NOT_FOUND) {
+        buf_printf(out, "{\"jobs\":[]}");
+        return ST_OK;
+    }
+    enum status st = job_store_attach(store);
+    return st == ST_OK ? job_report(store, REPORT_ALL_JOBS, 0, out) : st;
 }
 
 static enum status route_collection(struct shard *s, struct http_transfer *t, struct principal principal,
                                     struct job_store *store, bool is_post, struct buf *out)
 {
     uint64_t id = 0;
-    if (!is_post) {
-        enum status st = job_store_attach(store);
-        return st == ST_OK ? job_report(store, REPORT_ALL_JOBS, 0, out) : st;
-    }
+    if (!is_post) return list_jobs(store, out);
     enum status st = submit(s, t, principal, store, &id);
+    if (st == ST_OK) project_expect_job(http_transfer_data(t));
     buf_printf(out, "{\"id\":%llu}", (unsigned long long)id);
     return st;
 }
@@ -250,18 +267,10 @@ static int admit(struct shard *s, struct http_transfer *t, struct error *err)
 static int authorize(struct shard *s, struct http_transfer *t, const char *peer, struct principal *out,
                      struct error *err)
 {
-    const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
-    const struct access_object cluster = {ON_CLUSTER};
-    struct principal principal = http_transfer_request(t).principal;
-    enum status st = ST_OK;
-    if (authorization != NULL && access_is_locked(s->access))
-        st = access_login_http(s->access, peer, bytes_str(authorization), &principal, err);
-    if (st == ST_OK) st = access_check(s->access, principal, cluster, 0, err);
-    if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
-    if (st != ST_OK) return node_http_login_status(st);
-    *out = principal;
-    transfer_describe(t, principal);
-    return http_status_of(access_check(s->access, principal, cluster, MAY_ADMINISTER, err));
+    int status = transfer_log_in(s, t, peer, out, err);
+    if (status != 200) return status;
+    return http_status_of(access_check(data_access(http_transfer_data(t)), *out, (struct access_object){ON_CLUSTER},
+                                       MAY_ADMINISTER, err));
 }
 
 void node_serve_jobs(struct shard *s, struct http_transfer *t, const char *peer)
@@ -269,12 +278,17 @@ void node_serve_jobs(struct shard *s, struct http_transfer *t, const char *peer)
     struct job_store store;
     struct buf answer = {0};
     struct principal principal = {0};
-    job_store_open(&store, s->blobs);
-    int status = admit(s, t, &store.client.err);
-    if (status == 200) status = authorize(s, t, peer, &principal, &store.client.err);
+    struct error err = {0};
+    int status = admit(s, t, &err);
+    if (status == 200) status = authorize(s, t, peer, &principal, &err);
+    if (status != 200) {
+        transfer_finish(t, status, NULL, (struct bytes){0}, &err);
+        return;
+    }
+    job_store_open(&store, data_servers(http_transfer_data(t))->files);
     store.client.requester = (struct blob_requester){
         REQUESTER_NAMED, principal, .origin = {peer, strcmp(http_transfer_head(t)->scheme, "https") == 0}};
-    if (status == 200) status = http_status_of(route(s, t, principal, &store, &answer));
+    status = http_status_of(route(s, t, principal, &store, &answer));
     if (status != 200) {
         struct json j = {&answer};
         buf_clear(&answer);

@@ -37,6 +37,9 @@ static const struct setting rows[] = {
     {"keep-new-cluster", NULL, NULL, NULL,
      "serves a newly founded cluster even if another cluster expects one of its members at this address", SETTING_FLAG,
      false, NODE(keep_new_cluster), 0, 1},
+    {"hold-upgrade", NULL, NULL, NULL,
+     "keeps the cluster's version until 'cairn upgrade finish', so that all nodes can go back to the older binary",
+     SETTING_FLAG, false, NODE(hold_upgrade), 0, 1},
     {"advertise", NULL, "HOST:PORT", "the one it listens on",
      "the address at which other nodes and clients reach this node", SETTING_ADDRESS, false, OWN(advertise)},
     {"config", NULL, "FILE", "none", "file with one 'name = value' per line; the environment and flags override it",
@@ -58,17 +61,15 @@ static const struct setting rows[] = {
     {"retention", NULL, "TIME", "0s: nothing is kept",
      "how long the default table keeps history; applies only to a new cluster (later: cairn table alter)",
      SETTING_DURATION, false, NODE(retention_ns), 0, 400ull * 24 * 3600 * NS_PER_S},
-    {"split-keys", NULL, "N", NULL,
-     "number of keys at which a partition splits; 0 disables. Only the value on the metadata leader applies",
-     SETTING_NUMBER, false, NODE(split_keys), 0, 1000000000000},
-    {"split-bytes", NULL, "SIZE", NULL,
-     "size on disk at which a partition splits; 0 disables. Use the same value on all nodes", SETTING_SIZE, false,
+    {"split-keys", NULL, "N", NULL, "number of keys at which a partition splits; 0 disables", SETTING_NUMBER, true,
+     NODE(split_keys), 0, 1000000000000},
+    {"split-bytes", NULL, "SIZE", NULL, "size on disk at which a partition splits; 0 disables", SETTING_SIZE, true,
      NODE(limits.split_bytes), 0, 1024 * GIB},
     {"split-load", NULL, "N", NULL,
-     "reads a second at which a partition splits, with a write counting as six; 0 disables", SETTING_NUMBER, false,
+     "reads a second at which a partition splits, with a write counting as six; 0 disables", SETTING_NUMBER, true,
      NODE(split_load), 0, 1000000000000},
     {"merge-after", NULL, "TIME", NULL,
-     "how long two neighbouring partitions must stay small before they merge; 0s disables", SETTING_DURATION, false,
+     "how long two neighbouring partitions must stay small before they merge; 0s disables", SETTING_DURATION, true,
      NODE(merge_after_ns), 0, 30ull * 24 * 3600 * NS_PER_S},
     {"zone", NULL, "NAME", "none", "failure domain of this node, such as a rack; replicas are spread over zones",
      SETTING_TEXT, false, NODE(site.zone)},
@@ -77,18 +78,21 @@ static const struct setting rows[] = {
     {"capacity", NULL, "N", NULL, "this node's share of data and load, relative to the other nodes", SETTING_NUMBER,
      false, NODE(site.capacity), 1, CATALOG_CAPACITY_MAX},
     {"move-spread", NULL, "TIME", NULL,
-     "under load, the time over which one move of every partition is spread; 0s disables. Only the "
-     "value on the metadata leader applies",
-     SETTING_DURATION, false, NODE(move_spread_ns), 0, 3600 * NS_PER_S},
-    {"repartition-pause", NULL, "TIME", NULL,
-     "longest wait for clients at the cutover of a repartition. Only the value on the metadata leader applies",
+     "under load, the time over which one move of every partition is spread; 0s disables", SETTING_DURATION, true,
+     NODE(move_spread_ns), 0, 3600 * NS_PER_S},
+    {"repartition-pause", NULL, "TIME", NULL, "longest wait for clients at the cutover of a repartition",
      SETTING_DURATION, true, NODE(repartition_pause_ns), 10 * NS_PER_MS, 10 * NS_PER_S},
     {"replace-after", NULL, "TIME", NULL,
-     "how long a node may be silent before its replicas are rebuilt elsewhere; 0s disables. Only the "
-     "value on the metadata leader applies",
-     SETTING_DURATION, false, NODE(replace_after_ns), 0, 400ull * 24 * 3600 * NS_PER_S},
+     "how long a node may be silent before its replicas are rebuilt elsewhere; 0s disables", SETTING_DURATION, true,
+     NODE(replace_after_ns), 0, 400ull * 24 * 3600 * NS_PER_S},
     {"tls", NULL, "DIR", "none", "encrypts all connections, with ca.crt, tls.crt and tls.key of this directory",
      SETTING_TEXT, false, OWN(tls)},
+    {"public-tls", NULL, "DIR", "none",
+     "presents tls.crt of this directory, with tls.key, to the clients that connect by one of its host names",
+     SETTING_TEXT, false, OWN(public_tls)},
+    {"no-channel-binding", NULL, NULL, NULL,
+     "offers PostgreSQL's clients no channel binding, for a proxy that ends their TLS", SETTING_FLAG, false,
+     OWN(logins.without_channel_binding), 0, 1},
     {"certificate-logins", NULL, NULL, NULL, "logs a client in as the user whom its certificate names", SETTING_FLAG,
      false, OWN(logins.by_certificate), 0, 1},
     {"token-keys", NULL, "FILE", "none", "takes tokens (JWT) that these public keys have signed as logins; JWKS or PEM",
@@ -99,6 +103,9 @@ static const struct setting rows[] = {
      OWN(token_audience)},
     {"token-user-claim", NULL, "NAME", "sub", "the claim of a token that holds the user's name", SETTING_TEXT, false,
      OWN(token_user_claim)},
+    {"token-users", NULL, "FILE", "none",
+     "maps that claim to users, by lines of SUBJECT USER; other tokens are refused", SETTING_TEXT, false,
+     OWN(token_users)},
     {"mongo-replica-set", NULL, "NAME", "none",
      "presents the cluster to MongoDB drivers as a replica set of this name, not as routers", SETTING_TEXT, false,
      NODE(mongo_replica_set)},
@@ -111,6 +118,9 @@ static const struct setting rows[] = {
      NODE(backup_places)},
     {"password-dir", NULL, "DIR", "none", "the directory whose files subscriptions may name as their password_file",
      SETTING_TEXT, false, NODE(password_dir)},
+    {"project-hosts", NULL, "HOST,…", "none",
+     "the servers that the subscriptions and outside buckets of projects may connect to", SETTING_TEXT, false,
+     NODE(project_hosts)},
     {"extension-dir", NULL, "DIR", "none", "the directory with the control files and SQL scripts of extensions",
      SETTING_TEXT, false, NODE(extension_dir)},
     {"free-deleted-after", NULL, "TIME", NULL,
@@ -176,12 +186,12 @@ static const struct setting rows[] = {
      NODE(limits.flush_ns), 100 * NS_PER_MS, 3600 * NS_PER_S},
     {"snapshot-history", NULL, "TIME", NULL,
      "how long SQL databases and other internal tables keep history; applies to those that this node creates",
-     SETTING_DURATION, false, NODE(snapshot_history_ns), 5 * NS_PER_S, 24 * 3600 * NS_PER_S},
+     SETTING_DURATION, true, NODE(snapshot_history_ns), 5 * NS_PER_S, 24 * 3600 * NS_PER_S},
     {"undo-retention", NULL, "TIME", NULL,
-     "how long mistakes in SQL databases and collections can be undone; 0s: not by default", SETTING_DURATION, false,
+     "how long mistakes in SQL databases and collections can be undone; 0s: not by default", SETTING_DURATION, true,
      NODE(default_retention_ns), 0, 31 * 24 * (3600 * NS_PER_S)},
     {"hold-limit", NULL, "SIZE", NULL, "changes that are kept for a replication slot or another reader that is behind",
-     SETTING_SIZE, false, NODE(hold_limit_bytes), MIB, 16384 * GIB},
+     SETTING_SIZE, true, NODE(hold_limit_bytes), MIB, 16384 * GIB},
     {"log-max", NULL, "SIZE", NULL, "size of the log above which its oldest files are reclaimed, per store",
      SETTING_SIZE, false, NODE(limits.log.bytes_max), 64 * MIB, 1024 * GIB},
     {"log-segment", NULL, "SIZE", NULL, "size of one log file", SETTING_SIZE, false, NODE(limits.log.segment_bytes),
@@ -189,13 +199,15 @@ static const struct setting rows[] = {
     {"disk-reserve", NULL, "SIZE", NULL, "free disk space below which writes are refused", SETTING_SIZE, false,
      NODE(limits.log.reserve_bytes), 0, 1024 * GIB},
     {"scrub-interval", NULL, "TIME", NULL, "how often the replicas of a partition compare their rows", SETTING_DURATION,
-     false, NODE(limits.scrub_ns), NS_PER_S, HOST_SCRUB_MAX_NS},
+     true, NODE(limits.scrub_ns), NS_PER_S, HOST_SCRUB_MAX_NS},
     {"accept-loss", NULL, "PARTITION", "nothing",
      "for one start: continue with the damaged log of a partition (or 'all') and give up the lost entries",
      SETTING_TEXT, false, OWN(accept_loss)},
     {"log-level", "loglevel", "LEVEL", NULL, "least severe event to print on stderr: debug, info, warn or error",
      SETTING_LEVEL, true, NODE(log_level), DIAG_DEBUG, DIAG_ERROR},
 };
+
+_Static_assert(ARRAY_COUNT(rows) <= NODE_SETTINGS_MAX, "raise NODE_SETTINGS_MAX");
 
 static const char *const levels[] = {"debug", "info", "warn", "error"};
 
@@ -213,6 +225,8 @@ const struct setting *setting_find(const char *name)
             return &rows[i];
     return NULL;
 }
+
+size_t setting_index(const struct setting *row) { return (size_t)(row - rows); }
 
 bool setting_of_node(const struct setting *row)
 {
@@ -286,7 +300,20 @@ enum status setting_parse(const struct setting *row, const char *text, uint64_t 
 
 enum status setting_parse_redis(const struct setting *row, const char *text, uint64_t *out, struct error *err)
 {
+    if (row->type == SETTING_LEVEL) {
+        if (strcmp(text, "verbose") == 0) text = "debug";
+        if (strcmp(text, "notice") == 0) text = "info";
+        if (strcmp(text, "warning") == 0) text = "warn";
+    }
     return parse(row, text, redis_units, out, err);
+}
+
+enum status setting_parse_named(const struct setting *row, const char *name, const char *text, uint64_t *out,
+                                struct error *err)
+{
+    bool redis = row->redis != NULL && strcmp(row->redis, name) == 0;
+    enum status st = redis ? setting_parse_redis(row, text, out, err) : setting_parse(row, text, out, err);
+    return st == ST_OK ? st : error_prefix(err, st, "%s: ", name);
 }
 
 uint64_t setting_number(const struct setting *row, const void *base)
@@ -340,8 +367,7 @@ static enum status set_text(const struct setting *row, struct settings *s, const
     return st;
 }
 
-/* SQL databases have defaults of their own for splits and merges. A setting that is given replaces those too. */
-static void extend_to_databases(const struct setting *row, struct node_options *o)
+void setting_extend_to_databases(const struct setting *row, struct node_options *o)
 {
     struct plan_bounds *split = &o->databases.split;
     if (row->offset == offsetof(struct node_options, split_keys)) {
@@ -365,7 +391,8 @@ static enum status set_row(const struct setting *row, struct settings *s, const 
                                                 : setting_parse(row, value, &number, err);
     if (st != ST_OK) return error_prefix(err, st, "%s: ", from);
     if (row->type >= SETTING_NUMBER) setting_store(row, s, number);
-    extend_to_databases(row, &s->node);
+    setting_extend_to_databases(row, &s->node);
+    s->node.is_given[setting_index(row)] = true;
     return ST_OK;
 }
 
@@ -562,11 +589,12 @@ static enum status check_logins(struct settings *s, struct error *err)
 {
     int given = (s->token_keys[0] != 0) + (s->token_issuer[0] != 0) + (s->token_audience[0] != 0);
     bool has_claim = s->token_user_claim[0] != 0;
-    if (given != 3 && (given != 0 || has_claim))
+    if (given != 3 && (given != 0 || has_claim || s->token_users[0] != 0))
         return error_set(err, ST_INVALID,
                          "logins by token need all of --token-keys, --token-issuer and --token-audience");
     if (s->logins.by_certificate && s->tls[0] == 0)
         return error_set(err, ST_INVALID, "--certificate-logins needs --tls");
+    if (s->public_tls[0] != 0 && s->tls[0] == 0) return error_set(err, ST_INVALID, "--public-tls needs --tls");
     s->logins.token_rules = (struct token_rules){s->token_issuer, s->token_audience,
                                                  has_claim ? s->token_user_claim : "sub"};
     s->node.logins = &s->logins;

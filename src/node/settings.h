@@ -4,7 +4,7 @@
  * Purpose:    each setting is one row: its name, type, range and help. "value-max" is --value-max as a flag,
  *             CAIRN_VALUE_MAX in the environment, and "value-max = 64MiB" in a file. Whoever reads them applies the
  *             file first, then the environment, then the flags: the later one wins. CONFIG GET and SET of Redis
- *             clients use the same rows.
+ *             clients use the same rows, and so do the cluster's settings (live_settings.h).
  * Values:     numbers are decimal; sizes take KiB, MiB, GiB, TiB or are bytes; durations take us, ms, s, m, h and
  *             have a unit; flags are yes or no.
  * Ownership:  struct settings holds all of its texts; after settings_check its node options point into it, so it
@@ -29,6 +29,7 @@ struct settings {
     char dir_as_written[400]; /* with its quotes, if the file had it in quotes; else empty */
     char tls[360], cluster_key[64], cluster_key_file[360], audit_log[360], encryption_key_file[360];
     char token_keys[360], token_issuer[256], token_audience[256], token_user_claim[128];
+    char token_users[360], public_tls[360];
     struct external_logins logins;
     char accept_loss[24];
     uint16_t shards; /* 0: as many as there are cores */
@@ -52,13 +53,14 @@ struct setting {
     const char *unset;    /* for the help: what 0, or no text, stands for; NULL: print the value */
     const char *help;
     uint8_t type;          /* enum setting_type */
-    bool runtime;          /* may be changed while the node runs */
+    bool runtime;          /* live: it may be changed while the node runs, and be stored for the cluster */
     uint16_t offset, size; /* of the field in struct settings */
     uint64_t min, max;     /* numbers, bytes, nanoseconds; of a text its longest length is `size` - 1 */
 };
 
 const struct setting *setting_find(const char *name); /* NULL: unknown; Redis's names are known too */
 bool setting_each(size_t *at, const struct setting **out);
+size_t setting_index(const struct setting *row); /* below NODE_SETTINGS_MAX */
 /* Does the row's field lie in struct node_options? */
 bool setting_of_node(const struct setting *row);
 
@@ -66,6 +68,11 @@ bool setting_of_node(const struct setting *row);
 enum status setting_parse(const struct setting *row, const char *text, uint64_t *out, struct error *err);
 /* As above for the name that Redis clients use: "512mb" is what Redis means by it. */
 enum status setting_parse_redis(const struct setting *row, const char *text, uint64_t *out, struct error *err);
+/* Either, as `name` is the row's own or that of Redis. The error begins with the name. */
+enum status setting_parse_named(const struct setting *row, const char *name, const char *text, uint64_t *out,
+                                struct error *err);
+/* SQL databases have defaults of their own for splits and merges. Call it for a setting that is given, to replace those too. */
+void setting_extend_to_databases(const struct setting *row, struct node_options *o);
 /* base is a struct settings, or a struct node_options for rows of the node. */
 uint64_t setting_number(const struct setting *row, const void *base);
 void setting_store(const struct setting *row, void *base, uint64_t value);

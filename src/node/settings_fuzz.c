@@ -23,6 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     /* These also depend on whether a setting was given, which its text does not show. */
     memcpy(&again.node.databases, &s.node.databases, sizeof s.node.databases);
+    memcpy(again.node.is_given, s.node.is_given, sizeof s.node.is_given);
     /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison,cert-*): both were zero to the last byte of padding */
     ASSERT(memcmp(&s, &again, sizeof s) == 0);
     if (settings_check(&s, &err) != ST_OK) ASSERT(err.text[0] != 0);

@@ -6,9 +6,12 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "model/catalog/catalog_family.h"
 #include "node/alert/alert.h"
+#include "node/project/served.h"
 #include "sql/catalog/engine.h"
 #include "sql/files/column_cache.h"
+#include "sql/session/idle_segments.h"
 #include "sql/session/session.h"
 #include "sql/storage/segment_store.h"
 
@@ -119,7 +122,11 @@ static void hear_stats(struct shard *s, void *arg)
     for (uint16_t i = 0; i < n->shard_count; i++) stalls = stalls || n->heard[i].disk_stalls;
     control_disk_stalls(n->control, stalls);
     uint64_t available = disk_available(&n->disk, n->disk.free_bytes), kept = disk_full_below(&n->disk);
-    if (n->identity.stores > 1) control_disk_room(n->control, available - MIN(available, kept));
+    /* The planner needs the room only for moves between stores, and for branches. */
+    bool needs_room = n->identity.stores > 1;
+    for (size_t i = 0; !needs_room && s->catalog != NULL && i < s->catalog->table_count; i++)
+        needs_room = catalog_is_branch(&s->catalog->tables[i]);
+    if (needs_room) control_disk_room(n->control, available - MIN(available, kept));
 }
 
 void shard_count_keys(void *shard)
@@ -129,7 +136,7 @@ void shard_count_keys(void *shard)
     for (size_t i = 0; s->catalog != NULL && i < s->catalog->table_count; i++) {
         const struct catalog_table *table = &s->catalog->tables[i];
         struct catalog_partition p;
-        if (table->is.database == TABLE_NO_DATABASE) continue;
+        if (table->is.database == TABLE_NO_DATABASE || definition_project(&table->is) != PROJECT_DEFAULT) continue;
         for (struct catalog_at at = {0}; catalog_each_of(s->catalog, table->rows, &at, &p);) {
             struct replica *r = shard_replica(s, p.id);
             struct replica_info info;
@@ -145,14 +152,56 @@ void shard_count_keys(void *shard)
     }
 }
 
+static uint64_t count_keys_of_table(void *shard, const struct catalog_table *table)
+{
+    struct shard *s = shard;
+    struct catalog_partition p;
+    uint64_t keys = 0;
+    for (struct catalog_at at = {0}; s->catalog != NULL && catalog_each_of(s->catalog, table->rows, &at, &p);) {
+        struct replica *r = shard_replica(s, p.id);
+        struct replica_info info;
+        if (r == NULL) continue;
+        replica_info(r, &info);
+        keys += (uint64_t)MAX(info.counters.keys, 0);
+    }
+    return keys;
+}
+
+struct large_database {
+    uint32_t project, oid;
+};
+
+static void hear_of_database(struct shard *s, void *arg)
+{
+    struct large_database *database = arg;
+    struct data *data = !s->node->stopping && s->sql != NULL ? data_of_project(s->data, database->project) : NULL;
+    if (data != NULL) idle_segments_add(data_servers(data)->sql, database->oid);
+    mem_free(database);
+}
+
+static void report_database(void *shard, uint32_t project, uint32_t oid)
+{
+    struct large_database database = {project, oid};
+    node_on_shard(((struct shard *)shard)->node, 0, hear_of_database, mem_copy(&database, sizeof database));
+}
+
+static void add_sql_stats(struct shard *s, struct sql_stats *sum)
+{
+    for (struct link *k = list_first(&s->projects); k != NULL; k = list_next(&s->projects, k))
+        sql_engine_stats(data_servers(CONTAINER_OF(k, struct served_project, link)->data)->sql, sum);
+}
+
 void shard_tell_stats(struct shard *s)
 {
+    if (s->sql != NULL && s->opened && !s->node->stopping)
+        idle_segments_tick(s->sql,
+                           &(struct idle_segments_node){&s->node->disk, count_keys_of_table, report_database, s});
     struct stats_news news = {.from = s->index};
     gate_stats(s->gate, &news.stats.gate);
     news.stats.has_files = blob_service_report(s->blobs, &news.stats.files);
     resp_door_stats(s->resp, &news.stats.resp);
     data_stats(s->data, &news.stats.data);
-    if (s->sql != NULL) sql_engine_stats(s->sql, &news.stats.sql);
+    if (s->sql != NULL) add_sql_stats(s, &news.stats.sql);
     if (s->sql != NULL) news.stats.column_cache_bytes = column_cache_bytes(s->sql->column_cache);
     if (s->sql != NULL) news.stats.column_files_bytes = segment_store_bytes(s->sql->segment_store);
     news.stats.latencies = *latencies_of_thread();

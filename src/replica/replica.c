@@ -15,6 +15,7 @@
 #include "replica/host/host_internal.h"
 #include "replica/repair/in_sync.h"
 #include "replica/repair/loss.h"
+#include "replica/repair/relatives.h"
 #include "replica/replica_members.h"
 #include "replica/serve/proofs.h"
 #include "replica/shared/permits.h"
@@ -184,6 +185,7 @@ void replica_stop(struct replica *r, const char *fmt, ...)
     diag(DIAG_ERROR, "replica.stopped partition=%llu replica=%llu why=\"%s\"", (unsigned long long)r->partition_id,
          (unsigned long long)r->replica_id, r->stop->text);
     raft_step_down(r->raft, host_now(r->host), "the replica stopped");
+    permit_update(r);
     host_wake(r);
 }
 
@@ -369,7 +371,8 @@ static void persist(struct replica *r, const struct raft_ready *ready)
 }
 
 /* Leader: who has nothing yet gets the rows rather than a long log. That has each of them at least once, is sent as fast as it can be,
- * and each of its entries would be applied anew. The log of a copy may have clones, whose source a new member lacks (apply/clone.c). */
+ * and each of its entries would be applied anew. The log of a copy may have clones, whose source a new member lacks (apply/clone.c).
+ * The rows of their source have to be in files when the clones arrive, or those could not share them. */
 void replica_spare_replay(struct replica *r)
 {
     struct raft_view view;
@@ -377,8 +380,8 @@ void replica_spare_replay(struct replica *r)
     const struct catalog_table *table = r->host->catalog != NULL ? catalog_table_of_rows(r->host->catalog, r->table)
                                                                  : NULL;
     bool is_copy = table != NULL && table->is.extra[TABLE_EXTRA_COPIED_AT] != 0;
-    if (view.first_index == 1 && r->applied > (is_copy ? 0 : REPLAY_MAX) && !MUTATION("long_logs_replayed"))
-        raft_compacted(r->raft, 1);
+    if (view.first_index != 1 || r->applied == 0 || MUTATION("long_logs_replayed")) return;
+    if (r->applied > REPLAY_MAX || is_copy || relatives_are_in_catalog(r)) raft_compacted(r->raft, 1);
 }
 
 static void role_changed(struct replica *r)

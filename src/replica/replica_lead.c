@@ -98,6 +98,7 @@ enum status replica_enqueue(struct replica *r, struct replica_request *q)
         follow_session(r, &q->consistency);
         if (qs->pending_bytes + q->op.n > h->limits.pending_bytes_max) return ST_OVERLOADED;
         if (MUTATION("store_rests_for_copies") && h->stats.copying != 0) return ST_OVERLOADED;
+        if (r->counters.keys == 0 && !q->own) replica_hold_from_birth(r);
         qs->pending_bytes += q->op.n;
         list_push_back(&qs->pending, &q->link);
         break;

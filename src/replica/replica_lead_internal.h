@@ -28,6 +28,11 @@ bool replica_evaluate(struct replica *r, struct replica_request *q, const struct
 
 void replica_refuse_batch(struct replica *r); /* the writes that are not proposed yet: it no longer leads */
 
+/* ---- replica_sweep.c ---- */
+
+/* Call it before a write is queued. It turns a new partition's version log on ahead of that write, if a hold needs the log. */
+void replica_hold_from_birth(struct replica *r);
+
 /* ---- replica_demand.c ---- */
 
 /* A request is counted once, where it is served: not by those who pass it on. */

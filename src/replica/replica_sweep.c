@@ -17,6 +17,7 @@
 #include "model/txn/txn_erase.h"
 #include "replica/eviction.h"
 #include "replica/host/host_internal.h"
+#include "replica/replica_lead_internal.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 #define FOUND_MAX                64   /* slots or incarnations of one look */
@@ -228,6 +229,16 @@ static void propose_hold(struct replica *r, enum hold_need need)
     buf_put_varint(&body, need);
     propose(r, TXN_OP_HOLD, buf_view(&body));
     buf_deinit(&body);
+}
+
+/* Other writes than transactions do not wait for a sweep. Had one come first, the log would not reach back to the table's creation, and
+ * the archive would have a gap from there until it has copied the table whole. */
+void replica_hold_from_birth(struct replica *r)
+{
+    struct held held;
+    if (r->counters.versions_since != 0 || r->counters.last_delete != 0 || r->sweeps != 0) return;
+    if (r->table != TABLE_CATALOG && find_held(r, &held) && held.need == HOLD_NEEDS_VERSIONS)
+        propose_hold(r, held.need);
 }
 
 /* A new partition takes no transaction before it has a retention, so its version log misses nothing. */

@@ -12,11 +12,17 @@ enum { UNCLAIMED_MAX = 1 << 18 };
 const char *problem_name(enum problem problem)
 {
     static const char *const names[] = {
-        [PROBLEM_DUPLICATE_KEYS] = "duplicate keys",    [PROBLEM_MISSING_ENTRIES] = "missing entries",
-        [PROBLEM_STRAY_ENTRIES] = "stray entries",      [PROBLEM_NOT_VALID] = "not valid",
-        [PROBLEM_VIOLATED] = "violating rows",          [PROBLEM_WRONG_VALUES] = "wrong values",
-        [PROBLEM_WRONG_KEYS] = "rows under wrong keys", [PROBLEM_NOT_COMPUTABLE] = "expression fails",
-        [PROBLEM_OTHER_ICU] = "other ICU version",      [PROBLEM_OUTDATED] = "outdated",
+        [PROBLEM_DUPLICATE_KEYS] = "duplicate keys",
+        [PROBLEM_MISSING_ENTRIES] = "missing entries",
+        [PROBLEM_STRAY_ENTRIES] = "stray entries",
+        [PROBLEM_NOT_VALID] = "not valid",
+        [PROBLEM_VIOLATED] = "violating rows",
+        [PROBLEM_WRONG_VALUES] = "wrong values",
+        [PROBLEM_WRONG_KEYS] = "rows under wrong keys",
+        [PROBLEM_NOT_COMPUTABLE] = "expression fails",
+        [PROBLEM_OTHER_ICU] = "other ICU version",
+        [PROBLEM_OUTDATED] = "outdated",
+        [PROBLEM_OTHER_ZONE_RULES] = "other time zone rules",
     };
     return names[problem];
 }

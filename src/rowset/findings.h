@@ -13,16 +13,17 @@
 #include "rowset/entries.h"
 
 enum problem {
-    PROBLEM_DUPLICATE_KEYS,  /* rows share a key of a unique index */
-    PROBLEM_MISSING_ENTRIES, /* a read through the index misses rows */
-    PROBLEM_STRAY_ENTRIES,   /* entries that no row should have */
-    PROBLEM_NOT_VALID,       /* the index is kept up, but not read */
-    PROBLEM_VIOLATED,        /* rows break a constraint */
-    PROBLEM_WRONG_VALUES,    /* a generated column is not what its expression gives */
-    PROBLEM_WRONG_KEYS,      /* rows are stored under other keys than their own */
-    PROBLEM_NOT_COMPUTABLE,  /* an expression fails */
-    PROBLEM_OTHER_ICU,       /* another version of ICU made the keys, so the entries were not compared */
-    PROBLEM_OUTDATED,        /* a function of the index has been corrected since it was built */
+    PROBLEM_DUPLICATE_KEYS,   /* rows share a key of a unique index */
+    PROBLEM_MISSING_ENTRIES,  /* a read through the index misses rows */
+    PROBLEM_STRAY_ENTRIES,    /* entries that no row should have */
+    PROBLEM_NOT_VALID,        /* the index is kept up, but not read */
+    PROBLEM_VIOLATED,         /* rows break a constraint */
+    PROBLEM_WRONG_VALUES,     /* a generated column is not what its expression gives */
+    PROBLEM_WRONG_KEYS,       /* rows are stored under other keys than their own */
+    PROBLEM_NOT_COMPUTABLE,   /* an expression fails */
+    PROBLEM_OTHER_ICU,        /* another version of ICU made the keys, so the entries were not compared */
+    PROBLEM_OTHER_ZONE_RULES, /* likewise, other time zone rules did */
+    PROBLEM_OUTDATED,         /* a function of the index has been corrected since it was built */
 };
 const char *problem_name(enum problem problem);
 

@@ -129,6 +129,13 @@ enum status definition_internal_name(struct table_definition *d, struct bytes na
     return ST_OK;
 }
 
+const char *definition_full_name(const struct table_definition *d, struct table_full_name *out)
+{
+    if (definition_project(d) == PROJECT_DEFAULT) snprintf(out->text, sizeof out->text, "%s", d->name);
+    else snprintf(out->text, sizeof out->text, "%s%c%u", d->name, PROJECT_MARK, definition_project(d));
+    return out->text;
+}
+
 /* ---- one option each ---- */
 
 #define HASHES_NOTHING "a table that is not partitioned by hash hashes nothing: omit hash-of, or use partitioning hash"
@@ -830,6 +837,7 @@ static size_t count_extras(const struct table_definition *d)
 
 uint32_t definition_cluster_version(const struct table_definition *d)
 {
+    if (definition_project(d) != PROJECT_DEFAULT) return FEATURE_PROJECTS;
     if (d->extra[TABLE_EXTRA_FAMILY] != 0) return FEATURE_STORE_MOVES;
     for (size_t i = TABLE_EXTRA_BRANCH; i <= TABLE_EXTRA_BESIDE; i++)
         if (d->extra[i] != 0) return FEATURE_BRANCHES;
@@ -947,7 +955,7 @@ bool definition_decode(struct reader *r, struct table_definition *out)
                 (d.acks != RAFT_ACKS_COPIES || d.acks_least > 1) && d.conflicts < CONFLICTS_KINDS &&
                 d.retention_ms <= TABLE_RETENTION_MAX_MS && d.value_max <= TABLE_VALUE_MAX &&
                 level_valid(&d.consistency) && paxos_sizes_valid(d.quorums);
-    good = good && (!marked || definition_is_internal(&d));
+    good = good && (!marked || definition_is_internal(&d)) && d.extra[TABLE_EXTRA_PROJECT] <= UINT32_MAX;
     if (good) *out = d;
     return good;
 }

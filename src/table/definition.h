@@ -9,6 +9,7 @@
 #ifndef CAIRN_TABLE_DEFINITION_H
 #define CAIRN_TABLE_DEFINITION_H
 
+#include "base/project_id.h"
 #include "base/status.h"
 #include "consensus/raft/raft.h"
 #include "table/home.h"
@@ -51,6 +52,7 @@ enum table_extra {
     TABLE_EXTRA_COPIED_AT, /* it is a copy, so its history and its change feed do not reach back to this timestamp */
     TABLE_EXTRA_BESIDE,    /* only in the op that creates it: the table on whose stores its partitions begin */
     TABLE_EXTRA_FAMILY,    /* of a copy: with which tables it may share files (clone_family.h). FEATURE_STORE_MOVES */
+    TABLE_EXTRA_PROJECT,   /* the project in which it has its name and its number. FEATURE_PROJECTS */
     TABLE_EXTRA_COUNT
 };
 
@@ -96,6 +98,18 @@ static inline bool definition_is_internal(const struct table_definition *d)
 {
     return d->extra[TABLE_EXTRA_INTERNAL] != 0;
 }
+
+static inline uint32_t definition_project(const struct table_definition *d)
+{
+    return (uint32_t)d->extra[TABLE_EXTRA_PROJECT];
+}
+
+/* Unique in the cluster: the name, and outside the default project PROJECT_MARK and the project's id. The catalog's ops name a
+ * table so. No valid name has that mark. */
+struct table_full_name {
+    char text[TABLE_NAME_MAX + 12];
+};
+const char *definition_full_name(const struct table_definition *d, struct table_full_name *out);
 
 static inline bool definition_is_shown(const struct table_definition *d)
 {

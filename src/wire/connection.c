@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "data/access/access.h"
 #include "data/access/external.h"
+#include "data/access/logged_out.h"
+#include "data/projects.h"
 
 enum {
     READ_AHEAD_BYTES = 1 << 20, /* beyond the message that is awaited */
@@ -143,6 +145,7 @@ static void connection_free(struct connection *c)
     budget_hold(c->all->budget, &c->holder, 0);
     env_timer_stop(&c->timer);
     backend_close(&c->backend);
+    data_unref(c->data);
     link_remove(&c->link);
     buf_deinit(&c->input);
     buf_deinit(&c->arrived);
@@ -334,16 +337,57 @@ static void on_terminate(struct backend *backend)
     connection_close(CONTAINER_OF(backend, struct connection, backend), CLOSE_ASKED, NULL);
 }
 
+static const struct backend_type backend_type = {on_terminate};
+
+static void *server_of(struct data *data, enum protocol protocol)
+{
+    const struct project_servers *servers = data_servers(data);
+    switch (protocol) {
+    case PROTOCOL_POSTGRESQL: return servers->sql;
+    case PROTOCOL_MONGODB: return servers->mongo;
+    case PROTOCOL_CQL: return servers->cql;
+    default: ASSERT(protocol == PROTOCOL_KAFKA); return servers->kafka;
+    }
+}
+
+enum status connection_enter_project(struct connection *c, struct error *err)
+{
+    if (c->principal.project == data_project(c->data)) return ST_OK;
+    bool is_in_project = data_project(c->data) != PROJECT_DEFAULT;
+    struct data *data = !is_in_project && c->stream != NULL ? data_of_project(c->data, c->principal.project) : NULL;
+    if (data == NULL) {
+        c->principal = PRINCIPAL_LOGGED_OUT;
+        return is_in_project
+                   ? error_set(err, ST_DENIED, "a connection stays in the project of its first login: open another one")
+                   : error_set(err, ST_UNAVAILABLE, "this node does not serve the project now");
+    }
+    backend_close(&c->backend);
+    data_unref(c->data);
+    c->data = data_ref(data);
+    c->server = server_of(data, c->protocol);
+    if (c->type->is_backend)
+        backend_open(&c->backend, data, &backend_type, c->protocol, &c->principal, env_stream_peer(c->stream));
+    return ST_OK;
+}
+
+void connections_close_project(struct connections *all, const struct data *data)
+{
+    for (struct link *k = list_first(&all->list); k != NULL; k = list_next(&all->list, k)) {
+        struct connection *c = CONTAINER_OF(k, struct connection, link);
+        if (c->data == data) connection_close(c, CLOSE_STOPPING, data_stop_reason(data));
+    }
+}
+
 static void open_connection(struct connections *all, enum protocol protocol, struct env_stream *stream,
                             struct bytes first, bool was_moved)
 {
     static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
-    static const struct backend_type backend_type = {on_terminate};
     struct front_end *front_end = &all->front_ends[protocol];
     struct connection *c = mem_zalloc(front_end->type->size);
     *c = (struct connection){all, .protocol = protocol, .type = front_end->type, .server = front_end->server};
     ++*(was_moved ? &front_end->adopted_count : &front_end->accepted_count);
     c->number = front_end->accepted_count + front_end->adopted_count;
+    c->data = data_ref(all->data);
     c->was_moved = was_moved;
     front_end->open_count++;
     c->stream = stream;
@@ -360,7 +404,10 @@ static void open_connection(struct connections *all, enum protocol protocol, str
     env_timer_init(data_loop(all->data), &c->timer, on_timer);
     if (c->type->login_timeout_ns != 0) env_timer_start(&c->timer, c->type->login_timeout_ns);
     env_stream_set_events(stream, &events, c);
-    on_data(stream, c, first);
+    /* A certificate may have chosen a project. If that is gone, the front end tells the client that it needs a login. */
+    if (c->principal.project == PROJECT_OF_LOGGED_OUT || connection_enter_project(c, NULL) == ST_OK)
+        on_data(stream, c, first);
+    else connection_close(c, CLOSE_ASKED, NULL);
 }
 
 void connections_accept(struct connections *all, enum protocol protocol, struct env_stream *stream, struct bytes first)

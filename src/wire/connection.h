@@ -78,7 +78,8 @@ struct connection {
     struct link link;
     enum protocol protocol;
     const struct connection_type *type;
-    void *server;
+    struct data *data;          /* of its project: see connection_enter_project */
+    void *server;               /* likewise */
     uint64_t number;            /* from 1, among those of its protocol and shard */
     struct env_stream *stream;  /* NULL once it is closed */
     bool is_dropped;            /* it is closed, and no more of its input is to be served */
@@ -120,11 +121,16 @@ void connections_adopt(struct connections *all, enum protocol protocol, struct e
 bool connections_evict(struct connections *all, const char *why);
 /* Begins or continues a phase of stopping. Returns how many connections are still to be waited for. */
 size_t connections_drain(struct connections *all, enum serving_phase phase);
+void connections_close_project(struct connections *all, const struct data *data);
 /* Closes every connection. Those that have work under way are freed when it ends; free the servers after that. */
 void connections_stop(struct connections *all);
 
 /* ---- for front ends ---- */
 
+/* Call it whenever a login has changed `principal`, and before that is used. It sets `data` and `server` to those of the principal's
+ * project. A connection leaves only the default project, and must by then keep nothing of that one's server. After an error the
+ * principal is nobody, so a front end must close the connection if the default project needs no login. */
+enum status connection_enter_project(struct connection *connection, struct error *err);
 void connection_logged_in(struct connection *connection);
 /* Before a session begins: hands the client to the shard that leads its database, if that is another one of this node and has room.
  * There it begins again with `message`, which is the borrowed one. True: here it is closed. */

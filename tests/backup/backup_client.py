@@ -12,9 +12,10 @@ import time
 
 import psycopg2
 import redis  # type: ignore[import]
-from cluster import PATIENCE_SECONDS, wait_until
+from cluster import PATIENCE_SECONDS, WITHOUT_AWS, wait_until
 
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "CAIRN_"))}
+ENVIRONMENT |= WITHOUT_AWS
 ACCOUNTS = 40
 
 
@@ -136,14 +137,15 @@ def next_second():
 class Archiver:
     """`cairn backup archive`, which is killed at the end."""
 
-    def __init__(self, node, place, *options):
+    def __init__(self, node, place, *options, **variables):
+        self.environment = ENVIRONMENT | variables
         self.listing = [node, "backup", "list", "--from", place, *options]
         self.process = subprocess.Popen(command(node, "backup", "archive", "--to", place, "--quiet", *options),
-                                        env=ENVIRONMENT)
+                                        env=self.environment)
 
     def last_second(self):
         assert self.process.poll() is None, "the archiver has ended"
-        listed = subprocess.run(command(*self.listing), capture_output=True, text=True, env=ENVIRONMENT).stdout
+        listed = subprocess.run(command(*self.listing), capture_output=True, text=True, env=self.environment).stdout
         ends = re.findall(r"archived from \S+ to (\S+)", listed)
         return calendar.timegm(time.strptime(ends[-1], TIME_FORMAT)) if ends else 0
 

@@ -88,3 +88,15 @@ with Cluster(sys.argv[1], 2) as cluster:
         branch.flushall()
     assert parent.exists("live") and client(15).exists("live")
     assert client(15).flushall() and parent.exists("live") and not client(15).exists("live")
+
+    # A client comes to the address of a dropped branch. From then on no branch gets that address.
+    run(sql, "SELECT cairn.drop_branch('t')")
+    late = client(15)
+    run(sql, "SELECT cairn.create_branch('next', tables => '{default}')")
+    tables = {"default": parent, "db15": late, "default_next": client(13)}
+    assert client(13).exists("live") and emptied_by(late.flushall) == {"db15"}
+    assert emptied_by(parent.flushall) == {"default", "db15"}
+    parent.execute_command("TABLE", "DROP", "db15", "FORCE")
+    parent.execute_command("TABLE", "CREATE", "meant", "DB", 15, "PARTITIONS", 1)
+    tables = {"default": parent, "meant": client(15)}
+    assert emptied_by(tables["meant"].flushall) == {"default", "meant"}

@@ -166,6 +166,7 @@ async function backups() {
   await page.reload();
   await sees(/ ago$/);
   await sees('24 h');
+  await sees('1 backup');
   await row(/\d{13}/).waitFor();
   await done('backups');
   await go('Users');

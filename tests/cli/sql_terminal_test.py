@@ -12,6 +12,7 @@ from cluster import PATIENCE_SECONDS, Cluster, wait_until
 
 UP, LEFT, CONTROL_C, CONTROL_D, CONTROL_R = "\x1b[A", "\x1b[D", "\x03", "\x04", "\x12"
 PROMPT = "cairn=> "
+PROGRAMS = {"PAGER": "sed s/^/paged:/", "VISUAL": "", "EDITOR": "sed -i 's/20 + /30 + /; /give_up/q1'"}
 
 
 class Terminal:
@@ -21,7 +22,7 @@ class Terminal:
         self.modes = termios.tcgetattr(self.device)
         self.unread = b""
         self.process = subprocess.Popen(command, stdin=self.device, stdout=self.device, stderr=self.device,
-                                        env=os.environ | {"HOME": str(home), "TERM": "xterm", "LC_ALL": "C"},
+                                        env=os.environ | {"HOME": str(home), "TERM": "xterm", "LC_ALL": "C"} | PROGRAMS,
                                         start_new_session=True, preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
         self.type("", PROMPT)
 
@@ -73,6 +74,40 @@ def check_commands(shell):
     shell.type("TABLE customer \\g\r", "surname | Noé", "(1 row)", PROMPT)
 
 
+def check_programs(shell):
+    shell.type("SELECT generate_series(1, 60);\r", "paged:(60 rows)", PROMPT)
+    shell.type("SELECT 20 + 3;\r", " 23\r\n(1 row)", PROMPT)
+    shell.type("\\e\r", " 33", PROMPT)
+    shell.type("SELECT 20 + 4\r", "cairn-> ")
+    shell.type("\\e\r", "cairn-> ")
+    shell.type(";\r", " 34", PROMPT)
+    shell.type("SELECT 1 AS give_up;\r", PROMPT)
+    shell.type("\\e\r", "nothing is run", PROMPT)
+
+
+def check_own_functions(shell):
+    shell.type("\\df cairn.set_k*\r", "set_key", PROMPT)
+    shell.type("SELECT cairn.undoab\t", "le")
+    shell.type(CONTROL_C, PROMPT)
+    shell.type("SHOW cairn.show_own_schema;\r", " off", PROMPT)
+
+
+def check_copy(shell):
+    file = cluster.directory / "it's.csv"
+    file.write_text("kept until there are rows\n")
+    shell.type("\\copy missing TO '~/it''s.csv'\r", "42P01", PROMPT)
+    assert file.read_text().startswith("kept")
+    shell.type("\\COPY (SELECT 7, ') to x' FROM customer) to '~/it''s.csv' csv\r", "COPY 1", PROMPT)
+    assert file.read_text() == "7,) to x\n"
+    shell.type("CREATE TEMP TABLE t (\"from\" int, b text);\r", PROMPT)
+    shell.type("\\copy t(\"from\", b) FROM '~/it''s.csv' (FORMAT csv);\r", "COPY 1", PROMPT)
+    shell.type("\\copy t TO stdout\r", "7\t) to x", PROMPT)
+    shell.type("\\copy t TO /dev/full\r", "could not be written", PROMPT)
+    shell.type("\\copy t TO PROGRAM 'cat'\r", "does not support", PROMPT)
+    for script, refusal in [(f"\\copy customer TO {cluster.directory}/out", "can't write"), ("\\e", "only at a terminal")]:
+        assert refusal in subprocess.run(sql, input=script, text=True, capture_output=True).stderr
+
+
 def check_editing(shell):
     shell.type("SEL\t", "ECT")
     shell.type("sur\t", "name")
@@ -95,6 +130,9 @@ with Cluster(sys.argv[1]) as cluster:
     sql = [sys.argv[1], "sql", "--address", node.address]
     terminal = Terminal(sql, cluster.directory)
     check_statements(terminal)
+    check_programs(terminal)
+    check_own_functions(terminal)
+    check_copy(terminal)
     check_commands(terminal)
     check_editing(terminal)
     terminal.quit(CONTROL_D)

@@ -43,7 +43,7 @@ def check(node, certificates):
     cairn_user("create", "root", "--role", "admin", "--password-stdin")
     cairn_user("create", "clerk", "--password-stdin")
     cairn_user("grant", "clerk", "read", "--database", "cairn")
-    for mechanism in ("PLAIN", "SCRAM-SHA-256"):
+    for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"):
         kcat(node.port, "-P", "-t", "news", "-Xsecurity.protocol=SASL_SSL", f"-Xssl.ca.location={authority}",
              f"-Xsasl.mechanism={mechanism}", "-Xsasl.username=root", f"-Xsasl.password={PASSWORD}", text="hello\n")
         producer = kafka.KafkaProducer(bootstrap_servers=node.address, security_protocol="SASL_SSL", api_version=(2, 4),

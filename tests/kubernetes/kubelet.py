@@ -35,7 +35,12 @@ class Pod:
 
     def files_of(self, volume: Any) -> dict[str, bytes]:
         if "secret" in volume:
-            secret = self.api.call("GET", f"{CORE}/secrets/{volume['secret']['secretName']}")
+            try:
+                secret = self.api.call("GET", f"{CORE}/secrets/{volume['secret']['secretName']}")
+            except Refused as refusal:
+                if refusal.status == 404 and volume["secret"].get("optional"):
+                    return {}
+                raise
             return {name: base64.b64decode(text) for name, text in secret["data"].items()}
         files = {}
         for source in () if "emptyDir" in volume else volume["projected"]["sources"]:

@@ -57,6 +57,29 @@ class Release:
         self.api.run("helm", "upgrade", "--install", "db", CHART, "--set", VALUES, *options)
         self.say(" ".join(["helm has ended", *options]))
 
+    def sync(self, *options: str) -> None:
+        """As Argo CD does: it renders a first installation, runs its pre-upgrade hooks, and applies the rest."""
+        file = self.api.directory / "rendered.yaml"
+        file.write_text(self.api.run("helm", "template", "db", CHART, "-n", NAMESPACE, "--set", VALUES, *options))
+        lines = self.api.run("kubectl", "create", "--dry-run=client", "-f", file, "-o", r'jsonpath={@}{"\n"}')
+        objects = [json.loads(line) for line in lines.splitlines()]
+
+        def note(each: Any, name: str) -> str:
+            return str(each["metadata"].get("annotations", {}).get(name, ""))
+
+        def kubectl(verb: str, items: list[Any], *more: str) -> None:
+            file.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+            self.api.run("kubectl", verb, "-f", file, *more)
+
+        hooks = [each for each in objects if "pre-upgrade" in note(each, "helm.sh/hook")]
+        for hook in sorted(hooks, key=lambda each: int(note(each, "helm.sh/hook-weight") or 0)):
+            kubectl("apply", [hook])
+            if hook["kind"] == "Job":
+                kubectl("wait", [hook], "--for=condition=Complete", f"--timeout={PATIENCE_SECONDS}s")
+        kubectl("delete", hooks)
+        kubectl("apply", [each for each in objects if not note(each, "helm.sh/hook")])
+        self.say(" ".join(["the sync has ended", *options]))
+
     def pods(self, prefix: str) -> list[Pod]:
         return [pod for pod in self.kubelet.pods if pod.name.startswith(prefix)]
 

@@ -46,16 +46,24 @@ AGED = {
     "CAIRN_SNAPSHOT_HISTORY": "5s",
     "CAIRN_SPLIT_KEYS": "2000",
     "CAIRN_MERGE_AFTER": "10m",  # given, so that a database's parts stay apart and are balanced like any others
+    "CAIRN_IDLE_POLL": "0s",  # the tests beside this one need the cores
 }
 # A sanitizer makes a node several times slower.
 SANITIZED = {"CAIRN_REQUEST_TIMEOUT": "60s"}
 SANITIZER_BUILDS = ("asan", "tsan")
+# Keeps nodes and commands from the keys of the machine that runs the tests.
+WITHOUT_AWS = {"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.devnull,
+               "AWS_SHARED_CREDENTIALS_FILE": os.devnull}
 LOG_LINES = 12  # of each node, shown when a test fails
 OVERLOAD_LINES = 4
 CRASH_LOG_LINES = 120  # enough for a sanitizer's report
 
 T = TypeVar("T")
 given_ports: set[int] = set()
+
+for inherited in [name for name in os.environ if name.startswith(("AWS_CONTAINER_", "AWS_WEB_", "AWS_PROFILE"))]:
+    del os.environ[inherited]
+os.environ.update(WITHOUT_AWS)
 
 
 def wait_until(condition: Callable[[], T], what: str) -> T:

@@ -40,18 +40,18 @@ def changed_files(patch: list[str]) -> Iterator[str]:
             yield path
 
 
-def base_commit() -> str | None:
+def base_commit(test: str) -> str | None:
     """None if the clone lacks the recorded commit, so that nothing is known to be clean."""
     if "CAIRN_LINT_BASE" in os.environ:
         return os.environ["CAIRN_LINT_BASE"]
-    commit = History(Path.cwd()).last_commit(TIDY)
+    commit = History(Path.cwd()).last_commit(test)
     found = subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], stderr=subprocess.DEVNULL)
     return commit if commit and found.returncode == 0 else None
 
 
 def changed_sources() -> list[str]:
     paths = git("ls-files", "--others", "--exclude-standard", *SOURCES)
-    base = base_commit()
+    base = base_commit(TIDY)
     paths += changed_files(git("diff", *PATCH, base, *SOURCES)) if base else git("ls-files", *SOURCES)
     sources = dict.fromkeys(re.sub(r"\.h$", ".c", path) for path in paths)
     return [source for source in sources if Path(source).is_file()]

@@ -5,5 +5,5 @@
 # test-kind: compute
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-find src sim tests bench cmake -name node_modules -prune -o \( -name '*.[ch]' -o -name '*.cc' \) -print0 |
-    xargs -0 clang-format --dry-run -Werror
+python3 tests/lint/unchecked_files.py lint/format {src,sim,tests,bench,cmake}/'*'.{c,h,cc} |
+    xargs -r -d '\n' clang-format --dry-run -Werror

@@ -8,7 +8,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'echo "failed at line $LINENO: $BASH_COMMAND" >&2' ERR
 
-package=$(packaging/build-deb.sh "$(dirname "$1")" "$work")
+package=$(CAIRN_PACKAGE_STALE=1 packaging/build-deb.sh "$(dirname "$1")" "$work")
 cd "$work"
 dpkg-deb --extract "$package" root
 cairn=$work/root/usr/bin/cairn

@@ -38,7 +38,7 @@ copy_tree() { # DIRECTORY
 
 unpack_tarball() { # BUILD_DIR DIRECTORY
     local tarball
-    tarball=$(packaging/build-tarball.sh "$1" "$roots")
+    tarball=$(CAIRN_PACKAGE_STALE=1 packaging/build-tarball.sh "$1" "$roots")
     rm -rf "$2"
     mkdir -p "$2"
     tar -xf "$tarball" -C "$2" --strip-components=1

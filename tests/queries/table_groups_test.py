@@ -1,5 +1,6 @@
 """Table groups: Cairn advises them, their tables stay apart for locks and DDL, and they go with their last table."""
 # SPDX-License-Identifier: Apache-2.0
+# test-sanitizer: no, as it would take a minute or more
 import sys
 from concurrent.futures import ThreadPoolExecutor
 

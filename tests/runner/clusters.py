@@ -4,6 +4,7 @@ import subprocess
 import threading
 from collections import defaultdict
 from pathlib import Path
+from typing import Iterable
 
 from cluster import CRASH_LOG_LINES, LOG_LINES, Cluster
 from shared_cluster import NODES
@@ -41,9 +42,18 @@ class SharedClusters:
         discard(cluster)
         return logs + (f"FAILED: these nodes of the shared cluster ended by themselves: {dead}\n" if dead else "")
 
-    def stop(self) -> str:
-        """Returns what went wrong."""
-        return "".join(stop_in_order(cluster) for idle in self.idle.values() for cluster in idle)
+    def stop(self, wanted: Iterable[tuple[Path, str]] = ()) -> str:
+        """Ends the idle clusters, but for those of these binaries and kinds. Returns what went wrong.
+
+        With the partitions that its tests have left, an idle cluster takes up to a tenth of a core."""
+        kept = {(binary.resolve(), kind == "aged") for binary, kind in wanted}
+        with self.lock:
+            unwanted = [cluster for key in set(self.idle) - kept for cluster in self.idle.pop(key)]
+        try:
+            return "".join(map(stop_in_order, unwanted))
+        finally:
+            for cluster in unwanted:
+                discard(cluster)
 
     def close(self) -> None:
         for idle in self.idle.values():

@@ -61,6 +61,8 @@ def read_directives(path: Path, known: dict[str, tuple[str, ...]]) -> dict[str, 
     for name, value in directives.items():
         if name not in known or (known[name] and value not in known[name]):
             sys.exit(f"{path}: there is no directive 'test-{name}: {value}' for this kind of test: see tests/README.md")
+        if name in ("sanitizer", "rotation") and not value.startswith("no, "):
+            sys.exit(f"{path}: write 'test-{name}: no, ' and the reason")
     return directives
 
 
@@ -78,16 +80,20 @@ def with_sanitizer(test: Test, tiers: frozenset[str]) -> Test:
 
 
 def unit_tests() -> Iterator[Test]:
-    """The sanitizer's run of a unit test checks all that the plain one does, so CI and the full tier have only that."""
+    """The sanitizer's run of a unit test checks all that the plain one does, so the full tier has only that.
+
+    So has CI, but for the few that take minutes there. Their sanitized runs are long tests, and take turns."""
     for source in sources("*_test.c"):
         text = source.read_text()
         threaded = STARTS_THREADS.search(text) is not None
-        slow = "tier" in read_directives(source, {"tier": (FULL,)})
+        directives = read_directives(source, {"tier": (FULL,), "sanitizer": ()})
+        slow = "tier" in directives
         plain = Test(f"unit/{module_name(source)}", frozenset(() if slow else {QUICK}), "release", (source.stem,),
                      (f"{BUILD_DIR}/{source.stem}",), source.parent, REAL_TIME if threaded else COMPUTE, "unit")
         tiers = FROM_TIER[FULL if slow else CI]
-        yield plain
-        yield with_sanitizer(plain, tiers)
+        is_plain_in_ci = "sanitizer" in directives and not slow
+        yield replace(plain, tiers=frozenset({QUICK, CI})) if is_plain_in_ci else plain
+        yield with_sanitizer(plain, FROM_TIER[FULL] if is_plain_in_ci else tiers)
         if threaded:
             yield replace(plain, name=f"tsan/{module_name(source)}", tiers=tiers, preset="tsan")
         if PLANTS_BUGS.search(text):
@@ -129,9 +135,6 @@ def tests_of_script(script: Path) -> list[Test]:
                   folders[0], directives.get("cluster"), tuple(directives.get("replaces", "").split()),
                   rotates="rotation" not in directives)
              for case in ([[case] for case in cases_of(script)] if "cases" in directives else [[]])]
-    for refusal in "sanitizer", "rotation":
-        if not directives.get(refusal, "no, ").startswith("no, "):
-            sys.exit(f"{script}: write 'test-{refusal}: no, ' and the reason")
     if tier != FULL and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
         return [*(replace(test, tiers=test.tiers - {CI}) for test in tests),
                 *(with_sanitizer(test, frozenset({CI})) for test in tests)]

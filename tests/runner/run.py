@@ -113,6 +113,7 @@ class Runner:
         self.environment = os.environ | {
             "PYTHONPATH": str(ROOT / "tests" / "lib"),
             "PYTHONDONTWRITEBYTECODE": "1",
+            "AWS_EC2_METADATA_DISABLED": "true",
             "TSAN_OPTIONS": f"suppressions={ROOT}/tests/tsan.supp",
         }
 
@@ -177,11 +178,14 @@ class Runner:
         finally:
             self.free_ports.put(ports)
 
-    def run_on_shared_cluster(self, test: Test, command: list[str]) -> int:
+    def cluster_for(self, test: Test) -> tuple[Path, str]:
         """The full tier lends aged clusters to all, so that each test meets one in some tier."""
         assert test.cluster is not None
+        return self.build_dir(test.preset) / "cairn", test.cluster if self.quick else "aged"
+
+    def run_on_shared_cluster(self, test: Test, command: list[str]) -> int:
         try:
-            cluster = self.clusters.take(self.build_dir(test.preset) / "cairn", test.cluster if self.quick else "aged")
+            cluster = self.clusters.take(*self.cluster_for(test))
         except (AssertionError, OSError) as error:
             write_log(test.name, f"FAILED to start the shared cluster: {error}\n", "w")
             return 1
@@ -226,7 +230,7 @@ class Runner:
         jobs: dict[Future[Any], Test | tuple[str, list[str]]] = {}
         with contextlib.closing(self.clusters), ThreadPoolExecutor(schedule.total_slots + 1) as pool:
             try:
-                schedule.building = False
+                schedule.building, problems = False, ""
                 while True:
                     if time.monotonic() < deadline:
                         if builds and not schedule.building:
@@ -237,6 +241,8 @@ class Runner:
                             jobs[pool.submit(self.run_test, test)] = test
                     if not jobs:
                         break
+                    unfinished = schedule.waiting + schedule.running
+                    problems += self.clusters.stop({self.cluster_for(test) for test in unfinished if test.cluster})
                     for future in wait(jobs, return_when=FIRST_COMPLETED).done:
                         job, succeeded = jobs.pop(future), future.result()
                         if isinstance(job, Test):
@@ -244,7 +250,7 @@ class Runner:
                         else:
                             schedule.building = False
                             schedule.built |= {(job[0], target) for target in job[1] if succeeded}
-                if problems := self.clusters.stop():
+                if problems := problems + self.clusters.stop():
                     write_log("shared-clusters", problems, "w")
                     self.report("shared-clusters", 1, 0)
             except BaseException:
@@ -315,7 +321,8 @@ def choose(arguments: argparse.Namespace, everything: list[Test], history: Histo
         if arguments.full:
             part = [with_packaged_build(test) for test in part]
         if arguments.stalest is None:
-            part.sort(key=lambda test: -history.seconds(test, QUICK if quick else FULL))
+            # The borrowers of shared clusters run together, so that those need not idle for long.
+            part.sort(key=lambda test: (not test.cluster, -history.seconds(test, QUICK if quick else FULL)))
         else:
             part = history.stalest(part, arguments.stalest * 60 * schedule_for([], CORES, quick).total_slots)
         chosen[quick] = part
@@ -334,6 +341,10 @@ def main() -> int:
         for test in tests:
             first_tier = next((name for name in (QUICK, CI, FULL) if name in test.tiers), "named")
             print(f"{test.name:60}{first_tier:7}{test.preset:11}{history.last_passed(test)}".rstrip())
+        passes = [history.last_passed(test) for test in tests if test.is_long]
+        if sys.stdout.isatty():
+            print("\nThe columns are the test, its first tier, its build, and its last pass with the full tier's work.")
+            print(f"{len(tests)} tests; {sum(map(bool, passes))} of the {len(passes)} long ones have passed.")
         return 0
 
     if tests and subprocess.run(["./dev", "deps", *sorted({test.folder for test in tests})], cwd=ROOT).returncode != 0:

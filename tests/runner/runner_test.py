@@ -62,12 +62,21 @@ class DeadNodes(unittest.TestCase):
         self.addCleanup(clusters.close)
         cluster = clusters.take(Path(CAIRN), "default")
         self.assertEqual(clusters.give(cluster, passed=True), "")
+        self.assertEqual(clusters.stop(wanted=[(Path(CAIRN), "default")]), "")
         self.assertIs(clusters.take(Path(CAIRN), "default"), cluster)
         self.assertEqual([node.settings for node in cluster.nodes], [{}] * 3)
         os.kill(cluster.nodes[1].process.pid, 9)
         cluster.nodes[1].process.wait()
         self.assertIn("ended by themselves", clusters.give(cluster, passed=True))
         self.assertFalse(any(clusters.idle.values()) or cluster.directory.exists())
+
+    def test_a_shared_cluster_ends_once_no_test_wants_it(self):
+        clusters = SharedClusters()
+        self.addCleanup(clusters.close)
+        cluster = clusters.take(Path(CAIRN), "aged")
+        clusters.give(cluster, passed=True)
+        self.assertEqual(clusters.stop(wanted=[(Path(CAIRN), "default")]), "")
+        self.assertFalse(any(node.is_alive for node in cluster.nodes) or cluster.directory.exists())
 
 
 class Choice(unittest.TestCase):
@@ -78,11 +87,11 @@ class Choice(unittest.TestCase):
             if test.area == "unit":
                 sanitized = tests["asan/" + name.removeprefix("unit/")]
                 self.assertNotIn(FULL, test.tiers)
-                self.assertTrue(sanitized.tiers and (CI in sanitized.tiers or QUICK not in test.tiers), name)
+                self.assertTrue(sanitized.tiers and (CI in sanitized.tiers | test.tiers or not test.tiers), name)
             else:
                 self.assertTrue(test.tiers or name in replaced, name)
         self.assertEqual({test.preset for test in tests.values() if QUICK in test.tiers}, {"none", "release"})
-        self.assertEqual(tests["asan/sql/pgbench"].cluster, "aged")
+        self.assertEqual(tests["asan/sql/nextval"].cluster, "aged")
 
     def test_a_name_needs_no_second_build_unless_it_asks(self):
         tests = [fake("sql/a"), fake("asan/sql/a", preset="asan")]

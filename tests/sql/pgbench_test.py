@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """pgbench on three nodes in its three query modes, while the new cluster still balances its leaders."""
 # SPDX-License-Identifier: Apache-2.0
+# test-sanitizer: no, as it would take a minute or more
 # test-cluster: default
 import sys
 from pathlib import Path

@@ -21,7 +21,7 @@ from steps import must_run, run_step
 from workload import Workload, all_workloads
 
 BACKUPS = FIXTURES / "backups"
-ARCHIVED = ("bulk", "cql", "dynamo", "files", "mongo", "partition_by", "sql", "value_types")
+ARCHIVED = ("bulk", "cql", "dynamo", "files", "mongo", "partition_by", "projects", "sql", "value_types")
 KEY = "--key-file backup/key"
 
 

@@ -3,6 +3,7 @@
 import re
 
 from dump import Part
+from steps import is_in_project
 
 # Where a step names a part.
 NAMES = (("table", r"redis (\S+)"),
@@ -17,6 +18,8 @@ NAMES = (("table", r"redis (\S+)"),
 
 def redirect(step: str, copies: dict[Part, str | None]) -> str | None:
     """Returns None for a step on a part whose copy is None. A part that `copies` lacks stays as it is."""
+    if is_in_project(step):  # the parts are the default project's
+        return step
     found = re.fullmatch(r"((?:until |denied |as \S+ )*)(.*)", step)
     assert found
     prefix, step = found.groups()

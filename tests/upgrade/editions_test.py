@@ -41,6 +41,10 @@ OLD_OBJECTS = rf"""
     CREATE INDEX by_path ON words (length(s)) WHERE \
         ('"' || s || '"')::jsonb @? '$ ? (@ like_regex "^\\w+$")'
     CREATE INDEX unchanged ON words (regexp_replace(s, '[aeiou]', '', 'g'), twice(id), substring(s, 1, 2))
+    CREATE TABLE moments (id int PRIMARY KEY, at timestamptz)
+    INSERT INTO moments VALUES (1, '2026-12-31 20:00Z')
+    CREATE INDEX by_zone ON moments ((at AT TIME ZONE 'America/Vancouver'))
+    CREATE INDEX by_utc ON moments ((at AT TIME ZONE 'UTC'))
     CREATE TABLE twins (id int PRIMARY KEY, s text)
     CREATE UNIQUE INDEX twins_slug ON twins (slug(s))
     INSERT INTO twins VALUES (1, 'a'), (2, 'a²'), (3, 'दुनिया')
@@ -74,7 +78,11 @@ QUERIES = [
     ("ranged_slug", f"SELECT id FROM ranged WHERE {SLUG} = 'दुनिया'", [], [1, 11]),
     ("twins_slug", "SELECT id FROM twins WHERE slug(s) = 'दुनिया'", [], [3]),
 ]
-REBUILT = {"by_slug", "by_routine", "partial", "by_constant", "by_parts", "by_trigrams", "by_citext", "by_path"}
+REBUILT = {"by_slug", "by_routine", "partial", "by_constant", "by_parts", "by_trigrams", "by_citext", "by_path",
+           "by_zone"}
+# The backup was made with tzdata 2025b, by which Vancouver had another time then.
+BY_ZONE = ("SELECT id FROM moments WHERE at AT TIME ZONE 'America/Vancouver' = "
+           "timestamptz '2026-12-31 20:00Z' AT TIME ZONE 'America/Vancouver'")
 
 
 def connect(node):
@@ -156,6 +164,7 @@ def check_rebuilding(cluster):
         assert (index in plan) == (index != "twins_slug") or index in ("by_citext", "by_constant"), plan
     plan = run(cursor, "EXPLAIN SELECT id FROM words WHERE regexp_replace(s, '[aeiou]', '', 'g') = ''")
     assert "unchanged" in str(plan)
+    assert run(cursor, BY_ZONE) == [1] and "by_zone" in str(run(cursor, "EXPLAIN " + BY_ZONE))
     assert findings(node) == [("g", "wrong values"), ("twins_slug", "outdated")], findings(node)
     assert run(cursor, "INSERT INTO words VALUES (4, 'दनय')", "INSERT INTO words VALUES (5, 'b')") == "23505"
     assert run(cursor, "DELETE FROM words WHERE id > 3 RETURNING id") == [4]

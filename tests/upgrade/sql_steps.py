@@ -1,6 +1,6 @@
 """Sends the text of a step `cairn sql` to a node with users, without starting the command.
 
-Starting it costs more than most statements do, and no fixture has users, so none has recorded its wording.
+Starting it costs more than most statements do, and only fixtures' projects have users.
 """
 # SPDX-License-Identifier: Apache-2.0
 import socket

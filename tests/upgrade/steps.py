@@ -9,7 +9,8 @@
     kafka VERB TOPIC [ARGUMENT …]       see kafka_steps.py
     until STEP                          repeats the step until it succeeds
     login USER                          creates that user, if the cluster has users already
-    as USER STEP                        the step, as a user that `login` has created
+    project NAME [PARENT]               creates that project or branch, with the user app~NAME
+    as USER STEP                        the step, as such a user
     denied STEP                         succeeds if the step is refused for lack of a grant
 
 Words are quoted as in a shell. The word TEXT*N stands for N repetitions of TEXT, if N has at least four digits.
@@ -154,11 +155,13 @@ def run_dynamo(node: Node, operation: str, request: str) -> Outcome:
 def run_cql(node: Node, statement: str) -> Outcome:
     text = statement.encode()
     startup, query = (1, bytes(2)), (7, struct.pack("!I", len(text)) + text + b"\0\4\0")  # at QUORUM
-    token = "\0".join(("", *(node.login or ()))).encode()
-    login = [(15, struct.pack("!I", len(token)) + token)] if node.login else []
+    token = "\0".join(("", *(node.login or ("cairn", "none")))).encode()
+    login, answer = (15, struct.pack("!I", len(token)) + token), 0
     with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as connection:
         with connection.makefile("rb") as stream:
-            for opcode, body in startup, *login, query:
+            for opcode, body in startup, login, query:
+                if opcode == 15 and answer != 3:  # AUTHENTICATE, which a cluster with projects sends to everybody
+                    continue
                 connection.sendall(struct.pack("!BBHBI", 4, 0, 0, opcode, len(body)) + body)
                 answer, size = struct.unpack("!4xBI", stream.read(9))
                 reply = stream.read(size)
@@ -179,6 +182,21 @@ def login_of(user: str) -> tuple[str, str]:
 def create_user(node: Node, user: str, *roles: str) -> Outcome:
     request = {"name": user, "password": login_of(user)[1], "roles": roles}
     return run_http(node, "POST", "/api/users/create", json.dumps(request))
+
+
+def create_project(node: Node, name: str, parent: str | None = None) -> Outcome:
+    """Its first user gets a password that later tests know."""
+    verb, request = ("branch", {"name": name, "project": parent}) if parent else ("create", {"name": name})
+    outcome = run_http(node, "POST", f"/api/projects/{verb}", json.dumps(request))
+    if outcome.failed:
+        return outcome
+    made, client = json.loads(outcome.output), copy.copy(node)
+    client.login = made["user"], made["password"]
+    return run_cairn(client, "sql", "--address", "$address", f"ALTER USER app PASSWORD '{login_of(made['user'])[1]}'")
+
+
+def is_in_project(step: str) -> bool:
+    return re.match(r"(until |denied )*as \S+~", step) is not None
 
 
 def run_as(node: Node, user: str, step: str) -> Outcome:
@@ -205,6 +223,8 @@ def run_step(node: Node, step: str) -> Outcome:
     kind, *words = map(expand, shlex.split(step))
     if kind == "login":
         return create_user(node, *words)
+    if kind == "project":
+        return create_project(node, *words)
     if kind == "redis":
         return run_redis(node, *words)
     if kind == "cairn":

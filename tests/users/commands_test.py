@@ -27,6 +27,8 @@ COMMANDS = [
     ("node drain 3 --force --no-wait", "being drained"), ("node undrain 3", "undrained"),
     ("rebalance --explain", "share held"), ("recover --explain", ""), ("recover --log", "No majority"),
     ("alerts", ""), ("alerts silence HotKey", ""), ("locks", ""), ("top", "STATEMENT"),
+    ("debug bundle", "Wrote"),
+    ("settings set hold-limit 1GiB", "1GiB"), ("settings", "1GiB"), ("upgrade hold", "held"), ("upgrade finish", ""),
     ("user whoami", "root"), ("user list", "admin on cluster"), ("query SET k v", "OK"),
     ("table create carts --partitions 1", ""), ("table list", "carts"), ("partition split 2", "being split"),
     ("load people.csv", "2 "), ("load people.csv --sql people --key id", "2 "),

@@ -236,6 +236,24 @@ def check_certificates(node):
     wait_until(lambda: "(hidden)" in keys_seen("app"), "a monitor does not")
 
 
+def check_mapped_subjects(node):
+    web = token(sub="system:serviceaccount:shop:web")
+    for answer, subject in [('"name":"root"', "Ann Lee"), ('"name":"root"', "x" * 200), ("no line of", "root"),
+                            ('"name":"app@firm.invalid"', "system:serviceaccount:app:web"),
+                            ("names no user", "system:serviceaccount:other:web"),
+                            ("no line of", "system:serviceaccount::web"),
+                            ("no line of", "system:serviceaccount:app:web2"),
+                            ("no line of", f"system:serviceaccount:{'a' * 60}:web")]:
+        has(answer, Login(node, secret=token(sub=subject)).curl())
+    has("I am root", Login(node, secret=web).cairn("sql", "SELECT 'I am ' || current_user"))
+    has("another user", Login(node, secret=web, user="node").psql("options=-ccairn.login=token"))
+    replace("users", "alone\n")
+    wait_until(lambda: "token_users.not_reloaded" in node.log.read_text(), "the damaged map is noticed")
+    has('"name":"root"', Login(node, secret=web).curl())
+    replace("users", "# nobody\n")
+    wait_until(lambda: "no line of" in Login(node, secret=web).curl(), "the new map is in use")
+
+
 def check_other_settings(node):
     def restart(*options):
         node.stop()
@@ -248,6 +266,10 @@ def check_other_settings(node):
     login = Login(node, secret=token(email="app@firm.invalid", email_verified=True))
     wait_until(lambda: '"name":"app@firm.invalid"' in login.curl(), "the address logs in")
     has("not verified", Login(node, secret=token(email="app@firm.invalid", email_verified=False)).curl())
+    replace("users", "# A comment\n\nsystem:serviceaccount:shop:web  root\r\nAnn Lee\troot\n"
+                     "system:serviceaccount:*:web *@firm.invalid\n" + "x" * 200 + " root")
+    restart(*TOKENS, "--token-users", "users")
+    check_mapped_subjects(node)
     restart()
     run(CAIRN, "cert", "--user", "root")
     has("lacks --certificate-logins", Login(node, "certs/users/root").cairn("sql", "SELECT 1"))
@@ -267,6 +289,12 @@ def check_bad_settings():
                          ("not for signatures", json.dumps(jwk("RS256", use="enc")))]:
         replace("keys", text)
         expect(reason, *serve, *TOKENS)
+    expect("need all of", *serve, "--token-users", "users")
+    replace("keys", pem(RSA))
+    for reason, text in [("line 2: it needs a subject and a user", "a b\nc"), ("more than one *", "*:* a"),
+                         ("its subject has none", "a *"), ("can't be the name", "app system:serviceaccount:a:b")]:
+        replace("users", text)
+        expect(reason, *serve, *TOKENS, "--token-users", "users")
     expect("holds no authority", CAIRN, "cert", "--user", "app", "--dir", "never")
     expect("letters, digits", CAIRN, "cert", "--user", "../node")
     assert not Path("never").exists()

@@ -75,7 +75,7 @@ def sql_logins(root, app):
     has("1|5", clerk.psql("TABLE sales"))
     has("42501", clerk.psql("INSERT INTO sales DEFAULT VALUES"))
     has("must keep an administrator", root.psql("DROP ROLE root"))
-    has("not supported", root.psql("CREATE ROLE maker VALID UNTIL '2030-01-01'"))
+    has("not supported", root.psql("CREATE ROLE maker REPLICATION"))
 
 
 def mongo_logins(root, app):

@@ -28,7 +28,10 @@ ROUTES = {
     **dict.fromkeys(["GET /api/tables", "GET /api/users/self"], LOGIN),
     **dict.fromkeys(["GET /metrics", "GET /status.json", "GET /hot.json", "GET /moves.json", "GET /api/rebalance",
                      "GET /api/settings", "GET /api/tenants", "GET /api/checkpoints", "GET /api/locks",
-                     "GET /api/alerts", "GET /api/alerts/history"], MONITOR),
+                     "GET /api/alerts", "GET /api/alerts/history", "GET /api/debug"], MONITOR),
+    "GET /api/cluster-settings": MONITOR,
+    **dict.fromkeys(["DELETE /api/settings", "POST /api/cluster-settings", "DELETE /api/cluster-settings",
+                     "POST /api/upgrade/hold", "POST /api/upgrade/finish"], ADMIN),
     **dict.fromkeys(["GET /api/key", "GET /api/tables/default/changes"], READ),
     **dict.fromkeys(["POST /api/tables", "PATCH /api/tables", "DELETE /api/tables", "POST /api/repartition",
                      "DELETE /api/repartition", "POST /api/tenants", "DELETE /api/tenants", "POST /api/salted",
@@ -38,10 +41,14 @@ ROUTES = {
         recover settings partitions/split partitions/unsplit partitions/merge partitions/unmerge checkpoints
         users/create users/drop users/grant users/revoke users/password users/key users/drop-key users/share
         users/drop-share
-        alerts/silence alerts/settings""".split()], ADMIN),
-    **dict.fromkeys(["GET /api/users", "GET /api/users/cluster-key"], ADMIN),
+        projects/create projects/credentials projects/drop projects/undo projects/share projects/drop-share
+        projects/branch alerts/silence alerts/settings""".split()], ADMIN),
+    **dict.fromkeys(["GET /api/users", "GET /api/users/cluster-key", "GET /api/projects"], ADMIN),
+    **dict.fromkeys(["GET /api/projects/branches", "POST /api/projects/reset", "POST /api/projects/drop-branch"],
+                    LOGIN),  # these find only the branches that the user administers
 }
 BODIES = {  # well-formed, and without effect
+    "POST /api/projects/branch": {"name": "absent", "project": "absent"},
     "POST /api/tables": {"name": "default"}, "PATCH /api/tables": {"name": "absent", "retention": "1h"},
     "POST /api/repartition": {"name": "absent", "partitions": 2},
     "POST /api/tenants": {"name": "absent", "tenants": ["x"]},
@@ -122,6 +129,7 @@ SQL = {
     **dict.fromkeys(["SELECT * FROM read_text('/private/kept')", "TABLE private_lines"], CLUSTER_READ),
     "SELECT cairn.set_collection_retention('0')": ADMIN,
     "ALTER SYSTEM RESET lock_timeout": ADMIN,
+    "ALTER SYSTEM RESET cairn.hold_limit": ADMIN,
     "SELECT pg_reload_conf()": ADMIN,
     **dict.fromkeys(["SELECT cairn.register_bucket('far', 'http://127.0.0.1:1', '', '', '')",
                      "SELECT cairn.unregister_bucket('far')", "SELECT * FROM cairn.registered_buckets()"], ADMIN),

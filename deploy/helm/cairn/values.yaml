@@ -27,10 +27,27 @@ resources:
   requests: {cpu: 2, memory: 4Gi}
   limits: {cpu: 2, memory: 4Gi}
 
-# Settings of `cairn serve`, by name.
+# Settings of `cairn serve`, by name. They win over those that `cairn settings set` stores.
 settings:
   # Polling would use up a CPU limit.
   idle-poll: 0s
+
+# The cluster's schedule of backups, as for `cairn backup schedule set`. Without `to`, the chart leaves the schedule alone.
+backup:
+  # s3://BUCKET/PREFIX, or a directory that extraVolumeMounts gives to all pods.
+  to: ""
+  every: 6h
+  # Empty keeps all backups.
+  retain: 14d
+  archive: true
+  verifyEvery: 24h
+  s3Endpoint: ""
+  # The default is the region in Amazon's endpoint.
+  s3Region: ""
+  # A secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the pods use their own role.
+  s3Secret: ""
+  # A secret whose `key` encrypts the backups. Keep a copy outside Kubernetes.
+  keySecret: ""
 
 # The labels of a pod's Kubernetes node that give its --zone and --region. Reading them takes a ClusterRole.
 # If both are empty, the chart creates nothing outside its namespace.
@@ -43,6 +60,9 @@ onePodPerNode: true
 service:
   type: ClusterIP
   annotations: {}
+
+# After a new image, the cluster keeps its version until `cairn upgrade finish`. Until then you can go back to the old image.
+holdUpgrade: true
 
 # The init job runs at `helm install`. This runs it at an upgrade too, to finish an installation that failed.
 initAgain: false

@@ -98,7 +98,7 @@ static enum status start_window(struct content_reader *r, struct window *w, uint
         enum status st = get_chunk_rows(r->client, &r->extent, index, r->row_count, r->rows);
         if (st != ST_OK) return st;
     }
-    w->service = r->client->service;
+    w->service = r->client->service->shared;
     w->row = r->rows[index - r->first_row];
     w->index = index;
     w->offset = (uint32_t)(*at % r->extent.chunk_bytes);
@@ -126,7 +126,7 @@ static enum status await_window(struct content_reader *r, struct window *w)
 /* A failure is not the reader's: at worst the content is freed, which a later read reports. */
 static void pin_if_due(struct content_reader *r)
 {
-    struct blob_service *s = r->client->service;
+    struct blob_service *s = r->client->service->shared;
     if (service_now_ns(s) - r->pinned_ns < MIN(s->options.limits.free_after_ns, TICKET_PRESSED_NS) / 4) return;
     r->pinned_ns = service_now_ns(s);
     bool freed = data_set_frees_space(r->client->session,

@@ -236,7 +236,7 @@ static void fly(struct child *child)
     struct flight *f = CONTAINER_OF(child, struct flight, child);
     struct content_writer *w = f->writer;
     ASSERT(w->has_ticket); /* blob invariant 3 */
-    f->status = chunk_store(w->client->service, (struct chunk_id){w->blob, f->index}, w->layout, f->stripe.p,
+    f->status = chunk_store(w->client->service->shared, (struct chunk_id){w->blob, f->index}, w->layout, f->stripe.p,
                             f->stripe.n, &f->row, &f->err);
 }
 

@@ -100,6 +100,18 @@ enum status owners_add(struct blob_client *c, struct bytes extents)
     return visit_blobs(c, extents, FIRST_CHUNK, add_owner, NULL);
 }
 
+static enum status adopt(struct blob_client *c, struct ownership *blob, void *ctx)
+{
+    bool is_first = blob->found[FIRST_CHUNK] && blob->found[TICKET] && blob->ticket.state == TICKET_UPLOADING;
+    if (is_first && MUTATION("project_blob_keeps_ticket")) return ST_OK;
+    return is_first ? blob_delete(c, key_of(blob, TICKET)) : add_owner(c, blob, ctx);
+}
+
+enum status owners_adopt(struct blob_client *c, struct bytes extents)
+{
+    return visit_blobs(c, extents, FIRST_CHUNK, adopt, NULL);
+}
+
 static enum status remove_owner(struct blob_client *c, struct ownership *blob, void *keep_ms)
 {
     uint8_t ticket[TICKET_VALUE_BYTES];

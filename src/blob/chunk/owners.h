@@ -11,6 +11,8 @@
 
 /* The blobs may belong to files that were deleted. ST_NOT_FOUND: one has been freed. */
 enum status owners_add(struct blob_client *c, struct bytes extents);
+/* For blobs that a restore has imported: the first owner takes the ticket away. ST_NOT_FOUND: one has been freed. */
+enum status owners_adopt(struct blob_client *c, struct bytes extents);
 /* The blobs stay for `keep_ms` at least, whatever their other owners do, unless a disk is full. */
 enum status owners_remove(struct blob_client *c, struct bytes extents, uint64_t keep_ms);
 enum status owners_are_several(struct blob_client *c, struct bytes extents, bool *out); /* of any of the blobs */

@@ -58,7 +58,7 @@ static enum status read_state(struct blob_client *c, const struct bucket_copy *c
                               struct bucket *out_bucket)
 {
     struct bucket_key space;
-    struct bytes key = bucket_key(copy->name, &space);
+    struct bytes key = bucket_key(c, copy->name, &space);
     struct data_value row = {0};
     struct bucket bucket = {0};
     enum status st = blob_get(c, key, DATA_NO_LOCK, &row);
@@ -112,6 +112,7 @@ struct filling {
     struct buf rows;    /* of the next transaction: key lp, value lp */
     struct buf extents; /* of their manifests */
     size_t row_count;
+    struct buf from, to; /* the prefixes of the keys that are being read, and written */
 };
 
 /* The caller deinits both. */
@@ -119,8 +120,11 @@ static enum status read_source(struct blob_client *c, const struct bucket_copy *
                                struct bucket *out_then)
 {
     struct blob_client past = {.service = c->service, .session = copy->reader};
+    uint32_t target = blob_project(c);
     *out_then = (struct bucket){0};
+    blob_client_enter(c, blob_project(&past));
     enum status st = bucket_get(c, copy->source, out_now);
+    blob_client_enter(c, target);
     if (st != ST_OK) return st;
     st = bucket_get(&past, copy->source, out_then);
     if (st == ST_NOT_FOUND || (st == ST_OK && out_then->root.modified_ms != out_now->root.modified_ms))
@@ -219,9 +223,9 @@ static enum status gather_extents(struct blob_client *c, const struct data_row *
 
 static enum status add_row(struct blob_client *c, struct filling *f, const struct data_row *row)
 {
-    size_t path_at = 1 + strlen(f->copy->source);
-    buf_put_varint(&f->rows, 1 + strlen(f->copy->name) + row->key.n - path_at);
-    buf_printf(&f->rows, "%c%s", row->key.p[0], f->copy->name);
+    size_t path_at = f->from.n;
+    buf_put_varint(&f->rows, f->to.n + row->key.n - path_at);
+    buf_put_bytes(&f->rows, buf_view(&f->to));
     buf_put(&f->rows, row->key.p + path_at, row->key.n - path_at);
     buf_put_lp(&f->rows, row->value);
     enum status st = gather_extents(c, row, &f->extents);
@@ -230,9 +234,11 @@ static enum status add_row(struct blob_client *c, struct filling *f, const struc
 
 static enum status copy_rows(struct blob_client *c, struct filling *f, enum blob_row kind)
 {
-    struct buf prefix = {0}, end = {0};
-    struct data_range range = blob_prefix_range(name_key(kind, (struct file_name){f->copy->source, ""}, "", &prefix),
-                                                &end);
+    struct blob_client past = {.service = c->service, .session = f->copy->reader};
+    struct buf end = {0};
+    name_key(&past, kind, (struct file_name){f->copy->source, ""}, "", &f->from);
+    name_key(c, kind, (struct file_name){f->copy->name, ""}, "", &f->to);
+    struct data_range range = blob_prefix_range(buf_view(&f->from), &end);
     struct data_cursor *cursor = data_scan(f->copy->reader, c->table, range, DATA_BACKGROUND, 0);
     enum status st = ST_OK;
     for (size_t count = 1; st == ST_OK && count != 0;) {
@@ -241,7 +247,6 @@ static enum status copy_rows(struct blob_client *c, struct filling *f, enum blob
         for (size_t i = 0; st == ST_OK && i < count; i++) st = add_row(c, f, &rows[i]);
     }
     data_cursor_close(cursor);
-    buf_deinit(&prefix);
     buf_deinit(&end);
     return st;
 }
@@ -258,6 +263,8 @@ enum status bucket_copy_fill(struct blob_client *c, const struct bucket_copy *co
     file_deinit(&then.root);
     file_deinit(&f.bucket.root);
     buf_deinit(&f.attributes);
+    buf_deinit(&f.from);
+    buf_deinit(&f.to);
     buf_deinit(&f.rows);
     buf_deinit(&f.extents);
     return st;
@@ -291,7 +298,8 @@ static enum status delete_some(struct blob_client *c, struct emptying *e)
     for (size_t i = 0; st == ST_OK && scan.count == 0 && i < ARRAY_COUNT(rows_of_files); i++)
         st = scan_prefix(c, rows_of_files[i], root, "", &scan);
     if (st != ST_OK) return st;
-    return scan.count != 0 ? owners_remove(c, buf_view(&e->extents), 0) : blob_delete(c, bucket_key(root.bucket, &key));
+    return scan.count != 0 ? owners_remove(c, buf_view(&e->extents), 0)
+                           : blob_delete(c, bucket_key(c, root.bucket, &key));
 }
 
 static enum status take_step(struct blob_client *c, void *ctx)
@@ -314,4 +322,101 @@ enum status bucket_copy_remove(struct blob_client *c, const struct bucket_copy *
     while (st == ST_OK && !e.is_gone) st = blob_transact(c, BLOB_LATEST, take_step, &e);
     buf_deinit(&e.extents);
     return st;
+}
+
+/* ---- all buckets of a project ---- */
+
+struct clearing {
+    enum blob_row kind;
+    struct emptying emptying;
+    struct bucket_id bucket; /* of the extents that were gathered */
+};
+
+/* Two buckets may share a blob, which owners_remove must not be given twice. */
+static enum status clear_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
+{
+    struct clearing *clearing = ctx;
+    struct bucket_id bucket = bucket_of_key(row->key);
+    *stop = clearing->emptying.extents.n != 0 && strcmp(bucket.name, clearing->bucket.name) != 0;
+    clearing->bucket = bucket;
+    return *stop ? ST_OK : delete_row(c, &clearing->emptying, row, stop);
+}
+
+static enum status clear_some(struct blob_client *c, void *ctx)
+{
+    struct clearing *clearing = ctx;
+    struct emptying *e = &clearing->emptying;
+    struct blob_scan scan = {.max = BATCH_ROWS, .each = clear_row, .ctx = clearing};
+    buf_clear(&e->extents);
+    enum status st = scan_project(c, clearing->kind, &scan);
+    e->is_gone = scan.count == 0;
+    return st == ST_OK ? owners_remove(c, buf_view(&e->extents), 0) : st;
+}
+
+static enum status clear_kinds(struct blob_client *c, const enum blob_row *kinds, size_t count)
+{
+    uint32_t table;
+    ASSERT(blob_project(c) != PROJECT_DEFAULT);
+    enum status st = data_internal_table_open(c->session, BLOB_TABLE, &table, &c->err);
+    if (st == ST_NOT_FOUND) return ST_OK;
+    for (size_t i = 0; st == ST_OK && i < count; i++) {
+        struct clearing clearing = {kinds[i]};
+        while (st == ST_OK && !clearing.emptying.is_gone) st = blob_transact(c, BLOB_LATEST, clear_some, &clearing);
+        buf_deinit(&clearing.emptying.extents);
+    }
+    return st;
+}
+
+/* The buckets' own rows go first, so that a request that is still under way can add no file behind the others. */
+static const enum blob_row project_kinds[] = {ROW_BUCKET,  ROW_MULTIPART,       ROW_FILE,
+                                              ROW_HISTORY, ROW_HISTORY_LISTING, ROW_LISTING};
+
+enum status buckets_remove_all(struct blob_client *c)
+{
+    return clear_kinds(c, project_kinds, ARRAY_COUNT(project_kinds));
+}
+
+struct project_search {
+    uint32_t first, last, found;
+};
+
+static enum status note_project(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
+{
+    struct project_search *search = ctx;
+    search->found = search->last = bucket_of_key(row->key).project;
+    return ST_OK;
+}
+
+static enum status search_projects(struct blob_client *c, void *ctx)
+{
+    struct project_search *search = ctx;
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(project_kinds); i++) {
+        struct buf lo = {0}, hi = {0}, last_lo = {0};
+        bucket_put_prefix(project_kinds[i], search->first, "", &lo);
+        bucket_scope_bounds(project_kinds[i], search->last, &last_lo, &hi);
+        st = blob_scan(
+            c, &(struct blob_scan){{buf_view(&lo), buf_view(&hi)}, .max = 1, .each = note_project, .ctx = search});
+        buf_deinit(&lo);
+        buf_deinit(&hi);
+        buf_deinit(&last_lo);
+    }
+    return st;
+}
+
+enum status buckets_find_project(struct blob_client *c, uint32_t first, uint32_t last, uint32_t *out)
+{
+    struct project_search search = {first, last, PROJECT_DEFAULT};
+    uint32_t table;
+    ASSERT(first != PROJECT_DEFAULT && first <= last);
+    bool has_files = data_internal_table_find(data_of(c->session), BLOB_TABLE, &table) == ST_OK;
+    enum status st = has_files ? blob_transact(c, BLOB_SNAPSHOT, search_projects, &search) : ST_OK;
+    if (st == ST_OK) *out = search.found;
+    return st;
+}
+
+enum status buckets_remove_history(struct blob_client *c)
+{
+    static const enum blob_row kinds[] = {ROW_HISTORY_LISTING, ROW_HISTORY};
+    return clear_kinds(c, kinds, ARRAY_COUNT(kinds));
 }

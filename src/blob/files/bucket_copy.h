@@ -14,7 +14,7 @@
 struct bucket_copy {
     const char *source, *name;
     uint64_t branch_id;
-    struct data_session *reader; /* in a transaction at the moment */
+    struct data_session *reader; /* in a transaction at the moment, and in the source's project */
     struct data_session *caller; /* the filling ends early if that one is cancelled */
 };
 
@@ -29,6 +29,13 @@ enum status bucket_copy_check_name(struct blob_client *c,
 /* With all versions, also locked ones. It may be repeated, and run on several nodes at once. */
 enum status bucket_copy_remove(struct blob_client *c, const struct bucket_copy *copy);
 
+/* These two work on all buckets of the client's project, which takes no logins and is not the default one. They ignore object locks,
+ * and may be repeated. */
+enum status buckets_remove_all(struct blob_client *c);
+enum status buckets_remove_history(struct blob_client *c); /* old versions and delete markers */
+
 bool bucket_row_is_hidden(struct bytes value); /* pure */
+/* The lowest project from `first` to `last` that has anything for buckets_remove_all; or PROJECT_DEFAULT. */
+enum status buckets_find_project(struct blob_client *c, uint32_t first, uint32_t last, uint32_t *out);
 
 #endif

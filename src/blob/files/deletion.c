@@ -64,7 +64,7 @@ static enum status delete_batch(struct blob_client *c, const struct deleting *al
     struct data_value values[DELETE_BATCH];
     struct file *files = mem_zalloc(count * sizeof *files);
     for (size_t i = 0; i < count; i++)
-        keys[i] = name_key(ROW_FILE, (struct file_name){all->name, batch[i]->path}, "", &storage[i]);
+        keys[i] = name_key(c, ROW_FILE, (struct file_name){all->name, batch[i]->path}, "", &storage[i]);
     enum status st = blob_get_many(c, keys, count, DATA_EXCLUSIVE, values);
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (values[i].found) st = manifest_keep(c, keys[i], values[i].value, &files[i]);

@@ -126,7 +126,7 @@ static enum status abort_upload_body(struct blob_client *c, void *ctx)
     bool found = false;
     p->rest = p->batch;
     if (!pairs_next(&p->rest, &candidate)) return ST_OK;
-    name_id_key(ROW_MULTIPART, (struct file_name){p->name, candidate.name}, candidate.value, &key);
+    name_id_key(c, ROW_MULTIPART, (struct file_name){p->name, candidate.name}, candidate.value, &key);
     enum status st = read_rules(p);
     if (st == ST_OK) st = manifest_get(c, buf_view(&key), DATA_EXCLUSIVE, &upload, &found);
     if (st == ST_OK && found && is_due(p, &(struct lifecycle_subject){SUBJECT_UPLOAD, candidate.name, &upload}, &rule))
@@ -225,7 +225,7 @@ static enum status walk(struct pass *p, bool of_uploads)
     p->path[0] = p->position.text[0] = 0;
     while (st == ST_OK && listing.truncated && p->rules.n != 0) {
         struct version_id after_id = p->position;
-        if (p->client->service->stopping) return ST_STOPPED;
+        if (p->client->service->shared->stopping) return ST_STOPPED;
         memcpy(after, p->path, sizeof after);
         buf_clear(&p->candidates);
         st = of_uploads ? multipart_list(p->client, &listing, after_id.text)

@@ -7,7 +7,6 @@
 
 #include "base/mem.h"
 #include "blob/chunk/owners.h"
-#include "blob/files/bucket_copy.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/permit.h"
@@ -16,19 +15,21 @@
 
 /* ---- rows ---- */
 
-struct bytes name_key(enum blob_row kind, struct file_name name, const char *suffix, struct buf *out)
+struct bytes name_key(const struct blob_client *c, enum blob_row kind, struct file_name name, const char *suffix,
+                      struct buf *out)
 {
     buf_clear(out);
-    buf_put_u8(out, (uint8_t)kind);
-    buf_put(out, name.bucket, strlen(name.bucket) + 1);
+    bucket_put_prefix(kind, blob_project(c), name.bucket, out);
+    buf_put_u8(out, 0);
     buf_put_bytes(out, bytes_str(name.path));
     buf_put_bytes(out, bytes_str(suffix));
     return buf_view(out);
 }
 
-struct bytes name_id_key(enum blob_row kind, struct file_name name, const char *id, struct buf *out)
+struct bytes name_id_key(const struct blob_client *c, enum blob_row kind, struct file_name name, const char *id,
+                         struct buf *out)
 {
-    name_key(kind, name, "", out);
+    name_key(c, kind, name, "", out);
     buf_put_u8(out, 0);
     buf_put_bytes(out, bytes_str(id));
     return buf_view(out);
@@ -47,7 +48,7 @@ enum status scan_prefix(struct blob_client *c, enum blob_row kind, struct file_n
                         struct blob_scan *scan)
 {
     struct buf prefix = {0}, end = {0};
-    scan->range = blob_prefix_range(name_key(kind, name, suffix, &prefix), &end);
+    scan->range = blob_prefix_range(name_key(c, kind, name, suffix, &prefix), &end);
     enum status st = blob_scan(c, scan);
     buf_deinit(&prefix);
     buf_deinit(&end);
@@ -87,7 +88,7 @@ enum status file_read_row(struct blob_client *c, struct file_name name, enum dat
                           bool *out_found)
 {
     struct buf key = {0};
-    enum status st = manifest_get(c, name_key(ROW_FILE, name, "", &key), lock, out, out_found);
+    enum status st = manifest_get(c, name_key(c, ROW_FILE, name, "", &key), lock, out, out_found);
     buf_deinit(&key);
     return st;
 }
@@ -97,8 +98,8 @@ enum status file_write_rows(struct blob_client *c, struct file_name name, const 
     struct buf key = {0}, front = {0};
     manifest_encode_front(file, &front);
     enum status st = name_check_path(name.path, &c->err);
-    if (st == ST_OK) st = manifest_put(c, name_key(ROW_FILE, name, "", &key), file);
-    if (st == ST_OK) st = blob_put(c, name_key(ROW_LISTING, name, "", &key), buf_view(&front));
+    if (st == ST_OK) st = manifest_put(c, name_key(c, ROW_FILE, name, "", &key), file);
+    if (st == ST_OK) st = blob_put(c, name_key(c, ROW_LISTING, name, "", &key), buf_view(&front));
     buf_deinit(&key);
     buf_deinit(&front);
     return st;
@@ -107,8 +108,8 @@ enum status file_write_rows(struct blob_client *c, struct file_name name, const 
 enum status file_delete_rows(struct blob_client *c, struct file_name name)
 {
     struct buf key = {0};
-    enum status st = blob_delete(c, name_key(ROW_FILE, name, "", &key));
-    if (st == ST_OK) st = blob_delete(c, name_key(ROW_LISTING, name, "", &key));
+    enum status st = blob_delete(c, name_key(c, ROW_FILE, name, "", &key));
+    if (st == ST_OK) st = blob_delete(c, name_key(c, ROW_LISTING, name, "", &key));
     buf_deinit(&key);
     return st;
 }
@@ -119,12 +120,6 @@ enum status no_such_file(struct blob_client *c, struct file_name name)
 }
 
 /* ---- buckets ---- */
-
-struct bytes bucket_key(const char *name, struct bucket_key *key)
-{
-    snprintf(key->text, sizeof key->text, "%c%s", ROW_BUCKET, name);
-    return bytes_str(key->text);
-}
 
 enum status bucket_decode(struct blob_client *c, struct bytes key, struct bytes value, struct bucket *out)
 {
@@ -153,7 +148,7 @@ static enum status take_shown_bucket(struct blob_client *c, const char *name, co
 {
     struct bucket_key key;
     if (!row->found) return no_such_bucket(c, name);
-    enum status st = bucket_decode(c, bucket_key(name, &key), row->value, out);
+    enum status st = bucket_decode(c, bucket_key(c, name, &key), row->value, out);
     if (st != ST_OK || !out->is_hidden) return st;
     file_deinit(&out->root);
     *out = (struct bucket){.is_hidden = true};
@@ -163,7 +158,7 @@ static enum status take_shown_bucket(struct blob_client *c, const char *name, co
 static enum status bucket_read_row(struct blob_client *c, const char *name, enum data_lock lock, struct bucket *out)
 {
     struct bucket_key storage;
-    struct bytes key = bucket_key(name, &storage);
+    struct bytes key = bucket_key(c, name, &storage);
     struct data_value found;
     *out = (struct bucket){0};
     enum status st = blob_get(c, key, lock, &found);
@@ -178,7 +173,7 @@ enum status bucket_write_row(struct blob_client *c, const char *name, const stru
     buf_put_u8(&value, bucket->layout.parity);
     manifest_encode(&bucket->root, &value);
     enum status st = name_check_bucket(name, &c->err);
-    if (st == ST_OK) st = blob_put(c, bucket_key(name, &key), buf_view(&value));
+    if (st == ST_OK) st = blob_put(c, bucket_key(c, name, &key), buf_view(&value));
     buf_deinit(&value);
     return st;
 }
@@ -242,7 +237,7 @@ enum status bucket_create(struct blob_client *c, const char *name, const struct 
     struct bucket_change change = {.name = name, .bucket = *bucket};
     struct members members;
     if (bucket_has_versions(bucket) && blob_require_version_3(c, "object lock") != ST_OK) return ST_UNSUPPORTED;
-    service_members(c->service, &members);
+    service_members(c->service->shared, &members);
     size_t nodes = members_active(&members);
     mem_free(members.nodes);
     if (layout_is_coded(bucket->layout) && layout_slots(bucket->layout) > nodes)
@@ -316,40 +311,6 @@ enum status bucket_configure(struct blob_client *c, const char *name, const char
     return st;
 }
 
-static enum status keep_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
-{
-    if (bucket_row_is_hidden(row->value)) return ST_OK;
-    buf_put_lp(ctx, row->key);
-    buf_put_lp(ctx, row->value);
-    return ST_OK;
-}
-
-enum status bucket_read_rows(struct blob_client *c, void *rows)
-{
-    static const uint8_t first[] = {ROW_BUCKET}, end[] = {ROW_BUCKET + 1};
-    struct blob_scan scan = {{bytes_of(first, 1), bytes_of(end, 1)}, 0, false, keep_row, rows};
-    buf_clear(rows);
-    return blob_scan(c, &scan);
-}
-
-enum status bucket_list(struct blob_client *c, void (*each)(void *ctx, const char *name, const struct bucket *b),
-                        void *ctx)
-{
-    struct buf rows = {0};
-    enum status st = blob_transact(c, BLOB_SNAPSHOT, bucket_read_rows, &rows);
-    for (struct reader r = reader_of(buf_view(&rows)); st == ST_OK && reader_left(&r) > 0;) {
-        struct bytes key = reader_lp(&r), value = reader_lp(&r);
-        struct bucket bucket = {0};
-        char name[BUCKET_NAME_MAX + 1];
-        snprintf(name, sizeof name, "%.*s", (int)key.n - 1, (const char *)key.p + 1);
-        st = bucket_decode(c, key, value, &bucket);
-        if (st == ST_OK) each(ctx, name, &bucket);
-        file_deinit(&bucket.root);
-    }
-    buf_deinit(&rows);
-    return st;
-}
-
 static enum status discard_upload(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
 {
     return multipart_discard(c, row->key);
@@ -374,7 +335,7 @@ static enum status drop_bucket_body(struct blob_client *c, void *ctx)
         st = blob_fail(c, ST_EXISTS, BLOB_NOT_EMPTY, "bucket '%s' still has old versions or delete markers",
                        root.bucket);
     if (st == ST_OK) st = scan_prefix(c, ROW_MULTIPART, root, "", &uploads);
-    return st == ST_OK ? blob_delete(c, bucket_key(root.bucket, &key)) : st;
+    return st == ST_OK ? blob_delete(c, bucket_key(c, root.bucket, &key)) : st;
 }
 
 enum status bucket_drop(struct blob_client *c, const char *name)
@@ -432,7 +393,7 @@ enum status file_get_version(struct blob_client *c, struct file_name name, const
 {
     struct bucket_key storage;
     struct buf file_key = {0};
-    struct bytes keys[] = {bucket_key(name.bucket, &storage), name_key(ROW_FILE, name, "", &file_key)};
+    struct bytes keys[] = {bucket_key(c, name.bucket, &storage), name_key(c, ROW_FILE, name, "", &file_key)};
     struct data_value values[ARRAY_COUNT(keys)] = {0};
     *out = (struct file){0};
     *out_bucket = (struct bucket){0};

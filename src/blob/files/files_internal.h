@@ -7,19 +7,24 @@
  *   ROW_HISTORY    bucket 0 path 0 version id             the manifest of an old version or of a delete marker
  *   ROW_HISTORY_LISTING  bucket 0 path 0 position         its front
  *   ROW_MULTIPART  bucket 0 path 0 upload id              a manifest without content
- *   ROW_PART       upload id, part number (4, big-endian) a manifest */
+ *   ROW_PART       upload id, part number (4, big-endian) a manifest
+ *
+ * A bucket's name follows the scope of its project (scope.c). */
 #ifndef CAIRN_BLOB_FILES_FILES_INTERNAL_H
 #define CAIRN_BLOB_FILES_FILES_INTERNAL_H
 
 #include "blob/files/multipart.h"
+#include "blob/files/scope.h"
 #include "blob/files/tree.h"
 #include "blob/rows.h"
 
 /* Replaces the content of `out` by the key of that kind for the name, with `suffix` behind its path. */
-struct bytes name_key(enum blob_row kind, struct file_name name, const char *suffix, struct buf *out);
+struct bytes name_key(const struct blob_client *c, enum blob_row kind, struct file_name name, const char *suffix,
+                      struct buf *out);
 
 /* The same with a zero and an id behind the path. */
-struct bytes name_id_key(enum blob_row kind, struct file_name name, const char *id, struct buf *out);
+struct bytes name_id_key(const struct blob_client *c, enum blob_row kind, struct file_name name, const char *id,
+                         struct buf *out);
 
 /* Decodes a copy of the value, which the file then owns. */
 enum status manifest_keep(struct blob_client *c, struct bytes key, struct bytes value, struct file *out);
@@ -35,9 +40,10 @@ enum status file_delete_rows(struct blob_client *c, struct file_name name);
 enum status file_replace(struct blob_client *c, struct file_name name, struct file *file, struct file_guard guard);
 
 struct bucket_key {
-    char text[BUCKET_NAME_MAX + 3]; /* a name that is too long is cut to one that is too long still */
+    char text[1 + BUCKET_SCOPE_BYTES + BUCKET_NAME_MAX +
+              1]; /* a name that is too long is cut to one that is too long still */
 };
-struct bytes bucket_key(const char *name, struct bucket_key *key);
+struct bytes bucket_key(const struct blob_client *c, const char *name, struct bucket_key *key);
 enum status bucket_decode(struct blob_client *c, struct bytes key, struct bytes value,
                           struct bucket *out);                             /* a hidden one too */
 enum status bucket_name_is_taken(struct blob_client *c, const char *name); /* ST_EXISTS */
@@ -55,6 +61,8 @@ enum status bucket_read_rows(struct blob_client *c, void *rows);
 /* Scans the rows of a kind whose path begins with name.path and `suffix`; scan->range is set here. */
 enum status scan_prefix(struct blob_client *c, enum blob_row kind, struct file_name name, const char *suffix,
                         struct blob_scan *scan);
+/* Scans all rows of a kind in the client's project; scan->range is set here. */
+enum status scan_project(struct blob_client *c, enum blob_row kind, struct blob_scan *scan);
 /* The path in a row's key, as a string in `out`. */
 const char *path_of_key(struct bytes key, struct buf *out);
 

@@ -25,8 +25,8 @@ enum status history_rewrite(struct blob_client *c, struct file_name name, const 
     if (!is_in_history(version)) return file_write_rows(c, name, version);
     struct version_id id = version_id_of(&version->version), position = version_position(&version->version);
     manifest_encode_front(version, &front);
-    enum status st = manifest_put(c, name_id_key(ROW_HISTORY, name, id.text, &key), version);
-    if (st == ST_OK) st = blob_put(c, name_id_key(ROW_HISTORY_LISTING, name, position.text, &key), buf_view(&front));
+    enum status st = manifest_put(c, name_id_key(c, ROW_HISTORY, name, id.text, &key), version);
+    if (st == ST_OK) st = blob_put(c, name_id_key(c, ROW_HISTORY_LISTING, name, position.text, &key), buf_view(&front));
     buf_deinit(&key);
     buf_deinit(&front);
     return st;
@@ -37,8 +37,8 @@ static enum status delete_rows(struct blob_client *c, struct file_name name, con
     struct buf key = {0};
     if (!is_in_history(version)) return file_delete_rows(c, name);
     struct version_id id = version_id_of(&version->version), position = version_position(&version->version);
-    enum status st = blob_delete(c, name_id_key(ROW_HISTORY, name, id.text, &key));
-    if (st == ST_OK) st = blob_delete(c, name_id_key(ROW_HISTORY_LISTING, name, position.text, &key));
+    enum status st = blob_delete(c, name_id_key(c, ROW_HISTORY, name, id.text, &key));
+    if (st == ST_OK) st = blob_delete(c, name_id_key(c, ROW_HISTORY_LISTING, name, position.text, &key));
     buf_deinit(&key);
     return st;
 }
@@ -48,7 +48,7 @@ static enum status delete_rows(struct blob_client *c, struct file_name name, con
 enum status history_scan_fronts(struct blob_client *c, struct file_name name, struct blob_scan *scan)
 {
     struct buf prefix = {0}, end = {0};
-    scan->range = blob_prefix_range(name_id_key(ROW_HISTORY_LISTING, name, "", &prefix), &end);
+    scan->range = blob_prefix_range(name_id_key(c, ROW_HISTORY_LISTING, name, "", &prefix), &end);
     enum status st = blob_scan(c, scan);
     buf_deinit(&prefix);
     buf_deinit(&end);
@@ -59,7 +59,7 @@ static enum status read_by_id(struct blob_client *c, struct file_name name, cons
                               bool *out_found)
 {
     struct buf key = {0};
-    enum status st = manifest_get(c, name_id_key(ROW_HISTORY, name, id, &key), DATA_NO_LOCK, out, out_found);
+    enum status st = manifest_get(c, name_id_key(c, ROW_HISTORY, name, id, &key), DATA_NO_LOCK, out, out_found);
     buf_deinit(&key);
     return st;
 }

@@ -135,12 +135,15 @@ enum status bucket_set_home(struct blob_client *c, const char *name, const char 
 
 static const enum blob_row homed_rows[] = {ROW_FILE, ROW_HISTORY, ROW_HISTORY_LISTING, ROW_LISTING};
 
-static void add_ranges(void *lists, const char *name, const struct bucket *bucket)
+static void add_ranges(void *lists, uint32_t project, const char *name, const struct bucket *bucket)
 {
     struct home_range range = {.home = bucket_home(bucket)};
     struct buf lo = {0}, hi = {0};
     for (size_t i = 0; home_is_set(&range.home) && i < ARRAY_COUNT(homed_rows); i++) {
-        range.lo = name_key(homed_rows[i], (struct file_name){name, ""}, "", &lo);
+        buf_clear(&lo);
+        bucket_put_prefix(homed_rows[i], project, name, &lo);
+        buf_put_u8(&lo, 0);
+        range.lo = buf_view(&lo);
         range.hi = blob_prefix_range(range.lo, &hi).hi;
         home_range_put(&range, (struct buf *)lists + i);
     }
@@ -153,7 +156,7 @@ static enum status replace_ranges(struct blob_client *c, uint32_t table)
 {
     struct buf had = {0}, wanted = {0}, lists[ARRAY_COUNT(homed_rows)] = {0};
     buf_put_bytes(&had, catalog_home_ranges(cluster_of(c), table));
-    enum status st = bucket_list(c, add_ranges, lists);
+    enum status st = bucket_list_everywhere(c, add_ranges, lists);
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++) {
         buf_put_bytes(&wanted, buf_view(&lists[i]));
         buf_deinit(&lists[i]);
@@ -227,9 +230,10 @@ static enum status convert_page_body(struct blob_client *c, void *ctx)
 
 static enum status convert_rows(struct blob_client *c, struct converting *v, enum blob_row kind)
 {
-    blob_prefix_range(name_key(kind, (struct file_name){v->name, ""}, "", &v->from), &v->end);
+    blob_prefix_range(name_key(c, kind, (struct file_name){v->name, ""}, "", &v->from), &v->end);
     for (;;) {
-        enum status st = c->service->stopping ? ST_STOPPED : blob_transact(c, BLOB_LATEST, convert_page_body, v);
+        enum status st = c->service->shared->stopping ? ST_STOPPED
+                                                      : blob_transact(c, BLOB_LATEST, convert_page_body, v);
         if (st != ST_OK || v->count < FILES_AT_ONCE) return st;
         buf_clear(&v->from);
         buf_put_bytes(&v->from, buf_view(&v->next));

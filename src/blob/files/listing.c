@@ -62,25 +62,25 @@ static enum status on_row(struct blob_client *c, void *ctx, const struct data_ro
 }
 
 /* Sets `from` to the first key behind all that begin with the rolled-up prefix. */
-static void seek_past_rolled(struct walk *w, struct buf *from)
+static void seek_past_rolled(const struct blob_client *c, struct walk *w, struct buf *from)
 {
     struct buf key = {0};
-    name_key(w->kind, (struct file_name){w->listing->bucket, ""}, "", &key);
+    name_key(c, w->kind, (struct file_name){w->listing->bucket, ""}, "", &key);
     buf_put_bytes(&key, buf_view(&w->rolled));
     blob_prefix_range(buf_view(&key), from);
     buf_deinit(&key);
 }
 
 /* A page that ended within a common prefix has shown that prefix already. */
-static void seek_past_marker(struct walk *w, struct buf *from)
+static void seek_past_marker(const struct blob_client *c, struct walk *w, struct buf *from)
 {
     const struct listing *listing = w->listing;
     buf_put_bytes(&w->rolled, common_prefix(listing, listing->after));
     if (w->rolled.n != 0) {
-        seek_past_rolled(w, from);
+        seek_past_rolled(c, w, from);
         return;
     }
-    name_key(w->kind, (struct file_name){listing->bucket, listing->after}, "", from);
+    name_key(c, w->kind, (struct file_name){listing->bucket, listing->after}, "", from);
     if (resumes_in_versions(w)) return;
     if (w->after_id[0] != 0) {
         buf_put_u8(from, 0);
@@ -95,12 +95,12 @@ static enum status walk_body(struct blob_client *c, void *ctx)
     struct listing *listing = w->listing;
     struct buf first = {0}, end = {0}, from = {0};
     struct data_range all = blob_prefix_range(
-        name_key(w->kind, (struct file_name){listing->bucket, listing->prefix}, "", &first), &end);
+        name_key(c, w->kind, (struct file_name){listing->bucket, listing->prefix}, "", &first), &end);
     buf_clear(&w->found);
     buf_clear(&w->rolled);
     w->count = 0;
     listing->truncated = false;
-    if (listing->after[0] != 0) seek_past_marker(w, &from);
+    if (listing->after[0] != 0) seek_past_marker(c, w, &from);
     enum status st = file_permit_in(
         c, (struct file_request){FILE_LIST, {listing->bucket, listing->prefix}, listing->delimiter});
     for (bool again = true, sought = false; st == ST_OK && again; sought = w->seek) {
@@ -112,9 +112,9 @@ static enum status walk_body(struct blob_client *c, void *ctx)
         st = blob_scan(c, &scan);
         again = !listing->truncated && (w->seek || scan.count == page);
         if (again && w->rolled.n != 0) {
-            seek_past_rolled(w, &from);
+            seek_past_rolled(c, w, &from);
         } else if (again) {
-            name_key(w->kind, (struct file_name){listing->bucket, ""}, "", &from);
+            name_key(c, w->kind, (struct file_name){listing->bucket, ""}, "", &from);
             buf_put_bytes(&from, buf_view(&w->path)); /* with its zero: the next key */
         }
     }

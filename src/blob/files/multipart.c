@@ -8,9 +8,9 @@
 
 enum { PART_KEY_BYTES = 1 + MULTIPART_ID_BYTES + 4 };
 
-static struct bytes upload_key(struct multipart upload, struct buf *out)
+static struct bytes upload_key(const struct blob_client *c, struct multipart upload, struct buf *out)
 {
-    return name_id_key(ROW_MULTIPART, upload.name, upload.id, out);
+    return name_id_key(c, ROW_MULTIPART, upload.name, upload.id, out);
 }
 
 static struct bytes part_key(const char *id, uint32_t number, uint8_t out[PART_KEY_BYTES])
@@ -38,7 +38,7 @@ static enum status read_upload(struct blob_client *c, struct multipart upload, e
     bool found = false;
     *out = (struct file){0};
     enum status st = strlen(upload.id) == MULTIPART_ID_BYTES
-                         ? manifest_get(c, upload_key(upload, &key), lock, out, &found)
+                         ? manifest_get(c, upload_key(c, upload, &key), lock, out, &found)
                          : ST_OK;
     buf_deinit(&key);
     if (st != ST_OK || found) return st;
@@ -77,7 +77,7 @@ static enum status start_body(struct blob_client *c, void *ctx)
     enum status st = bucket_get(c, a->upload.name.bucket, &bucket);
     if (st == ST_OK) st = lock_check_bucket(c, &bucket, &a->file->version.lock);
     file_deinit(&bucket.root);
-    if (st == ST_OK) st = manifest_put(c, upload_key(a->upload, &key), a->file);
+    if (st == ST_OK) st = manifest_put(c, upload_key(c, a->upload, &key), a->file);
     buf_deinit(&key);
     return st;
 }
@@ -194,7 +194,7 @@ static enum status end_body(struct blob_client *c, void *ctx)
     e->file.size = 0;
     buf_clear(&e->extents);
     enum status st = check_upload(c, e->upload, DATA_EXCLUSIVE);
-    if (st == ST_OK) st = consume_upload(c, upload_key(e->upload, &key), e);
+    if (st == ST_OK) st = consume_upload(c, upload_key(c, e->upload, &key), e);
     buf_deinit(&key);
     if (st != ST_OK || e->count == 0) return st;
     if (e->taken < e->count)

@@ -20,7 +20,7 @@ static bool is_subject(const struct blob_client *c)
 /* Sets *out to NULL if no policy applies. The shard keeps the last one, so it is valid until the fiber waits. */
 static enum status find_policy(struct blob_client *c, const struct bucket *bucket, const char *name, const void **out)
 {
-    struct blob_service *s = c->service;
+    struct blob_service *s = c->service->shared;
     const char *document = is_subject(c) ? pairs_get(bucket->root.attributes, BUCKET_POLICY) : NULL;
     *out = NULL;
     if (document == NULL) return ST_OK;

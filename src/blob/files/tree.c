@@ -729,10 +729,8 @@ static enum status summarize_body(struct blob_client *c, void *ctx)
     s->sum.directories = 1;
     enum status st = bucket_read_rows(c, &rows);
     for (struct reader r = reader_of(buf_view(&rows)); st == ST_OK && reader_left(&r) > 0; reader_lp(&r)) {
-        struct bytes key = reader_lp(&r);
-        char bucket[BUCKET_NAME_MAX + 1];
-        snprintf(bucket, sizeof bucket, "%.*s", (int)key.n - 1, (const char *)key.p + 1);
-        st = add_to_sum(c, s, (struct file_name){bucket, ""});
+        struct bucket_id bucket = bucket_of_key(reader_lp(&r));
+        st = add_to_sum(c, s, (struct file_name){bucket.name, ""});
     }
     buf_deinit(&rows);
     return st;

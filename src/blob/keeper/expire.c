@@ -1,10 +1,10 @@
 /* expire.c - goes through this node's share of the buckets: for their lifecycle rules, and for their homes.
  * SPDX-License-Identifier: Apache-2.0 */
-#include <stdio.h>
-
 #include "blob/files/expiry.h"
 #include "blob/files/homes.h"
+#include "blob/files/scope.h"
 #include "blob/keeper/keeper_internal.h"
+#include "data/access/project.h"
 #include "model/catalog/catalog_home.h"
 #include "router/gate/gate.h"
 
@@ -17,6 +17,14 @@ static bool is_own(struct blob_service *s, struct bytes bucket_key)
     return get_be16(hash.bytes) >= share.first && get_be16(hash.bytes) < share.end;
 }
 
+/* A project that is being built is not whole yet, and a dropped one must come back as it was. */
+static bool is_open(const struct blob_service *s, uint32_t id)
+{
+    if (id == PROJECT_DEFAULT) return true;
+    const struct project *project = policy_project(access_cluster_policy(data_access(s->options.data)), id);
+    return project != NULL && project->state == PROJECT_OPEN;
+}
+
 enum status keeper_expire(struct task *task)
 {
     struct blob_service *s = task->keeper->service;
@@ -27,11 +35,11 @@ enum status keeper_expire(struct task *task)
     do {
         st = page_next(&task->client, &page);
         for (const struct data_row *row = page.rows; st == ST_OK && row < page.rows + page.count; row++) {
-            char name[BUCKET_NAME_MAX + 1];
+            struct bucket_id bucket = bucket_of_key(row->key);
             bool may_have_rules = memmem(row->value.p, row->value.n, BUCKET_LIFECYCLE, sizeof BUCKET_LIFECYCLE) != NULL;
-            if (!may_have_rules || !is_own(s, row->key)) continue;
-            snprintf(name, sizeof name, "%.*s", (int)row->key.n - 1, (const char *)row->key.p + 1);
-            enum status passed = expiry_pass(&task->client, name,
+            if (!may_have_rules || !is_own(s, row->key) || !is_open(s, bucket.project)) continue;
+            blob_client_enter(&task->client, bucket.project);
+            enum status passed = expiry_pass(&task->client, bucket.name,
                                              &seen); /* one bucket's trouble does not stop the others */
             if (passed != ST_OK) failure = passed;
         }
@@ -54,11 +62,12 @@ enum status keeper_rehome(struct task *task)
     do {
         st = page_next(c, &page);
         for (const struct data_row *row = page.rows; st == ST_OK && row < page.rows + page.count; row++) {
-            char name[BUCKET_NAME_MAX + 1];
+            struct bucket_id bucket = bucket_of_key(row->key);
             if (memmem(row->value.p, row->value.n, BUCKET_REHOMED, sizeof BUCKET_REHOMED) == NULL) continue;
             any = true;
-            snprintf(name, sizeof name, "%.*s", (int)row->key.n - 1, (const char *)row->key.p + 1);
-            enum status converted = is_own(c->service, row->key) ? bucket_convert_content(c, name) : ST_OK;
+            blob_client_enter(&task->client, bucket.project);
+            bool is_due = is_own(c->service, row->key) && is_open(c->service, bucket.project);
+            enum status converted = is_due ? bucket_convert_content(c, bucket.name) : ST_OK;
             if (converted != ST_OK) failure = converted;
         }
         task->rest_ns += page.count * 10 * REST_PER_ROW_NS;

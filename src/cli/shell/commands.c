@@ -96,6 +96,8 @@ static bool quit(struct shell *shell, char *arguments)
 
 static bool send(struct shell *shell, char *arguments) { return shell_run_statement(shell); }
 
+static bool edit(struct shell *shell, char *arguments) { return terminal_edit(shell->input->terminal); }
+
 static bool forget(struct shell *shell, char *arguments)
 {
     splitter_reset(&shell->input->splitter);
@@ -156,12 +158,15 @@ static const struct shell_command {
     {"\\timing", "[on|off]", "shows how long each statement takes", set_timing},
     {"\\x", "[on|off]", "shows each value on a line of its own", set_expanded},
     {"\\i", "FILE", "runs a script", include},
+    {"\\copy", "...", "runs COPY with a file of this machine", shell_copy},
+    {"\\e", "", "edits the statement so far, or the last one, in $EDITOR", edit},
     {"\\echo", "TEXT", "prints the text", echo},
     {"\\g", "", "runs the statement so far, as a semicolon does", send},
     {"\\r", "", "forgets the statement so far, as Ctrl-C does", forget},
     {"\\?", "", "shows this list", help},
     {"\\q", "", "quits, as Ctrl-D does", quit},
     {"\\connect", "[DATABASE]", NULL, change_database},
+    {"\\edit", "", NULL, edit},
     {"\\include", "FILE", NULL, include},
     {"\\list", "[PATTERN]"},
     {"\\quit", "", NULL, quit},
@@ -195,13 +200,13 @@ static bool parse(struct shell *shell, struct bytes line, struct invocation *out
     while (size < line.n && strchr(BLANKS, line.p[size]) == NULL) size++;
     *out = (struct invocation){NULL, line.p[size - 1] == '+', text_trim_blanks(bytes_of(line.p + size, line.n - size))};
     struct bytes name = bytes_of(line.p, size - out->has_plus);
+    if (bytes_equal_nocase(name, "\\copy")) name = BYTES_LIT("\\copy");
     for (const struct shell_command *c = commands; c < commands + ARRAY_COUNT(commands); c++)
         if (bytes_equal(name, bytes_str(c->name)) && (!out->has_plus || c->run == NULL)) out->command = c;
     const struct shell_command *c = out->command;
     const char *problem = NULL;
-    if (bytes_equal_nocase(name, "\\copy"))
-        problem = "is not supported: use cairn load, or cairn sql 'COPY … FROM STDIN' < FILE";
-    else if (c == NULL) problem = "is not a command of cairn sql: \\? lists them";
+    if (c == NULL) problem = "is not a command of cairn sql: \\? lists them";
+    else if (c->run == edit && shell->input->kind != INPUT_TERMINAL) problem = "works only at a terminal";
     else if (*c->arguments == 0 && out->arguments.n != 0) problem = "takes no arguments";
     else if (shell->restrict_key != NULL && c->run != allow_commands)
         problem = "is not allowed between \\restrict and \\unrestrict";
@@ -223,8 +228,10 @@ bool shell_command_run(struct shell *shell, struct bytes line)
     if (!parse(shell, line, &call)) return false;
     char *arguments = mem_zalloc(call.arguments.n + 1);
     memcpy(arguments, call.arguments.p, call.arguments.n);
+    bool was_shown = call.command->run == NULL && shell_show_own_schema(shell, call.arguments);
     bool ok = call.command->run != NULL ? call.command->run(shell, arguments)
                                         : shell_describe(shell, call.command->name + 1, call.has_plus, arguments);
+    if (was_shown) shell_hide_own_schema(shell);
     mem_free(arguments);
     return ok;
 }

@@ -22,6 +22,8 @@
     "UNION SELECT quote_ident(nspname) || '.' FROM pg_namespace, typed WHERE strpos(word, '.') = 0 "                   \
     "UNION SELECT format('%I.%I', nspname, relname) FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace, typed " \
     "WHERE relkind IN (" kinds ") AND strpos(word, '.') > 0"
+#define ROUTINES_OF_SCHEMA \
+    "SELECT format('%I.%I', nspname, proname) FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace"
 /* Those of the tables that the statement names; before it names one, those of all. */
 #define COLUMNS                                                                                                                  \
     "WITH t AS (SELECT oid, relnamespace, lower(relname) = ANY (regexp_split_to_array(lower(statement), '\\W+')) AS named "      \
@@ -115,8 +117,11 @@ struct bytes completion_find(struct shell *shell, struct bytes text, struct buf 
         return word;
     }
     struct bytes previous = last_word(before, "_\\+");
+    bool was_shown = shell_show_own_schema(shell, word);
     for (size_t i = 0; i < ARRAY_COUNT(contexts); i++)
         if (lists(contexts[i].after, previous)) add_names(shell, contexts[i].query, text, word, out);
+    if (out->n == 0 && memchr(word.p, '.', word.n) != NULL) add_names(shell, ROUTINES_OF_SCHEMA, text, word, out);
+    if (was_shown) shell_hide_own_schema(shell);
     if (out->n != 0 || before.p[0] == '\\') return word;
     struct bytes column = last_word(text, "_\"");
     if (!lists("create alter drop insert delete ", previous)) add_names(shell, COLUMNS, text, column, out);

@@ -134,6 +134,26 @@ static bool __attribute__((format(printf, 3, 4))) ask(struct shell *shell, struc
     return sql_client_query(shell->client, sql, &handler, &err) == ST_OK || shell_fail(shell, "%s", err.text);
 }
 
+bool shell_show_own_schema(struct shell *shell, struct bytes name)
+{
+    struct buf changed = {0};
+    struct error ignored;
+    if (!bytes_equal_nocase(bytes_of(name.p, MIN(name.n, strlen("cairn."))), "cairn.")) return false;
+    (void)sql_client_query(shell->client,
+                           "SELECT set_config('cairn.show_own_schema', 'on', false) "
+                           "WHERE current_setting('cairn.show_own_schema') <> 'on'",
+                           &(struct sql_client_handler){.row = collect, .ctx = &changed}, &ignored);
+    bool was_hidden = changed.n != 0;
+    buf_deinit(&changed);
+    return was_hidden;
+}
+
+void shell_hide_own_schema(struct shell *shell)
+{
+    struct error ignored; /* a transaction that has failed takes the setting back by itself */
+    (void)sql_client_query(shell->client, "SET cairn.show_own_schema = off", NULL, &ignored);
+}
+
 static void print_indented(const char *indent, struct bytes text)
 {
     struct buf shown = {0};

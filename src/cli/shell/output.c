@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "cli/cli.h"
+#include "cli/shell/programs.h"
 
 static size_t character_count(struct bytes text)
 {
@@ -82,31 +83,31 @@ static void on_row(void *ctx, const struct bytes *values, size_t count)
     output->row_count++;
 }
 
-static void print_line(const struct output *output, struct reader *cells)
+static void print_line(const struct output *output, struct reader *cells, FILE *out)
 {
     for (size_t i = 0; i < output->column_count; i++) {
         struct bytes text = reader_lp(cells);
         int padding = (int)(get_u32(output->widths.p + 4 * i) - character_count(text));
         bool right = output->numeric.p[i] != 0, last = i + 1 == output->column_count;
-        printf("%s%*s%.*s%*s", i == 0 ? " " : " | ", right ? padding : 0, "", (int)text.n, (const char *)text.p,
-               right || last ? 0 : padding, "");
+        fprintf(out, "%s%*s%.*s%*s", i == 0 ? " " : " | ", right ? padding : 0, "", (int)text.n, (const char *)text.p,
+                right || last ? 0 : padding, "");
     }
-    putchar('\n');
+    putc('\n', out);
 }
 
-static void print_table(const struct output *output)
+static void print_table(const struct output *output, FILE *out)
 {
     struct reader cells = reader_of(buf_view(&output->cells));
-    print_line(output, &cells);
+    print_line(output, &cells, out);
     for (size_t i = 0; i < output->column_count; i++) {
-        if (i > 0) putchar('+');
-        for (size_t dashes = get_u32(output->widths.p + 4 * i) + 2; dashes > 0; dashes--) putchar('-');
+        if (i > 0) putc('+', out);
+        for (size_t dashes = get_u32(output->widths.p + 4 * i) + 2; dashes > 0; dashes--) putc('-', out);
     }
-    putchar('\n');
-    for (size_t row = 0; row < output->row_count; row++) print_line(output, &cells);
+    putc('\n', out);
+    for (size_t row = 0; row < output->row_count; row++) print_line(output, &cells, out);
 }
 
-static void print_records(const struct output *output)
+static void print_records(const struct output *output, FILE *out)
 {
     struct reader cells = reader_of(buf_view(&output->cells));
     size_t width = 0;
@@ -116,26 +117,36 @@ static void print_records(const struct output *output)
     }
     for (size_t row = 0; row < output->row_count; row++) {
         struct reader names = reader_of(buf_view(&output->cells));
-        printf("-[ RECORD %zu ]\n", row + 1);
+        fprintf(out, "-[ RECORD %zu ]\n", row + 1);
         for (size_t i = 0; i < output->column_count; i++) {
             struct bytes name = reader_lp(&names), value = reader_lp(&cells);
-            printf("%.*s%*s | %.*s\n", (int)name.n, (const char *)name.p, (int)(width - character_count(name)), "",
-                   (int)value.n, (const char *)value.p);
+            fprintf(out, "%.*s%*s | %.*s\n", (int)name.n, (const char *)name.p, (int)(width - character_count(name)),
+                    "", (int)value.n, (const char *)value.p);
         }
     }
 }
 
-static void print_rows(const struct output *output)
+static void print_rows(const struct output *output, FILE *out)
 {
-    if (output->expanded) print_records(output);
-    else print_table(output);
-    if (!output->omits_count) printf("(%zu %s)\n", output->row_count, output->row_count == 1 ? "row" : "rows");
+    if (output->expanded) print_records(output, out);
+    else print_table(output, out);
+    if (!output->omits_count) fprintf(out, "(%zu %s)\n", output->row_count, output->row_count == 1 ? "row" : "rows");
+}
+
+static void show_rows(const struct output *output)
+{
+    size_t width = 0, lines = output->row_count * (output->expanded ? output->column_count + 1 : 1) + 3;
+    for (size_t i = 0; i < output->column_count && !output->expanded; i++)
+        width += get_u32(output->widths.p + 4 * i) + 3;
+    FILE *pager = output->uses_pager ? pager_open(lines, width) : NULL;
+    if (pager != NULL) print_rows(output, pager);
+    if (pager == NULL || !pager_close(pager)) print_rows(output, stdout);
 }
 
 static void on_complete(void *ctx, const char *tag)
 {
     struct output *output = ctx;
-    if (!output->csv && output->open && output->column_count > 0) print_rows(output);
+    if (!output->csv && output->open && output->column_count > 0) show_rows(output);
     if (!output->csv && !output->open) puts(tag);
     output->completed_count++;
     if (strstr(tag, " ROLE") != NULL || strcmp(tag, "GRANT") == 0 || strcmp(tag, "REVOKE") == 0)

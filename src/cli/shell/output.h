@@ -8,7 +8,8 @@
 /* A result is kept until it is whole, because a column is as wide as its widest value. */
 struct output {
     bool csv;
-    bool expanded;          /* each value has a line of its own */
+    bool expanded; /* each value has a line of its own */
+    bool uses_pager;
     bool omits_count;       /* of rows, below a table */
     bool has_copied;        /* standard output holds rows of COPY */
     bool has_changed_roles; /* or grants, which a rollback may not undo */

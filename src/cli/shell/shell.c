@@ -32,6 +32,7 @@ void shell_deinit(struct shell *shell)
     output_deinit(&shell->output);
     mem_free(shell->database);
     mem_free(shell->restrict_key);
+    buf_deinit(&shell->last_typed);
 }
 
 /* ---- errors ---- */
@@ -118,13 +119,14 @@ static bool next_line(struct shell_input *input, bool is_row, struct bytes *out)
 
 static bool is_interrupted(const struct shell *shell) { return shell->interrupted != NULL && *shell->interrupted != 0; }
 
-static enum status copy_standard_input(struct sql_client *client, struct error *err)
+enum status shell_send_file(struct shell *shell, FILE *rows, struct error *err)
 {
     static uint8_t piece[COPY_PIECE_BYTES];
     enum status st = ST_OK;
-    for (size_t n; st == ST_OK && (n = fread(piece, 1, sizeof piece, stdin)) > 0;)
-        st = sql_client_copy_data(client, bytes_of(piece, n), err);
-    return st != ST_OK ? st : sql_client_copy_end(client, ferror(stdin) ? "standard input can't be read" : NULL, err);
+    for (size_t n; st == ST_OK && !is_interrupted(shell) && (n = fread(piece, 1, sizeof piece, rows)) > 0;)
+        st = sql_client_copy_data(shell->client, bytes_of(piece, n), err);
+    const char *failure = is_interrupted(shell) ? "it was canceled" : ferror(rows) ? "the input can't be read" : NULL;
+    return st != ST_OK ? st : sql_client_copy_end(shell->client, failure, err);
 }
 
 static bool ends_rows(struct bytes line)
@@ -166,9 +168,19 @@ enum status shell_send(struct shell *shell, const char *sql, struct error *err)
     struct sql_client_handler handler = output_begin(&shell->output);
     enum status st = sql_client_query(shell->client, sql, &handler, err);
     while (st == ST_OK && sql_client_copying(shell->client))
-        st = shell->input->kind == INPUT_ARGUMENT ? copy_standard_input(shell->client, err)
+        st = shell->input->kind == INPUT_ARGUMENT ? shell_send_file(shell, stdin, err)
                                                   : copy_following_lines(shell, err);
     return st;
+}
+
+void shell_note_success(struct shell *shell, uint64_t line, bool ends_transaction)
+{
+    if (sql_client_state(shell->client) == SQL_CLIENT_IDLE || ends_transaction) {
+        shell->transaction_line = 0;
+        shell->has_committed = true;
+    } else if (shell->transaction_line == 0) {
+        shell->transaction_line = line;
+    }
 }
 
 bool shell_run_statement(struct shell *shell)
@@ -176,6 +188,10 @@ bool shell_run_statement(struct shell *shell)
     struct splitter *statement = &shell->input->splitter;
     struct error err = {0};
     if (!splitter_finish(statement)) return true;
+    if (shell->input->kind == INPUT_TERMINAL) {
+        buf_clear(&shell->last_typed);
+        buf_put_bytes(&shell->last_typed, buf_view(&statement->text));
+    }
     buf_put_u8(&statement->text, 0);
     const char *sql = (const char *)statement->text.p;
     bool ok = shell_send(shell, sql, &err) == ST_OK;
@@ -184,12 +200,7 @@ bool shell_run_statement(struct shell *shell)
         fprintf(shell->output.csv ? stderr : stdout, "Time: %.3f ms\n",
                 (double)sql_client_elapsed_ns(shell->client) / 1e6);
     fflush(stdout);
-    if (ok && (sql_client_state(shell->client) == SQL_CLIENT_IDLE || splitter_ends_transaction(statement))) {
-        shell->transaction_line = 0;
-        shell->has_committed = true;
-    } else if (ok && shell->transaction_line == 0) {
-        shell->transaction_line = statement->line;
-    }
+    if (ok) shell_note_success(shell, statement->line, splitter_ends_transaction(statement));
     splitter_reset(statement);
     return ok;
 }

@@ -29,6 +29,7 @@ struct shell {
     struct shell_input *input;
     unsigned include_depth;
     bool shows_time;
+    struct buf last_typed;              /* the statement that \e begins with */
     char *restrict_key;                 /* between \restrict and \unrestrict, the only command that is then allowed */
     uint64_t transaction_line;          /* of the first statement that has succeeded and is not committed; 0: none */
     bool has_committed;                 /* any statement */
@@ -40,6 +41,8 @@ bool shell_connect(struct shell *shell, const char *database); /* after a failur
 void shell_deinit(struct shell *shell);
 /* Prints the results, and gives COPY its rows. It does not print the error. */
 enum status shell_send(struct shell *shell, const char *sql, struct error *err);
+enum status shell_send_file(struct shell *shell, FILE *rows, struct error *err); /* to the COPY that waits for them */
+void shell_note_success(struct shell *shell, uint64_t line, bool ends_transaction); /* of a statement */
 /* `sql` began at `first_line`, and the statement of it that failed at `statement_line`. */
 void shell_report(struct shell *shell, const struct error *err, const char *sql, uint64_t first_line,
                   uint64_t statement_line);
@@ -59,11 +62,19 @@ const char *shell_command_name(size_t index); /* with its backslash; NULL after 
 /* describe.c. `command` is "dt" or the like, and `pattern` may be empty. */
 bool shell_describe(struct shell *shell, const char *command, bool with_comments, const char *pattern);
 void shell_put_literal(struct buf *sql, struct bytes text);
+/* The catalogs hide the schema cairn. If the name is in it, this shows it, and returns whether it has to be hidden again. */
+bool shell_show_own_schema(struct shell *shell, struct bytes name);
+void shell_hide_own_schema(struct shell *shell);
+
+/* copy.c */
+bool shell_copy(struct shell *shell, char *arguments);
 
 /* terminal.c */
 bool terminal_run(struct shell *shell);
 /* Puts what is typed next into the input's lines. False after Ctrl-D; for a row of COPY, also after Ctrl-C. */
 bool terminal_read(struct terminal *terminal, bool is_row);
+/* Opens the statement so far, or else the last one, in the editor. What is saved there is read next, as if it were typed. */
+bool terminal_edit(struct terminal *terminal);
 
 /* completion.c. Appends the words that could replace the last one of `text`, each with a zero after it, and returns that word. */
 struct bytes completion_find(struct shell *shell, struct bytes text, struct buf *out);

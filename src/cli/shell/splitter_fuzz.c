@@ -1,9 +1,22 @@
 /* splitter_fuzz.c - arbitrary bytes as a script: each statement that is found is one statement by itself too.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/shell/copy_line.h"
 #include "cli/shell/lines.h"
 #include "cli/shell/splitter.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void parse_as_copy(struct bytes text)
+{
+    struct buf arguments = {0};
+    struct copy_line line = {0};
+    buf_put_bytes(&arguments, text);
+    buf_put_u8(&arguments, 0);
+    if (copy_line_parse((const char *)arguments.p, &line, NULL) == ST_OK)
+        ASSERT(line.sql.n != 0 && line.path.n <= text.n);
+    copy_line_deinit(&line);
+    buf_deinit(&arguments);
+}
 
 static void split_again(struct bytes statement)
 {
@@ -22,6 +35,7 @@ static void split_again(struct bytes statement)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    parse_as_copy(bytes_of(data, size));
     FILE *file = size != 0 ? fmemopen((void *)data, size, "r") : NULL;
     if (file == NULL) return 0;
     struct lines lines;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "cli/shell/programs.h"
 #include "cli/shell/shell.h"
 
 enum { HISTORY_ENTRIES = 1000, OFFERS_SHOWN_MAX = 100, OFFERS_WIDTH = 80 };
@@ -238,6 +239,26 @@ bool terminal_read(struct terminal *terminal, bool is_row)
     return true;
 }
 
+bool terminal_edit(struct terminal *terminal)
+{
+    struct shell_input *input = &terminal->input;
+    struct buf text = {0};
+    struct error err;
+    buf_put_bytes(&text, buf_view(input->splitter.text.n != 0 ? &input->splitter.text : &terminal->shell->last_typed));
+    if (editor_edit(&text, &err) != ST_OK) {
+        buf_deinit(&text);
+        return shell_fail(terminal->shell, "%s", err.text);
+    }
+    buf_put_u8(&text, '\n');
+    splitter_reset(&input->splitter);
+    buf_clear(&terminal->entry);
+    buf_put_bytes(&terminal->entry, buf_view(&text));
+    buf_deinit(&input->lines.buffer);
+    input->lines.buffer = text;
+    input->lines.at = 0;
+    return true;
+}
+
 static void open_editor(struct terminal *t)
 {
     static const char *const keys[][2] = {{"^I", "complete"},
@@ -272,6 +293,7 @@ bool terminal_run(struct shell *shell)
     if (!shell_connect(shell, shell->database)) return false;
     sigaction(SIGINT, &(struct sigaction){.sa_handler = on_interrupt}, NULL);
     open_editor(&t);
+    shell->output.uses_pager = t.screen == stdout;
     fprintf(t.screen, "Connected to %s. End a statement with a semicolon. \\? lists the commands, and \\q quits.\n",
             shell->address);
     bool ok = shell_run_each(shell, &t.input);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/diag.h"
 #include "base/mem.h"
+#include "cluster/control/control_configure.h"
 #include "cluster/control/control_internal.h"
 
 #define SAVE_REST      2 /* times what saving took: syncs of the stores' logs wait for those of the copy */
@@ -73,6 +74,20 @@ void control_hurry(struct control *c)
     if (!c->resting || c->stopped) return;
     c->resting = false;
     env_timer_start(&c->tick, c->options.report_ns / 4);
+}
+
+void control_configure(struct control *c, const struct control_options *options)
+{
+    if (options->merge_after_ns != c->options.merge_after_ns) c->pairs.look_ns = 0; /* it may lie days ahead */
+    if (options->merge_after_ns == 0) c->pairs.count = 0; /* nobody sees whether they stay small */
+    if (!options->databases.merge_soon) c->database_pairs.count = 0;
+    c->options.split = options->split;
+    c->options.databases = options->databases;
+    c->options.merge_after_ns = options->merge_after_ns;
+    c->options.move_spread_ns = c->throttle.spread_ns = options->move_spread_ns;
+    c->options.replace_after_ns = options->replace_after_ns;
+    c->plan_wanted = true;
+    control_hurry(c);
 }
 
 /* Removed nodes may be gone at any time. */

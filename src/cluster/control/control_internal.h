@@ -76,6 +76,7 @@ struct control {
     struct busy busy;
     uint64_t spread_ns;        /* leaders are not spread again before */
     uint64_t store_sizes_ns;   /* no replica moves between stores for its size alone before */
+    uint64_t settling_ns;      /* until when plan_input.is_settling holds */
     uint64_t follow_merges_ns; /* follow_merges begins none before */
     uint64_t full_ns;          /* when tables with limits are looked at next */
     struct map merges_seen;    /* epoch of a merge that has begun → when it was seen first */

@@ -12,8 +12,9 @@
 #include "cluster/plan/use.h"
 #include "model/catalog/catalog_replaced.h"
 
-#define SPREAD_NS      (3 * NS_PER_S) /* between plans that spread leaders */
-#define FULL_NS        NS_PER_S       /* between looks at tables with limits */
+#define SPREAD_NS      (3 * NS_PER_S)  /* between plans that spread leaders */
+#define SETTLING_NS    (30 * NS_PER_S) /* after a move for load: see plan_input.is_settling */
+#define FULL_NS        NS_PER_S        /* between looks at tables with limits */
 #define PLAN_STEPS_MAX 64
 #define PLAN_REST      4 /* times what planning took: it looks at all partitions, and others want the CPU */
 #define USE_REST_NS    (300 * NS_PER_US) /* per partition, if only sizes and load changed: about 1 % of a core */
@@ -71,7 +72,8 @@ struct plan_input control_planning(struct control *c)
                                .databases = &c->options.databases,
                                .merge_below = c->options.merge_after_ns != 0 ? &c->options.split : NULL,
                                .room_bytes = room_bytes,
-                               .store_sizes_wait = c->store_sizes_ns != 0};
+                               .store_sizes_wait = c->store_sizes_ns != 0,
+                               .is_settling = env_now_ns(c->env) < c->settling_ns};
 }
 
 /* No event tells that a node has been down for too long, or well again for long enough. */
@@ -107,14 +109,16 @@ static size_t end_splits(struct control *c)
 static uint64_t now_s(const struct control *c) { return env_now_ns(c->env) / NS_PER_S + 1; }
 
 /* The parts of a split share the thread until the balancer has moved one, and their loads are averaged over a minute. So a table
- * is not split for that reason again before both have happened. But all its partitions that need it now are split together. */
-static bool admit_saturated(struct control *c, uint64_t partition_id)
+ * is not split for that reason again before both have happened. But all its partitions that need it now are split together:
+ * `admitted` has the tables of this plan. */
+static bool admit_saturated(struct control *c, uint64_t partition_id, struct map *admitted)
 {
     enum { REST_S = 120 };
     struct catalog_partition p;
     if (!catalog_partition(c->catalog, partition_id, &p)) return false;
     uint64_t last_s = (uintptr_t)map_get(&c->saturated, p.table);
-    if (last_s != 0 && now_s(c) != last_s && now_s(c) < last_s + REST_S) return false;
+    if (last_s != 0 && map_get(admitted, p.table) == NULL && now_s(c) < last_s + REST_S) return false;
+    map_set(admitted, p.table, admitted);
     map_set(&c->saturated, p.table, (void *)(uintptr_t)now_s(c));
     return true;
 }
@@ -123,16 +127,18 @@ static size_t begin_splits(struct control *c)
 {
     struct plan_step steps[PLAN_SPLITS_MAX];
     struct plan_input in = control_planning(c);
+    struct map admitted = {0};
     size_t n = plan_tenants(&in, steps, ARRAY_COUNT(steps));
     n += plan_home_splits(&in, steps + n, ARRAY_COUNT(steps) - n);
     n += plan_colocated_splits(&in, steps + n, ARRAY_COUNT(steps) - n);
     n += plan_splits(&in, &c->options.split, steps + n, ARRAY_COUNT(steps) - n);
     for (size_t i = 0; i < n; i++) {
-        if (steps[i].saturated && !admit_saturated(c, steps[i].partition_id)) continue;
+        if (steps[i].saturated && !admit_saturated(c, steps[i].partition_id, &admitted)) continue;
         buf_clear(&c->message);
         catalog_op_split(&c->message, steps[i].epoch, steps[i].partition_id, &steps[i].at, false);
         c->options.propose(c->options.ctx, CATALOG_SPLIT, buf_view(&c->message));
     }
+    map_deinit(&admitted);
     return n;
 }
 
@@ -317,6 +323,7 @@ static void on_planned(void *ctx, const struct catalog *on, const struct plan_ch
         }
         throttle_charge(&c->throttle, s->throttled_as, s->rest_ns);
         if (s->why == PLAN_STORE_LOAD) c->store_sizes_ns = now + STORE_SIZES_REST_NS;
+        if (s->why == PLAN_STORE_LOAD || spread) c->settling_ns = now + SETTLING_NS;
         if (plan_is_between_stores(s))
             diag(DIAG_INFO, "plan.store_change partition=%llu why=\"%s\" node=%llu from=%u to=%u bytes=%llu",
                  (unsigned long long)s->to->id, plan_why_text(s->why), (unsigned long long)s->to_node, s->from_store,

@@ -9,7 +9,7 @@
 #include "cluster/plan/plan_colocate.h"
 #include "cluster/plan/plan_merge.h"
 #include "cluster/plan/plan_step_internal.h"
-#include "model/catalog/catalog_database.h"
+#include "model/catalog/catalog_family.h"
 #include "model/catalog/catalog_replaced.h"
 #include "model/catalog/catalog_stores.h"
 #include "table/replica_sets.h"
@@ -222,12 +222,12 @@ void step_put_replica(struct step *s, struct use_node *n, uint8_t role)
     const struct catalog *c = s->p->in->catalog;
     ASSERT(q->count < RAFT_MEMBERS_MAX);
     bool of_database = catalog_is_database(c, catalog_table_of_rows(c, q->table));
-    store = store_plan_place(s, n, of_database ? use_idlest_store(n, store) : store);
+    if (!clone_store_on(s, n->id, &store))
+        store = store_plan_place(s, n, of_database ? use_idlest_store(n, store) : store);
     if (of_database) n->store_us[store] += use_store_us(s->w, false);
     q->replicas[q->count++] = (struct catalog_replica){.store = store_addr(n->id, store), .roles = role};
     use_add(n, s->w, 1);
-    n->arriving++;
-    n->arriving_size += s->w.size;
+    use_arrive(n, s->w, s->is_branch);
     s->out->to_node = n->id;
     s->out->bytes = s->r != NULL ? s->r->bytes : 0;
 }
@@ -242,11 +242,18 @@ void step_take_replica(struct step *s, struct catalog_replica *m)
     m->roles = 0;
 }
 
-/* Copies come one after the other: so few at a time are half done, and clients feel little of it. */
-static bool is_full(const struct planning *p, const struct use_node *n)
+/* A branch gets the space and the time that the other tables leave. */
+static bool gives_way(const struct step *s, const struct use_node *n)
 {
-    return p->use.moving >= PLAN_MOVES_MAX || n->arriving >= PLAN_ARRIVALS_MAX ||
-           (n->arriving >= PLAN_LARGE_ARRIVALS && n->arriving_size >= PLAN_ARRIVAL_BYTES);
+    return s->is_branch && n->arriving.count > n->paused_arrivals && !MUTATION("branches_rebuilt_first");
+}
+
+/* Copies come one after the other: so few at a time are half done, and clients feel little of it. */
+bool step_is_full(const struct step *s, const struct use_node *n)
+{
+    const struct use_arrivals *arriving = s->is_branch ? &n->arriving_branches : &n->arriving;
+    return s->p->use.moving >= PLAN_MOVES_MAX || gives_way(s, n) || arriving->count >= PLAN_ARRIVALS_MAX ||
+           (arriving->count >= PLAN_LARGE_ARRIVALS && arriving->size >= PLAN_ARRIVAL_BYTES);
 }
 
 bool step_admit(struct step *s, enum throttle_kind kind)
@@ -289,9 +296,11 @@ static bool will_have_place(const struct planning *p, const struct catalog_parti
 struct use_node *step_next_place(struct step *s, const struct catalog_replica *but, bool *out_wait)
 {
     const struct catalog_partition *q = &s->to;
-    struct use_node *n = q->count < RAFT_MEMBERS_MAX ? use_best(&s->p->use, q, but, s->w) : NULL;
-    if (n == NULL) *out_wait = will_have_place(s->p, q);
-    else *out_wait = is_full(s->p, n) || (can_wait(s->p, but) && !step_admit(s, THROTTLE_MOVE));
+    struct use_weight unit = use_with_clones(&s->p->use, q->id, s->w);
+    struct use_node *best = q->count < RAFT_MEMBERS_MAX ? use_best(&s->p->use, q, but, unit) : NULL;
+    struct use_node *n = best != NULL ? clone_next_place(s, but, best) : NULL;
+    if (best == NULL) *out_wait = will_have_place(s->p, q);
+    else *out_wait = n == NULL || step_is_full(s, n) || (can_wait(s->p, but) && !step_admit(s, THROTTLE_MOVE));
     s->p->waits = s->p->waits || *out_wait;
     return *out_wait ? NULL : n;
 }
@@ -447,6 +456,7 @@ static bool follow(struct step *s, const struct catalog_partition *base)
         if (m->replica_id == places.preferred) leads = mine;
         if (mine == NULL && n != NULL && q->count < RAFT_MEMBERS_MAX) {
             if (has_node(q, n->id)) return false; /* a copy that has left is still being freed there */
+            if (gives_way(s, n)) return false;
             if (leaves != NULL) step_take_replica(s, leaves);
             put_replica(s, n);
             return true;
@@ -504,9 +514,11 @@ static bool add_replica(struct step *s)
 double step_burden(const struct step *s, const struct catalog_replica *m, unsigned relief)
 {
     const struct use_node *n = holder_of(s->p, m);
+    uint16_t store;
     if (n == NULL) return 1e12;
+    bool is_stray = s->tie != NULL && !s->tie->is_busy && !clone_store_on(s, n->id, &store);
     return (plan_answers(n->health) ? 0 : 1e9) + (n->stays ? 0 : 1e8) + (n->barred ? 1e7 : 0) + 1e4 * relief +
-           MIN(use_price(n, s->w, true), 4e3);
+           (is_stray ? 900 : 0) + MIN(use_price(n, s->w, true), 4e3);
 }
 
 /* Of a table that is no longer on all nodes. They go at once, as no majority depends on them. */
@@ -694,7 +706,7 @@ static bool go_home(struct step *s)
 static bool go_to_clients(struct step *s)
 {
     struct catalog_replica *goes = clients_replica_to_move(s);
-    if (goes == NULL || is_full(s->p, s->p->clients) || !step_admit(s, THROTTLE_MOVE)) return false;
+    if (goes == NULL || step_is_full(s, s->p->clients) || !step_admit(s, THROTTLE_MOVE)) return false;
     step_take_replica(s, goes);
     step_put_replica(s, s->p->clients, RAFT_VOTER);
     s->out->why = PLAN_CLIENTS_COPY;
@@ -751,6 +763,7 @@ static void consider(struct planning *p, const struct catalog_partition *q, stru
             double gain = to != from ? use_gain(from, to, w) : 0;
             if (leads && w.busy > 0) gain *= LEADER_GAIN;
             if (gain <= best->gain || to->barred || has_node(q, to->id)) continue;
+            if (!clone_may_go_to(p, q->id, w, to)) continue;
             /* Local quorums of a multi table overlap only while its replicas stay in their regions. */
             if (p->multi && (use_is_taken(&p->use, to->id) || to->region != from->region)) continue;
             if (p->goal.voters != 0 && to->named_region != from->named_region) continue;
@@ -765,7 +778,7 @@ static bool even_out(struct step *s, const struct even_move *m)
     struct catalog_partition *q = &s->to;
     struct catalog_replica *goes = &q->replicas[m->replica];
     const struct use_node *from = holder_of(s->p, goes);
-    if (!use_may_get(m->to) || is_full(s->p, m->to) || !step_admit(s, THROTTLE_MOVE)) return false;
+    if (!use_may_get(m->to) || step_is_full(s, m->to) || !step_admit(s, THROTTLE_MOVE)) return false;
     uint8_t role = goes->roles;
     s->out->gain = m->gain;
     if (wanted_members(q) > 1) step_take_replica(s, goes);
@@ -830,6 +843,8 @@ void step_init(struct step *s, struct planning *p, const struct catalog_partitio
     s->w = w;
     s->wanted = wanted;
     s->held = is_held(p, q);
+    s->is_branch = p->use.families.has_branches && catalog_is_branch(catalog_table_of_rows(p->in->catalog, q->table));
+    s->tie = families_tie(&p->use.families, q->id);
     catalog_partition_copy(&s->to, q);
 }
 
@@ -939,78 +954,97 @@ static void stay_apart(struct planning *p, const struct catalog_table *t, const 
     }
 }
 
-size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t max)
+/* The next change of one partition, into `out`. Without one, it notes the moves that would even out the nodes. */
+static bool plan_partition(struct planning *p, const struct catalog_partition *q, unsigned wanted,
+                           const struct plan_followers *followers, struct plan_change *out)
 {
-    const struct catalog *c = in->catalog;
-    struct planning p = {.in = in, .up_nodes = plan_up_nodes(c), .held = moves_held(c)};
-    struct catalog_partition q, base;
+    const struct plan_input *in = p->in;
+    struct catalog_partition base;
     struct plan_report report;
+    struct step s;
+    const struct plan_report *r = leads_get(in->reports, q->id, &report);
+    struct use_weight w = use_weight(&p->use, q->id, r);
+    p->clients = clients_node_of(p, q, r);
+    if (q->count == 0) {
+        bool has_base = p->base != NULL && catalog_partition_of(in->catalog, p->base->rows, &q->lo, &base);
+        step_init(&s, p, q, r, w, wanted, out);
+        if (!place(&s, has_base ? &base : NULL)) return false;
+        out->to = catalog_partition_keep(&s.to);
+        return true;
+    }
+    /* Nobody could change its members; or a split, a merge, has to end first. */
+    if (!use_is_led(in, r) || catalog_members_stay(q)) return false;
+    /* A node is removed with a replica of a multi table only if it is dead: that is replaced, not moved (plan_multi.h). */
+    if (p->multi && q->count == 1 && plan_wants_lost(in, q)) return false;
+    bool done = plan_settled(q, r), held = is_held(p, q), is_clone = families_tie(&p->use.families, q->id) != NULL;
+    /* One goes, and it is open which. */
+    p->waits = p->waits || (!held && p->base == NULL && wanted_members(q) > wanted);
+    if (!done || p->base != NULL || p->goal.voters != 0 || is_clone || !rests(p, q, wanted, w)) {
+        step_init(&s, p, q, r, w, wanted, out);
+        if (next_step(&s, done) || clone_join_parent(&s)) {
+            p->use.moving += s.to.count > q->count;
+            out->to = catalog_partition_keep(&s.to);
+            return true;
+        }
+    }
+    /* Until colocated tables have its borders, they could not go along. */
+    held = held || p->joins || !plan_in_step(in->catalog, followers, q);
+    if (done && !held && !p->set_moves && q->merge.with == 0 && p->base == NULL && q->count == wanted &&
+        wanted <= TABLE_REPLICAS_MAX && p->use.moving < PLAN_MOVES_MAX)
+        consider(p, q, use_with_clones(&p->use, q->id, w));
+    return false;
+}
+
+/* Goes through the partitions of branches, or through all others. */
+static void plan_partitions(struct planning *p, bool of_branches, size_t max)
+{
+    const struct catalog *c = p->in->catalog;
+    struct catalog_partition q;
     struct plan_followers followers = {0};
     unsigned of_table = 0;
     const struct catalog_table *t = NULL;
     uint32_t table = UINT32_MAX;
-    size_t n = 0;
     bool merges_soon = false, joins_next = false;
+    for (struct catalog_at at = {0}; p->change_count < max && catalog_each(c, &at, &q);) {
+        if (q.table != table) {
+            p->base = plan_base(c, q.table);
+            of_table = replicas_with(c, &q, p->up_nodes);
+            table = q.table;
+            t = catalog_table_of_rows(c, q.table);
+            p->multi = t != NULL && t->is.by.kind == EVERYWHERE;
+            plan_followers_find(&followers, c, t);
+            merges_soon = plan_merges_soon(p->in, t) && !MUTATION("load_cuts_scattered");
+        }
+        if (catalog_is_branch(t) != of_branches) continue;
+        bool joins_previous = joins_next;
+        joins_next = merges_soon && plan_will_join_next(p->in, t, &q);
+        p->joins = joins_previous || joins_next;
+        p->goal = home_goal_of(c, &p->regions, t, &q);
+        unsigned wanted = p->goal.voters != 0 ? p->goal.replicas : of_table;
+        keep_home(p, t, &q, wanted);
+        stay_apart(p, t, &q, p->changes, p->change_count);
+        if (plan_partition(p, &q, wanted, &followers, &p->changes[p->change_count])) p->change_count++;
+    }
+    plan_followers_deinit(&followers);
+}
+
+size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t max)
+{
+    const struct catalog *c = in->catalog;
+    struct planning p = {.in = in, .changes = out, .up_nodes = plan_up_nodes(c), .held = moves_held(c)};
     if (in->throttle != NULL) p.throttle = *in->throttle;
     use_count(&p.use, in);
     home_number_regions(&p);
     find_targets(&p);
     p.stores = store_plan_new(&p);
     p.moves = mem_zalloc((p.use.count + 1) * sizeof *p.moves);
-    for (struct catalog_at at = {0}; n < max && catalog_each(c, &at, &q);) {
-        struct step s;
-        if (q.table != table) {
-            p.base = plan_base(c, q.table);
-            of_table = replicas_with(c, &q, p.up_nodes);
-            table = q.table;
-            t = catalog_table_of_rows(c, q.table);
-            p.multi = t != NULL && t->is.by.kind == EVERYWHERE;
-            plan_followers_find(&followers, c, t);
-            merges_soon = plan_merges_soon(in, t) && !MUTATION("load_cuts_scattered");
-        }
-        bool joins_previous = joins_next;
-        joins_next = merges_soon && plan_will_join_next(in, t, &q);
-        p.joins = joins_previous || joins_next;
-        p.goal = home_goal_of(c, &p.regions, t, &q);
-        unsigned wanted = p.goal.voters != 0 ? p.goal.replicas : of_table;
-        keep_home(&p, t, &q, wanted);
-        stay_apart(&p, t, &q, out, n);
-        const struct plan_report *r = leads_get(in->reports, q.id, &report);
-        struct use_weight w = use_weight(&p.use, q.id, r);
-        p.clients = clients_node_of(&p, &q, r);
-        if (q.count == 0) {
-            step_init(&s, &p, &q, r, w, wanted, &out[n]);
-            if (place(&s, p.base != NULL && catalog_partition_of(c, p.base->rows, &q.lo, &base) ? &base : NULL))
-                out[n++].to = catalog_partition_keep(&s.to);
-            continue;
-        }
-        if (!use_is_led(in, r) || catalog_members_stay(&q))
-            continue; /* nobody could change its members; or a split, a merge, has to end first */
-        /* A node is removed with a replica of a multi table only if it is dead: that is replaced, not moved (plan_multi.h). */
-        if (p.multi && q.count == 1 && plan_wants_lost(in, &q)) continue;
-        bool done = plan_settled(&q, r);
-        bool held = is_held(&p, &q);
-        /* One goes, and it is open which. */
-        p.waits = p.waits || (!held && p.base == NULL && wanted_members(&q) > wanted);
-        if (!done || p.base != NULL || p.goal.voters != 0 || !rests(&p, &q, wanted, w)) {
-            step_init(&s, &p, &q, r, w, wanted, &out[n]);
-            if (next_step(&s, done)) {
-                p.use.moving += s.to.count > q.count;
-                out[n++].to = catalog_partition_keep(&s.to);
-                continue;
-            }
-        }
-        /* Until colocated tables have its borders, they could not go along. */
-        held = held || p.joins || !plan_in_step(c, &followers, &q);
-        if (done && !held && !p.set_moves && q.merge.with == 0 && p.base == NULL && q.count == wanted &&
-            wanted <= TABLE_REPLICAS_MAX && p.use.moving < PLAN_MOVES_MAX)
-            consider(&p, &q, w);
-    }
+    plan_partitions(&p, false, max);
+    if (p.use.families.has_branches) plan_partitions(&p, true, max);
+    size_t n = p.change_count;
     p.use.taken_count = 0;
     if (!p.waits && !p.use.leaders_leave && !MUTATION("never_balanced")) n = move_evenly(&p, out, n, max);
     n = store_plan_moves(&p, out, n, max);
     store_plan_free(p.stores);
-    plan_followers_deinit(&followers);
     mem_free(p.moves);
     use_deinit(&p.use);
     return n;

@@ -80,6 +80,8 @@ struct plan_input {
     const struct plan_bounds *merge_below;               /* as given to plan_merges; NULL: that is not called */
     uint64_t (*room_bytes)(void *ctx, uint64_t node_id); /* on the node's disk. NULL: no replica moves */
     bool store_sizes_wait;                               /* replicas move only for their load */
+
+    bool is_settling; /* load has lately caused a move, so leaders move for a little less (use.c) */
 };
 
 enum plan_why {

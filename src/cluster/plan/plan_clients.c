@@ -66,14 +66,15 @@ struct catalog_replica *clients_replica_to_move(struct step *s)
     const struct use_node *to = p->clients;
     struct catalog_partition *q = &s->to;
     struct catalog_replica *best = NULL;
-    if (to == NULL || !have_stayed(s->r) || q->count < 2) return NULL;
+    if (to == NULL || !have_stayed(s->r) || q->count < 2 || !clone_may_go_to(p, q->id, s->w, to)) return NULL;
+    double size = use_with_clones(&p->use, q->id, s->w).size;
     for (struct catalog_replica *m = q->replicas; m < q->replicas + q->count; m++) {
         const struct use_node *from = holder_of(p, m);
         if (from == NULL || from == to || m->roles == 0) return NULL;
         if (m->roles != RAFT_VOTER || plan_leads(q, m)) continue;
         if (p->goal.voters != 0 && from->named_region != to->named_region) continue;
         if (use_crowd(&p->use, q, m, to->zone) > use_crowd(&p->use, q, m, from->zone)) continue;
-        if (use_size(to) + s->w.size * to->per_size > MAX(CLIENTS_USE_MAX, use_size(from) + USE_GAIN_MIN)) continue;
+        if (use_size(to) + size * to->per_size > MAX(CLIENTS_USE_MAX, use_size(from) + USE_GAIN_MIN)) continue;
         if (best == NULL || step_burden(s, m, 0) > step_burden(s, best, 0)) best = m;
     }
     return best;

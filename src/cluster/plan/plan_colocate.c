@@ -16,14 +16,24 @@
 
 void plan_followers_find(struct plan_followers *f, const struct catalog *c, const struct catalog_table *base)
 {
+    if (f->colocated == NULL) {
+        f->colocated = mem_alloc((c->table_count + 1) * sizeof(const struct catalog_table *));
+        for (const struct catalog_table *t = c->tables; t < c->tables + c->table_count; t++)
+            if (t->is.colocated[0] != 0) f->colocated[f->colocated_count++] = t;
+        f->tables = mem_alloc((f->colocated_count + 1) * sizeof(const struct catalog_table *));
+    }
     f->count = 0;
-    for (const struct catalog_table *t = NULL; (t = catalog_colocated(c, base, t)) != NULL;) {
-        if (f->tables == NULL) f->tables = mem_alloc(c->table_count * sizeof(const struct catalog_table *));
-        f->tables[f->count++] = t;
+    for (size_t i = 0; base != NULL && catalog_table_is_own(base) && i < f->colocated_count; i++) {
+        const struct catalog_table *t = f->colocated[i];
+        if (catalog_same_project(t, base) && strcmp(t->is.colocated, base->is.name) == 0) f->tables[f->count++] = t;
     }
 }
 
-void plan_followers_deinit(struct plan_followers *f) { mem_free(f->tables); }
+void plan_followers_deinit(struct plan_followers *f)
+{
+    mem_free(f->tables);
+    mem_free(f->colocated);
+}
 
 bool plan_in_step(const struct catalog *c, const struct plan_followers *f, const struct catalog_partition *p)
 {

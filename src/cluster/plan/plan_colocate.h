@@ -10,11 +10,13 @@
 
 #include "cluster/plan/plan_merge.h"
 
-/* The tables that are colocated with one. Finding them looks at all tables, so it is done once for all its partitions.
+/* The tables that are colocated with one. Only the first search looks at all tables.
  * Zeroed to begin; of one catalog. */
 struct plan_followers {
     const struct catalog_table **tables;
     size_t count;
+    const struct catalog_table **colocated; /* with any table; NULL before the first search */
+    size_t colocated_count;
 };
 void plan_followers_find(struct plan_followers *f, const struct catalog *c, const struct catalog_table *base);
 void plan_followers_deinit(struct plan_followers *f);

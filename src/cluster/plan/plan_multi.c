@@ -161,7 +161,7 @@ size_t plan_multi(const struct plan_input *in, const struct plan_bounds *bounds,
             n += opcode != 0;
             buf_clear(&p.body);
         }
-        if (n != 0 || copying || !grow(&p, bounds, t)) continue;
+        if (n != 0 || copying || catalog_table_is_dropped(t) || !grow(&p, bounds, t)) continue;
         propose(ctx, &(struct plan_multi_op){CATALOG_REPARTITION, buf_view(&p.body), t->is.name, 0});
         buf_clear(&p.body);
         n++;

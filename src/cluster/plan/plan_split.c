@@ -111,11 +111,12 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual,
     max = MIN(max, MIN(room, most - MIN(catalog_count(c) + c->map.split, most)));
     struct plan_followers followers = {0};
     const struct plan_bounds *bounds = usual;
+    const struct catalog_table *t = NULL;
     bool may = false;
     for (struct catalog_at at = {0}; max != 0 && catalog_each(c, &at, &p);) {
         if (p.table != table) {
-            const struct catalog_table *t = catalog_table_of_rows(c, p.table);
-            may = catalog_may_split(c, t) && catalog_base(c, t) == NULL;
+            t = catalog_table_of_rows(c, p.table);
+            may = t != NULL && t->is.by.kind != SINGLE && t->is.by.kind != EVERYWHERE && catalog_base(c, t) == NULL;
             bounds = plan_bounds_of(in, t, usual);
             plan_followers_find(&followers, c, t);
             table = p.table;
@@ -133,7 +134,7 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual,
             should_split(&p, r, &others, &step);
             split_for_colocated(in, &followers, &p, &others, &step);
         }
-        if (step.excess == 0) continue;
+        if (step.excess == 0 || !catalog_may_split(c, t)) continue; /* last, as it looks at all tables */
         if (n == max && out[n - 1].excess >= step.excess) continue;
         size_t rank = n < max ? n++ : n - 1;
         for (; rank > 0 && out[rank - 1].excess < step.excess; rank--) out[rank] = out[rank - 1];

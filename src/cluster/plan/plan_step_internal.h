@@ -30,6 +30,8 @@ struct even_move {
 
 struct planning {
     const struct plan_input *in;
+    struct plan_change *changes; /* of the pass over the partitions, so far */
+    size_t change_count;
     struct use use;
     struct throttle throttle;  /* the caller's, with the changes of this plan */
     struct store_plan *stores; /* NULL: no replica moves between stores */
@@ -63,6 +65,8 @@ struct step {
     struct use_weight w;
     unsigned wanted;             /* copies */
     bool held;                   /* only what has been left behind goes */
+    bool is_branch;              /* other tables come first */
+    const struct clone_tie *tie; /* NULL: it has no parent */
     struct catalog_partition to; /* as it should be next */
 };
 
@@ -79,6 +83,8 @@ void step_init(struct step *s, struct planning *p, const struct catalog_partitio
                struct use_weight w, unsigned wanted, struct plan_change *out);
 /* May a change that could wait be made now? If so, it counts as made. */
 bool step_admit(struct step *s, enum throttle_kind kind);
+/* Does a new replica on that node have to wait for others? */
+bool step_is_full(const struct step *s, const struct use_node *n);
 void step_put_replica(struct step *s, struct use_node *n, uint8_t role);
 void step_take_replica(struct step *s, struct catalog_replica *m);
 /* Where the partition's next replica goes, in place of `but` (may be NULL). NULL: nowhere, or not yet (*out_wait). */
@@ -95,6 +101,16 @@ void store_plan_free(struct store_plan *plan);
 uint16_t store_plan_place(struct step *s, const struct use_node *n, uint16_t usual);
 /* Adds to the n changes of a plan at most one move within each node. Returns how many it has then. */
 size_t store_plan_moves(struct planning *p, struct plan_change *out, size_t n, size_t max);
+
+/* ---- plan_clones.c. Each may be called for any partition ---- */
+
+/* A node of the parent if that is as good as `best` for the next replica, or else `best`. NULL: the parent comes first. */
+struct use_node *clone_next_place(const struct step *s, const struct catalog_replica *but, struct use_node *best);
+bool clone_store_on(const struct step *s, uint64_t node_id, uint16_t *out); /* false: it has no parent there */
+/* May a replica go there only for the sake of balance, or of its clients? */
+bool clone_may_go_to(const struct planning *p, uint64_t partition_id, struct use_weight w, const struct use_node *to);
+/* Moves a replica to a store of the parent. False: none moves now. */
+bool clone_join_parent(struct step *s);
 
 /* ---- plan_clients.c ---- */
 

@@ -15,9 +15,8 @@
 #include "cluster/control/leads.h"
 #include "cluster/plan/plan_merge.h"
 #include "cluster/plan/plan_step_internal.h"
-#include "model/catalog/catalog_database.h"
+#include "model/catalog/catalog_family.h"
 #include "model/catalog/catalog_stores.h"
-#include "table/clone_family.h"
 
 #define WORTH_BYTES   (32u << 20) /* a replica that is smaller … */
 #define WORTH_BUSY_US 2000u       /* … and takes less of a second is not worth a move */
@@ -63,7 +62,6 @@ struct store_plan {
     struct node_stores *nodes; /* as in use.nodes */
     size_t node_count;
     struct buf candidates;
-    bool has_copies;     /* some SQL table is a copy of another */
     struct map families; /* family_key → the id of the only table of that family on that store, or SEVERAL_TABLES */
     struct map newest_unknown; /* store → the highest id of a copy on it whose family is not known */
 };
@@ -95,10 +93,12 @@ _Static_assert(CATALOG_NODES_MAX < 1u << 16, "a store's address has at most 32 b
 
 static uint32_t table_at(const struct map *tables, uint64_t key) { return (uint32_t)(uintptr_t)map_get(tables, key); }
 
-static void note_family(struct store_plan *plan, const struct catalog_table *t, store_addr_t store)
+static void note_family(struct store_plan *plan, const struct catalog *c, const struct catalog_table *t,
+                        store_addr_t store)
 {
-    uint32_t family = clone_family(&t->is, t->id);
+    uint32_t family = catalog_family(t);
     if (family == CLONE_FAMILY_UNKNOWN) {
+        if (!catalog_family_is_unknown(c, t)) return;
         uint32_t newest = MAX(table_at(&plan->newest_unknown, store), t->id);
         map_set(&plan->newest_unknown, store, (void *)(uintptr_t)newest);
         return;
@@ -112,23 +112,28 @@ static void note_family(struct store_plan *plan, const struct catalog_table *t, 
 static bool may_share_files(const struct planning *p, const struct catalog_table *t, store_addr_t store)
 {
     const struct store_plan *plan = p->stores;
-    if (!plan->has_copies || !catalog_has_sql_rows(p->in->catalog, t) || MUTATION("clones_parted")) return false;
-    return table_at(&plan->newest_unknown, store) >= t->id ||
-           table_at(&plan->families, family_key(clone_family(&t->is, t->id), store)) == SEVERAL_TABLES;
+    if (!p->use.families.has_branches || MUTATION("clones_parted")) return false;
+    return (catalog_has_sql_rows(p->in->catalog, t) && table_at(&plan->newest_unknown, store) >= t->id) ||
+           table_at(&plan->families, family_key(catalog_family(t), store)) == SEVERAL_TABLES;
 }
 
 /* ---- what the stores have ---- */
 
 static void count_partition(const struct planning *p, struct store_plan *plan, const struct catalog_partition *q,
-                            const struct plan_report *r, const struct catalog_table *sql_table)
+                            const struct plan_report *r, const struct catalog_table *t)
 {
+    const struct clone_tie *tie = families_tie(&p->use.families, q->id);
+    struct catalog_partition parent;
+    bool has_parent = tie != NULL && catalog_partition(p->in->catalog, tie->parent_id, &parent);
     for (const struct catalog_replica *m = q->replicas; m < q->replicas + q->count; m++) {
         struct node_stores *node = stores_of(p, plan, node_of(m));
         if (node == NULL || store_addr_store(m->store) >= holder_of(p, m)->stores) continue;
-        if (sql_table != NULL) note_family(plan, sql_table, m->store);
+        if (t != NULL && p->use.families.has_branches) note_family(plan, p->in->catalog, t, m->store);
         /* A paused move may rest for days, and a replica that nobody leads can't finish its own. */
         if (m->roles == 0) node->is_changing |= !q->held && use_is_led(p->in, r);
         else if (r != NULL) add_weight(&node->stores[store_addr_store(m->store)], weight_of(r, plan_leads(q, m)));
+        if (has_parent && m->roles != 0 && is_wanted_on_store(&parent, m->store))
+            node->stores[store_addr_store(m->store)].of[PART_BYTES] -= (double)tie->shared_bytes;
     }
 }
 
@@ -154,7 +159,7 @@ static void count_stores(const struct planning *p, struct store_plan *plan)
             previous_id = 0;
         }
         const struct plan_report *r = leads_get(p->in->reports, q.id, &report);
-        count_partition(p, plan, &q, r, plan->has_copies && catalog_has_sql_rows(c, t) ? t : NULL);
+        count_partition(p, plan, &q, r, t);
         if (r != NULL && is_worth_moving(r))
             buf_put(&plan->candidates, &(struct candidate){q.id, previous_id}, sizeof(struct candidate));
     }
@@ -172,8 +177,6 @@ struct store_plan *store_plan_new(const struct planning *p)
     plan->nodes = mem_zalloc(plan->node_count * sizeof *plan->nodes);
     for (size_t i = 0; i < plan->node_count; i++)
         plan->nodes[i].stores = mem_zalloc(MAX(p->use.nodes[i].stores, 1u) * sizeof(struct weight));
-    for (const struct catalog_table *t = c->tables; t < c->tables + c->table_count; t++)
-        plan->has_copies |= catalog_has_sql_rows(c, t) && clone_family(&t->is, t->id) != t->id;
     count_stores(p, plan);
     return plan;
 }
@@ -271,6 +274,8 @@ static void consider(struct planning *p, const struct candidate *candidate)
         bool relieves_a_thread = move.load_gain > 0 && r->thread_permille >= PLAN_SATURATED_PERMILLE &&
                                  (double)r->busy >= parts[PART_BUSY].least_share;
         if (may_share_files(p, t, m->store) && !relieves_a_thread) continue;
+        /* The load of clones is no reason to move their parent, as they would follow it. */
+        if (use_with_clones(&p->use, q.id, (struct use_weight){0}).busy >= USE_BUSY_US) continue;
         node->best = move;
         node->best.partition_id = q.id;
     }
@@ -322,7 +327,7 @@ size_t store_plan_moves(struct planning *p, struct plan_change *out, size_t n, s
         note_change(p, out[i].to_node);
     }
     for (const struct use_node *node = p->use.nodes; node < p->use.nodes + p->use.count; node++)
-        if (node->arriving != 0 || use_is_slow(node)) note_change(p, node->id);
+        if (node->arriving.count + node->arriving_branches.count != 0 || use_is_slow(node)) note_change(p, node->id);
     for (size_t i = 0; i < BUF_COUNT(plan->candidates, struct candidate); i++)
         consider(p, &BUF_ITEMS(plan->candidates, struct candidate)[i]);
     for (size_t i = 0; i < plan->node_count && n < max && p->use.moving < PLAN_MOVES_MAX; i++) {

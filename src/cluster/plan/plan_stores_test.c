@@ -283,6 +283,30 @@ static void test_any_weights_come_to_rest(void **state)
     }
 }
 
+/* Four, two and two leaders are just short of being worth a move. */
+static void test_noise_moves_no_settled_leader(void **state)
+{
+    struct bed b;
+    struct plan_change changes[PARTITIONS_MAX];
+    bed_init(&b, 3);
+    add_table(&b, "t", 8, 0, BUSY_US);
+    for (size_t i = 0; i < b.count; i++) {
+        struct catalog_partition p = partition_of(b.catalog, FIRST_ID + i);
+        p.preferred = p.replicas[MIN(i / 2, 2)].replica_id;
+        settle(&b, &p);
+    }
+    b.in.is_settling = true;
+    come_to_rest(&b);
+    b.in.is_settling = false;
+    for (size_t i = 0; i < 1000; i++) {
+        struct catalog_partition p = partition_of(b.catalog, FIRST_ID + i % b.count);
+        b.busy_us[i % b.count] = rng_between(&b.rng, BUSY_US * 9 / 10, BUSY_US * 11 / 10);
+        settle(&b, &p);
+        assert_int_equal(plan_next(&b.in, changes, PARTITIONS_MAX), 0);
+    }
+    bed_deinit(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_busy_partitions_spread),
@@ -292,6 +316,7 @@ int main(void)
                                        cmocka_unit_test(test_merges),
                                        cmocka_unit_test(test_clones),
                                        cmocka_unit_test(test_copies_of_earlier_releases),
+                                       cmocka_unit_test(test_noise_moves_no_settled_leader),
                                        cmocka_unit_test(test_any_weights_come_to_rest)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,7 +15,7 @@ struct planner_job {
     struct throttle throttle;
     struct plan_databases databases;
     struct plan_bounds merge_below;
-    bool merges, store_sizes_wait;
+    bool merges, store_sizes_wait, is_settling;
     struct {
         enum plan_health health;
         uint64_t room_bytes;
@@ -61,7 +61,8 @@ static void run(struct env_job *job)
                             .databases = &j->databases,
                             .merge_below = j->merges ? &j->merge_below : NULL,
                             .room_bytes = room_bytes,
-                            .store_sizes_wait = j->store_sizes_wait};
+                            .store_sizes_wait = j->store_sizes_wait,
+                            .is_settling = j->is_settling};
     /* More at a time where a plan costs more, and a new table at once; but the loop proposes them all in one turn. */
     size_t max = CHANGES_MIN + MIN(catalog_count(j->catalog) / 16, TABLE_PARTITIONS_MAX) +
                  MIN(j->catalog->map.unplaced, TABLE_PARTITIONS_MAX);
@@ -95,6 +96,7 @@ void planner_submit(struct env_worker *worker, struct env_loop *loop, const stru
                               .databases = *in->databases,
                               .merges = in->merge_below != NULL,
                               .store_sizes_wait = in->store_sizes_wait,
+                              .is_settling = in->is_settling,
                               .done = done,
                               .ctx = in->ctx};
     if (j->merges) j->merge_below = *in->merge_below;

@@ -5,21 +5,32 @@
  * a fifth of any difference is ignored.
  *
  * Leaders are balanced by the same sum as replicas, capacity × use², over nodes, zones and regions, after replicas have
- * stopped moving. A loaded leader moves only for twice the gain, because its successor has a cold cache. */
+ * stopped moving. A loaded leader moves only for twice the gain, because its successor has a cold cache.
+ *
+ * If the balancer stopped just short of that gain, noise would move a leader at some later time, and replicas would then change stores.
+ * So while it is moving things anyway, differences in load count a little more: it stops at a distance from where it would start. */
 #include "cluster/plan/use.h"
 
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/control/leads.h"
-#include "model/catalog/catalog_database.h"
+#include "model/catalog/catalog_family.h"
 
-#define LEAD_GAIN_MIN 0.2 /* leaders' use comes closer by less: not worth that clients wait for another one */
+#define LEAD_GAIN_MIN   0.2 /* leaders' use comes closer by less: not worth that clients wait for another one */
+#define SETTLING_MARGIN 0.1 /* that distance, in a node's use */
 
 void use_add(struct use_node *n, struct use_weight w, int copies)
 {
     n->size += copies * w.size;
     n->busy += copies * w.busy;
     n->copies += (unsigned)copies;
+}
+
+void use_arrive(struct use_node *n, struct use_weight w, bool is_branch)
+{
+    struct use_arrivals *arrivals = is_branch ? &n->arriving_branches : &n->arriving;
+    arrivals->count++;
+    arrivals->size += w.size;
 }
 
 void use_lead(struct use *u, struct use_node *n, struct use_weight w, int leaders)
@@ -69,13 +80,45 @@ static struct use_weight weight_of(const struct plan_report *r)
                                .load = r != NULL ? (double)r->load : 0};
 }
 
+/* Without what a clone shares. So a busy one leaves for its load, and only the room on the disk holds it back. */
+static struct use_weight own_weight(const struct use *u, uint64_t partition_id, const struct plan_report *r)
+{
+    const struct clone_tie *tie = families_tie(&u->families, partition_id);
+    struct use_weight w = weight_of(r);
+    if (tie != NULL) w.size -= (double)tie->shared_bytes;
+    return w;
+}
+
+static struct use_weight with_sum(const struct map *sums, uint64_t partition_id, struct use_weight w)
+{
+    const struct use_weight *sum = sums->count != 0 ? map_get(sums, partition_id) : NULL;
+    if (sum == NULL) return w;
+    return (struct use_weight){.size = w.size + sum->size, .busy = w.busy + sum->busy, .load = w.load + sum->load};
+}
+
+static void add_to_sum(struct map *sums, uint64_t partition_id, struct use_weight w)
+{
+    struct use_weight *sum = map_get(sums, partition_id);
+    if (sum == NULL) map_set(sums, partition_id, mem_copy(&w, sizeof w));
+    else *sum = with_sum(sums, partition_id, w);
+}
+
+static void free_sums(struct map *sums)
+{
+    uint64_t id;
+    void *sum;
+    for (size_t i = 0; map_each(sums, &i, &id, &sum);) mem_free(sum);
+    map_deinit(sums);
+}
+
 struct use_weight use_weight(const struct use *u, uint64_t partition_id, const struct plan_report *r)
 {
-    struct use_weight w = weight_of(r);
-    const struct use_weight *along = u->along.count != 0 ? map_get(&u->along, partition_id) : NULL;
-    if (along == NULL) return w;
-    return (struct use_weight){
-        .size = w.size + along->size, .busy = w.busy + along->busy, .load = w.load + along->load};
+    return with_sum(&u->along, partition_id, own_weight(u, partition_id, r));
+}
+
+struct use_weight use_with_clones(const struct use *u, uint64_t partition_id, struct use_weight w)
+{
+    return with_sum(&u->clones, partition_id, w);
 }
 
 bool use_is_led(const struct plan_input *in, const struct plan_report *r)
@@ -89,7 +132,7 @@ bool use_is_led(const struct plan_input *in, const struct plan_report *r)
 static bool counts(const struct use_node *n) { return n != NULL && n->stays && n->health != PLAN_LOST; }
 
 static void count_partition(struct use *u, const struct catalog_partition *q, const struct plan_report *r, bool led,
-                            bool follows, bool multi)
+                            bool follows, bool multi, bool is_branch)
 {
     struct use_weight w = weight_of(r);
     bool chosen = false, alive = true;
@@ -113,10 +156,10 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
         /* What nobody leads gets no copy, and must not hold back what others need. */
         if (!led || (is != NULL && is->roles == m->roles) || !plan_answers(n->health)) continue;
         gets = true;
-        n->arriving++;
-        n->arriving_size += w.size;
+        use_arrive(n, w, is_branch);
+        n->paused_arrivals += q->held && !is_branch;
     }
-    u->moving += gets;
+    u->moving += gets && !is_branch;
     u->load += w.load;
     u->busy += w.busy;
     bool may_change = !follows && !q->held && q->merge.with == 0 && q->split.at.slot == 0;
@@ -181,12 +224,27 @@ static void goes_along(struct use *u, const struct catalog *c, const struct cata
                        struct use_weight w)
 {
     uint64_t id, unused;
-    if (!catalog_route(c, base->rows, lo, &id, &unused)) return;
-    struct use_weight *sum = map_get(&u->along, id);
-    if (sum == NULL) map_set(&u->along, id, sum = mem_zalloc(sizeof *sum));
-    sum->size += w.size;
-    sum->busy += w.busy;
-    sum->load += w.load;
+    if (catalog_route(c, base->rows, lo, &id, &unused)) add_to_sum(&u->along, id, w);
+}
+
+/* Clones have been counted in full. This takes back what they share, and sums up those that go with each parent. */
+static void count_shared_bytes_once(struct use *u, const struct plan_input *in)
+{
+    struct catalog_partition q, parent;
+    struct plan_report report;
+    for (struct catalog_at at = {0}; catalog_each(in->catalog, &at, &q);) {
+        const struct clone_tie *tie = families_tie(&u->families, q.id);
+        bool is_beside = false;
+        if (tie == NULL || !catalog_partition(in->catalog, tie->parent_id, &parent)) continue;
+        for (const struct catalog_replica *m = q.replicas; m < q.replicas + q.count; m++) {
+            struct use_node *n = use_node(u, store_addr_node(m->store));
+            if (n == NULL || m->roles == 0 || !is_wanted_on_store(&parent, m->store)) continue;
+            n->size -= (double)tie->shared_bytes;
+            is_beside = true;
+        }
+        if (is_beside && !tie->is_busy)
+            add_to_sum(&u->clones, parent.id, use_weight(u, q.id, leads_get(in->reports, q.id, &report)));
+    }
 }
 
 static void expect_leaving(struct use *u, const struct plan_input *in)
@@ -196,7 +254,7 @@ static void expect_leaving(struct use *u, const struct plan_input *in)
     for (struct catalog_at at = {0}; catalog_each(in->catalog, &at, &q);)
         for (size_t i = 0; i < q.count; i++)
             if (q.replicas[i].roles != 0 && !counts(use_node(u, store_addr_node(q.replicas[i].store))))
-                use_expect(u, &q, &q.replicas[i], weight_of(leads_get(in->reports, q.id, &report)), 1);
+                use_expect(u, &q, &q.replicas[i], own_weight(u, q.id, leads_get(in->reports, q.id, &report)), 1);
 }
 
 void use_count(struct use *u, const struct plan_input *in)
@@ -206,8 +264,8 @@ void use_count(struct use *u, const struct plan_input *in)
     struct catalog_partition q;
     struct plan_report report;
     uint32_t table = TABLE_CATALOG;
-    bool multi = false, database = false;
-    *u = (struct use){.nodes = mem_zalloc((c->node_count + 1) * sizeof *u->nodes)};
+    bool multi = false, database = false, is_branch = false;
+    *u = (struct use){.nodes = mem_zalloc((c->node_count + 1) * sizeof *u->nodes), .is_settling = in->is_settling};
     for (size_t i = 0; i < c->node_count; i++) {
         const struct catalog_node *n = &c->nodes[i];
         if (n->state == NODE_REMOVED || n->id > CATALOG_NODES_MAX) continue;
@@ -220,33 +278,35 @@ void use_count(struct use *u, const struct plan_input *in)
                                                  .capacity = n->site.capacity};
     }
     number_sites(u, c);
+    families_find(&u->families, in);
     for (struct catalog_at at = {0}; catalog_each(c, &at, &q);) {
         const struct plan_report *r = leads_get(in->reports, q.id, &report);
         if (q.table != table) {
             const struct catalog_table *t = catalog_table_of_rows(c, q.table);
             multi = t != NULL && t->is.by.kind == EVERYWHERE;
             database = catalog_is_database(c, t);
+            is_branch = catalog_is_branch(t);
             base = plan_base(c, q.table);
         }
         table = q.table;
-        count_partition(u, &q, r, use_is_led(in, r), base != NULL, multi);
+        count_partition(u, &q, r, use_is_led(in, r), base != NULL, multi, is_branch);
         if (database) count_on_stores(u, &q, r);
-        if (base != NULL) goes_along(u, c, base, &q.lo, weight_of(r));
+        if (base != NULL) goes_along(u, c, base, &q.lo, own_weight(u, q.id, r));
     }
+    if (u->families.ties.count != 0) count_shared_bytes_once(u, in);
     set_shares(u);
     if (u->leaving != 0) expect_leaving(u, in);
 }
 
 void use_deinit(struct use *u)
 {
-    uint64_t id;
-    void *sum;
     for (size_t i = 0; i < u->count; i++) mem_free(u->nodes[i].store_us);
     mem_free(u->nodes);
     mem_free(u->zones);
     mem_free(u->regions);
-    for (size_t i = 0; map_each(&u->along, &i, &id, &sum);) mem_free(sum);
-    map_deinit(&u->along);
+    free_sums(&u->along);
+    free_sums(&u->clones);
+    families_deinit(&u->families);
 }
 
 /* ---- where ---- */
@@ -356,19 +416,21 @@ double use_gain(const struct use_node *from, const struct use_node *to, struct u
 }
 
 /* One that overshoots is no gain, but may be a loss: a zone's gain must outweigh what its nodes lose. */
-static double gain_of(const struct use_leads *from, const struct use_leads *to, double us)
+static double gain_of(const struct use_leads *from, const struct use_leads *to, double us, double margin)
 {
-    double d = from->us * from->per - to->us * to->per, moved = us * (from->per + to->per);
+    double d = from->us * from->per - to->us * to->per + margin, moved = us * (from->per + to->per);
     return overshoots(d, moved) ? MIN(d - moved / 2, 0) : d - moved / 2;
 }
 
 double use_lead_gain(const struct use *u, const struct use_node *from, const struct use_node *to, struct use_weight w)
 {
-    double us = w.busy + USE_LEAD_US, gain = gain_of(&from->leads, &to->leads, us);
-    if (from->zone != to->zone) gain += gain_of(&u->zones[from->zone].leads, &u->zones[to->zone].leads, us);
-    if (from->region != to->region) gain += gain_of(&u->regions[from->region].leads, &u->regions[to->region].leads, us);
+    double us = w.busy + USE_LEAD_US, measured = w.busy / us;
+    double gain = gain_of(&from->leads, &to->leads, us, u->is_settling ? SETTLING_MARGIN * measured : 0);
+    if (from->zone != to->zone) gain += gain_of(&u->zones[from->zone].leads, &u->zones[to->zone].leads, us, 0);
+    if (from->region != to->region)
+        gain += gain_of(&u->regions[from->region].leads, &u->regions[to->region].leads, us, 0);
     /* Counts are exact, measured time is not; and under load a new leader's cold rows cost the most. */
-    return gain >= LEAD_GAIN_MIN + USE_BUSY_SLACK * w.busy / us ? gain : 0;
+    return gain >= LEAD_GAIN_MIN + USE_BUSY_SLACK * measured ? gain : 0;
 }
 
 double use_led(const struct use *u, const struct use_node *n, struct use_weight w)

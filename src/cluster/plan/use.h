@@ -9,6 +9,7 @@
 #ifndef CAIRN_CLUSTER_USE_H
 #define CAIRN_CLUSTER_USE_H
 
+#include "cluster/plan/families.h"
 #include "cluster/plan/plan.h"
 
 #define USE_COPY_BYTES (4u << 20) /* what a copy counts as beyond its rows: many empty ones are spread, too */
@@ -30,6 +31,12 @@ struct use_leads {
     double per; /* what one of these adds to the use */
 };
 
+/* Replicas that are being made on a node. */
+struct use_arrivals {
+    unsigned count;
+    double size;
+};
+
 struct use_node {
     uint64_t id;
     uint16_t stores;
@@ -44,9 +51,10 @@ struct use_node {
     double per_size, per_busy; /* what one byte, one us, of it adds to the node's use */
     struct use_leads leads;
     unsigned copies, leaders;
-    unsigned named;    /* partitions of one table that have their clients here (plan_clients.c) */
-    unsigned arriving; /* copies that are being made there */
-    double arriving_size;
+    unsigned named;               /* partitions of one table that have their clients here (plan_clients.c) */
+    struct use_arrivals arriving; /* without those of branches, which must not hold the others back */
+    unsigned paused_arrivals;     /* of those */
+    struct use_arrivals arriving_branches;
     double expected_size; /* its part of the replicas that have to leave other nodes and have no place yet */
 };
 
@@ -69,12 +77,15 @@ struct use {
     struct use_zone *zones;
     struct use_region *regions;
     uint32_t zone_count, region_count;
-    struct map along;                       /* partition → struct use_weight of those that go where it goes */
-    unsigned moving;                        /* partitions that get a copy now */
+    struct map along; /* partition → struct use_weight of those that go where it goes */
+    struct families families;
+    struct map clones; /* a parent's partition → struct use_weight that the clones add which would follow it */
+    unsigned moving;   /* partitions that get a copy now, except branches */
     uint64_t taken[2 * TABLE_REPLICAS_MAX]; /* nodes with other replicas of the set that is looked at */
     unsigned taken_count;
     double load, busy;  /* of all partitions */
     unsigned leaving;   /* replicas on nodes that leave or are lost */
+    bool is_settling;   /* as in plan_input */
     bool leaders_leave; /* some lead on nodes that leave, though others could */
     bool leaders_open;  /* some partitions are about to be given a leader: until then the shares of leaders mislead */
 };
@@ -96,10 +107,13 @@ static inline bool use_is_slow(const struct use_node *n) { return n->health == P
 
 /* Of the partition with all that goes where it goes; r may be NULL. */
 struct use_weight use_weight(const struct use *u, uint64_t partition_id, const struct plan_report *r);
+/* Adds the clones that follow its replicas. They choose their own leaders. */
+struct use_weight use_with_clones(const struct use *u, uint64_t partition_id, struct use_weight w);
 /* Has the partition a leader, as far as is known? Without one its members can't change, whatever the catalog wants. */
 bool use_is_led(const struct plan_input *in, const struct plan_report *r);
 /* A copy is wanted there from now on, or no more. */
 void use_add(struct use_node *n, struct use_weight w, int copies);
+void use_arrive(struct use_node *n, struct use_weight w, bool is_branch);
 void use_lead(struct use *u, struct use_node *n, struct use_weight w, int leaders);
 
 /* What a database's replica takes of its store's thread. Others are not counted: a hashed table's are spread evenly anyway. */

@@ -51,7 +51,7 @@ static void announce_schema(struct cql_engine *engine, const char *change, const
     struct buf body = {0};
     cql_put_string("SCHEMA_CHANGE", &body);
     cql_put_schema_change(change, target, keyspace, name, &body);
-    engine->options.send_event(engine->options.ctx, EVENT_SCHEMA, buf_view(&body));
+    engine->options.send_event(engine->options.ctx, engine->options.data, EVENT_SCHEMA, buf_view(&body));
     buf_deinit(&body);
 }
 
@@ -109,7 +109,7 @@ static void announce_nodes(struct cql_engine *engine, const struct buf *nodes, c
         buf_put_u8(&body, (uint8_t)peer.address_size);
         buf_put(&body, peer.address, peer.address_size);
         buf_put_be32(&body, peer.port);
-        engine->options.send_event(engine->options.ctx, EVENT_TOPOLOGY, buf_view(&body));
+        engine->options.send_event(engine->options.ctx, engine->options.data, EVENT_TOPOLOGY, buf_view(&body));
         buf_deinit(&body);
     }
 }
@@ -147,8 +147,8 @@ static void watch(void *ctx)
     if (embedded_take(&engine->sessions, the_node, &txn, &err) && embedded_run(txn, cql_refresh, txn, &err))
         compare_with_announced(engine, embedded_view(txn));
     embedded_give(&engine->sessions, txn);
-    engine->watching = is_running(engine) &&
-                       engine->options.send_event(engine->options.ctx, EVENT_SCHEMA | EVENT_TOPOLOGY, CQL_NULL);
+    engine->watching = is_running(engine) && engine->options.send_event(engine->options.ctx, engine->options.data,
+                                                                        EVENT_SCHEMA | EVENT_TOPOLOGY, CQL_NULL);
     if (engine->watching) {
         env_timer_start(&engine->event_timer, EVENT_PERIOD_NS);
         return;

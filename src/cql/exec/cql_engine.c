@@ -20,6 +20,7 @@ void cql_engine_stop(struct cql_engine *engine)
     engine->closed = true;
     env_timer_stop(&engine->event_timer);
     cql_names_close(&engine->host_names);
+    embedded_pool_deinit(&engine->sessions);
 }
 
 void cql_engine_free(struct cql_engine *engine)

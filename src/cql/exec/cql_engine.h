@@ -1,8 +1,8 @@
-/* cql_engine.h - runs CQL's statements on one shard.
+/* cql_engine.h - runs CQL's statements for one project on one shard.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   takes a parsed message and gives the body of its result. It knows no connection and no frame.
- * Ownership: the engine owns the prepared statements. Stop it when the shard stops, and free it before the SQL engine.
+ * Ownership: the engine owns the prepared statements. Stop it when the project stops, and free it before the SQL engine.
  * Threading: the shard's loop. Only cql_run_request blocks, so it needs a fiber. */
 #ifndef CAIRN_CQL_EXEC_CQL_ENGINE_H
 #define CAIRN_CQL_EXEC_CQL_ENGINE_H
@@ -20,8 +20,8 @@ struct cql_engine_options {
     struct data *data;
     struct sql_engine *sql;
     bool removes_expired; /* for one shard of each node */
-    /* Sends an event's body to the clients that have registered for it. With no body it only says if there are any. */
-    bool (*send_event)(void *ctx, enum cql_event event, struct bytes body);
+    /* Sends an event's body to the project's clients that have registered for it. With no body it only says if there are any. */
+    bool (*send_event)(void *ctx, const struct data *data, enum cql_event event, struct bytes body);
     void *ctx;
 };
 

@@ -10,7 +10,7 @@
 
 struct data;
 
-/* Of the cluster; set once a keyspace has named a region as its data center. */
+/* Of the cluster; set once a keyspace has named a region as its data center, or by an upgrade that finds regions in that role. */
 #define CQL_REGIONS_SETTING "cql-regions"
 
 /* It has no padding, so two can be compared as bytes. */

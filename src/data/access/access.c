@@ -3,10 +3,21 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "data/access/access_internal.h"
+#include "data/access/logged_out.h"
+#include "data/access/prefix_grants.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
 #include "env/tls.h"
 #include "model/catalog/catalog_access.h"
+
+/* A project is always locked. Without its policy, nobody is logged in there. */
+static void borrow_policy(struct access *access)
+{
+    const struct project *project = policy_project(&access->of_default->policy, access->project);
+    access->policy = project_has_servers(project) ? project->policy : (struct policy){.is_of_project = true};
+    access->epoch = access->of_default->epoch;
+    access->known = access->locked = true;
+}
 
 struct access *access_new(struct data *data, struct access_options options)
 {
@@ -16,6 +27,9 @@ struct access *access_new(struct data *data, struct access_options options)
     access->options = options;
     access->locked = options.always_locked || options.expects_users;
     data->access = access;
+    access->project = data->project;
+    access->of_default = data->shard->of_default->access;
+    if (access->project != PROJECT_DEFAULT) borrow_policy(access);
     return access;
 }
 
@@ -24,7 +38,8 @@ void access_free(struct access *access)
     if (access == NULL) return;
     access_forget_passwords(access);
     token_keys_deinit(&access->token_keys);
-    policy_deinit(&access->policy);
+    buf_deinit(&access->token_users);
+    if (access->project == PROJECT_DEFAULT) policy_deinit(&access->policy);
     mem_free(access);
 }
 
@@ -40,11 +55,93 @@ bool access_set_catalog(struct access *access, const struct catalog *catalog)
     access->epoch = catalog_access_epoch(catalog);
     access->known = policy_decode(catalog_access(catalog), &access->policy);
     access->locked = !access->known || access->options.always_locked || policy_has_users(&access->policy);
-    if (access->locked) env_random(access->env, access->secret, sizeof access->secret);
-    shares_follow_policy(access->data);
+    if (access->locked || access->policy.project_count != 0)
+        env_random(access->env, access->secret, sizeof access->secret);
+    struct data *each;
+    for (size_t at = 0; (each = data_next_project(access->data, &at)) != NULL;) {
+        if (each != access->data) borrow_policy(each->access);
+        shares_follow_policy(each);
+    }
     if (!access->known) diag(DIAG_ERROR, "access.unreadable epoch=%llu", (unsigned long long)access->epoch);
     return true;
 }
+
+/* ---- projects ---- */
+
+const struct policy *access_cluster_policy(const struct access *access) { return &access->of_default->policy; }
+
+const struct project *access_project(const struct access *access)
+{
+    return access != NULL ? policy_project(access_cluster_policy(access), access->project) : NULL;
+}
+
+static const uint8_t *find_mark(struct bytes user) { return user.n != 0 ? memchr(user.p, PROJECT_MARK, user.n) : NULL; }
+
+bool access_knows_users(const struct access *access) { return access == NULL || access->of_default->known; }
+
+bool access_may_have_projects(const struct access *access)
+{
+    return access != NULL && (!access->of_default->known || access_cluster_policy(access)->last_project_id != 0);
+}
+
+struct principal access_begin_login(const struct access *access, struct principal before)
+{
+    return before.project == PROJECT_DEFAULT && access_may_have_projects(access) ? PRINCIPAL_LOGGED_OUT : before;
+}
+
+/* A cluster that never had a project, and has no users, takes any name. */
+bool access_is_project_login(const struct access *access, struct bytes user)
+{
+    return find_mark(user) != NULL && access_may_have_projects(access);
+}
+
+bool access_is_project_key(const struct access *access, struct bytes key_id)
+{
+    return key_id.n == ACCESS_KEY_ID_LENGTH && memcmp(key_id.p, PROJECT_KEY_PREFIX, strlen(PROJECT_KEY_PREFIX)) == 0 &&
+           access_may_have_projects(access);
+}
+
+const struct role *access_role_of_login(const struct access *access, struct bytes user, struct principal *out)
+{
+    const struct policy *policy = access_cluster_policy(access);
+    const uint8_t *mark = find_mark(user);
+    size_t length = mark != NULL ? (size_t)(mark - user.p) : user.n;
+    const struct project *project = mark != NULL ? policy_open_project(policy, bytes_of(mark + 1, user.n - length - 1))
+                                                 : NULL;
+    *out = (struct principal){0};
+    if (mark != NULL && project == NULL) return NULL;
+    const struct role *role = policy_role_named(project != NULL ? &project->policy : policy, bytes_of(user.p, length));
+    if (role != NULL) *out = (struct principal){role->id, .project = project != NULL ? project->id : PROJECT_DEFAULT};
+    return role;
+}
+
+const struct role *access_role_of(const struct access *access, struct principal principal)
+{
+    const struct policy *policy = access_cluster_policy(access);
+    if (principal.project == PROJECT_DEFAULT) return policy_role(policy, principal.role_id);
+    const struct project *project = policy_project(policy, principal.project);
+    return project != NULL && project->state == PROJECT_OPEN ? policy_role(&project->policy, principal.role_id) : NULL;
+}
+
+const struct access_key *access_find_key(const struct access *access, struct bytes id, struct principal *out)
+{
+    const struct policy *policy = access_cluster_policy(access);
+    const struct access_key *key = policy_key(policy, id);
+    uint32_t project = PROJECT_DEFAULT;
+    for (size_t i = 0; key == NULL && i < policy->project_count; i++) {
+        project = policy->projects[i].id;
+        if (policy->projects[i].state == PROJECT_OPEN) key = policy_key(&policy->projects[i].policy, id);
+    }
+    *out = key != NULL ? (struct principal){key->role_id, .project = project} : (struct principal){0};
+    return key;
+}
+
+static bool is_of_other_project(const struct access *access, struct principal principal)
+{
+    return principal.project != PROJECT_DEFAULT && (access == NULL || principal.project != access->project);
+}
+
+/* ---- permissions ---- */
 
 struct principal access_principal_of(const struct env_stream *stream)
 {
@@ -62,6 +159,7 @@ static bool may_set_role(const struct access *access, struct principal principal
 
 const char *access_name(const struct access *access, struct principal principal)
 {
+    if (is_of_other_project(access, principal)) return NULL;
     const struct role *role = access != NULL ? policy_role(&access->policy, principal.role_id) : NULL;
     if (role == NULL) return principal.is_administrators ? ADMINISTRATORS_NAME : NULL;
     if (principal.set_role.is_set) return may_set_role(access, principal) ? role->name : NULL;
@@ -71,6 +169,7 @@ const char *access_name(const struct access *access, struct principal principal)
 bool access_is_logged_in(const struct access *access, struct principal principal)
 {
     struct principal login = principal_login(principal);
+    if (is_of_other_project(access, principal)) return false;
     return !access_is_locked(access) || login.is_node || access_name(access, login) != NULL;
 }
 
@@ -86,8 +185,8 @@ const struct role *access_next_limiting_role(const struct access *access, struct
     const struct policy *policy = &access->policy;
     while (*position < policy->grant_count) {
         const struct grant *grant = &policy->grants[(*position)++];
-        if (grant->type == ON_DATABASE && (grant->privileges & MAY_ADMINISTER) != 0 &&
-            strcmp(grant->name, principal.only_database) == 0 && !policy_administers(policy, grant->role_id) &&
+        if ((grant->privileges & MAY_ADMINISTER) != 0 && grant_covers(grant, ON_DATABASE, principal.only_database) &&
+            !policy_administers(policy, grant->role_id) &&
             (principal.role_id == 0 || !policy_is_member(policy, grant->role_id, principal.role_id, false)))
             return policy_role(policy, grant->role_id);
     }
@@ -118,6 +217,7 @@ static unsigned privileges_of_set_role(const struct access *access, struct princ
 
 unsigned access_privileges(const struct access *access, struct principal principal, struct access_object object)
 {
+    if (is_of_other_project(access, principal)) return 0;
     if (principal.set_role.is_set) return privileges_of_set_role(access, principal, object);
     if (!access_is_locked(access)) return MAY_ALL;
     if (principal.is_node) return is_out_of_reach(principal, object) ? 0 : MAY_ALL;
@@ -132,6 +232,12 @@ enum status access_check(const struct access *access, struct principal principal
                          unsigned privileges, struct error *err)
 {
     if (!access_is_logged_in(access, principal)) {
+        if (principal.project == PROJECT_OF_LOGGED_OUT)
+            return error_set(err, ST_DENIED, "this connection needs a login");
+        if (is_of_other_project(access, principal))
+            return error_set(err, ST_DENIED,
+                             "this request concerns the whole cluster, so it is not available in a project");
+        if (access->project != PROJECT_DEFAULT) return error_set(err, ST_DENIED, "the user or its project was dropped");
         if (!access->known) return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster's users yet");
         if (policy_has_users(&access->policy)) return error_set(err, ST_DENIED, "this cluster needs a login");
         return error_set(err, ST_DENIED,
@@ -149,8 +255,9 @@ enum status access_check(const struct access *access, struct principal principal
     privileges_describe(privileges, &needed);
     bool named = object.name != NULL && object.name[0] != 0;
     error_set(err, ST_DENIED, "user '%s' lacks the grant '%.*s' on the %s%s%.100s%s", access_name(access, principal),
-              (int)needed.n, (const char *)needed.p, object_type_name(object.type), named ? " '" : "",
-              named ? object.name : "", named ? "'" : "");
+              (int)needed.n, (const char *)needed.p,
+              object.type == ON_CLUSTER && access->policy.is_of_project ? "project" : object_type_name(object.type),
+              named ? " '" : "", named ? object.name : "", named ? "'" : "");
     buf_deinit(&needed);
     return ST_DENIED;
 }

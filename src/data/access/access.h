@@ -4,7 +4,8 @@
  * Purpose:    a front end gets a principal from a login and opens its data sessions with it (data.h). access_check is for
  *             what needs no session. While the cluster has no users it is open: every principal
  *             may do everything.
- * Threading:  one struct access for each shard. Calls marked "blocks" need a fiber. A NULL access is an open cluster, for
+ * Threading:  one struct access for each shard and project; any of them checks the logins of all projects.
+ *             Calls marked "blocks" need a fiber. A NULL access is an open cluster, for
  *             tests of a front end alone.
  * Errors:     ST_DENIED: a failed login or a missing privilege. ST_OVERLOADED: too many failed logins. ST_UNAVAILABLE:
  *             the node does not know the users yet. */
@@ -64,9 +65,12 @@ enum status access_login_password(struct access *access, const struct login *log
 enum status access_login_http(struct access *access, const char *peer, struct bytes header, struct principal *out,
                               struct error *err);
 /* For a challenge. An unknown user gets a verifier that no password fits, with a salt that stays the same. */
-void access_find_verifier(const struct access *access, struct bytes user, struct scram_verifier *out,
-                          struct principal *out_principal);
-/* Blocks. Ends a login whose proof the front end has checked. */
+void access_find_verifier(const struct access *access, struct bytes user, struct scram_verifier *out);
+/* Blocks. Ends an exchange that has used this verifier. `proven` says that its last step has succeeded. */
+enum status access_login_finish_scram(struct access *access, const struct login *login, const struct scram *exchange,
+                                      const struct scram_verifier *verifier, bool proven, struct principal *out,
+                                      struct error *err);
+/* Blocks. Ends a login by an access key, whose proof the front end has checked. */
 enum status access_login_finish(struct access *access, const struct login *login, struct principal principal,
                                 bool proven, struct error *err);
 uint64_t access_failed_logins(const struct access *access);
@@ -76,7 +80,8 @@ uint64_t access_failed_logins(const struct access *access);
 /* Blocks. */
 enum status access_hash_password(struct access *access, struct bytes password, struct scram_verifier *out,
                                  struct error *err);
-void role_share_put_json(const struct role_share *share, struct json *j); /* its fields, into an open object */
+void role_share_put_json(const struct role_share *share, struct json *j);     /* its fields, into an open object */
+void password_expiry_put_json(struct password_expiry expiry, struct json *j); /* likewise, if it is set */
 struct access_key access_make_key(struct access *access);
 /* Blocks. Applies all changes or none. An administrator may make any; a user may change its own password and keys. Errors
  * are those of policy_apply and of a write. */

@@ -25,6 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes input = bytes_of(data, size);
     struct scram_verifier parsed, verifier = {.iterations = 1, .salt_size = 1};
     struct scram first = {0}, final = {0};
+    struct scram bound = {SCRAM_SHA512, SCRAM_BINDING_CHOSEN, BYTES_LIT("hash")};
     struct buf out = {0};
     try_policy(input);
     (void)scram_verifier_parse(input, &parsed);
@@ -32,8 +33,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)scram_server_first(&final, &verifier, random, BYTES_LIT("n,,n=,r=x"), &out);
     enum status st = scram_server_final(&final, &verifier, input, &out);
     ASSERT(st != ST_OK); /* no password fits that verifier */
+    if (scram_server_first(&bound, &verifier, random, input, &out) == ST_OK)
+        st = scram_server_final(&bound, &verifier, input, &out);
+    ASSERT(st != ST_OK);
     (void)scram_client_verify(&final, input);
     scram_deinit(&first);
+    scram_deinit(&bound);
     scram_deinit(&final);
     buf_deinit(&out);
     return 0;

@@ -5,10 +5,15 @@
 
 #include "base/map.h"
 #include "data/access/external.h"
+#include "data/access/project.h"
 
 enum { FAILURE_SLOTS = 2048, AUDITED_SLOTS = 512 };
 
+/* Logins are all checked by the default project's struct. Another project's uses only the fields of the first paragraph, and borrows its
+ * policy from that one. */
 struct access {
+    struct access *of_default;
+    uint32_t project;
     struct data *data;
     struct env *env;
     struct access_options options;
@@ -26,9 +31,14 @@ struct access {
     uint64_t failures, failures_logged, logged_ns;
     uint64_t audited[AUDITED_SLOTS]; /* hashes of the recent logins over HTTP that are in the audit log */
 
+    void (*await_nodes)(void *ctx); /* project_life.h; may be NULL */
+    void *await_ctx;
+
     struct external_logins external;
     struct token_keys token_keys; /* this shard's copy */
     uint64_t token_keys_version;
+    struct buf token_users; /* likewise */
+    uint64_t token_users_version;
     uint64_t next_certificate_log_ns;
 };
 

@@ -4,7 +4,9 @@
 #include "base/diag.h"
 #include "data/access/access_internal.h"
 #include "data/access/draft.h"
+#include "data/access/prefix_grants.h"
 #include "data/access/role_options.h"
+#include "data/clock.h"
 #include "data/data.h"
 #include "model/catalog/catalog_access.h"
 #include "model/result.h"
@@ -12,21 +14,35 @@
 
 enum { ATTEMPTS_MAX = 100, DELEGATED_CHANGES_MAX = 256 /* of a user with CREATEROLE, in one statement */ };
 #define CATALOG_WAIT_NS (10 * NS_PER_S)
+#define SHARED_BYTES_MAX \
+    (CATALOG_ACCESS_BYTES_MAX / 8 * 7) /* projects leave the rest to the cluster's administrators */
 
 /* Five random bits for each character. */
-static void random_text(struct access *access, char *out, size_t length)
+void access_make_password(struct access *access, char *out, size_t length)
 {
     env_random(access->env, out, length);
     for (size_t i = 0; i < length; i++) out[i] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"[(uint8_t)out[i] % 32];
     out[length] = 0;
 }
 
-struct access_key access_make_key(struct access *access)
+static struct access_key random_key(struct access *access)
 {
     struct access_key key = {0};
-    random_text(access, key.id, ACCESS_KEY_ID_LENGTH);
-    random_text(access, key.secret, ACCESS_KEY_SECRET_LENGTH);
+    access_make_password(access, key.id, ACCESS_KEY_ID_LENGTH);
+    access_make_password(access, key.secret, ACCESS_KEY_SECRET_LENGTH);
     return key;
+}
+
+struct access_key access_make_project_key(struct access *access)
+{
+    struct access_key key = random_key(access);
+    for (size_t i = 0; PROJECT_KEY_PREFIX[i] != 0; i++) key.id[i] = PROJECT_KEY_PREFIX[i];
+    return key;
+}
+
+struct access_key access_make_key(struct access *access)
+{
+    return access->project != PROJECT_DEFAULT ? access_make_project_key(access) : random_key(access);
 }
 
 struct proposal {
@@ -73,18 +89,22 @@ static enum status propose(struct access *access, struct bytes encoded, bool *ou
 enum status access_catch_up(struct access *access, struct error *err)
 {
     bool applied;
-    return propose(access, BYTES_LIT(""), &applied, err);
+    return propose(access->of_default, BYTES_LIT(""), &applied, err);
 }
 
 enum status access_authorize(const struct access *access, struct principal principal,
                              const struct policy_change *changes, size_t count, struct error *err)
 {
     const char *self = principal.only_database == NULL ? access_name(access, principal) : NULL;
+    const struct role *role = policy_role(&access->policy, principal.role_id);
     bool own = self != NULL;
     for (size_t i = 0; own && i < count; i++) {
         enum policy_verb verb = changes[i].verb;
+        /* Tools send VALID UNTIL 'infinity' along with a new password. */
+        bool changes_nothing = verb == POLICY_SET_EXPIRY && !changes[i].expiry.is_set && role != NULL &&
+                               !role->expiry.is_set;
         own = strcmp(changes[i].role, self) == 0 &&
-              (verb == POLICY_SET_PASSWORD || verb == POLICY_ADD_KEY || verb == POLICY_DROP_KEY);
+              (changes_nothing || verb == POLICY_SET_PASSWORD || verb == POLICY_ADD_KEY || verb == POLICY_DROP_KEY);
     }
     bool delegated = self != NULL && role_has_option(&access->policy, principal.role_id, ROLE_OPTION_CREATEROLE) &&
                      count <= DELEGATED_CHANGES_MAX;
@@ -99,6 +119,7 @@ void access_copy_policy(const struct access *access, struct policy *out)
     policy_encode(&access->policy, &encoded);
     bool copied = policy_decode(buf_view(&encoded), out);
     ASSERT(copied);
+    out->is_of_project = access->policy.is_of_project;
     buf_deinit(&encoded);
 }
 
@@ -106,40 +127,81 @@ enum status access_encode_policy(const struct policy *policy, struct buf *out, s
 {
     buf_clear(out);
     policy_encode(policy, out);
+    if (policy->is_of_project && out->n > PROJECT_POLICY_BYTES_MAX)
+        return error_set(err, ST_TOO_LARGE, "the users and grants of a project may take at most %d KiB",
+                         PROJECT_POLICY_BYTES_MAX >> 10);
     if (out->n <= CATALOG_ACCESS_BYTES_MAX) return ST_OK;
     return error_set(err, ST_TOO_LARGE, "users and grants may take at most %u MiB", CATALOG_ACCESS_BYTES_MAX >> 20);
 }
 
-static enum status encode_changed(struct access *access, const struct policy_change *changes, size_t count,
-                                  struct buf *out, struct error *err)
+static enum status compare_and_set(struct access *access,
+                                   enum status (*edit)(struct policy *policy, void *ctx, struct error *err), void *ctx,
+                                   struct error *err)
 {
-    struct policy policy;
-    access_copy_policy(access, &policy);
-    if (!policy_has_users(&policy)) random_text(access, policy.cluster_key, CLUSTER_KEY_LENGTH);
-    enum status st = policy_apply(&policy, changes, count, err);
-    if (st == ST_OK) st = access_encode_policy(&policy, out, err);
-    policy_deinit(&policy);
+    struct access *of_default = access->of_default;
+    struct buf encoded = {0};
+    enum status st = ST_OK;
+    bool applied = false;
+    for (int attempt = 0; st == ST_OK && !applied; attempt++) {
+        struct policy policy;
+        access_copy_policy(of_default, &policy);
+        if (!policy_has_users(&policy)) access_make_password(of_default, policy.cluster_key, CLUSTER_KEY_LENGTH);
+        st = attempt < ATTEMPTS_MAX ? edit(&policy, ctx, err)
+                                    : error_set(err, ST_OVERLOADED, "too many changes of users at the same time");
+        if (st == ST_OK) policy_stamp_projects(&policy, &of_default->policy, data_wall_ms(access->data));
+        if (st == ST_OK) st = policy_check_projects(&policy, err);
+        if (st == ST_OK) st = access_encode_policy(&policy, &encoded, err);
+        policy_deinit(&policy);
+        if (st == ST_OK && access != of_default && encoded.n > SHARED_BYTES_MAX &&
+            encoded.n > catalog_access(gate_catalog(data_gate(access->data))).n)
+            st = error_set(err, ST_TOO_LARGE, "the users and grants of all projects may take at most %u KiB",
+                           SHARED_BYTES_MAX >> 10);
+        if (st == ST_OK) st = propose(of_default, buf_view(&encoded), &applied, err);
+    }
+    buf_deinit(&encoded);
+    return st;
+}
+
+enum status access_edit_projects(struct access *access,
+                                 enum status (*edit)(struct policy *policy, void *ctx, struct error *err), void *ctx,
+                                 struct error *err)
+{
+    enum status st = gate_require_version(data_gate(access->data), FEATURE_PROJECTS, "projects", err);
+    if (st == ST_OK) st = access_catch_up(access, err);
+    return st == ST_OK ? compare_and_set(access->of_default, edit, ctx, err) : st;
+}
+
+struct user_changes {
+    const struct access *access;
+    struct principal principal;
+    const struct policy_change *changes;
+    size_t count;
+};
+
+static enum status apply_user_changes(struct policy *policy, void *ctx, struct error *err)
+{
+    const struct user_changes *u = ctx;
+    enum status st = access_authorize(u->access, u->principal, u->changes, u->count, err);
+    if (st != ST_OK) return st;
+    if (u->access->project == PROJECT_DEFAULT) return policy_apply(policy, u->changes, u->count, err);
+    struct project *project = policy_project(policy, u->access->project);
+    if (!project_has_servers(project)) return error_set(err, ST_STOPPED, "the project was dropped or reset");
+    struct buf encoded = {0};
+    st = policy_apply(&project->policy, u->changes, u->count, err);
+    if (st == ST_OK) st = access_encode_policy(&project->policy, &encoded, err);
+    buf_deinit(&encoded);
     return st;
 }
 
 enum status access_write(struct access *access, struct principal principal, const struct policy_change *changes,
                          size_t count, struct error *err)
 {
-    struct buf encoded = {0};
-    enum status st = ST_OK;
-    bool applied = false;
-    for (int attempt = 0; st == ST_OK && !applied; attempt++) {
-        st = attempt < ATTEMPTS_MAX ? access_authorize(access, principal, changes, count, err)
-                                    : error_set(err, ST_OVERLOADED, "too many changes of users at the same time");
-        if (st == ST_OK) st = encode_changed(access, changes, count, &encoded, err);
-        if (st == ST_OK) st = propose(access, buf_view(&encoded), &applied, err);
-    }
-    buf_deinit(&encoded);
-    return st;
+    return compare_and_set(access, apply_user_changes, &(struct user_changes){access, principal, changes, count}, err);
 }
 
-static const char *const verbs[] = {"create",   "drop",      "login",       "password",  "grant",   "revoke", "key",
-                                    "drop-key", "bypassrls", "nobypassrls", "noinherit", "inherit", "share"};
+static const char *const verbs[] = {"create",    "drop",    "login",    "password",   "grant",
+                                    "revoke",    "key",     "drop-key", "bypassrls",  "nobypassrls",
+                                    "noinherit", "inherit", "share",    "valid-until"};
 
 void role_share_put_json(const struct role_share *share, struct json *j)
 {
@@ -147,6 +209,12 @@ void role_share_put_json(const struct role_share *share, struct json *j)
     json_put_u64(j, "long_statements", share->long_statements);
     json_put_u64(j, "memory_bytes", share->memory_bytes);
     json_put_u64(j, "stored_bytes", share->stored_bytes);
+}
+
+void password_expiry_put_json(struct password_expiry expiry, struct json *j)
+{
+    int64_t unix_ms = expiry.timestamp / 1000 + PASSWORD_EXPIRY_EPOCH_MS;
+    if (expiry.is_set) json_put_u64(j, "valid_until_ms", unix_ms > 0 ? (uint64_t)unix_ms : 0);
 }
 
 static void audit_change(const char *by, enum status outcome, const struct policy_change *change)
@@ -159,6 +227,7 @@ static void audit_change(const char *by, enum status outcome, const struct polic
     if (change->verb == POLICY_SET_LOGIN) json_put_bool(j, "login", change->can_log_in);
     if (change->verb == POLICY_ADD_KEY || change->verb == POLICY_DROP_KEY) json_put_text(j, "key", change->key.id);
     if (change->verb == POLICY_SET_SHARE) role_share_put_json(&change->share, j);
+    if (change->verb == POLICY_SET_EXPIRY) password_expiry_put_json(change->expiry, j);
     if (change->verb == POLICY_GRANT || change->verb == POLICY_REVOKE) {
         struct buf privileges = {0};
         privileges_describe(change->privileges, &privileges);
@@ -205,8 +274,17 @@ enum status access_change(struct access *access, struct principal principal, con
         if (changes[i].verb == POLICY_GRANT && changes[i].object.type >= ON_TOPIC)
             st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3, "grants on topics and groups", err);
     for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (changes[i].verb == POLICY_GRANT && changes[i].object.id == GRANT_ON_PREFIX)
+            st = gate_require_version(data_gate(access->data), FEATURE_PREFIX_GRANTS, "grants on prefixes", err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
         if (changes[i].verb == POLICY_SET_SHARE)
             st = gate_require_version(data_gate(access->data), FEATURE_SHARES, "shares", err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (changes[i].expiry.is_set)
+            st = gate_require_version(data_gate(access->data), FEATURE_PASSWORD_EXPIRY, "VALID UNTIL", err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (changes[i].password.sha512.exists) /* from a backup */
+            st = gate_require_version(data_gate(access->data), FEATURE_SCRAM_SHA512, "SCRAM-SHA-512", err);
     if (st == ST_OK) st = access_catch_up(access, err);
     if (st == ST_OK) st = access_write(access, principal, changes, count, err);
     access_log_changes(is_known ? (const char *)by.p : NULL, st, changes, count);

@@ -72,6 +72,8 @@ static enum status update_view(const struct data_session *s, struct error *err)
     if (draft->view != NULL && draft->view->epoch == shared->epoch) return ST_OK;
     forget_view(draft);
     struct access *view = draft->view = mem_zalloc(sizeof *view);
+    view->of_default = shared->of_default;
+    view->project = shared->project;
     view->data = shared->data;
     view->env = shared->env;
     view->known = shared->known;

@@ -5,21 +5,31 @@
  * expired token would lock out all others behind the same address. */
 #include "base/diag.h"
 #include "data/access/access_internal.h"
+#include "data/access/logged_out.h"
+#include "data/access/token_users.h"
 #include "env/tls.h"
 #include "env/watched_file.h"
 
 void access_allow_external(struct access *access, const struct external_logins *logins) { access->external = *logins; }
 bool access_takes_certificates(const struct access *access)
 {
-    return access != NULL && access->external.by_certificate;
+    return access != NULL && access->of_default->external.by_certificate;
 }
-bool access_takes_tokens(const struct access *access) { return access != NULL && access->external.token_keys != NULL; }
-const char *access_token_issuer(const struct access *access) { return access->external.token_rules.issuer; }
+bool access_binds_channels(const struct access *access)
+{
+    return !access->of_default->external.without_channel_binding;
+}
+bool access_takes_tokens(const struct access *access)
+{
+    return access != NULL && access->of_default->external.token_keys != NULL;
+}
+const char *access_token_issuer(const struct access *access) { return access->of_default->external.token_rules.issuer; }
 
 struct principal access_user_named(const struct access *access, struct bytes name)
 {
-    const struct role *role = policy_role_named(&access->policy, name);
-    return (struct principal){.role_id = role != NULL && role->can_log_in ? role->id : 0};
+    struct principal principal;
+    const struct role *role = access_role_of_login(access, name, &principal);
+    return role != NULL && role->can_log_in ? principal : (struct principal){0};
 }
 
 /* ---- certificates ---- */
@@ -39,6 +49,8 @@ struct principal access_identify(struct access *access, const struct env_stream 
     const struct tls_user *user = stream != NULL && access_takes_certificates(access) ? tls_stream_user(stream) : NULL;
     if (user == NULL) return access_principal_of(stream);
     struct principal principal = access_user_named(access, bytes_str(user->name));
+    if (principal.role_id == 0 && !access_is_locked(access) && access_is_project_login(access, bytes_str(user->name)))
+        return PRINCIPAL_LOGGED_OUT;
     if (principal.role_id == 0) log_unknown_user(access, stream, user);
     else if (protocol != NULL)
         access_audit_login(access, &(struct login){protocol, env_stream_peer(stream), bytes_str(user->name)}, principal,
@@ -75,17 +87,31 @@ static enum status refresh_keys(struct access *access, struct error *err)
     return st;
 }
 
+static bool map_subject(struct access *access, const char *subject, char out_user[FULL_ROLE_NAME_MAX + 1])
+{
+    struct buf text = {0};
+    if (watched_file_copy_if_newer(access->external.token_users, &access->token_users_version, &text)) {
+        buf_deinit(&access->token_users);
+        access->token_users = text;
+    }
+    return token_users_find(buf_view(&access->token_users), bytes_str(subject), out_user);
+}
+
 enum status access_try_token(struct access *access, const struct login *login, struct bytes token,
                              struct principal *out, struct error *err)
 {
-    char name[ROLE_NAME_MAX + 1];
+    char subject[TOKEN_SUBJECT_BYTES_MAX + 1], mapped[FULL_ROLE_NAME_MAX + 1];
     if (!access_takes_tokens(access))
         return error_set(err, ST_DENIED, "this node takes no signed tokens (--token-keys)");
     enum status st = refresh_keys(access, err);
     if (st == ST_OK)
-        st = token_verify(token, &access->token_keys, &access->external.token_rules, env_wall_ms(access->env), name,
+        st = token_verify(token, &access->token_keys, &access->external.token_rules, env_wall_ms(access->env), subject,
                           err);
     if (st != ST_OK) return st;
+    bool is_mapped = access->external.token_users != NULL;
+    if (is_mapped && !map_subject(access, subject, mapped))
+        return error_set(err, ST_DENIED, "no line of this node's --token-users gives the token a user");
+    const char *name = is_mapped ? mapped : subject;
     /* Redis clients that are given no name send this one. */
     bool is_unnamed = login->user.n == 0 ||
                       (strcmp(login->protocol, "redis") == 0 && bytes_equal(login->user, BYTES_LIT("default")));
@@ -101,6 +127,7 @@ enum status access_try_token(struct access *access, const struct login *login, s
 enum status access_login_token(struct access *access, const struct login *login, struct bytes token,
                                struct principal *out, struct error *err)
 {
+    access = access->of_default;
     struct error refusal;
     if (access_try_token(access, login, token, out, &refusal) == ST_OK) return ST_OK;
     return access_refuse_login(access, login, refusal.text, err);

@@ -15,13 +15,16 @@
 
 struct external_logins {
     bool by_certificate;
+    bool without_channel_binding;    /* a proxy ends the clients' TLS, so they see another certificate */
     struct watched_file *token_keys; /* NULL: no tokens */
     struct token_rules token_rules;
+    struct watched_file *token_users; /* see token_users.h. NULL: a token's subject is the user's name */
 };
 
 void access_allow_external(struct access *access,
                            const struct external_logins *logins); /* what it points to must stay */
 bool access_takes_certificates(const struct access *access);
+bool access_binds_channels(const struct access *access);
 bool access_takes_tokens(const struct access *access);
 const char *access_token_issuer(const struct access *access); /* of one that takes tokens */
 

@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/access/access_internal.h"
+#include "data/access/logged_out.h"
 #include "data/access/saslprep.h"
 #include "data/data.h"
 #include "router/gate/gate.h"
@@ -46,7 +47,16 @@ const char *access_audited_name(const struct access *access, struct principal pr
 {
     struct principal login = principal_login(principal);
     const char *name = access_name(access, login);
+    const struct role *role = name != NULL ? policy_role(&access->policy, login.role_id) : NULL;
+    if (role != NULL && access->project != PROJECT_DEFAULT) return role->login_name;
     return name != NULL || !login.is_node ? name : "(certificate)";
+}
+
+/* NULL: it is no user of an open project. */
+static const char *login_name(const struct access *access, struct principal principal)
+{
+    const struct role *role = access_role_of(access, principal);
+    return role != NULL && role->can_log_in ? role->login_name : NULL;
 }
 
 static void audit_login(const char *event, const struct login *login, const char *user, const char *method,
@@ -74,7 +84,7 @@ void access_audit_login(struct access *access, const struct login *login, struct
         if (access->audited[mark % AUDITED_SLOTS] == mark) return;
         access->audited[mark % AUDITED_SLOTS] = mark;
     }
-    audit_login("login", login, access_name(access, principal), method, 0);
+    audit_login("login", login, login_name(access, principal), method, 0);
 }
 
 /* ---- failures ---- */
@@ -93,7 +103,7 @@ static bool is_throttled(struct access *access, const struct login *login, struc
 static void log_failure(struct access *access, const struct login *login, struct principal principal, const char *why)
 {
     uint64_t now = env_now_ns(access->env);
-    const char *name = access_name(access, principal);
+    const char *name = login_name(access, principal);
     access->failures++;
     if (access->logged_ns != 0 && now - access->logged_ns < NS_PER_S / 10) return;
     diag(DIAG_WARN, "login.failed protocol=%s address=%s user=%s more_like_it=%llu%s%s%s", login->protocol, login->peer,
@@ -120,54 +130,73 @@ static enum status users_unknown(struct error *err)
 
 enum status access_refuse_login(struct access *access, const struct login *login, const char *why, struct error *err)
 {
+    access = access->of_default;
     if (!access->known) return users_unknown(err);
     log_failure(access, login, access_user_named(access, login->user), why);
     delay_failure(access, env_now_ns(access->env));
     return error_set(err, ST_DENIED, "%s", why);
 }
 
-/* `why` is NULL, unless the password was refused as a token too. */
+/* The reasons for a failure. NULL means a wrong name or password. */
+struct reasons {
+    const char *logged, *told;
+};
+
 static enum status finish(struct access *access, const struct login *login, struct principal principal, bool proven,
-                          const char *why, uint64_t began_ns, struct error *err)
+                          struct reasons why, uint64_t began_ns, struct error *err)
 {
     if (!access->known) return users_unknown(err);
     bool throttled = is_throttled(access, login, principal);
-    if (proven && !throttled && access_name(access, principal) != NULL) {
+    if (proven && !throttled && login_name(access, principal) != NULL) {
         access_audit_login(access, login, principal, NULL);
         return ST_OK;
     }
     uint64_t now = env_now_ns(access->env), *forgiven_ns = failure_slot(access, login, principal);
     if (!throttled) *forgiven_ns = MAX(*forgiven_ns, now) + FAILURE_NS;
-    log_failure(access, login, principal, why);
+    log_failure(access, login, principal, why.logged);
     delay_failure(access, began_ns);
     if (throttled) return error_set(err, ST_OVERLOADED, "too many failed logins: try again in a few seconds");
-    return error_set(err, ST_DENIED, "%s", why != NULL ? why : "the user name or the password is wrong");
+    return error_set(err, ST_DENIED, "%s", why.told != NULL ? why.told : "the user name or the password is wrong");
 }
 
 enum status access_login_finish(struct access *access, const struct login *login, struct principal principal,
                                 bool proven, struct error *err)
 {
-    return finish(access, login, principal, proven, NULL, env_now_ns(access->env), err);
+    access = access->of_default;
+    return finish(access, login, principal, proven, (struct reasons){0}, env_now_ns(access->env), err);
+}
+
+/* Every login by a password ends here. Only a client that knows the password learns that it has expired. */
+static enum status finish_password(struct access *access, const struct login *login, struct principal principal,
+                                   bool proven, struct reasons why, uint64_t began_ns, struct error *err)
+{
+    const struct role *role = access_role_of(access, principal);
+    if (proven && role != NULL && role_password_has_expired(role, env_wall_ms(access->env))) {
+        proven = false;
+        why.logged = why.told = "the password has expired";
+    }
+    return finish(access, login, principal, proven, why, began_ns, err);
 }
 
 /* ---- passwords ---- */
 
 struct derivation {
     struct scram_verifier *verifier;
+    enum scram_hash hash;
     struct bytes password;
 };
 
 static void derive_on_worker(void *ctx)
 {
     const struct derivation *derivation = ctx;
-    scram_derive(derivation->verifier, derivation->password);
+    scram_derive(derivation->verifier, derivation->hash, derivation->password);
 }
 
-static enum status derive(struct access *access, struct scram_verifier *verifier, struct bytes password,
-                          struct error *err)
+static enum status derive(struct access *access, struct scram_verifier *verifier, enum scram_hash hash,
+                          struct bytes password, struct error *err)
 {
     struct data_session *session = data_session_open(access->data, PRINCIPAL_NODE);
-    enum status st = data_offload(session, derive_on_worker, &(struct derivation){verifier, password}, err);
+    enum status st = data_offload(session, derive_on_worker, &(struct derivation){verifier, hash, password}, err);
     data_session_close(session);
     return st;
 }
@@ -179,41 +208,52 @@ enum status access_hash_password(struct access *access, struct bytes password, s
         return error_set(err, ST_INVALID, "a password has 1 to %d bytes, and no zero byte", PASSWORD_BYTES_MAX);
     *out = (struct scram_verifier){.iterations = SCRAM_ITERATIONS, .salt_size = SCRAM_SALT_BYTES};
     env_random(access->env, out->salt, SCRAM_SALT_BYTES);
-    struct buf prepared = {0};
+    struct buf storage = {0};
+    uint32_t version = gate_cluster_version(data_gate(access->data));
     /* A node of an earlier version checks a password only as it was typed. */
-    if (gate_cluster_version(data_gate(access->data)) >= CLUSTER_VERSION_3) password = saslprep(password, &prepared);
-    enum status st = derive(access, out, password, err);
-    buf_deinit(&prepared);
-    return st;
+    struct bytes prepared = version >= CLUSTER_VERSION_3 ? saslprep(password, &storage) : password;
+    enum status st = derive(access, out, SCRAM_SHA256, prepared, err);
+    buf_deinit(&storage);
+    /* Only Kafka's clients use SHA-512, and they do not prepare passwords. */
+    return st == ST_OK && version >= FEATURE_SCRAM_SHA512 ? derive(access, out, SCRAM_SHA512, password, err) : st;
 }
 
-void access_find_verifier(const struct access *access, struct bytes user, struct scram_verifier *out,
-                          struct principal *out_principal)
+/* Returns nobody, unless the user can log in and has a password. */
+static struct principal find_verifier(const struct access *access, struct bytes user, struct scram_verifier *out)
 {
-    const struct role *role = policy_role_named(&access->policy, user);
+    struct principal principal;
+    const struct role *role = access_role_of_login(access, user, &principal);
     bool usable = role != NULL && role->can_log_in && role->password.iterations != 0;
-    *out_principal = (struct principal){.role_id = usable ? role->id : 0};
     *out = usable ? role->password
                   : (struct scram_verifier){.iterations = SCRAM_ITERATIONS, .salt_size = SCRAM_SALT_BYTES};
-    if (!usable) secret_hmac(bytes_str(access->policy.cluster_key), user, out->salt);
+    if (!usable) secret_hmac(bytes_str(access_cluster_policy(access)->cluster_key), user, out->salt);
+    return usable ? principal : (struct principal){0};
 }
 
+void access_find_verifier(const struct access *access, struct bytes user, struct scram_verifier *out)
+{
+    (void)find_verifier(access, user, out);
+}
+
+/* Ids of roles count up from 1, so they fit into the lower half. */
+static uint64_t verified_key(struct principal user) { return (uint64_t)user.project << 32 ^ user.role_id; }
+
 /* HTTP sends the password with every request, so one that was right is remembered by a keyed digest. */
-static bool was_verified(struct access *access, uint64_t role_id, struct bytes password)
+static bool was_verified(struct access *access, struct principal user, struct bytes password)
 {
     uint8_t digest[SCRAM_KEY_BYTES];
-    const uint8_t *kept = map_get(&access->verified, role_id);
+    const uint8_t *kept = map_get(&access->verified, verified_key(user));
     if (kept == NULL) return false;
     secret_hmac(bytes_of(access->secret, sizeof access->secret), password, digest);
     return secret_equal(bytes_of(kept, SCRAM_KEY_BYTES), bytes_of(digest, sizeof digest));
 }
 
-static void remember(struct access *access, uint64_t role_id, struct bytes password)
+static void remember(struct access *access, struct principal user, struct bytes password)
 {
     uint8_t *digest = mem_alloc(SCRAM_KEY_BYTES);
     secret_hmac(bytes_of(access->secret, sizeof access->secret), password, digest);
-    mem_free(map_remove(&access->verified, role_id));
-    map_set(&access->verified, role_id, digest);
+    mem_free(map_remove(&access->verified, verified_key(user)));
+    map_set(&access->verified, verified_key(user), digest);
 }
 
 static bool same_key(const struct scram_verifier *a, const struct scram_verifier *b)
@@ -228,9 +268,9 @@ static enum status derive_either(struct access *access, const struct scram_verif
     struct buf storage = {0};
     struct bytes prepared = saslprep(password, &storage);
     *out = *stored;
-    enum status st = derive(access, out, prepared, err);
+    enum status st = derive(access, out, SCRAM_SHA256, prepared, err);
     if (st == ST_OK && !same_key(stored, out) && !bytes_equal(prepared, password))
-        st = derive(access, out, password, err);
+        st = derive(access, out, SCRAM_SHA256, password, err);
     buf_deinit(&storage);
     return st;
 }
@@ -240,8 +280,8 @@ static enum status check_password(struct access *access, const struct login *log
 {
     struct scram_verifier stored, derived;
     for (;;) {
-        access_find_verifier(access, login->user, &stored, out);
-        *out_proven = out->role_id != 0 && was_verified(access, out->role_id, password);
+        *out = find_verifier(access, login->user, &stored);
+        *out_proven = out->role_id != 0 && was_verified(access, *out, password);
         if (*out_proven || out->role_id == 0 || is_throttled(access, login, *out)) return ST_OK;
         if (access->hashing) {
             fiber_sleep(5 * NS_PER_MS);
@@ -255,13 +295,14 @@ static enum status check_password(struct access *access, const struct login *log
         if (epoch == access->epoch) break; /* else the password may have changed meanwhile */
     }
     *out_proven = same_key(&stored, &derived);
-    if (*out_proven) remember(access, out->role_id, password);
+    if (*out_proven) remember(access, *out, password);
     return ST_OK;
 }
 
 enum status access_login_password(struct access *access, const struct login *login, struct bytes password,
                                   struct principal *out, struct error *err)
 {
+    access = access->of_default;
     uint64_t began_ns = env_now_ns(access->env);
     struct principal principal;
     bool proven;
@@ -270,7 +311,24 @@ enum status access_login_password(struct access *access, const struct login *log
     if (is_token && access_try_token(access, login, password, out, &refusal) == ST_OK) return ST_OK;
     /* A password may look like a token. */
     enum status st = check_password(access, login, password, &principal, &proven, err);
-    if (st == ST_OK) st = finish(access, login, principal, proven, is_token ? refusal.text : NULL, began_ns, err);
+    const char *why = is_token ? refusal.text : NULL;
+    if (st == ST_OK) st = finish_password(access, login, principal, proven, (struct reasons){why, why}, began_ns, err);
+    if (st == ST_OK) *out = principal;
+    return st;
+}
+
+enum status access_login_finish_scram(struct access *access, const struct login *login, const struct scram *exchange,
+                                      const struct scram_verifier *verifier, bool proven, struct principal *out,
+                                      struct error *err)
+{
+    access = access->of_default;
+    struct scram_verifier newest; /* the client may have taken its time */
+    struct principal principal = find_verifier(access, login->user, &newest);
+    struct reasons why = {0};
+    if (principal.role_id != 0 && exchange->hash == SCRAM_SHA512 && !newest.sha512.exists)
+        why.logged = "the password has no keys for SCRAM-SHA-512: set it again, with 'cairn user password'";
+    enum status st = finish_password(access, login, principal, proven && same_key(verifier, &newest), why,
+                                     env_now_ns(access->env), err);
     if (st == ST_OK) *out = principal;
     return st;
 }
@@ -319,10 +377,32 @@ enum status access_login_http(struct access *access, const char *peer, struct by
     if (!bytes_equal_nocase(scheme, "bearer")) return refuse_header(err);
     if (token_is_likely(value)) return access_login_token(access, &login, value, out, err);
     if (!split(value, '.', &login.user, &secret)) return refuse_header(err);
-    const struct access_key *key = policy_key(&access->policy, login.user);
-    struct principal principal = {.role_id = key != NULL ? key->role_id : 0};
+    struct principal principal;
+    const struct access_key *key = access_find_key(access, login.user, &principal);
     bool proven = key != NULL && secret_equal(bytes_str(key->secret), secret);
     enum status st = access_login_finish(access, &login, principal, proven, err);
     if (st == ST_OK) *out = principal;
     return st == ST_DENIED ? error_set(err, st, "the token is wrong") : st;
+}
+
+bool access_may_be_project_token(const struct access *access, struct bytes secret)
+{
+    return access_takes_tokens(access) && token_is_likely(secret) && access_may_have_projects(access);
+}
+
+bool access_is_project_header(const struct access *access, struct bytes header)
+{
+    struct bytes scheme = {0}, value = {0}, user = {0}, secret = {0};
+    (void)split(header, ' ', &scheme, &value);
+    if (bytes_equal_nocase(scheme, "bearer"))
+        return access_may_be_project_token(access, value) ||
+               (split(value, '.', &user, &secret) && access_is_project_key(access, user));
+    if (!bytes_equal_nocase(scheme, "basic")) return false;
+    uint8_t *decoded = mem_alloc(value.n + 1);
+    size_t size = 0;
+    if (base64_parse_lenient(value, decoded, &size)) (void)split(bytes_of(decoded, size), ':', &user, &secret);
+    bool is_of_project = access_is_project_login(access, user) || access_may_be_project_token(access, secret);
+    OPENSSL_cleanse(decoded, size);
+    mem_free(decoded);
+    return is_of_project;
 }

@@ -6,10 +6,14 @@
 
 #include "base/mem.h"
 #include "data/access/implied_connect.h"
+#include "data/access/prefix_grants.h"
+#include "data/access/project_life.h"
 #include "data/access/role_options.h"
 
 void policy_deinit(struct policy *policy)
 {
+    for (size_t i = 0; i < policy->project_count; i++) project_deinit(&policy->projects[i]);
+    mem_free(policy->projects);
     mem_free(policy->roles);
     mem_free(policy->grants);
     mem_free(policy->keys);
@@ -80,6 +84,11 @@ const struct role *policy_role_named(const struct policy *policy, struct bytes n
     return NULL;
 }
 
+bool role_password_has_expired(const struct role *role, uint64_t now_ms)
+{
+    return role->expiry.is_set && role->expiry.timestamp < ((int64_t)now_ms - PASSWORD_EXPIRY_EPOCH_MS) * 1000;
+}
+
 const struct access_key *policy_key(const struct policy *policy, struct bytes id)
 {
     for (size_t i = 0; i < policy->key_count; i++)
@@ -87,10 +96,17 @@ const struct access_key *policy_key(const struct policy *policy, struct bytes id
     return NULL;
 }
 
+/* Grants on prefixes come after those on the cluster, and before all others. */
+static unsigned rank_of(enum object_type type, uint64_t object_id)
+{
+    return object_id == GRANT_ON_PREFIX ? type : type * OBJECT_TYPE_COUNT;
+}
+
 static int compare(const struct grant *grant, uint64_t role_id, struct access_object object)
 {
     if (grant->role_id != role_id) return grant->role_id < role_id ? -1 : 1;
-    if (grant->type != object.type) return grant->type < object.type ? -1 : 1;
+    unsigned rank = rank_of(grant->type, grant->object_id), wanted = rank_of(object.type, object.id);
+    if (rank != wanted) return rank < wanted ? -1 : 1;
     int by_name = strcmp(grant->name, object.name != NULL ? object.name : "");
     return by_name != 0 ? by_name : (grant->object_id > object.id) - (grant->object_id < object.id);
 }
@@ -112,6 +128,32 @@ static unsigned granted(const struct policy *policy, uint64_t role_id, struct ac
     size_t at = grant_place(policy, role_id, object);
     bool found = at < policy->grant_count && compare(&policy->grants[at], role_id, object) == 0;
     return found ? policy->grants[at].privileges : 0;
+}
+
+struct wide_grants {
+    unsigned on_cluster, on_prefixes;
+    size_t prefix_count; /* of all types and names */
+};
+
+/* The role's own grants that cover the object without naming it. A relation is covered through its database. */
+static struct wide_grants granted_widely(const struct policy *policy, uint64_t role_id, struct access_object object)
+{
+    struct wide_grants found = {0};
+    for (size_t at = grant_place(policy, role_id, (struct access_object){ON_CLUSTER}); at < policy->grant_count; at++) {
+        const struct grant *grant = &policy->grants[at];
+        if (grant->role_id != role_id || (grant->type != ON_CLUSTER && !grant_is_on_prefix(grant))) break;
+        if (grant->type == ON_CLUSTER) found.on_cluster |= grant->name[0] == 0 ? grant->privileges : 0u;
+        else if (grant_covers(grant, object.type == ON_RELATION ? ON_DATABASE : object.type, object.name))
+            found.on_prefixes |= grant->privileges;
+        found.prefix_count += grant_is_on_prefix(grant);
+    }
+    return found;
+}
+
+static unsigned granted_in_any_way(const struct policy *policy, uint64_t role_id, struct access_object object)
+{
+    struct wide_grants wide = granted_widely(policy, role_id, object);
+    return wide.on_cluster | wide.on_prefixes | granted(policy, role_id, object);
 }
 
 const struct grant *policy_grants_of(const struct policy *policy, uint64_t role_id, size_t *out_count)
@@ -162,7 +204,8 @@ size_t policy_inherited_roles(const struct policy *policy, uint64_t role_id, uin
 
 unsigned policy_own_privileges(const struct policy *policy, uint64_t role_id, struct access_object object)
 {
-    return granted(policy, role_id, object);
+    return granted(policy, role_id, object) |
+           (object.type != ON_RELATION ? granted_widely(policy, role_id, object).on_prefixes : 0);
 }
 
 const struct grant *policy_own_relations(const struct policy *policy, uint64_t role_id, const char *database,
@@ -190,8 +233,7 @@ static bool connects_to_create(const struct policy *policy, uint64_t role_id, co
 
 enum connect_right policy_own_connect(const struct policy *policy, uint64_t role_id, const char *database)
 {
-    unsigned privileges = granted(policy, role_id, (struct access_object){ON_CLUSTER}) |
-                          granted(policy, role_id, (struct access_object){ON_DATABASE, database});
+    unsigned privileges = granted_in_any_way(policy, role_id, (struct access_object){ON_DATABASE, database});
     if ((privileges & (MAY_CONNECT | MAY_WRITE | MAY_ADMINISTER)) != 0 || connects_to_create(policy, role_id, database))
         return CONNECT_ALWAYS;
     return connect_by_relations(policy, role_id, database);
@@ -202,7 +244,7 @@ unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct
     uint64_t roles[ROLE_REACH_MAX + 1];
     unsigned privileges = 0;
     for (size_t i = 0, count = reach(policy, role_id, true, roles); i < count; i++) {
-        privileges |= granted(policy, roles[i], (struct access_object){ON_CLUSTER}) | granted(policy, roles[i], object);
+        privileges |= granted_in_any_way(policy, roles[i], object);
         if (object.type == ON_RELATION)
             privileges |= granted(policy, roles[i], (struct access_object){ON_DATABASE, object.name});
         if (object.type == ON_DATABASE && connect_by_relations(policy, roles[i], object.name) != CONNECT_NEVER)
@@ -233,7 +275,7 @@ const struct role *policy_share_holder(const struct policy *policy, uint64_t use
 /* ---- changes ---- */
 
 /* Names appear in logs, in Redis's client lists and before the colon of HTTP's basic login. */
-static bool is_role_name(const char *name)
+bool is_role_name(const char *name)
 {
     size_t length = strlen(name);
     return length != 0 && length <= ROLE_NAME_MAX && name[0] != '-' &&
@@ -271,10 +313,10 @@ static void drop_role(struct policy *policy, uint64_t id)
     policy->key_count = keys;
 }
 
-static bool is_object_name(const char *name)
+static bool is_object_name(const char *name, bool is_prefix)
 {
     for (const char *c = name; *c != 0; c++)
-        if ((uint8_t)*c < ' ' || *c == 127 || *c == '*') return false;
+        if ((uint8_t)*c < ' ' || *c == 127 || (*c == '*') != (is_prefix && c[1] == 0)) return false;
     return name[0] != 0 && strlen(name) <= OBJECT_NAME_MAX;
 }
 
@@ -286,9 +328,11 @@ static enum status resolve(const struct policy *policy, uint64_t role_id, const 
     *out = change->object;
     if (is_role_option(*out)) return ST_OK;
     if (out->type == ON_CLUSTER || out->type == ON_CHANNELS) out->name = "";
-    else if (!is_object_name(out->name))
-        return error_set(err, ST_INVALID, "the name of a %s has 1 to %d printable bytes, and no wildcard",
-                         object_type_name(out->type), OBJECT_NAME_MAX);
+    else if (!is_object_name(out->name, out->id == GRANT_ON_PREFIX))
+        return error_set(
+            err, ST_INVALID,
+            "the name of a %s has 1 to %d printable bytes, and no wildcard: only 'cairn user' takes a prefix, as in 'app-*'",
+            object_type_name(out->type), OBJECT_NAME_MAX);
     if (out->type != ON_ROLE) return ST_OK;
     const struct role *group = policy_role_named(policy, bytes_str(out->name));
     if (group == NULL) return error_set(err, ST_NOT_FOUND, "role \"%s\" does not exist", out->name);
@@ -323,6 +367,9 @@ static enum status change_grant(struct policy *policy, uint64_t role_id, const s
     if (!exists) {
         if (policy->grant_count == GRANTS_MAX)
             return error_set(err, ST_TOO_LARGE, "a cluster has at most %d grants", GRANTS_MAX);
+        if (object.id == GRANT_ON_PREFIX &&
+            granted_widely(policy, role_id, object).prefix_count >= ROLE_PREFIX_GRANTS_MAX)
+            return error_set(err, ST_TOO_LARGE, "a role has at most %d grants on prefixes", ROLE_PREFIX_GRANTS_MAX);
         policy->grants = mem_realloc(policy->grants, (policy->grant_count + 1) * sizeof *policy->grants);
         struct grant *grant = &policy->grants[at];
         memmove(grant + 1, grant, (policy->grant_count++ - at) * sizeof *grant);
@@ -355,26 +402,48 @@ static enum status drop_key(struct policy *policy, const struct role *role, cons
     return ST_OK;
 }
 
-static enum status set_share(struct policy *policy, struct role *role, struct role_share share, struct error *err)
+static bool has_limits(struct role_share share)
 {
-    bool is_taken[SHARES_MAX] = {false},
-         has_limits = share.long_statements != 0 || share.memory_bytes != 0 || share.stored_bytes != 0;
-    if (share.weight > SHARE_WEIGHT_MAX || (share.weight == 0 && has_limits))
+    return share.long_statements != 0 || share.memory_bytes != 0 || share.stored_bytes != 0;
+}
+
+/* `held` is that of a role or of a project. They take their slots from one set. */
+static enum status replace_share(struct policy *policy, struct role_share *held, struct role_share share,
+                                 struct error *err)
+{
+    bool is_taken[SHARES_MAX] = {false};
+    if (share.weight > SHARE_WEIGHT_MAX || (share.weight == 0 && has_limits(share)))
         return error_set(err, ST_INVALID, "the weight of a share is from 1 to %d", SHARE_WEIGHT_MAX);
     if (share.memory_bytes != 0 && share.memory_bytes < SHARE_MEMORY_MIN)
         return error_set(err, ST_INVALID, "the memory of a share is at least %d MiB", SHARE_MEMORY_MIN >> 20);
-    if (has_limits && policy_administers(policy, role->id))
-        return error_set(err, ST_INVALID, "role \"%s\" administers the cluster, so it can have a weight but no limits",
-                         role->name);
-    for (size_t i = 0; i < policy->role_count; i++)
-        if (policy->roles[i].share.weight != 0 && &policy->roles[i] != role)
-            is_taken[policy->roles[i].share.slot] = true;
-    share.slot = role->share.slot;
+    for (size_t i = 0; i < policy->role_count + policy->project_count; i++) {
+        const struct role_share *other = i < policy->role_count ? &policy->roles[i].share
+                                                                : &policy->projects[i - policy->role_count].share;
+        if (other->weight != 0 && other != held) is_taken[other->slot] = true;
+    }
+    share.slot = held->slot;
     while (share.slot < SHARES_MAX && is_taken[share.slot]) share.slot++;
     if (share.slot == SHARES_MAX && share.weight != 0)
-        return error_set(err, ST_TOO_LARGE, "at most %d roles can have a share", SHARES_MAX);
-    role->share = share.weight != 0 ? share : (struct role_share){0};
+        return error_set(err, ST_TOO_LARGE, "at most %d roles and projects can have a share", SHARES_MAX);
+    *held = share.weight != 0 ? share : (struct role_share){0};
     return ST_OK;
+}
+
+enum status policy_set_project_share(struct policy *policy, struct project *project, struct role_share share,
+                                     struct error *err)
+{
+    ASSERT(project == policy_project(policy, project->id));
+    return replace_share(policy, &project->share, share, err);
+}
+
+static enum status set_share(struct policy *policy, struct role *role, struct role_share share, struct error *err)
+{
+    if (policy->is_of_project)
+        return error_set(err, ST_DENIED, "a share concerns the whole cluster, so it is not available in a project");
+    if (has_limits(share) && policy_administers(policy, role->id))
+        return error_set(err, ST_INVALID, "role \"%s\" administers the cluster, so it can have a weight but no limits",
+                         role->name);
+    return replace_share(policy, &role->share, share, err);
 }
 
 static enum status apply_one(struct policy *policy, const struct policy_change *change, struct error *err)
@@ -396,17 +465,18 @@ static enum status apply_one(struct policy *policy, const struct policy_change *
     case POLICY_INHERIT: role->inherits_nothing = false; return ST_OK;
     case POLICY_SET_SHARE: return set_share(policy, role, change->share, err);
     case POLICY_SET_PASSWORD: role->password = change->password; return ST_OK;
+    case POLICY_SET_EXPIRY: role->expiry = change->expiry; return ST_OK;
     case POLICY_ADD_KEY: return add_key(policy, role, change->key, err);
     case POLICY_DROP_KEY: return drop_key(policy, role, change->key.id, err);
     default: return change_grant(policy, role->id, change, err);
     }
 }
 
-static bool has_administrator(const struct policy *policy)
+static bool has_administrator(const struct policy *policy, bool may_expire)
 {
     for (size_t i = 0; i < policy->role_count; i++) {
         const struct role *role = &policy->roles[i];
-        if (role->can_log_in && role->password.iterations != 0 &&
+        if (role->can_log_in && role->password.iterations != 0 && (may_expire || !role->expiry.is_set) &&
             policy_privileges(policy, role->id, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER)
             return true;
     }
@@ -420,13 +490,18 @@ enum status policy_apply(struct policy *policy, const struct policy_change *chan
     for (size_t i = 0; i < count; i++) {
         enum status st = apply_one(policy, &changes[i], err);
         if (st != ST_OK) return st;
-        may_unlock = may_unlock || changes[i].may_unlock;
+        may_unlock = may_unlock || (changes[i].may_unlock && !policy->is_of_project);
     }
     for (size_t i = 0; i < policy->role_count; i++)
         if (reach(policy, policy->roles[i].id, false, reached) > ROLE_REACH_MAX)
             return error_set(err, ST_TOO_LARGE, "role \"%s\" would be a member of more than %d roles",
                              policy->roles[i].name, ROLE_REACH_MAX - 1);
-    if (policy_has_users(policy) ? has_administrator(policy) : !had_users || may_unlock) return ST_OK;
+    if (policy_has_users(policy) ? has_administrator(policy, false) : !had_users || may_unlock) return ST_OK;
+    if (policy->is_of_project)
+        return error_set(err, ST_CONFLICT,
+                         "the project must keep an administrator with a password that does not expire");
+    if (has_administrator(policy, true)) /* without TLS, nobody could ever log in to renew it */
+        return error_set(err, ST_CONFLICT, "the cluster must keep an administrator whose password does not expire");
     return error_set(err, ST_CONFLICT,
                      had_users ? "the cluster must keep an administrator with a password"
                                : "the first user locks the cluster, so it must be an administrator with a password "

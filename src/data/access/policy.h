@@ -8,10 +8,12 @@
 #ifndef CAIRN_DATA_ACCESS_POLICY_H
 #define CAIRN_DATA_ACCESS_POLICY_H
 
+#include "base/project_id.h"
 #include "data/access/scram.h"
 
 enum {
     ROLE_NAME_MAX = 63,
+    FULL_ROLE_NAME_MAX = ROLE_NAME_MAX + 1 + PROJECT_NAME_MAX,
     OBJECT_NAME_MAX = 199,
     ROLES_MAX = 4096,
     GRANTS_MAX = 32768,
@@ -67,6 +69,13 @@ struct role_share {
     uint32_t slot;         /* below SHARES_MAX, and unlike that of any other share; the policy chooses it */
 };
 
+/* SQL's VALID UNTIL. As in PostgreSQL it applies to the password alone, and stays when that is changed. */
+struct password_expiry {
+    bool is_set;
+    int64_t timestamp; /* as in SQL: microseconds since 2000-01-01, or INT64_MIN */
+};
+#define PASSWORD_EXPIRY_EPOCH_MS INT64_C(946684800000) /* that day, in Unix time */
+
 struct role {
     uint64_t id;
     char name[ROLE_NAME_MAX + 1];
@@ -75,7 +84,12 @@ struct role {
     bool inherits_nothing;      /* NOINHERIT: it has the privileges of its roles only after SET ROLE */
     struct scram_verifier password;
     struct role_share share;
+    struct password_expiry expiry;
+    char login_name[FULL_ROLE_NAME_MAX + 1]; /* with its project, as "app~shop". Set by policy_decode */
 };
+
+bool is_role_name(const char *name);
+bool role_password_has_expired(const struct role *role, uint64_t now_ms);
 
 struct grant {
     uint64_t role_id;
@@ -98,6 +112,11 @@ struct policy {
     struct grant *grants;                     /* by role, type, name and object id */
     struct access_key *keys;
     size_t role_count, grant_count, key_count;
+    /* Only the default project's policy has these: see project.h. */
+    struct project *projects; /* by id */
+    size_t project_count;
+    uint32_t last_project_id;
+    bool is_of_project; /* its grants "on the cluster" cover only that project */
 };
 
 void policy_deinit(struct policy *policy);
@@ -131,6 +150,7 @@ enum policy_verb {
     POLICY_INHERIT_NOTHING,
     POLICY_INHERIT,
     POLICY_SET_SHARE,
+    POLICY_SET_EXPIRY,
 };
 
 struct policy_change {
@@ -144,6 +164,7 @@ struct policy_change {
     unsigned privileges;            /* GRANT, REVOKE */
     struct access_key key;          /* ADD_KEY; its id alone for DROP_KEY */
     struct role_share share;        /* SET_SHARE */
+    struct password_expiry expiry;  /* SET_EXPIRY */
 };
 
 /* ST_EXISTS and ST_NOT_FOUND are about roles and keys. ST_CONFLICT: no administrator would be left. */

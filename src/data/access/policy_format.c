@@ -4,21 +4,48 @@
  *   format u8 (1) | last role id u64 | lp cluster key | role count u32 | grant count u32 | key count u32
  *   each role:  id u64 | lp name | flags u8 | with a share: its five fields, as varints
  *               | iterations u32 | if not 0: lp salt | stored key 32 | server key 32
+ *               | with SHA-512: stored key 64 | server key 64 | with an expiry: its timestamp u64
  *   each grant: role id u64 | type u8 | object id varint | privileges u8 | lp name | lp label
  *   each key:   role id u64 | lp id | lp secret
+ *   once there has been a project (FEATURE_PROJECTS): last project id u32 | project count u32
+ *   each project: id u32 | lp name | state u8 | created_ms u64 | expires_ms u64 | built_ms u64 | closed_ms u64
+ *               | has a share u8 | if so, its five fields | lp branch | lp its own policy, in this format and without projects
  *
  * `CREATEDB` and `CREATEROLE` are grants on the
  * cluster with the names `createdb` and `createrole`. */
+#include <stdio.h>
+
 #include "base/mem.h"
-#include "data/access/policy.h"
+#include "data/access/project.h"
 
 enum { POLICY_FORMAT = 1 };
 enum {
     ROLE_LOGS_IN = 1,
     /* from CLUSTER_VERSION_3: */ ROLE_BYPASSES_ROW_SECURITY = 2,
     ROLE_INHERITS_NOTHING = 4,
-    /* with FEATURE_SHARES: */ ROLE_HAS_SHARE = 8
+    /* with FEATURE_SHARES: */ ROLE_HAS_SHARE = 8,
+    /* with FEATURE_SCRAM_SHA512: */ ROLE_HAS_SHA512 = 16,
+    /* with FEATURE_PASSWORD_EXPIRY: */ ROLE_HAS_EXPIRY = 32
 };
+
+static void put_password(const struct scram_verifier *password, struct buf *out)
+{
+    buf_put_u32(out, password->iterations);
+    if (password->iterations == 0) return;
+    buf_put_lp(out, bytes_of(password->salt, password->salt_size));
+    buf_put(out, password->stored_key, SCRAM_KEY_BYTES);
+    buf_put(out, password->server_key, SCRAM_KEY_BYTES);
+    if (!password->sha512.exists) return;
+    buf_put(out, password->sha512.stored_key, SCRAM_SHA512_KEY_BYTES);
+    buf_put(out, password->sha512.server_key, SCRAM_SHA512_KEY_BYTES);
+}
+
+static void put_share(const struct role_share *share, struct buf *out)
+{
+    const uint64_t fields[] = {share->weight, share->long_statements, share->memory_bytes, share->stored_bytes,
+                               share->slot};
+    for (size_t i = 0; share->weight != 0 && i < ARRAY_COUNT(fields); i++) buf_put_varint(out, fields[i]);
+}
 
 static void put_role(const struct role *role, struct buf *out)
 {
@@ -26,19 +53,14 @@ static void put_role(const struct role *role, struct buf *out)
     buf_put_lp(out, bytes_str(role->name));
     buf_put_u8(
         out, (role->can_log_in ? ROLE_LOGS_IN : 0) | (role->bypasses_row_security ? ROLE_BYPASSES_ROW_SECURITY : 0) |
-                 (role->inherits_nothing ? ROLE_INHERITS_NOTHING : 0) | (role->share.weight != 0 ? ROLE_HAS_SHARE : 0));
-    const struct role_share *share = &role->share;
-    const uint64_t fields[] = {share->weight, share->long_statements, share->memory_bytes, share->stored_bytes,
-                               share->slot};
-    for (size_t i = 0; share->weight != 0 && i < ARRAY_COUNT(fields); i++) buf_put_varint(out, fields[i]);
-    buf_put_u32(out, role->password.iterations);
-    if (role->password.iterations == 0) return;
-    buf_put_lp(out, bytes_of(role->password.salt, role->password.salt_size));
-    buf_put(out, role->password.stored_key, SCRAM_KEY_BYTES);
-    buf_put(out, role->password.server_key, SCRAM_KEY_BYTES);
+                 (role->inherits_nothing ? ROLE_INHERITS_NOTHING : 0) | (role->share.weight != 0 ? ROLE_HAS_SHARE : 0) |
+                 (role->password.sha512.exists ? ROLE_HAS_SHA512 : 0) | (role->expiry.is_set ? ROLE_HAS_EXPIRY : 0));
+    put_share(&role->share, out);
+    put_password(&role->password, out);
+    if (role->expiry.is_set) buf_put_u64(out, (uint64_t)role->expiry.timestamp);
 }
 
-void policy_encode(const struct policy *policy, struct buf *out)
+static void put_users(const struct policy *policy, struct buf *out)
 {
     buf_put_u8(out, POLICY_FORMAT);
     buf_put_u64(out, policy->last_role_id);
@@ -63,6 +85,32 @@ void policy_encode(const struct policy *policy, struct buf *out)
     }
 }
 
+void policy_encode(const struct policy *policy, struct buf *out)
+{
+    struct buf users = {0};
+    put_users(policy, out);
+    if (policy->last_project_id == 0) return;
+    buf_put_u32(out, policy->last_project_id);
+    buf_put_u32(out, (uint32_t)policy->project_count);
+    for (size_t i = 0; i < policy->project_count; i++) {
+        const struct project *project = &policy->projects[i];
+        buf_put_u32(out, project->id);
+        buf_put_lp(out, bytes_str(project->name));
+        buf_put_u8(out, (uint8_t)project->state);
+        buf_put_u64(out, project->created_ms);
+        buf_put_u64(out, project->expires_ms);
+        buf_put_u64(out, project->built_ms);
+        buf_put_u64(out, project->closed_ms);
+        buf_put_u8(out, project->share.weight != 0);
+        put_share(&project->share, out);
+        buf_put_lp(out, buf_view(&project->branch));
+        buf_clear(&users);
+        put_users(&project->policy, &users);
+        buf_put_lp(out, buf_view(&users));
+    }
+    buf_deinit(&users);
+}
+
 /* Into zeroed memory. */
 static bool get_text(struct reader *in, char *out, size_t max)
 {
@@ -80,23 +128,35 @@ static bool get_share(struct reader *in, struct role_share *out)
     return weight != 0 && weight <= SHARE_WEIGHT_MAX && long_statements <= UINT32_MAX && slot < SHARES_MAX;
 }
 
+static bool get_password(struct reader *in, bool has_sha512, struct scram_verifier *out)
+{
+    out->iterations = reader_u32(in);
+    if (out->iterations == 0) return !has_sha512;
+    struct bytes salt = reader_lp(in);
+    if (salt.n == 0 || salt.n > SCRAM_SALT_BYTES_MAX || out->iterations > SCRAM_ITERATIONS_MAX) return false;
+    memcpy(out->salt, salt.p, salt.n);
+    out->salt_size = (uint8_t)salt.n;
+    reader_take(in, out->stored_key, SCRAM_KEY_BYTES);
+    reader_take(in, out->server_key, SCRAM_KEY_BYTES);
+    out->sha512.exists = has_sha512;
+    if (!has_sha512) return true;
+    reader_take(in, out->sha512.stored_key, SCRAM_SHA512_KEY_BYTES);
+    reader_take(in, out->sha512.server_key, SCRAM_SHA512_KEY_BYTES);
+    return true;
+}
+
 static bool get_role(struct reader *in, uint64_t previous_id, struct role *out)
 {
     out->id = reader_u64(in);
     if (out->id <= previous_id || !get_text(in, out->name, sizeof out->name)) return false;
+    memcpy(out->login_name, out->name, sizeof out->name);
     uint8_t flags = reader_u8(in);
     out->can_log_in = (flags & ROLE_LOGS_IN) != 0;
     out->bypasses_row_security = (flags & ROLE_BYPASSES_ROW_SECURITY) != 0;
     out->inherits_nothing = (flags & ROLE_INHERITS_NOTHING) != 0;
     if ((flags & ROLE_HAS_SHARE) != 0 && !get_share(in, &out->share)) return false;
-    out->password.iterations = reader_u32(in);
-    if (out->password.iterations == 0) return true;
-    struct bytes salt = reader_lp(in);
-    if (salt.n == 0 || salt.n > SCRAM_SALT_BYTES_MAX || out->password.iterations > SCRAM_ITERATIONS_MAX) return false;
-    memcpy(out->password.salt, salt.p, salt.n);
-    out->password.salt_size = (uint8_t)salt.n;
-    reader_take(in, out->password.stored_key, SCRAM_KEY_BYTES);
-    reader_take(in, out->password.server_key, SCRAM_KEY_BYTES);
+    if (!get_password(in, (flags & ROLE_HAS_SHA512) != 0, &out->password)) return false;
+    if ((flags & ROLE_HAS_EXPIRY) != 0) out->expiry = (struct password_expiry){true, (int64_t)reader_u64(in)};
     return true;
 }
 
@@ -118,17 +178,14 @@ static bool get_key(struct reader *in, struct access_key *out)
     return get_text(in, out->id, sizeof out->id) && get_text(in, out->secret, sizeof out->secret);
 }
 
-bool policy_decode(struct bytes encoded, struct policy *out)
+static bool get_users(struct reader *in, struct policy *out)
 {
-    struct reader in = reader_of(encoded);
-    *out = (struct policy){0};
-    if (encoded.n == 0) return true;
-    bool valid = reader_u8(&in) == POLICY_FORMAT;
-    out->last_role_id = reader_u64(&in);
-    valid = valid && get_text(&in, out->cluster_key, sizeof out->cluster_key);
-    out->role_count = reader_u32(&in);
-    out->grant_count = reader_u32(&in);
-    out->key_count = reader_u32(&in);
+    bool valid = reader_u8(in) == POLICY_FORMAT;
+    out->last_role_id = reader_u64(in);
+    valid = valid && get_text(in, out->cluster_key, sizeof out->cluster_key);
+    out->role_count = reader_u32(in);
+    out->grant_count = reader_u32(in);
+    out->key_count = reader_u32(in);
     valid = valid && out->role_count <= ROLES_MAX && out->grant_count <= GRANTS_MAX &&
             out->key_count <= ACCESS_KEYS_MAX;
     if (valid) {
@@ -137,10 +194,55 @@ bool policy_decode(struct bytes encoded, struct policy *out)
         out->keys = mem_zalloc((out->key_count + 1) * sizeof *out->keys);
     }
     for (size_t i = 0; valid && i < out->role_count; i++)
-        valid = get_role(&in, i != 0 ? out->roles[i - 1].id : 0, &out->roles[i]);
-    for (size_t i = 0; valid && i < out->grant_count; i++) valid = get_grant(&in, &out->grants[i]);
-    for (size_t i = 0; valid && i < out->key_count; i++) valid = get_key(&in, &out->keys[i]);
-    if (valid && reader_done(&in)) return true;
+        valid = get_role(in, i != 0 ? out->roles[i - 1].id : 0, &out->roles[i]);
+    for (size_t i = 0; valid && i < out->grant_count; i++) valid = get_grant(in, &out->grants[i]);
+    for (size_t i = 0; valid && i < out->key_count; i++) valid = get_key(in, &out->keys[i]);
+    return valid;
+}
+
+static bool get_project(struct reader *in, struct project *out)
+{
+    out->id = reader_u32(in);
+    if (!get_text(in, out->name, sizeof out->name)) return false;
+    uint8_t state = reader_u8(in);
+    if (state < PROJECT_BUILDING || state > PROJECT_PURGING) return false;
+    out->state = (enum project_state)state;
+    out->created_ms = reader_u64(in);
+    out->expires_ms = reader_u64(in);
+    out->built_ms = reader_u64(in);
+    out->closed_ms = reader_u64(in);
+    if (reader_u8(in) != 0 && !get_share(in, &out->share)) return false;
+    buf_put_bytes(&out->branch, reader_lp(in));
+    struct reader users = reader_of(reader_lp(in));
+    out->policy.is_of_project = true;
+    if (!get_users(&users, &out->policy) || !reader_done(&users)) return false;
+    for (size_t i = 0; i < out->policy.role_count; i++) {
+        char *end = strchr(out->policy.roles[i].login_name, 0);
+        snprintf(end, PROJECT_NAME_MAX + 2, "%c%s", PROJECT_MARK, out->name);
+    }
+    return true;
+}
+
+static bool get_projects(struct reader *in, struct policy *out)
+{
+    out->last_project_id = reader_u32(in);
+    uint32_t count = reader_u32(in), previous_id = 0;
+    if (out->last_project_id == 0 || count > PROJECTS_MAX) return false;
+    out->projects = mem_zalloc((count + 1) * sizeof *out->projects);
+    while (out->project_count < count) {
+        struct project *project = &out->projects[out->project_count++];
+        if (!get_project(in, project) || project->id <= previous_id || project->id > out->last_project_id) return false;
+        previous_id = project->id;
+    }
+    return true;
+}
+
+bool policy_decode(struct bytes encoded, struct policy *out)
+{
+    struct reader in = reader_of(encoded);
+    *out = (struct policy){0};
+    if (encoded.n == 0) return true;
+    if (get_users(&in, out) && (reader_left(&in) == 0 || get_projects(&in, out)) && reader_done(&in)) return true;
     policy_deinit(out);
     return false;
 }

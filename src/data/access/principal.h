@@ -25,6 +25,9 @@ struct principal {
         bool is_in_view;
         uint64_t view_owner_id; /* 0: the administrators */
     } set_role;
+    /* The project that a login has chosen. Each project numbers its roles by itself, so no other project accepts this principal. One that
+     * code makes from a role of its session's own policy may leave it 0. */
+    uint32_t project;
 };
 
 /* With a role_id, the node runs a job for that user, whom the audit log and a bucket's policy then see. */
@@ -33,14 +36,14 @@ struct principal {
 
 static inline struct principal principal_set_role(struct principal login, uint64_t role_id)
 {
-    return (struct principal){role_id, .set_role = {true, login.is_node, login.role_id}};
+    return (struct principal){role_id, .set_role = {true, login.is_node, login.role_id}, .project = login.project};
 }
 
 /* The principal as it is without SET ROLE. Shares and the audit log follow that. */
 static inline struct principal principal_login(struct principal principal)
 {
     if (!principal.set_role.is_set) return principal;
-    return (struct principal){principal.set_role.login_id, principal.set_role.by_node};
+    return (struct principal){principal.set_role.login_id, principal.set_role.by_node, .project = principal.project};
 }
 
 /* Where a request comes from, which the conditions of a bucket's policy may ask. */

@@ -62,6 +62,7 @@ bool createrole_allows(const struct policy *policy, const struct policy_change *
     case POLICY_DROP_ROLE:
     case POLICY_SET_LOGIN:
     case POLICY_SET_PASSWORD:
+    case POLICY_SET_EXPIRY:
     case POLICY_OBEY_ROW_SECURITY:
     case POLICY_INHERIT_NOTHING:
     case POLICY_INHERIT: return true;

@@ -1,8 +1,9 @@
-/* scram.h - password verifiers, and both sides of SCRAM-SHA-256 (RFC 5802 and 7677) without channel binding.
+/* scram.h - password verifiers, and both sides of SCRAM-SHA-256 (RFC 5802 and 7677). The server's side also has SHA-512,
+ * and channel binding by tls-server-end-point (RFC 5929).
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: pure. Functions that take a password compute for milliseconds, so they do not belong on an event loop.
- * Errors:    ST_INVALID: a malformed message; ST_DENIED: a wrong proof. */
+ * Errors:    ST_INVALID: a malformed message; ST_DENIED: a wrong proof; ST_CONFLICT: the channel binding has failed. */
 #ifndef CAIRN_DATA_ACCESS_SCRAM_H
 #define CAIRN_DATA_ACCESS_SCRAM_H
 
@@ -11,6 +12,7 @@
 
 enum {
     SCRAM_KEY_BYTES = 32,
+    SCRAM_SHA512_KEY_BYTES = 64,
     SCRAM_SALT_BYTES = 16,
     SCRAM_SALT_BYTES_MAX = 48,
     SCRAM_NONCE_BYTES = 18,
@@ -23,18 +25,35 @@ struct scram_verifier {
     uint32_t iterations; /* 0: there is no password */
     uint8_t salt_size, salt[SCRAM_SALT_BYTES_MAX];
     uint8_t stored_key[SCRAM_KEY_BYTES], server_key[SCRAM_KEY_BYTES];
+    struct {
+        bool exists; /* not if the password came as a verifier, or was set before FEATURE_SCRAM_SHA512 */
+        uint8_t stored_key[SCRAM_SHA512_KEY_BYTES], server_key[SCRAM_SHA512_KEY_BYTES];
+    } sha512;
 };
 
-/* Fills in the keys of a verifier whose salt and iterations are set. */
-void scram_derive(struct scram_verifier *verifier, struct bytes password);
+enum scram_hash { SCRAM_SHA256, SCRAM_SHA512 };
+
+/* Fills in one hash's keys of a verifier whose salt and iterations are set. */
+void scram_derive(struct scram_verifier *verifier, enum scram_hash hash, struct bytes password);
 /* PostgreSQL's notation, which psql's \password sends: SCRAM-SHA-256$ITERATIONS:SALT$STORED_KEY:SERVER_KEY. */
 bool scram_verifier_parse(struct bytes text, struct scram_verifier *out);
 
+enum scram_binding {
+    SCRAM_BINDING_NOT_OFFERED,
+    SCRAM_BINDING_DECLINED, /* the server has offered a mechanism with -PLUS, and the client has chosen one without */
+    SCRAM_BINDING_CHOSEN,
+};
+
 /* One exchange. Zero it, and deinit it at the end. Each step appends its answer to `out`. */
 struct scram {
+    /* A server may set these three before the first step. */
+    enum scram_hash hash;
+    enum scram_binding binding;
+    struct bytes certificate_hash; /* with SCRAM_BINDING_CHOSEN; the first step copies it */
+
     struct buf transcript; /* the RFC's AuthMessage */
     struct buf nonce;
-    char binding;                      /* the client's flag: 'n' or 'y' */
+    struct buf channel;                /* what the client's last message must have as "c=" */
     uint8_t expected[SCRAM_KEY_BYTES]; /* the server's signature, on the client */
 };
 void scram_deinit(struct scram *exchange);

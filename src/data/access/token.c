@@ -85,11 +85,12 @@ static enum status check_claims(const json_t *claims, const struct token_rules *
     return ST_OK;
 }
 
-static enum status read_user(const json_t *claims, const char *claim, char out[ROLE_NAME_MAX + 1], struct error *err)
+static enum status read_user(const json_t *claims, const char *claim, char out[TOKEN_SUBJECT_BYTES_MAX + 1],
+                             struct error *err)
 {
     const char *user = jose_text(claims, claim);
     const json_t *verified = json_object_get(claims, "email_verified");
-    if (user == NULL || *user == 0 || strlen(user) > ROLE_NAME_MAX)
+    if (user == NULL || *user == 0 || strlen(user) > TOKEN_SUBJECT_BYTES_MAX)
         return error_set(err, ST_DENIED, "the token's claim '%s' holds no user name", claim);
     if (strcmp(claim, "email") == 0 && verified != NULL && !json_is_true(verified) && !is_text(verified, "true"))
         return deny(err, "the token's email address is not verified");
@@ -98,7 +99,7 @@ static enum status read_user(const json_t *claims, const char *claim, char out[R
 }
 
 enum status token_verify(struct bytes token, const struct token_keys *keys, const struct token_rules *rules,
-                         uint64_t now_ms, char out_user[ROLE_NAME_MAX + 1], struct error *err)
+                         uint64_t now_ms, char out_subject[TOKEN_SUBJECT_BYTES_MAX + 1], struct error *err)
 {
     struct bytes parts[PART_COUNT];
     if (token.n > TOKEN_BYTES_MAX)
@@ -108,7 +109,7 @@ enum status token_verify(struct bytes token, const struct token_keys *keys, cons
     if (st != ST_OK) return st;
     json_t *claims = decode_object(parts[CLAIMS]);
     st = check_claims(claims, rules, (double)now_ms / 1000, err);
-    if (st == ST_OK) st = read_user(claims, rules->user_claim, out_user, err);
+    if (st == ST_OK) st = read_user(claims, rules->user_claim, out_subject, err);
     json_decref(claims);
     return st;
 }

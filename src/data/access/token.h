@@ -10,6 +10,7 @@
 #include "data/access/token_keys.h"
 
 enum { TOKEN_BYTES_MAX = 12 << 10 }; /* fits what every protocol takes from a client before its login */
+enum { TOKEN_SUBJECT_BYTES_MAX = 512 };
 
 struct token_rules {
     const char *issuer, *audience, *user_claim;
@@ -17,7 +18,8 @@ struct token_rules {
 
 /* Whether a secret has the form of a token: an encoded JSON object, and at least two dots. */
 bool token_is_likely(struct bytes secret);
+/* The subject is the value of the rules' user_claim. */
 enum status token_verify(struct bytes token, const struct token_keys *keys, const struct token_rules *rules,
-                         uint64_t now_ms, char out_user[ROLE_NAME_MAX + 1], struct error *err);
+                         uint64_t now_ms, char out_subject[TOKEN_SUBJECT_BYTES_MAX + 1], struct error *err);
 
 #endif

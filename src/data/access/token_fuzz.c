@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes token = bytes_of(data, end != NULL ? (size_t)(end - data) : size), user, secret;
     struct token_keys keys = {0};
     struct error err;
-    char name[ROLE_NAME_MAX + 1];
+    char name[TOKEN_SUBJECT_BYTES_MAX + 1];
     if (end != NULL) (void)token_keys_parse(bytes_of(end + 1, size - token.n - 1), &keys, &err);
     if (token_verify(token, &keys, &rules, 0, name, &err) == ST_OK) ASSERT(keys.count != 0 && name[0] != 0);
     token_keys_deinit(&keys);

@@ -81,7 +81,7 @@ static enum status sorter_failed(const struct batch_sort *s, struct error *err)
 
 static void count_spilled(struct batch_sort *s)
 {
-    s->data->stats.spilled_bytes += s->sorter.file.bytes - s->counted_bytes;
+    s->data->shard->stats.spilled_bytes += s->sorter.file.bytes - s->counted_bytes;
     s->counted_bytes = s->sorter.file.bytes;
 }
 
@@ -101,7 +101,7 @@ static void sort_and_encode(void *sorter)
 static void spill(void *sorter)
 {
     struct batch_sort *s = sorter;
-    if (fiber_offload(s->data->compute, sort_and_encode, s)) (void)sorter_end_run(&s->sorter);
+    if (fiber_offload(s->data->shard->compute, sort_and_encode, s)) (void)sorter_end_run(&s->sorter);
     else error_set(&s->sorter.error, ST_STOPPED, "the node is stopping");
     count_spilled(s);
     buf_clear(&s->full.text);

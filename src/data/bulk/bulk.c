@@ -193,7 +193,7 @@ static enum status offer_run(struct data_bulk *b, struct bulk_writer *rows, stru
         b->latest = MAX(b->latest, call.answer.number);
         uint64_t stored = verdict == VERDICT_OK ? rows->rows : 0;
         b->stored_rows += stored;
-        b->data->stats.bulk_rows += stored;
+        b->data->shard->stats.bulk_rows += stored;
         st = verdict == VERDICT_OK ? ST_OK : error_set(err, ST_BUSY, "a run reached its partition too late");
     } else if (verdict == VERDICT_MOVED) {
         struct bulk_writer rest = {0};

@@ -37,7 +37,7 @@ static uint64_t keys_hash(const struct retired_keys *keys)
 /* Many keys may have to wait for hours, and are asked about all that time. They get no fewer, so they are counted once. */
 static enum status count_once(struct data_session *s, const struct retired_keys *keys, bool *out_few, struct error *err)
 {
-    struct map *many = &s->data->many_retired;
+    struct map *many = &s->data->shard->many_retired;
     *out_few = false;
     if (map_get(many, keys_hash(keys)) != NULL) return ST_OK;
     enum status st = has_few_keys(s, keys, out_few, err);
@@ -117,6 +117,6 @@ enum status data_erase(struct data_session *s, const struct retired_keys *keys, 
     if (data_is_held_before(s->data, keys->table, keys->since)) /* every partition would say so */
         return error_set(err, ST_NOT_READY, "a hold may still need the keys");
     st = erase_by_range(s, &table, keys, err);
-    if (st == ST_OK) map_remove(&s->data->many_retired, keys_hash(keys));
+    if (st == ST_OK) map_remove(&s->data->shard->many_retired, keys_hash(keys));
     return st;
 }

@@ -41,13 +41,13 @@ static uint64_t record_hash(struct garbage_record record) { return hash64(record
 static bool has_stayed_unlocked(struct data *d, struct garbage_record record)
 {
     uint64_t now_ns = env_now_ns(d->env), hash;
-    const uint64_t *since_ns = map_get(&d->unlocked, record_hash(record));
+    const uint64_t *since_ns = map_get(&d->shard->unlocked, record_hash(record));
     if (since_ns != NULL) return now_ns - *since_ns >= UNLOCKED_FOR_NS;
     void *any; /* the times of records that another node has claimed are never removed otherwise */
     size_t first = 0;
-    if (d->unlocked.count >= UNLOCKED_MAX && map_each(&d->unlocked, &first, &hash, &any))
-        mem_free(map_remove(&d->unlocked, hash));
-    map_set(&d->unlocked, record_hash(record), mem_copy(&now_ns, sizeof now_ns));
+    if (d->shard->unlocked.count >= UNLOCKED_MAX && map_each(&d->shard->unlocked, &first, &hash, &any))
+        mem_free(map_remove(&d->shard->unlocked, hash));
+    map_set(&d->shard->unlocked, record_hash(record), mem_copy(&now_ns, sizeof now_ns));
     return false;
 }
 
@@ -61,7 +61,7 @@ static enum status lengthen(struct data_session *s, void *ctx, struct error *err
                               err);
     if (st != ST_OK) return st;
     claim->is_new = !stored.skipped && stored.found && stored.value.n == record.bytes;
-    if (!claim->is_new) mem_free(map_remove(&s->data->unlocked, record_hash(record)));
+    if (!claim->is_new) mem_free(map_remove(&s->data->shard->unlocked, record_hash(record)));
     if (stored.skipped || !stored.found || stored.value.n < record.bytes) return ST_BUSY;
     memcpy(claim->value, stored.value.p, record.bytes);
     bool is_load = claim->is_load(claim->value);

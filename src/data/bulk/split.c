@@ -71,7 +71,7 @@ static bool is_database(struct data *d, uint32_t table)
 
 struct load_bounds load_bounds_of(struct data *d, uint32_t table)
 {
-    const struct data_options *o = &d->options;
+    const struct data_options *o = &d->shard->options;
     return is_database(d, table) ? (struct load_bounds){o->database_split_keys, o->database_split_bytes}
                                  : (struct load_bounds){o->split_keys, o->split_bytes};
 }
@@ -94,7 +94,7 @@ struct load_boundaries *load_boundaries_ask(struct data *d, const struct table_r
 {
     data_split_soon(d, table->id, start);
     data_split_soon(d, table->id, end);
-    if (start.n == 0 || !d->options.databases_merge_soon || !is_database(d, table->id)) return NULL;
+    if (start.n == 0 || !d->shard->options.databases_merge_soon || !is_database(d, table->id)) return NULL;
     struct point at = table_point(table, start);
     struct load_boundaries *boundaries = mem_alloc(sizeof *boundaries);
     *boundaries = (struct load_boundaries){d, table_address(table, &at)};

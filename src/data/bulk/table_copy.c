@@ -79,9 +79,11 @@ enum status data_create_like(struct data_session *s, uint32_t source, struct tab
     else if (place_ordered(definition.by) && !is_directory(definition.by)) change.borders = boundaries_of(gate, source);
     change.home_ranges = catalog_home_ranges(gate_catalog(gate), source);
     enum status st = data_change_table(s, &change, err);
-    if (st == ST_OK && gate_any_table_named(gate, bytes_str(definition.name)) == NULL) st = data_catch_up(s, err);
+    if (st == ST_OK && gate_any_table_named(gate, definition_project(&definition), bytes_str(definition.name)) == NULL)
+        st = data_catch_up(s, err);
     if (st != ST_OK) return st;
-    const struct catalog_table *made = gate_any_table_named(gate, bytes_str(definition.name));
+    const struct catalog_table *made = gate_any_table_named(gate, definition_project(&definition),
+                                                            bytes_str(definition.name));
     if (made == NULL || made->is.extra[TABLE_EXTRA_BRANCH] != definition.extra[TABLE_EXTRA_BRANCH])
         return error_set(err, ST_CONFLICT, "table '%s' was dropped as soon as it was made", definition.name);
     *out_table = made->id;

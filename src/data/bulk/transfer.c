@@ -4,7 +4,7 @@
 
 #include "data/bulk/bulk.h"
 #include "data/bulk/transfer_internal.h"
-#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_dropped.h"
 #include "model/result.h"
 #include "model/txn/txn_transfer.h"
 #include "table/replica_sets.h"
@@ -115,15 +115,27 @@ enum status data_held_time(struct data_session *s, uint32_t table, hlc_t *latest
     return time.all_hold ? ST_OK : error_set(err, ST_BUSY, "a partition has not turned its history on yet");
 }
 
+static enum status find_exported(struct data_session *s, const struct data_export *request, struct table_ref *out,
+                                 struct error *err)
+{
+    struct gate *gate = s->data->gate;
+    bool agrees;
+    const struct catalog_table *dropped = catalog_dropped_table(gate_catalog(gate), request->table);
+    enum status st = dropped != NULL ? ST_NOT_FOUND : find_table(s, request->table, out, &agrees, err);
+    if (st != ST_NOT_FOUND) return st == ST_OK ? session_permit(s, request->table, TABLE_READ, err) : st;
+    dropped = catalog_dropped_table(gate_catalog(gate), request->table); /* the catalog may be newer by now */
+    if (dropped == NULL || !request->for_backup) return error_set(err, ST_NOT_FOUND, "the table was dropped");
+    *out = (struct table_ref){.id = dropped->id, .rows = dropped->rows, .by = dropped->is.by};
+    return session_check(s, err);
+}
+
 enum status data_export(struct data_session *s, const struct data_export *request, struct buf *out, struct error *err)
 {
     struct reader in = reader_of(request->position);
     struct export_position from;
     struct table_ref table;
     struct call call;
-    bool agrees;
-    enum status st = find_table(s, request->table, &table, &agrees, err);
-    if (st == ST_OK) st = session_permit(s, request->table, TABLE_READ, err);
+    enum status st = find_exported(s, request, &table, err);
     if (st != ST_OK) return st;
     if (table.rows != request->rows) return error_set(err, ST_NOT_FOUND, "the table was repartitioned");
     struct point first, end;

@@ -15,7 +15,7 @@ struct catalog_table;
 struct table_change;
 
 /* While this setting of the catalog has a value, all tables keep their history, and no deleted file is freed. */
-#define DATA_HOLD_SETTING "backup-hold"
+#define DATA_HOLD_SETTING CATALOG_BACKUP_HOLD_SETTING
 bool data_history_held(const struct catalog *catalog); /* false for NULL */
 uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct catalog_table *table);
 
@@ -52,6 +52,7 @@ struct data_export {
     uint64_t bytes_max; /* the page ends with the record that takes it beyond this */
     bool keys_only;
     bool background; /* it yields to clients */
+    bool for_backup; /* it also reads a dropped table that is kept, for which the caller has checked the principal */
 };
 /* Appends the next position, and the records up to there. They all come from one partition. */
 enum status data_export(struct data_session *s, const struct data_export *request, struct buf *out, struct error *err);

@@ -20,15 +20,16 @@ static enum status lost_track(enum status st, struct error *err)
 static enum status find_table(struct data_session *s, const struct data_change_request *request, struct table_ref *out,
                               struct error *err)
 {
-    const struct catalog_table *known = gate_table(s->data->gate, request->table);
+    const struct catalog *catalog = gate_catalog(s->data->gate);
+    const struct catalog_table *known = catalog != NULL ? catalog_table(catalog, request->table) : NULL;
     enum status st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "archiving", err);
     if (st == ST_OK && (known == NULL || known->rows != request->rows)) st = data_catch_up(s, err);
     if (st != ST_OK) return st;
     if (request->since == 0 || request->since > request->until || request->bytes_max == 0)
         return error_set(err, ST_INVALID, "the request is malformed");
-    st = lost_track(table_ref_of(s->data, request->table, out, err), err);
+    st = lost_track(table_ref_for_backup(s->data, request->table, out, err), err);
     if (st == ST_OK && out->rows != request->rows) return error_set(err, ST_TOO_OLD, "the table was repartitioned");
-    return st == ST_OK ? session_permit(s, request->table, TABLE_READ, err) : st;
+    return st == ST_OK ? session_permit_backup(s, request->table, err) : st;
 }
 
 static void put_listed(const struct data_version *v, struct buf *out)

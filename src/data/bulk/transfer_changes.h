@@ -3,7 +3,7 @@
  *
  * Purpose:    both calls keep nothing, so any node can serve the next page. A hold (holds.h) must keep the table's versions.
  * Threading:  a fiber.
- * Errors:     as in data.h. ST_TOO_OLD: the table can't tell, as its versions are gone, or it has been dropped or repartitioned. */
+ * Errors:     as in data.h. ST_TOO_OLD: the table can't tell, as its versions are gone, or it has been purged or repartitioned. */
 #ifndef CAIRN_DATA_BULK_TRANSFER_CHANGES_H
 #define CAIRN_DATA_BULK_TRANSFER_CHANGES_H
 

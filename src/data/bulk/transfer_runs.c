@@ -120,7 +120,7 @@ static enum status send_run(struct data_session *s, const struct table_ref *tabl
     buf_put_bytes(&call.request.body, buf_view(&m->run.blocks));
     calls_run(s->data, &call, 1);
     enum txn_verdict verdict = call.status == ST_OK ? call.answer.verdict : VERDICT_COUNT;
-    if (verdict == VERDICT_OK) s->data->stats.bulk_rows += m->run.rows;
+    if (verdict == VERDICT_OK) s->data->shard->stats.bulk_rows += m->run.rows;
     else if (verdict == VERDICT_EXISTS) st = ST_EXISTS;
     else if (verdict == VERDICT_MOVED) st = error_set(err, ST_UNAVAILABLE, "a partition has just been split");
     else st = call_error(&call, err);

@@ -30,11 +30,15 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/access/project.h"
 #include "data/bulk/transfer.h"
+#include "data/changes/project_holds.h"
 #include "data/changes/versions.h"
 #include "data/clock.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
+#include "model/catalog/catalog_project.h"
+#include "model/catalog/catalog_project_hold.h"
 #include "model/result.h"
 #include "store/disk_space.h"
 
@@ -54,6 +58,23 @@
 
 const struct catalog *data_holds(struct data *d) { return gate_catalog(d->gate); }
 
+bool data_next_hold(struct data *d, size_t *at, struct catalog_hold *out)
+{
+    while (catalog_next_hold(data_holds(d), at, out)) {
+        if (hold_project(out->name) != d->project) continue;
+        if (d->project != PROJECT_DEFAULT) *strrchr(out->name, HOLD_PROJECT_MARK) = 0;
+        return true;
+    }
+    return false;
+}
+
+bool data_find_hold(struct data *d, const char *name, struct catalog_hold *out)
+{
+    for (size_t at = 0; data_next_hold(d, &at, out);)
+        if (strcmp(out->name, name) == 0) return true;
+    return false;
+}
+
 const char *data_hold_table_name(struct data *d, const struct catalog_hold *hold)
 {
     const struct catalog_table *table = catalog_table(data_holds(d), hold->table);
@@ -62,15 +83,18 @@ const char *data_hold_table_name(struct data *d, const struct catalog_hold *hold
 
 uint64_t data_cluster_number(struct data *d) { return get_be64(data_holds(d)->cluster_id) >> 1; }
 
-uint64_t data_hold_limit(const struct data *d) { return d->options.hold_limit_bytes; }
+uint64_t data_hold_limit(const struct data *d) { return d->shard->options.hold_limit_bytes; }
 
 bool data_is_held_before(struct data *d, uint32_t table_id, hlc_t time)
 {
     const struct catalog *c = data_holds(d);
     const struct catalog_table *table = gate_table(d->gate, table_id);
+    bool is_short_of_tables = table != NULL && (c->table_count > CATALOG_TABLES_MAX / 2 ||
+                                                catalog_project_tables(c, definition_project(&table->is)).tables >
+                                                    PROJECT_TABLES_MAX / 2);
     struct catalog_hold hold;
     for (size_t at = 0; table != NULL && catalog_next_hold(c, &at, &hold);) {
-        bool gives_way = hold_is_retention(&hold) && c->table_count > CATALOG_TABLES_MAX / 2;
+        bool gives_way = hold_is_retention(&hold) && is_short_of_tables;
         if (hold.state != HOLD_LOST && hold.position < time && !gives_way && catalog_hold_covers(c, &hold, table))
             return true;
     }
@@ -90,7 +114,9 @@ bool data_is_unarchived(struct data *d, hlc_t time)
 {
     struct catalog_hold hold;
     for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);)
-        if (hold.table == HOLD_ALL_TABLES && hold.state != HOLD_LOST && hold.position < time) return true;
+        if (hold.table == HOLD_ALL_TABLES && hold.need != HOLD_NEEDS_HISTORY && hold.state != HOLD_LOST &&
+            hold.position < time)
+            return true;
     return false;
 }
 
@@ -104,6 +130,26 @@ bool data_holds_need_attention(struct data *d)
 
 /* ---- changing a hold ---- */
 
+/* The hold under its stored name. The default project's sessions use stored names, and so can look after all holds. */
+static const struct catalog_hold *as_stored(const struct data *d, const struct catalog_hold *hold,
+                                            struct catalog_hold *copy)
+{
+    if (hold == NULL || d->project == PROJECT_DEFAULT) return hold;
+    *copy = *hold;
+    int length = snprintf(copy->name, sizeof copy->name, "%s%c%u", hold->name, HOLD_PROJECT_MARK, d->project);
+    ASSERT(length <= HOLD_NAME_MAX);
+    return copy;
+}
+
+static enum status refuse_another(const struct data *d, struct error *err)
+{
+    if (d->project == PROJECT_DEFAULT)
+        return error_set(err, ST_OVERLOADED, "the cluster already has %d holds, such as replication slots", HOLDS_MAX);
+    return error_set(err, ST_OVERLOADED,
+                     "a project can have %d holds, such as replication slots, and all projects together %d",
+                     HOLDS_OF_ONE_PROJECT_MAX, HOLDS_OF_ALL_PROJECTS_MAX);
+}
+
 /* ST_STALE: the hold is not as expected. Either way this node's catalog has the outcome afterwards. */
 static enum status replace(struct data_session *s, const struct catalog_hold *expected,
                            const struct catalog_hold *wanted, struct error *err)
@@ -112,13 +158,13 @@ static enum status replace(struct data_session *s, const struct catalog_hold *ex
     struct buf answer = {0};
     struct result result = {0};
     enum status st = session_check(s, err);
-    catalog_op_hold(&request.body, expected, wanted);
+    struct catalog_hold copies[2];
+    catalog_op_hold(&request.body, as_stored(s->data, expected, &copies[0]), as_stored(s->data, wanted, &copies[1]));
     if (st == ST_OK) st = request_run(s->data, &request, &answer, err);
     struct reader in = reader_of(buf_view(&answer));
     if (st == ST_OK && (!result_next(&in, &result) || result.tag != 'i'))
         st = error_set(err, ST_UNAVAILABLE, "the catalog did not take the change of a hold");
-    if (st == ST_OK && result.number == 0)
-        st = error_set(err, ST_OVERLOADED, "the cluster already has %d holds, such as replication slots", HOLDS_MAX);
+    if (st == ST_OK && result.number == 0) st = refuse_another(s->data, err);
     buf_deinit(&request.body);
     buf_deinit(&answer);
     if (st == ST_OK) st = catalog_await_epoch(s, (uint64_t)(result.number < 0 ? -result.number : result.number), err);
@@ -128,13 +174,13 @@ static enum status replace(struct data_session *s, const struct catalog_hold *ex
 enum status data_hold_find(struct data_session *s, const char *name, struct catalog_hold *out, struct error *err)
 {
     enum status st = data_catch_up_settings(s, err);
-    if (st != ST_OK || catalog_find_hold(data_holds(s->data), name, out)) return st;
+    if (st != ST_OK || data_find_hold(s->data, name, out)) return st;
     return error_set(err, ST_NOT_FOUND, "the hold '%s' does not exist", name);
 }
 
 static enum status find_known(struct data_session *s, const char *name, struct catalog_hold *out, struct error *err)
 {
-    return catalog_find_hold(data_holds(s->data), name, out) ? ST_OK : data_hold_find(s, name, out, err);
+    return data_find_hold(s->data, name, out) ? ST_OK : data_hold_find(s, name, out, err);
 }
 
 /* What is left of the size is estimated as if the versions were spread evenly over time. */
@@ -256,7 +302,7 @@ static hlc_t inherited_position(struct data *d, const struct catalog_hold *hold)
 {
     uint64_t now_ms = data_wall_ms(d);
     hlc_t kept = MIN(catalog_held(data_holds(d), gate_table(d->gate, hold->table)).position,
-                     hlc_from_ms(now_ms - MIN(now_ms, d->options.history_ms)));
+                     hlc_from_ms(now_ms - MIN(now_ms, d->shard->options.history_ms)));
     return MAX(kept, hlc_from_ms(now_ms - MIN(now_ms, hold->window_ms)));
 }
 
@@ -319,7 +365,7 @@ enum status data_hold_ensure(struct data_session *s, struct catalog_hold *hold, 
 {
     for (;;) {
         struct catalog_hold found;
-        bool exists = catalog_find_hold(data_holds(s->data), hold->name, &found);
+        bool exists = data_find_hold(s->data, hold->name, &found);
         if (!exists) found = *hold;
         enum status st = !exists                        ? data_hold_create(s, &found, err)
                          : found.state == HOLD_STARTING ? start(s, &found, err)
@@ -431,7 +477,7 @@ static bool shorten_windows(struct data_session *s, struct windows_of_kind *kind
         if (replace(s, &hold, &next, &err) != ST_OK) continue;
         if (log_is_due || age_ms - kept_ms >= UNMEASURED_MS)
             diag(DIAG_WARN, "hold.shortened name=%s seconds=%" PRIu64, hold.name, kept_ms / 1000);
-        d->giving_way.count++;
+        d->shard->giving_way.count++;
         shortened = true;
     }
     if (shortened && log_is_due) kind->next_log_ns = env_now_ns(d->env) + LOG_EVERY_NS;
@@ -445,36 +491,36 @@ static void lose_costly_readers(struct data_session *s)
     struct error err;
     char until[24];
     for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);)
-        if (may_be_lost(d, &hold) && hold.bytes > d->options.disk->reserve_bytes / COSTLY_SHARE) lose(s, &hold);
+        if (may_be_lost(d, &hold) && hold.bytes > d->shard->options.disk->reserve_bytes / COSTLY_SHARE) lose(s, &hold);
     snprintf(until, sizeof until, "%llu", data_wall_ms(d) + 3 * LOOK_EVERY_NS / NS_PER_MS);
     if (data_holds_are_in_danger(d)) (void)!data_set_setting(s, FULL_SETTING, until, &err);
 }
 
-/* 0: it is not. Holds can't help a disk that something else has filled. */
-static uint64_t full_for_ns(struct data *d, uint64_t now_ns)
+uint64_t data_disk_full_for_ns(struct data *d)
 {
-    const struct disk_space *disk = d->options.disk;
+    uint64_t now_ns = env_now_ns(d->env);
+    const struct disk_space *disk = d->shard->options.disk;
     bool is_full = disk->full_stores != 0 && disk->engine_bytes > disk->reserve_bytes / COSTLY_SHARE;
-    if (is_full && d->giving_way.full_since_ns == 0) d->giving_way.full_since_ns = now_ns;
-    if (is_full) d->giving_way.full_ns = now_ns;
-    if (now_ns > d->giving_way.full_ns + DISK_RECOVERY_NS) d->giving_way.full_since_ns = 0;
-    return d->giving_way.full_since_ns != 0 ? now_ns - d->giving_way.full_since_ns + 1 : 0;
+    if (is_full && d->shard->giving_way.full_since_ns == 0) d->shard->giving_way.full_since_ns = now_ns;
+    if (is_full) d->shard->giving_way.full_ns = now_ns;
+    if (now_ns > d->shard->giving_way.full_ns + DISK_RECOVERY_NS) d->shard->giving_way.full_since_ns = 0;
+    return d->shard->giving_way.full_since_ns != 0 ? now_ns - d->shard->giving_way.full_since_ns + 1 : 0;
 }
 
 static void give_way(struct data_session *s, struct windows_of_kind *retentions, struct windows_of_kind *streams)
 {
     struct data *d = s->data;
-    const struct disk_space *disk = d->options.disk;
-    uint64_t now_ns = env_now_ns(d->env), full_ns = full_for_ns(d, now_ns);
+    const struct disk_space *disk = d->shard->options.disk;
+    uint64_t now_ns = env_now_ns(d->env), full_ns = data_disk_full_for_ns(d);
     if (MUTATION("retention_outlasts_full_disk")) return;
     if (full_ns != 0) {
         shorten_windows(s, retentions, 0, true);
         if (full_ns > WINDOWS_GO_NS) shorten_windows(s, streams, UNMEASURED_MS, true);
         if (full_ns > READERS_GO_NS && disk->full_stores != 0) lose_costly_readers(s);
-    } else if (disk_is_short(disk) && now_ns >= d->giving_way.shorten_ns) {
+    } else if (disk_is_short(disk) && now_ns >= d->shard->giving_way.shorten_ns) {
         if (shorten_windows(s, retentions, SHORTEST_MS, false) ||
             (disk_is_filling(disk) && shorten_windows(s, streams, SHORTEST_MS, false)))
-            d->giving_way.shorten_ns = now_ns + HALVE_EVERY_NS;
+            d->shard->giving_way.shorten_ns = now_ns + HALVE_EVERY_NS;
     }
 }
 
@@ -485,34 +531,39 @@ void data_free_from_holds(struct data_session *s, uint32_t table_id, hlc_t time)
     if (data_wall_ms(d) >= strtoull(data_setting(d, FULL_SETTING), NULL, 10) || age_of(d, time) < UNMEASURED_MS) return;
     for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);) {
         const struct catalog_table *table = gate_table(d->gate, table_id);
-        if (table != NULL && may_be_lost(d, &hold) && hold.position < time &&
-            catalog_hold_covers(data_holds(d), &hold, table))
-            lose(s, &hold);
+        if (table == NULL || !may_be_lost(d, &hold) || hold.position >= time ||
+            !catalog_hold_covers(data_holds(d), &hold, table))
+            continue;
+        /* It may be the archive's, which a project's session can't name. */
+        struct data_session *of_cluster = data_session_open(d->shard->of_default, PRINCIPAL_NODE);
+        lose(of_cluster, &hold);
+        data_session_close(of_cluster);
     }
 }
 
 bool data_holds_are_in_danger(struct data *d)
 {
     struct catalog_hold hold;
-    for (size_t at = 0; disk_is_filling(d->options.disk) && catalog_next_hold(data_holds(d), &at, &hold);)
+    for (size_t at = 0; disk_is_filling(d->shard->options.disk) && catalog_next_hold(data_holds(d), &at, &hold);)
         if (may_be_lost(d, &hold)) return true;
     return false;
 }
 
-uint64_t data_holds_given_way(const struct data *d) { return d->giving_way.count; }
+uint64_t data_holds_given_way(const struct data *d) { return d->shard->giving_way.count; }
 
 /* ---- the fiber ---- */
 
 static bool wants_default_retention(const struct data *d, const struct catalog *catalog)
 {
-    return d->options.default_retention_ms != 0 && catalog != NULL && catalog->cluster_version >= CLUSTER_VERSION_3;
+    return d->shard->options.default_retention_ms != 0 && catalog != NULL &&
+           catalog->cluster_version >= CLUSTER_VERSION_3;
 }
 
 static enum status keep_default_retention(struct data_session *s, struct error *err)
 {
     struct data *d = s->data;
     struct catalog_hold found, hold = {DEFAULT_HOLD, "default", HOLD_ALL_DATABASES, HOLD_NEEDS_HISTORY,
-                                       .window_ms = d->options.default_retention_ms};
+                                       .window_ms = d->shard->options.default_retention_ms};
     bool exists = catalog_find_hold(data_holds(d), DEFAULT_HOLD, &found);
     if (!wants_default_retention(d, data_holds(d))) return exists ? replace(s, &found, NULL, err) : ST_OK;
     if (!exists || found.state == HOLD_STARTING) return data_hold_ensure(s, &hold, err);
@@ -522,6 +573,15 @@ static enum status keep_default_retention(struct data_session *s, struct error *
 static bool has_holds_to_keep(const struct data *d, const struct catalog *catalog)
 {
     return wants_default_retention(d, catalog) || catalog_next_hold(catalog, &(size_t){0}, &(struct catalog_hold){0});
+}
+
+static bool is_of_purged_project(const struct data *d, const struct catalog_hold *hold)
+{
+    uint32_t id = hold_project(hold->name);
+    if (id == PROJECT_DEFAULT) return false;
+    const struct policy *policy = access_cluster_policy(d->access);
+    const struct project *project = policy_project(policy, id);
+    return project != NULL ? project->state == PROJECT_PURGING : id <= policy->last_project_id;
 }
 
 /* Each hold is the task of one node. Two may take it for theirs, as every change names the value that it replaces. */
@@ -538,19 +598,19 @@ static void keep_holds(void *ctx)
         if (data_leads_first_partition(d, TABLE_DEFAULT)) (void)!keep_default_retention(s, &err);
         for (size_t at = 0; !clock->fenced && catalog_next_hold(data_holds(d), &at, &hold);) {
             uint32_t table = hold_names_table(&hold) ? hold.table : TABLE_DEFAULT;
-            if (gate_table_gone(d->gate, table)) (void)!replace(s, &hold, NULL, &err);
+            if (gate_table_gone(d->gate, table) || is_of_purged_project(d, &hold)) (void)!replace(s, &hold, NULL, &err);
             else if (data_leads_first_partition(d, table)) (void)!look_after(s, &hold, &err);
         }
         if (!clock->fenced) give_way(s, &retentions, &streams);
         any = has_holds_to_keep(d, data_holds(d));
     }
     data_session_close(s);
-    d->keeps_holds = false;
+    d->shard->keeps_holds = false;
 }
 
 void data_watch_holds(struct data *d, const struct catalog *catalog)
 {
-    if (d->keeps_holds || d->stopping || !has_holds_to_keep(d, catalog)) return;
-    d->keeps_holds = true;
+    if (d->shard->keeps_holds || d->stopping || !has_holds_to_keep(d, catalog)) return;
+    d->shard->keeps_holds = true;
     data_spawn(d, keep_holds, d);
 }

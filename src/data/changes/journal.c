@@ -29,15 +29,15 @@ static bool is_followed(struct data *d, uint32_t scope)
     const struct catalog *c = data_holds(d);
     struct catalog_hold hold;
     if (!gate_has_feature(d->gate, FEATURE_ORDERED_EVENTS)) return false;
-    if (d->followed.epoch != c->epoch) {
-        d->followed.epoch = c->epoch;
-        map_deinit(&d->followed.scopes);
+    if (d->shard->followed.epoch != c->epoch) {
+        d->shard->followed.epoch = c->epoch;
+        map_deinit(&d->shard->followed.scopes);
         for (size_t at = 0; catalog_next_hold(c, &at, &hold);)
             if (hold.need == HOLD_NEEDS_VERSIONS && hold.state != HOLD_LOST && hold_names_table(&hold) &&
                 strcmp(hold.note, HOLD_NOTE_INDEX_BUILD) != 0)
-                map_set(&d->followed.scopes, hold.table, d);
+                map_set(&d->shard->followed.scopes, hold.table, d);
     }
-    return map_get(&d->followed.scopes, scope) != NULL;
+    return map_get(&d->shard->followed.scopes, scope) != NULL;
 }
 
 bool journal_is_kept(struct data_session *s, uint32_t scope)
@@ -80,8 +80,9 @@ static enum status add(struct txn *t, uint32_t scope, enum version_origin origin
     struct data *d = t->data;
     uint8_t order[16];
     if (j->entries == NULL)
-        j->entries = write_set_new(&(struct write_set_options){
-            d->env, d->files, d->spill_dir, d->options.txn_memory_bytes / MEMORY_SHARE, d, &t->adds_data});
+        j->entries = write_set_new(&(struct write_set_options){d->env, d->shard->files, d->shard->spill_dir,
+                                                               d->shard->options.txn_memory_bytes / MEMORY_SHARE, d,
+                                                               &t->adds_data});
     t->sequence++;
     put_be64(order, entry->position != 0 ? entry->position : position_of_write(t->sequence));
     put_be64(order + 8, t->sequence);

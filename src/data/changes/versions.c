@@ -135,7 +135,8 @@ static enum status plan_sources(struct version_reader *r, struct version_mark fr
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(r->tables, uint32_t); i++) {
         struct source source = {.closed = from};
         struct point end;
-        st = table_ref_of(d, BUF_ITEMS(r->tables, uint32_t)[i], &source.table, err);
+        st = (r->for_archive ? table_ref_for_backup : table_ref_of)(d, BUF_ITEMS(r->tables, uint32_t)[i], &source.table,
+                                                                    err);
         if (st != ST_OK) break;
         for (place_all(source.table.by, &source.lo, &end); point_compare(&source.lo, &end) < 0; source.lo = source.hi) {
             source.hi = table_partition(d, &source.table, &source.lo).hi;
@@ -210,8 +211,12 @@ static enum status fetch(struct version_reader *r, bool all, struct error *err)
 {
     enum status st = session_check(r->session, err);
     if (st == ST_OK && all) st = renew_sources(r, err);
-    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(r->tables, uint32_t); i++)
-        st = session_permit(r->session, BUF_ITEMS(r->tables, uint32_t)[i], TABLE_READ, err);
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(r->tables, uint32_t); i++) {
+        uint32_t table = BUF_ITEMS(r->tables, uint32_t)[i];
+        if (r->for_archive) st = session_permit_backup(r->session, table, err);
+        else if (gate_table_gone(r->session->data->gate, table)) st = table_unknown(r->session->data, table, err);
+        else st = session_permit(r->session, table, TABLE_READ, err);
+    }
     if (st != ST_OK) return st;
     struct call *calls = mem_alloc(source_count(r) * sizeof *calls), *call = calls;
     struct buf sources = {0};

@@ -193,7 +193,7 @@ static bool continues_key(const struct participant *p, const struct txn_item *it
 /* Sorted pieces cost little for each item, and a range tombstone each, so they grow as the commit goes on. */
 static bool has_enough_items(const struct commit *c, const struct participant *p)
 {
-    unsigned usual = c->txn->data->options.piece_items;
+    unsigned usual = c->txn->data->shard->options.piece_items;
     if (p->items < usual) return false;
     return p->items >= usual * MIN(1 + c->prepared_pieces / 2, GROWTH_MAX) || !has_sorted_pieces(c, p);
 }
@@ -399,7 +399,8 @@ static void build_prepare(struct commit *c, const struct piece *piece, struct ca
     if (has_sorted_pieces(c, p) && gate_has_feature(c->txn->data->gate, FEATURE_LARGE_CHANGES))
         header.flags |= TXN_FLAG_STACKS;
     if (c->large && piece->items.n != 0) header.flags |= TXN_FLAG_BULK;
-    if (c->txn->data->options.few_intents && commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_FEW_INTENTS;
+    if (c->txn->data->shard->options.few_intents && commit_confirms_locks(c->txn->data))
+        header.flags |= TXN_FLAG_FEW_INTENTS;
     p->sent = true;
     heartbeat_add_site(c->txn, &p->table, &p->at);
     call_init(call, &to, TXN_OP_PREPARE, header);
@@ -470,7 +471,7 @@ static enum status open_at_decider(struct commit *c, struct error *err)
 /* While the write set is being read: sends what is ready, so that memory stays bounded. */
 static enum status prepare_if_due(struct commit *c, struct error *err)
 {
-    size_t at_once = MIN(PIECES_AT_ONCE, c->txn->data->options.piece_items / 4 + 2); /* the simulator has few */
+    size_t at_once = MIN(PIECES_AT_ONCE, c->txn->data->shard->options.piece_items / 4 + 2); /* the simulator has few */
     if (c->buffered < BUFFERED_MAX && BUF_COUNT(c->pieces, struct piece) < at_once) return ST_OK;
     if (c->buffered >= BUFFERED_MAX) close_all_pieces(c);
     enum status st = c->decider == NONE && !c->only_confirms ? open_at_decider(c, err) : ST_OK;
@@ -906,7 +907,8 @@ static void finish(struct commit *c, enum status st)
         return;
     }
     struct resolution r = resolution_of(c);
-    if (st == ST_OK) *(r.has_decision ? &d->stats.commits_two_phase : &d->stats.commits_one_partition) += 1;
+    if (st == ST_OK)
+        *(r.has_decision ? &d->shard->stats.commits_two_phase : &d->shard->stats.commits_one_partition) += 1;
     data_see(c->session, c->commit_ts);
     c->session->committed_at = c->commit_ts;
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(c->txn->ranges, struct range_check); i++) {
@@ -954,7 +956,7 @@ enum status commit_logged(struct data_session *s, struct error *err)
     if (st == ST_OK && (t->adds_data || (t->note_bytes != 0 && !frees_space(t))))
         st = share_check_own_storage(s->data, t->added_bytes, err);
     for (unsigned attempts = 1; st == ST_OK; attempts++) {
-        t->attempt = rng_next(&s->data->rng) | 1;
+        t->attempt = rng_next(&s->data->shard->rng) | 1;
         st = make_attempt(&c, err);
         if (st != ST_BUSY) break;
         st = prepare_to_retry(&c, attempts, err);

@@ -14,6 +14,7 @@
 #include "data/txn/follower_reads.h"
 #include "data/txn/free_locks.h"
 #include "data/txn/patch_bases.h"
+#include "data/txn/prefetch.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/writers.h"
 #include "table/global.h"
@@ -379,7 +380,7 @@ static enum status choose_read_time(struct data_session *s, struct get *g, struc
     struct txn *t = s->txn;
     bool locking = g->fetch.lock != LOCK_NONE;
     if (locking && t->options.as_of != 0) return error_set(err, ST_INVALID, "a transaction at a past time cannot lock");
-    g->fetch.loose = !locking && !(g->flags & DATA_VALIDATE) && txn_reads_loosely(s);
+    g->fetch.loose = !locking && !(g->flags & (DATA_VALIDATE | DATA_PREFETCH)) && txn_reads_loosely(s);
     bool newest = g->flags & DATA_LATEST || g->fetch.loose || (locking && t->options.isolation == TXN_READ_COMMITTED);
     /* A serializable transaction that starts with a lock can wait for it, and take its snapshot later. */
     newest = newest || (locking && t->options.isolation == TXN_SERIALIZABLE && t->snapshot == 0);
@@ -411,6 +412,7 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
     }
     if (value->version != DATA_OWN_VERSION)
         *value = (struct data_value){read->found, false, read->value, checks.version, key->read_at};
+    if (g->flags & DATA_PREFETCH) return ST_OK;
     bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
     if (checks.lock == LOCK_NONE && !serializable && !(g->flags & DATA_VALIDATE)) return ST_OK;
     /* The commit would fail. Failing now keeps the caller from blaming the client, as for a duplicate that it had looked for. */
@@ -498,6 +500,7 @@ static enum status get(struct data_session *s, uint32_t table_id, const struct b
                                        (flags & DATA_LOCK_NOT_KEPT ? TXN_FLAG_INSTANT : 0) |
                                        (flags & GET_ADVISORY ? TXN_FLAG_ADVISORY : 0),
                               .skip_locked = (flags & DATA_SKIP_LOCKED) != 0,
+                              .unguarded = (flags & DATA_PREFETCH) != 0,
                               .results = &results},
                     .flags = flags | (implicit && count == 1 ? DATA_LATEST : 0),
                     .values = out,

@@ -28,6 +28,7 @@
 #include "model/txn/txn_proof.h"
 
 #define STATEMENT_PROOFS_MAX 64u  /* further partitions are asked for each read */
+#define LOOKUPS_AT_LEADER    4u   /* more than these are worth a proof */
 #define HINTS                256u /* partitions that share a place forget each other's */
 #define MISS_WEIGHT          2u   /* against 1 for a read that the follower answers: it may pass on a third */
 #define MISSES_MAX           16u
@@ -120,13 +121,13 @@ static const struct gate_partition *find_followed_partition(struct data *d, cons
     for (size_t i = 0; i < p->replica_count; i++) has_replica = has_replica || p->replica_nodes[i] == self;
     const struct catalog_table *table = gate_table(d->gate, r->table);
     if (!has_replica || table == NULL || definition_replication(&table->is) != REPLICATION_RAFT) return NULL;
-    uint64_t paused_until_ns = hint_of(d->follower_reads, p->partition_id)->paused_until_ns;
+    uint64_t paused_until_ns = hint_of(d->shard->follower_reads, p->partition_id)->paused_until_ns;
     return paused_until_ns == 0 || env_now_ns(d->env) >= paused_until_ns ? p : NULL;
 }
 
 static void note_outcome(struct data *d, uint64_t partition_id, bool was_served)
 {
-    struct hint *hint = hint_of(d->follower_reads, partition_id);
+    struct hint *hint = hint_of(d->shard->follower_reads, partition_id);
     if (was_served) {
         if (hint->misses != 0) hint->misses--;
         if (hint->misses == 0) hint->pause_ns = 0;
@@ -141,7 +142,7 @@ static void note_outcome(struct data *d, uint64_t partition_id, bool was_served)
 
 static void note_stuck(struct data *d, uint64_t partition_id)
 {
-    hint_of(d->follower_reads, partition_id)->paused_until_ns = env_now_ns(d->env) + STUCK_PAUSE_NS;
+    hint_of(d->shard->follower_reads, partition_id)->paused_until_ns = env_now_ns(d->env) + STUCK_PAUSE_NS;
 }
 
 /* ---- the proofs of a statement ---- */
@@ -206,12 +207,17 @@ static void on_answered(struct request *r)
     mem_free(q);
 }
 
-/* The newest values of a few keys cost the leader no more than a proof does, and no other read could use that proof. */
-static bool is_lone_lookup(const struct question *q)
+/* The newest values of a few keys cost the leader little more than a proof does, and no other read could use that proof. */
+static bool has_only_few_lookups(const struct question *q)
 {
-    const struct follower_read *read = CONTAINER_OF(list_first(&q->reads), struct follower_read, link);
-    return list_first(&q->reads) == list_last(&q->reads) && read->call->request.opcode == TXN_OP_READ &&
-           read->parts.read_ts == 0 && !(read->parts.header.flags & TXN_FLAG_TAKES_SNAPSHOT);
+    unsigned count = 0;
+    for (struct link *k = list_first(&q->reads); k != NULL; k = list_next(&q->reads, k)) {
+        const struct follower_read *read = CONTAINER_OF(k, struct follower_read, link);
+        if (++count > LOOKUPS_AT_LEADER || read->call->request.opcode != TXN_OP_READ || read->parts.read_ts != 0 ||
+            read->parts.header.flags & TXN_FLAG_TAKES_SNAPSHOT)
+            return false;
+    }
+    return true;
 }
 
 static void send_questions(struct env_task *task)
@@ -220,7 +226,7 @@ static void send_questions(struct env_task *task)
     for (struct link *k; (k = list_pop_front(&reads->unsent)) != NULL;) {
         struct question *q = CONTAINER_OF(k, struct question, link);
         map_remove(&reads->by_subject, q->subject);
-        if (!list_empty(&q->reads) && is_lone_lookup(q))
+        while (!list_empty(&q->reads) && has_only_few_lookups(q))
             stop_waiting(CONTAINER_OF(list_first(&q->reads), struct follower_read, link), READ_GOES_TO_LEADER);
         if (list_empty(&q->reads)) {
             mem_free(q);
@@ -229,7 +235,7 @@ static void send_questions(struct env_task *task)
         call_init(&q->call, &q->to, TXN_OP_TIME,
                   (struct txn_header){.owner = 1, .above = q->above, .flags = TXN_FLAG_PROOF});
         q->call.request.done = on_answered;
-        reads->data->stats.read_proofs++;
+        reads->data->shard->stats.read_proofs++;
         gate_submit(reads->data->gate, &q->call.request);
     }
 }
@@ -303,7 +309,7 @@ void follower_read_begin(struct data *d, const struct txn *t, struct call *c)
                                    .self_node = gate_self(d->gate)};
     const struct proof *known = read->parts.read_ts != 0 ? find_proof(t, &read->proof) : NULL;
     if (known == NULL || known->time < r->consistency.after) {
-        ask_soon(d->follower_reads, read, &p->lo);
+        ask_soon(d->shard->follower_reads, read, &p->lo);
         return;
     }
     read->proof = *known;

@@ -217,7 +217,7 @@ static void commit_merged(struct data *d, struct group *g)
     s->txn->lent_for_writes.seed = s->txn->owner;
     enum status st = merge_all(s, g, &arena) ? txn_commit(s, &err) : ST_CONFLICT;
     bool is_settled = st == ST_OK || (st == ST_OUTCOME_UNKNOWN && !MUTATION("group_repeats_unknown_commit"));
-    if (st == ST_OK) d->stats.commits_grouped += member_count(g);
+    if (st == ST_OK) d->shard->stats.commits_grouped += member_count(g);
     for (size_t i = 0; i < member_count(g); i++) {
         struct member *m = member_at(g, i);
         ASSERT(m->state == MEMBER_WAITS);

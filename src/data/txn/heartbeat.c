@@ -139,7 +139,7 @@ static bool is_in_pinned_range(const struct txn *t, uint32_t table, struct data_
 
 /* ---- watched locks ---- */
 
-/* It may outlive its transaction, and so names that by its id. */
+/* It may outlive its transaction and its project, and so names the transaction by its id. */
 struct lock_probe {
     struct data *data;
     uint64_t owner, sent_ns;
@@ -151,14 +151,14 @@ static void report_lost(struct txn *t)
 {
     void (*lost)(void *ctx) = t->watch.lost;
     t->watch.lost = NULL;
-    map_remove(&t->data->watched, t->owner);
+    map_remove(&t->data->shard->watched, t->owner);
     lost(t->watch.ctx);
 }
 
 static void on_probed(struct request *r)
 {
     struct lock_probe *probe = CONTAINER_OF(r, struct lock_probe, call.request);
-    struct txn *t = probe->data->stopping ? NULL : map_get(&probe->data->watched, probe->owner);
+    struct txn *t = probe->data->stopping ? NULL : map_get(&probe->data->shard->watched, probe->owner);
     struct txn_answer answer;
     bool answered = r->status == ST_OK && txn_answer_get(r->result, &answer);
     if (t != NULL && answered && answer.verdict == VERDICT_OK && t->watch.asked_ns != 0)
@@ -173,12 +173,12 @@ static void give_up_unconfirmed(struct data *d, uint64_t now_ns)
 {
     _Static_assert(TXN_ADVISORY_HOLDER_MS * NS_PER_MS + HEARTBEAT_NS < TXN_ADVISORY_LEADER_MS * NS_PER_MS,
                    "the holder gives up first");
-    for (struct link *k = list_first(&d->beating); k != NULL && !MUTATION("advisory_lock_kept_unconfirmed");) {
+    for (struct link *k = list_first(&d->shard->beating); k != NULL && !MUTATION("advisory_lock_kept_unconfirmed");) {
         struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
         bool overdue = t->watch.lost != NULL && t->watch.asked_ns != 0 &&
                        now_ns - t->watch.asked_ns >= TXN_ADVISORY_HOLDER_MS * NS_PER_MS;
         if (overdue) report_lost(t);
-        k = overdue ? list_first(&d->beating) : list_next(&d->beating, k);
+        k = overdue ? list_first(&d->shard->beating) : list_next(&d->shard->beating, k);
     }
 }
 
@@ -196,7 +196,8 @@ static void probe_locks(struct txn *t)
         struct point at = table_point(&table, key);
         struct txn_address to = table_address(&table, &at);
         struct lock_probe *probe = mem_alloc(sizeof *probe);
-        *probe = (struct lock_probe){.data = t->data, .owner = t->owner, .sent_ns = env_now_ns(t->data->env)};
+        *probe = (struct lock_probe){
+            .data = data_of_default_project(t->data), .owner = t->owner, .sent_ns = env_now_ns(t->data->env)};
         uint32_t flags = TXN_FLAG_CONFIRMS | (t->watch.asked_ns != 0 ? TXN_FLAG_ADVISORY : 0);
         call_init(&probe->call, &to, TXN_OP_CONFIRM, (struct txn_header){.owner = t->owner, .flags = flags});
         txn_item_put(
@@ -213,18 +214,18 @@ void txn_watch_locks(struct data_session *s, void (*lost)(void *ctx), void *ctx)
     ASSERT(s->txn != NULL);
     s->txn->watch.lost = lost;
     s->txn->watch.ctx = ctx;
-    map_set(&s->data->watched, s->txn->owner, s->txn);
+    map_set(&s->data->shard->watched, s->txn->owner, s->txn);
 }
 
 /* ---- the timer ---- */
 
 static void on_heartbeat(struct env_timer *timer)
 {
-    struct data *d = CONTAINER_OF(timer, struct data, heartbeat);
+    struct data *d = CONTAINER_OF(timer, struct data_shard, heartbeat)->of_default;
     uint64_t now = env_now_ns(d->env);
     struct buf pins = {0};
     give_up_unconfirmed(d, now);
-    for (struct link *k = list_first(&d->beating); k != NULL; k = list_next(&d->beating, k)) {
+    for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
         struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
         if (now - t->began_ns >= HEARTBEAT_NS / 2) heartbeat_send(t);
         if (now - t->began_ns >= PIN_AFTER_NS && data_snapshots_cover_all_tables(d)) gather_pins(t, &pins);
@@ -233,20 +234,20 @@ static void on_heartbeat(struct env_timer *timer)
         if (t->watch.lost != NULL) probe_locks(t);
     }
     send_gathered_pins(d, &pins);
-    if (!list_empty(&d->beating)) env_timer_start(timer, HEARTBEAT_NS);
+    if (!list_empty(&d->shard->beating)) env_timer_start(timer, HEARTBEAT_NS);
 }
 
 void heartbeat_init(struct data *d)
 {
-    list_init(&d->beating);
-    env_timer_init(d->loop, &d->heartbeat, on_heartbeat);
+    list_init(&d->shard->beating);
+    env_timer_init(d->loop, &d->shard->heartbeat, on_heartbeat);
 }
 
 static void start_beating(struct txn *t)
 {
     struct data *d = t->data;
-    if (!link_linked(&t->in_beating)) list_push_back(&d->beating, &t->in_beating);
-    if (d->heartbeat.due_ns == 0 && !d->stopping) env_timer_start(&d->heartbeat, HEARTBEAT_NS);
+    if (!link_linked(&t->in_beating)) list_push_back(&d->shard->beating, &t->in_beating);
+    if (d->shard->heartbeat.due_ns == 0 && !d->stopping) env_timer_start(&d->shard->heartbeat, HEARTBEAT_NS);
 }
 
 void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at)

@@ -45,7 +45,7 @@ static struct bytes keep(struct half *h, struct bytes b) { return bytes_of(arena
 
 void patch_bases_add(struct txn *t, const struct table_ref *table, struct bytes key, const struct txn_value *locked)
 {
-    size_t half_bytes = MAX(t->data->options.txn_memory_bytes / 2, HALF_BYTES_MIN);
+    size_t half_bytes = MAX(t->data->shard->options.txn_memory_bytes / 2, HALF_BYTES_MIN);
     if (locked->value.n < VALUE_BYTES_MIN || locked->value.n > 2 * half_bytes || !table->internal ||
         !gate_has_feature(t->data->gate, FEATURE_PATCHED_VALUES))
         return;

@@ -71,18 +71,18 @@ static void run_large(void *resolution)
 {
     struct data *d = ((struct resolution *)resolution)->data;
     run_started(resolution);
-    d->resolves_large = false;
+    d->shard->resolves_large = false;
 }
 
 void resolution_start_large(struct resolution *r)
 {
     struct data *d = r->data;
     if (!resolve_round(r)) r->has_decision = false; /* the partition that was not reached has yet to learn it */
-    if (d->resolves_large || d->stopping) {
+    if (d->shard->resolves_large || d->stopping) {
         resolution_run(r);
         return;
     }
-    d->resolves_large = true;
+    d->shard->resolves_large = true;
     data_spawn(d, run_large, mem_copy(r, sizeof *r));
 }
 
@@ -117,10 +117,10 @@ static void recover(void *ctx)
     struct recovery *recovery = ctx;
     struct resolution *r = &recovery->resolution;
     bool known = !recovery->undecided || settle(recovery);
-    r->data->stats.recovered += known && recovery->undecided;
+    r->data->shard->stats.recovered += known && recovery->undecided;
     if (known) resolution_run(r);
     buf_deinit(&r->participants);
-    map_remove(&r->data->recovering, recovery->id);
+    map_remove(&r->data->shard->recovering, recovery->id);
     mem_free(recovery);
 }
 
@@ -137,7 +137,7 @@ void data_recover(struct data *d, uint32_t rows, const struct point *at, const s
 {
     struct txn_address here = {table_with_rows(d, rows), rows, *at}, other;
     uint64_t id = record->attempt ^ point_hash(at) ^ hash_u64(rows);
-    if (d->stopping || here.table == 0 || map_get(&d->recovering, id) != NULL) return;
+    if (d->stopping || here.table == 0 || map_get(&d->shard->recovering, id) != NULL) return;
     bool is_large = record->pieces > 1 || record->flags & TXN_FLAG_SORTED;
     struct recovery recovery = {.resolution = {.data = d,
                                                .owner = record->owner,
@@ -155,6 +155,6 @@ void data_recover(struct data *d, uint32_t rows, const struct point *at, const s
     if (recovery.undecided || record->pieces_resolved != record->pieces) buf_put(&r->participants, &here, sizeof here);
     while (reader_left(&participants) != 0 && txn_address_get(&participants, &other))
         buf_put(&r->participants, &other, sizeof other);
-    map_set(&d->recovering, id, d);
+    map_set(&d->shard->recovering, id, d);
     data_spawn(d, recover, mem_copy(&recovery, sizeof recovery));
 }

@@ -85,7 +85,7 @@ static bool is_asked(const struct data *d, const struct catalog_node *node)
 {
     uint64_t rtt_ns;
     return node->id != gate_self(d->gate) &&
-           (node->state != NODE_REMOVED || mesh_reaches(d->options.mesh, node->id, &rtt_ns));
+           (node->state != NODE_REMOVED || mesh_reaches(d->shard->options.mesh, node->id, &rtt_ns));
 }
 
 /* Raises this node. A clock that the others have outvoted is left out. */
@@ -94,7 +94,7 @@ static hlc_t own_time(struct data *d, hlc_t at_least, uint64_t behind_ms)
     struct clock_guard *clock = gate_clock(d->gate);
     uint64_t wall_us = clock->fenced ? 0 : clock_guard_wall_us(clock);
     hlc_t wall = hlc_from_us(wall_us - MIN(wall_us, behind_ms * 1000));
-    return node_time_raise(d->options.time, MAX(at_least, wall));
+    return node_time_raise(d->shard->options.time, MAX(at_least, wall));
 }
 
 /* ---- messages ---- */
@@ -109,9 +109,11 @@ static void send_question(struct rounds *rounds, uint32_t guarded_table, hlc_t g
                      &rounds->message);
     for (const struct catalog_node *n = catalog->nodes; n < catalog->nodes + catalog->node_count; n++) {
         if (!is_asked(d, n)) continue;
-        uint16_t store = (uint16_t)(d->options.shard % MAX(n->stores, 1)); /* which spreads them over its shards */
-        if (mesh_send(d->options.mesh, n->id, store, MESH_URGENT, MESH_TIME, buf_view(&rounds->message)) == ST_OK)
-            d->stats.time_messages++;
+        uint16_t store = (uint16_t)(d->shard->options.shard %
+                                    MAX(n->stores, 1)); /* which spreads them over its shards */
+        if (mesh_send(d->shard->options.mesh, n->id, store, MESH_URGENT, MESH_TIME, buf_view(&rounds->message)) ==
+            ST_OK)
+            d->shard->stats.time_messages++;
     }
 }
 
@@ -125,22 +127,23 @@ void rounds_send_pins(struct data *d, struct bytes pins)
     for (const struct catalog_node *n = catalog->nodes; n < catalog->nodes + catalog->node_count; n++) {
         if (n->id != gate_self(d->gate) && !is_asked(d, n)) continue;
         for (uint16_t store = 0; store < n->stores; store++)
-            d->stats.pin_messages += mesh_send(d->options.mesh, n->id, store, MESH_URGENT, MESH_PINS, pins) == ST_OK;
+            d->shard->stats.pin_messages += mesh_send(d->shard->options.mesh, n->id, store, MESH_URGENT, MESH_PINS,
+                                                      pins) == ST_OK;
     }
 }
 
 static void answer(struct data *d, const struct mesh_frame *f, struct time_message m)
 {
-    struct buf *message = &d->rounds->message;
-    if (m.guarded_table != 0) node_time_note_guarded(d->options.time, m.guarded_table, m.guarded_at);
-    m.whole = node_time_is_whole(d->options.time); /* before the time is read */
+    struct buf *message = &d->shard->rounds->message;
+    if (m.guarded_table != 0) node_time_note_guarded(d->shard->options.time, m.guarded_table, m.guarded_at);
+    m.whole = node_time_is_whole(d->shard->options.time); /* before the time is read */
     m.time = own_time(d, MUTATION("txn_leaders_not_raised") ? 0 : m.time, WALL_BEHIND_MS);
     m.epoch = gate_epoch(d->gate);
     m.last_node = last_node(gate_catalog(d->gate));
     buf_clear(message);
     time_message_put(&m, message);
-    enum status st = mesh_send(d->options.mesh, f->from_node, (uint16_t)(MESH_SHARD + f->from_shard), MESH_URGENT,
-                               MESH_TIME_REPLY, buf_view(message));
+    enum status st = mesh_send(d->shard->options.mesh, f->from_node, (uint16_t)(MESH_SHARD + f->from_shard),
+                               MESH_URGENT, MESH_TIME_REPLY, buf_view(message));
     (void)st; /* the asker asks again */
 }
 
@@ -164,7 +167,7 @@ static bool is_awaited(struct rounds *rounds, const struct catalog_node *node, c
     uint64_t rtt_ns;
     if (!is_asked(d, node)) return false;
     const struct peer *peer = peer_of(rounds, node->id);
-    if (has_answered(peer, w) || !mesh_reaches(d->options.mesh, node->id, &rtt_ns)) return false;
+    if (has_answered(peer, w) || !mesh_reaches(d->shard->options.mesh, node->id, &rtt_ns)) return false;
     uint64_t until_ns = MAX(peer->silent_until_ns, w->patience != PATIENT ? peer->slow_until_ns : 0);
     return until_ns == 0 || (env_now_ns(d->env) >= until_ns && !is_known_down(d, node->id));
 }
@@ -179,7 +182,7 @@ static bool awaits_any(struct rounds *rounds, const struct waiter *w)
 
 void data_deliver(struct data *d, const struct mesh_frame *f)
 {
-    struct rounds *rounds = d->rounds;
+    struct rounds *rounds = d->shard->rounds;
     struct time_message m;
     if (!time_message_get(f->body, &m)) return;
     if (f->kind == MESH_TIME) {
@@ -247,7 +250,7 @@ static void sum_up(struct rounds *rounds, const struct waiter *w, struct round *
     uint64_t newest_epoch = 0, newest_node = 0;
     bool missed_a_member = false;
     for (const struct catalog_node *n = catalog->nodes; n < catalog->nodes + catalog->node_count; n++) {
-        bool whole = node_time_is_whole(d->options.time);
+        bool whole = node_time_is_whole(d->shard->options.time);
         if (n->id != gate_self(d->gate)) {
             const struct peer *peer = peer_of(rounds, n->id);
             whole = has_answered(peer, w) && peer->newest.whole;
@@ -297,7 +300,7 @@ static bool may_end_early(struct rounds *rounds, const struct waiter *w)
 static enum status wait_for_answers(struct data_session *s, struct waiter *w, struct error *err)
 {
     struct data *d = s->data;
-    struct rounds *rounds = d->rounds;
+    struct rounds *rounds = d->shard->rounds;
     enum status st = ST_OK;
     unsigned ticks = 0;
     w->fiber = fiber_current();
@@ -321,7 +324,7 @@ static enum status wait_for_answers(struct data_session *s, struct waiter *w, st
 
 enum status round_ask(struct data_session *s, bool impatient, struct round *out, struct error *err)
 {
-    struct rounds *rounds = s->data->rounds;
+    struct rounds *rounds = s->data->shard->rounds;
     struct waiter w = {.patience = impatient ? IMPATIENT : PATIENT,
                        .round = rounds->sent + (MUTATION("snapshot_shares_an_earlier_round") ? 0 : 1)};
     *out = (struct round){.time = own_time(s->data, s->token, 0)};
@@ -334,11 +337,11 @@ enum status round_ask(struct data_session *s, bool impatient, struct round *out,
 enum status round_raise(struct data_session *s, hlc_t time, struct buf *out_missed, struct error *err)
 {
     struct data *d = s->data;
-    struct rounds *rounds = d->rounds;
+    struct rounds *rounds = d->shard->rounds;
     struct waiter w = {.time = time};
     ASSERT(time != 0);
     if (MUTATION("txn_leaders_not_raised")) return ST_OK;
-    node_time_raise(d->options.time, time);
+    node_time_raise(d->shard->options.time, time);
     if (awaits_any(rounds, &w)) send_soon(rounds);
     enum status st = wait_for_answers(s, &w, err);
     const struct catalog *catalog = gate_catalog(d->gate);
@@ -350,16 +353,16 @@ enum status round_raise(struct data_session *s, hlc_t time, struct buf *out_miss
 
 void round_announce_guarded(struct data_session *s, uint32_t table, hlc_t changed_at)
 {
-    struct rounds *rounds = s->data->rounds;
+    struct rounds *rounds = s->data->shard->rounds;
     struct error interruption; /* the commit stands */
-    node_time_note_guarded(s->data->options.time, table, changed_at);
+    node_time_note_guarded(s->data->shard->options.time, table, changed_at);
     send_question(rounds, table, changed_at);
     (void)wait_for_answers(s, &(struct waiter){.patience = HURRIED, .round = rounds->sent}, &interruption);
 }
 
 void data_announce_compatible(struct data_session *s, uint32_t table)
 {
-    struct rounds *rounds = s->data->rounds;
+    struct rounds *rounds = s->data->shard->rounds;
     struct error interruption; /* the commit stands */
     send_question(rounds, table, data_guarded_changed(s->data, table));
     (void)wait_for_answers(s, &(struct waiter){.patience = PATIENT, .round = rounds->sent}, &interruption);
@@ -371,7 +374,7 @@ struct rounds *rounds_new(struct data *d)
 {
     struct rounds *rounds = mem_zalloc(sizeof *rounds);
     rounds->data = d;
-    rounds->life = rng_next(&d->rng);
+    rounds->life = rng_next(&d->shard->rng);
     rounds->send.run = send_round;
     list_init(&rounds->waiters);
     return rounds;

@@ -15,6 +15,7 @@
 #include "data/txn/followed.h"
 #include "data/txn/follower_reads.h"
 #include "data/txn/regional_internal.h"
+#include "data/txn/snapshot.h"
 #include "table/global.h"
 
 #define FIRST_PAGE_ROWS   256u
@@ -492,6 +493,13 @@ static enum status take_share(struct data_session *s, const struct asker *asker,
 }
 
 /* Each cursor asks for what data_next would ask for, and treats the answer in the same way. */
+/* Asking for the snapshot alone would take a request too, and one that neither a follower nor another shard can answer. */
+static bool goes_ahead_for_snapshot(const struct data_cursor *c)
+{
+    return !c->exhausted && !c->only_read && c->snapshot == 0 && !(c->flags & DATA_LATEST) &&
+           txn_snapshot_comes_with_read(c->session, c->table_id);
+}
+
 enum status data_cursors_start(struct data_cursor *const *cursors, size_t count, struct error *err)
 {
     if (count < 2 || cursors[0]->own_session != NULL || cursors[0]->txn == NULL) return ST_OK;
@@ -501,14 +509,16 @@ enum status data_cursors_start(struct data_cursor *const *cursors, size_t count,
     struct asker *askers = mem_alloc(count * sizeof *askers);
     size_t asker_count = 0, call_count = 0;
     enum status st = data_yield(s, err);
-    for (size_t i = 0; i < count && st == ST_OK; i++) {
+    size_t first = 0;
+    if (st == ST_OK && goes_ahead_for_snapshot(cursors[0])) st = fetch_page(s, cursors[first++], err);
+    for (size_t i = first; i < count && st == ST_OK; i++) {
         struct data_cursor *c = askers[asker_count].cursor = cursors[i];
         ASSERT(c->session == s && c->page.n == 0);
         if (!c->exhausted) st = prepare_request(s, c, false, &askers[asker_count++].loose, err);
     }
     for (size_t i = 0; i < asker_count && st == ST_OK; i++)
         call_count = add_to_calls(s, &askers[i], shared, calls, call_count);
-    if (st == ST_OK) st = ask_for_pages(s, cursors[0], asker_count * cursors[0]->page_rows, calls, call_count, err);
+    if (st == ST_OK) st = ask_for_pages(s, cursors[0], asker_count * cursors[first]->page_rows, calls, call_count, err);
     for (const struct asker *asker = askers; asker < askers + asker_count && st == ST_OK; asker++)
         st = take_share(s, asker, &shared[asker->call], &calls[asker->call], err);
     for (size_t i = 0; i < call_count; i++) call_deinit(&calls[i]);

@@ -22,7 +22,8 @@
  *
  * A READ COMMITTED statement that only reads one key, or one range in one partition, asks nobody. The partition reads
  * at its own time, and later pages of the range use that time. In a table of one partition any statement's first read stands in for
- * the third way: the partition checks that it has the whole table, and its time is then the snapshot.
+ * the third way: the partition checks that it has the whole table, and its time is then the snapshot. So does the first read
+ * of a transaction that reads only that table: its one leader stamps all later commits above that time, so none has to be raised.
  *
  * A round waits up to 1.5 seconds for a silent node that is not known to be down, and at READ COMMITTED 100 ms if the
  * others are enough. Later rounds do not wait for that node until it answers again. If it was leading and could not be
@@ -299,7 +300,7 @@ static bool shares_node_time(const struct data_session *s)
 /* Before and after a commit, at any level. So it is stamped above all that this node has acknowledged or logged, without a message. */
 void snapshot_share_time(struct data_session *s)
 {
-    if (shares_node_time(s)) data_see(s, node_time_raise(s->data->options.time, s->token));
+    if (shares_node_time(s)) data_see(s, node_time_raise(s->data->shard->options.time, s->token));
 }
 
 /* A snapshot's round does this too. With it, the timestamps of SERIALIZABLE transactions are in the order of real time, so no
@@ -402,9 +403,10 @@ enum status txn_need_snapshot(struct data_session *s, const struct table_ref *ta
 bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *table)
 {
     const struct txn *t = s->txn;
-    return t->snapshot == 0 && t->options.as_of == 0 && t->options.isolation == TXN_READ_COMMITTED &&
-           t->expected.n == 0 && t->doubts == NULL && table->internal && !table->global &&
-           gate_has_feature(s->data->gate, FEATURE_SHORTER_READS) && is_one_partition(s->data, &table->id, 1);
+    bool needs_no_raising = t->options.isolation == TXN_READ_COMMITTED || t->only_table == table->id;
+    return t->snapshot == 0 && t->options.as_of == 0 && needs_no_raising && t->expected.n == 0 && t->doubts == NULL &&
+           table->internal && !table->global && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS) &&
+           is_one_partition(s->data, &table->id, 1);
 }
 
 enum status snapshot_take_from(struct data_session *s, const struct table_ref *table, const struct txn_answer *answer,
@@ -426,6 +428,12 @@ bool txn_snapshot_comes_with_read(struct data_session *s, uint32_t table_id)
 bool txn_snapshot_came_with_read(const struct data_session *s, uint32_t table)
 {
     return s->txn != NULL && s->txn->snapshot_read_from == table;
+}
+
+void txn_reads_only(struct data_session *s, uint32_t table)
+{
+    ASSERT(s->txn->options.isolation != TXN_SERIALIZABLE);
+    s->txn->only_table = table;
 }
 
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range)

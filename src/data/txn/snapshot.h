@@ -14,6 +14,9 @@ bool data_snapshots_cover_all_tables(const struct data *d);
  * partition has then also checked all the guards of the table that the transaction had. */
 bool txn_snapshot_comes_with_read(struct data_session *s, uint32_t table);
 bool txn_snapshot_came_with_read(const struct data_session *s, uint32_t table);
+/* Promises that a REPEATABLE READ transaction writes nothing, and reads no other table. Its first read may then take its snapshot too,
+ * and need not wait for writes that are in flight. */
+void txn_reads_only(struct data_session *s, uint32_t table);
 
 /* Names a range that the current READ COMMITTED statement may read. A long statement then keeps the history of the ranges that
  * were named, not of their whole tables. It may still read elsewhere, but that history is kept only from then on. */

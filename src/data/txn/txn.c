@@ -27,14 +27,14 @@ void txn_begin(struct data_session *s, struct txn_options options)
     struct txn *t = s->txn = mem_zalloc(sizeof *t);
     t->data = d;
     t->options = options;
-    t->owner = rng_next(&d->rng) >> 1 | 2; /* never 0 or 1, and positive as a signed number */
+    t->owner = rng_next(&d->shard->rng) >> 1 | 2; /* never 0 or 1, and positive as a signed number */
     t->priority = env_wall_ms(d->env) << PRIORITY_RANDOM | t->owner >> (64 - PRIORITY_RANDOM);
     t->began_ns = env_now_ns(d->env);
     t->snapshot = options.as_of;
     t->waiter.node_id = gate_self(d->gate);
     list_init(&t->cursors);
     list_init(&t->parked);
-    d->stats.open++;
+    d->shard->stats.open++;
 }
 
 void txn_set_options(struct data_session *s, struct txn_options options)
@@ -202,8 +202,8 @@ static struct write_set *writes_of(struct txn *t)
 {
     struct data *d = t->data;
     if (t->writes == NULL)
-        t->writes = write_set_new(
-            &(struct write_set_options){d->env, d->files, d->spill_dir, d->options.txn_memory_bytes, d, &t->adds_data});
+        t->writes = write_set_new(&(struct write_set_options){d->env, d->shard->files, d->shard->spill_dir,
+                                                              d->shard->options.txn_memory_bytes, d, &t->adds_data});
     return t->writes;
 }
 
@@ -428,7 +428,7 @@ enum status txn_has_deleted(struct data_session *s, uint32_t table_id, struct by
     return st;
 }
 
-size_t txn_memory_bytes(const struct data_session *s) { return s->data->options.txn_memory_bytes; }
+size_t txn_memory_bytes(const struct data_session *s) { return s->data->shard->options.txn_memory_bytes; }
 
 void txn_rollback_to(struct data_session *s, uint64_t savepoint)
 {
@@ -450,7 +450,7 @@ static void free_spilled(void *writes) { write_set_free(writes); }
 void txn_discard_set(struct data *d, struct write_set *set)
 {
     uint64_t spilled = set != NULL ? write_set_spilled_bytes(set) : 0;
-    d->stats.spilled_bytes += spilled;
+    d->shard->stats.spilled_bytes += spilled;
     if (spilled != 0 && !d->stopping) data_spawn(d, free_spilled, set);
     else write_set_free(set);
 }
@@ -460,10 +460,10 @@ void txn_end(struct data_session *s)
     struct txn *t = s->txn;
     struct data *d = s->data;
     s->txn = NULL;
-    d->stats.open--;
+    d->shard->stats.open--;
     heartbeat_release_sites(t);
     if (link_linked(&t->in_beating)) link_remove(&t->in_beating);
-    if (t->watch.lost != NULL) map_remove(&d->watched, t->owner);
+    if (t->watch.lost != NULL) map_remove(&d->shard->watched, t->owner);
     cursors_detach(t);
     while (!list_empty(&t->parked)) list_pop_front(&t->parked);
     buf_deinit(&t->written_ranges);
@@ -519,7 +519,7 @@ static enum txn_abort_cause cause_of(enum status st)
 void txn_abort(struct data_session *s)
 {
     if (s->txn == NULL) return;
-    s->data->stats.aborts[cause_of(s->txn->failure)]++;
+    s->data->shard->stats.aborts[cause_of(s->txn->failure)]++;
     txn_end(s);
 }
 
@@ -598,7 +598,7 @@ static enum status commit(struct data_session *s, struct error *err)
     if (t->wrote || (t->validates_reads && (spilled || t->ranges.n != 0))) return commit_logged(s, err);
     if (t->validates_reads && t->writes != NULL) st = recheck_reads(s, false, err);
     if (st == ST_OK) st = txn_confirm_locks(s, err);
-    s->data->stats.commits_read_only += st == ST_OK;
+    s->data->shard->stats.commits_read_only += st == ST_OK;
     return st;
 }
 
@@ -625,7 +625,7 @@ enum status txn_commit(struct data_session *s, struct error *err)
     if (st == ST_OK && s->txn->awaited.n != 0) st = all_replicas_await(s, err);
     uint32_t announced = st == ST_OK ? s->txn->announces : 0;
     if (st != ST_OK && !s->txn->is_group)
-        ++*(st == ST_OUTCOME_UNKNOWN ? &s->data->stats.unknown : &s->data->stats.aborts[cause_of(st)]);
+        ++*(st == ST_OUTCOME_UNKNOWN ? &s->data->shard->stats.unknown : &s->data->shard->stats.aborts[cause_of(st)]);
     txn_end(s);
     if (announced != 0) round_announce_guarded(s, announced, s->token);
     return st;

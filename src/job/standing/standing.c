@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "job/standing/progress.h"
 #include "sql/continuous/view.h"
 
 enum { FORMAT = 1 };
@@ -115,7 +116,8 @@ static bool run_view_epoch(struct standing_run *run, void **state, struct standi
     standing_log_missed(run, progress.missed_entries);
     run->counters.count = 0;
     job_count(&run->counters, "checkpoints", (int64_t)checkpoint->number);
-    job_count(&run->counters, "lag_ms", (int64_t)(now_ms - MIN(now_ms, checkpoint->complete_ms)));
+    standing_progress_count(&run->counters,
+                            (struct standing_progress){checkpoint->complete_ms, progress.pause_ns / NS_PER_MS}, now_ms);
     job_count(&run->counters, "input_rows", (int64_t)checkpoint->input_rows);
     job_count(&run->counters, "late_rows", (int64_t)checkpoint->late_rows);
     job_count(&run->counters, "skipped_rows", (int64_t)checkpoint->skipped_rows);

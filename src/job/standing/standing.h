@@ -48,7 +48,8 @@ struct standing_options {
     struct sql_engine *engine;
     const char *dir; /* of the node; borrowed */
     bool runs_programs;
-    bool *out_failing; /* is kept true while a job of the cluster keeps failing, or has failed a short time ago */
+    bool *out_failing; /* is kept true while a job of the project keeps failing, or has failed a short time ago */
+    struct job_polling *polling;
 };
 
 /* Call it once the table of jobs exists. Starts the fiber that claims tasks and renews their leases. It ends when the shard stops. */

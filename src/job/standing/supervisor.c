@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "blob/rows.h"
 #include "data/bulk/transfer.h"
+#include "data/shares.h"
+#include "job/polling.h"
 #include "job/scheduler.h"
 #include "job/standing/standing.h"
 #include "router/gate/gate.h"
@@ -44,7 +46,7 @@ struct supervisor {
     size_t held_count;
 
     /* Of the last look at the tasks. */
-    bool some_failing, some_failed;
+    bool some_exist, some_failing, some_failed;
     struct buf claimable; /* struct standing_task */
     uint64_t failed_checked_ns;
 };
@@ -79,7 +81,9 @@ static void do_work(void *ctx)
         struct standing_step step = {0};
         struct sql_error err = {0};
         struct error ignored;
+        share_enter_job(run->options->data);
         bool ok = job_session_start(run->session, run->task.database, &err) && work->step(run, &state, &step, &err);
+        share_leave_job(run->options->data);
         job->finished = ok ? step.finished : strcmp(err.sqlstate, "3D000") == 0; /* its database was dropped */
         if (ok) {
             job->error[0] = 0;
@@ -276,6 +280,7 @@ static enum status consider_task(struct job_store *s, void *ctx, const struct da
     struct standing_task task;
     if (!standing_task_decode(row->value, &task)) return job_row_corrupt(s);
     uint64_t now_ms = env_wall_ms(supervisor->env);
+    supervisor->some_exist = true;
     supervisor->some_failing = supervisor->some_failing || task.failing || now_ms > task.ready_ms + 2ull * LEASE_MS;
     if (now_ms >= task.ready_ms + LOAD_WAIT_MS * MIN(supervisor->held_count, (size_t)LOAD_STEPS_MAX) &&
         (!task.needs_programs || supervisor->options.runs_programs) && !holds(supervisor, task.job))
@@ -287,7 +292,7 @@ static enum status consider_task(struct job_store *s, void *ctx, const struct da
 static bool look_for_tasks(struct supervisor *supervisor)
 {
     buf_clear(&supervisor->claimable);
-    supervisor->some_failing = false;
+    supervisor->some_exist = supervisor->some_failing = false;
     if (job_row_scan(&supervisor->store, job_key_of_kind(JOB_ROW_STANDING), consider_task, supervisor) != ST_OK)
         return false;
     *supervisor->options.out_failing = supervisor->some_failing || supervisor->some_failed;
@@ -330,8 +335,8 @@ static void supervise(void *ctx)
         if (has_table) look_for_failed_jobs(supervisor);
         bool has_more = has_table && look_for_tasks(supervisor);
         uint64_t pause_ns = has_more ? POLL_NS / 10 : POLL_NS;
-        if (data_sleep(s->client.session, pause_ns, &s->client.err) != ST_OK && supervisor->held_count != 0)
-            fiber_sleep(NS_PER_MS);
+        job_polling_pause(supervisor->options.polling, POLLER_OF_STANDING_JOBS, data, pause_ns,
+                          supervisor->some_exist || supervisor->held_count != 0);
     }
     job_store_close(s);
     buf_deinit(&supervisor->claimable);

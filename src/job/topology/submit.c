@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "data/projects.h"
 #include "job/submit.h"
 #include "job/topology/topology.h"
 #include "job/topology/topology_internal.h"
@@ -49,7 +50,8 @@ static enum status store_topology(struct job_store *s, void *ctx)
     return st == ST_OK ? job_row_put(s, job_key_of_job(JOB_ROW_FILES, new->task.job), new->submission->files) : st;
 }
 
-static enum status check_topology(struct new_topology *new, struct arena *arena, struct error *err)
+static enum status check_topology(const struct data *data, struct new_topology *new, struct arena *arena,
+                                  struct error *err)
 {
     struct sql_session *session = job_session_new(new->submission->engine, new->submission->submitter.role_id);
     struct sql_error problem = {0};
@@ -59,6 +61,8 @@ static enum status check_topology(struct new_topology *new, struct arena *arena,
     if (!ok)
         return error_set(err, problem.sqlstate[0] == '5' || problem.sqlstate[1] == '0' ? ST_UNAVAILABLE : ST_INVALID,
                          "%s%s%s", problem.context, problem.context[0] != 0 ? ": " : "", problem.message);
+    if (new->spec.has_programs && data_refuse_in_project(data, "running programs on the nodes", err) != ST_OK)
+        return ST_DENIED;
     if (new->spec.has_programs && !new->submission->may_run_programs)
         return error_set(
             err, ST_DENIED,
@@ -71,7 +75,7 @@ enum status topology_submit(struct job_store *s, const struct topology_submissio
     struct new_topology new = {.submission = submission, .task.kind = JOB_TOPOLOGY, .input = ""};
     struct arena arena = {0};
     enum status st = job_store_attach(s);
-    if (st == ST_OK) st = check_topology(&new, &arena, &s->client.err);
+    if (st == ST_OK) st = check_topology(data_of(s->client.session), &new, &arena, &s->client.err);
     for (size_t i = 0; st == ST_OK && i < new.spec.stage_count; i++) {
         const struct stage_spec *stage = &new.spec.stages[i];
         if (stage->inputs != 0) continue;

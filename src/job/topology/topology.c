@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "job/standing/progress.h"
 #include "job/topology/topology_internal.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/txn.h"
@@ -302,7 +303,7 @@ static void publish_counters(const struct topology *topology, uint64_t now_ms)
     struct job_counters *counters = &topology->run->counters;
     char name[JOB_COUNTER_NAME_BYTES];
     counters->count = 0;
-    job_count(counters, "lag_ms", (int64_t)(now_ms - MIN(now_ms, topology->checkpoint.complete_ms)));
+    standing_progress_count(counters, (struct standing_progress){topology->checkpoint.complete_ms}, now_ms);
     if (topology->checkpoint.skipped_rows != 0)
         job_count(counters, "missed_entries", (int64_t)topology->checkpoint.skipped_rows);
     for (size_t i = 0; i < topology->spec.stage_count; i++) {

@@ -269,17 +269,30 @@ void catalog_op_filled(struct buf *out, uint64_t partition_id, uint64_t epoch)
     catalog_op_setting(out, name, value);
 }
 
-const struct catalog_table *catalog_table_named(const struct catalog *c, struct bytes name)
+const struct catalog_table *catalog_table_named(const struct catalog *c, uint32_t project, struct bytes name)
 {
     for (size_t i = 0; i < c->table_count; i++)
-        if (catalog_table_is_own(&c->tables[i]) && bytes_equal(bytes_str(c->tables[i].is.name), name))
+        if (definition_project(&c->tables[i].is) == project && catalog_table_is_own(&c->tables[i]) &&
+            bytes_equal(bytes_str(c->tables[i].is.name), name) && !catalog_table_is_dropped(&c->tables[i]))
             return &c->tables[i];
     return NULL;
 }
 
+const struct catalog_table *catalog_table_by_full_name(const struct catalog *c, struct bytes name)
+{
+    const uint8_t *mark = name.n != 0 ? memchr(name.p, PROJECT_MARK, name.n) : NULL;
+    if (mark == NULL) return catalog_table_named(c, PROJECT_DEFAULT, name);
+    size_t length = (size_t)(mark - name.p);
+    uint64_t project;
+    if (!bytes_to_u64(bytes_of(mark + 1, name.n - length - 1), &project) || project == 0 || project > UINT32_MAX)
+        return NULL;
+    return catalog_table_named(c, (uint32_t)project, bytes_of(name.p, length));
+}
+
 const struct catalog_table *catalog_base(const struct catalog *c, const struct catalog_table *t)
 {
-    return t->is.colocated[0] != 0 ? catalog_table_named(c, bytes_str(t->is.colocated)) : NULL;
+    return t->is.colocated[0] != 0 ? catalog_table_named(c, definition_project(&t->is), bytes_str(t->is.colocated))
+                                   : NULL;
 }
 
 const struct catalog_table *catalog_colocated(const struct catalog *c, const struct catalog_table *base,
@@ -287,7 +300,8 @@ const struct catalog_table *catalog_colocated(const struct catalog *c, const str
 {
     if (base == NULL || !catalog_table_is_own(base)) return NULL;
     for (const struct catalog_table *t = after != NULL ? after + 1 : c->tables; t < c->tables + c->table_count; t++)
-        if (t->is.colocated[0] != 0 && strcmp(t->is.colocated, base->is.name) == 0) return t;
+        if (t->is.colocated[0] != 0 && strcmp(t->is.colocated, base->is.name) == 0 && catalog_same_project(t, base))
+            return t;
     return NULL;
 }
 
@@ -541,6 +555,26 @@ bool catalog_get_node(struct reader *r, struct catalog_node *n)
            n->stores <= CATALOG_STORES_MAX && n->state >= NODE_UP && n->state <= NODE_DRAINING;
 }
 
+#define TABLE_WAS_DROPPED 0x80u /* flag beside `full` */
+
+/* From cluster version 5, a dropped table that is kept has these after its definition: the time of the drop u64, the backup u64, the
+ * next table's id u32, and its former definition. */
+static void put_drop(const struct catalog_drop *drop, struct buf *out)
+{
+    buf_put_u64(out, drop->at);
+    buf_put_u64(out, drop->backup);
+    buf_put_u32(out, drop->next_table);
+    definition_encode(&drop->was, out);
+}
+
+static bool get_drop(struct reader *r, struct catalog_drop *drop)
+{
+    drop->at = reader_u64(r);
+    drop->backup = reader_u64(r);
+    drop->next_table = reader_u32(r);
+    return definition_decode(r, &drop->was) && drop->at != 0;
+}
+
 /* A definition of a table: name text, partitioner kind u8 and argument u16 (place.c), partitions u32 that it was made
  * with, database u8 (Redis's SELECT; 255: none), name text of the table it is colocated with or empty, copies u8 (255:
  * on all nodes), acks u8 and least u8 (as in a configuration; 0, 0: a majority's), conflicts u8 (of a multi table: 0
@@ -560,9 +594,10 @@ void catalog_put_table(const struct catalog_table *t, struct buf *out)
     buf_put_u32(out, t->successor_of);
     buf_put_u8(out, t->repartition);
     buf_put_u64(out, t->run);
-    buf_put_u8(out, t->full);
+    buf_put_u8(out, t->full | (catalog_table_is_dropped(t) ? TABLE_WAS_DROPPED : 0));
     buf_put_lp(out, bytes_str(t->refused));
     definition_encode(&t->is, out);
+    if (catalog_table_is_dropped(t)) put_drop(&t->dropped, out);
     buf_put_u8(out, t->salted_count);
     for (size_t i = 0; i < t->salted_count; i++) buf_put_u32(out, t->salted[i]);
     buf_put_u32(out, t->salt.of);
@@ -597,11 +632,12 @@ bool catalog_get_table(struct reader *r, struct catalog_table *t)
     t->successor_of = reader_u32(r);
     t->repartition = reader_u8(r);
     t->run = reader_u64(r);
-    t->full = reader_u8(r);
-    if (!get_text(r, t->refused, sizeof t->refused)) return false;
-    return definition_decode(r, &t->is) && get_salt(r, t) && t->full <= (FULL_KEYS | FULL_BYTES) &&
-           t->repartition <= REPARTITION_SETTLED && t->rows != TABLE_CATALOG && t->id != TABLE_CATALOG &&
-           t->id < TABLE_SYSTEM && t->is.replicas != 0;
+    uint8_t full_and_flag = reader_u8(r);
+    t->full = full_and_flag & (uint8_t)~TABLE_WAS_DROPPED;
+    if (!get_text(r, t->refused, sizeof t->refused) || !definition_decode(r, &t->is)) return false;
+    if (full_and_flag & TABLE_WAS_DROPPED && !get_drop(r, &t->dropped)) return false;
+    return get_salt(r, t) && t->full <= (FULL_KEYS | FULL_BYTES) && t->repartition <= REPARTITION_SETTLED &&
+           t->rows != TABLE_CATALOG && t->id != TABLE_CATALOG && t->id < TABLE_SYSTEM && t->is.replicas != 0;
 }
 
 #define REPLICA_LEFT        128 /* flags beside `was` */

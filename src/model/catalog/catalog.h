@@ -68,6 +68,7 @@ enum catalog_opcode {
     CATALOG_HOLD,   /* catalog_hold.h */
     CATALOG_HOMES,  /* catalog_home.h */
     CATALOG_HOMED_CREATE,
+    CATALOG_TABLE_PURGE, /* catalog_dropped.h */
 };
 
 /* What people may want of the moves of a partition's copies. */
@@ -110,6 +111,13 @@ enum repartition {
 };
 #define CATALOG_REASON_MAX 250u
 enum catalog_full { FULL_KEYS = 1, FULL_BYTES = 2 };
+/* Of a table that was dropped, and whose partitions stay for a backup or the archive (catalog_dropped.h). */
+struct catalog_drop {
+    uint64_t at;         /* the timestamp of the drop; 0: the table has not been dropped */
+    uint64_t backup;     /* the number of the backup that was running then; 0: none was */
+    uint32_t next_table; /* tables from this id on were created after the drop */
+    struct table_definition was;
+};
 struct catalog_table {
     uint64_t epoch;
     uint32_t id;   /* never given again */
@@ -124,8 +132,10 @@ struct catalog_table {
     struct salt salt; /* it has the parts of one key of another table, whose name it bears */
     uint8_t salted_count;
     uint32_t salted[SALTED_KEYS_MAX]; /* the tables with the parts of its salted keys */
+    struct catalog_drop dropped;
     struct table_definition is;
 };
+static inline bool catalog_table_is_dropped(const struct catalog_table *t) { return t->dropped.at != 0; }
 /* Can clients name it? Successors and the parts of salted keys belong to another table. */
 static inline bool catalog_table_is_own(const struct catalog_table *t)
 {
@@ -317,7 +327,13 @@ const struct catalog_table *catalog_parts_of(const struct catalog *c, const stru
 void catalog_want_repairs(struct catalog *c, struct salt *salt, uint8_t repairs);
 /* The value that was given to a setting of the cluster; "": none was. */
 const char *catalog_setting(const struct catalog *c, const char *name);
-const struct catalog_table *catalog_table_named(const struct catalog *c, struct bytes name);
+const struct catalog_table *catalog_table_named(const struct catalog *c, uint32_t project, struct bytes name);
+/* By definition_full_name. Never pass it a name that a client of a project has chosen. */
+const struct catalog_table *catalog_table_by_full_name(const struct catalog *c, struct bytes name);
+static inline bool catalog_same_project(const struct catalog_table *a, const struct catalog_table *b)
+{
+    return definition_project(&a->is) == definition_project(&b->is);
+}
 /* The table whose places this one's partitions share; NULL: they have their own. */
 const struct catalog_table *catalog_base(const struct catalog *c, const struct catalog_table *t);
 /* The tables whose base it is, one after the other: the first (after NULL), or the next. NULL: there is no more. */

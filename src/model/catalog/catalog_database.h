@@ -10,7 +10,8 @@
 struct catalog;
 struct catalog_table;
 
-#define CATALOG_RESTORE_SETTING "restore-unfinished" /* has a value from the first write of a restore to its last */
+#define CATALOG_RESTORE_SETTING     "restore-unfinished" /* has a value from the first write of a restore to its last */
+#define CATALOG_BACKUP_HOLD_SETTING "backup-hold" /* has a value while a backup runs, which begins with its number */
 
 /* Is it "_sql.OID", the table of a database's ordinary rows? Tables with partitions of their own are not. False below
  * FEATURE_DATABASE_GROUPS, and if either argument is NULL. */

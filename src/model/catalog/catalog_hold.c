@@ -9,9 +9,8 @@
 #include "base/hash.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_op_internal.h"
+#include "model/catalog/catalog_project_hold.h"
 #include "model/result.h"
-
-#define PREFIX "held-"
 
 static void hold_put(const struct catalog_hold *h, struct buf *out)
 {
@@ -55,11 +54,19 @@ static bool hold_parse(const char *text, struct catalog_hold *out)
     return true;
 }
 
+uint32_t hold_project(const char *stored_name)
+{
+    const char *mark = strrchr(stored_name, HOLD_PROJECT_MARK);
+    uint64_t id;
+    return mark != NULL && bytes_to_u64(bytes_str(mark + 1), &id) ? (uint32_t)id : PROJECT_DEFAULT;
+}
+
 bool catalog_next_hold(const struct catalog *c, size_t *at, struct catalog_hold *out)
 {
     if (c == NULL) return false;
-    if (*at == 0) *at = catalog_setting_place(c, PREFIX);
-    while (*at < c->setting_count && strncmp(c->settings[*at].name, PREFIX, strlen(PREFIX)) == 0)
+    if (*at == 0) *at = catalog_setting_place(c, HOLD_SETTING_PREFIX);
+    while (*at < c->setting_count &&
+           strncmp(c->settings[*at].name, HOLD_SETTING_PREFIX, strlen(HOLD_SETTING_PREFIX)) == 0)
         if (hold_parse(c->settings[(*at)++].value, out)) return true;
     return false;
 }
@@ -87,6 +94,17 @@ static bool is_of_database(const struct catalog_table *table)
            (strncmp(table->is.name + 1, "sql.", 4) == 0 || strcmp(table->is.name + 1, "documents") == 0);
 }
 
+/* For branches of a project. Its topics have no retention of their own, and take that of its default database. */
+static bool covers_within_project(const struct catalog *c, const struct catalog_hold *hold,
+                                  const struct catalog_table *table)
+{
+    bool is_of_keys = !definition_is_internal(&table->is);
+    bool may_cover = is_of_keys ? strcmp(hold->note, HOLD_NOTE_ALL_KEYS) == 0
+                                : hold_is_retention(hold) && strcmp(table->is.name, "_topics") == 0;
+    const struct catalog_table *named = may_cover && catalog_table_is_own(table) ? catalog_table(c, hold->table) : NULL;
+    return named != NULL && catalog_same_project(table, named) && (is_of_keys || strcmp(named->is.name, "_sql.1") == 0);
+}
+
 bool catalog_hold_covers(const struct catalog *c, const struct catalog_hold *hold, const struct catalog_table *table)
 {
     if (hold->table == HOLD_ALL_TABLES)
@@ -95,10 +113,12 @@ bool catalog_hold_covers(const struct catalog *c, const struct catalog_hold *hol
     if (hold->table == HOLD_ALL_DATABASES)
         return is_of_database(table) && !has_shorter_retention(c, table, hold->window_ms);
     if (hold->table == table->id) return true;
+    if (definition_project(&table->is) != PROJECT_DEFAULT && covers_within_project(c, hold, table)) return true;
     const struct catalog_table *named = definition_is_internal(&table->is) ? catalog_table(c, hold->table) : NULL;
     if (named == NULL || !definition_is_internal(&named->is)) return false;
     size_t length = strlen(named->is.name);
-    return strncmp(table->is.name, named->is.name, length) == 0 && table->is.name[length] == '.';
+    return catalog_same_project(table, named) && strncmp(table->is.name, named->is.name, length) == 0 &&
+           table->is.name[length] == '.';
 }
 
 struct held catalog_held(const struct catalog *c, const struct catalog_table *table)
@@ -143,18 +163,23 @@ static bool read_value(struct reader *r, char *out, size_t max)
     return true;
 }
 
-/* The setting that has the hold, or else the first free one. Its name is empty if there is neither. */
+/* The setting that has the hold, or else the first free one that its project may take. Its name is empty if there is neither. */
 static struct catalog_setting find_setting(const struct catalog *settings, const char *hold_name)
 {
     struct catalog_setting free = {0}, setting = {0};
     struct catalog_hold hold;
-    for (unsigned number = HOLDS_MAX; number-- != 0;) {
-        snprintf(setting.name, sizeof setting.name, PREFIX "%02u", number);
+    uint32_t project = hold_project(hold_name);
+    bool is_default = project == PROJECT_DEFAULT;
+    unsigned first = is_default ? 0 : HOLDS_MAX, own_count = 0;
+    for (unsigned number = HOLDS_MAX + (is_default ? 0 : HOLDS_OF_ALL_PROJECTS_MAX); number-- != first;) {
+        snprintf(setting.name, sizeof setting.name, HOLD_SETTING_PREFIX "%02u", number);
         snprintf(setting.value, sizeof setting.value, "%s", catalog_setting(settings, setting.name));
         if (setting.value[0] == 0) free = setting;
-        else if (hold_parse(setting.value, &hold) && strcmp(hold.name, hold_name) == 0) return setting;
+        if (!hold_parse(setting.value, &hold)) continue;
+        if (strcmp(hold.name, hold_name) == 0) return setting;
+        own_count += hold_project(hold.name) == project;
     }
-    return free;
+    return is_default || own_count < HOLDS_OF_ONE_PROJECT_MAX ? free : (struct catalog_setting){0};
 }
 
 enum status change_run_hold(struct change *c, struct reader *r)
@@ -166,7 +191,7 @@ enum status change_run_hold(struct change *c, struct reader *r)
         (wanted[0] != 0 && (!hold_parse(wanted, &hold) || strcmp(hold.name, name) != 0)))
         return change_malformed(c);
     struct catalog *settings = catalog_new();
-    enum status st = change_read_settings(c, PREFIX, settings);
+    enum status st = change_read_settings(c, HOLD_SETTING_PREFIX, settings);
     struct catalog_setting setting = find_setting(settings, name);
     catalog_unref(settings);
     if (st != ST_OK) return st;

@@ -16,9 +16,11 @@
 struct catalog;
 struct catalog_table;
 
+#define HOLD_SETTING_PREFIX "held-"
+
 /* In place of a table: all that have versions; and those of SQL databases and collections, unless they have a shorter retention. */
-#define HOLD_ALL_TABLES    0u
-#define HOLD_ALL_DATABASES UINT32_MAX
+#define HOLD_ALL_TABLES     0u
+#define HOLD_ALL_DATABASES  UINT32_MAX
 enum { HOLDS_MAX = 64, HOLD_NAME_MAX = 79, HOLD_NOTE_MAX = 47 };
 
 /*   STARTING ──► ACTIVE ──► LOST

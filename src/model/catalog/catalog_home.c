@@ -73,7 +73,7 @@ static const struct catalog_table *parent_of(const struct catalog *c, const stru
     const char *dot = definition_is_internal(d) ? strrchr(d->name, '.') : NULL;
     /* "sql.1" has none, and is asked for often. */
     if (dot == NULL || dot == strchr(d->name, '.')) return NULL;
-    return catalog_table_named(c, bytes_of(d->name, (size_t)(dot - d->name)));
+    return catalog_table_named(c, definition_project(d), bytes_of(d->name, (size_t)(dot - d->name)));
 }
 
 struct home catalog_table_home(const struct catalog *c, const struct catalog_table *t)
@@ -273,8 +273,9 @@ enum status change_check_homes(struct change *c, struct catalog *maps, const str
     for (const struct catalog_table *heir = maps->tables; met == ST_OK && heir < maps->tables + maps->table_count;
          heir++) {
         size_t length = strlen(t->is.name);
-        if (strncmp(heir->is.name, t->is.name, length) != 0 || heir->is.name[length] != '.' ||
-            !definition_is_internal(&heir->is) || heir->is.replicas == TABLE_ON_ALL_NODES || heir->is.colocated[0] != 0)
+        if (!catalog_same_project(heir, t) || strncmp(heir->is.name, t->is.name, length) != 0 ||
+            heir->is.name[length] != '.' || !definition_is_internal(&heir->is) ||
+            heir->is.replicas == TABLE_ON_ALL_NODES || heir->is.colocated[0] != 0)
             continue;
         struct home its = heir->is.home;
         home_inherit(&its, &home);

@@ -35,7 +35,8 @@
  *                              `conflicts` is `none`), definition
  *                              Result: the new epoch, NOTFOUND, or STALE
  *   0x020b TABLE_DROP          lp name, expected epoch u64 (0: any)
- *                              Result: the new epoch, NOTFOUND, STALE, or DENIED for the default table
+ *                              Result: the new epoch, NOTFOUND, STALE, or DENIED for the default table. From cluster
+ *                              version 5 it may keep the table's partitions (catalog_dropped.h)
  *   0x020c MOVE                expected epoch u64, partition u64, what u8 (1 hold its members, 2 release them, 3 cancel
  *                              the last change of them, and hold)
  *                              Result: the new epoch, STALE, NOTFOUND, or DENIED
@@ -101,7 +102,9 @@
  *   0x0220 HOLD                from cluster version 3: lp name, lp expected value, lp new value
  *                              (model/catalog/catalog_hold.h)
  *                              Result: the new epoch; the current one negated, if the value is another; 0 if there are
- *                              too many holds */
+ *                              too many holds
+ *   0x0223 TABLE_PURGE         from cluster version 5: table u32 (model/catalog/catalog_dropped.h)
+ *                              Result: the epoch */
 #include "model/catalog/catalog_internal.h"
 
 void catalog_op_init(struct buf *out, const uint8_t cluster_id[16], const uint8_t uuid[16], const char *address,
@@ -215,6 +218,7 @@ void catalog_op_table_create(struct buf *out, const struct table_definition *d, 
     for (size_t i = 0; i < border_count; i++) point_put(&borders[i], out);
 }
 
+/* With nothing given, a hidden table gets the name and the number of `d` (FEATURE_SWAPPED_RESETS). */
 void catalog_op_table_alter(struct buf *out, struct bytes name, uint64_t epoch, uint32_t given,
                             const struct table_definition *d)
 {

@@ -46,6 +46,15 @@ void change_delete_terms(struct change *c, uint64_t partition_id); /* its losses
 
 enum status change_run_access(struct change *c, struct reader *r);
 
+/* ---- catalog_dropped.c ---- */
+
+/* How the table is kept if it is dropped now; out->at is 0 if it is not. */
+enum status change_find_drop(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                             struct catalog_drop *out);
+void change_keep_dropped(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                         const struct catalog_drop *drop);
+enum status change_run_table_purge(struct change *c, struct reader *r);
+
 /* ---- catalog_hold.c ---- */
 
 enum status change_run_hold(struct change *c, struct reader *r);
@@ -113,6 +122,9 @@ enum status change_run_table_alter(struct change *c, struct reader *r);
 enum status change_run_table_full(struct change *c, struct reader *r);
 void change_delete_tenant(struct change *c, const struct catalog_tenant *t);
 void change_remove_table(struct change *c, const struct catalog *maps, const struct catalog_table *t);
+/* With the parts of its salted keys. They are kept if drop->at is set, and else removed. */
+void change_drop_table(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                       const struct catalog_drop *drop);
 enum status change_run_table_drop(struct change *c, struct reader *r);
 
 /* ---- catalog_op_tenant.c ---- */

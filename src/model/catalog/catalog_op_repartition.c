@@ -54,7 +54,7 @@ static bool refuse_repartition(struct change *c, const struct catalog *maps, con
                      "DENIED table '%s' has tenants with partitions of their own: take them away first (cairn table "
                      "unassign)",
                      t->is.name);
-    else if (t->id == TABLE_DEFAULT && next->is.by.kind != HASH_TAG)
+    else if (t->is.database == 0 && next->is.by.kind != HASH_TAG)
         result_error(c->out,
                      "DENIED the default table is hashed by tag: clients of Redis Cluster find its keys by that");
     else if (is_under_way(maps, t))
@@ -292,7 +292,7 @@ enum status change_run_repartition_cancel(struct change *c, struct reader *r)
     if (!reader_done(r)) return change_malformed(c);
     enum status st = change_read_tables(c, &maps);
     if (st != ST_OK) return st;
-    const struct catalog_table *t = catalog_table_named(maps, name);
+    const struct catalog_table *t = catalog_table_by_full_name(maps, name);
     const struct catalog_table *is = t != NULL ? catalog_successor(maps, t) : NULL;
     if (is == NULL || is->repartition >= REPARTITION_DONE) {
         result_error(c->out, "NOTFOUND no table '%.*s' is being repartitioned", (int)MIN(name.n, TABLE_NAME_MAX),

@@ -5,12 +5,41 @@
  * founds its group only while all first members are still in the catalog. */
 #include "base/mutation.h"
 #include "model/catalog/catalog_op_internal.h"
+#include "model/catalog/catalog_project.h"
 #include "model/result.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
 
+struct project_tables catalog_project_tables(const struct catalog *c, uint32_t project)
+{
+    struct project_tables used = {0};
+    for (size_t i = 0; project != PROJECT_DEFAULT && i < c->table_count; i++) {
+        if (definition_project(&c->tables[i].is) != project || catalog_table_is_dropped(&c->tables[i])) continue;
+        used.tables++;
+        used.partitions += c->tables[i].is.partitions;
+    }
+    return used;
+}
+
+static bool refuse_room_in_project(struct change *c, const struct catalog *maps, const struct table_definition *d)
+{
+    struct project_tables used = catalog_project_tables(maps, definition_project(d));
+    if (used.tables >= PROJECT_TABLES_MAX)
+        result_error(c->out,
+                     "DENIED a project has at most %u key-value tables, databases and tables with their own partitions",
+                     PROJECT_TABLES_MAX);
+    else if (used.partitions + d->partitions > PROJECT_PARTITIONS_MAX)
+        result_error(c->out, "DENIED the tables of a project are created with at most %u partitions in all",
+                     PROJECT_PARTITIONS_MAX);
+    else if (maps->table_count >= CATALOG_TABLES_FOR_PROJECTS)
+        result_error(c->out, "DENIED the cluster has no room for more tables of projects");
+    else return false;
+    return true;
+}
+
 bool change_refuse_room(struct change *c, const struct catalog *maps, const struct table_definition *d)
 {
+    if (definition_project(d) != PROJECT_DEFAULT && refuse_room_in_project(c, maps, d)) return true;
     if (maps->table_count >= CATALOG_TABLES_MAX) {
         result_error(c->out, "DENIED there are %u tables, which is the most that there can be", CATALOG_TABLES_MAX);
         return true;
@@ -21,10 +50,11 @@ bool change_refuse_room(struct change *c, const struct catalog *maps, const stru
     return true;
 }
 
-static bool refuse_create(struct change *c, const struct catalog *maps, const struct table_definition *d)
+static bool refuse_taken(struct change *c, const struct catalog *maps, const struct table_definition *d)
 {
     for (size_t i = 0; i < maps->table_count; i++) {
         const struct table_definition *old = &maps->tables[i].is;
+        if (definition_project(old) != definition_project(d)) continue;
         if (strcmp(old->name, d->name) == 0) {
             result_error(c->out, "EXISTS table '%s' already exists", d->name);
             return true;
@@ -34,7 +64,7 @@ static bool refuse_create(struct change *c, const struct catalog *maps, const st
             return true;
         }
     }
-    return change_refuse_room(c, maps, d);
+    return false;
 }
 
 /* What a table takes over from the one that it shares its places with. True: it does not fit, and why is the result. */
@@ -195,7 +225,9 @@ enum status change_run_table_create(struct change *c, struct reader *r, struct b
 {
     struct catalog_table table = {0};
     struct catalog *maps;
-    if (!definition_decode(r, &table.is) || table.is.database == 0) return change_malformed(c);
+    if (!definition_decode(r, &table.is) ||
+        (table.is.database == 0 && definition_project(&table.is) == PROJECT_DEFAULT))
+        return change_malformed(c);
     struct reader borders = *r;
     uint32_t given_partitions = table.is.partitions;
     if (!change_read_borders(r, &table.is) || !home_ranges_valid(home_ranges) ||
@@ -220,7 +252,8 @@ enum status change_run_table_create(struct change *c, struct reader *r, struct b
         } else if (is_dealt(table.is.by)) {
             definition_deal(&table.is);
         }
-        if (!refused && !refuse_acks(c, &table.is) && !refuse_create(c, maps, &table.is)) {
+        if (!refused && !refuse_acks(c, &table.is) && !refuse_taken(c, maps, &table.is) &&
+            !change_refuse_room(c, maps, &table.is)) {
             change_add_table(c, maps, &table, catalog_base(maps, &table), borders);
             let_copy_merge(c, &table, given_partitions);
             if (home_ranges.n != 0) change_write_ranges(c, maps, table.id, home_ranges);
@@ -235,7 +268,7 @@ enum status change_run_table_create(struct change *c, struct reader *r, struct b
 const struct catalog_table *change_find_table(struct change *c, const struct catalog *maps, struct bytes name,
                                               uint64_t epoch)
 {
-    const struct catalog_table *t = catalog_table_named(maps, name);
+    const struct catalog_table *t = catalog_table_by_full_name(maps, name);
     if (t == NULL) {
         result_error(c->out, "NOTFOUND there is no table '%.*s'", (int)MIN(name.n, TABLE_NAME_MAX),
                      (const char *)name.p);
@@ -315,6 +348,21 @@ static void keep_drawn_borders(struct change *c, const struct catalog *maps, con
     }
 }
 
+/* No client has seen it, so nothing refers to its former name. */
+static enum status rename_hidden(struct change *c, const struct catalog *maps, struct catalog_table table,
+                                 const struct table_definition *to)
+{
+    if (table.is.extra[TABLE_EXTRA_HIDDEN] == 0 || definition_is_internal(to)) return change_malformed(c);
+    memcpy(table.is.name, to->name, sizeof table.is.name);
+    table.is.database = to->database;
+    if (refuse_taken(c, maps, &table.is)) return ST_OK;
+    table.epoch = c->head.tables_epoch = ++c->head.epoch;
+    change_write_table(c, &table);
+    change_write_head(c);
+    result_int(c->out, (int64_t)c->head.epoch);
+    return ST_OK;
+}
+
 enum status change_run_table_alter(struct change *c, struct reader *r)
 {
     struct bytes name = reader_lp(r);
@@ -322,13 +370,15 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
     uint32_t given = reader_u32(r);
     struct table_definition to;
     struct catalog *maps;
-    if (!definition_decode(r, &to) || !reader_done(r) || definition_may_alter(given, NULL) != ST_OK)
+    if (!definition_decode(r, &to) || !reader_done(r) || (given != 0 && definition_may_alter(given, NULL) != ST_OK))
         return change_malformed(c);
     enum status st = change_read_maps(c, &maps);
     if (st != ST_OK) return st;
     const struct catalog_table *old = change_find_table(c, maps, name, epoch);
     bool detaches = given & 1u << TABLE_OPTION_COLOCATE_WITH;
-    if (old != NULL && detaches && to.colocated[0] != 0) {
+    if (old != NULL && given == 0) { /* FEATURE_SWAPPED_RESETS */
+        st = rename_hidden(c, maps, *old, &to);
+    } else if (old != NULL && detaches && to.colocated[0] != 0) {
         result_error(c->out, "DENIED a table is colocated when it is made: colocate-with can only be altered to none");
     } else if (old != NULL && old->is.colocated[0] != 0 && !detaches && given & 1u << TABLE_OPTION_REPLICAS) {
         result_error(c->out, "DENIED table '%s' has as many replicas as '%s': alter that one", old->is.name,
@@ -428,6 +478,23 @@ void change_remove_table(struct change *c, const struct catalog *maps, const str
     remember_dropped(&c->head, t);
 }
 
+static void keep_or_remove(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                           const struct catalog_drop *drop)
+{
+    if (drop->at != 0) change_keep_dropped(c, maps, t, drop);
+    else change_remove_table(c, maps, t);
+}
+
+void change_drop_table(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                       const struct catalog_drop *drop)
+{
+    const struct catalog_table *former = catalog_successor(maps, t);
+    if (former != NULL) change_remove_table(c, maps, former);
+    for (size_t i = 0; i < maps->table_count; i++)
+        if (maps->tables[i].salt.of == t->id) keep_or_remove(c, maps, &maps->tables[i], drop);
+    keep_or_remove(c, maps, t, drop);
+}
+
 enum status change_run_table_drop(struct change *c, struct reader *r)
 {
     struct bytes name = reader_lp(r);
@@ -443,14 +510,14 @@ enum status change_run_table_drop(struct change *c, struct reader *r)
         result_error(c->out, "DENIED table '%s' is colocated with '%s': drop that one first",
                      catalog_colocated(maps, t, NULL)->is.name, t->is.name);
     } else if (t != NULL) {
-        const struct catalog_table *former = catalog_successor(maps, t);
-        if (former != NULL) change_remove_table(c, maps, former);
-        for (size_t i = 0; i < maps->table_count; i++)
-            if (maps->tables[i].salt.of == t->id) change_remove_table(c, maps, &maps->tables[i]);
-        change_remove_table(c, maps, t);
-        change_write_head(c);
-        result_int(c->out, (int64_t)c->head.epoch);
+        struct catalog_drop drop;
+        st = change_find_drop(c, maps, t, &drop);
+        if (st == ST_OK) {
+            change_drop_table(c, maps, t, &drop);
+            change_write_head(c);
+            result_int(c->out, (int64_t)c->head.epoch);
+        }
     }
     catalog_unref(maps);
-    return ST_OK;
+    return st;
 }

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "model/catalog/catalog_project.h"
 #include "model/result_text_test_util.h"
 #include "model/view/memory_view.h"
 
@@ -87,6 +88,30 @@ static const char *alter(struct bed *b, const char *name, uint64_t epoch, uint8_
     return run(b, CATALOG_TABLE_ALTER);
 }
 
+static const char *create_in_project(struct bed *b, uint32_t project, unsigned number)
+{
+    struct table_definition d;
+    definition_init(&d);
+    snprintf(d.name, sizeof d.name, "t%u", number);
+    d.partitions = 1;
+    d.extra[TABLE_EXTRA_PROJECT] = project;
+    catalog_op_table_create(&b->body, &d, NULL, 0);
+    return run(b, CATALOG_TABLE_CREATE);
+}
+
+static void test_a_project_has_limited_tables(void **state)
+{
+    struct bed b;
+    bed_init(&b);
+    for (unsigned i = 0; i < PROJECT_TABLES_MAX; i++) assert_int_not_equal(create_in_project(&b, 1, i)[0], '-');
+    assert_non_null(strstr(create_in_project(&b, 1, PROJECT_TABLES_MAX), "-DENIED a project has at most 512"));
+    assert_int_not_equal(create_in_project(&b, 2, 0)[0], '-');
+    assert_int_not_equal(create_in_project(&b, PROJECT_DEFAULT, 0)[0], '-');
+    drop(&b, "t0~1", 0);
+    assert_int_not_equal(create_in_project(&b, 1, PROJECT_TABLES_MAX)[0], '-');
+    bed_deinit(&b);
+}
+
 static void test_tables(void **state)
 {
     struct bed b;
@@ -96,10 +121,10 @@ static void test_tables(void **state)
     assert_string_equal(create(&b, "db5", 0, 5), "3"); /* as many partitions and copies as the default table */
     assert_string_equal(create(&b, "five", 0, 5), "-EXISTS table 'db5' has the number 5 for SELECT already");
     struct catalog *c = load(&b);
-    const struct catalog_table *t = catalog_table_named(c, BYTES_LIT("db5"));
+    const struct catalog_table *t = catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("db5"));
     assert_int_equal(t->is.partitions, 4);
     assert_int_equal(t->is.replicas, 3);
-    assert_int_equal(catalog_table_named(c, BYTES_LIT("default"))->is.retention_ms, 7000);
+    assert_int_equal(catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("default"))->is.retention_ms, 7000);
     assert_int_equal(catalog_count_of(c, 2), 3);
     struct catalog_partition p;
     uint32_t next = 0;
@@ -318,7 +343,7 @@ static void test_colocated_take_the_new_count(void **state)
     struct catalog *before = load(&b);
     assert_string_equal(step(&b, 4, REPARTITION_DONE, 0), "5");
     struct catalog *after = load(&b);
-    assert_int_equal(catalog_table_named(after, BYTES_LIT("lines"))->is.partitions, 7);
+    assert_int_equal(catalog_table_named(after, PROJECT_DEFAULT, BYTES_LIT("lines"))->is.partitions, 7);
     check_copies(&b, &before, 1);
     catalog_unref(before);
     catalog_unref(after);
@@ -353,7 +378,7 @@ static void test_repartition(void **state)
     assert_string_equal(step(&b, 3, REPARTITION_DONE, 7), "5"); /* once more does no harm */
     copies[count++] = load(&b);
     const struct catalog *c = copies[count - 1];
-    const struct catalog_table *t = catalog_table_named(c, BYTES_LIT("orders"));
+    const struct catalog_table *t = catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("orders"));
     assert_int_equal(t->id, 2);
     assert_int_equal(t->rows, 3);
     assert_int_equal(t->is.by.kind, ORDERED);
@@ -396,7 +421,7 @@ static void assert_orders(struct bed *b, const char *replication, uint32_t parti
 {
     char text[80];
     struct catalog *c = load(b);
-    const struct catalog_table *t = catalog_table_named(c, BYTES_LIT("orders"));
+    const struct catalog_table *t = catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("orders"));
     definition_show(&t->is, TABLE_OPTION_REPLICATION, text, sizeof text);
     assert_string_equal(text, replication);
     assert_int_equal(t->is.partitions, partitions);
@@ -503,7 +528,7 @@ static void test_tenants(void **state)
     assert_string_equal(assign(&b, "shops", 4, false, "beta"), "5");
     copies[count++] = load(&b);
     const struct catalog *c = copies[count - 1];
-    const struct catalog_table *t = catalog_table_named(c, BYTES_LIT("shops"));
+    const struct catalog_table *t = catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("shops"));
     assert_true(catalog_tenant_border(c, t, &(struct point){SLOT_ORDERED, 5, "acme:"}));
     assert_true(catalog_tenant_border(c, t, &(struct point){SLOT_ORDERED, 5, "acme;"}));
     assert_false(catalog_tenant_border(c, t, &(struct point){SLOT_ORDERED, 6, "acme:1"}));
@@ -928,7 +953,8 @@ static void test_salt_states(void **state)
     assert_non_null(strstr(salt(&b, "z"), "has 16 salted keys"));
     struct catalog *c = load(&b);
     assert_int_equal(c->table_count, 1 + SALTED_KEYS_MAX);
-    assert_int_equal(catalog_parts_of(c, catalog_table_named(c, BYTES_LIT("default")), BYTES_LIT("b"))->id, 4);
+    assert_int_equal(
+        catalog_parts_of(c, catalog_table_named(c, PROJECT_DEFAULT, BYTES_LIT("default")), BYTES_LIT("b"))->id, 4);
     catalog_unref(c);
     bed_deinit(&b);
 }
@@ -937,6 +963,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tables),
+        cmocka_unit_test(test_a_project_has_limited_tables),
         cmocka_unit_test(test_salt_states),
         cmocka_unit_test(test_salt_repairs),
         cmocka_unit_test(test_nodes),

@@ -43,16 +43,37 @@ static bool is_member_of_a_partition(const struct catalog *c, uint64_t node_id)
     return false;
 }
 
+static bool counts_for_version(const struct catalog *c, const struct catalog_node *node)
+{
+    return node->state != NODE_REMOVED || is_member_of_a_partition(c, node->id);
+}
+
 uint32_t catalog_common_version(const struct catalog *c)
 {
     uint32_t common = UINT32_MAX;
     for (size_t i = 0; i < c->node_count; i++) {
         const struct catalog_node *node = &c->nodes[i];
         uint32_t version = catalog_node_version(c, node);
-        if (version < common && (node->state != NODE_REMOVED || is_member_of_a_partition(c, node->id)))
-            common = version;
+        if (version < common && counts_for_version(c, node)) common = version;
     }
     return common != UINT32_MAX ? common : c->cluster_version;
+}
+
+bool catalog_node_keeps_version(const struct catalog *c, const struct catalog_node *node)
+{
+    return catalog_node_version(c, node) == c->cluster_version && counts_for_version(c, node);
+}
+
+bool catalog_version_is_held(const struct catalog *c)
+{
+    return strtoul(catalog_setting(c, CATALOG_VERSION_HOLD), NULL, 10) == c->cluster_version;
+}
+
+void catalog_op_hold_version(struct buf *out, uint32_t version)
+{
+    char value[16];
+    snprintf(value, sizeof value, "%" PRIu32, version);
+    catalog_op_setting(out, CATALOG_VERSION_HOLD, value);
 }
 
 bool catalog_predates_version_3(const struct catalog *c)

@@ -5,7 +5,7 @@
  *             older binaries store without reading it. An announcement names one start of the node, so it is void once the node
  *             has started again, possibly with an older binary. CATALOG_RAISE_VERSION checks all announcements and raises the
  *             version in one step.
- * Format:     the setting's value is "VERSION BOOT ID", in decimal.
+ * Format:     the setting's value is "VERSION BOOT ID", in decimal. The value of CATALOG_VERSION_HOLD is the version that is held.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_CATALOG_VERSION_H
 #define CAIRN_MODEL_CATALOG_VERSION_H
@@ -17,7 +17,15 @@ uint32_t catalog_node_version(const struct catalog *c, const struct catalog_node
 /* The newest version that all nodes support. A removed node counts for as long as it is a member of some partition. */
 uint32_t catalog_common_version(const struct catalog *c);
 
-/* Was the cluster founded at an earlier version? Only then has a node ever announced one. */
+/* Is this node one of those that keep the common version at the cluster's? */
+bool catalog_node_keeps_version(const struct catalog *c, const struct catalog_node *node);
+
+/* While the version is held, nodes do not propose a rise by themselves (node/upgrade.c). Older binaries ignore the setting. */
+#define CATALOG_VERSION_HOLD "upgrade-hold"
+bool catalog_version_is_held(const struct catalog *c);
+void catalog_op_hold_version(struct buf *out, uint32_t version); /* a body of CATALOG_SETTING */
+
+/* May the cluster have been founded at an earlier version? It answers yes for every cluster in which a node has announced one. */
 bool catalog_predates_version_3(const struct catalog *c);
 
 /* A body of CATALOG_SETTING. */

@@ -815,7 +815,7 @@ struct range_list {
     const struct asked_range *range, *end; /* those that have not been answered */
     size_t answer_at;                      /* where that of the range at hand begins */
     unsigned gap_left;
-    bool stopped;
+    bool stopped, pass_has_missed;
 };
 
 static void begin_answer(struct range_list *l)
@@ -850,11 +850,14 @@ static bool pass_row(void *ctx, struct bytes row, struct bytes value)
 }
 
 /* A new iterator costs as much as dozens of steps. So one pass answers rising ranges, for as long as they lie close together and
- * need neither history nor long strings. It may answer none. */
+ * need neither history nor long strings. It may answer none. A fetch brings only the ranges, and not the rows between them, so after a
+ * miss each range is scanned alone. */
 static enum status pass_near_ranges(struct range_list *l)
 {
     struct op_view *view = l->fresh.run->kv.view;
-    const struct asked_range *last = l->range;
+    const struct asked_range *first = l->range, *last = first;
+    size_t first_at = l->fresh.run->rest.n;
+    if (l->pass_has_missed) return ST_OK;
     while (last + 1 < l->end && bytes_compare(last->rows.hi, last[1].rows.lo) <= 0) last++;
     if (last == l->range || l->fresh.reverse || view->counters->last_delete > l->fresh.ts) return ST_OK;
     begin_answer(l);
@@ -862,6 +865,12 @@ static enum status pass_near_ranges(struct range_list *l)
     enum status st = view->scan(view->ctx, l->range->rows.lo, last->rows.hi, false, pass_row, l);
     if (st == ST_OK) st = l->scan.status;
     while (st == ST_OK && l->range <= last && (!l->stopped || l->scan.state == SCAN_FULL)) pass_range(l);
+    if (st == ST_NOT_READY) {
+        l->pass_has_missed = true;
+        l->range = first;
+        l->answer_at = first_at;
+        st = ST_OK;
+    }
     l->fresh.run->rest.n = l->answer_at;
     value_gaps_cut(l->fresh.gaps, l->answer_at);
     return st;

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "base/buf_array.h"
+#include "data/access/prefix_grants.h"
+#include "data/access/project.h"
 #include "data/access/role_options.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
@@ -12,7 +14,7 @@
 #define ROUTE_PREFIX "/api/users/"
 enum { CHANGES_MAX = ROLE_REACH_MAX + 4 };
 
-static void answer_object(struct http_exchange *x, struct json *j)
+void accounts_answer(struct http_exchange *x, struct json *j)
 {
     json_end_object(j);
     buf_put_u8(j->out, '\n');
@@ -74,12 +76,15 @@ static void put_role(struct json *j, const struct policy *policy, const struct r
     json_put_text(j, "name", role->name);
     json_put_bool(j, "login", role->can_log_in);
     json_put_bool(j, "has_password", role->password.iterations != 0);
+    password_expiry_put_json(role->expiry, j);
     json_begin_array(j, "roles");
     for (size_t i = 0; i < count; i++)
         if (grants[i].type == ON_ROLE) json_put_text(j, NULL, grants[i].name);
     json_end_array(j);
     json_begin_array(j, "grants");
     size_t at = 0;
+    for (; at < count && (grants[at].type == ON_CLUSTER || grant_is_on_prefix(&grants[at])); at++)
+        put_grant(j, &grants[at]);
     for (; at < count && grants[at].type <= ON_RELATION; at++) /* but for the entry of implied_connect.h */
         if (grants[at].type != ON_RELATION || grants[at].object_id != 0) put_grant(j, &grants[at]);
     put_catalog_grants(j, of_sql, role->id);
@@ -99,8 +104,8 @@ static void put_role(struct json *j, const struct policy *policy, const struct r
 void accounts_list(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
     struct catalog_grants of_sql = {0};
-    grant_listing_read(&of_sql.listing, s->sql, 0);
-    const struct policy *policy = access_policy(s->access);
+    grant_listing_read(&of_sql.listing, data_servers(http_data(x))->sql, 0);
+    const struct policy *policy = access_policy(node_http_access(x));
     struct buf body = {0};
     struct json j = {&body, false};
     json_begin_object(&j, NULL);
@@ -113,29 +118,32 @@ void accounts_list(struct shard *s, struct http_exchange *x, const struct http_r
     json_end_array(&j);
     put_unread(&j, &of_sql.listing);
     grant_listing_deinit(&of_sql.listing);
-    answer_object(x, &j);
+    accounts_answer(x, &j);
 }
 
 void accounts_self(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
     struct catalog_grants of_sql = {0};
-    if (r->principal.role_id != 0) grant_listing_read(&of_sql.listing, s->sql, r->principal.role_id);
-    const struct policy *policy = access_policy(s->access);
+    if (r->principal.role_id != 0)
+        grant_listing_read(&of_sql.listing, data_servers(http_data(x))->sql, r->principal.role_id);
+    const struct policy *policy = access_policy(node_http_access(x));
     const struct role *role = policy_role(policy, r->principal.role_id);
     struct buf body = {0};
     struct json j = {&body, false};
     json_begin_object(&j, NULL);
     if (role != NULL) put_role(&j, policy, role, &of_sql);
     else json_put_null(&j, "name");
+    const struct project *project = access_project(node_http_access(x));
+    if (project != NULL) json_put_text(&j, "project", project->name);
     json_put_bool(&j, "node_certificate", r->principal.is_node);
     put_unread(&j, &of_sql.listing);
     grant_listing_deinit(&of_sql.listing);
-    answer_object(x, &j);
+    accounts_answer(x, &j);
 }
 
 void accounts_cluster_key(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    const struct policy *policy = access_policy(s->access);
+    const struct policy *policy = access_policy(node_http_access(x));
     if (!policy_has_users(policy) || s->options.tls != NULL) {
         answer_error(x, 404, "only a cluster with users and without TLS has a cluster key");
         return;
@@ -144,7 +152,7 @@ void accounts_cluster_key(struct shard *s, struct http_exchange *x, const struct
     struct json j = {&body, false};
     json_begin_object(&j, NULL);
     json_put_text(&j, "cluster_key", policy->cluster_key);
-    answer_object(x, &j);
+    accounts_answer(x, &j);
 }
 
 /* ---- changing ---- */
@@ -228,7 +236,7 @@ static enum status read_grant(struct account_request *request, enum policy_verb 
     size_t named = role != NULL;
     for (size_t i = 0; i < ARRAY_COUNT(types); i++) {
         if (names[i] == NULL) continue;
-        object = (struct access_object){types[i], names[i]};
+        object = object_or_prefix(types[i], names[i]);
         named++;
     }
     unsigned privileges = level != NULL ? privileges_named(level) : 0;
@@ -302,7 +310,7 @@ static enum status read_changes(struct account_request *request, struct bytes ve
     return unpacked(request, result, &error);
 }
 
-static int status_of(enum status st)
+int accounts_http_status(enum status st)
 {
     switch (st) {
     case ST_INVALID: return 400;
@@ -330,7 +338,7 @@ static void answer_changed(struct http_exchange *x, const struct account_request
         json_put_text(&j, "secret", key->secret);
         json_put_bytes(&j, "token", buf_view(&token));
     }
-    answer_object(x, &j);
+    accounts_answer(x, &j);
     buf_deinit(&token);
 }
 
@@ -338,11 +346,13 @@ void accounts_post(struct shard *s, struct http_exchange *x, const struct http_r
 {
     struct bytes verb = bytes_of(r->path.p + strlen(ROUTE_PREFIX), r->path.n - strlen(ROUTE_PREFIX));
     struct account_request request = {
-        .access = s->access, .body = json_loadb((const char *)r->body.p, r->body.n, JSON_REJECT_DUPLICATES, NULL)};
+        .access = node_http_access(x),
+        .body = json_loadb((const char *)r->body.p, r->body.n, JSON_REJECT_DUPLICATES, NULL)};
     enum status st = request.body != NULL ? read_changes(&request, verb)
                                           : error_set(&request.err, ST_INVALID, "the body must be a JSON object");
-    if (st == ST_OK) st = access_change(s->access, r->principal, request.changes, request.count, &request.err);
+    if (st == ST_OK)
+        st = access_change(node_http_access(x), r->principal, request.changes, request.count, &request.err);
     if (st == ST_OK) answer_changed(x, &request);
-    else answer_error(x, status_of(st), request.err.text);
+    else answer_error(x, accounts_http_status(st), request.err.text);
     json_decref(request.body);
 }

@@ -157,7 +157,7 @@ static void on_changes(void *ctx, struct changes *c)
 void changes_get(struct shard *s, struct http_exchange *x, const struct http_request *r, struct bytes table)
 {
     char text[160], from[PARAMETER_BYTES], name[PARAMETER_BYTES];
-    const struct catalog_table *t = gate_table_named(s->gate, table);
+    const struct catalog_table *t = gate_table_named(s->gate, data_project(http_data(x)), table);
     struct changes_options options = {.gate = s->gate, .count_max = BATCH, .done = on_changes};
     bool since = r->last_event_id.count != 0 || http_query(r->query, "from", from, sizeof from);
     struct bytes time = r->last_event_id.count != 0 ? r->last_event_id.value
@@ -169,7 +169,7 @@ void changes_get(struct shard *s, struct http_exchange *x, const struct http_req
         answer_error(x, 404, text);
         return;
     }
-    if (!node_http_allows(s, x, r, (struct access_object){ON_TABLE, t->is.name}, MAY_READ)) return;
+    if (!node_http_allows(x, r, (struct access_object){ON_TABLE, t->is.name}, MAY_READ)) return;
     if (since && (!changes_take_time(time, &options.from) || options.from == 0)) {
         answer_error(x, 400, "from and Last-Event-ID are the id of an event, or milliseconds since 1970");
         return;
@@ -180,7 +180,7 @@ void changes_get(struct shard *s, struct http_exchange *x, const struct http_req
     options.table = t->id;
     options.ctx = f;
     f->exchange = x;
-    f->access = s->access;
+    f->access = node_http_access(x);
     f->principal = r->principal;
     snprintf(f->table, sizeof f->table, "%s", t->is.name);
     f->changes = changes_new(&options);

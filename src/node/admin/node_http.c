@@ -18,7 +18,7 @@
  * POST /api/partitions/split?id=N[&slot=S | &key=K] or ?table=NAME&key=K, POST /api/partitions/unsplit?id=N
  * POST /api/partitions/merge?id=N, POST /api/partitions/unmerge?id=N
  * GET  /api/checkpoints, POST /api/checkpoints   lists them, makes one
- * GET  /api/settings, POST /api/settings?name=…&value=…
+ * /api/settings, /api/cluster-settings, /api/upgrade/…   node_settings.c
  * /api/users…   node_accounts.c; /api/alerts…   alert/alert_http.c
  * Requests that may come from a web page of another site are refused (http_guard.h), except for /health and /metrics.
  * Errors are {"error": "…"}: what is wrong and what to do. */
@@ -34,9 +34,12 @@
 #include "model/result.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
+#include "node/admin/node_settings.h"
+#include "node/admin/table_names.h"
 #include "node/alert/alert.h"
+#include "node/project/branch/branch_http.h"
+#include "node/project/project_http.h"
 #include "node/recover/checkpoint.h"
-#include "node/settings.h"
 #include "table/place.h"
 #include "wire/http/http_guard.h"
 
@@ -268,7 +271,7 @@ static bool named_partition(struct shard *s, struct http_exchange *x, struct byt
         return false;
     }
     if (good && by_key && http_query(query, "table", text, sizeof text)) {
-        t = catalog_table_named(s->catalog, bytes_str(text));
+        t = table_of_qualified_name(s, text);
         if (t == NULL) {
             answer_error(x, 404, "there is no such table: cairn table list names them");
             return false;
@@ -475,42 +478,9 @@ static void get_checkpoints(struct shard *s, struct http_exchange *x, const stru
     env_worker_submit(c->worker, s->loop, &c->job);
 }
 
-/* ---- settings ---- */
-
-static void get_settings(struct shard *s, struct http_exchange *x, const struct http_request *r)
-{
-    struct buf body = {0};
-    struct json j = {&body, false};
-    const char *name;
-    char value[512];
-    json_begin_object(&j, NULL);
-    for (size_t at = 0; node_config_get(s, at, &name, value, sizeof value); at++) {
-        const struct setting *row = setting_find(name);
-        if (row != NULL && strcmp(row->name, name) == 0) json_put_text(&j, name, value);
-    }
-    json_end_object(&j);
-    buf_put_u8(&body, '\n');
-    http_answer(x, 200, JSON_TYPE, buf_view(&body));
-    buf_deinit(&body);
-}
-
-static void post_settings(struct shard *s, struct http_exchange *x, const struct http_request *r)
-{
-    char name[PARAMETER_BYTES], value[PARAMETER_BYTES];
-    struct error err = {0};
-    if (!http_query(r->query, "name", name, sizeof name) || !http_query(r->query, "value", value, sizeof value)) {
-        answer_error(
-            x, 400, "specify what to set: POST /api/settings?name=NAME&value=VALUE; GET /api/settings lists the names");
-        return;
-    }
-    enum status st = node_config_set(s, name, value, &err);
-    if (st == ST_OK) get_settings(s, x, r);
-    else answer_error(x, st == ST_NOT_FOUND ? 404 : 400, err.text);
-}
-
 /* ---- routes ---- */
 
-/* On the cluster. A route that says nothing needs an administrator; with NEEDS_LOGIN its handler checks the rest. */
+/* On the cluster, or on the login's project. A route that says nothing needs an administrator; with NEEDS_LOGIN its handler checks the rest. */
 enum route_need { NEEDS_ADMIN, NEEDS_MONITOR, NEEDS_LOGIN, NEEDS_NOTHING };
 
 static const struct route {
@@ -519,8 +489,9 @@ static const struct route {
     enum route_need need;
     bool blocks;        /* its handler needs a fiber */
     bool needs_catalog; /* without one, it would answer that there is nothing */
+    enum route_scope scope;
 } routes[] = {
-    {"/health", "GET", get_health, NEEDS_NOTHING},
+    {"/health", "GET", get_health, NEEDS_NOTHING, .scope = ROUTE_OF_PROJECT},
     {"/metrics", "GET", get_metrics, NEEDS_MONITOR},
     {"/status.json", "GET", get_status, NEEDS_MONITOR},
     {"/hot.json", "GET", get_hot, NEEDS_MONITOR},
@@ -536,16 +507,22 @@ static const struct route {
     {"/api/moves/rate", "POST", moves_rate, NEEDS_ADMIN},
     {"/api/recover/meta", "POST", recover_meta, NEEDS_ADMIN},
     {"/api/recover", "POST", recover_rest, NEEDS_ADMIN},
-    {"/api/settings", "GET", get_settings, NEEDS_MONITOR},
-    {"/api/settings", "POST", post_settings, NEEDS_ADMIN},
-    {"/api/key", "GET", key_get, NEEDS_LOGIN, .needs_catalog = true},
-    {"/api/locks", "GET", locks_get, NEEDS_MONITOR, .needs_catalog = true},
-    {"/api/tables", "GET", tables_get, NEEDS_LOGIN, .needs_catalog = true},
-    {"/api/tables", "POST", tables_post, NEEDS_LOGIN},
-    {"/api/tables", "PATCH", tables_patch, NEEDS_LOGIN},
-    {"/api/tables", "DELETE", tables_delete, NEEDS_LOGIN},
-    {"/api/repartition", "POST", tables_repartition, NEEDS_LOGIN},
-    {"/api/repartition", "DELETE", tables_cancel, NEEDS_LOGIN},
+    {"/api/settings", "GET", settings_get, NEEDS_MONITOR},
+    {"/api/settings", "POST", settings_post, NEEDS_ADMIN},
+    {"/api/settings", "DELETE", settings_delete, NEEDS_ADMIN},
+    {"/api/cluster-settings", "GET", cluster_settings_get, NEEDS_MONITOR, .needs_catalog = true},
+    {"/api/cluster-settings", "POST", cluster_settings_change, NEEDS_ADMIN, true, .needs_catalog = true},
+    {"/api/cluster-settings", "DELETE", cluster_settings_change, NEEDS_ADMIN, true, .needs_catalog = true},
+    {"/api/upgrade/hold", "POST", upgrade_post, NEEDS_ADMIN, true, .needs_catalog = true},
+    {"/api/upgrade/finish", "POST", upgrade_post, NEEDS_ADMIN, true, .needs_catalog = true},
+    {"/api/key", "GET", key_get, NEEDS_LOGIN, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},
+    {"/api/locks", "GET", locks_get, NEEDS_MONITOR, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},
+    {"/api/tables", "GET", tables_get, NEEDS_LOGIN, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},
+    {"/api/tables", "POST", tables_post, NEEDS_LOGIN, .scope = ROUTE_OF_PROJECT},
+    {"/api/tables", "PATCH", tables_patch, NEEDS_LOGIN, .scope = ROUTE_OF_PROJECT},
+    {"/api/tables", "DELETE", tables_delete, NEEDS_LOGIN, .scope = ROUTE_OF_PROJECT},
+    {"/api/repartition", "POST", tables_repartition, NEEDS_LOGIN, .scope = ROUTE_OF_PROJECT},
+    {"/api/repartition", "DELETE", tables_cancel, NEEDS_LOGIN, .scope = ROUTE_OF_PROJECT},
     {"/api/tenants", "GET", tenants_get, NEEDS_MONITOR, .needs_catalog = true},
     {"/api/tenants", "POST", tenants_post, NEEDS_LOGIN},
     {"/api/tenants", "DELETE", tenants_delete, NEEDS_LOGIN},
@@ -557,22 +534,38 @@ static const struct route {
     {"/api/partitions/unmerge", "POST", post_unmerge, NEEDS_ADMIN},
     {"/api/checkpoints", "POST", post_checkpoint, NEEDS_ADMIN},
     {"/api/checkpoints", "GET", get_checkpoints, NEEDS_MONITOR, .needs_catalog = true},
+    {"/api/debug", "GET", debug_get, NEEDS_MONITOR},
     {"/api/alerts", "GET", alerts_get, NEEDS_MONITOR},
     {"/api/alerts/history", "GET", alerts_get, NEEDS_MONITOR},
     {"/api/alerts/silence", "POST", alerts_silence, NEEDS_ADMIN},
     {"/api/alerts/settings", "POST", alerts_configure, NEEDS_ADMIN},
-    {"/api/users", "GET", accounts_list, NEEDS_ADMIN, true, .needs_catalog = true},
-    {"/api/users/self", "GET", accounts_self, NEEDS_LOGIN, true},
+    {"/api/projects", "GET", projects_list, NEEDS_ADMIN, .needs_catalog = true},
+    {"/api/projects/create", "POST", projects_post, NEEDS_ADMIN, true},
+    {"/api/projects/credentials", "POST", projects_post, NEEDS_ADMIN, true},
+    {"/api/projects/drop", "POST", projects_post, NEEDS_ADMIN, true},
+    {"/api/projects/undo", "POST", projects_post, NEEDS_ADMIN, true},
+    {"/api/projects/share", "POST", projects_post, NEEDS_ADMIN, true},
+    {"/api/projects/drop-share", "POST", projects_post, NEEDS_ADMIN, true},
+    {"/api/projects/branches", "GET", project_branches_list, NEEDS_LOGIN, true, .needs_catalog = true,
+     .scope = ROUTE_OF_PROJECT},
+    {"/api/projects/branch", "POST", project_branches_create, NEEDS_LOGIN, true, .needs_catalog = true,
+     .scope = ROUTE_OF_PROJECT},
+    {"/api/projects/reset", "POST", project_branches_reset, NEEDS_LOGIN, true, .needs_catalog = true,
+     .scope = ROUTE_OF_PROJECT},
+    {"/api/projects/drop-branch", "POST", project_branches_drop, NEEDS_LOGIN, true, .needs_catalog = true,
+     .scope = ROUTE_OF_PROJECT},
+    {"/api/users", "GET", accounts_list, NEEDS_ADMIN, true, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},
+    {"/api/users/self", "GET", accounts_self, NEEDS_LOGIN, true, .scope = ROUTE_OF_PROJECT},
     {"/api/users/cluster-key", "GET", accounts_cluster_key, NEEDS_ADMIN},
-    {"/api/users/create", "POST", accounts_post, NEEDS_ADMIN, true},
-    {"/api/users/drop", "POST", accounts_post, NEEDS_ADMIN, true},
-    {"/api/users/grant", "POST", accounts_post, NEEDS_ADMIN, true},
-    {"/api/users/revoke", "POST", accounts_post, NEEDS_ADMIN, true},
-    {"/api/users/password", "POST", accounts_post, NEEDS_LOGIN, true},
+    {"/api/users/create", "POST", accounts_post, NEEDS_ADMIN, true, .scope = ROUTE_OF_PROJECT},
+    {"/api/users/drop", "POST", accounts_post, NEEDS_ADMIN, true, .scope = ROUTE_OF_PROJECT},
+    {"/api/users/grant", "POST", accounts_post, NEEDS_ADMIN, true, .scope = ROUTE_OF_PROJECT},
+    {"/api/users/revoke", "POST", accounts_post, NEEDS_ADMIN, true, .scope = ROUTE_OF_PROJECT},
+    {"/api/users/password", "POST", accounts_post, NEEDS_LOGIN, true, .scope = ROUTE_OF_PROJECT},
     {"/api/users/share", "POST", accounts_post, NEEDS_LOGIN, true},
     {"/api/users/drop-share", "POST", accounts_post, NEEDS_LOGIN, true},
-    {"/api/users/key", "POST", accounts_post, NEEDS_LOGIN, true},
-    {"/api/users/drop-key", "POST", accounts_post, NEEDS_LOGIN, true},
+    {"/api/users/key", "POST", accounts_post, NEEDS_LOGIN, true, .scope = ROUTE_OF_PROJECT},
+    {"/api/users/drop-key", "POST", accounts_post, NEEDS_LOGIN, true, .scope = ROUTE_OF_PROJECT},
 };
 
 static void not_allowed(struct http_exchange *x, struct bytes path)
@@ -664,6 +657,17 @@ static enum route_need need_of(const struct shard *s, const struct route *route)
     return route->handle == init_post && s->node_id == 0 && !s->options.always_locked ? NEEDS_NOTHING : route->need;
 }
 
+/* If it returns false, it has sent the error. */
+static bool enter_project(struct http_exchange *x, const struct http_request *r, const struct route *route)
+{
+    struct error err = {0};
+    enum status st = http_enter_project(x, r->principal.project, &err);
+    if (st == ST_OK && route != NULL && route->scope == ROUTE_OF_CLUSTER)
+        st = data_refuse_in_project(http_data(x), route->path, &err);
+    if (st != ST_OK) answer_error(x, st == ST_DENIED ? 403 : 503, err.text);
+    return st == ST_OK;
+}
+
 static void dispatch(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
     static const unsigned privileges[] = {
@@ -672,8 +676,8 @@ static void dispatch(struct shard *s, struct http_exchange *x, const struct http
     bool known;
     const struct route *route = find_route(r, &known);
     enum route_need need = need_of(s, route);
-    if (need != NEEDS_NOTHING && !node_http_allows(s, x, r, (struct access_object){ON_CLUSTER}, privileges[need]))
-        return;
+    if (!enter_project(x, r, route)) return;
+    if (need != NEEDS_NOTHING && !node_http_allows(x, r, (struct access_object){ON_CLUSTER}, privileges[need])) return;
     bool follows = route == NULL && names_changes(r->path, &table) && reads(r);
     http_describe(x, r, route != NULL ? route->path : follows ? "/api/tables/?/changes" : "?");
     if (route != NULL && route->needs_catalog && (s->gate == NULL || gate_catalog(s->gate) == NULL))
@@ -691,6 +695,11 @@ void node_http(void *ctx, struct http_exchange *x, const struct http_request *r)
 {
     bool known;
     const struct route *route = find_route(r, &known);
+    /* A closed shard takes no more requests for files, so they come here. 404 would tell the client that its file is gone. */
+    if (!known && ((struct shard *)ctx)->port == NULL) {
+        answer_error(x, 503, "the node is stopping");
+        return;
+    }
     if (!admit(ctx, x, r, reads(r))) return;
     if (need_of(ctx, route) == NEEDS_NOTHING) dispatch(ctx, x, r);
     else node_http_login(ctx, x, r, route != NULL && route->blocks, dispatch);

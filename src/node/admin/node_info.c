@@ -1,16 +1,10 @@
 /* node_info.c - INFO and CONFIG, as Redis clients know them, of the whole node.
- * SPDX-License-Identifier: Apache-2.0
- *
- * Each shard has its own copy of the settings that may change at run time. A change is checked where it arrives, taken
- * over there at once, and sent through shard 0, which gives all shards the same order of changes. */
+ * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/diag.h"
 #include "base/hex.h"
-#include "base/mem.h"
 #include "base/release.h"
-#include "node/memory/node_memory.h"
 #include "node/node_internal.h"
 #include "node/settings.h"
 
@@ -242,57 +236,10 @@ bool node_config_get(struct shard *s, size_t at, const char **out_name, char *ou
 
 /* ---- CONFIG SET ---- */
 
-struct change {
-    const struct setting *row;
-    uint64_t value;
-};
-
-static void take_over(struct shard *s, const struct change *c)
-{
-    setting_store(c->row, &s->options, c->value);
-    size_t share = shard_places(s).clients;
-    if (s->resp != NULL)
-        resp_door_configure(s->resp, share, s->options.value_bytes_max, s->options.redirects,
-                            s->options.ordered_pipelines);
-    if (s->port != NULL) port_set_clients_max(s->port, node_memory_clients_max(s));
-    node_memory_set_client_cap(s->node->memory, node_client_bytes(&s->options));
-    if (s->gate != NULL) gate_set_timeout(s->gate, s->options.request_timeout_ns);
-    if (s->index == 0) diag_set_lowest(s->options.log_level);
-}
-
-static void hear_change(struct shard *s, void *arg)
-{
-    take_over(s, arg);
-    budget_shed(budget_share(s->node->budget, s->index));
-    mem_free(arg);
-}
-
-static void spread_change(struct shard *s, void *arg)
-{
-    struct change *c = arg;
-    char value[64];
-    setting_format(c->row, c->value, value, sizeof value);
-    diag(DIAG_INFO, "node.setting name=%s value=%s", c->row->name, value);
-    for (uint16_t i = 0; i < s->node->shard_count; i++) node_on_shard(s->node, i, hear_change, mem_copy(c, sizeof *c));
-    mem_free(c);
-}
-
-static enum status parse_change(const struct setting *row, const char *name, const char *text, uint64_t *out,
-                                struct error *err)
-{
-    bool redis = row->redis != NULL && strcmp(row->redis, name) == 0;
-    if (redis && row->type == SETTING_LEVEL) {
-        if (strcmp(text, "verbose") == 0) text = "debug";
-        if (strcmp(text, "notice") == 0) text = "info";
-        if (strcmp(text, "warning") == 0) text = "warn";
-    }
-    return redis ? setting_parse_redis(row, text, out, err) : setting_parse(row, text, out, err);
-}
-
 enum status node_config_set(struct shard *s, const char *name, const char *value, struct error *err)
 {
     const struct setting *row = setting_find(name);
-    struct change c = {.row = row};
+    uint64_t number = 0;
     if (row == NULL || !setting_of_node(row)) {
         const char *fact;
         char text[512];
@@ -303,12 +250,8 @@ enum status node_config_set(struct shard *s, const char *name, const char *value
         return error_set(err, ST_NOT_FOUND,
                          "there is no setting '%.60s': GET /api/settings, or CONFIG GET *, lists them", name);
     }
-    if (!row->runtime)
-        return error_set(err, ST_DENIED, "%s can't be changed while the node runs: start it with --%s", row->name,
-                         row->name);
-    enum status st = parse_change(row, name, value, &c.value, err);
-    if (st != ST_OK) return error_prefix(err, st, "%s: ", name);
-    take_over(s, &c);
-    node_on_shard(s->node, 0, spread_change, mem_copy(&c, sizeof c));
-    return ST_OK;
+    enum status st = live_setting_find(name, &row, err);
+    if (st == ST_OK) st = setting_parse_named(row, name, value, &number, err);
+    if (st == ST_OK) live_settings_override(s, row, number);
+    return st;
 }

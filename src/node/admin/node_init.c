@@ -10,22 +10,26 @@ struct init_request {
     struct http_exchange *exchange;
     struct shard *asker;
     enum status status;
+    size_t nodes;
     char text[440];
 };
 
 static void answer(struct shard *s, void *arg)
 {
     struct init_request *request = arg;
-    if (request->status == ST_OK) http_answer(request->exchange, 200, JSON_TYPE, BYTES_LIT("{\"node\":1}\n"));
+    char founded[64];
+    snprintf(founded, sizeof founded, "{\"node\":1,\"nodes\":%zu}\n", request->nodes);
+    if (request->status == ST_OK) http_answer(request->exchange, 200, JSON_TYPE, bytes_str(founded));
     else answer_error(request->exchange, request->status == ST_UNAVAILABLE ? 503 : 409, request->text);
     mem_free(request);
     node_leave(s->node);
 }
 
-static void decided(void *ctx, enum status st, const char *text)
+static void decided(void *ctx, enum status st, const char *text, size_t nodes)
 {
     struct init_request *request = ctx;
     request->status = st;
+    request->nodes = nodes;
     snprintf(request->text, sizeof request->text, "no cluster was founded: %s", text);
     node_on_shard(request->asker->node, request->asker->index, answer, request);
 }

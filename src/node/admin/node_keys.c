@@ -33,16 +33,21 @@ void key_get(struct shard *s, struct http_exchange *x, const struct http_request
     const struct catalog_table *t = NULL;
     struct error err = {0};
     bool named = http_query(r->query, "table", name, sizeof name);
-    t = named ? gate_table_named(s->gate, bytes_str(name)) : gate_table(s->gate, TABLE_DEFAULT);
+    uint32_t project = data_project(http_data(x));
+    t = gate_table_named(s->gate, project, bytes_str(named ? name : "default"));
     if (!http_query(r->query, "key", key, sizeof key)) {
         answer_error(x, 400, "specify the key: /api/key?key=K, and &table=NAME, &consistency=LEVEL if you like");
+        return;
+    }
+    if (t == NULL && !named && project != PROJECT_DEFAULT) { /* its first write makes the table */
+        answer_error(x, 404, "there is no such key");
         return;
     }
     if (t == NULL) {
         answer_error(x, named ? 404 : 503, named ? "there is no such table" : "this node does not know its tables yet");
         return;
     }
-    if (!node_http_allows(s, x, r, (struct access_object){ON_TABLE, t->is.name}, MAY_READ)) return;
+    if (!node_http_allows(x, r, (struct access_object){ON_TABLE, t->is.name}, MAY_READ)) return;
     struct level asked = t->is.consistency;
     if (http_query(r->query, "consistency", level, sizeof level) &&
         level_parse(bytes_str(level), &asked, &err) != ST_OK) {
@@ -50,7 +55,7 @@ void key_get(struct shard *s, struct http_exchange *x, const struct http_request
         return;
     }
     struct key_page *page = mem_copy(&(struct key_page){x, asked}, sizeof *page);
-    enum status st = data_read_key(s->data, t->id, bytes_str(key), asked, key_answered, page, &err);
+    enum status st = data_read_key(http_data(x), t->id, bytes_str(key), asked, key_answered, page, &err);
     if (st == ST_OK) return;
     mem_free(page);
     answer_error(x, st == ST_INVALID ? 409 : 503, err.text);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "data/access/key_privacy.h"
 #include "data/data.h"
+#include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
 #include "sql/session/blocking.h"
 
@@ -52,11 +53,13 @@ static void put_lock(void *ctx, const struct data_lock_info *lock)
 static void list_locks(void *ctx)
 {
     struct lock_page *page = ctx;
-    struct data_session *session = data_session_open(page->shard->data, PRINCIPAL_NODE);
+    struct data *data = http_data(page->exchange);
+    struct sql_engine *sql = data_servers(data)->sql;
+    struct data_session *session = data_session_open(data, PRINCIPAL_NODE);
     struct buf body = {0};
     struct error err = {0};
     page->json.out = &body;
-    if (page->shard->sql != NULL) blocking_find_sessions(page->shard->sql, &page->sessions);
+    if (sql != NULL) blocking_find_sessions(sql, &page->sessions);
     data_set_deadline(session, TIMEOUT_NS);
     json_begin_object(&page->json, NULL);
     json_begin_array(&page->json, "locks");
@@ -73,6 +76,7 @@ static void list_locks(void *ctx)
 
 void locks_get(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    struct lock_page page = {.shard = s, .exchange = x, .shows_values = access_sees_values(s->access, r->principal)};
+    struct lock_page page = {
+        .shard = s, .exchange = x, .shows_values = access_sees_values(node_http_access(x), r->principal)};
     data_spawn(s->data, list_locks, mem_copy(&page, sizeof page));
 }

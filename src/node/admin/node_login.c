@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/access/project.h"
 #include "data/data.h"
 #include "node/admin/node_pages.h"
 
@@ -17,12 +18,17 @@ static void refuse_login(struct http_exchange *x, const struct error *err)
     answer_error(x, status, err->text);
 }
 
-bool node_http_allows(struct shard *s, struct http_exchange *x, const struct http_request *r,
-                      struct access_object object, unsigned privileges)
+bool node_checks_login(const struct shard *s, struct bytes authorization)
+{
+    return access_is_locked(s->access) || access_is_project_header(s->access, authorization);
+}
+
+bool node_http_allows(struct http_exchange *x, const struct http_request *r, struct access_object object,
+                      unsigned privileges)
 {
     struct error err = {0};
-    if (access_check(s->access, r->principal, object, privileges, &err) == ST_OK) return true;
-    if (access_is_logged_in(s->access, r->principal)) answer_error(x, 403, err.text);
+    if (access_check(node_http_access(x), r->principal, object, privileges, &err) == ST_OK) return true;
+    if (access_is_logged_in(node_http_access(x), r->principal)) answer_error(x, 403, err.text);
     else refuse_login(x, &err);
     return false;
 }
@@ -44,7 +50,7 @@ static void log_in_and_proceed(void *ctx)
     struct http_request *r = &kept->request;
     struct error err = {0};
     enum status st = ST_OK;
-    if (r->authorization.count != 0 && access_is_locked(s->access))
+    if (r->authorization.count != 0 && node_checks_login(s, r->authorization.value))
         st = access_login_http(s->access, kept->peer, r->authorization.value, &r->principal, &err);
     if (data_stopping(s->data)) answer_error(kept->exchange, 503, "the node is stopping");
     else if (st != ST_OK) refuse_login(kept->exchange, &err);
@@ -62,7 +68,7 @@ static struct bytes keep(uint8_t **storage, struct bytes text)
 void node_http_login(struct shard *s, struct http_exchange *x, const struct http_request *r, bool needs_fiber,
                      void (*proceed)(struct shard *s, struct http_exchange *x, const struct http_request *r))
 {
-    if (!needs_fiber && (r->authorization.count == 0 || !access_is_locked(s->access))) {
+    if (!needs_fiber && (r->authorization.count == 0 || !node_checks_login(s, r->authorization.value))) {
         proceed(s, x, r);
         return;
     }

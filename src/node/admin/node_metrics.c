@@ -7,8 +7,10 @@
 
 #include "base/release.h"
 #include "model/catalog/catalog_loss.h"
+#include "node/admin/node_backups.h"
 #include "node/admin/node_pages.h"
 #include "node/memory/node_memory.h"
+#include "scalar/value/time_zone_version.h"
 
 static void head(struct buf *out, const char *name, const char *type, const char *help)
 {
@@ -185,8 +187,8 @@ static void put_process(struct shard *s, const struct node_report *r, struct buf
     struct env_process_stats p;
     env_process_stats(s->node->env, &p);
     head(out, "cairn_info", "gauge", "always 1; the labels say what runs");
-    buf_printf(out, "cairn_info{version=\"%s\",node=\"%llu\",shards=\"%u\"} 1\n", CAIRN_VERSION,
-               (unsigned long long)s->node_id, s->node->shard_count);
+    buf_printf(out, "cairn_info{version=\"%s\",node=\"%llu\",shards=\"%u\",time_zone_rules=\"%s\"} 1\n", CAIRN_VERSION,
+               (unsigned long long)s->node_id, s->node->shard_count, time_zone_rules_version);
     head(out, "cairn_healthy", "gauge", "1 if the node serves, else 0 (see /health)");
     put(out, "cairn_healthy", "", r->unhealthy[0] == 0);
     head(out, "cairn_clock_fenced", "gauge", "1 while its clock is too far off to lead or coordinate");
@@ -488,8 +490,10 @@ void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)
     put_process(s, r, out);
     put_memory(s, out);
     put_losses(s, out);
+    node_put_backup_metrics(s, out);
     put_sums(s, out);
     put_latencies_and_alerts(s, out);
+    buf_put_bytes(out, buf_view(&r->alert_metrics));
     put_stores(r, out);
     put_replicas(r, out);
     put_loads(r, out);

@@ -54,6 +54,9 @@ void moves_rate(struct shard *s, struct http_exchange *x, const struct http_requ
 void members_post(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void rebalance_get(struct shard *s, struct http_exchange *x, const struct http_request *r);
 
+/* node_debug.c: /api/debug */
+void debug_get(struct shard *s, struct http_exchange *x, const struct http_request *r);
+
 /* node_keys.c: /api/key */
 void key_get(struct shard *s, struct http_exchange *x, const struct http_request *r);
 
@@ -74,7 +77,7 @@ void salted_post(struct shard *s, struct http_exchange *x, const struct http_req
 void salted_delete(struct shard *s, struct http_exchange *x, const struct http_request *r);
 /* node_changes.c: /api/tables/NAME/changes */
 void changes_get(struct shard *s, struct http_exchange *x, const struct http_request *r, struct bytes table);
-void put_table(struct json *j, const struct catalog *c, const struct catalog_table *t);
+void put_table(struct json *j, const struct shard *s, const struct catalog_table *t);
 /* The id of the table whose rows begin so: what partitions and replicas name as theirs (model/catalog.h). */
 uint32_t table_id(const struct shard *s, uint32_t rows);
 

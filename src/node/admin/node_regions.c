@@ -4,14 +4,21 @@
 
 #include "base/mem.h"
 #include "cluster/plan/survival.h"
+#include "node/admin/table_names.h"
 
 #define NOTED_CHANGE_US 4000 /* and a fifth: less is noise, and not worth a change of the catalog */
 
-static void put_goal(void *json, const struct goal *goal)
+struct goal_page {
+    struct json *json;
+    const struct shard *shard;
+};
+
+static void put_goal(void *ctx, const struct goal *goal)
 {
-    struct json *j = json;
+    const struct goal_page *page = ctx;
+    struct json *j = page->json;
     json_begin_object(j, NULL);
-    json_put_text(j, "table", goal->table->is.name);
+    put_qualified_name(j, "table", page->shard, goal->table);
     json_put_bool(j, "some_keys", goal->of_ranges);
     json_put_text(j, "home", goal->home.region);
     json_put_text(j, "survive", home_show(&goal->home, HOME_FIELD_SURVIVE));
@@ -22,7 +29,8 @@ static void put_goal(void *json, const struct goal *goal)
 }
 
 /* needed: survival_needed_regions of each table, and last of the catalog. */
-static void put_region(struct json *j, const struct outlook *outlook, unsigned index, const uint32_t *needed)
+static void put_region(struct json *j, const struct shard *s, const struct outlook *outlook, unsigned index,
+                       const uint32_t *needed)
 {
     const struct catalog *c = outlook->catalog;
     const struct catalog_region *region = &outlook->regions.at[index];
@@ -45,7 +53,7 @@ static void put_region(struct json *j, const struct outlook *outlook, unsigned i
     json_put_bool(j, "loss_stops_catalog", needed[c->table_count] >> index & 1);
     json_begin_array(j, "loss_stops_tables");
     for (size_t i = 0; i < c->table_count; i++)
-        if (needed[i] >> index & 1) json_put_text(j, NULL, c->tables[i].is.name);
+        if (needed[i] >> index & 1) put_qualified_name(j, NULL, s, &c->tables[i]);
     json_end_array(j);
     json_end_object(j);
 }
@@ -63,11 +71,11 @@ void put_regions(struct json *j, const struct shard *s, const struct node_report
         if (catalog_table_is_own(&c->tables[i])) needed[i] = survival_needed_regions(&outlook, c->tables[i].rows);
     needed[c->table_count] = survival_needed_regions(&outlook, TABLE_CATALOG);
     json_begin_array(j, "regions");
-    for (unsigned i = 0; i < outlook.regions.count; i++) put_region(j, &outlook, i, needed);
+    for (unsigned i = 0; i < outlook.regions.count; i++) put_region(j, s, &outlook, i, needed);
     json_end_array(j);
     mem_free(needed);
     json_begin_array(j, "goals");
-    survival_each_goal(&outlook, put_goal, j);
+    survival_each_goal(&outlook, put_goal, &(struct goal_page){j, s});
     json_end_array(j);
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "node/alert/alert.h"
 #include "node/init.h"
 #include "table/place.h"
 
@@ -255,6 +256,7 @@ static void free_gathering(struct gathering *g)
     mem_free(g->report.nodes);
     mem_free(g->report.led);
     mem_free(g->report.use);
+    buf_deinit(&g->report.alert_metrics);
     mem_free(g);
 }
 
@@ -282,6 +284,7 @@ static void fill_part(struct shard *s, void *arg)
     if (s->index == 0 && p->scope != REPORT_LOADS) {
         fill_health(s, p->report.unhealthy, sizeof p->report.unhealthy);
         fill_meta(s, p->scope, &p->report);
+        if (p->scope == REPORT_METRICS) alerts_put_metrics(s->node, &p->report.alert_metrics);
     }
     if (p->scope >= REPORT_METRICS) {
         fill_stores(s, &p->shard, p->scope);

@@ -97,6 +97,7 @@ struct node_report {
     size_t led_count;
     struct explain_node *use; /* of the nodes */
     size_t use_count;
+    struct buf alert_metrics; /* with REPORT_METRICS: lines of that page */
     /* not with REPORT_HEALTH */
     struct report_shard *shards;
     uint16_t shard_count;

@@ -11,9 +11,11 @@
 #include "model/catalog/catalog_loss.h"
 #include "model/catalog/catalog_replaced.h"
 #include "model/catalog/catalog_version.h"
+#include "node/admin/node_backups.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/node_regions.h"
 #include "node/memory/node_memory.h"
+#include "scalar/value/time_zone_version.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
 
@@ -331,11 +333,12 @@ static void put_losses(struct json *j, const struct catalog *c)
     json_end_array(j);
 }
 
-static void put_tables(struct json *j, const struct catalog *c)
+static void put_tables(struct json *j, const struct shard *s)
 {
+    const struct catalog *c = s->catalog;
     json_begin_array(j, "tables");
     for (size_t i = 0; c != NULL && i < c->table_count; i++) {
-        put_table(j, c, &c->tables[i]);
+        put_table(j, s, &c->tables[i]);
     }
     json_end_array(j);
 }
@@ -538,10 +541,12 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     env_process_stats(n->env, &process);
     json_begin_object(&j, NULL);
     json_put_text(&j, "version", CAIRN_VERSION);
+    json_put_text(&j, "time_zone_rules", time_zone_rules_version);
     json_put_u64(&j, "node", s->node_id);
     json_put_text(&j, "address", n->advertise);
     put_hex(&j, "cluster", s->cluster_id);
     json_put_u64(&j, "cluster_version", gate_cluster_version(s->gate));
+    json_put_bool(&j, "upgrade_held", s->catalog != NULL && catalog_version_is_held(s->catalog));
     json_put_u64(&j, "uptime_ms", (env_now_ns(n->env) - n->started_ns) / NS_PER_MS);
     json_put_u64(&j, "process", process.pid);
     json_put_u64(&j, "memory_bytes", process.resident_bytes);
@@ -552,15 +557,19 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     put_health(&j, s, r, &leaders);
     put_load(&j, s, r);
     put_memory(&j, s);
+    live_settings_put(s, &j);
     if (s->stats->shards[0].has_files) {
         json_begin_object(&j, "files");
         blob_report_json(&s->stats->shards[0].files, &j);
         json_end_object(&j);
     }
+    json_begin_object(&j, "backups");
+    node_put_backups(&j, s);
+    json_end_object(&j);
     put_nodes(&j, s, r);
     put_regions(&j, s, r);
     put_losses(&j, s->catalog);
-    put_tables(&j, s->catalog);
+    put_tables(&j, s);
     put_partitions(&j, s, r, &leaders);
     leaders_deinit(&leaders);
     put_replicas(&j, s, r);

@@ -23,8 +23,10 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "cluster/control/move.h"
+#include "data/project_tables.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
+#include "node/admin/table_names.h"
 #include "router/admin/table_change.h"
 
 #define BODY_MAX (256u << 10)
@@ -56,7 +58,6 @@ static void put_members(struct json *j, const struct catalog *c, const struct ca
 {
     const struct catalog_table *next = catalog_successor(c, t);
     unsigned each = t->is.by.kind == EVERYWHERE ? t->is.replicas : 1; /* to users a replica set is one partition */
-    json_put_text(j, "name", t->is.name);
     json_put_u64(j, "id", t->id);
     json_put_u64(j, "epoch", t->epoch);
     for (unsigned o = 0; o < TABLE_OPTION_COUNT; o++) {
@@ -86,10 +87,11 @@ static void put_members(struct json *j, const struct catalog *c, const struct ca
     }
 }
 
-void put_table(struct json *j, const struct catalog *c, const struct catalog_table *t)
+void put_table(struct json *j, const struct shard *s, const struct catalog_table *t)
 {
     json_begin_object(j, NULL);
-    put_members(j, c, t);
+    put_qualified_name(j, "name", s, t);
+    put_members(j, s->catalog, t);
     json_end_object(j);
 }
 
@@ -105,6 +107,7 @@ static void answer_table(struct shard *s, struct http_exchange *x, const struct 
     struct buf body = {0};
     struct json j = {&body, false};
     json_begin_object(&j, NULL);
+    json_put_text(&j, "name", t->is.name);
     put_members(&j, s->catalog, t);
     put_warning(&j, change);
     json_end_object(&j);
@@ -127,7 +130,12 @@ static void answer_tables(struct shard *s, struct http_exchange *x)
     const struct catalog_table *t;
     json_begin_object(&j, NULL);
     json_begin_array(&j, "tables");
-    for (size_t i = 0; (t = gate_each_table(s->gate, &i)) != NULL;) put_table(&j, s->catalog, t);
+    for (size_t i = 0; (t = gate_each_table(s->gate, data_project(http_data(x)), &i)) != NULL;) {
+        json_begin_object(&j, NULL);
+        json_put_text(&j, "name", t->is.name);
+        put_members(&j, s->catalog, t);
+        json_end_object(&j);
+    }
     json_end_array(&j);
     json_end_object(&j);
     buf_put_u8(&body, '\n');
@@ -182,11 +190,14 @@ static void done(struct table_change *t)
     } codes[] = {{ST_INVALID, 400}, {ST_NOT_FOUND, 404}, {ST_EXISTS, 409},
                  {ST_STALE, 409},   {ST_DENIED, 409},    {ST_OUTCOME_UNKNOWN, 504}};
     struct exchange_change *c = CONTAINER_OF(t, struct exchange_change, change);
-    const struct catalog_table *table = gate_table_named(c->shard->gate, bytes_str(c->name));
+    const struct catalog_table *table = gate_table_named(c->shard->gate, data_project(http_data(c->exchange)),
+                                                         bytes_str(c->name));
     int http = 503;
     table_change_audit(t);
     for (size_t i = 0; i < ARRAY_COUNT(codes); i++)
         if (codes[i].status == t->status) http = codes[i].http;
+    if (t->status == ST_UNSUPPORTED && definition_project(&t->definition) != PROJECT_DEFAULT)
+        http = 400; /* no upgrade will change that */
     if (t->status == ST_OUTCOME_UNKNOWN)
         error_set(&t->err, t->status, "whether it was done is not known yet: look at GET /api/tables, and ask again");
     /* What was only looked for may have been made since this node last heard of tables. */
@@ -214,12 +225,19 @@ static void submit(struct shard *s, struct http_exchange *x, const struct table_
 {
     struct exchange_change *c = mem_zalloc(sizeof *c);
     c->change = *change;
+    c->change.definition.extra[TABLE_EXTRA_PROJECT] = data_project(http_data(x));
     c->tenants = tenants;
     c->change.done = done;
     c->shard = s;
     c->exchange = x;
     memcpy(c->name, change->definition.name, sizeof c->name);
-    table_change_submit(s->gate, &c->change);
+    c->change.status = change->verb == TABLE_CREATE ? data_check_room_for_table(http_data(x), &c->change.err) : ST_OK;
+    if (c->change.status == ST_OK) {
+        table_change_submit(s->gate, &c->change);
+        return;
+    }
+    borders_deinit(&c->change.borders);
+    done(&c->change);
 }
 
 /* ---- what was asked ---- */
@@ -364,8 +382,8 @@ static enum status read_body(struct table_change *c, struct bytes body, struct e
 static void submit_if_allowed(struct shard *s, struct http_exchange *x, const struct http_request *r,
                               struct table_change *c)
 {
-    if (node_http_allows(s, x, r, (struct access_object){ON_TABLE, c->definition.name}, MAY_ADMINISTER)) {
-        table_change_set_user(c, access_audited_name(s->access, r->principal));
+    if (node_http_allows(x, r, (struct access_object){ON_TABLE, c->definition.name}, MAY_ADMINISTER)) {
+        table_change_set_user(c, access_audited_name(node_http_access(x), r->principal));
         submit(s, x, c, false);
     } else {
         buf_deinit(&c->tenants);

@@ -10,7 +10,8 @@
 
 #define RESERVED_BYTES_MAX ((size_t)6 << 20) /* for a body that is only announced so far */
 
-void transfer_describe(struct http_transfer *t, struct principal principal)
+/* Lists the request under the beginning of its path, such as /api/jobs. */
+static void transfer_describe(struct http_transfer *t, struct principal principal)
 {
     const struct http_head *head = http_transfer_head(t);
     size_t length = 1 + strcspn(head->path + 1, "/");
@@ -24,22 +25,30 @@ int transfer_log_in(struct shard *s, struct http_transfer *t, const char *peer, 
     const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
     enum status st = ST_OK;
     *out = http_transfer_request(t).principal;
-    if (authorization != NULL && access_is_locked(s->access))
+    if (authorization != NULL && node_checks_login(s, bytes_str(authorization)))
         st = access_login_http(s->access, peer, bytes_str(authorization), out, err);
-    if (st == ST_OK) st = access_check(s->access, *out, (struct access_object){ON_CLUSTER}, 0, err);
+    if (st == ST_OK) st = http_transfer_enter_project(t, out->project, err);
+    if (st == ST_OK)
+        st = access_check(data_access(http_transfer_data(t)), *out, (struct access_object){ON_CLUSTER}, 0, err);
     if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
     if (st == ST_OK) transfer_describe(t, *out);
     return st == ST_OK ? 200 : node_http_login_status(st);
 }
 
-int transfer_admit(struct shard *s, struct http_transfer *t, const char *peer, unsigned privileges,
-                   struct principal *out, struct error *err)
+int transfer_admit(struct shard *s, struct http_transfer *t, const char *peer, enum route_scope scope,
+                   unsigned privileges, struct principal *out, struct error *err)
 {
     struct http_request request = http_transfer_request(t);
     if (http_guard_read(&request, node_site(s), err) != ST_OK) return 403;
     int status = transfer_log_in(s, t, peer, out, err);
     if (status != 200) return status;
-    return access_check(s->access, *out, (struct access_object){ON_CLUSTER}, privileges, err) == ST_OK ? 200 : 403;
+    if (scope == ROUTE_OF_CLUSTER &&
+        data_refuse_in_project(http_transfer_data(t), http_transfer_head(t)->path, err) != ST_OK)
+        return 403;
+    return access_check(data_access(http_transfer_data(t)), *out, (struct access_object){ON_CLUSTER}, privileges,
+                        err) == ST_OK
+               ? 200
+               : 403;
 }
 
 int transfer_read_body(struct http_transfer *t, const char *type, size_t bytes_max, struct buf *out, struct error *err)
@@ -91,7 +100,7 @@ void node_serve_backup(struct shard *s, struct http_transfer *t, const char *pee
     struct principal principal;
     struct buf body = {0}, answer = {0};
     blob_client_open(&client, s->blobs, PRINCIPAL_NODE);
-    int status = transfer_admit(s, t, peer, MAY_ADMINISTER, &principal, &client.err);
+    int status = transfer_admit(s, t, peer, ROUTE_OF_CLUSTER, MAY_ADMINISTER, &principal, &client.err);
     if (status == 200) status = transfer_read_body(t, BACKUP_CONTENT_TYPE, BACKUP_MESSAGE_MAX, &body, &client.err);
     if (status == 200) status = backup_serve(s->backups, &client, principal, verb, buf_view(&body), &answer);
     blob_client_close(&client);

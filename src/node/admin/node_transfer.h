@@ -5,15 +5,15 @@
 #ifndef CAIRN_NODE_NODE_TRANSFER_H
 #define CAIRN_NODE_NODE_TRANSFER_H
 
-#include "node/node_internal.h"
+#include "node/admin/node_login.h"
 #include "wire/http/http_transfer.h"
 
-/* Checks the login. Returns an HTTP status. */
+/* Checks the login, and enters its project. Returns an HTTP status. */
 int transfer_log_in(struct shard *s, struct http_transfer *t, const char *peer, struct principal *out,
                     struct error *err);
-/* Refuses pages of other sites, and checks the login and these privileges on the cluster. Returns an HTTP status. */
-int transfer_admit(struct shard *s, struct http_transfer *t, const char *peer, unsigned privileges,
-                   struct principal *out, struct error *err);
+/* Refuses pages of other sites, and checks the login and these privileges on the cluster or the project. Returns an HTTP status. */
+int transfer_admit(struct shard *s, struct http_transfer *t, const char *peer, enum route_scope scope,
+                   unsigned privileges, struct principal *out, struct error *err);
 /* Reads the whole body, which must have that content type: one that no form of a web page can send. Returns an HTTP status. */
 int transfer_read_body(struct http_transfer *t, const char *type, size_t bytes_max, struct buf *out, struct error *err);
 /* Sends the body if the status is 200, and else the error as JSON. Ends the transfer. */
@@ -21,8 +21,5 @@ void transfer_finish(struct http_transfer *t, int status, const char *type, stru
 
 bool node_is_backup_route(const char *path);
 void node_serve_backup(struct shard *s, struct http_transfer *t, const char *peer);
-
-/* Lists the request under the beginning of its path, such as /api/jobs. transfer_log_in calls it. */
-void transfer_describe(struct http_transfer *t, struct principal principal);
 
 #endif

@@ -11,10 +11,13 @@
  * If a change is not confirmed by all after one second, the question is put anew with `fence`: who answers that has dropped its replicas
  * of what is gone, and supports no store that does not know of the change. One lease after the last such answer, the silent nodes
  * have no lease that counts on the others (docs/internals/requests.md). */
+#include "node/admin/node_users.h"
+
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "node/node_internal.h"
 #include "router/admin/table_change.h"
+#include "router/gate/gate_nodes.h"
 
 #define TRY_NS      (50 * NS_PER_MS)
 #define TRIES_FENCE 20
@@ -31,12 +34,14 @@ struct census {
     struct env_timer timer;
     unsigned tries;
     bool fence;
+    bool only_informs;        /* it fences nobody, and does not wait for nodes that are down */
     uint64_t leases_until_ns; /* those who answered have supported the silent nodes up to then, at most */
 };
 
 /* By the catalog as it is now: the one that the question began with may lack a node that joined before the drop. */
 static bool is_missing(const struct census *c, const struct catalog_node *n)
 {
+    if (c->only_informs && gate_node_is_down(c->shard->gate, n->id)) return false;
     return n->state != NODE_REMOVED && map_get(&c->answered, n->id) == NULL;
 }
 
@@ -73,7 +78,7 @@ static void ask_missing(struct env_timer *timer)
         end(c);
         return;
     }
-    if (c->tries++ == TRIES_FENCE && c->users->epoch != 0) {
+    if (c->tries++ == TRIES_FENCE && c->users->epoch != 0 && !c->only_informs) {
         c->fence = true;
         c->question++;
         map_deinit(&c->answered);
@@ -88,14 +93,38 @@ static void ask_missing(struct env_timer *timer)
     env_timer_start(&c->timer, TRY_NS);
 }
 
-void users_count(void *ctx, struct table_users *u)
+static void begin(struct shard *s, struct table_users *u, bool only_informs)
 {
-    struct shard *s = ctx;
     struct census *c = mem_alloc(sizeof *c);
-    *c = (struct census){.shard = s, .users = u, .question = env_random_u64(s->node->env)};
+    *c = (struct census){
+        .shard = s, .users = u, .question = env_random_u64(s->node->env), .only_informs = only_informs};
     list_push_back(&s->censuses, &c->link);
     env_timer_init(s->loop, &c->timer, ask_missing);
     ask_missing(&c->timer);
+}
+
+void users_count(void *ctx, struct table_users *u) { begin(ctx, u, false); }
+
+struct awaited_nodes {
+    struct table_users users;
+    struct fiber *suspended; /* or NULL */
+    bool have_answered;
+};
+
+static void on_nodes_answered(struct table_users *u)
+{
+    struct awaited_nodes *awaited = CONTAINER_OF(u, struct awaited_nodes, users);
+    awaited->have_answered = true;
+    if (awaited->suspended != NULL) fiber_wake(awaited->suspended);
+}
+
+void shard_await_nodes(void *shard)
+{
+    struct shard *s = shard;
+    struct awaited_nodes awaited = {.users = {.epoch = s->catalog->epoch, .done = on_nodes_answered}};
+    begin(s, &awaited.users, true);
+    awaited.suspended = fiber_current();
+    while (!awaited.have_answered) fiber_suspend();
 }
 
 void users_on_answer(struct shard *s, const struct mesh_frame *f)

@@ -11,6 +11,8 @@
 /* Settings of the catalog. */
 #define ALERT_WEBHOOK_SETTING          "alert-webhook"
 #define ALERT_LONG_TRANSACTION_SETTING "alert-long-transaction-ms"
+#define ALERT_LAG_SETTING              "alert-lag-ms"
+#define ALERT_DISK_FREE_SETTING        "alert-disk-free-percent"
 enum { ALERT_SETTING_NAME_BYTES = 64 };
 void alert_silence_setting(enum alert_kind kind, uint64_t node, char out[ALERT_SETTING_NAME_BYTES]);
 
@@ -19,11 +21,13 @@ struct alert {
     uint64_t found_ns;
     uint64_t starts_ms, ends_ms; /* 0: it does not fire yet, or still does */
     bool silenced, delivered;
+    char detail[320]; /* what it is about, if its kind and its node do not say that; or empty */
 };
 
 void alerts_start(struct shard *s); /* they run until the node stops */
 void alerts_put(const struct node *n, bool history, struct json *j);
 void alerts_inspect_replicas(struct shard *s, struct shard_stats *out); /* on any shard, for its next statistics */
+void alerts_put_metrics(const struct node *n, struct buf *out);         /* the figures that alerts rest on */
 void alerts_count(const struct node *n, uint64_t out_firing[ALERT_KINDS]);
 void alert_put(const struct alert *alert, struct json *j); /* as Alertmanager's webhook has it */
 

@@ -75,19 +75,41 @@ void alerts_silence(struct shard *s, struct http_exchange *x, const struct http_
     }
 }
 
+static bool query_duration_ms(const struct http_request *r, const char *name, char out[PARAMETER_BYTES])
+{
+    uint64_t duration_ns = 0;
+    if (!http_query(r->query, name, out, PARAMETER_BYTES) || !parse_duration_ns(out, &duration_ns) ||
+        duration_ns < NS_PER_S)
+        return false;
+    snprintf(out, PARAMETER_BYTES, "%" PRIu64, (uint64_t)(duration_ns / NS_PER_MS));
+    return true;
+}
+
+static bool query_percent(const struct http_request *r, const char *name, char out[PARAMETER_BYTES])
+{
+    uint64_t percent = 0;
+    if (!http_query(r->query, name, out, PARAMETER_BYTES) || !parse_number(out, &percent) || percent > 100)
+        return false;
+    snprintf(out, PARAMETER_BYTES, "%" PRIu64, percent);
+    return true;
+}
+
 void alerts_configure(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
     char text[PARAMETER_BYTES];
-    uint64_t duration_ns = 0;
     if (http_query(r->query, "webhook", text, sizeof text)) {
         bool none = strcmp(text, "none") == 0;
         if (none || webhook_url_is_valid(text)) change_setting(s, x, ALERT_WEBHOOK_SETTING, none ? "" : text);
         else answer_error(x, 400, "the webhook is 'none', or an http or https URL of up to 255 bytes without a login");
-    } else if (http_query(r->query, "long-transaction", text, sizeof text) && parse_duration_ns(text, &duration_ns) &&
-               duration_ns >= NS_PER_S) {
-        snprintf(text, sizeof text, "%" PRIu64, (uint64_t)(duration_ns / NS_PER_MS));
+    } else if (query_duration_ms(r, "long-transaction", text)) {
         change_setting(s, x, ALERT_LONG_TRANSACTION_SETTING, text);
+    } else if (query_duration_ms(r, "lag", text)) {
+        change_setting(s, x, ALERT_LAG_SETTING, text);
+    } else if (query_percent(r, "disk-free", text)) {
+        change_setting(s, x, ALERT_DISK_FREE_SETTING, text);
     } else {
-        answer_error(x, 400, "give webhook=URL, or long-transaction=TIME with at least 1s");
+        answer_error(
+            x, 400,
+            "give webhook=URL, long-transaction=TIME or lag=TIME with at least 1s, or disk-free=PERCENT from 0 to 100");
     }
 }

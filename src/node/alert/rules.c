@@ -9,6 +9,9 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
                              "'cairn recover'."},
     [ALERT_NODE_DOWN] = {"NodeDown", "critical", 2, "The node does not answer.",
                          "Start it, or mend the network. If it is gone for good, run 'cairn node decommission'."},
+    [ALERT_NODE_CRASHED] = {"NodeCrashed", "warning", 0,
+                            "The node has started again after a crash within the last day.",
+                            "crash.txt in its data directory has the stack. Report it, with 'cairn debug bundle'."},
     [ALERT_TOO_FEW_REPLICAS] =
         {"TooFewReplicas", "warning", 10, "Some partitions have fewer replicas than wanted, and none is being copied.",
          "Run 'cairn rebalance --explain' to see why, and 'cairn moves resume' if moves are paused."},
@@ -18,6 +21,13 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
     [ALERT_DISK_FILLING] = {"DiskFilling", "critical", 0,
                             "The node's free disk space is below four times disk-reserve, at which writes are refused.",
                             "Free some space, enlarge the disk, or add a node."},
+    [ALERT_DISK_LOW] =
+        {"DiskLow", "warning", 0, "Only a small share of the node's disk is free.",
+         "Free some space, enlarge the disk, or add a node. 'cairn alerts disk-free' changes the limit."},
+    [ALERT_DISK_RUNNING_OUT] =
+        {"DiskRunningOut", "warning", 0,
+         "The node's free disk space falls steadily, and at this rate runs out within two days or sooner.",
+         "The metric cairn_disk_full_in_seconds says when. Find what grows, enlarge the disk, or add a node."},
     [ALERT_DISK_SLOW] = {"DiskSlow", "warning", 2, "Writes to the node's disk stall.",
                          "Check the disk and what else uses it. 'cairn node drain' moves the replicas away."},
     [ALERT_CLOCK_OFF] = {"ClockOff", "warning", 2, "The node's clock differs from those of the other nodes.",
@@ -38,19 +48,40 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
          "A transaction of one of the node's clients has held locks or a snapshot for a long time.",
          "Look for it in the SQL relation cairn.locks, and end its client."},
     [ALERT_CERTIFICATE_EXPIRING] = {"CertificateExpiring", "warning", 0,
-                                    "The node's certificate, or its authority, expires within 30 days.",
+                                    "The node's certificate, or its authority, is near the end of its life.",
                                     "Renew it with 'cairn cert'. The node needs no restart."},
     [ALERT_BACKUP_OVERDUE] =
         {"BackupOverdue", "warning", 0, "The last good backup is older than expected, or there is none.",
-         "Look at the output of 'cairn backup schedule' or 'cairn backup create'. 'cairn backup expect' changes the limit."},
+         "Run 'cairn backup schedule show', or look at the output of the command that makes backups. 'cairn backup expect' "
+         "changes the limit for commands."},
+    [ALERT_BACKUP_FAILING] = {"BackupFailing", "warning", 0,
+                              "The schedule keeps failing to make, verify or remove backups.",
+                              "'cairn backup schedule show' gives the cause."},
+    [ALERT_BACKUP_DAMAGED] =
+        {"BackupDamaged", "critical", 0, "A verification has found damage in a backup or in the archive.",
+         "'cairn status' names the object. Check the storage, make a backup, and run 'cairn backup verify' again. A "
+         "schedule does the last two by itself."},
+    [ALERT_ARCHIVE_LAGGING] =
+        {"ArchiveLagging", "critical", 2,
+         "The archive is over a minute behind, so recent writes could not be restored.",
+         "'cairn status' gives the cause. Mend the storage or its keys, or start the archiver. 'cairn backup "
+         "end-archive' turns off an archive that no schedule keeps."},
     [ALERT_JOB_FAILING] = {"JobFailing", "warning", 5,
                            "A continuous view or a topology keeps failing, or a job has failed within five minutes.",
                            "'cairn job list' names the job, and 'cairn job logs' shows why."},
     [ALERT_HOLD_GROWING] =
         {"HoldGrowing", "warning", 0,
-         "The changes that are kept for a reader have reached half of hold-limit, or have been given up; or a node's disk is too "
+         "The changes or dropped tables that are kept for a reader have reached half of hold-limit, or have been given up; or a node's disk is too "
          "full for the retentions and for readers that are behind.",
          "The SQL relation cairn.holds names it. Start the reader or the archiver, drop its replication slot, or free some space."},
+    [ALERT_SLOT_LAGGING] = {"SlotLagging", "warning", 2, "The reader of a replication slot is far behind, or gone.",
+                            "Start the reader, or drop the slot. 'cairn alerts lag' changes the limit."},
+    [ALERT_VIEW_LAGGING] =
+        {"ViewLagging", "warning", 2, "A continuous view or a topology is far behind its input.",
+         "'cairn job show' says whether it fails, or only has too much to do. 'cairn alerts lag' changes the limit."},
+    [ALERT_CONSUMER_LAGGING] =
+        {"ConsumerLagging", "warning", 2, "A consumer group has left records unread for a long time.",
+         "Start or add consumers, or delete the group if it is no longer used. 'cairn alerts lag' changes the limit."},
     [ALERT_GOAL_UNMET] = {"GoalUnmet", "warning", 5,
                           "The cluster lacks the nodes for some table's home region or survival goal.",
                           "'cairn status' names the table and what it needs. Add nodes, or change the goal."},
@@ -72,7 +103,9 @@ static const struct {
 } explanations[] = {
     {ALERT_DISK_DAMAGED,
      ALERT_BIT(ALERT_DISK_SLOW) | ALERT_BIT(ALERT_REPLICA_DIVERGED) | ALERT_BIT(ALERT_REPLICA_LAGGING)},
-    {ALERT_DISK_FILLING, ALERT_BIT(ALERT_DISK_SLOW) | ALERT_BIT(ALERT_REPLICA_LAGGING)},
+    {ALERT_DISK_FILLING, ALERT_BIT(ALERT_DISK_SLOW) | ALERT_BIT(ALERT_REPLICA_LAGGING) | ALERT_BIT(ALERT_DISK_LOW) |
+                             ALERT_BIT(ALERT_DISK_RUNNING_OUT)},
+    {ALERT_DISK_RUNNING_OUT, ALERT_BIT(ALERT_DISK_LOW)},
     {ALERT_DISK_SLOW, ALERT_BIT(ALERT_REPLICA_LAGGING)},
     {ALERT_CLOCK_OFF, ALERT_BIT(ALERT_REPLICA_LAGGING) | ALERT_BIT(ALERT_CERTIFICATE_EXPIRING)},
     {ALERT_REPLICA_DIVERGED, ALERT_BIT(ALERT_REPLICA_LAGGING)},
@@ -110,7 +143,12 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
         else if (facts->without_majority == 0) add(out_findings, ALERT_NODE_DOWN, node->id, of_outage);
     }
     if (facts->backup_overdue) add(out_findings, ALERT_BACKUP_OVERDUE, 0, 0);
+    if (facts->backup_failing) add(out_findings, ALERT_BACKUP_FAILING, 0, 0);
+    if (facts->backup_damaged) add(out_findings, ALERT_BACKUP_DAMAGED, 0, 0);
+    if (facts->archive_lagging) add(out_findings, ALERT_ARCHIVE_LAGGING, 0, 0);
     if (facts->hold_growing) add(out_findings, ALERT_HOLD_GROWING, 0, 0);
+    for (enum alert_kind kind = 0; kind < ALERT_KINDS; kind++)
+        if (facts->lagging_readers & ALERT_BIT(kind)) add(out_findings, kind, 0, 0);
     if (facts->goal_unmet) add(out_findings, ALERT_GOAL_UNMET, 0, 0);
     if (facts->without_majority != 0) add(out_findings, ALERT_MAJORITY_LOST, 0, of_outage | ALERT_BIT(ALERT_NODE_DOWN));
     if (anywhere & ALERT_BIT(ALERT_NODE_DOWN)) return;

@@ -29,9 +29,19 @@ enum alert_kind {
     ALERT_GOAL_UNMET,
     ALERT_NODE_REPLACED,
     ALERT_OTHER_CLUSTER,
+    ALERT_DISK_LOW,
+    ALERT_DISK_RUNNING_OUT,
+    ALERT_NODE_CRASHED,
+    ALERT_SLOT_LAGGING,
+    ALERT_VIEW_LAGGING,
+    ALERT_CONSUMER_LAGGING,
+    ALERT_BACKUP_FAILING,
+    ALERT_BACKUP_DAMAGED,
+    ALERT_ARCHIVE_LAGGING,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))
+_Static_assert(ALERT_KINDS <= 32, "a set of alerts is an unsigned");
 
 struct alert_rule {
     const char *name, *severity;
@@ -50,7 +60,8 @@ struct cluster_facts {
     size_t node_count;
     size_t without_majority, short_of_replicas; /* partitions */
     bool lost_writes;
-    bool backup_overdue;
+    unsigned lagging_readers; /* ALERT_BIT of each kind */
+    bool backup_overdue, backup_failing, backup_damaged, archive_lagging;
     bool jobs_failing;
     bool hold_growing;
     bool goal_unmet;

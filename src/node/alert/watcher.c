@@ -4,32 +4,39 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "backup/server.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/control/move.h"
+#include "data/changes/dropped_tables.h"
 #include "data/changes/holds.h"
 #include "data/data.h"
+#include "env/crash.h"
+#include "env/disk_size.h"
 #include "env/tls.h"
 #include "model/catalog/catalog_home.h"
 #include "model/catalog/catalog_loss.h"
 #include "model/catalog/catalog_replaced.h"
+#include "node/admin/node_backups.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/node_regions.h"
 #include "node/alert/alert.h"
+#include "node/alert/disk_trend.h"
+#include "node/alert/lag.h"
 
 enum { HISTORY_MAX = 256, HOT_KEY_RATE_MIN = 1000, HOT_KEY_PERMILLE = 500, RESERVES_WANTED = 4 };
-enum { ROUND_TRIPS_EVERY = 3 };
+enum { ROUND_TRIPS_EVERY = 3, DISK_FREE_PERCENT = 10 };
 #define LAG_NS              (8 * NS_PER_S)
 #define REMEMBERED_NS       (20 * NS_PER_S) /* of a fault that is over as soon as it is found, or that comes and goes */
 #define LONG_TRANSACTION_MS 300000u
-#define EXPIRY_WARNING_MS   (UINT64_C(30) * 24 * 3600 * 1000)
+#define READER_LAG_MS       600000u
+#define CRASH_RECENT_MS     (UINT64_C(24) * 3600 * 1000)
 
 struct alerts {
     struct shard *shard;
     struct data_session *session;
     struct webhook *webhook;
+    struct lags *lags;
     struct alert *current;
     size_t count;
     struct alert history[HISTORY_MAX]; /* a ring */
@@ -38,7 +45,11 @@ struct alerts {
     /* What this node sees of itself, and of the followers of the partitions that it leads. */
     unsigned faults;
     uint64_t laggard;
-    uint64_t free_bytes;
+    struct disk_reading {
+        uint64_t free_bytes, size_bytes; /* UINT64_MAX and 0: unknown */
+    } disk, measured_disk;               /* a worker writes the second */
+    struct disk_trend disk_trend;
+    bool disk_is_low;
     struct {
         uint64_t count, until_ns;
     } events[ALERT_KINDS];
@@ -60,6 +71,11 @@ struct alerts {
 static uint64_t setting_number(const struct catalog *catalog, const char *name)
 {
     return strtoull(catalog_setting(catalog, name), NULL, 10);
+}
+
+static uint64_t setting_or(const struct catalog *catalog, const char *name, uint64_t fallback)
+{
+    return catalog_setting(catalog, name)[0] != 0 ? setting_number(catalog, name) : fallback;
 }
 
 struct inspection {
@@ -111,7 +127,25 @@ static void measure_disk(void *ctx)
 {
     struct alerts *alerts = ctx;
     const struct node *n = alerts->shard->node;
-    if (env_disk_free(n->env, n->dir, &alerts->free_bytes, NULL) != ST_OK) alerts->free_bytes = UINT64_MAX;
+    struct disk_reading *disk = &alerts->measured_disk;
+    disk->size_bytes = env_disk_size(n->env, n->dir);
+    if (env_disk_free(n->env, n->dir, &disk->free_bytes, NULL) != ST_OK) *disk = (struct disk_reading){UINT64_MAX, 0};
+}
+
+static void inspect_disk(struct alerts *alerts)
+{
+    const struct shard *s = alerts->shard;
+    uint64_t free_bytes = alerts->disk.free_bytes, size_bytes = alerts->disk.size_bytes;
+    if (free_bytes / RESERVES_WANTED < s->options.limits.log.reserve_bytes || s->node->disk.full_stores != 0)
+        alerts->faults |= ALERT_BIT(ALERT_DISK_FILLING);
+    if (size_bytes == 0) return;
+    /* The alert ends a tenth above its limit, so that compactions do not make it come and go. */
+    uint64_t low_bytes = size_bytes / 100 * setting_or(s->catalog, ALERT_DISK_FREE_SETTING, DISK_FREE_PERCENT);
+    alerts->disk_is_low = free_bytes < low_bytes + (alerts->disk_is_low ? low_bytes / 10 : 0);
+    if (alerts->disk_is_low) alerts->faults |= ALERT_BIT(ALERT_DISK_LOW);
+    disk_trend_note(&alerts->disk_trend, free_bytes - MIN(free_bytes, s->options.limits.log.reserve_bytes),
+                    env_now_ns(s->node->env));
+    if (alerts->disk_trend.full_in_s != DISK_NEVER_FULL) alerts->faults |= ALERT_BIT(ALERT_DISK_RUNNING_OUT);
 }
 
 /* A fault that is seen now, or whose counter has risen, stays for a while. So one that is mended at once is still
@@ -147,12 +181,13 @@ static void inspect_counters(struct alerts *alerts)
     remember(alerts, ALERT_REPLICA_DIVERGED, mismatches);
     remember(alerts, ALERT_DISK_DAMAGED, damages);
     if (alerts->faults & ALERT_BIT(ALERT_DISK_DAMAGED)) alerts->events[ALERT_REPLICA_DIVERGED].until_ns = 0;
-    if (alerts->free_bytes / RESERVES_WANTED < s->options.limits.log.reserve_bytes || s->node->disk.full_stores != 0)
-        alerts->faults |= ALERT_BIT(ALERT_DISK_FILLING);
-    if (data_holds_are_in_danger(s->data)) alerts->faults |= ALERT_BIT(ALERT_HOLD_GROWING);
+    if (data_holds_are_in_danger(s->data) || data_dropped_tables_are_large(s->data))
+        alerts->faults |= ALERT_BIT(ALERT_HOLD_GROWING);
     remember(alerts, ALERT_HOLD_GROWING, data_holds_given_way(s->data));
-    if (s->options.tls != NULL && tls_context_expiry_ms(s->options.tls) < env_wall_ms(s->node->env) + EXPIRY_WARNING_MS)
+    if (s->options.tls != NULL && tls_context_overdue_ms(s->options.tls) < env_wall_ms(s->node->env))
         alerts->faults |= ALERT_BIT(ALERT_CERTIFICATE_EXPIRING);
+    if (crash_last_report().restarted_ms + CRASH_RECENT_MS > env_wall_ms(s->node->env))
+        alerts->faults |= ALERT_BIT(ALERT_NODE_CRASHED);
 }
 
 /* False: the node is stopping. */
@@ -167,6 +202,8 @@ static bool inspect_node(struct alerts *alerts)
     node_report(alerts->shard, REPORT_LOADS, on_report, alerts);
     while (!alerts->reported) fiber_suspend();
     node_leave(alerts->shard->node);
+    alerts->disk = alerts->measured_disk;
+    inspect_disk(alerts);
     inspect_counters(alerts);
     return !alerts->shard->node->stopping;
 }
@@ -315,6 +352,7 @@ static void update(struct alerts *alerts, const struct finding *findings, size_t
             break;
         }
         alert->finding = findings[i];
+        lags_describe(alerts->lags, findings[i].kind, alert->detail, sizeof alert->detail);
         alert->silenced = is_silenced(s->catalog, &findings[i], wall_ms);
         if (alert->starts_ms == 0 && now - alert->found_ns >= alert_rules[findings[i].kind].hold_s * NS_PER_S) {
             alert->starts_ms = wall_ms;
@@ -341,8 +379,13 @@ static void evaluate(struct alerts *alerts)
     struct buf findings = {0};
     gather_nodes(alerts, nodes);
     gather_partitions(alerts, nodes, &facts);
-    facts.backup_overdue = backup_is_overdue(catalog, env_wall_ms(s->node->env));
+    struct backup_health backups = node_backup_health(s);
+    facts.backup_overdue = backups.is_overdue;
+    facts.backup_failing = backups.is_failing;
+    facts.backup_damaged = backups.is_damaged;
+    facts.archive_lagging = backups.is_archive_lagging;
     facts.hold_growing = data_holds_need_attention(s->data);
+    facts.lagging_readers = lags_beyond(alerts->lags, setting_or(catalog, ALERT_LAG_SETTING, READER_LAG_MS));
     alert_evaluate(&facts, &findings);
     size_t first = 0;
     while (first < catalog->node_count && (is_down(&nodes[first]) || catalog->nodes[first].state == NODE_REMOVED))
@@ -363,17 +406,20 @@ static void watch(void *ctx)
     alerts->fiber = fiber_current();
     alerts->session = data_session_open(s->data, PRINCIPAL_NODE);
     alerts->webhook = webhook_new(s->loop);
+    alerts->lags = lags_new(s->data);
     while (data_sleep(alerts->session, NS_PER_S, &err) == ST_OK) {
         if (s->catalog == NULL || s->node->control == NULL || !s->opened) continue;
         if (!inspect_node(alerts)) break;
         publish(alerts);
         if (++alerts->rounds % ROUND_TRIPS_EVERY == 0) note_round_trips(s);
+        lags_step(alerts->lags);
         evaluate(alerts);
         snprintf(url, sizeof url, "%s", catalog_setting(s->catalog, ALERT_WEBHOOK_SETTING));
         webhook_step(alerts->webhook, url, alerts->session);
     }
     s->node->alerts = NULL;
     webhook_free(alerts->webhook);
+    lags_free(alerts->lags);
     data_session_close(alerts->session);
     mem_free(alerts->current);
     mem_free(alerts);
@@ -390,6 +436,32 @@ void alerts_put(const struct node *n, bool history, struct json *j)
     for (size_t i = 0; alerts != NULL && history && i < MIN(alerts->resolved, (size_t)HISTORY_MAX); i++)
         alert_put(&alerts->history[(alerts->resolved - 1 - i) % HISTORY_MAX], j);
     json_end_array(j);
+}
+
+static void put_gauge(struct buf *out, const char *name, const char *help, bool is_known, uint64_t value)
+{
+    buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
+    if (is_known) buf_printf(out, "%s %" PRIu64 "\n", name, value);
+}
+
+void alerts_put_metrics(const struct node *n, struct buf *out)
+{
+    const struct alerts *alerts = n->alerts;
+    const struct tls_context *tls = n->options.tls;
+    if (alerts == NULL) return;
+    bool has_disk = alerts->disk.size_bytes != 0;
+    put_gauge(out, "cairn_disk_free_bytes", "free space on the disk of the data directory", has_disk,
+              alerts->disk.free_bytes);
+    put_gauge(out, "cairn_disk_size_bytes", "used and free space on that disk", has_disk, alerts->disk.size_bytes);
+    put_gauge(out, "cairn_disk_full_in_seconds", "until it is full, if its free space falls steadily and that is near",
+              has_disk && alerts->disk_trend.full_in_s != DISK_NEVER_FULL, alerts->disk_trend.full_in_s);
+    put_gauge(out, "cairn_certificate_expiry_timestamp_seconds",
+              "when the node's certificate or one of its issuers expires", tls != NULL,
+              tls != NULL ? tls_context_expiry_ms(tls) / 1000 : 0);
+    put_gauge(out, "cairn_crash_restart_timestamp_seconds",
+              "when the node started after its last crash; 0: it had none", true,
+              crash_last_report().restarted_ms / 1000);
+    lags_put_metrics(alerts->lags, out);
 }
 
 void alerts_count(const struct node *n, uint64_t out_firing[ALERT_KINDS])

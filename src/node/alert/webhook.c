@@ -53,6 +53,7 @@ void alert_put(const struct alert *alert, struct json *j)
     json_end_object(j);
     json_begin_object(j, "annotations");
     json_put_text(j, "summary", rule->cause);
+    if (alert->detail[0] != 0) json_put_text(j, "detail", alert->detail);
     json_put_text(j, "action", rule->action);
     if (consequences.n != 0) json_put_bytes(j, "consequences", buf_view(&consequences));
     json_end_object(j);

@@ -5,7 +5,8 @@
  * GET  /api/console/history/TIME     this node's samples after that time, in milliseconds
  * GET  /api/console/statements/MS/ID its statements of the last milliseconds: one in detail, or with the id 0 all
  * GET  /api/console/nodes/ID/PAGE    another node's hot.json, moves.json or one of the two pages above
- * POST /api/console/sql, /api/console/keys, /api/console/value, /api/console/backups, /api/console/topics */
+ * POST /api/console/NAME             see `routes`
+ * GET  /?project                     asks the browser for a project's login */
 #include <stdio.h>
 
 #include "backup/http_wait.h"
@@ -95,7 +96,7 @@ static void serve_history(struct shard *s, struct http_transfer *t, const char *
     struct principal principal;
     struct error err = {0};
     struct buf page = {0};
-    int status = transfer_admit(s, t, peer, MAY_MONITOR, &principal, &err);
+    int status = transfer_admit(s, t, peer, ROUTE_OF_CLUSTER, MAY_MONITOR, &principal, &err);
     if (status == 200) { /* other users' statements are for administrators alone */
         const char *user = access_name(s->access, principal);
         snprintf(wanted->user, sizeof wanted->user, "%s", user != NULL ? user : "");
@@ -152,7 +153,7 @@ static void serve_peer_page(struct shard *s, struct http_transfer *t, const char
     struct principal principal;
     struct error err = {0};
     struct buf page = {0};
-    int status = transfer_admit(s, t, peer, MAY_MONITOR, &principal, &err);
+    int status = transfer_admit(s, t, peer, ROUTE_OF_CLUSTER, MAY_MONITOR, &principal, &err);
     if (status == 200) status = fetch_page(s, http_transfer_head(t), principal, route, &page, &err);
     transfer_finish(t, status, "text/plain; charset=utf-8", buf_view(&page), &err);
     buf_deinit(&page);
@@ -172,15 +173,28 @@ static int http_status_of(enum status st)
     }
 }
 
-static enum status answer(struct console_request *r, const char *name)
+static const struct route {
+    const char *name;
+    enum status (*answer)(struct console_request *r);
+    enum route_scope scope;
+} routes[] = {
+    {"sql", console_sql, ROUTE_OF_PROJECT},         {"keys", console_keys, ROUTE_OF_PROJECT},
+    {"value", console_value, ROUTE_OF_PROJECT},     {"topics", console_topics, ROUTE_OF_PROJECT},
+    {"project", console_project, ROUTE_OF_PROJECT}, {"backups", console_backups},
+};
+
+static const struct route *find_route(const char *name)
+{
+    for (const struct route *route = routes; route < routes + ARRAY_COUNT(routes); route++)
+        if (strcmp(name, route->name) == 0) return route;
+    return NULL;
+}
+
+static enum status answer(struct console_request *r, const struct route *route)
 {
     if (!json_is_object(r->body)) return error_set(&r->err, ST_INVALID, "the body must be a JSON object");
-    if (data_stopping(r->shard->data)) return error_set(&r->err, ST_STOPPED, "the node is stopping");
-    if (strcmp(name, "sql") == 0) return console_sql(r);
-    if (strcmp(name, "keys") == 0) return console_keys(r);
-    if (strcmp(name, "value") == 0) return console_value(r);
-    if (strcmp(name, "backups") == 0) return console_backups(r);
-    if (strcmp(name, "topics") == 0) return console_topics(r);
+    if (data_stopping(r->data)) return error_set(&r->err, ST_STOPPED, "%s", data_stop_reason(r->data));
+    if (route != NULL) return route->answer(r);
     return error_set(&r->err, ST_NOT_FOUND, "there is no such route");
 }
 
@@ -189,17 +203,41 @@ static void serve_request(struct shard *s, struct http_transfer *t, const char *
     struct buf body = {0}, out = {0};
     struct console_request r = {s, .answer = {&out},
                                 .origin = {peer, strcmp(http_transfer_head(t)->scheme, "https") == 0}};
-    int status = transfer_admit(s, t, peer, 0, &r.principal, &r.err);
+    const struct route *route = find_route(name);
+    int status = transfer_admit(s, t, peer, route != NULL ? route->scope : ROUTE_OF_PROJECT, 0, &r.principal, &r.err);
+    r.data = http_transfer_data(t);
     if (status == 200) status = transfer_read_body(t, JSON_TYPE, BODY_BYTES_MAX, &body, &r.err);
     json_t *parsed = status == 200 ? json_loadb((const char *)body.p, body.n, 0, NULL) : NULL;
     r.body = parsed;
     json_begin_object(&r.answer, NULL);
-    if (status == 200) status = http_status_of(answer(&r, name));
+    if (status == 200) status = http_status_of(answer(&r, route));
     json_end_object(&r.answer);
     json_decref(parsed);
     transfer_finish(t, status, JSON_TYPE, buf_view(&out), &r.err);
     buf_deinit(&body);
     buf_deinit(&out);
+}
+
+/* A browser sends a login only once it was asked for one, which a cluster without users never does otherwise. It is asked at the
+ * root, so that it then sends the login for every path. */
+static void serve_entrance(struct shard *s, struct http_transfer *t, const char *peer)
+{
+    struct principal principal = {0};
+    struct error err = {0};
+    bool wants_project = strcmp(http_transfer_head(t)->query, "project") == 0;
+    int status = wants_project ? transfer_log_in(s, t, peer, &principal, &err) : 200;
+    if (status == 200 && wants_project && principal.project == PROJECT_DEFAULT) {
+        http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+        error_set(&err, ST_DENIED, "log in as a user of a project, such as app~shop");
+        status = 401;
+    }
+    if (status != 200) {
+        transfer_finish(t, status, NULL, (struct bytes){0}, &err);
+        return;
+    }
+    http_transfer_header(t, "Location", FILES_ROUTE);
+    http_transfer_answer(t, 302, NULL, (struct bytes){0});
+    http_transfer_end(t);
 }
 
 void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
@@ -218,8 +256,6 @@ void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
     } else if ((rest = after(path, API_ROUTE)) != NULL) {
         serve_request(s, t, peer, rest);
     } else {
-        http_transfer_header(t, "Location", FILES_ROUTE);
-        http_transfer_answer(t, 302, NULL, (struct bytes){0});
-        http_transfer_end(t);
+        serve_entrance(s, t, peer);
     }
 }

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/json.h"
+#include "data/projects.h"
 #include "node/console/console.h"
 
 struct console_request {
@@ -15,6 +16,7 @@ struct console_request {
     struct json answer; /* within its object */
     struct error err;
     struct client_origin origin;
+    struct data *data; /* of the principal's project */
 };
 
 /* A string of the body; "" if there is none. */
@@ -24,6 +26,7 @@ static inline const char *console_field(const struct console_request *r, const c
     return text != NULL ? text : "";
 }
 
+enum status console_project(struct console_request *r);
 enum status console_sql(struct console_request *r);
 enum status console_keys(struct console_request *r);
 enum status console_value(struct console_request *r);

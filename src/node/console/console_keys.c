@@ -36,10 +36,10 @@ static enum status take_hex(struct console_request *r, const char *name, struct 
 static enum status open_table(struct console_request *r, struct catalog_table *out)
 {
     const char *name = console_field(r, "table");
-    enum status st = access_check(r->shard->access, r->principal, (struct access_object){ON_TABLE, name}, MAY_READ,
+    enum status st = access_check(data_access(r->data), r->principal, (struct access_object){ON_TABLE, name}, MAY_READ,
                                   &r->err);
     if (st != ST_OK) return st;
-    const struct catalog_table *table = gate_table_named(r->shard->gate, bytes_str(name));
+    const struct catalog_table *table = gate_table_named(r->shard->gate, data_project(r->data), bytes_str(name));
     if (table == NULL) return error_set(&r->err, ST_NOT_FOUND, "there is no such table");
     if (is_dealt(table->is.by))
         return error_set(&r->err, ST_UNSUPPORTED,
@@ -82,7 +82,7 @@ static void put_keys(struct json *j, struct key_search *search, struct bytes pag
 
 static enum status search_keys(struct console_request *r, struct key_search *search)
 {
-    struct data_session *session = data_session_open(r->shard->data, r->principal);
+    struct data_session *session = data_session_open(r->data, r->principal);
     struct buf page = {0};
     enum status st = ST_OK;
     data_set_deadline(session, TIMEOUT_NS);

@@ -7,6 +7,7 @@
  * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so. */
 #include "node/console/console_internal.h"
 #include "sql/session/session.h"
+#include "sql/session/statement_log.h"
 
 #define STATEMENT_TIMEOUT "60s"
 enum {
@@ -144,12 +145,13 @@ static bool run_text(struct sql_session *session, struct bytes text, bool is_tri
 
 enum status console_sql(struct console_request *r)
 {
-    const char *database = console_field(r, "database"), *user = access_name(r->shard->access, r->principal);
+    const char *database = console_field(r, "database"), *user = access_name(data_access(r->data), r->principal);
     bool is_trial = json_is_true(json_object_get(r->body, "trial"));
     struct editor e = {.json = &r->answer, .cell_bytes_max = is_trial ? PLAN_BYTES_MAX : CELL_BYTES_MAX};
     struct sql_error error;
-    if (r->shard->sql == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
-    e.session = sql_session_new(r->shard->sql, &editor_frontend, &e);
+    struct sql_engine *engine = data_servers(r->data)->sql;
+    if (engine == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
+    e.session = sql_session_new(engine, &editor_frontend, &e);
     sql_session_set_principal(e.session, r->principal);
     sql_session_set_client(e.session, r->origin);
     bool started = sql_session_configure(e.session, "statement_timeout", STATEMENT_TIMEOUT, &error) &&
@@ -160,6 +162,7 @@ enum status console_sql(struct console_request *r)
     bool ok = started && run_text(e.session, bytes_str(console_field(r, "sql")), is_trial, &error);
     on_complete(&e, NULL);
     json_end_array(e.json);
+    if (started && !ok) statement_log_failure(e.session, &error);
     if (started && !ok) sql_session_fail(e.session);
     if (ok) json_put_bool(e.json, "left_open", sql_session_ready(e.session) != 'I');
     else put_error(e.json, &error);

@@ -78,7 +78,7 @@ static bool put_topic(void *ctx, const struct topic *topic)
 
 enum status console_topics(struct console_request *r)
 {
-    struct listing listing = {r, data_session_open(r->shard->data, r->principal), console_field(r, "search")};
+    struct listing listing = {r, data_session_open(r->data, r->principal), console_field(r, "search")};
     json_begin_array(&r->answer, "offsets");
     enum status st = group_offset_each(listing.session, put_offset, &listing, &r->err);
     json_end_array(&r->answer);

@@ -587,10 +587,11 @@ void host_step_down_all(struct host *h, const char *reason)
 {
     struct replica *r;
     for (size_t i = 0; host_each_replica(h, &i, &r);) {
-        if (!replica_leads(r)) continue;
-        raft_step_down(r->raft, host_now(h), reason);
+        if (replica_leads(r)) {
+            raft_step_down(r->raft, host_now(h), reason);
+            host_wake(r);
+        }
         permit_update(r);
-        host_wake(r);
     }
 }
 
@@ -747,6 +748,7 @@ void host_free(struct host *h)
     map_deinit(&h->watched);
     hot_deinit(&h->hot);
     buf_deinit(&h->catching_up);
+    buf_deinit(&h->refusals);
     buf_deinit(&h->scratch);
     buf_deinit(&h->results);
     buf_deinit(&h->message);
@@ -770,6 +772,17 @@ static void release_removed(struct host *h, uint64_t partition_id, const struct 
     h->stats.releases++;
 }
 
+/* A leader that has not heard of a drop must find no majority, although the replicas may stay for a backup (catalog_dropped.h). Its store
+ * is fenced, and has lost our support before the drop is answered. So these replicas follow only a store that we support. */
+static bool is_barred_by_drop(struct host *h, const struct replica *r, const struct raft_message *m)
+{
+    if ((m->type != RAFT_APPEND && m->type != RAFT_BEAT) || h->catalog == NULL) return false;
+    const struct liveness_peer *leader = liveness_peer(&h->liveness, m->from_store);
+    if (leader != NULL && host_now(h) < leader->for_until_ns) return false;
+    const struct catalog_table *table = catalog_table_of_rows(h->catalog, r->table);
+    return table != NULL && catalog_table_is_dropped(table) && !MUTATION("dropped_table_follows_fenced_leader");
+}
+
 static void on_raft(struct host *h, const struct mesh_frame *f)
 {
     struct raft_message m;
@@ -791,7 +804,8 @@ static void on_raft(struct host *h, const struct mesh_frame *f)
         /* The log from its beginning is for who has nothing else here; the leader sends a snapshot once it has applied the split. */
         bool void_append = r->by_snapshot && r->applied == 0 && m.type == RAFT_APPEND && m.index == 0 &&
                            m.entry_count != 0;
-        if (!void_append && space_takes_entries(r, &m)) raft_step(r->raft, host_now(h), &m);
+        if (!void_append && !is_barred_by_drop(h, r, &m) && space_takes_entries(r, &m))
+            raft_step(r->raft, host_now(h), &m);
         host_wake(r);
     } else {
         if (r == NULL) split_early_vote(h, partition_id, &m);

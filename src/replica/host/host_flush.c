@@ -5,7 +5,9 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog_family.h"
 #include "replica/host/host_internal.h"
+#include "store/log/log_tail.h"
 #include "store/read_pool.h"
 #include "table/place.h"
 
@@ -95,18 +97,33 @@ bool host_log_pressed(const struct host *h)
     return log.needed_bytes >= keep_bytes(h);
 }
 
+static bool is_branch(const struct replica *r)
+{
+    return r->host->catalog != NULL && catalog_is_branch(catalog_table(r->host->catalog, r->table));
+}
+
+/* A snapshot would end the sharing of a branch's replica. So even a pressed log keeps a few entries for it, which for all branches
+ * together are at most a quarter of what it may keep. */
+static bool spares_a_branch_its_snapshot(const struct replica *r, uint64_t match)
+{
+    const struct host *h = r->host;
+    return log_tail_is_short(h->log, r->replica_id, match, keep_bytes(h) / 4 / MAX(h->replicas.count, 1));
+}
+
 /* The log may lose what the engine has on disk and no follower needs from it. A voter that has not answered this leader may need all:
  * else a node that restarts would get a snapshot of each partition that it led, for want of one entry. A follower whose disk is
  * exhausted can't take the entries that lie before a drop, but a snapshot from after it. */
 static uint64_t needless_through(const struct replica *r, const struct raft_view *view)
 {
     uint64_t through = MIN(MIN(r->durable_applied, r->applied), snapshot_retained(r));
-    if (view->role != RAFT_LEADER || host_log_pressed(r->host)) return through;
+    if (view->role != RAFT_LEADER) return through;
+    bool is_pressed = host_log_pressed(r->host);
+    if (is_pressed && !is_branch(r)) return through;
     for (const struct raft_member *m = view->config->members; m < view->config->members + view->config->count; m++) {
         struct raft_progress p;
         bool votes = m->roles != RAFT_LEARNER && !MUTATION("log_not_kept_for_the_unheard");
         if (raft_peer_progress(r->raft, m->replica_id, &p) && (p.match > 0 || votes) && !p.snapshotting &&
-            !space_peer_is_exhausted(r->host, m->store))
+            !space_peer_is_exhausted(r->host, m->store) && (!is_pressed || spares_a_branch_its_snapshot(r, p.match)))
             through = MIN(through, p.match);
     }
     return through;

@@ -458,6 +458,7 @@ struct host {
     bool engine_busy;
     unsigned snapshots;     /* sending or receiving */
     struct buf catching_up; /* snapshot.c: members for which logs are kept after their snapshots */
+    struct buf refusals;    /* snapshot.c: members that have refused their snapshots */
     struct {
         struct background budget;
         struct list held; /* requests, oldest first */

@@ -14,6 +14,7 @@
 #include "model/txn/txn_clone.h"
 #include "replica/host/host_internal.h"
 
+#define FIRST_ANSWER_NS    NS_PER_S
 #define OLD_NOTE_BYTES_MAX 20u
 #define ALLOWANCE_SHARE    16 /* of the reserve, for all stores' notes once little of it is left */
 
@@ -86,12 +87,21 @@ bool space_peer_is_exhausted(const struct host *h, store_addr_t store)
     return room_of_peer(h, store) == STORE_EXHAUSTED;
 }
 
-/* A voter that is down has no room to offer. But if none is full, a lack of voters is for Raft to report. */
+/* A new leader does not know at once how far a follower is. */
+static bool needs_snapshot(const struct replica *r, const struct raft_view *view, uint64_t replica_id, uint64_t now_ns)
+{
+    struct raft_progress p;
+    if (!raft_peer_progress(r->raft, replica_id, &p) || p.match + 1 >= view->first_index) return false;
+    return p.snapshotting || p.match != 0 || now_ns > p.behind_since_ns + FIRST_ANSWER_NS;
+}
+
+/* A voter that is down has no room to offer. Nor has one that needs a snapshot: its disk may be far from full, and still too small for
+ * a second copy of the partition. But if none is full, a lack of voters is for Raft to report. */
 static bool majority_is_full(struct replica *r)
 {
     struct host *h = r->host;
     struct raft_view view;
-    unsigned voters = 0, full = 0, down = 0;
+    unsigned voters = 0, full = 0, absent = 0;
     uint64_t now_ns = host_now(h);
     raft_view(r->raft, &view);
     for (const struct raft_member *m = view.config->members; m < view.config->members + view.config->count; m++) {
@@ -99,10 +109,11 @@ static bool majority_is_full(struct replica *r)
         voters++;
         const struct liveness_peer *peer = liveness_peer(&h->liveness, m->store);
         if (m->replica_id == r->replica_id || peer == NULL) continue;
-        if (peer->from_until_ns <= now_ns) down++;
-        else full += peer->room != STORE_HAS_ROOM;
+        if (peer->from_until_ns <= now_ns) absent++;
+        else if (peer->room != STORE_HAS_ROOM) full++;
+        else absent += needs_snapshot(r, &view, m->replica_id, now_ns) && !MUTATION("room_of_lagging_voter_counts");
     }
-    return full != 0 && 2 * (voters - full - down) <= voters;
+    return full != 0 && 2 * (voters - full - absent) <= voters;
 }
 
 /* Notes are small, but any number of them could fill the disk. */

@@ -12,7 +12,10 @@
  *           longer for each other the more has been copied. A copy begins anew only if either restarts, or the leader changes.
  * Log:      the leader keeps the entries after the snapshot, also when its log is full, until the receiver has had time to apply
  *           them. Otherwise a partition that takes long to copy would be copied for ever.
- * Pace:     how fast chunks are sent, and taken in, is pace.h's affair.
+ * Refusal:  after each further snapshot that a member refuses, the leader waits twice as long, up to REFUSED_MAX_NS.
+ * Clones:   a new replica of a clone shares the blocks that its relatives on the store have (relatives.h). So it refuses a snapshot until
+ *           its parent has had one, as waiting could take the last of the sender's slots. Among clones, one waits while another writes.
+ * Pace:     how fast chunks are sent, and taken in, is decided by pace.h and repair_rate.h.
  * Chunk:    partition u64 | from u64 | to u64 (replica ids) | snapshot id u64 | sequence u32 | flags u8 | in the first:
  *           header | rows: lp key, lp value, …
  * Header:   index u64 | term u64 | ts u64 | keys u64 | expires u64 | garbage u64 | last delete u64 | forgotten u64 |
@@ -30,12 +33,17 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog.h"
+#include "model/kv/kv.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
+#include "replica/repair/relatives.h"
+#include "replica/repair/repair_rate.h"
+#include "replica/shared/permits.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "store/memory_account.h"
+#include "store/rows/history.h"
 #include "table/place.h"
 
 #define CHUNK_FIRST   1
@@ -52,6 +60,7 @@ enum ack_status { ACK_OK, ACK_FAILED, ACK_INSTALLED, ACK_LOST };
 #define HELD_NS         (600 * NS_PER_S) /* then a copy that rests is given up: files and log entries are kept for it */
 
 #define PATIENCE_MAX_NS (120 * NS_PER_S)
+#define REFUSED_MAX_NS  (16 * NS_PER_S)
 #define CATCH_UP_FACTOR 4 /* times as long as its copy took, the log is kept for a replica */
 
 struct chunk {
@@ -98,7 +107,8 @@ struct snapshot_send {
     uint32_t sequence, acked; /* chunks sent, acknowledged */
     struct list unacked;      /* those between */
     bool job_running, unsent;
-    bool joins; /* it does not vote yet: people may want it to rest */
+    bool is_paced; /* the chunk at hand */
+    bool joins;    /* it does not vote yet: people may want it to rest */
     uint64_t active_ns, probed_ns, begun_ns;
     uint64_t bytes, keys, chunk_keys; /* sent; in the chunk */
     uint64_t keys_all;                /* of the partition, as of the snapshot */
@@ -126,6 +136,46 @@ static void note_catching_up(const struct snapshot_send *s)
     h->catching_up.n = kept * sizeof *all;
     struct catching_up added = {s->replica->replica_id, s->to, s->index, now + CATCH_UP_FACTOR * (now - s->begun_ns)};
     if (!MUTATION("log_not_kept_after_copy")) buf_put(&h->catching_up, &added, sizeof added);
+}
+
+/* A member that refuses one snapshot after the other, most likely because its disk has no room. Each costs the leader a flush, and both
+ * some megabytes, so the pause between them doubles. A repair is not held up, as the replica itself says when it wants one. */
+struct refusal {
+    uint64_t sender, member; /* replica ids */
+    uint64_t at_ns;          /* of the last one */
+    uint64_t pause_ns;       /* 0 after the first */
+};
+
+static struct refusal *find_refusal(const struct replica *r, uint64_t member)
+{
+    struct host *h = r->host;
+    struct refusal *all = BUF_ITEMS(h->refusals, struct refusal), *found = NULL;
+    uint64_t now = host_now(h);
+    size_t kept = 0;
+    for (size_t i = 0; i < BUF_COUNT(h->refusals, struct refusal); i++) {
+        if (all[i].at_ns + 4 * REFUSED_MAX_NS < now) continue;
+        all[kept] = all[i];
+        if (all[kept].sender == r->replica_id && all[kept].member == member) found = &all[kept];
+        kept++;
+    }
+    h->refusals.n = kept * sizeof *all;
+    return found;
+}
+
+static void note_refusal(const struct snapshot_send *s)
+{
+    struct host *h = s->replica->host;
+    struct refusal *known = find_refusal(s->replica, s->to), next = {s->replica->replica_id, s->to, host_now(h)};
+    if (known != NULL) next.pause_ns = MIN(MAX(2 * known->pause_ns, NS_PER_S), REFUSED_MAX_NS);
+    if (known != NULL) *known = next;
+    else buf_put(&h->refusals, &next, sizeof next);
+}
+
+static bool has_just_refused(const struct replica *r, uint64_t member)
+{
+    const struct refusal *refusal = find_refusal(r, member);
+    uint64_t now = host_now(r->host);
+    return refusal != NULL && now < refusal->at_ns + refusal->pause_ns && !rebuild_unfit(r, member, now);
 }
 
 uint64_t snapshot_retained(const struct replica *r)
@@ -275,7 +325,7 @@ static void count_chunk(struct snapshot_send *s)
     s->bytes += s->chunk.n;
     s->keys += s->chunk_keys;
     h->stats.copied_bytes += s->chunk.n;
-    pace_took(&h->copies_out, s->chunk.n);
+    if (s->is_paced) pace_took(&h->copies_out, s->chunk.n);
     if (now < s->marks[1].ns + RATE_NS) return;
     s->marks[0] = s->marks[1];
     s->marks[1].ns = now;
@@ -335,7 +385,13 @@ static void send_next(struct snapshot_send *s)
     struct replica *r = s->replica;
     struct host *h = r->host;
     if (s->job_running || s->read_all || s->unsent || s->sequence - s->acked >= h->limits.snapshot_window) return;
-    if ((s->joins && r->copies_held) || !pace_may(&h->copies_out, host_now(h))) return; /* snapshot_tick tries again */
+    if (s->joins && r->copies_held) return; /* snapshot_tick tries again */
+    struct raft_view view;
+    uint64_t now = host_now(h);
+    raft_view(r->raft, &view);
+    s->is_paced = pace_may(&h->copies_out, now);
+    if (!s->is_paced && !repair_is_too_slow(h, view.config, s->to, s->bytes - s->marks[0].bytes, now - s->marks[0].ns))
+        return; /* likewise */
     s->job = (struct env_job){.run = send_run, .done = send_done};
     s->job_running = true;
     r->jobs++;
@@ -392,7 +448,7 @@ void snapshot_start(struct replica *r, uint64_t to)
     for (const struct snapshot_send *s = r->sends; s != NULL; s = s->next)
         if (s->to == to) return;
     bool held = r->copies_held && m != NULL && m->roles == RAFT_LEARNER;
-    if (m == NULL || held || r->stopped || r->running_off || r->applied_config.n == 0 ||
+    if (m == NULL || held || has_just_refused(r, to) || r->stopped || r->running_off || r->applied_config.n == 0 ||
         h->snapshots >= h->limits.snapshots_max || rows_flush(h->rows, &err) != ST_OK) {
         raft_snapshot_ended(r->raft, host_now(h), to, false); /* it asks again after a while */
         return;
@@ -434,6 +490,7 @@ void snapshot_on_ack(struct host *h, const struct mesh_frame *f)
     for (struct snapshot_send *s = r->sends; s != NULL; s = s->next) {
         if (s->id != id || s->to != from || s->failed) continue;
         s->active_ns = host_now(h);
+        if (status == ACK_FAILED) note_refusal(s);
         if (status == ACK_FAILED) send_end(s, false);
         else if (status == ACK_INSTALLED) send_end(s, true);
         else if (status == ACK_LOST) send_again(s, sequence);
@@ -466,6 +523,9 @@ struct snapshot_receive {
     bool failed;   /* written by the job */
     uint64_t begun_ns, active_ns;
     struct error err;
+    struct relatives relatives; /* as of the first job */
+    bool has_parts;             /* each range of `rows` is a part of the ingest; written by the job, as is the next */
+    unsigned next_part;
     /* the header */
     uint64_t index, term;
     hlc_t ts;
@@ -601,9 +661,8 @@ static void warm(struct host *h, const struct row_range *range, uint64_t *bytes)
     engine_iter_free(it); /* an error is met again by whoever needs those rows */
 }
 
-/* Worker: the chunk's rows into the file; with the last, the file into the engine. */
 /* Only a snapshot that replaces far more than it brings may use what is left on an exhausted disk, and only half of that. Others
- * would leave no room for the one that comes after a drop. */
+ * would leave no room for the one that comes after a drop. A branch stops well before the disk is full, so that its parent can be written. */
 static bool has_room(struct snapshot_receive *s)
 {
     const struct host *h = s->replica->host;
@@ -612,25 +671,61 @@ static bool has_room(struct snapshot_receive *s)
     if (s->ingest == NULL) s->first_room_bytes = room;
     s->received_bytes += s->current->rows.n;
     uint64_t spared = disk_exhausted_below(disk);
+    if (s->relatives.gives_way) spared += disk_full_below(disk);
     if (s->received_bytes < s->replaced_bytes / 4) spared = MIN(spared, s->first_room_bytes / 2);
     /* RocksDB writes the rows as they come, and the twin with the last ones. */
     uint64_t unwritten = h->env->simulated ? s->received_bytes : s->current->rows.n;
     return unwritten + spared + disk->promised_bytes <= room;
 }
 
+/* Worker. Files that replace rows are soon compacted with those, so sharing would gain nothing. */
+static bool replaces_rows(const struct snapshot_receive *s)
+{
+    bool any = false;
+    for (const struct row_range *range = s->rows.at; !any && range < s->rows.at + s->rows.n; range++) {
+        struct error err = {0};
+        struct engine_iter *it = engine_iter_new(s->replica->host->engine, NULL, buf_view(&range->lo),
+                                                 buf_view(&range->hi), ENGINE_DISK);
+        engine_iter_first(it);
+        any = engine_iter_valid(it) || engine_iter_status(it, &err) != ST_OK;
+        engine_iter_free(it);
+    }
+    return any;
+}
+
+/* Worker. A clone has its parent's heads, with other versions, and the pieces of their long strings (apply/clone.c). */
+static enum status add_row(struct snapshot_receive *s, struct bytes key, struct bytes value)
+{
+    const struct row_range *begun = NULL;
+    while (s->has_parts && s->next_part < s->rows.n && bytes_compare(key, buf_view(&s->rows.at[s->next_part].lo)) >= 0)
+        begun = &s->rows.at[s->next_part++];
+    if (begun != NULL) {
+        uint8_t space = key.n > HISTORY_SPACE_AT ? key.p[HISTORY_SPACE_AT] : 0;
+        struct ingest_part part = {{key, buf_view(&begun->hi)}, .stamp_at = space == SPACE_HEAD ? KV_VERSION_AT : 0};
+        if (space == SPACE_HEAD || space == SPACE_ELEMENT) part.similar = s->relatives.similar;
+        enum status st = engine_ingest_begin_part(s->ingest, &part, &s->err);
+        if (st != ST_OK) return st;
+    }
+    return engine_ingest_add(s->ingest, key, value, &s->err);
+}
+
+/* Worker: the chunk's rows into the file; with the last, the file into the engine. */
 static void receive_run(struct env_job *job)
 {
     struct snapshot_receive *s = CONTAINER_OF(job, struct snapshot_receive, job);
     struct engine *engine = s->replica->host->engine;
     enum status st = ST_OK;
     if (!has_room(s)) st = error_set(&s->err, ST_DISK_FULL, "the disk has no room for it");
-    if (st == ST_OK && s->ingest == NULL) st = engine_ingest_new(engine, &s->ingest, &s->err);
+    if (st == ST_OK && s->ingest == NULL) {
+        s->has_parts = s->relatives.has_family && !replaces_rows(s);
+        st = engine_ingest_new(engine, &s->ingest, &s->err);
+    }
     struct reader in = reader_of(buf_view(&s->current->rows));
     while (st == ST_OK && reader_left(&in) > 0) {
         struct bytes key = reader_lp(&in), value = reader_lp(&in);
         if (in.failed || !row_ranges_have(&s->rows, key))
             st = error_set(&s->err, ST_CORRUPT, "a snapshot chunk holds a row outside of its partition");
-        else st = engine_ingest_add(s->ingest, key, value, &s->err);
+        else st = add_row(s, key, value);
     }
     if (st == ST_OK && (s->current->flags & CHUNK_LAST)) {
         st = engine_ingest_add(s->ingest, buf_view(&s->applied_key), buf_view(&s->applied_row), &s->err);
@@ -770,7 +865,7 @@ static void receive_done(struct env_job *job)
     }
     installed(s);
     r->host->space.has_ingested = true;
-    reclaim_note_deletes(r, true);
+    if (!s->has_parts) reclaim_note_deletes(r, true);
     diag(DIAG_INFO, "snapshot.installed partition=%llu index=%llu chunks=%u", (unsigned long long)r->partition_id,
          (unsigned long long)s->index, s->next);
     ack(s, sequence, ACK_INSTALLED);
@@ -778,11 +873,27 @@ static void receive_done(struct env_job *job)
     host_wake(r);
 }
 
+static bool is_writing(const struct replica *r)
+{
+    return r->receive != NULL && (r->receive->job_running || r->receive->taken != 0);
+}
+
+/* False: s has been freed, or snapshot_tick tries again. */
+static bool may_begin(struct snapshot_receive *s)
+{
+    s->relatives = relatives_of(s->replica, s->counters.keys, is_writing);
+    if (s->replica->applied != 0 || MUTATION("branches_rebuilt_first")) return true;
+    if (!s->relatives.parent_is_coming) return !s->relatives.one_is_writing;
+    receive_abort(s, "the table that it was cloned from comes first");
+    return false;
+}
+
 static void receive_next(struct snapshot_receive *s)
 {
     struct replica *r = s->replica;
     struct host *h = r->host;
     if (s->job_running || list_empty(&s->chunks)) return;
+    if (s->taken == 0 && !r->installing && !may_begin(s)) return;
     struct chunk *c = first_chunk(&s->chunks);
     if (c->flags & CHUNK_LAST) {
         /* No dirty row of the old state may reach the engine after the new one. */
@@ -804,11 +915,14 @@ static void receive_next(struct snapshot_receive *s)
         if (point_compare(&r->hi, &s->hi) < 0) r->hi = s->hi; /* nobody else begins there meanwhile */
         host_takes_slots(r);
         r->installing = true;
+        permit_suspend(r);
         disk_read_forget(r);
         if (r->fetching || r->reading || rows_flush(h->rows, &err) != ST_OK) return; /* snapshot_tick tries again */
     }
-    if (!(c->flags & CHUNK_LAST) && !pace_may(&h->copies_in, host_now(h))) return; /* likewise */
-    pace_took(&h->copies_in, c->rows.n);
+    if (c->flags & CHUNK_LAST || pace_may(&h->copies_in, host_now(h))) pace_took(&h->copies_in, c->rows.n);
+    else if (!repair_is_too_slow(h, &s->config, r->replica_id, s->received_bytes,
+                                 h->ticked_ns - MIN(h->ticked_ns, s->begun_ns)))
+        return; /* likewise */
     link_remove(&c->link);
     s->current = c;
     s->job = (struct env_job){.run = receive_run, .done = receive_done};

@@ -337,17 +337,31 @@ static bool brings_proof(const struct op *op, struct txn_read_parts *out)
 
 /* A read that names no time shows the newest rows, so those must be the very ones that the leader had. Keys that expire are left to
  * the leader, which waits if its time lags (model/read_lag.h). */
+static bool fits_rows(const struct txn_read_parts *read, struct applied_rows rows)
+{
+    if (!point_in(&read->header.at, rows.lo, rows.hi)) return false; /* the proof is of another partition */
+    hlc_t leader_ts = read->header.above;
+    bool fits = read->read_ts != 0 ? rows.ts >= leader_ts : rows.ts == leader_ts;
+    return (fits || MUTATION("follower_behind_its_proof")) && rows.counters->expires == 0;
+}
+
+bool proof_fits_rows(const struct op *op, struct applied_rows rows)
+{
+    struct txn_read_parts read;
+    return brings_proof(op, &read) && fits_rows(&read, rows);
+}
+
+void proof_note_use(struct replica *r) { near_of(r)->brought_ns = r->host->ticked_ns; }
+
 bool proof_admits_read(struct replica *r, const struct op *op, const struct consistency *c)
 {
     struct txn_read_parts read;
     if (!brings_proof(op, &read)) return true;
-    if (!point_in(&read.header.at, &r->lo, &r->hi)) return false; /* the proof is of another partition */
-    hlc_t leader_ts = read.header.above;
-    bool fits = read.read_ts != 0 ? r->applied_ts >= leader_ts : r->applied_ts == leader_ts;
-    if ((!fits && !MUTATION("follower_behind_its_proof")) || r->installing || r->counters.expires != 0) return false;
+    if (r->installing || !fits_rows(&read, (struct applied_rows){&r->lo, &r->hi, r->applied_ts, &r->counters}))
+        return false;
     struct near *n = near_of(r);
     n->brought_ts = MAX(n->brought_ts, c->after);
-    n->brought_ns = r->host->ticked_ns;
+    proof_note_use(r);
     return true;
 }
 

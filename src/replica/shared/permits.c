@@ -10,6 +10,7 @@
 #include "model/txn/txn_op.h"
 #include "replica/eviction.h"
 #include "replica/host/host_internal.h"
+#include "replica/serve/proofs.h"
 #include "replica/shared/shared_internal.h"
 #include "replica/txn/txn_leader.h"
 #include "store/rows/rows_shared.h"
@@ -45,8 +46,8 @@ static struct permit *permit_of(const struct replica *r)
  * through the overlay of an asynchronous table, at a split's barrier, at a generation, or to note a key's use for eviction. */
 static bool may_be_shared(const struct replica *r, const struct raft_view *view)
 {
-    if (r->host->failed || r->stopped || r->installing || view->role != RAFT_LEADER || r->applied_term != view->term)
-        return false;
+    if (r->host->failed || r->stopped || r->installing) return false;
+    if (view->role == RAFT_LEADER ? r->applied_term != view->term : !proof_was_used_lately(r)) return false;
     if (view->config->acks == RAFT_ACKS_LEADER || r->ahead != NULL || replica_serves_to(r) != &r->hi) return false;
     if (r->table == TABLE_CATALOG || r->by.kind == EVERYWHERE || eviction_notes_reads(r)) return false;
     return !txn_leader_is_busy(r, TXN_OP_READ) && !txn_leader_is_busy(r, KV_GET);
@@ -80,6 +81,7 @@ static void update_time_limit(struct permit *permit, struct replica *r, const st
 
 static void suspend(struct permit *permit)
 {
+    atomic_store(&permit->follows, false);
     atomic_store(&permit->until_ns, 0);
     atomic_store(&permit->ts_limit, 0);
 }
@@ -98,6 +100,13 @@ void permit_update(struct replica *r)
         suspend(permit);
         return;
     }
+    if (view.role != RAFT_LEADER) {
+        if (atomic_load(&permit->follows)) return;
+        suspend(permit);
+        atomic_store(&permit->follows, true);
+        return;
+    }
+    atomic_store(&permit->follows, false);
     atomic_store(&permit->is_behind, is_behind);
     permit_raise_time(r);
     update_time_limit(permit, r, &view, now);
@@ -147,7 +156,8 @@ void permit_suspend(struct replica *r)
 bool permit_is_suspended(const struct replica *r)
 {
     const struct permit *permit = permit_of(r);
-    return !latch_is_open(latch_of(r->host)) && (permit == NULL || atomic_load(&permit->until_ns) == 0);
+    return !latch_is_open(latch_of(r->host)) &&
+           (permit == NULL || (atomic_load(&permit->until_ns) == 0 && !atomic_load(&permit->follows)));
 }
 
 static void wait_for_readers(struct permits *p, uint64_t partition_id)
@@ -201,7 +211,12 @@ static void count_reads(struct replica *r, uint64_t reads, uint64_t now)
 {
     struct host *h = r->host;
     h->stats.reads_shared += reads;
-    h->stats.reads_lease += reads;
+    if (replica_leads(r)) {
+        h->stats.reads_lease += reads;
+    } else {
+        h->stats.reads_near += reads;
+        proof_note_use(r);
+    }
     h->background.budget.heard.requests += reads;
     replica_asked(r, now);
     if (r->demand != NULL) {

@@ -1,7 +1,7 @@
-/* permits.h - the owner's side of shared reads: which of a store's leaders other shards may read, and until when.
+/* permits.h - the owner's side of shared reads: which of a store's replicas other shards may read, and until when.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    a leader gets a permit when another shard asks it for a read, and loses it when none has for a while. The permit is a
+ * Purpose:    a replica gets a permit when another shard asks it for a read, and loses it when none has for a while. The permit is a
  *             copy of what a read needs. It is brought up to date before anything that outdates it can be seen outside the store.
  * Cost:       a store that never had a permit pays a test of a pointer for each call.
  * Threading:  the store's shard. */
@@ -27,7 +27,7 @@ void permit_revoke(struct replica *r);     /* the replica goes */
 void permit_stop_time(struct replica *r);
 void permits_stop_time(void *host);
 
-/* One of these comes before an entry is applied: it closes the latch, and suspends the permit until the next permit_update.
+/* One of these comes before an entry is applied or a snapshot is installed: it closes the latch, and suspends the permit until the next permit_update.
  * False: a reader is slow to leave; apply nothing, the replica is woken. */
 bool permit_try_suspend(struct replica *r);
 void permit_suspend(struct replica *r);

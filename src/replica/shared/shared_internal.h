@@ -31,12 +31,16 @@ struct permit_count {
     _Atomic uint64_t reads; /* written by one shard */
 };
 
-/* A leader's leave for other shards to read its partition. */
+/* A replica's leave for other shards to read its partition. */
 struct permit {
     struct permit_state state;
-    _Atomic uint64_t until_ns; /* within the lease; 0: it is suspended, and `state` may be outdated */
-    _Atomic hlc_t ts;          /* the rows are complete up to it */
-    _Atomic bool is_behind;    /* some committed entry is not applied */
+
+    /* At most one of these is set. With neither it is suspended, and `state` may be outdated. */
+    _Atomic bool follows;      /* it serves the reads that bring a proof */
+    _Atomic uint64_t until_ns; /* it leads, and its lease lasts so long */
+
+    _Atomic hlc_t ts;       /* the rows are complete up to it */
+    _Atomic bool is_behind; /* some committed entry is not applied */
 
     /* A reader may claim a time up to this; 0: none. That holds while `time_stops` equals the store's, and it is stored first. */
     _Atomic hlc_t ts_limit;

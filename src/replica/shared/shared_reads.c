@@ -1,4 +1,4 @@
-/* shared_reads.c - the reader's side: runs an op on another shard's row cache, under its latch and a leader's permit.
+/* shared_reads.c - the reader's side: runs an op on another shard's row cache, under its latch and a replica's permit.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Whatever is in doubt ends the attempt, and the request then goes to the owner: a miss, an intent, a write in flight below the snapshot, a key that is
@@ -10,6 +10,7 @@
 #include "model/kv/kv_build.h"
 #include "model/read_lag.h"
 #include "model/txn/txn_op.h"
+#include "replica/serve/proofs.h"
 #include "replica/shared/shared_internal.h"
 #include "replica/txn/recent_deletes.h"
 #include "store/rows/rows_shared.h"
@@ -76,7 +77,8 @@ struct peek {
     const struct rows *rows;
     unsigned reader;
     size_t rows_left, bytes_left;
-    bool gave_up; /* some ops pass over a row that is not ready, but the owner might have had it */
+    bool tries_wider_ranges; /* than it needs, so the op itself says whether such a miss matters */
+    bool gave_up;            /* some ops pass over a row that is not ready, but the owner might have had it */
     bool (*each)(void *ctx, struct bytes row, struct bytes value); /* of the scan under way */
     void *each_ctx;
 };
@@ -119,8 +121,9 @@ static enum status peek_scan(void *peek, struct bytes lo, struct bytes hi, bool 
     struct peek *p = peek;
     p->each = each;
     p->each_ctx = each_ctx;
-    if (affords(p, 0) && rows_peek_range(p->rows, p->reader, lo, hi, reverse, peek_each, p) != ST_OK) p->gave_up = true;
-    return p->gave_up ? ST_NOT_READY : ST_OK;
+    bool missed = affords(p, 0) && rows_peek_range(p->rows, p->reader, lo, hi, reverse, peek_each, p) != ST_OK;
+    if (missed && !p->tries_wider_ranges) p->gave_up = true;
+    return missed || p->gave_up ? ST_NOT_READY : ST_OK;
 }
 
 static hlc_t deleted_at(void *deletes, struct bytes row) { return recent_deletes_bound(deletes, row); }
@@ -148,9 +151,9 @@ static bool claim_time(const struct shared_store *store, const struct permit *pe
 }
 
 static bool run_op(const struct shared_store *store, const struct permit *permit, const struct shared_read *q,
-                   struct buf *out)
+                   hlc_t complete_ts, struct buf *out)
 {
-    struct peek peek = {store->rows, q->shard, READ_ROWS_MAX, READ_BYTES_MAX};
+    struct peek peek = {store->rows, q->shard, READ_ROWS_MAX, READ_BYTES_MAX, q->op->opcode == TXN_OP_SCAN};
     struct op_counters counters = permit->state.counters;
     uint64_t budget = (uint64_t)READ_ROWS_MAX * OP_ROW_COST;
     struct op_view view = {.ctx = &peek,
@@ -158,7 +161,7 @@ static bool run_op(const struct shared_store *store, const struct permit *permit
                            .by = permit->state.by,
                            .lo = &permit->state.lo,
                            .hi = &permit->state.hi,
-                           .ts = atomic_load(&permit->ts),
+                           .ts = complete_ts,
                            .counters = &counters,
                            .budget = &budget,
                            .get = peek_get,
@@ -178,7 +181,7 @@ static bool run_op(const struct shared_store *store, const struct permit *permit
 
 static bool permits(const struct permit *permit, const struct shared_read *q)
 {
-    if (permit == NULL || atomic_load(&permit->until_ns) == 0) return false;
+    if (atomic_load(&permit->until_ns) == 0) return false;
     /* A follower may have shown the session an entry that is not applied here. */
     if (q->consistency->after > permit->state.applied_ts && atomic_load(&permit->is_behind)) return false;
     return point_in(q->at, &permit->state.lo, &permit->state.hi);
@@ -205,12 +208,38 @@ static void sample(struct shared_reader *s, const struct permit_state *state, co
     s->gap = 1 + (uint32_t)rng_below(&s->rng, 2 * atomic_load_explicit(&s->mean_gap, memory_order_relaxed) - 1);
 }
 
+static bool read_leader(const struct shared_store *store, const struct permit *permit, const struct shared_read *q,
+                        struct buf *out)
+{
+    if (!permits(permit, q) || !run_op(store, permit, q, atomic_load(&permit->ts), out) || !still_holds(permit, q))
+        return false;
+    q->consistency->got = (struct receipt){
+        .level = LEVEL_STRONG, .node_id = store->node_id, .ts = permit->state.applied_ts};
+    return true;
+}
+
+/* The read's proof says that these rows are complete up to its time. That stays true whoever leads, so it needs no lease and no claim. */
+static bool read_follower(const struct shared_store *store, const struct permit *permit, const struct shared_read *q,
+                          struct buf *out)
+{
+    const struct permit_state *state = &permit->state;
+    struct applied_rows rows = {&state->lo, &state->hi, state->applied_ts, &state->counters};
+    hlc_t ts = MAX(state->applied_ts, q->consistency->after);
+    if (!proof_fits_rows(q->op, rows) && !MUTATION("shared_read_behind_its_proof")) return false;
+    if (!run_op(store, permit, q, ts, out)) return false;
+    q->consistency->got = (struct receipt){.level = q->consistency->level.kind,
+                                           .follower = true,
+                                           .node_id = store->node_id,
+                                           .ts = ts,
+                                           .stale_ns = UINT64_MAX};
+    return true;
+}
+
 static bool read_inside_latch(const struct shared_store *store, const struct shared_read *q, struct buf *out)
 {
     struct permit *permit = map_get(&store->permits, q->partition_id);
-    if (!permits(permit, q) || !run_op(store, permit, q, out) || !still_holds(permit, q)) return false;
-    q->consistency->got = (struct receipt){
-        .level = LEVEL_STRONG, .node_id = store->node_id, .ts = permit->state.applied_ts};
+    if (permit == NULL || !(atomic_load(&permit->follows) ? read_follower : read_leader)(store, permit, q, out))
+        return false;
     q->consistency->generation = 0;
     *q->out_seen_hi = permit->state.hi;
     *q->out_seen_before = point_compare(&permit->state.lo, q->at) < 0;

@@ -21,7 +21,7 @@ struct shared_read {
     uint16_t shard;            /* that reads */
     struct clock_guard *clock; /* that shard's */
     uint64_t catalog_epoch;    /* likewise */
-    uint16_t store;            /* that is believed to lead the partition */
+    uint16_t store;            /* that is believed to have the partition */
     uint64_t partition_id;
     const struct point *at;
     const struct op *op;

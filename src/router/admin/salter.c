@@ -411,7 +411,7 @@ void salter_drive(struct salter *s, const struct catalog *c, bool leads)
     }
     for (size_t i = 0; leads && i < c->table_count; i++) {
         const struct catalog_table *t = &c->tables[i];
-        bool rests = t->salt.state == SALT_SALTED && t->salt.repairs == 0;
+        bool rests = (t->salt.state == SALT_SALTED && t->salt.repairs == 0) || catalog_table_is_dropped(t);
         if (t->salt.of != 0 && !rests && !has_job(s, t->id)) begin(s, c, t);
     }
 }

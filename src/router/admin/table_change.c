@@ -111,7 +111,8 @@ static void type_answered(struct request *r)
 
 static void ask_type(struct table_change *t)
 {
-    const struct catalog_table *table = gate_any_table_named(t->gate, bytes_str(t->definition.name));
+    const struct catalog_table *table = gate_any_table_named(t->gate, definition_project(&t->definition),
+                                                             bytes_str(t->definition.name));
     struct bytes key = salt_key(&t->salt);
     if (table == NULL || is_dealt(table->is.by) || gate_parts_of(t->gate, table, key) != NULL) {
         salt_as(t, BYTES_LIT("counter")); /* the catalog says why not */
@@ -140,7 +141,8 @@ static void caught_up(struct table_change *t)
         t->guard.count_users(t->guard.ctx, &t->users);
         return;
     }
-    const struct catalog_table *table = gate_any_table_named(t->gate, bytes_str(t->definition.name));
+    const struct catalog_table *table = gate_any_table_named(t->gate, definition_project(&t->definition),
+                                                             bytes_str(t->definition.name));
     t->users = (struct table_users){.table = table != NULL ? table->id : 0, .done = counted};
     if (table == NULL || table->id == TABLE_DEFAULT) counted(&t->users); /* the catalog has a better reason */
     else t->guard.count_users(t->guard.ctx, &t->users);
@@ -206,6 +208,15 @@ static void ask_partition(struct table_change *t)
     submit(t, partition_answered);
 }
 
+/* The catalog quotes the full name that it was given, but a client knows only the part before the project's id. */
+static void shorten_name(const struct table_definition *d, char *text)
+{
+    struct table_full_name room;
+    const char *full = definition_full_name(d, &room);
+    char *found = strstr(text, full);
+    if (found != NULL) memmove(found + strlen(d->name), found + strlen(full), strlen(found + strlen(full)) + 1);
+}
+
 /* "CODE text" of the catalog. */
 static enum status refusal(struct table_change *t, struct bytes error)
 {
@@ -222,8 +233,9 @@ static enum status refusal(struct table_change *t, struct bytes error)
         st = codes[i].status;
         skip = n;
     }
-    return error_set(&t->err, st, "%.*s", (int)MIN(error.n - skip, sizeof t->err.text - 1),
-                     (const char *)error.p + skip);
+    error_set(&t->err, st, "%.*s", (int)MIN(error.n - skip, sizeof t->err.text - 1), (const char *)error.p + skip);
+    shorten_name(&t->definition, t->err.text);
+    return st;
 }
 
 static void proposed(struct request *r)
@@ -248,27 +260,60 @@ static void proposed(struct request *r)
     }
 }
 
-static void refused_until_upgraded(struct request *r) { end(CONTAINER_OF(r, struct table_change, request)); }
+static void end_refused(struct request *r) { end(CONTAINER_OF(r, struct table_change, request)); }
 
-/* True: the options need a newer cluster version. The change then ends after a read, as `done` must not run inside submit. */
-static bool refuse_new_options(struct table_change *t)
+/* To clients, a project's table `default` is always there. Their drops have a guard; the purge of a project has none. */
+static enum status check_keeps_default(const struct table_change *t, struct error *err)
 {
-    if (t->verb != TABLE_CREATE && t->verb != TABLE_ALTER && t->verb != TABLE_REPARTITION) return false;
-    t->status = gate_require_version(t->gate, definition_cluster_version(&t->definition), "this table option", &t->err);
+    if (definition_project(&t->definition) == PROJECT_DEFAULT || strcmp(t->definition.name, "default") != 0)
+        return ST_OK;
+    if (t->verb == TABLE_CREATE && t->definition.database != 0)
+        return error_set(err, ST_EXISTS, "table 'default' already exists");
+    if (t->verb == TABLE_DROP && t->guard.count_users != NULL)
+        return error_set(err, ST_DENIED, "the default table can't be dropped: FLUSHDB empties it");
+    return ST_OK;
+}
+
+static enum status check_fits_project(const struct table_change *t, struct error *err)
+{
+    const struct table_definition *d = &t->definition;
+    const char *what = NULL;
+    if (definition_project(d) == PROJECT_DEFAULT || t->verb == TABLE_DROP || t->verb == TABLE_LOOK) return ST_OK;
+    if (t->verb == TABLE_SALT) what = "salted keys";
+    else if (d->by.kind == EVERYWHERE) what = "multi-master tables";
+    else if (keys_have_parts(d->by)) what = "round-robin or salted tables";
+    else if (definition_replication(d) == REPLICATION_PRIMARY) what = "tables with primary replication";
+    if (what == NULL) return ST_OK;
+    return error_set(err, ST_UNSUPPORTED,
+                     "a project can't have %s, because it must be able to copy all its data at one moment", what);
+}
+
+/* True: the options need a newer cluster version, or the default project.
+ * The change then ends after a read, as `done` must not run inside submit. */
+static bool refuse_options(struct table_change *t)
+{
+    t->status = check_fits_project(t, &t->err);
+    if (t->status == ST_OK) t->status = check_keeps_default(t, &t->err);
+    if (t->status == ST_OK && (t->verb == TABLE_CREATE || t->verb == TABLE_ALTER || t->verb == TABLE_REPARTITION))
+        t->status = gate_require_version(t->gate, definition_cluster_version(&t->definition), "this table option",
+                                         &t->err);
     if (t->status == ST_OK) return false;
     t->request = (struct request){
         .kind = REQUEST_READ, .table = TABLE_CATALOG, .opcode = CATALOG_READ, .op_flags = OP_READ};
-    submit(t, refused_until_upgraded);
+    submit(t, end_refused);
     return true;
 }
 
 void table_change_submit(struct gate *g, struct table_change *t)
 {
-    struct bytes name = bytes_str(t->definition.name);
+    struct table_full_name full_name;
+    struct table_definition named = t->definition;
+    if (t->former_name != NULL) snprintf(named.name, sizeof named.name, "%s", t->former_name);
+    struct bytes name = bytes_str(definition_full_name(&named, &full_name));
     ASSERT(t->guard.count_users == NULL || t->verb == TABLE_DROP || t->verb == TABLE_ALTER);
     t->gate = g;
     t->partition = 0;
-    if (refuse_new_options(t)) return;
+    if (refuse_options(t)) return;
     t->request = (struct request){.kind = REQUEST_WRITE, .table = TABLE_CATALOG};
     switch (looks(t) ? TABLE_LOOK : t->verb) {
     case TABLE_CREATE:

@@ -276,15 +276,15 @@ uint64_t gate_epoch(const struct gate *g) { return g->catalog->epoch; }
 const struct catalog_table *gate_table(struct gate *g, uint32_t id) { return catalog_table(g->catalog, id); }
 bool gate_table_gone(struct gate *g, uint32_t id) { return false; }
 const struct catalog *gate_catalog(const struct gate *g) { return g->catalog; }
-const struct catalog_table *gate_any_table_named(struct gate *g, struct bytes name)
+const struct catalog_table *gate_any_table_named(struct gate *g, uint32_t project, struct bytes name)
 {
-    return catalog_table_named(g->catalog, name);
+    return catalog_table_named(g->catalog, project, name);
 }
-const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)
+const struct catalog_table *gate_table_named(struct gate *g, uint32_t project, struct bytes name)
 {
-    return catalog_table_named(g->catalog, name);
+    return catalog_table_named(g->catalog, project, name);
 }
-const struct catalog_table *gate_each_table(struct gate *g, size_t *at)
+const struct catalog_table *gate_each_table(struct gate *g, uint32_t project, size_t *at)
 {
     return *at < g->catalog->table_count ? &g->catalog->tables[(*at)++] : NULL;
 }

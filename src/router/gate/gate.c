@@ -229,7 +229,7 @@ static bool is_agreed_on(const struct gate *g, const struct request *r)
 {
     if (!g->any_agree || r->op_flags & OP_PLACED) return false;
     const struct catalog_table *t = catalog_table(g->catalog, r->table);
-    return t != NULL && definition_agrees(&t->is);
+    return t != NULL && definition_agrees(&t->is) && !catalog_table_is_dropped(t);
 }
 
 bool flight_find_place(struct flight *f)
@@ -241,6 +241,7 @@ bool flight_find_place(struct flight *f)
         if (g->catalog->epoch != 0) gate_read_version(g); /* else the cluster is still being founded */
         return false;
     }
+    if (gate_is_barred_by_drop(g, r)) return false;
     if (is_agreed_on(g, r)) return false; /* it came before the table was known here: it will be asked again */
     f->misfit = (uint8_t)aim(g, r);
     uint64_t id;
@@ -307,7 +308,7 @@ void gate_submit(struct gate *g, struct request *r)
         return;
     }
     if (!flight_find_place(f)) {
-        bool gone = gate_table_gone(g, r->table);
+        bool gone = gate_request_is_gone(g, r);
         f->state = gone ? FLIGHT_NEW : FLIGHT_WAIT;
         list_push_back(gone ? &g->answered : &g->early, &f->queue);
         if (gone) env_defer(g->options.loop, &g->answer);
@@ -375,11 +376,13 @@ void gate_cancel(struct gate *g, struct request *r)
 
 void gate_use_shared_reads(struct gate *g, struct shared_reads *shared) { g->shared = shared; }
 
-/* The store that leads the partition, if that is of this node and other shards may read it; else 0. */
-static store_addr_t shared_leader(const struct gate *g, uint64_t partition_id)
+/* The store of this node that leads the partition, or whose follower the request asks for. 0: there is none that other shards may read. */
+static store_addr_t shared_store(struct gate *g, uint64_t partition_id, const struct request *r)
 {
-    const struct place *place = g->shared != NULL ? map_get(&g->places, partition_id) : NULL;
-    return place != NULL && store_addr_node(place->leader) == g->node_id ? place->leader : 0;
+    struct place *place = g->shared != NULL ? map_get(&g->places, partition_id) : NULL;
+    if (place == NULL) return 0;
+    if (store_addr_node(place->leader) == g->node_id) return place->leader;
+    return r->near_node == g->node_id ? gate_choose_near(g, place, r) : 0;
 }
 
 static bool read_own_replica(struct replica *replica, struct request *r, const struct op *op, struct buf *out)
@@ -390,13 +393,13 @@ static bool read_own_replica(struct replica *replica, struct request *r, const s
     return true;
 }
 
-static bool read_other_shard(struct gate *g, store_addr_t leader, uint64_t partition_id, struct request *r,
+static bool read_other_shard(struct gate *g, store_addr_t store, uint64_t partition_id, struct request *r,
                              const struct op *op, struct buf *out)
 {
     struct shared_read read = {.shard = g->options.shard,
                                .clock = g->options.clock,
                                .catalog_epoch = g->catalog->epoch,
-                               .store = store_addr_store(leader),
+                               .store = store_addr_store(store),
                                .partition_id = partition_id,
                                .at = &r->at,
                                .op = op,
@@ -409,13 +412,14 @@ static bool read_other_shard(struct gate *g, store_addr_t leader, uint64_t parti
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
 {
     if (g->catalog == NULL || g->catalog->epoch < r->epoch || g->refusal != NULL || is_agreed_on(g, r)) return false;
+    if (gate_is_barred_by_drop(g, r)) return false;
     if ((r->near_node != 0 && r->near_node != g->node_id) || gate_unmet_need(g, r).version != 0) return false;
     if ((!g->in_touch && r->consistency.level.kind != LEVEL_STRONG) || aim(g, r) != FITS) return false;
     uint64_t id, unused;
     if (!catalog_route(g->catalog, r->rows, &r->at, &id, &unused)) return false;
     struct replica *replica = g->options.local(g->options.ctx, id);
-    store_addr_t leader = replica == NULL ? shared_leader(g, id) : 0;
-    if ((replica == NULL && leader == 0) || gate_saw_lost(g, &r->consistency.exposure)) return false;
+    store_addr_t store = replica == NULL ? shared_store(g, id, r) : 0;
+    if ((replica == NULL && store == 0) || gate_saw_lost(g, &r->consistency.exposure)) return false;
     r->consistency.term_below = gate_term_below(g, r, id);
     struct op op = {.semantics = OP_SEMANTICS,
                     .opcode = r->opcode,
@@ -423,7 +427,7 @@ bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
                     .slot = r->at.slot,
                     .body = buf_view(&r->body)};
     size_t before = out->n;
-    if (replica != NULL ? !read_own_replica(replica, r, &op, out) : !read_other_shard(g, leader, id, r, &op, out))
+    if (replica != NULL ? !read_own_replica(replica, r, &op, out) : !read_other_shard(g, store, id, r, &op, out))
         return false;
     struct bytes result = bytes_of(out->p + before, out->n - before);
     if (is_handed_over(result) || is_sealed(result)) {

@@ -146,14 +146,14 @@ uint32_t gate_region(const struct gate *g, uint64_t node_id);
 struct catalog_table;
 struct catalog_own;
 const struct catalog_table *gate_table(struct gate *g, uint32_t id);
-const struct catalog_table *gate_table_named(struct gate *g, struct bytes name);
+const struct catalog_table *gate_table_named(struct gate *g, uint32_t project, struct bytes name);
 /* gate_table_named and gate_each_table leave internal tables out. These two have them. */
-const struct catalog_table *gate_any_table_named(struct gate *g, struct bytes name);
+const struct catalog_table *gate_any_table_named(struct gate *g, uint32_t project, struct bytes name);
 struct catalog;
 const struct catalog *gate_catalog(const struct gate *g); /* NULL: this node has none yet */
 bool gate_table_gone(struct gate *g, uint32_t id);        /* it is known to be dropped */
 /* All that have a name, by id: *at begins with 0. NULL: that was the last one. */
-const struct catalog_table *gate_each_table(struct gate *g, size_t *at);
+const struct catalog_table *gate_each_table(struct gate *g, uint32_t project, size_t *at);
 /* As catalog_parts_of. */
 const struct catalog_table *gate_parts_of(struct gate *g, const struct catalog_table *t, struct bytes key);
 /* Why the cutover of its repartition is put off; "": it is not. */

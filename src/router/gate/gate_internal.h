@@ -5,7 +5,9 @@
 
 #include "base/hash.h"
 #include "base/map.h"
-#include "model/catalog/catalog.h"
+#include "base/mutation.h"
+#include "model/catalog/catalog_dropped.h"
+#include "model/op_table.h"
 #include "router/gate/gate.h"
 
 /* What a gate knows of a partition. Who leads is known from news and from answers; that a request was not answered says
@@ -54,6 +56,7 @@ struct gate {
     struct gate_stats stats;
     struct agreed *agreed; /* requests to tables whose replicas agree on each write */
     bool any_agree;        /* the catalog has some */
+    bool keeps_dropped;    /* the catalog has dropped tables whose partitions still exist */
     struct {
         struct request read; /* of the cluster version, from the metadata leader (gate_version.c) */
         bool is_reading;
@@ -83,6 +86,21 @@ void gate_learn_leader(struct gate *g, struct place *p, store_addr_t leader);
 store_addr_t gate_choose(struct gate *g, struct place *p, const struct request *r);
 /* Who may answer instead of the leader: a copy on this node, else the nearest, in turn if there are several. 0: none is known. */
 store_addr_t gate_choose_near(struct gate *g, struct place *place, const struct request *r);
+
+static inline bool gate_keeps_dropped(const struct gate *g, uint32_t table)
+{
+    return g->keeps_dropped && catalog_dropped_table(g->catalog, table) != NULL;
+}
+/* The request's table still has its partitions, but only for backups and the archive. */
+static inline bool gate_is_barred_by_drop(const struct gate *g, const struct request *r)
+{
+    if (!gate_keeps_dropped(g, r->table)) return false;
+    return !op_has(r->opcode, OP_AFTER_DROP) || (MUTATION("drop_stops_resolving") && r->kind == REQUEST_WRITE);
+}
+static inline bool gate_request_is_gone(const struct gate *g, const struct request *r)
+{
+    return g->catalog != NULL && (catalog_table_gone(g->catalog, r->table) || gate_is_barred_by_drop(g, r));
+}
 
 /* ---- gate_map.c ---- */
 

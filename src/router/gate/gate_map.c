@@ -4,6 +4,7 @@
 #include "base/mutation.h"
 #include "model/catalog/catalog_loss.h"
 #include "router/gate/gate_internal.h"
+#include "router/gate/gate_nodes.h"
 
 /* ---- losses ---- */
 
@@ -77,11 +78,15 @@ static void build_nodes(struct gate *g)
         if (c->nodes[i].state == NODE_REMOVED) continue;
         struct gate_node *n = &g->map_nodes[g->map_node_count++];
         uint64_t id = c->nodes[i].id;
-        *n = (struct gate_node){
-            .node_id = id, .up = id > CATALOG_NODES_MAX || !g->node_down[id], .self = id == g->node_id};
+        *n = (struct gate_node){.node_id = id, .up = !gate_node_is_down(g, id), .self = id == g->node_id};
         split_address(c->nodes[i].address, n);
     }
     g->map_nodes_version = g->map_version;
+}
+
+bool gate_node_is_down(const struct gate *g, uint64_t node_id)
+{
+    return node_id <= CATALOG_NODES_MAX && g->node_down[node_id];
 }
 
 void gate_node_down(struct gate *g, uint64_t node_id, bool down)
@@ -196,29 +201,33 @@ uint32_t gate_cluster_version(const struct gate *g)
 
 const struct catalog_table *gate_table(struct gate *g, uint32_t id)
 {
-    return g->catalog != NULL ? catalog_table(g->catalog, id) : NULL;
+    const struct catalog_table *t = g->catalog != NULL ? catalog_table(g->catalog, id) : NULL;
+    return t != NULL && !catalog_table_is_dropped(t) ? t : NULL;
 }
 
-bool gate_table_gone(struct gate *g, uint32_t id) { return g->catalog != NULL && catalog_table_gone(g->catalog, id); }
-
-const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)
+bool gate_table_gone(struct gate *g, uint32_t id)
 {
-    const struct catalog_table *t = gate_any_table_named(g, name);
+    return g->catalog != NULL && (catalog_table_gone(g->catalog, id) || gate_keeps_dropped(g, id));
+}
+
+const struct catalog_table *gate_table_named(struct gate *g, uint32_t project, struct bytes name)
+{
+    const struct catalog_table *t = gate_any_table_named(g, project, name);
     return t != NULL && definition_is_shown(&t->is) ? t : NULL;
 }
 
-const struct catalog_table *gate_any_table_named(struct gate *g, struct bytes name)
+const struct catalog_table *gate_any_table_named(struct gate *g, uint32_t project, struct bytes name)
 {
-    return g->catalog != NULL ? catalog_table_named(g->catalog, name) : NULL;
+    return g->catalog != NULL ? catalog_table_named(g->catalog, project, name) : NULL;
 }
 
 const struct catalog *gate_catalog(const struct gate *g) { return g->catalog; }
 
-const struct catalog_table *gate_each_table(struct gate *g, size_t *at)
+const struct catalog_table *gate_each_table(struct gate *g, uint32_t project, size_t *at)
 {
     for (size_t n = g->catalog != NULL ? g->catalog->table_count : 0; *at < n;) {
         const struct catalog_table *t = &g->catalog->tables[(*at)++];
-        if (catalog_table_is_own(t) && definition_is_shown(&t->is)) return t;
+        if (catalog_table_is_own(t) && definition_is_shown(&t->is) && definition_project(&t->is) == project) return t;
     }
     return NULL;
 }

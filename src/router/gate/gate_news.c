@@ -183,6 +183,25 @@ static void end_gone(struct gate *g)
     }
 }
 
+/* The replicas of a dropped table that is kept go on, and would never answer an await. An answer may cancel other awaits, so each is
+ * looked up by its id. */
+static void end_awaits_of_dropped(struct gate *g)
+{
+    struct buf ids = {0};
+    for (struct link *k = list_first(&g->awaits); k != NULL; k = list_next(&g->awaits, k)) {
+        const struct flight *f = CONTAINER_OF(k, struct flight, all);
+        if (gate_is_barred_by_drop(g, f->request)) buf_put_u64(&ids, f->id);
+    }
+    for (struct reader in = reader_of(buf_view(&ids)); reader_left(&in) != 0;) {
+        struct flight *f = map_get(&g->flights, reader_u64(&in));
+        if (f == NULL || f->state == FLIGHT_NEW) continue;
+        bool with_replica = f->state == FLIGHT_HERE;
+        flight_end_if_gone(f);
+        if (with_replica) await_cancel(&f->here); /* it comes back, and is freed then */
+    }
+    buf_deinit(&ids);
+}
+
 static bool points_at(const struct list *flights, const struct place *p)
 {
     for (struct link *k = list_first(flights); k != NULL; k = list_next(flights, k)) {
@@ -225,7 +244,9 @@ void gate_set_catalog(struct gate *g, struct catalog *c)
         struct place *p = map_get(&g->places, q.id);
         if (p != NULL && p->own && !has_replica_here(g, &q)) p->own = false; /* no more news of its own */
     }
-    if (c->dropped_count != 0) end_gone(g);
+    g->keeps_dropped = catalog_next_dropped(c, NULL) != NULL;
+    if (c->dropped_count != 0 || g->keeps_dropped) end_gone(g);
+    if (g->keeps_dropped) end_awaits_of_dropped(g);
     if (catalog_gone(c) != g->gone_forgotten && forget_places(g)) g->gone_forgotten = catalog_gone(c);
     gate_retry_early(g);
 }

@@ -136,7 +136,7 @@ static uint64_t next_attempt(struct gate *g, store_addr_t to, bool bulk)
 bool flight_end_if_gone(struct flight *f)
 {
     struct gate *g = f->gate;
-    if (!gate_table_gone(g, f->request->table)) return false;
+    if (!gate_request_is_gone(g, f->request)) return false;
     bool maybe = f->request->kind == REQUEST_WRITE && (f->unknown || f->state == FLIGHT_SENT);
     flight_finish(f, maybe ? ST_OUTCOME_UNKNOWN : ST_NOT_FOUND, (struct bytes){0}, "its table was dropped");
     return true;

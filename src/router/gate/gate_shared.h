@@ -1,4 +1,4 @@
-/* gate_shared.h - lets gate_read_now serve reads of partitions that other shards of this node lead.
+/* gate_shared.h - lets gate_read_now serve reads of partitions that other shards of this node have.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_ROUTER_GATE_GATE_SHARED_H
 #define CAIRN_ROUTER_GATE_GATE_SHARED_H

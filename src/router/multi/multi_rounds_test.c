@@ -54,7 +54,7 @@ static void begin(struct bed *b)
     assert_int_equal(definition_check(&d, NULL), ST_OK);
     catalog_op_table_create(&body, &d, NULL, 0);
     change_catalog(&b->gate, CATALOG_TABLE_CREATE, &body);
-    const struct catalog_table *t = gate_table_named(&b->gate, BYTES_LIT("m"));
+    const struct catalog_table *t = gate_table_named(&b->gate, PROJECT_DEFAULT, BYTES_LIT("m"));
     assert_non_null(t);
     b->table = t->id;
 }

@@ -94,7 +94,7 @@ bool multi_next_here(struct gate *g, bool (*wanted)(const struct table_definitio
 {
     const struct multi_cursor last = *at;
     const struct catalog_table *t;
-    for (size_t i = 0; (t = gate_each_table(g, &i)) != NULL;) {
+    for (size_t i = 0; (t = gate_each_table(g, PROJECT_DEFAULT, &i)) != NULL;) {
         if (t->id < last.set.table || !wanted(&t->is)) continue;
         unsigned replicas = sets_replicas(t->is.by);
         unsigned place = t->rows == last.set.rows ? last.set.number * replicas + last.replica + 1 : 0;

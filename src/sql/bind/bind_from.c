@@ -12,6 +12,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_types.h"
+#include "sql/catalog/zone_rules.h"
 
 #define FROM_ITEMS_MAX 1000
 
@@ -69,6 +70,7 @@ static struct expr *bind_index_part(struct binder *binder, const struct index *i
     binder->without_recipes = !index->uses_recipes;
     struct expr *expr = bind_stored_expr(binder, text, item);
     binder->without_recipes = false;
+    exprs->is_outdated = exprs->is_outdated || index_tree_has_other_zone_rules(txn, item->relation, index);
     if (index_has_other_edition(txn, item->relation, index, ALL_CORRECTIONS))
         exprs->is_outdated |= index_has_other_edition(txn, item->relation, index,
                                                       corrections_of_expr(&binder->builder->context, expr));

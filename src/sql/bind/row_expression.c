@@ -80,6 +80,7 @@ static bool bind_expression(struct sql_txn *txn, const PgQuery__Node *node,
         result->description.corrections = options->edition == EDITION_NEWEST
                                               ? ALL_CORRECTIONS
                                               : corrections_of_expr(&builder.context, expr);
+    if (options->zones != NULL) zones_of_expr(&builder.context, expr, options->zones);
     result->expr = plan_finish_expr(&builder, expr);
     result->needs_session = !builder.failed && needs_session(result->expr);
     if (options->holder != NULL) result->holder_oid = options->holder->oid;

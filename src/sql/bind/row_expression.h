@@ -26,6 +26,7 @@ struct row_expression_options {
     uint8_t edition; /* its own */
     /* Whose owner it belongs to (catalog/effective_role.h). NULL: `relation`, if it is stored. */
     const struct relation *holder;
+    struct zone_uses *zones; /* not NULL: the time zones that it uses are added there (catalog/zone_rules.h) */
 };
 
 struct row_expression_description {

@@ -21,6 +21,7 @@ struct branch_work {
     struct sql_engine *engine;
     struct data_session *session; /* the node's. It has no transaction between calls */
     uint32_t table;
+    bool spares_collections; /* when it removes a branch, because a reset's publishing transaction drops those */
     struct arena arena;
     struct error err;
 };
@@ -68,9 +69,20 @@ struct branching {
     struct buf tables;              /* uint32_t: all that the reader reads */
     bool is_of_the_past;            /* the client has chosen the moment */
     bool is_reset;                  /* so its application may be running, and create by mere use what it misses */
+    bool is_staged;                 /* it is a reset that copies before it drops the old branch */
+    bool must_finish;               /* it has begun to drop that, so a cancel comes too late */
     bool has_taken_name;
     struct attempts *so_far;
+    /* Only for the copy of a whole project (project/project_copy.h): */
+    struct data_session *across; /* the default project's, which reaches the tables of both */
+    bool is_masked;
 };
+
+/* The session whose cancel and deadline end the attempt. */
+static inline struct data_session *branching_caller(const struct branching *b)
+{
+    return b->must_finish ? b->work->session : b->txn->data;
+}
 
 /* The steps are in their order, and each is taken for all parts before the next. Any may be NULL. */
 struct part_class {
@@ -81,6 +93,8 @@ struct part_class {
     enum status (*probe)(struct branching *b, struct branch_part *part);   /* whether the source still has the moment */
     enum status (*reserve)(struct branching *b, struct branch_part *part); /* before a reset drops the old branch */
     enum status (*copy)(struct branching *b, struct branch_part *part);
+    enum status (*take_name)(struct branching *b,
+                             struct branch_part *part);                    /* once a reset has dropped the old branch */
     enum status (*publish)(struct branching *b, struct branch_part *part); /* what takes locks that others wait for */
 
     /* These may be repeated, also by several nodes at once. */

@@ -16,7 +16,7 @@ static enum status call_in(struct branch_work *work, struct data_session *sessio
 
 static struct bucket_copy copy_of(const struct branching *b, const struct branch_part *part)
 {
-    return (struct bucket_copy){part->source, part->name, b->branch->id, b->reader, b->txn->data};
+    return (struct bucket_copy){part->source, part->name, b->branch->id, b->reader, branching_caller(b)};
 }
 
 static enum status find_source(struct branch_work *work, const struct branch_part *part, uint32_t *out_table)
@@ -50,6 +50,7 @@ static enum status probe_bucket(struct branching *b, struct branch_part *part)
     return call_in(b->work, b->work->session, copy_of(b, part), bucket_copy_check_source);
 }
 
+/* Each of a bucket's keys has its name, so it can't be filled before that is free. */
 static enum status copy_bucket(struct branching *b, struct branch_part *part)
 {
     return call_in(b->work, b->work->session, copy_of(b, part), bucket_copy_fill);
@@ -75,7 +76,7 @@ const struct part_class bucket_part = {ON_FILES,
                                        open_bucket,
                                        hold_bucket,
                                        probe_bucket,
-                                       .copy = copy_bucket,
+                                       .take_name = copy_bucket,
                                        .publish = publish_bucket,
                                        .remove = remove_bucket,
                                        .check_name = check_bucket_name};

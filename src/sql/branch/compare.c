@@ -5,6 +5,7 @@
  * how they are stored: cli/branch_diff.c compares their values. */
 #include "base/hash.h"
 #include "blob/files/files.h"
+#include "blob/files/scope.h"
 #include "data/bulk/table_copy.h"
 #include "document/collection.h"
 #include "model/catalog/catalog.h"
@@ -95,7 +96,10 @@ static enum status compare_bucket(struct comparison *c, const struct branch_part
         enum status st = bucket_get(&client, name_on(part, i), &bucket);
         file_deinit(&bucket.root);
         if (st != ST_OK && st != ST_NOT_FOUND) return error_set(&c->work.err, st, "%s", client.err.text);
-        const char *prefix = arena_printf(&c->work.arena, "%c%s", ROW_LISTING, name_on(part, i));
+        struct buf key = {0};
+        bucket_put_prefix(ROW_LISTING, blob_project(&client), name_on(part, i), &key);
+        const char *prefix = arena_string(&c->work.arena, buf_view(&key));
+        buf_deinit(&key);
         if (st == ST_OK)
             sides[i].reader = (struct export_reader){.table = client.table,
                                                      .prefix = bytes_of(prefix, strlen(prefix) + 1)};

@@ -4,7 +4,9 @@
  *   open ─► record the attempt ─► hold ─► choose the moment ─► probe ─► take the name ─► copy ─► commit ─► finish
  *
  * The attempt's record names all that it will make, before it makes any. The publishing transaction holds the record's lock from the
- * start, and deletes it. So the record either goes with the commit that makes the parts visible, or stays for whoever removes them. */
+ * start, and deletes it. So the record either goes with the commit that makes the parts visible, or stays for whoever removes them.
+ *
+ * A reset copies before it takes the name, so the old branch is untouched if the copy fails or is cancelled. */
 #include <stdlib.h>
 
 #include "data/audited.h"
@@ -19,15 +21,15 @@
 
 /* ---- steps that are taken for each part ---- */
 
-enum step { OPEN, HOLD, PROBE, RESERVE, COPY, PUBLISH };
+enum step { OPEN, HOLD, PROBE, RESERVE, COPY, TAKE_NAME, PUBLISH };
 
 static enum status take_step(struct branching *b, enum step step)
 {
     for (struct branch_part *part = b->branch->parts; part < b->branch->parts + b->branch->part_count; part++) {
         const struct part_class *class = class_of_part(part);
         enum status (*const steps[])(struct branching *, struct branch_part *) = {
-            class->open, class->hold, class->probe, class->reserve, class->copy, class->publish};
-        enum status st = data_yield(b->txn->data, &b->work->err);
+            class->open, class->hold, class->probe, class->reserve, class->copy, class->take_name, class->publish};
+        enum status st = data_yield(branching_caller(b), &b->work->err);
         if (st == ST_OK && steps[step] != NULL) st = steps[step](b, part);
         if (st != ST_OK) return st == ST_TOO_OLD ? part_lacks_moment(b->work, part) : st;
     }
@@ -88,15 +90,29 @@ static enum status prepare_publishing(struct branching *b)
     return st;
 }
 
+static enum status drop_replaced(struct branching *b, struct branch *replaced)
+{
+    struct branch_work *work = b->work;
+    enum status st = b->must_finish ? ST_OK : branch_expect(work, work->session, replaced);
+    if (st == ST_OK) st = take_step(b, RESERVE);
+    if (st != ST_OK) return st;
+    b->must_finish = true;
+    work->spares_collections = b->is_staged;
+    st = branch_remove(work, replaced);
+    work->spares_collections = false;
+    return st;
+}
+
 static enum status fill(struct branching *b, struct branch *replaced)
 {
     enum status st = record_attempt(b);
     if (st == ST_OK) st = choose_moment(b);
-    if (st == ST_OK && replaced != NULL) st = take_step(b, RESERVE);
-    if (st == ST_OK && replaced != NULL) st = branch_remove(b->work, replaced);
+    if (st == ST_OK && b->is_staged) st = take_step(b, COPY);
+    if (st == ST_OK && replaced != NULL) st = drop_replaced(b, replaced);
     if (st == ST_OK && !branch_is_template(b->branch)) st = branch_add(b->work, b->branch);
     b->has_taken_name = st == ST_OK && !branch_is_template(b->branch);
-    if (st == ST_OK) st = take_step(b, COPY);
+    if (st == ST_OK && !b->is_staged) st = take_step(b, COPY);
+    if (st == ST_OK) st = take_step(b, TAKE_NAME);
     if (st == ST_OK) st = prepare_publishing(b);
     return st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st; /* that of the whole is known */
 }
@@ -121,7 +137,7 @@ static enum status fill_and_commit(struct branching *b, struct branch *replaced)
     return st;
 }
 
-/* `replaced` is NULL, or the branch of the same name, which is dropped once the sources have been found good. */
+/* `replaced` is NULL, or the branch of the same name. */
 static enum status attempt(struct branch_work *work, struct sql_txn *txn, struct branch *branch,
                            struct branch *replaced, struct attempts *so_far)
 {
@@ -135,6 +151,9 @@ static enum status attempt(struct branch_work *work, struct sql_txn *txn, struct
                           {.memory_bytes = memory.bytes},
                           .is_of_the_past = branch->moment != 0,
                           .is_reset = replaced != NULL,
+                          .is_staged = replaced != NULL &&
+                                       gate_has_feature(branch_work_gate(work), FEATURE_SWAPPED_RESETS),
+                          .must_finish = replaced != NULL && replaced->state != BRANCH_READY,
                           .so_far = so_far};
     branch->id = env_random_u64(work->engine->env) | 1;
     branch->state = BRANCH_CREATING;
@@ -169,7 +188,8 @@ static enum status keep_attempting(struct branch_work *work, struct sql_txn *txn
             sql_txn_notice(txn, "NOTICE", "00000", "the rows can't be shared, and are copied instead: %s",
                            work->err.text);
         else if (!so_far.last_lost_its_commit && (st != ST_TOO_OLD || chosen_moment != 0)) return st;
-        st = st == ST_TOO_OLD ? data_sleep(txn->data, FIRST_PAUSE_MS * NS_PER_MS << (count - 1), &work->err) : ST_OK;
+        st = st == ST_TOO_OLD ? data_sleep(work->session, FIRST_PAUSE_MS * NS_PER_MS << (count - 1), &work->err)
+                              : ST_OK;
         if (st != ST_OK) return st;
         so_far.last_is_undone = so_far.last_lost_its_commit = false;
         branch->moment = chosen_moment;
@@ -259,6 +279,10 @@ static enum status reset(struct branch_work *work, struct sql_txn *txn, struct b
         return error_set(&work->err, ST_BUSY, "branch \"%s\" is being created or dropped", old->name);
     enum status st = branch_check_creator(work, txn, old);
     if (st == ST_OK) st = make_branch(work, txn, &next, old);
+    if (st == ST_OK && !txn->abandoned) { /* a cancel that came too late must not make it seem undone */
+        data_set_deadline(txn->data, 0);
+        data_set_deadline(txn->side, 0);
+    }
     if (st == ST_OK || st == ST_OUTCOME_UNKNOWN || old->state == BRANCH_READY) return st;
     sql_txn_notice(txn, "WARNING", "01000", "branch \"%s\" is dropped, and has to be created again", old->name);
     return st;

@@ -7,23 +7,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "data/bulk/range_clone.h"
-#include "data/bulk/table_copy.h"
 #include "data/txn/compatible.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "sql/branch/branch_internal.h"
+#include "sql/branch/row_copy.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/regional.h"
 #include "sql/catalog/schema_log.h"
 #include "sql/catalog/subscription.h"
 #include "sql/replication/conninfo.h"
 #include "sql/storage/large_objects.h"
-#include "table/clone_family.h"
 
 struct database_copy {
     struct branching *branching;
@@ -35,13 +34,18 @@ struct database_copy {
     struct map erasable;     /* a set: 1 + the home_oid of each table that has garbage among the keys to be copied */
     struct map schemas;      /* their names, by oid */
     struct buf homes;        /* uint32_t: for each placed table its group_oid, and then its home_oid */
-    struct buf views;        /* the stored continuous views, each lp */
-    struct buf granted;      /* in a branch of the past, the other objects that can have grants, each lp */
+    struct buf
+        sampled_apart; /* uint32_t: the home_oid and the storage id of each table whose statistics lie among its rows */
+    struct buf views;  /* the stored continuous views, each lp */
+    struct buf granted; /* in a branch of the past, the other objects that can have grants, each lp */
     struct later_grants later;
     struct data_session *present; /* for reads outside the branch's moment, also during a scan */
     struct buf aliases;           /* the source's, if that is a branch */
     bool has_locale, has_subscriptions, has_public;
 };
+
+/* The copy then has the oid of its source, and the default database keeps what it knows about the others. */
+static bool is_of_whole_project(const struct database_copy *copy) { return copy->branching->across != NULL; }
 
 /* ---- which keys are copied ---- */
 
@@ -60,13 +64,16 @@ static void note_placement(struct database_copy *copy, const struct placement *p
 static void note_object(struct database_copy *copy, const struct relation *object)
 {
     const uint32_t ids[] = {object->storage_id, object->move.storage_id, object->cache_id, object->continuous.state_id,
-                            object->continuous.sinks.state_id};
+                            copy->branching->is_masked ? 0 : object->continuous.sinks.state_id};
     for (size_t i = 0; i < ARRAY_COUNT(ids); i++) note_storage(copy, ids[i]);
     for (size_t i = 0; i < object->index_count; i++) {
         note_storage(copy, object->indexes[i].storage_id);
         note_storage(copy, object->indexes[i].move_storage_id);
     }
     note_placement(copy, &object->placement);
+    if (table_has_home(object))
+        buf_put(&copy->sampled_apart, (uint32_t[]){object->placement.home_oid, object->storage_id},
+                2 * sizeof(uint32_t));
     if (object->move.storage_id != 0) note_placement(copy, &object->move.placement);
     if (object->kind == OBJECT_NAMESPACE)
         map_set(&copy->schemas, object->oid, arena_strdup(&copy->branching->work->arena, object->name));
@@ -94,7 +101,8 @@ static bool is_space_left_out(const struct database_copy *copy, uint32_t space)
 {
     if (space >= OID_FIRST_USER) return map_get(&copy->storage_ids, space) == NULL;
     return space == PREFIX_KEY_CHANGED || space == PREFIX_SCHEMA_LOG || space == PREFIX_PROGRESS ||
-           space == PREFIX_NOTIFICATION;
+           space == PREFIX_NOTIFICATION || space == PREFIX_DROPPED_DATABASE ||
+           (space == PREFIX_STATISTICS && copy->branching->is_masked);
 }
 
 /* Placed tables are copied whole, so their garbage comes along, and the copy collects it. Garbage is erased without history, so the
@@ -138,6 +146,18 @@ static enum status take_large_object(struct database_copy *copy, const struct da
     return st;
 }
 
+/* The keys of outside buckets never are. */
+static bool are_defaults_copied(const struct database_copy *copy, uint32_t kind)
+{
+    switch (kind) {
+    case DEFAULT_PRIVILEGES: return !copy->branching->is_of_the_past;
+    case DEFAULT_DATABASE_GRANTS: return is_of_whole_project(copy) && !copy->branching->is_of_the_past;
+    case DEFAULT_SETTINGS:
+    case DEFAULT_BRANCH_NAMES: return is_of_whole_project(copy);
+    default: return false;
+    }
+}
+
 static enum status take_catalog_row(struct database_copy *copy, const struct data_row *row, bool *out_is_copied,
                                     struct error *err)
 {
@@ -149,14 +169,14 @@ static enum status take_catalog_row(struct database_copy *copy, const struct dat
     case PREFIX_LARGE_OBJECT: return take_large_object(copy, row, out_is_copied, err);
     case PREFIX_GARBAGE: *out_is_copied = take_garbage(copy, row); break;
     case PREFIX_DEFAULTS:
-        *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES && !copy->branching->is_of_the_past;
+        *out_is_copied = are_defaults_copied(copy, get_be32(row->key.p + 4));
         if (get_be32(row->key.p + 4) == DEFAULT_BRANCH_NAMES) buf_put_bytes(&copy->aliases, row->value);
         break;
     case PREFIX_SUBSCRIPTION:
         copy->has_subscriptions = true;
         *out_is_copied = false;
         break;
-    default: *out_is_copied = !database_registry_has_key(row->key); break;
+    default: *out_is_copied = is_of_whole_project(copy) || !database_registry_has_key(row->key); break;
     }
     return ST_OK;
 }
@@ -207,17 +227,14 @@ static enum status clone_rows(struct database_copy *copy, const struct range_cop
 {
     struct branching *b = copy->branching;
     struct buf ranges = {0};
-    if (map_get(&copy->erasable, 1 + (uint64_t)home_oid) != NULL)
-        return data_copy_rows(b->work->session, rows, b->txn->data, copy->err);
+    if (map_get(&copy->erasable, 1 + (uint64_t)home_oid) != NULL) return branching_copy_rows(b, rows);
     if (home_oid == 0) {
         put_storage_ranges(copy, &ranges);
     } else {
         put_bound(0, &ranges);
         put_bound(0, &ranges);
     }
-    struct range_clone clone = {*rows, buf_view(&ranges), b->reader};
-    enum status st = data_clone_rows(b->work->session, &clone, b->txn->data, copy->err);
-    b->so_far->clone_has_failed = clone.has_failed;
+    enum status st = branching_clone_rows(b, rows, buf_view(&ranges));
     buf_deinit(&ranges);
     return st;
 }
@@ -234,7 +251,7 @@ static enum status copy_own_rows(struct database_copy *copy, struct range_copy r
     rows.ctx = copy;
     rows.ordered_below = bytes_of(after_catalog, sizeof after_catalog);
     if (is_cloned) rows.range.hi = rows.ordered_below;
-    enum status st = data_copy_rows(b->work->session, &rows, b->txn->data, copy->err);
+    enum status st = branching_copy_rows(b, &rows);
     rows.range = (struct data_range){.lo = rows.ordered_below};
     return st == ST_OK && is_cloned ? clone_rows(copy, &rows, 0) : st;
 }
@@ -246,6 +263,19 @@ static void name_table(char out[TABLE_NAME_MAX + 1], uint64_t database_oid, uint
     int length = snprintf(out, TABLE_NAME_MAX + 1, "%c%s", TABLE_INTERNAL_MARK,
                           database_table_name(&own, (uint32_t)database_oid));
     if (home_oid != 0) snprintf(out + length, TABLE_NAME_MAX + 1 - (size_t)length, ".%u", home_oid);
+}
+
+/* Statistics are never read in the past, so deleting them is enough. */
+static enum status delete_statistics(struct database_copy *copy, uint32_t home_oid, uint32_t table)
+{
+    const uint32_t *ids = BUF_ITEMS(copy->sampled_apart, uint32_t);
+    struct catalog_key key;
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(copy->sampled_apart, uint32_t); i += 2)
+        if (ids[i] == home_oid)
+            st = data_delete(copy->branching->publisher, table, catalog_key(&key, PREFIX_STATISTICS, ids[i + 1]),
+                             copy->err);
+    return st;
 }
 
 static enum status copy_table(struct database_copy *copy, uint32_t home_oid, uint32_t group_oid)
@@ -260,24 +290,14 @@ static enum status copy_table(struct database_copy *copy, uint32_t home_oid, uin
     if (st != ST_OK) return st == ST_NOT_FOUND && home_oid != 0 ? ST_TOO_OLD : st; /* it has been dropped since */
     const struct catalog_table *source = gate_table(branch_work_gate(work), from);
     struct table_definition definition = source->is;
-    uint32_t family = clone_family(&source->is, source->id);
-    bool is_base = catalog_colocated(gate_catalog(branch_work_gate(work)), source, NULL) != NULL;
     name_table(definition.name, copy->part->id, home_oid);
     if (definition.colocated[0] != 0) name_table(definition.colocated, copy->part->id, group_oid);
-    if (gate_has_feature(branch_work_gate(work), FEATURE_BRANCHES))
-        definition.extra[TABLE_EXTRA_COPIED_AT] = copy->branching->branch->moment;
-    bool may_clone = !b->so_far->clone_has_failed && data_may_clone(data_of(b->reader), from);
-    if (may_clone) st = data_is_worth_cloning(b->reader, from, &is_cloned, copy->err);
-    /* The tables of a group follow its base, however small that is. */
-    if (is_cloned || (is_base && may_clone)) definition.extra[TABLE_EXTRA_BESIDE] = from;
-    if (gate_has_feature(branch_work_gate(work), FEATURE_STORE_MOVES))
-        definition.extra[TABLE_EXTRA_FAMILY] = is_cloned ? family : CLONE_FAMILY_OWN;
-    struct range_copy rows = {from, b->branch->moment, b->load};
-    if (st == ST_OK) st = data_create_like(work->session, from, definition, &rows.load.table, copy->err);
+    struct range_copy rows;
+    st = branching_create_table(b, source, definition, &rows, &is_cloned);
     if (st != ST_OK) return st;
     if (home_oid == 0) return copy_own_rows(copy, rows, is_cloned);
-    return is_cloned ? clone_rows(copy, &rows, home_oid)
-                     : data_copy_rows(work->session, &rows, b->txn->data, copy->err);
+    st = is_cloned ? clone_rows(copy, &rows, home_oid) : branching_copy_rows(b, &rows);
+    return st == ST_OK && b->is_masked ? delete_statistics(copy, home_oid, rows.load.table) : st;
 }
 
 static enum status copy_placed_tables(struct database_copy *copy)
@@ -329,11 +349,11 @@ static void warn_of_newer_policies(struct database_copy *copy, const struct rela
                        then->name);
 }
 
-/* They apply only to what is created later, so a branch of the past takes those of now. */
-static enum status put_default_privileges(struct database_copy *copy)
+/* A branch of the past takes these as they are now, so that it gives no access that was taken away since. */
+static enum status put_present_defaults(struct database_copy *copy, enum default_kind kind)
 {
     struct catalog_key space;
-    struct bytes key = catalog_key(&space, PREFIX_DEFAULTS, DEFAULT_PRIVILEGES);
+    struct bytes key = catalog_key(&space, PREFIX_DEFAULTS, kind);
     struct data_value present;
     enum status st = read_present(copy, key, &present, copy->err);
     return st == ST_OK && present.found ? data_put(copy->branching->publisher, copy->to, key, present.value, copy->err)
@@ -353,7 +373,7 @@ static enum status put_granted_objects(struct database_copy *copy)
         warn_of_newer_policies(copy, object);
         st = put_object(copy, object, compatible_since(stored));
         object_unref(object);
-        if (st == ST_OK) st = data_yield(b->txn->data, copy->err);
+        if (st == ST_OK) st = data_yield(branching_caller(b), copy->err);
     }
     return st;
 }
@@ -366,7 +386,8 @@ static enum status start_view(struct database_copy *copy, struct bytes stored)
     const char *schema = map_get(&copy->schemas, view->namespace_oid);
     const char *name = arena_printf(&work->arena, "%s.%s", schema != NULL ? schema : "public", view->name);
     later_grants_apply(&copy->later, view);
-    view->continuous.sinks.are_off = view->continuous.sinks.state_id != 0;
+    if (!is_of_whole_project(copy) || copy->branching->is_masked)
+        view->continuous.sinks.are_off = view->continuous.sinks.state_id != 0;
     enum status st = gate_require_version(branch_work_gate(work), FEATURE_BRANCHES, "a template with a continuous view",
                                           copy->err);
     if (st == ST_OK)
@@ -458,17 +479,20 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     enum status st = copy_table(&copy, 0, 0);
     if (st == ST_OK) st = copy_placed_tables(&copy);
     if (st == ST_OK) st = put_granted_objects(&copy);
-    if (st == ST_OK && b->is_of_the_past) st = put_default_privileges(&copy);
+    if (st == ST_OK && b->is_of_the_past) st = put_present_defaults(&copy, DEFAULT_PRIVILEGES);
+    if (st == ST_OK && b->is_of_the_past && is_of_whole_project(&copy))
+        st = put_present_defaults(&copy, DEFAULT_DATABASE_GRANTS);
     for (struct reader in = reader_of(buf_view(&copy.views)); st == ST_OK && reader_left(&in) != 0;)
         st = start_view(&copy, reader_lp(&in));
-    if (st == ST_OK && !copy.has_locale) st = store_locale(&copy);
+    if (st == ST_OK && !copy.has_locale && !is_of_whole_project(&copy)) st = store_locale(&copy);
     if (st == ST_OK && copy.has_subscriptions && !branch_is_template(b->branch)) st = detach_subscriptions(&copy);
-    if (st == ST_OK) st = store_aliases(&copy);
+    if (st == ST_OK && !is_of_whole_project(&copy)) st = store_aliases(&copy);
     map_deinit(&copy.storage_ids);
     buf_deinit(&copy.storage_list);
     map_deinit(&copy.erasable);
     map_deinit(&copy.schemas);
     buf_deinit(&copy.homes);
+    buf_deinit(&copy.sampled_apart);
     buf_deinit(&copy.views);
     buf_deinit(&copy.granted);
     later_grants_deinit(&copy.later);

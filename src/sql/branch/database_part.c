@@ -31,7 +31,9 @@ static enum status open_database(struct branching *b, struct branch_part *part)
     const struct catalog *catalog = gate_catalog(branch_work_gate(work));
     for (const struct catalog_table *table = catalog->tables;
          st == ST_OK && table < catalog->tables + catalog->table_count; table++)
-        if (definition_is_internal(&table->is) && database_oid_of_table(table->is.name) == source_oid)
+        if (definition_is_internal(&table->is) &&
+            definition_project(&table->is) == data_project(data_of(work->session)) &&
+            database_oid_of_table(table->is.name) == source_oid)
             buf_put(&b->tables, &table->id, sizeof table->id);
     return st;
 }
@@ -54,6 +56,22 @@ static enum status settle_sequences(struct branching *b, struct branch_part *par
     return st;
 }
 
+/* An undo gives a database a name anew, and perhaps another. */
+static enum status find_earlier_name(struct branching *b, const struct branch_part *part, uint32_t registry,
+                                     bool *out_found)
+{
+    struct catalog_key key;
+    const struct data_row *rows;
+    size_t count;
+    enum status st;
+    struct data_cursor *cursor = data_scan(b->reader, registry, catalog_range(&key, PREFIX_DATABASE), 0, 0);
+    while ((st = data_next(cursor, &rows, &count, &b->work->err)) == ST_OK && count > 0)
+        for (size_t i = 0; i < count; i++)
+            *out_found = *out_found || (rows[i].value.n == 4 && get_be32(rows[i].value.p) == part->source_id);
+    data_cursor_close(cursor);
+    return st;
+}
+
 /* Before it had its name, the source may itself have been a copy that was half filled. */
 static enum status check_existed(struct branching *b, const struct branch_part *part)
 {
@@ -67,6 +85,15 @@ static enum status check_existed(struct branching *b, const struct branch_part *
     if (st == ST_OK) st = data_get(work->session, registry, &key, 1, DATA_NO_LOCK, DATA_LATEST, &named, &work->err);
     buf_deinit(&storage);
     if (st != ST_OK || named.version <= b->branch->moment) return st;
+    bool had_name = false;
+    st = find_earlier_name(b, part, registry, &had_name);
+    if (st == ST_TOO_OLD)
+        return error_set(
+            &work->err, ST_NOT_FOUND,
+            "database \"%s\" did not exist at that time, or has been dropped and brought back since, which only the retention of database \"" SQL_DEFAULT_DATABASE
+            "\" can tell",
+            part->source);
+    if (st != ST_OK || had_name) return st;
     return error_set(&work->err, ST_NOT_FOUND, "database \"%s\" did not exist at that time", part->source);
 }
 

@@ -68,7 +68,8 @@ static enum status probe_documents(struct branching *b, struct branch_part *part
 static enum status copy_collection(struct branching *b, const struct branch_part *part, uint32_t table,
                                    const char *name)
 {
-    struct doc_context past = {.session = b->reader, .caller = b->txn->data}, present = {.session = b->publisher};
+    struct doc_context past = {.session = b->reader, .caller = branching_caller(b)},
+                       present = {.session = b->publisher};
     if (b->is_reset) collection_vacate(&present, table, part->name, name);
     txn_statement(b->publisher);
     struct collection *source = collection_open(&past, table, part->source, name, false);
@@ -80,11 +81,22 @@ static enum status copy_collection(struct branching *b, const struct branch_part
     return writing != ST_OK ? writing : reading;
 }
 
+static enum status drop_old_collections(struct branching *b, const struct branch_part *part, uint32_t table)
+{
+    struct doc_context context = {.session = b->publisher};
+    txn_statement(b->publisher);
+    struct doc_list all = collection_list(&context, table, part->name);
+    for (size_t i = 0; i < all.count && doc_ok(&context); i++)
+        collection_vacate(&context, table, part->name, name_at(all, i));
+    return end_context(&context, &b->work->err);
+}
+
 static enum status copy_documents(struct branching *b, struct branch_part *part)
 {
     struct doc_context listing = {.session = b->reader};
     uint32_t table;
     enum status st = find_table(b->work, &table);
+    if (st == ST_OK && b->is_staged) st = drop_old_collections(b, part, table);
     if (st != ST_OK) return st;
     struct doc_list all = collection_list(&listing, table, part->source);
     st = doc_status(&listing, &b->work->err);
@@ -121,7 +133,7 @@ static enum status remove_documents(struct branch_work *work, const struct branc
                                     const struct branch_part *part)
 {
     struct dropping d = {work, branch, part->name, .has_more = true};
-    if (branch->state != BRANCH_DROPPING) return ST_OK;
+    if (branch->state != BRANCH_DROPPING || work->spares_collections) return ST_OK;
     enum status st = find_table(work, &d.table);
     while (st == ST_OK && d.has_more) st = txn_run(work->session, TXN_READ_COMMITTED, drop_some, &d, &work->err);
     return st;

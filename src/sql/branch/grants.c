@@ -1,5 +1,6 @@
 /* grants.c - who may branch, and the grants that a branch takes from its sources.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/access/prefix_grants.h"
 #include "data/bulk/transfer.h"
 #include "sql/branch/branch_internal.h"
 
@@ -14,7 +15,7 @@ static bool is_grant_on(const struct grant *grant, const struct branch_part *par
     if (grant->type == ON_RELATION) /* the id 0 is that of data/access/implied_connect.h */
         return part->kind == BRANCH_DATABASE &&
                (grant->object_id != 0 ? grant->object_id >> 32 == oid : oid != 0 && strcmp(grant->name, name) == 0);
-    return grant->type == class_of_part(part)->granted_as && strcmp(grant->name, name) == 0;
+    return grant_covers(grant, class_of_part(part)->granted_as, name);
 }
 
 static enum status check_administers(struct sql_txn *txn, const struct branch_part *part, const char *name,
@@ -24,10 +25,13 @@ static enum status check_administers(struct sql_txn *txn, const struct branch_pa
                           err);
 }
 
+/* A prefix that also covers the source gives nobody anything new. */
 static bool has_grants(const struct policy *policy, const struct branch_part *part)
 {
     for (size_t i = 0; i < policy->grant_count; i++)
-        if (is_grant_on(&policy->grants[i], part, part->name, 0)) return true;
+        if (is_grant_on(&policy->grants[i], part, part->name, 0) &&
+            !(grant_is_on_prefix(&policy->grants[i]) && is_grant_on(&policy->grants[i], part, part->source, 0)))
+            return true;
     return false;
 }
 
@@ -64,7 +68,10 @@ static void plan_changes(struct branch_work *work, const struct branch_part *par
         if (verb == POLICY_GRANT ? !is_grant_on(grant, part, part->source, part->source_id)
                                  : !is_grant_on(grant, part, part->name, part->id))
             continue;
-        uint64_t relation = grant->object_id != 0 ? part->id << 32 | (uint32_t)grant->object_id : 0;
+        if (grant_is_on_prefix(grant) && is_grant_on(grant, part, part->name, part->id)) continue;
+        uint64_t relation = grant->type == ON_RELATION && grant->object_id != 0
+                                ? part->id << 32 | (uint32_t)grant->object_id
+                                : 0;
         struct policy_change change = {verb, arena_strdup(&work->arena, policy_role(policy, grant->role_id)->name),
                                        .object = {grant->type, part->name, relation},
                                        .label = arena_strdup(&work->arena, grant->label),

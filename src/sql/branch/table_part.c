@@ -2,14 +2,18 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The copy bears the branch's id in its definition, as a restore gives tables other ids. It is hidden until the branch is published. */
+#include <inttypes.h>
+
 #include "base/mutation.h"
 #include "data/bulk/table_copy.h"
 #include "data/bulk/transfer.h"
-#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_hold.h"
+#include "model/catalog/catalog_vacated.h"
 #include "router/admin/table_change.h"
 #include "sql/branch/branch_internal.h"
 
 enum { PINNED_IN_TIME_MS = 60000 }; /* with such a retention, the reader's pin keeps the history without a hold */
+enum { OWN_HOLDS_MAX = 16 };        /* a cluster has few holds, so a branch of more parts takes one for all tables */
 
 static const char *why_not_branched(struct gate *gate, const struct catalog_table *table)
 {
@@ -22,7 +26,8 @@ static const char *why_not_branched(struct gate *gate, const struct catalog_tabl
 
 static enum status find_source(struct branch_work *work, const struct branch_part *part, struct catalog_table *out)
 {
-    const struct catalog_table *table = gate_table_named(branch_work_gate(work), bytes_str(part->source));
+    const struct catalog_table *table = gate_table_named(branch_work_gate(work), data_project(data_of(work->session)),
+                                                         bytes_str(part->source));
     *out = table != NULL ? *table : (struct catalog_table){0};
     if (table == NULL)
         return error_set(&work->err, ST_NOT_FOUND, "key-value table \"%s\" does not exist", part->source);
@@ -44,7 +49,8 @@ static enum status hold_table(struct branching *b, struct branch_part *part)
 {
     struct catalog_table source;
     enum status st = find_source(b->work, part, &source);
-    return st == ST_OK && source.is.retention_ms < PINNED_IN_TIME_MS ? branching_hold(b, source.id) : st;
+    if (st != ST_OK || source.is.retention_ms >= PINNED_IN_TIME_MS) return st;
+    return branching_hold(b, b->branch->part_count <= OWN_HOLDS_MAX ? source.id : HOLD_ALL_TABLES);
 }
 
 static enum status probe_table(struct branching *b, struct branch_part *part)
@@ -64,7 +70,8 @@ static enum status change_own_table(struct branch_work *work, const struct branc
                                     enum table_verb verb)
 {
     for (;;) {
-        const struct catalog_table *table = gate_any_table_named(branch_work_gate(work), bytes_str(name));
+        const struct catalog_table *table = gate_any_table_named(branch_work_gate(work),
+                                                                 data_project(data_of(work->session)), bytes_str(name));
         if (table == NULL || table->is.extra[TABLE_EXTRA_BRANCH] != branch->id) return ST_OK;
         struct table_change change = {(uint8_t)verb, table->is, TABLE_GIVEN_SHOWN, .if_epoch = table->epoch};
         hlc_t *filled_at = &change.definition.extra[TABLE_EXTRA_COPIED_AT];
@@ -107,11 +114,14 @@ static enum status drop_stand_ins(struct branch_work *work, const struct branch 
 }
 
 /* Applications count upwards, so branches take the highest. A reset keeps its number. 0: none is free. */
-static uint8_t free_redis_number(const struct catalog *catalog, uint8_t former)
+static uint8_t free_redis_number(struct data *data, uint8_t former)
 {
+    const struct catalog *catalog = gate_catalog(data_gate(data));
     bool taken[TABLE_DATABASES] = {true};
     for (size_t i = 0; i < catalog->table_count; i++)
-        if (catalog->tables[i].is.database < TABLE_DATABASES) taken[catalog->tables[i].is.database] = true;
+        if (catalog->tables[i].is.database < TABLE_DATABASES &&
+            definition_project(&catalog->tables[i].is) == data_project(data))
+            taken[catalog->tables[i].is.database] = true;
     uint8_t number = former < TABLE_DATABASES && !taken[former] ? former : TABLE_DATABASES - 1;
     while (number != 0 && taken[number]) number--;
     return number;
@@ -120,28 +130,52 @@ static uint8_t free_redis_number(const struct catalog *catalog, uint8_t former)
 static enum status check_table_name(struct branch_work *work, const struct branch *branch,
                                     const struct branch_part *part)
 {
-    const struct catalog_table *table = gate_any_table_named(branch_work_gate(work), bytes_str(part->name));
+    const struct catalog_table *table = gate_any_table_named(
+        branch_work_gate(work), data_project(data_of(work->session)), bytes_str(part->name));
     return table == NULL || table->is.extra[TABLE_EXTRA_BRANCH] == branch->id
                ? ST_OK
                : part_name_is_taken(work, part->kind, part->name);
 }
 
-/* Another branch may take the number first. */
-static enum status create_table(struct branching *b, struct branch_part *part, const struct catalog_table *source,
-                                uint32_t *out)
+/* Under this name a reset fills the copy, while the old one still has the part's. */
+static const char *staged_name(struct branch_work *work, const struct branch *branch, const struct branch_part *part)
+{
+    return arena_printf(&work->arena, "reset.%016" PRIx64 ".%td", branch->id, part - branch->parts);
+}
+
+static enum status define_copy(struct branching *b, const struct catalog_table *source, const char *name,
+                               struct table_definition *out)
+{
+    *out = source->is;
+    out->colocated[0] = 0;
+    out->database = TABLE_NO_DATABASE;
+    out->extra[TABLE_EXTRA_BRANCH] = b->branch->id;
+    out->extra[TABLE_EXTRA_HIDDEN] = 1;
+    return definition_name(out, bytes_str(name), &b->work->err);
+}
+
+static enum status create_staged(struct branching *b, const struct branch_part *part,
+                                 const struct catalog_table *source, uint32_t *out)
+{
+    struct table_definition copy;
+    enum status st = define_copy(b, source, staged_name(b->work, b->branch, part), &copy);
+    return st == ST_OK ? data_create_like(b->work->session, source->id, copy, out, &b->work->err) : st;
+}
+
+/* Creates the table under the part's name, or gives that name to the staged one. Another branch may take the number first. */
+static enum status name_table(struct branching *b, struct branch_part *part, const struct catalog_table *source,
+                              uint32_t *out)
 {
     struct branch_work *work = b->work;
-    struct table_definition copy = source->is;
-    enum status st = definition_name(&copy, bytes_str(part->name), &work->err);
-    copy.colocated[0] = 0;
-    copy.extra[TABLE_EXTRA_BRANCH] = b->branch->id;
-    copy.extra[TABLE_EXTRA_HIDDEN] = 1;
+    struct table_definition copy;
+    enum status st = define_copy(b, source, part->name, &copy);
     for (unsigned tries = 1; st == ST_OK; tries++) {
         bool is_numbered = source->is.database != TABLE_NO_DATABASE;
-        part->redis_number = is_numbered ? free_redis_number(gate_catalog(branch_work_gate(work)), part->redis_number)
-                                         : 0;
+        part->redis_number = is_numbered ? free_redis_number(data_of(work->session), part->redis_number) : 0;
         copy.database = part->redis_number != 0 ? part->redis_number : TABLE_NO_DATABASE;
-        st = data_create_like(work->session, source->id, copy, out, &work->err);
+        struct table_change renaming = {TABLE_ALTER, copy, .former_name = staged_name(work, b->branch, part)};
+        st = b->is_staged ? data_change_table(work->session, &renaming, &work->err)
+                          : data_create_like(work->session, source->id, copy, out, &work->err);
         if (st != ST_EXISTS || tries == TABLE_DATABASES) return st;
         st = data_catch_up(work->session, &work->err);
         if (st == ST_OK) st = check_table_name(work, b->branch, part);
@@ -156,10 +190,18 @@ static enum status copy_table(struct branching *b, struct branch_part *part)
     enum status st = find_source(b->work, part, &source);
     struct export_reader reader = {b->work->session, source.id,
                                    MUTATION("branch_reads_newest_keys") ? 0 : b->branch->moment};
-    if (st == ST_OK) st = create_table(b, part, &source, &copy);
-    if (st == ST_OK) st = data_copy_records(&reader, copy, b->txn->data, &b->work->err);
+    if (st == ST_OK) st = b->is_staged ? create_staged(b, part, &source, &copy) : name_table(b, part, &source, &copy);
+    if (st == ST_OK) st = data_copy_records(&reader, copy, branching_caller(b), &b->work->err);
     export_reader_deinit(&reader);
     return st;
+}
+
+static enum status rename_staged(struct branching *b, struct branch_part *part)
+{
+    struct catalog_table source;
+    if (!b->is_staged) return ST_OK;
+    enum status st = find_source(b->work, part, &source);
+    return st == ST_OK ? name_table(b, part, &source, NULL) : st;
 }
 
 static enum status show_table(struct branch_work *work, const struct branch *branch, const struct branch_part *part)
@@ -168,9 +210,19 @@ static enum status show_table(struct branch_work *work, const struct branch *bra
     return st == ST_OK ? change_own_table(work, branch, part->name, TABLE_ALTER) : st;
 }
 
+static enum status vacate_number(struct branch_work *work, unsigned number)
+{
+    char name[VACATED_SETTING_BYTES];
+    uint32_t project = data_project(data_of(work->session));
+    if (number == 0 || catalog_number_is_vacated(gate_catalog(branch_work_gate(work)), project, number)) return ST_OK;
+    return data_set_setting(work->session, vacated_setting(project, number, name), "1", &work->err);
+}
+
 static enum status remove_table(struct branch_work *work, const struct branch *branch, const struct branch_part *part)
 {
-    enum status st = drop_stand_ins(work, branch);
+    enum status st = vacate_number(work, part->redis_number);
+    if (st == ST_OK) st = drop_stand_ins(work, branch);
+    if (st == ST_OK) st = change_own_table(work, branch, staged_name(work, branch, part), TABLE_DROP);
     return st == ST_OK ? change_own_table(work, branch, part->name, TABLE_DROP) : st;
 }
 
@@ -180,6 +232,7 @@ const struct part_class table_part = {ON_TABLE,
                                       probe_table,
                                       reserve_number,
                                       copy_table,
+                                      rename_staged,
                                       .show = show_table,
                                       .remove = remove_table,
                                       .check_name = check_table_name};

@@ -11,7 +11,7 @@
 #include "data/audited.h"
 #include "data/bulk/reserve.h"
 #include "data/bulk/transfer.h"
-#include "data/changes/holds.h"
+#include "data/changes/project_holds.h"
 #include "data/sweeper.h"
 #include "sql/branch/branch_internal.h"
 
@@ -36,7 +36,7 @@ enum status branch_drop_holds(struct branch_work *work, const struct branch *bra
 {
     const char *prefix = hold_prefix(work, branch);
     struct catalog_hold hold;
-    for (size_t at = 0; catalog_next_hold(data_holds(data_of(work->session)), &at, &hold);) {
+    for (size_t at = 0; data_next_hold(data_of(work->session), &at, &hold);) {
         if (strncmp(hold.name, prefix, strlen(prefix)) != 0) continue;
         enum status st = data_hold_drop(work->session, hold.name, &work->err);
         if (st != ST_OK && st != ST_NOT_FOUND) return st;

@@ -7,8 +7,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "data/changes/holds.h"
 #include "data/changes/journal.h"
+#include "data/changes/project_holds.h"
 #include "sql/catalog/placement.h"
 
 #define NAME_PREFIX "index:%u:"
@@ -58,7 +58,7 @@ void build_holds_sweep(struct data_session *s, uint32_t database_table)
 {
     struct catalog_hold hold;
     struct error err;
-    for (size_t at = 0; catalog_next_hold(data_holds(data_of(s)), &at, &hold);) {
+    for (size_t at = 0; data_next_hold(data_of(s), &at, &hold);) {
         uint32_t storage_id = storage_id_of(&hold, database_table);
         struct catalog_key space;
         struct bytes key = catalog_key(&space, PREFIX_GARBAGE, storage_id);
@@ -72,7 +72,7 @@ void build_holds_sweep(struct data_session *s, uint32_t database_table)
 enum status build_holds_drop_all(struct data_session *s, uint32_t database_table, struct error *err)
 {
     struct catalog_hold hold;
-    for (size_t at = 0; catalog_next_hold(data_holds(data_of(s)), &at, &hold);) {
+    for (size_t at = 0; data_next_hold(data_of(s), &at, &hold);) {
         if (storage_id_of(&hold, database_table) == 0) continue;
         enum status st = data_hold_drop(s, hold.name, err);
         if (st != ST_OK && st != ST_NOT_FOUND) return st;

@@ -4,6 +4,8 @@
  * Each test here may err in one direction only. To take a call for changed costs a rebuild. To miss one gives wrong answers. */
 #include "sql/catalog/editions.h"
 
+#include <strings.h>
+
 #include "data/data.h"
 #include "router/gate/gate.h"
 #include "scalar/func/collator.h"
@@ -12,6 +14,7 @@
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/zone_rules.h"
 
 /* A search that would go further takes the expression for changed. */
 enum { ROUTINES_MAX = 32, BODY_BYTES_MAX = 64 << 10, LOOKUPS_MAX = 100000 };
@@ -90,6 +93,7 @@ bool editions_differ(uint32_t found, enum edition a, enum edition b)
 
 struct search {
     struct sql_context *context;
+    struct zone_uses *zones;
     uint32_t found;
     uint32_t routines[ROUTINES_MAX]; /* the oids of those that were met */
     size_t routine_count, lookups;
@@ -106,11 +110,13 @@ static void meet_routine(struct search *search, uint32_t oid)
 static void search_expr(struct search *search, const struct expr *expr)
 {
     if (expr == NULL) return;
-    if (expr->function != NULL && (expr->function->flags & FUNCTION_ROUTINE) != 0)
+    if (expr->function != NULL && (expr->function->flags & FUNCTION_ROUTINE) != 0) {
         meet_routine(search, (uint32_t)expr->function->variant);
-    else
-        for (unsigned edition = EDITION_FIRST + 1; expr->function != NULL && edition <= EDITION_NEWEST; edition++)
+    } else if (expr->function != NULL) {
+        zone_uses_add_call(search->zones, expr);
+        for (unsigned edition = EDITION_FIRST + 1; edition <= EDITION_NEWEST; edition++)
             search->found |= (uint32_t)corrections[edition].changes_call(search->context, expr) << edition;
+    }
     for (size_t i = 0; i < expr->arg_count; i++) search_expr(search, expr->args[i]);
 }
 
@@ -141,6 +147,7 @@ static void search_text(struct search *search, const char *text)
 {
     if (text == NULL) return;
     if (strlen(text) > BODY_BYTES_MAX) search->found = ALL_CORRECTIONS;
+    else zone_uses_add_text(search->zones, text);
     for (unsigned edition = EDITION_FIRST + 1; search->found != ALL_CORRECTIONS && edition <= EDITION_NEWEST; edition++)
         for (const char *const *spelling = corrections[edition].spellings; *spelling != NULL; spelling++)
             search->found |= (uint32_t)(strcasestr(text, *spelling) != NULL) << edition;
@@ -152,9 +159,9 @@ static void search_text(struct search *search, const char *text)
     }
 }
 
-uint32_t corrections_of_expr(struct sql_context *context, const struct expr *expr)
+static uint32_t search_with_routines(struct sql_context *context, const struct expr *expr, struct zone_uses *zones)
 {
-    struct search search = {context};
+    struct search search = {context, zones};
     search_expr(&search, expr);
     for (size_t i = 0; i < search.routine_count; i++) {
         const struct relation *object = schema_object(&context->txn->names, search.routines[i]);
@@ -162,8 +169,28 @@ uint32_t corrections_of_expr(struct sql_context *context, const struct expr *exp
         search_text(&search, object->routine->body);
         for (size_t k = 0; k < object->routine->parameter_count; k++)
             search_text(&search, object->routine->parameters[k].default_sql);
+        for (size_t k = 0; k < object->routine->setting_count; k++) {
+            const struct routine_setting *setting = &object->routine->settings[k];
+            if (strcasecmp(setting->name, "timezone") == 0 && setting->value != NULL)
+                zone_uses_add_name(zones, bytes_str(setting->value));
+        }
     }
     return search.found;
+}
+
+/* Nobody knows with which time zone rules an index of the first edition was built, so they count as corrected. */
+uint32_t corrections_of_expr(struct sql_context *context, const struct expr *expr)
+{
+    struct zone_uses zones = {0};
+    uint32_t found = search_with_routines(context, expr, &zones);
+    if (!zone_uses_are_empty(&zones)) found |= 1u << (EDITION_FIRST + 1);
+    buf_deinit(&zones.names);
+    return found;
+}
+
+void zones_of_expr(struct sql_context *context, const struct expr *expr, struct zone_uses *uses)
+{
+    (void)search_with_routines(context, expr, uses);
 }
 
 /* ---- indexes ---- */

@@ -11,6 +11,7 @@
 #include "sql/catalog/schema.h"
 
 struct data;
+struct zone_uses;
 
 /* The newest edition that all nodes know. A transaction keeps the one that it began with, in its context. */
 enum edition edition_of_cluster(struct data *data);
@@ -20,6 +21,8 @@ enum edition edition_of_cluster(struct data *data);
 /* A bit for each edition that may have changed the expression's result. It must not have been simplified, which computes
  * calls of constants. NULL has none. */
 uint32_t corrections_of_expr(struct sql_context *context, const struct expr *expr);
+/* Adds the time zones that it and its routines use (zone_rules.h). It must not have been simplified either. */
+void zones_of_expr(struct sql_context *context, const struct expr *expr, struct zone_uses *uses);
 /* Whether an expression with these corrections may give different results in the two editions. */
 bool editions_differ(uint32_t corrections, enum edition a, enum edition b);
 

@@ -653,6 +653,22 @@ static void transfer_editions(struct transfer *transfer, struct relation *object
     if (has_partition_expressions(object)) NUMBER(object->partitioning->edition);
 }
 
+static bool has_zone_rules(const struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++)
+        if (object->indexes[i].zone_rules.version != NULL) return true;
+    return false;
+}
+
+static void transfer_zone_rules(struct transfer *transfer, struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++) {
+        TEXT(object->indexes[i].zone_rules.version);
+        TEXT(object->indexes[i].zone_rules.names);
+        NUMBER(object->indexes[i].zone_rules.hash);
+    }
+}
+
 static bool is_in_table_group(const struct relation *object)
 {
     return object->placement.member_id != 0 || object->move.placement.member_id != 0;
@@ -714,6 +730,7 @@ static const struct section {
     {'j', has_sinks_off, transfer_sinks_off},
     {'L', has_recipes, transfer_recipes},
     {'d', has_editions, transfer_editions},
+    {'z', has_zone_rules, transfer_zone_rules},
     {'M', is_in_table_group, transfer_table_group},
     {'e', is_extension_member, transfer_membership},
     {'E', is_sql_extension, transfer_sql_extension},

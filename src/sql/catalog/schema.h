@@ -94,6 +94,13 @@ enum index_method {
     INDEX_BLOOM
 };
 
+/* The time zone rules with which an index's entries were computed (zone_rules.h). */
+struct zone_rules {
+    const char *version; /* NULL: it depends on none, or has the first edition, which records nothing */
+    const char *names;   /* of its zones; NULL: it may use any */
+    uint64_t hash;       /* of their rules */
+};
+
 struct index {
     uint32_t oid;
     uint32_t
@@ -117,6 +124,7 @@ struct index {
     bool stores_included; /* its entries hold the INCLUDE columns; one made below cluster version 3 only lists them */
     bool uses_recipes;    /* its predicate and expressions follow the collations inside a value (bind_collation.c) */
     uint8_t edition;      /* in which its predicate and expressions are computed (editions.h) */
+    struct zone_rules zone_rules;
 };
 
 /* The operator class of a first key that makes the index hold each element of an array (storage/upkeep.c). */

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/setting_sources.h"
 #include "sql/catalog/txn.h"
 
@@ -38,9 +39,10 @@ bool setting_check_change(struct sql_txn *txn, const char *user, const char *dat
 bool setting_change(struct sql_txn *txn, const char *name, const char *value, enum setting_scope scope,
                     struct sql_error *err)
 {
-    bool allowed = strcasecmp(name, "role") == 0
-                       ? privileges_check_set_role(txn, value != NULL ? value : "none", err)
-                       : setting_check_change(txn, sql_txn_user(txn), sql_txn_database(txn), name, err);
+    bool is_role = strcasecmp(name, "role") == 0;
+    if (is_role) value = project_role_name(txn, value);
+    bool allowed = is_role ? privileges_check_set_role(txn, value != NULL ? value : "none", err)
+                           : setting_check_change(txn, sql_txn_user(txn), sql_txn_database(txn), name, err);
     return allowed && sql_settings_set(txn->settings, name, value, scope, err);
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "data/changes/project_holds.h"
 #include "sql/catalog/privileges.h"
 
 #define HOLD_PREFIX  "slot."
@@ -81,7 +82,7 @@ void slots_sweep(struct data_session *s, uint32_t table)
 {
     struct catalog_hold hold;
     struct error err;
-    for (size_t at = 0; catalog_next_hold(data_holds(data_of(s)), &at, &hold);) {
+    for (size_t at = 0; data_next_hold(data_of(s), &at, &hold);) {
         bool in_use = true;
         if (hold.table != table || slot_name_of(&hold) == NULL || !slot_is_temporary(&hold)) continue;
         if (slot_is_in_use(data_of(s), &hold, &in_use, &err) != ST_OK || in_use) continue;
@@ -94,7 +95,7 @@ void slots_sweep(struct data_session *s, uint32_t table)
 enum status slots_drop_all(struct data_session *s, uint32_t table, struct error *err)
 {
     struct catalog_hold hold;
-    for (size_t at = 0; catalog_next_hold(data_holds(data_of(s)), &at, &hold);) {
+    for (size_t at = 0; data_next_hold(data_of(s), &at, &hold);) {
         if (hold.table != table || slot_name_of(&hold) == NULL) continue;
         enum status st = data_hold_drop(s, hold.name, err);
         if (st != ST_OK && st != ST_NOT_FOUND) return st;
@@ -168,8 +169,7 @@ bool slot_check(struct sql_txn *txn, struct slot *slot, struct sql_error *err)
 {
     struct catalog_hold found;
     if (!slots_check_access(txn, err) || (slot->lock_lost && !take_lock(txn, slot, false, err))) return false;
-    if (!catalog_find_hold(data_holds(data_of(txn->side)), slot->hold.name, &found))
-        return slot_ok(txn, slot, ST_NOT_FOUND, err);
+    if (!data_find_hold(data_of(txn->side), slot->hold.name, &found)) return slot_ok(txn, slot, ST_NOT_FOUND, err);
     if (found.state == HOLD_STARTING)
         return sql_fail(err, "55000", "the creation of replication slot \"%s\" was interrupted: drop it", slot->name);
     return slot_ok(txn, slot, found.state == HOLD_LOST ? ST_TOO_OLD : ST_OK, err);

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "scalar/value/value.h"
 #include "sql/catalog/authorization.h"
+#include "sql/catalog/log_settings.h"
 #include "sql/catalog/setting_sources.h"
 
 enum { USER_SETTINGS_MAX = 1000, SETTING_BYTES_MAX = 1 << 16, NORMAL_BYTES = 80 };
@@ -114,6 +115,54 @@ uint64_t sql_settings_timeout_ns(const struct sql_settings *settings, const char
 static bool has_value(const struct sql_settings *settings, const char *name, const char *value)
 {
     return strcmp(sql_settings_get(settings, name, NULL), value) == 0;
+}
+
+/* The levels of messages, as the server's log orders them. All others are below these. */
+enum message_level { MESSAGE_ERROR, MESSAGE_LOG, MESSAGE_FATAL };
+
+static enum message_level message_level_of(const struct sql_settings *settings, const char *name)
+{
+    const char *level = sql_settings_get(settings, name, NULL);
+    if (strcmp(level, "fatal") == 0 || strcmp(level, "panic") == 0) return MESSAGE_FATAL;
+    return strcmp(level, "log") == 0 ? MESSAGE_LOG : MESSAGE_ERROR;
+}
+
+static void apply_log_setting(const struct sql_settings *settings, const char *name, struct log_settings *log)
+{
+    static const char *const classes[] = {"none", "ddl", "mod", "all"};
+    if (strcmp(name, "log_statement") == 0) {
+        const char *value = sql_settings_get(settings, name, NULL);
+        while (log->statements < LOGGED_ALL && strcmp(value, classes[log->statements]) != 0) log->statements++;
+    } else if (strcmp(name, "log_min_duration_statement") == 0) {
+        log->min_duration_ms = quantity_of(settings, name);
+    } else if (strcmp(name, "log_duration") == 0) {
+        log->durations = has_value(settings, name, "on");
+    } else if (strcmp(name, "log_min_messages") == 0) {
+        log->errors = message_level_of(settings, name) == MESSAGE_ERROR;
+    } else if (strcmp(name, "log_min_error_statement") == 0) {
+        log->error_statements = message_level_of(settings, name) == MESSAGE_ERROR;
+    } else if (strcmp(name, "log_error_verbosity") == 0) {
+        log->error_details = !has_value(settings, name, "terse");
+    } else if (strcmp(name, "log_parameter_max_length") == 0) {
+        log->parameter_bytes_max = quantity_of(settings, name);
+    } else if (strcmp(name, "log_parameter_max_length_on_error") == 0) {
+        log->error_parameter_bytes_max = quantity_of(settings, name);
+    }
+}
+
+struct log_settings sql_settings_of_log(const struct sql_settings *settings)
+{
+    struct log_settings log = {.min_duration_ms = -1,
+                               .errors = true,
+                               .error_statements = true,
+                               .error_details = true,
+                               .parameter_bytes_max = -1};
+    for (size_t i = 0; i < settings->value_count; i++) {
+        const char *name = settings->values[i].name;
+        if (name[0] == 'l' && strncmp(name, "log_", 4) == 0) apply_log_setting(settings, name, &log);
+    }
+    if (log.errors || message_level_of(settings, "log_min_messages") != MESSAGE_FATAL) return log;
+    return (struct log_settings){.min_duration_ms = -1};
 }
 
 /* In the order of their enums. */

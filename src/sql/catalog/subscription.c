@@ -94,7 +94,7 @@ static bool decode_subscription(const struct subscription_store *s, uint32_t oid
     return was_decoded(s, &in);
 }
 
-bool subscription_put(const struct subscription_store *s, const struct subscription *subscription)
+static struct buf encode_subscription(const struct subscription *subscription)
 {
     const uint64_t *numbers[] = NUMBERS(subscription);
     const char *const *texts[] = TEXTS(subscription);
@@ -104,7 +104,34 @@ bool subscription_put(const struct subscription_store *s, const struct subscript
     for (size_t i = 0; i < ARRAY_COUNT(texts); i++) buf_put_lp(&value, bytes_str(*texts[i]));
     for (size_t i = 0; i < subscription->publication_count; i++)
         buf_put_lp(&value, bytes_str(subscription->publications[i]));
+    return value;
+}
+
+bool subscription_put(const struct subscription_store *s, const struct subscription *subscription)
+{
+    struct buf value = encode_subscription(subscription);
     return put_row(s, 0, subscription->oid, &value);
+}
+
+bool subscription_has_key(struct bytes key)
+{
+    return key.n == sizeof(struct key) && get_be32(key.p) == PREFIX_SUBSCRIPTION && get_be32(key.p + 4) == 0;
+}
+
+bool subscription_detach(struct bytes stored, struct buf *out)
+{
+    struct arena arena = {0};
+    struct sql_error ignored;
+    struct subscription copy;
+    bool is_valid = decode_subscription(&(struct subscription_store){.arena = &arena, .err = &ignored}, 0, stored,
+                                        &copy);
+    copy.job = 0;
+    copy.slot = "";
+    struct buf value = encode_subscription(&copy);
+    if (is_valid) buf_put_bytes(out, buf_view(&value));
+    buf_deinit(&value);
+    arena_deinit(&arena);
+    return is_valid;
 }
 
 bool subscription_list(const struct subscription_store *s, struct subscription **out, size_t *out_count)

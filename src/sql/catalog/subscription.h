@@ -74,6 +74,10 @@ bool subscription_put(const struct subscription_store *s, const struct subscript
 bool subscription_remove(const struct subscription_store *s, uint32_t oid); /* with its tables */
 bool subscription_lock_names(const struct subscription_store *s);           /* before one is chosen */
 
+/* For a restored copy, which must neither read nor drop the original's slot. Both are pure. */
+bool subscription_has_key(struct bytes key);
+bool subscription_detach(struct bytes stored, struct buf *out); /* disabled, and without a slot. False: it is corrupt */
+
 /* By rising oid. They may include tables that have been dropped. */
 bool subscribed_list(const struct subscription_store *s, uint32_t subscription, struct subscribed_table **out,
                      size_t *out_count);

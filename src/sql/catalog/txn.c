@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "data/clock.h"
+#include "data/projects.h"
 #include "env/fiber_away.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/editions.h"
@@ -179,6 +180,12 @@ static const char *sqlstate_of(enum status st)
     }
 }
 
+static const char *stop_reason(struct data *data)
+{
+    return data_project(data) != PROJECT_DEFAULT && data_stopping(data) ? data_stop_reason(data)
+                                                                        : "the node is shutting down";
+}
+
 bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
 {
     if (st == ST_TOO_OLD && !txn->historic) txn->run->conflicted = true; /* a new snapshot helps */
@@ -191,7 +198,7 @@ bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
     case ST_LOCKED: return sql_fail(err, "55P03", "canceling statement due to lock timeout");
     case ST_CANCELLED: return sql_fail(err, "57014", "canceling statement due to user request");
     case ST_TIMEOUT: return sql_fail(err, "57014", "canceling statement due to statement timeout");
-    case ST_STOPPED: return sql_fail(err, "57P01", "the node is shutting down");
+    case ST_STOPPED: return sql_fail(err, "57P01", "%s", stop_reason(txn->engine->options.data));
     case ST_NOT_FOUND:
         if (gate_table(data_gate(data_of(txn->data)), txn->database != NULL ? txn->database->table : UINT32_MAX) !=
             NULL)

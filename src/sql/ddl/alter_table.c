@@ -4,6 +4,7 @@
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/grant_warnings.h"
+#include "sql/ddl/index_functions.h"
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
@@ -51,6 +52,8 @@ bool table_rewrite(struct ddl *ddl, struct relation *table, const struct row_exp
 {
     const struct relation *old = ddl_object(ddl, table->oid);
     struct conversion conversion = {ddl->txn, old->column_count, table->column_count, computed};
+    for (size_t i = 0; i < table->index_count; i++)
+        if (!index_choose_zone_rules(ddl, table, &table->indexes[i])) return false;
     if (!placement_check(ddl, table) || !table_renew_storage(ddl, table) || !ddl_store(ddl, table)) return false;
     prove_note_rewrite(ddl, table);
     return storage_rewrite(ddl->txn, old, table, convert_row, &conversion, ddl->err);

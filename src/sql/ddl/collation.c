@@ -6,8 +6,8 @@
 
 #include "scalar/func/collator.h"
 #include "scalar/value/scalar.h"
-#include "sql/catalog/editions.h"
 #include "sql/catalog/partitions.h"
+#include "sql/ddl/index_functions.h"
 #include "sql/ddl/owners.h"
 #include "sql/storage/row.h"
 
@@ -125,7 +125,7 @@ void index_keep_sort_keys(struct relation *table, struct index *index)
 bool index_prepare_sort_keys(struct ddl *ddl, struct relation *table, struct index *index)
 {
     const struct relation *parent = partition_parent(&ddl->txn->names, table);
-    index_choose_edition(ddl->txn, index);
+    if (!index_choose_functions(ddl, table, index)) return false;
     for (size_t i = 0; parent != NULL && i < parent->index_count; i++) {
         if (!partition_indexes_alike(index, &parent->indexes[i])) continue;
         index->uses_recipes = parent->indexes[i].uses_recipes;

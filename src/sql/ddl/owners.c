@@ -3,6 +3,7 @@
 #include "sql/ddl/owners.h"
 
 #include "sql/catalog/listed_grants.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/ddl/grants.h"
@@ -78,7 +79,7 @@ static bool administers(struct ddl *ddl)
 const char *ddl_role_name(struct sql_txn *txn, const PgQuery__RoleSpec *role)
 {
     switch (role->roletype) {
-    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING: return role->rolename;
+    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING: return project_role_name(txn, role->rolename);
     case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC: return "public";
     case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_SESSION_USER:
         return sql_settings_get(txn->settings, "session_authorization", NULL);

@@ -10,14 +10,17 @@
  * all the while, and keeps its oid, by which constraints name it. The replacement has the current edition
  * (catalog/editions.h), and the index gets that with its entries.
  *
- * An index that another version of ICU has made refuses writers (catalog/outdated.h). If it enforces nothing, CONCURRENTLY
- * makes it its own replacement, so that they can go on at once. If it is the primary key, the table is rewritten. */
+ * An index that another version of ICU or other time zone rules have made refuses writers (catalog/outdated.h,
+ * catalog/zone_rules.h). If it enforces nothing, CONCURRENTLY makes it its own replacement, so that they can go on at once. If it
+ * is the primary key, the table is rewritten. */
 #include "base/mutation.h"
 #include "sql/catalog/editions.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/zone_rules.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
+#include "sql/ddl/index_functions.h"
 #include "sql/ddl/owners.h"
 
 struct reindex {
@@ -84,7 +87,8 @@ static bool replaces_itself(const struct relation *table, const struct index *in
 {
     for (size_t i = 0; i < table->constraint_count; i++)
         if (table->constraints[i].index_oid == index->oid) return false;
-    return index_has_other_icu(index) && !index->unique && partition_parent_oid(table) == 0;
+    return (index_has_other_icu(index) || index_has_other_zone_rules(index)) && !index->unique &&
+           partition_parent_oid(table) == 0;
 }
 
 static bool lags_behind_partitions(struct ddl *ddl, const struct relation *parent, const struct index *index)
@@ -119,7 +123,7 @@ static bool renew_parents(struct ddl *ddl, void *ctx)
 static bool empty_index(struct ddl *ddl, struct relation *table, struct index *index)
 {
     index->valid = false;
-    index_choose_edition(ddl->txn, index);
+    if (!index_choose_functions(ddl, table, index)) return false;
     index_keep_sort_keys(table, index);
     return catalog_new_oid(ddl->txn, &index->storage_id, ddl->err) && ddl_store(ddl, table);
 }
@@ -148,7 +152,7 @@ static bool add_replacement(struct ddl *ddl, void *ctx)
     replacement->valid = replacement->clustered = false;
     replacement->keys = arena_copy(object_arena(table), replacement->keys, index->key_count * sizeof *index->keys);
     index_keep_sort_keys(table, replacement);
-    index_choose_edition(ddl->txn, replacement);
+    if (!index_choose_functions(ddl, table, replacement)) return false;
     index_choose_included(ddl, replacement);
     return ddl_store(ddl, table);
 }
@@ -166,6 +170,7 @@ static bool swap_in_replacement(struct ddl *ddl, void *ctx)
     table->indexes[index - current->indexes].storage_id = replacement->storage_id;
     table->indexes[index - current->indexes].stores_included = replacement->stores_included;
     table->indexes[index - current->indexes].edition = replacement->edition;
+    table->indexes[index - current->indexes].zone_rules = table->indexes[replacement - current->indexes].zone_rules;
     table->indexes[index - current->indexes].valid = true;
     index_keep_sort_keys(table, &table->indexes[index - current->indexes]);
     if (replacement != index) OBJECT_REMOVE(table->indexes, table->index_count, replacement - current->indexes);

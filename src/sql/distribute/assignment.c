@@ -15,6 +15,7 @@
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/distribute_internal.h"
+#include "sql/distribute/local_pieces.h"
 #include "sql/plan/source_scan.h"
 
 uint32_t share_id_of(const struct scan *scan)
@@ -35,7 +36,8 @@ const struct share *assignment_share(const struct assignment *assignment, bool o
 /* ---- listing ---- */
 
 struct listing {
-    struct exec_operator *gather;
+    struct sql_txn *txn;
+    struct sql_error *err;
     struct arena *arena;
     struct assignment *assignment;
     struct share *share;
@@ -134,7 +136,7 @@ static void place_piece(struct sql_txn *txn, const struct scan *scan, double row
 
 static void divide_table(struct listing *listing, const struct scan *scan)
 {
-    struct sql_txn *txn = exec_evaluator(listing->gather)->txn;
+    struct sql_txn *txn = listing->txn;
     const struct relation *table = scan->relation;
     if (table->placement.kind != PLACED_IN_DATABASE || (scan->index != NULL && !scan->index->primary)) return;
     struct table_statistics statistics = txn->engine->callbacks->statistics(txn, table);
@@ -152,13 +154,12 @@ static void divide_table(struct listing *listing, const struct scan *scan)
 
 static bool list_partitions(struct listing *listing, const struct scan *scan)
 {
-    struct sql_txn *txn = exec_evaluator(listing->gather)->txn;
+    struct sql_txn *txn = listing->txn;
     uint32_t id = share_id_of(scan), table;
     listing->assignment->has_sources |= scan_is_cached(scan);
     if (assignment_share(listing->assignment, false, id) == NULL) {
         static const struct relation unplaced;
-        if (!placement_table(txn, id != SHARE_OF_DATABASE ? scan->relation : &unplaced, &table,
-                             exec_error(listing->gather)))
+        if (!placement_table(txn, id != SHARE_OF_DATABASE ? scan->relation : &unplaced, &table, listing->err))
             return false;
         add_share(listing, false, id);
         listing->hashed = id != SHARE_OF_DATABASE && scan->relation->placement.kind == PLACED_BY_HASH;
@@ -178,9 +179,7 @@ static bool list_splits(struct listing *listing, const struct plan *plan)
 {
     struct split *splits;
     size_t count;
-    if (!source_scan_list(exec_evaluator(listing->gather)->txn, plan->source, listing->arena, &splits, &count,
-                          exec_error(listing->gather)))
-        return false;
+    if (!source_scan_list(listing->txn, plan->source, listing->arena, &splits, &count, listing->err)) return false;
     listing->assignment->has_sources = true;
     add_share(listing, true, (uint32_t)plan->number);
     for (size_t i = 0; i < count; i++) add_piece(listing, (struct piece){splits[i].bytes, splits[i].node_id, true});
@@ -192,13 +191,13 @@ static bool list_below(struct listing *listing, const struct plan *plan)
     if (plan->shared)
         return plan->kind == PLAN_SCAN ? list_partitions(listing, plan->scan) : list_splits(listing, plan);
     for (size_t i = 0; i < plan->input_count; i++)
-        if (!sql_check_stack(exec_error(listing->gather)) || !list_below(listing, plan->inputs[i])) return false;
+        if (!sql_check_stack(listing->err) || !list_below(listing, plan->inputs[i])) return false;
     return true;
 }
 
 bool assignment_list(struct exec_operator *gather, struct arena *arena, struct assignment *out)
 {
-    return list_below(&(struct listing){gather, arena, out}, gather->plan);
+    return list_below(&(struct listing){exec_evaluator(gather)->txn, exec_error(gather), arena, out}, gather->plan);
 }
 
 /* ---- dealing ---- */
@@ -268,6 +267,29 @@ void assignment_deal(struct assignment *assignment, const struct node_offer *nod
             loads[piece->worker] += piece->needed;
         }
     }
+}
+
+/* The shards of other nodes play no part in how this node's pieces are assigned. */
+bool local_pieces_each(struct sql_txn *txn, const struct relation *table,
+                       void (*each)(void *ctx, uint16_t shard, struct data_range range), void *ctx,
+                       struct sql_error *err)
+{
+    struct query_service *service = sql_txn_service(txn);
+    struct assignment assignment = {0};
+    struct node_offer nodes[WORKERS_MAX];
+    struct scan scan = {table, .wanted = ARENA_ARRAY(&txn->arena, bool, table->column_count + 1),
+                        .caching = CACHED_AT_ONCE};
+    if (!list_partitions(&(struct listing){txn, err, &txn->arena, &assignment}, &scan)) return false;
+    size_t node_count = assignment_nodes(&assignment, service, false, nodes);
+    if (node_count == 0) return sql_fail(err, "57P03", "no node of table \"%s\" is known to be up", table->name);
+    for (size_t i = 0; i < node_count; i++) nodes[i].shard_count = service->shard_count;
+    assignment_deal(&assignment, nodes, node_count, 0);
+    const struct piece *end = assignment.shares->pieces + assignment.shares->piece_count;
+    for (const struct piece *piece = assignment.shares->pieces; piece < end; piece++)
+        if (piece->needed && piece->node_id == service_node_id(service))
+            each(ctx, assignment.workers[piece->worker].shard,
+                 (struct data_range){piece->bytes, piece + 1 < end ? piece[1].bytes : (struct bytes){0}});
+    return true;
 }
 
 /* ---- as bytes ---- */

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/release.h"
+#include "scalar/value/time_zone_version.h"
 #include "sql/catalog/object.h"
 #include "sql/exec/spill.h"
 #include "sql/plan/split_source.h"
@@ -23,6 +24,7 @@ struct transfer {
 uint64_t plan_bytes_version(void)
 {
     uint64_t hash = hash64(BYTES_LIT(CAIRN_VERSION), PLAN_FORMAT);
+    hash = hash64(bytes_str(time_zone_rules_version), hash); /* all parts of a query compute the same local times */
     const struct function *function;
     for (size_t i = 0; (function = function_at(i)) != NULL; i++)
         hash = hash64(bytes_str(function->name),

@@ -6,17 +6,22 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/projects.h"
 #include "env/fiber_away.h"
 #include "env/yielding.h"
 #include "mesh/mesh.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/distribute/distribute_internal.h"
 
 struct query_service *query_service_new(struct sql_engine *engine, struct data *data, struct mesh *mesh,
                                         uint16_t shard_count)
 {
     struct query_service service = {engine, data, mesh, shard_count, plan_bytes_version()};
-    service.worker = env_worker_new_yielding(env_loop_env(data_loop(data)), "stages", FIBER_AWAY_THREADS);
+    const struct sql_engine *owner = engine_of_shard(engine);
+    service.worker = owner != engine
+                         ? owner->service->worker
+                         : env_worker_new_yielding(env_loop_env(data_loop(data)), "stages", FIBER_AWAY_THREADS);
     return mem_copy(&service, sizeof service);
 }
 
@@ -28,7 +33,7 @@ void query_service_free(struct query_service *service)
     for (size_t at = 0; map_each(&service->teams, &at, &query_id, &team); at = 0) team_end(team);
     ASSERT(service->listeners.count == 0);
     map_deinit(&service->teams);
-    env_worker_free(service->worker);
+    if (engine_of_shard(service->engine) == service->engine) env_worker_free(service->worker);
     map_deinit(&service->tasks);
     map_deinit(&service->listeners);
     mem_free(service);
@@ -60,8 +65,8 @@ void service_send(struct query_service *service, const struct message *message)
     put_u16(head + 15, message->producer);
     put_u32(head + 17, message->sequence);
     if (data_stopping(service->data)) return;
-    mesh_send2(service->mesh, message->peer.node_id, (uint16_t)(MESH_SHARD + message->peer.shard), MESH_FILES,
-               MESH_QUERY, bytes_of(head, sizeof head), message->body);
+    project_send(service->mesh, data_project(service->data), message->peer.node_id, message->peer.shard, MESH_FILES,
+                 MESH_QUERY, bytes_of(head, sizeof head), message->body);
 }
 
 void service_answer(struct query_service *service, const struct message *request, enum message_kind kind,

@@ -92,22 +92,33 @@ static size_t count_nodes_that_answered(const struct survey *survey)
     return count;
 }
 
-/* Returns a node that has not answered in time, or 0. A statement's `txn` can end the wait: then *out_ok is false. */
-static uint64_t gather(struct query_service *service, struct sql_txn *txn, struct bytes question, struct buf *out,
-                       size_t *out_missed, bool *out_ok, struct sql_error *err)
+static bool has_replica(const struct gate_map *map, uint64_t node_id)
+{
+    for (const struct gate_partition *p = map->partitions; p < map->partitions + map->partition_count; p++)
+        for (size_t i = 0; i < p->replica_count; i++)
+            if (p->replica_nodes[i] == node_id) return true;
+    return false;
+}
+
+/* Returns a node that has not answered in time, or 0. A statement's `txn` can end the wait: then *out_ok is false.
+ * With a `table`, it asks of the other nodes only those that have a replica of it. */
+static uint64_t gather(struct query_service *service, struct sql_txn *txn, const uint32_t *table, struct bytes question,
+                       struct buf *out, size_t *out_missed, bool *out_ok, struct sql_error *err)
 {
     struct survey survey = {{env_random_u64(service->engine->env), NO_EXCHANGE, receive}, .answers = out};
     struct gate *gate = data_gate(service->data);
     struct gate_map map;
-    gate_map(gate, TABLE_DEFAULT, &map);
+    gate_map(gate, table != NULL ? *table : TABLE_DEFAULT, &map);
     for (size_t i = 0; i < map.node_count; i++)
-        if (map.nodes[i].self || gate_cluster_version(gate) >= CLUSTER_VERSION_3)
+        if (map.nodes[i].self ||
+            (table != NULL ? has_replica(&map, map.nodes[i].node_id) : gate_cluster_version(gate) >= CLUSTER_VERSION_3))
             add_shard(&survey, map.nodes[i].node_id, 0);
     size_t node_count = map.node_count;
     service_listen(service, &survey.listener);
     uint64_t until_ns = service_clock_ns(service) + (txn != NULL ? PATIENCE_NS : GLANCE_NS), silent = 0;
     while ((*out_ok = txn == NULL || sql_txn_poll(txn, err)) &&
-           (silent = send_requests(service, &survey, question)) != 0 && service_clock_ns(service) <= until_ns) {
+           (silent = send_requests(service, &survey, question)) != 0 && service_clock_ns(service) <= until_ns &&
+           (table == NULL || !data_stopping(service->data))) {
         survey.waiting = fiber_current();
         fiber_suspend_as(TIME_NODES, ASK_AGAIN_NS);
         survey.waiting = NULL;
@@ -122,7 +133,7 @@ bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, 
                    struct sql_error *err)
 {
     bool ok;
-    uint64_t silent = gather(sql_txn_service(txn), txn, question, out, out_missed, &ok, err);
+    uint64_t silent = gather(sql_txn_service(txn), txn, NULL, question, out, out_missed, &ok, err);
     return ok && (silent == 0 || sql_fail(err, "57P03", "node %" PRIu64 " does not answer", silent));
 }
 
@@ -130,7 +141,14 @@ void survey_glance(struct sql_engine *engine, struct bytes question, struct buf 
 {
     size_t missed;
     bool ok;
-    gather(engine->service, NULL, question, out, &missed, &ok, NULL);
+    gather(engine->service, NULL, NULL, question, out, &missed, &ok, NULL);
+}
+
+bool survey_replicas(struct sql_engine *engine, uint32_t table, struct bytes question, struct buf *out)
+{
+    size_t missed;
+    bool ok;
+    return gather(engine->service, NULL, &table, question, out, &missed, &ok, NULL) == 0;
 }
 
 void survey_warn(struct sql_txn *txn, size_t missed)

@@ -18,5 +18,7 @@ bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, 
 void survey_warn(struct sql_txn *txn, size_t missed);
 /* For a caller that runs no statement. Nodes that do not answer within two seconds are left out. */
 void survey_glance(struct sql_engine *engine, struct bytes question, struct buf *out);
+/* The same for this node and those with a replica of the table. False if one that is up has not answered. */
+bool survey_replicas(struct sql_engine *engine, uint32_t table, struct bytes question, struct buf *out);
 
 #endif

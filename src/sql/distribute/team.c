@@ -8,6 +8,7 @@
  *   TEAM_ALIVE   follows the order, and keeps the member. Both are answered by TEAM_WELL or TEAM_FAILED.
  *   TEAM_END     is sent once. */
 #include "base/mem.h"
+#include "data/projects.h"
 #include "env/fiber_times.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/txn.h"
@@ -84,7 +85,7 @@ void team_lose(struct team *team, size_t rank)
 
 bool team_check(struct team *team, struct sql_error *err)
 {
-    if (data_stopping(team->service->data)) return sql_fail(err, "57P01", "the node is stopping");
+    if (data_stopping(team->service->data)) return sql_fail(err, "57P01", "%s", data_stop_reason(team->service->data));
     if (team->failed) *err = team->error;
     return !team->failed && (team->leader == NULL || sql_txn_poll(team->leader, err));
 }

@@ -324,10 +324,15 @@ static bool update_conflicting(struct modify_state *state, const struct table_ro
     return true;
 }
 
+static struct conflict_probe probe_of(const struct plan *plan)
+{
+    return (struct conflict_probe){plan->arbiters, plan->arbiter_count, plan->on_conflict == CONFLICT_UPDATE};
+}
+
 static bool insert_row(struct modify_state *state, struct value *row, bool *out_written, bool *out_updated)
 {
     const struct plan *plan = state->base.plan;
-    struct conflict_probe probe = {plan->arbiters, plan->arbiter_count, plan->on_conflict == CONFLICT_UPDATE};
+    struct conflict_probe probe = probe_of(plan);
     struct row_change change = change_of(state, NULL, row);
     if (plan->on_conflict != CONFLICT_ERROR) change.probe = &probe;
     if (!table_change_row(state->writer, &change, exec_error(&state->base))) return false;
@@ -350,6 +355,10 @@ static bool insert_next(struct exec_operator *op, size_t wanted, struct batch *o
         if (in.count == 0) return table_writer_finish(state->writer, exec_error(op));
         const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width);
         if (!expr_eval_all(exec_evaluator(op), plan->exprs.items, width, &in, &op->scratch, computed)) return false;
+        struct conflict_probe probe = probe_of(plan);
+        if (plan->on_conflict != CONFLICT_ERROR &&
+            !table_prefetch_conflicts(state->writer, &probe, computed, in.count, exec_error(op)))
+            return false;
         struct value *row = ARENA_ARRAY(&op->scratch, struct value, width + 1);
         struct value *written = batch_allocate(&op->scratch, own_columns, width, in.count);
         struct value *xmax = plan->on_conflict == CONFLICT_UPDATE

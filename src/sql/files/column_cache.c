@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 
 struct column_cache {
@@ -151,10 +152,12 @@ static void release_columns(struct cache_reader *reader)
 }
 
 /* The column from the cache, or else a new one without values. */
-static struct cached_column *take_column(struct column_cache *cache, const struct cached_split *split, size_t position)
+static struct cached_column *take_column(struct column_cache *cache, uint32_t project, const struct cached_split *split,
+                                         size_t position)
 {
     struct buf key = {0};
     buf_put_u8(&key, 's');
+    buf_put_varint(&key, project);
     buf_put_varint(&key, position);
     buf_put_bytes(&key, split->key);
     struct cache_item *item = cache_item_find(cache, buf_view(&key));
@@ -164,7 +167,8 @@ static struct cached_column *take_column(struct column_cache *cache, const struc
         column->info.hits++;
     } else {
         column = mem_alloc(sizeof *column);
-        *column = (struct cached_column){{&column_class, cache, .holders = 1}, .info.column = position};
+        *column = (struct cached_column){{&column_class, cache, .holders = 1},
+                                         .info = {.column = position, .project = project}};
         column->info.title = arena_strdup(&column->arena, split->title);
         column->item.key = bytes_of(arena_copy(&column->arena, key.p, key.n), key.n);
     }
@@ -233,7 +237,7 @@ static bool take_columns(struct sql_txn *txn, struct cache_reader *reader, const
     bool wants_none = memchr(split->wanted, true, split->column_count) == NULL;
     for (size_t i = 0; i < split->column_count; i++) {
         if (!split->wanted[i] && !(wants_none && i == 0)) continue;
-        reader->columns[i] = take_column(reader->cache, split, i);
+        reader->columns[i] = take_column(reader->cache, sql_txn_project(txn), split, i);
         missing[i] = !cache_item_is_listed(&reader->columns[i]->item);
     }
     bool ok = memchr(missing, true, split->column_count) == NULL ||

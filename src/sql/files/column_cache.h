@@ -4,7 +4,8 @@
  * Purpose:    keeps items within one budget, and drops the least recently used to make room. It also stands before another
  *             split source: each column of a split is read when a query first wants it. A split that does not fit is read
  *             without the cache. storage/segment_cache.h has the items of tables.
- * Ownership:  each shard's engine has one cache. An item is freed once it is neither listed nor held.
+ * Ownership:  a shard's engines share one cache, so each key names a project or a table's id.
+ *             An item is freed once it is neither listed nor held.
  * Threading:  the shard.
  * Invariants: a split is never invalidated. Its key names one version of the rows, so a change leads to other keys. */
 #ifndef CAIRN_SQL_FILES_COLUMN_CACHE_H
@@ -26,6 +27,7 @@ struct cached_column_info {
     const char *title;
     size_t column;
     uint64_t rows, bytes, hits;
+    uint32_t project;
 };
 typedef void cached_column_fn(void *ctx, const struct cached_column_info *info);
 void column_cache_each(const struct column_cache *cache, cached_column_fn *each, void *ctx);

@@ -15,6 +15,7 @@
 #include "sql/catalog/branch_names.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/model_readers.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 
 #define NULL_DIRECTORY "__HIVE_DEFAULT_PARTITION__"
@@ -121,7 +122,8 @@ static bool begin_request(struct input_client *client, const char *bucket, struc
     *out = (struct outside_request){NULL, is_cancelled, client, &client->files.err};
     return model_check_present(client->txn, bucket, "the bucket is outside the cluster", err) &&
            find_outside(client, bucket + strlen(OUTSIDE_SCHEME), &out->bucket, err) &&
-           (out->bucket != NULL || sql_fail(err, "58P01", "%s is no longer registered", bucket));
+           (out->bucket != NULL || sql_fail(err, "58P01", "%s is no longer registered", bucket)) &&
+           project_check_host(client->txn, out->bucket->endpoint, err);
 }
 
 /* A request that was cut short reports why the statement ended. */

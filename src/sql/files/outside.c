@@ -9,6 +9,7 @@
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 
 enum { TEXT_BYTES_MAX = 255, BUCKETS_MAX = 1000 };
@@ -114,7 +115,8 @@ bool outside_bucket_write(struct sql_txn *txn, struct outside_bucket bucket, str
     if (gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
         return sql_fail(err, "0A000", "outside buckets: not until all nodes are upgraded");
     if (name_check_bucket(bucket.name, cause) != ST_OK) return sql_fail(err, "22023", "%s", cause->text);
-    if (bucket.endpoint != NULL && !check_account(bucket, err)) return false;
+    if (bucket.endpoint != NULL && (!check_account(bucket, err) || !project_check_host(txn, bucket.endpoint, err)))
+        return false;
     enum status st = data_internal_table(txn->side, database_table_name(&name, OID_DEFAULT_DATABASE), &registry.table,
                                          cause);
     if (st == ST_OK) st = txn_run(txn->side, TXN_READ_COMMITTED, change_registry, &registry, cause);

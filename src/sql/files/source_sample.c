@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "scalar/value/distribution.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 #include "sql/files/column_cache.h"
 #include "sql/files/file_scan.h"
@@ -62,7 +63,8 @@ static bool choose_splits(struct sql_txn *txn, const struct source_scan *source,
 static struct sampled_source *find_source(struct sql_txn *txn, const struct plan *plan, struct sql_error *err)
 {
     struct buf key = {0};
-    buf_printf(&key, "sample of %s, %.0f rows: ", plan->source->class->name, plan->source->rows);
+    buf_printf(&key, "sample in %u of %s, %.0f rows: ", sql_txn_project(txn), plan->source->class->name,
+               plan->source->rows);
     buf_put_bytes(&key, plan->source->description);
     struct cache_item *item = cache_item_find(txn->engine->column_cache, buf_view(&key));
     struct sampled_source *sampled = item != NULL ? CONTAINER_OF(item, struct sampled_source, item)

@@ -4,16 +4,30 @@
 
 #include <stdlib.h>
 
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/slots.h"
 #include "sql/replication/password_file.h"
+
+static bool check_reach(struct sql_txn *txn, const struct conninfo *info, struct sql_error *err)
+{
+    const char *authorities = info->values[CONNINFO_SSLROOTCERT];
+    if (info->values[CONNINFO_PASSWORD_FILE] != NULL && !project_refuse(txn, "a node's file as password_file", err))
+        return false;
+    if (authorities != NULL && strcmp(authorities, "system") != 0 &&
+        !project_refuse(txn, "a node's file as sslrootcert", err))
+        return false;
+    for (size_t i = 0; i < info->server_count; i++)
+        if (!project_check_host(txn, info->servers[i].address, err)) return false;
+    return true;
+}
 
 bool publisher_connect(struct sql_txn *txn, const struct subscription *subscription, struct arena *arena,
                        struct remote **out, struct sql_error *err)
 {
     struct conninfo info;
     struct remote_options options = {txn->engine->options.loop, txn, &info, subscription->name, .replication = true};
-    if (!conninfo_parse(subscription->connection, arena, &info, err) || !password_file_read(txn, &info, arena, err) ||
-        !remote_open(&options, out, err))
+    if (!conninfo_parse(subscription->connection, arena, &info, err) || !check_reach(txn, &info, err) ||
+        !password_file_read(txn, &info, arena, err) || !remote_open(&options, out, err))
         return false;
     if (remote_version(*out) >= PUBLISHER_VERSION_MIN) return true;
     remote_close(*out);

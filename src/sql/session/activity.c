@@ -14,6 +14,7 @@
 #include "sql/session/answers.h"
 #include "sql/session/blocking.h"
 #include "sql/session/connection_limits.h"
+#include "sql/session/idle_segments.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/share_view.h"
 #include "sql/session/snapshots.h"
@@ -217,6 +218,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
     if (kind == ASK_EXPORTER) snapshots_respond(engine, question, answer);
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);
+    if (kind == ASK_IDLE) idle_segments_respond(engine, question, answer);
     if (kind == ASK_SHARES) share_view_put(engine, answer);
     if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
     if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);

@@ -25,6 +25,7 @@ enum question {
     ASK_TO_RELOAD, /* with a question of its own form: see stored_settings.c */
     ASK_EXPORTER,  /* with a question and an answer of its own form: see snapshots.c */
     ASK_SHARES,    /* with an answer of its own form: see share_view.c */
+    ASK_IDLE,      /* with a question and an answer of its own form: see idle_segments.c */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

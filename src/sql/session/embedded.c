@@ -121,7 +121,9 @@ void embedded_give(struct embedded_pool *pool, struct sql_txn *txn)
     sql_session_ready(session);
     sql_txn_set_frees_space(txn, false);
     if (txn->catalog.detached) catalog_end_transaction(txn);
-    if (pool->idle_count < EMBEDDED_IDLE_MAX) pool->idle[pool->idle_count++] = session;
+    /* An idle session would keep a stopped project from being freed. */
+    if (pool->idle_count < EMBEDDED_IDLE_MAX && !data_stopping(pool->engine->options.data))
+        pool->idle[pool->idle_count++] = session;
     else sql_session_free(session);
 }
 

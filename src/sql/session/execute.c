@@ -215,7 +215,9 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     portal->in_use = true;
     struct source *source = session->running_source = portal->statement->source;
     source->references++; /* EXECUTE gives the portal another statement */
+    struct logged_run logged = statement_log_begin(session, portal);
     bool ok = run_portal(session, portal, execute, err);
+    statement_log_end(session, portal, &logged, ok);
     session->running_source = NULL;
     source_unref(source);
     portal->in_use = false;
@@ -341,6 +343,7 @@ bool sql_session_bind(struct sql_session *session, const struct sql_bind *bind, 
     session_begin_message(session, err);
     struct prepared *prepared = prepared_find(session, bind->statement, err);
     if (prepared == NULL) return false;
+    statement_log_note(session, prepared->statement->source);
     size_t count = prepared->parameter_count;
     if (bind->parameter_count != count)
         return sql_fail(err, "08P01",
@@ -364,6 +367,7 @@ static bool describe(struct sql_session *session, struct portal *portal, struct 
 {
     const PgQuery__Node *node = portal->statement->node;
     if (portal->state != PORTAL_READY) return true;
+    statement_log_note(session, portal->statement->source);
     bool has_plan = statement_is_query(node) || (node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXECUTE_STMT);
     if (has_plan && (!transaction_check_usable(session, node, err) || !catalog_refresh_if_reachable(session->txn, err)))
         return false;

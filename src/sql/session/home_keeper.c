@@ -1,7 +1,8 @@
-/* home_keeper.c - one fiber that looks for databases with homes, and one for each of them that renews its lease.
+/* home_keeper.c - a shard's fiber looks for databases with homes. Others, for each such project and database, renew their leases.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/home_keeper.h"
 
+#include "data/projects.h"
 #include "data/txn/regional.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
@@ -27,6 +28,11 @@ static uint32_t database_of(const struct catalog_table *table)
     return is_sql && home_is_set(&table->is.home) ? database_oid_of_table(table->is.name) : 0;
 }
 
+static bool is_of_engine(const struct sql_engine *engine, const struct catalog_table *table)
+{
+    return definition_project(&table->is) == data_project(engine->options.data);
+}
+
 static bool holds_one_table(const struct catalog_table *table)
 {
     return strchr(table->is.name + 1 + strlen(SQL_TABLE), '.') != NULL;
@@ -36,7 +42,8 @@ static bool is_wanted(const struct sql_database *database)
 {
     const struct catalog *catalog = gate_catalog(data_gate(database->engine->options.data));
     for (const struct catalog_table *table = catalog->tables; table < catalog->tables + catalog->table_count; table++)
-        if (database_of(table) == database->oid && holds_one_table(table)) return true;
+        if (is_of_engine(database->engine, table) && database_of(table) == database->oid && holds_one_table(table))
+            return true;
     return false;
 }
 
@@ -111,12 +118,39 @@ static bool keep_databases(struct sql_engine *engine, const struct catalog *cata
     struct buf oids = {0};
     bool found = false;
     for (const struct catalog_table *table = catalog->tables; table < catalog->tables + catalog->table_count; table++) {
+        if (!is_of_engine(engine, table)) continue;
         found = found || database_of(table) != 0;
         if (database_of(table) != 0 && holds_one_table(table)) buf_put_u32(&oids, database_of(table));
     }
     for (struct reader in = reader_of(buf_view(&oids)); reader_left(&in) != 0;) keep_database(engine, reader_u32(&in));
     buf_deinit(&oids);
     return found;
+}
+
+static void keep_project(void *ctx)
+{
+    struct sql_engine *engine = ctx;
+    struct data_session *data = data_session_open(engine->options.data, PRINCIPAL_NODE);
+    struct error stopping;
+    while (keep_databases(engine, gate_catalog(data_gate(engine->options.data)))) {
+        kept_rows_renew(engine, data);
+        if (data_sleep(data, LOOK_NS, &stopping) != ST_OK) break;
+    }
+    buf_deinit(&engine->kept_rows);
+    engine->registry->keeps_homes = false;
+    data_session_close(data);
+}
+
+static void keep_projects(struct data *of_default, const struct catalog *catalog)
+{
+    for (const struct catalog_table *table = catalog->tables; table < catalog->tables + catalog->table_count; table++) {
+        struct data *data = database_of(table) != 0 ? data_of_project(of_default, definition_project(&table->is))
+                                                    : NULL;
+        struct sql_engine *engine = data != NULL ? data_servers(data)->sql : NULL;
+        if (engine == NULL || engine->registry->keeps_homes) continue;
+        engine->registry->keeps_homes = true;
+        data_spawn(data, keep_project, engine);
+    }
 }
 
 static void look_for_databases(void *ctx)
@@ -129,8 +163,7 @@ static void look_for_databases(void *ctx)
         const struct catalog *catalog = gate_catalog(gate);
         if (catalog == NULL || catalog_node(catalog, gate_self(gate)) == NULL) continue;
         if (data_own_region(engine->options.data)[0] == 0) break;
-        if (keep_databases(engine, catalog)) kept_rows_renew(engine, data);
-        else buf_deinit(&engine->kept_rows);
+        keep_projects(engine->options.data, catalog);
     }
     data_session_close(data);
 }

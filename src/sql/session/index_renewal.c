@@ -266,7 +266,7 @@ static void run(void *engine)
     struct renewal renewal = {engine, data_session_open(data, PRINCIPAL_NODE)};
     struct sweep sweep = {renewal.data};
     struct error stopping;
-    while (data_sleep(renewal.data, PERIOD_NS, &stopping) == ST_OK)
+    while (data_sleep(renewal.data, sweeper_period_ns(data, PERIOD_NS), &stopping) == ST_OK)
         if (edition_of_cluster(data) != EDITION_FIRST && database_find_default(data, &sweep.table))
             sweep_range(&sweep, BYTES_LIT(""), watch_databases, &renewal);
     forget_databases(&renewal.databases);

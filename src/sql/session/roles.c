@@ -1,4 +1,4 @@
-/* roles.c - CREATE, ALTER and DROP ROLE, GRANT and REVOKE, as changes of the cluster's one set of users.
+/* roles.c - CREATE, ALTER and DROP ROLE, GRANT and REVOKE, as changes of the project's one set of users.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
@@ -7,8 +7,10 @@
 #include "data/access/role_options.h"
 #include "document/collection.h"
 #include "router/gate/gate.h"
+#include "scalar/value/datetime.h"
 #include "sql/bind/grammar.h"
 #include "sql/catalog/past_grants.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/user_types.h"
@@ -102,6 +104,16 @@ static bool add_password(struct role_statement *statement, const char *role, con
     return st == ST_OK ? add(statement, change) : failed(statement, st, &cause);
 }
 
+static bool add_expiry(struct role_statement *statement, const char *role, const char *text)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct sql_context context = sql_txn_local_context(txn, &txn->arena, statement->err);
+    struct value until;
+    if (!datetime_parse(&context, TYPE_TIMESTAMPTZ, bytes_str(text), &until)) return false;
+    struct password_expiry expiry = {until.i != TIMESTAMP_INFINITY, until.i};
+    return add(statement, (struct policy_change){POLICY_SET_EXPIRY, role, .expiry = expiry});
+}
+
 static bool add_members(struct role_statement *statement, const char *role, const PgQuery__DefElem *option, bool grant)
 {
     bool joins = strcmp(option->defname, "addroleto") == 0, ok = true;
@@ -140,15 +152,14 @@ static bool add_option(struct role_statement *statement, const char *role, const
                (statement->connection_limit == NO_CONNECTION_LIMIT ||
                 privileges_check_cluster(txn, MAY_ADMINISTER, statement->err));
     }
-    const char *text = option_text(option, &txn->arena);
-    if (text != NULL && strcmp(name, "validUntil") == 0 && strcmp(text, "infinity") == 0) return true;
+    if (strcmp(name, "validUntil") == 0) return add_expiry(statement, role, option_text(option, &txn->arena));
     bool is_replication = strcmp(name, "isreplication") == 0;
     if (is_replication && !on) return true;
     sql_error_set(statement->err, "0A000", "the role option %s is not supported",
                   is_replication ? "replication" : name);
     return sql_hint(
         statement->err,
-        "A role can have LOGIN, PASSWORD, SUPERUSER, CREATEDB, CREATEROLE, BYPASSRLS, NOINHERIT, CONNECTION LIMIT, IN ROLE and ROLE.");
+        "A role can have LOGIN, PASSWORD, VALID UNTIL, SUPERUSER, CREATEDB, CREATEROLE, BYPASSRLS, NOINHERIT, CONNECTION LIMIT, IN ROLE and ROLE.");
 }
 
 static bool add_options(struct role_statement *statement, const char *role, PgQuery__Node *const *options, size_t count,
@@ -162,13 +173,12 @@ static bool add_options(struct role_statement *statement, const char *role, PgQu
 static bool create_role(struct role_statement *statement, const PgQuery__CreateRoleStmt *node)
 {
     bool is_user = node->stmt_type == PG_QUERY__ROLE_STMT_TYPE__ROLESTMT_USER;
+    const char *role = project_role_name(statement->session->txn, node->role);
     statement->tag = "CREATE ROLE";
-    if (strncmp(node->role, "pg_", 3) == 0)
-        return sql_fail(statement->err, "42939", "role name \"%s\" is reserved", node->role);
-    return add(statement, (struct policy_change){.verb = POLICY_CREATE_ROLE, .role = node->role}) &&
-           add(statement,
-               (struct policy_change){.verb = POLICY_SET_LOGIN, .role = node->role, .can_log_in = is_user}) &&
-           add_options(statement, node->role, node->options, node->n_options, true);
+    if (strncmp(role, "pg_", 3) == 0) return sql_fail(statement->err, "42939", "role name \"%s\" is reserved", role);
+    return add(statement, (struct policy_change){.verb = POLICY_CREATE_ROLE, .role = role}) &&
+           add(statement, (struct policy_change){.verb = POLICY_SET_LOGIN, .role = role, .can_log_in = is_user}) &&
+           add_options(statement, role, node->options, node->n_options, true);
 }
 
 /* Only this database is searched. What the role owns in another passes to the administrators there. */
@@ -214,8 +224,9 @@ static bool grant_roles(struct role_statement *statement, const PgQuery__GrantRo
     if (grammar_admin_option(node)) return sql_unsupported(statement->err, "ADMIN OPTION");
     for (size_t i = 0; i < node->n_granted_roles; i++)
         for (size_t k = 0; k < node->n_grantee_roles; k++)
-            if (!add_membership(statement, node->is_grant, role_name(statement, node->grantee_roles[k]->role_spec),
-                                node->granted_roles[i]->access_priv->priv_name))
+            if (!add_membership(
+                    statement, node->is_grant, role_name(statement, node->grantee_roles[k]->role_spec),
+                    project_role_name(statement->session->txn, node->granted_roles[i]->access_priv->priv_name)))
                 return false;
     return true;
 }
@@ -269,6 +280,9 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
                        : sql_fail(statement->err, "0LP01", "invalid privilege type %s for this kind of object", name);
         *out |= rows[row].privileges;
     }
+    /* In a project ALL gives what it does in PostgreSQL. REVOKE ALL still takes whatever was granted in other ways. */
+    if (node->objtype == OBJECT_TYPE(DATABASE) && node->is_grant && sql_txn_is_in_project(statement->session->txn))
+        *out &= MAY_CONNECT | MAY_CREATE | MAY_CREATE_TEMPORARY;
     return true;
 }
 
@@ -555,7 +569,7 @@ static bool store_on_database(struct role_statement *statement, const char *name
     return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err);
 }
 
-/* ALL makes an administrator. CREATE and TEMPORARY alone are stored. */
+/* In the default project ALL makes an administrator. CREATE and TEMPORARY alone are stored. */
 static bool grant_on_database(struct role_statement *statement, const PgQuery__GrantStmt *node, const char *name,
                               const PgQuery__RoleSpec *grantee, unsigned privileges)
 {
@@ -695,7 +709,7 @@ static bool create_database(struct role_statement *statement, PgQuery__Node *nod
     statement->tag = "CREATE DATABASE";
     for (size_t i = 0; i < create->n_options; i++)
         if (strcmp(create->options[i]->def_elem->defname, "owner") == 0)
-            owner = option_text(create->options[i]->def_elem, &txn->arena);
+            owner = project_role_name(txn, option_text(create->options[i]->def_elem, &txn->arena));
     bool by_option = user_has_option(txn, ROLE_OPTION_CREATEDB) &&
                      !privileges_check(txn, (struct access_object){ON_DATABASE, create->dbname}, MAY_ADMINISTER,
                                        &ignored);

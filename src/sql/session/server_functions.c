@@ -6,6 +6,7 @@
 
 #include "data/changes/holds.h"
 #include "scalar/func/support.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/usage_views.h"
 
@@ -43,7 +44,8 @@ bool session_describe_node(struct sql_session *session, bool to_administrator, s
     const struct node_description *node = &session->engine->registry->node;
     struct arena *arena = &session->txn->arena;
     return sql_session_configure(session, "max_connections",
-                                 arena_printf(arena, "%zu", session->engine->options.clients_max), err) &&
+                                 arena_printf(arena, "%zu", engine_of_shard(session->engine)->options.clients_max),
+                                 err) &&
            sql_session_configure(session, "listen_addresses", arena_string(arena, endpoint_of(node->listen).host),
                                  err) &&
            sql_session_configure(session, "port", arena_printf(arena, "%ld", strtol(own_endpoint(node).port, NULL, 10)),

@@ -5,8 +5,10 @@
 #ifndef CAIRN_SQL_SESSION_SERVER_FUNCTIONS_H
 #define CAIRN_SQL_SESSION_SERVER_FUNCTIONS_H
 
+#include "base/status.h"
 #include "scalar/func/func.h"
 
+struct data_session;
 struct sql_engine;
 struct sql_session;
 
@@ -16,6 +18,9 @@ struct node_description {
     const char *listen, *advertise; /* HOST:PORT */
     uint64_t started_unix_ms;
     bool encrypted;
+    /* As in node/live_settings.h; ctx is the engine's. NULL without a node. */
+    enum status (*show_setting)(void *ctx, const char *name, char *out, size_t max);
+    enum status (*store_setting)(struct data_session *session, const char *name, const char *value, struct error *err);
 };
 void sql_engine_describe_node(struct sql_engine *engine, struct node_description node);
 

@@ -9,6 +9,7 @@
 #include "sql/catalog/editions.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/listed_grants.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/setting_sources.h"
@@ -20,6 +21,7 @@
 #include "sql/session/activity.h"
 #include "sql/session/blocking.h"
 #include "sql/session/home_keeper.h"
+#include "sql/session/idle_segments.h"
 #include "sql/session/job_session.h"
 #include "sql/session/listen.h"
 #include "sql/session/session_internal.h"
@@ -30,6 +32,31 @@
 
 /* ---- the engine ---- */
 
+static void open_shared_parts(struct sql_engine *engine)
+{
+    const struct sql_engine_options *options = &engine->options;
+    const struct sql_engine *owner = engine_of_shard(engine);
+    if (owner != engine) {
+        engine->column_cache = owner->column_cache;
+        engine->segment_store = owner->segment_store;
+        engine->heavy = owner->heavy;
+        return;
+    }
+    engine->column_cache = column_cache_new(options->column_cache_bytes);
+    engine->segment_store = segment_store_new(&(struct segment_store_options){
+        options->data, options->column_dir, options->column_files_bytes, options->column_cache_bytes});
+    engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
+}
+
+static void add_counts(struct sql_stats *sum, const struct sql_stats *stats)
+{
+    sum->statements += stats->statements;
+    sum->retries += stats->retries;
+    sum->errors += stats->errors;
+    sum->plans += stats->plans;
+    sum->rows_returned += stats->rows_returned;
+}
+
 struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
 {
     struct sql_engine *engine = mem_zalloc(sizeof *engine);
@@ -39,13 +66,11 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->registry = mem_zalloc(sizeof *engine->registry);
     request_kinds_init(&engine->registry->statement_stats.kinds);
     engine->usage = mem_zalloc(sizeof *engine->usage);
-    engine->column_cache = column_cache_new(options->column_cache_bytes);
-    engine->segment_store = segment_store_new(&(struct segment_store_options){
-        options->data, options->column_dir, options->column_files_bytes, options->column_cache_bytes});
-    engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
+    open_shared_parts(engine);
+    engine->registry->idle_segments = idle_segments_new(engine);
     engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
     survey_set_responder(engine->service, activity_respond);
-    home_keeper_start(engine);
+    if (engine_of_shard(engine) == engine) home_keeper_start(engine);
     team_offer(engine->service, TEAM_VIEW, job_session_view_task, engine);
     return engine;
 }
@@ -67,9 +92,14 @@ void sql_engine_free(struct sql_engine *engine)
     map_deinit(&engine->databases);
     buf_deinit(&engine->kept_rows);
     usage_free(engine->usage);
-    heavy_pool_free(engine->heavy);
-    column_cache_free(engine->column_cache);
-    segment_store_free(engine->segment_store);
+    idle_segments_free(engine->registry->idle_segments);
+    if (engine_of_shard(engine) == engine) {
+        heavy_pool_free(engine->heavy);
+        column_cache_free(engine->column_cache);
+        segment_store_free(engine->segment_store);
+    } else {
+        add_counts(&engine_of_shard(engine)->stats, &engine->stats); /* the node's counters never fall */
+    }
     map_deinit(&engine->registry->sessions);
     map_deinit(&engine->registry->followers);
     statement_stats_deinit(&engine->registry->statement_stats);
@@ -106,10 +136,11 @@ static void terminate(struct sql_session *session, const char *sqlstate, const c
     session->frontend->terminate(session->frontend_ctx, &cause);
 }
 
+/* Adds to *out, which so becomes the sum of a shard's engines. */
 void sql_engine_stats(const struct sql_engine *engine, struct sql_stats *out)
 {
-    *out = engine->stats;
-    out->sessions = engine->registry->sessions.count;
+    add_counts(out, &engine->stats);
+    out->sessions += engine->registry->sessions.count;
 }
 
 void sql_engine_signal(struct sql_engine *engine, const struct sql_signal *signal)
@@ -157,7 +188,7 @@ static void limit_transaction(struct sql_session *session)
     else env_timer_stop(&session->transaction_timer);
 }
 
-/* Seven bits of the node's id, then a number that no other session of the node has. */
+/* Seven bits of the node's id, then a number that no other session of the project has on this node. */
 static uint32_t new_process_id(struct sql_engine *engine)
 {
     const struct sql_engine_options *options = &engine->options;
@@ -241,7 +272,7 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
     if (!privileges_connect(session->txn, err)) return false;
     bool administers = privileges_check_cluster(session->txn, MAY_ADMINISTER, &ignored);
     bool ok = sql_session_configure(session, "is_superuser", administers ? "on" : "off", err) &&
-              session_describe_node(session, administers, err) &&
+              session_describe_node(session, administers && !sql_txn_is_in_project(session->txn), err) &&
               database_open(session->txn, session->txn->names.database_name, &session->txn->database, err) &&
               listed_grants_check_connect(session->txn, true, err) && check_client_settings(session, user, err) &&
               stored_settings_apply(session, err) &&
@@ -265,6 +296,7 @@ void session_apply_settings(struct sql_session *session)
 void session_begin_message(struct sql_session *session, struct sql_error *err)
 {
     env_timer_stop(&session->idle_timer);
+    statement_log_forget(session);
     catalog_end_statement(session->txn);
     arena_reset(&session->txn->arena);
     ASSERT(session->txn->run == &session->txn->bottom);
@@ -296,6 +328,7 @@ char sql_session_ready(struct sql_session *session)
     wait_graph_free(session->wait_graph);
     session->wait_graph = NULL;
     source_blame(session, NULL);
+    statement_log_forget(session);
     catalog_end_statement(session->txn);
     if (block == BLOCK_NONE) session->transaction.timed = false;
     limit_transaction(session);
@@ -353,6 +386,7 @@ void sql_session_free(struct sql_session *session)
     prepared_remove_all(session);
     sql_session_close_statement(session, "");
     source_blame(session, NULL);
+    statement_log_forget(session);
     env_timer_stop(&session->idle_timer);
     env_timer_stop(&session->transaction_timer);
     map_remove(&session->engine->registry->sessions, session->key.process_id);

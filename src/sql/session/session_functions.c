@@ -14,6 +14,7 @@
 #include "sql/session/background_reader.h"
 #include "sql/session/blocking.h"
 #include "sql/session/listen.h"
+#include "sql/session/node_settings.h"
 #include "sql/session/placement_advice.h"
 #include "sql/session/replication.h"
 #include "sql/session/session_internal.h"
@@ -98,7 +99,7 @@ static bool set_value(struct call *call, const struct value *arguments, struct v
 static bool current_setting(struct call *call, const struct value *arguments, struct value *out)
 {
     const char *name = text_argument(call, arguments[0]);
-    *out = text_result(call, sql_txn_setting(session_of(call)->txn, name));
+    *out = text_result(call, session_setting(session_of(call), name));
     if (!out->null || (call->argument_count > 1 && arguments[1].i != 0)) return true;
     return sql_fail(call->context->error, "42704", "unrecognized configuration parameter \"%s\"", name);
 }

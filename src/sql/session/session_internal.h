@@ -11,6 +11,7 @@
 #include "sql/catalog/txn.h"
 #include "sql/session/server_functions.h"
 #include "sql/session/session.h"
+#include "sql/session/statement_log.h"
 #include "sql/session/statement_stats.h"
 #include "sql/storage/storage.h"
 
@@ -65,6 +66,9 @@ struct session_registry {
     struct map followers; /* by their database's table; see listen.c */
     struct cache_slot cache[STATEMENT_CACHE_SLOTS];
     struct statement_stats statement_stats;
+    struct statement_log_rates log_rates;
+    struct idle_segments *idle_segments;
+    bool keeps_homes; /* home_keeper.c has a fiber for this engine */
 };
 
 /* A statement with a name in one session. */
@@ -176,6 +180,7 @@ struct sql_session {
     struct buf reload;     /* the question of a pg_reload_conf() that the next transaction is to follow */
     char last_query[1024]; /* its beginning, for pg_stat_activity */
     uint64_t last_query_id, last_stats_key;
+    struct statement_log log;
     struct buf audited_statements, audited_texts; /* audit_ddl.c */
     char client[64];                              /* HOST:PORT; or empty */
     struct wait_graph *wait_graph;                /* blocking.c; or NULL */
@@ -237,6 +242,7 @@ void source_blame(struct sql_session *session, struct source *source); /* error 
 struct statement *statement_new(struct source *source, PgQuery__Node *node, const uint32_t *types, size_t type_count,
                                 bool no_parameters);
 void statement_unref(struct statement *statement);
+struct bytes statement_text(const struct statement *statement); /* its part of the source, which must not be empty */
 /* From the cache, or parsed. If the text has several statements, *out is NULL and the caller gets *out_source. */
 bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
                    bool no_parameters, struct statement **out, struct source **out_source, struct sql_error *err);

@@ -4,10 +4,13 @@
  * An answer to ASK_SHARES is rows of six varints: the fields of struct share_counts. */
 #include "sql/session/share_view.h"
 
-#include "data/access/access.h"
+#include <stdio.h>
+
+#include "data/access/project.h"
 #include "data/shares.h"
 #include "scalar/func/support.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/session/answers.h"
 #include "sql/session/session_internal.h"
 
@@ -48,13 +51,25 @@ static void add_up(struct bytes answers, struct arena *arena, struct map *out)
     }
 }
 
-static void put_row(struct data *data, const struct role *role, const struct share_counts *sum, struct buf *out)
+/* A project is shown as "~shop", which no role can be called. */
+static void put_row(struct data *data, const struct share_counts *sum, struct buf *out)
 {
-    bool is_node = sum->role_id == SHARE_OF_NODE, has_share = role != NULL && role->share.weight != 0;
-    struct role_share share = has_share ? role->share : (struct role_share){.weight = 1};
+    struct share_holder holder = share_holder_of(data, sum->role_id);
+    const struct project *project = sum->role_id >= SHARE_OF_PROJECT && holder.name != NULL
+                                        ? policy_project(access_cluster_policy(data_access(data)),
+                                                         (uint32_t)sum->role_id)
+                                        : NULL;
+    bool is_node = sum->role_id == SHARE_OF_NODE, has_share = holder.share.weight != 0;
+    struct role_share share = has_share ? holder.share : (struct role_share){.weight = 1};
     uint64_t stored = 0;
-    bool is_measured = has_share && share_stored_bytes(data, role, &stored);
-    answer_put_text(out, bytes_str(role != NULL ? role->name : is_node ? "(background)" : "(no login)"));
+    bool is_measured = share_stored_bytes(data, sum->role_id, &stored);
+    char name[ROLE_NAME_MAX + 1];
+    if (holder.name == NULL && sum->role_id != 0 && !is_node) return; /* it was dropped */
+    if (project != NULL)
+        snprintf(name, sizeof name, "%c%s%s", PROJECT_MARK, project->name,
+                 project_has_servers(project) ? "" : " (dropped)");
+    else snprintf(name, sizeof name, "%s", holder.name != NULL ? holder.name : is_node ? "(background)" : "(no login)");
+    answer_put_text(out, bytes_str(name));
     answer_put_number_if(out, !is_node, share.weight);
     answer_put_number(out, (int64_t)(sum->used_ns / NS_PER_MS));
     answer_put_number(out, (int64_t)(sum->waited_ns / NS_PER_MS));
@@ -67,7 +82,7 @@ static void put_row(struct data *data, const struct role *role, const struct sha
     answer_put_number_if(out, share.stored_bytes != 0, (int64_t)share.stored_bytes);
 }
 
-/* Without the role `monitor`, a user sees only its own share. */
+/* Without the role `monitor`, a user sees only its own share. The answers in a project have no other. */
 static void put_rows(struct sql_txn *txn, const struct map *sums, struct buf *out)
 {
     struct data *data = data_of(txn->data);
@@ -75,13 +90,10 @@ static void put_rows(struct sql_txn *txn, const struct map *sums, struct buf *ou
     uint64_t role_id, user_id = txn->identity.login.role_id;
     const struct role *own = policy_share_holder(policy, user_id);
     struct sql_error ignored;
-    bool sees_all = privileges_check_cluster(txn, MAY_MONITOR, &ignored);
+    bool sees_all = sql_txn_is_in_project(txn) || privileges_check_cluster(txn, MAY_MONITOR, &ignored);
     void *sum;
-    for (size_t at = 0; map_each(sums, &at, &role_id, &sum);) {
-        const struct role *role = policy_role(policy, role_id);
-        bool is_dropped = role == NULL && role_id != 0 && role_id != SHARE_OF_NODE;
-        if (!is_dropped && (sees_all || role_id == (own != NULL ? own->id : user_id))) put_row(data, role, sum, out);
-    }
+    for (size_t at = 0; map_each(sums, &at, &role_id, &sum);)
+        if (sees_all || role_id == (own != NULL ? own->id : user_id)) put_row(data, sum, out);
 }
 
 bool share_view_rows(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)

@@ -119,6 +119,7 @@ void source_blame(struct sql_session *session, struct source *source)
     source_unref(session->error_source);
     session->error_source = source;
     if (source == NULL || session->txn->run != &session->txn->bottom) return;
+    statement_log_note(session, source);
     struct buf masked = {0};
     struct bytes shown = utf8_clip(source->text, sizeof session->last_query - 1);
     if (source->has_secret) {
@@ -148,6 +149,14 @@ void statement_unref(struct statement *statement)
     source_unref(statement->source);
     mem_free(statement->declared_types);
     mem_free(statement);
+}
+
+struct bytes statement_text(const struct statement *statement)
+{
+    const struct source *source = statement->source;
+    const PgQuery__RawStmt *raw = source->tree->stmts[statement->position];
+    size_t start = MIN((size_t)raw->stmt_location, source->text.n), left = source->text.n - start;
+    return bytes_of(source->text.p + start, raw->stmt_len != 0 ? MIN((size_t)raw->stmt_len, left) : left);
 }
 
 /* A literal such as 'now' or 'today' gets its value when the statement is planned. */

@@ -7,6 +7,7 @@
 #include "data/backends.h"
 #include "scalar/func/support.h"
 #include "sql/bind/tokens.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/exec/query_sample.h"
 #include "sql/session/answers.h"
 #include "sql/session/audit_ddl.h"
@@ -21,19 +22,10 @@ enum {
 };
 #define SAMPLE_EVERY_NS (60 * NS_PER_S)
 
-/* The part of a text that one of its statements takes. */
-static struct bytes text_of(const struct statement *statement)
-{
-    const struct source *source = statement->source;
-    const PgQuery__RawStmt *raw = source->tree->stmts[statement->position];
-    size_t start = MIN((size_t)raw->stmt_location, source->text.n), left = source->text.n - start;
-    return bytes_of(source->text.p + start, raw->stmt_len != 0 ? MIN((size_t)raw->stmt_len, left) : left);
-}
-
 static struct bytes normalized(struct statement_stats *stats, const struct statement *statement)
 {
     buf_clear(&stats->text);
-    sql_normalize(utf8_clip(text_of(statement), READ_BYTES_MAX), KIND_BYTES_MAX, &stats->text);
+    sql_normalize(utf8_clip(statement_text(statement), READ_BYTES_MAX), KIND_BYTES_MAX, &stats->text);
     return buf_view(&stats->text);
 }
 
@@ -129,6 +121,8 @@ void sql_session_describe_last(const struct sql_session *session, struct buf *ou
 {
     const struct counted_kind *kind = last_kind(session);
     buf_printf(out, " pid=%u client=%s", session->key.process_id, session->client);
+    const char *project = sql_txn_project_name(session->txn);
+    if (project != NULL) request_log_field(out, "project", project, LOGGED_NAME_BYTES_MAX);
     request_log_field(out, "user", sql_txn_user(session->txn), LOGGED_NAME_BYTES_MAX);
     request_log_field(out, "database", sql_txn_database(session->txn), LOGGED_NAME_BYTES_MAX);
     if (kind != NULL) request_log_field(out, "statement", kind->text, LOGGED_KIND_BYTES_MAX);

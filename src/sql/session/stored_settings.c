@@ -5,11 +5,13 @@
 #include "format/column_type.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/defaults.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/setting_sources.h"
 #include "sql/distribute/survey.h"
 #include "sql/session/answers.h"
 #include "sql/session/connection_limits.h"
+#include "sql/session/node_settings.h"
 
 /* Tries the value on fresh settings, and gives the setting's usual spelling. */
 static bool check_value(struct arena *arena, const char **name, const char *value, struct sql_error *err)
@@ -39,9 +41,10 @@ static bool read_target(struct sql_txn *txn, const char *database, const PgQuery
                         struct default_entry *out, struct sql_error *err)
 {
     struct sql_database *found = NULL;
-    const char *name = role == NULL                                                   ? ""
-                       : role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING ? role->rolename
-                                                                                      : sql_txn_user(txn);
+    const char *name = role == NULL ? ""
+                       : role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING
+                           ? project_role_name(txn, role->rolename)
+                           : sql_txn_user(txn);
     bool own = strcmp(name, sql_txn_user(txn)) == 0;
     struct access_object object = {role == NULL && *database != 0 ? ON_DATABASE : ON_CLUSTER,
                                    *database != 0 && role == NULL ? database : NULL};
@@ -66,15 +69,15 @@ static bool reset_all(struct sql_txn *txn, const char *database, struct default_
     return defaults_write(txn, DEFAULT_SETTINGS, list, err);
 }
 
-bool stored_settings_alter(struct sql_session *session, const char *database, const PgQuery__RoleSpec *role,
-                           const PgQuery__VariableSetStmt *set, struct sql_error *err)
+static bool alter(struct sql_session *session, const char *database, const PgQuery__RoleSpec *role,
+                  const PgQuery__VariableSetStmt *set, struct sql_error *err)
 {
     struct sql_txn *txn = session->txn;
     struct default_entry target;
     struct default_list list;
     const char *value;
-    if (!sql_txn_check_writable(txn, "ALTER", err) || !read_target(txn, database, role, &target, err) ||
-        !utility_setting_text(session, set, &value, err) || !defaults_read(txn, DEFAULT_SETTINGS, true, &list, err))
+    if (!read_target(txn, database, role, &target, err) || !utility_setting_text(session, set, &value, err) ||
+        !defaults_read(txn, DEFAULT_SETTINGS, true, &list, err))
         return false;
     if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET_ALL) return reset_all(txn, database, target, list, err);
     if (!setting_check_change(txn, sql_txn_user(txn), database, set->name, err)) return false;
@@ -87,6 +90,23 @@ bool stored_settings_alter(struct sql_session *session, const char *database, co
     entry->grant.privileges = value != NULL;
     entry->value = value != NULL ? value : "";
     return defaults_write(txn, DEFAULT_SETTINGS, list, err);
+}
+
+bool stored_settings_alter(struct sql_session *session, const char *database, const PgQuery__RoleSpec *role,
+                           const PgQuery__VariableSetStmt *set, struct sql_error *err)
+{
+    return sql_txn_check_writable(session->txn, "ALTER", err) && alter(session, database, role, set, err);
+}
+
+/* As in PostgreSQL it runs in a read-only session, so that it can undo the default_transaction_read_only that it has set. Only a
+ * transaction in the past can't write at all. */
+bool stored_settings_alter_system(struct sql_session *session, const PgQuery__VariableSetStmt *set,
+                                  struct sql_error *err)
+{
+    if (set->kind != PG_QUERY__VARIABLE_SET_KIND__VAR_RESET_ALL && node_setting_exists(session, set->name))
+        return node_setting_alter(session, set, err);
+    return (!session->txn->historic || sql_txn_check_writable(session->txn, "ALTER", err)) &&
+           alter(session, "", NULL, set, err);
 }
 
 static void offer(struct sql_session *session, const char *name, const char *value, enum setting_source source)

@@ -8,6 +8,9 @@
 /* An empty name means all databases, and a NULL role all roles. */
 bool stored_settings_alter(struct sql_session *session, const char *database, const PgQuery__RoleSpec *role,
                            const PgQuery__VariableSetStmt *set, struct sql_error *err);
+/* As ALTER ROLE ALL, unless it names a setting of nodes (node_settings.h). */
+bool stored_settings_alter_system(struct sql_session *session, const PgQuery__VariableSetStmt *set,
+                                  struct sql_error *err);
 /* At the start of a session. What its client has set stays. It fails if a connection limit is reached. */
 bool stored_settings_apply(struct sql_session *session, struct sql_error *err);
 

@@ -8,6 +8,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_definitions.h"
 #include "sql/catalog/setting_rights.h"
@@ -15,6 +16,7 @@
 #include "sql/session/connection_limits.h"
 #include "sql/session/listen.h"
 #include "sql/session/locking_cursor.h"
+#include "sql/session/node_settings.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
@@ -99,7 +101,8 @@ static bool set_value(struct sql_session *session, const PgQuery__VariableSetStm
 {
     const char *value;
     if (!utility_setting_text(session, node, &value, err)) return false;
-    if (strcmp(node->name, "session_authorization") == 0) return set_authorization(session, value, scope, err);
+    if (strcmp(node->name, "session_authorization") == 0)
+        return set_authorization(session, project_role_name(session->txn, value), scope, err);
     return setting_change(session->txn, node->name, value, scope, err);
 }
 
@@ -142,7 +145,9 @@ static bool describe_show(struct sql_session *session, struct portal *portal, co
     struct query_column *column = ARENA_NEW(&portal->arena, struct query_column);
     *column = (struct query_column){.type = TYPE_TEXT, .typmod = -1};
     portal->shape = (struct sql_result_shape){true, column, 1, NULL};
-    return sql_settings_get(&session->settings, name, &column->name) != NULL ||
+    if (sql_settings_get(&session->settings, name, &column->name) != NULL) return true;
+    column->name = arena_strdup(&portal->arena, name);
+    return node_setting_value(session, name) != NULL ||
            sql_fail(err, "42704", "unrecognized configuration parameter \"%s\"", name);
 }
 
@@ -150,7 +155,7 @@ static bool run_show(struct sql_session *session, struct portal *portal, const c
 {
     const struct setting_definition *setting;
     if (portal->shape.column_count == 1)
-        portal_add_row(portal, (struct value[]){value_string(sql_txn_setting(session->txn, name))});
+        portal_add_row(portal, (struct value[]){value_string(session_setting(session, name))});
     for (size_t i = 0; portal->shape.column_count > 1 && (setting = setting_definition_at(i)) != NULL; i++)
         portal_add_row(portal, (struct value[]){value_string(setting->name),
                                                 value_string(sql_txn_setting(session->txn, setting->name)),
@@ -735,9 +740,9 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
         return stored_settings_alter(session, node->alter_role_set_stmt->database, node->alter_role_set_stmt->role,
                                      node->alter_role_set_stmt->setstmt, err) &&
                set_tag(portal, "ALTER ROLE");
-    case PG_QUERY__NODE__NODE_ALTER_SYSTEM_STMT: /* as ALTER ROLE ALL */
+    case PG_QUERY__NODE__NODE_ALTER_SYSTEM_STMT:
         return sql_txn_check_alone(session->txn, "ALTER SYSTEM", err) &&
-               stored_settings_alter(session, "", NULL, node->alter_system_stmt->setstmt, err) &&
+               stored_settings_alter_system(session, node->alter_system_stmt->setstmt, err) &&
                set_tag(portal, "ALTER SYSTEM");
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT:
         return set_tag(portal, "CHECKPOINT"); /* every commit is durable already */

@@ -13,6 +13,7 @@
 #include "scalar/value/scalar.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/outdated.h"
+#include "sql/catalog/zone_rules.h"
 #include "sql/storage/across.h"
 #include "sql/storage/buckets.h"
 #include "sql/storage/outdated_index.h"
@@ -351,7 +352,8 @@ static bool check_other_regions(struct check *check, const struct relation *pare
 /* The replacement that REINDEX CONCURRENTLY fills is expected to be incomplete. */
 static bool is_compared(const struct index *index)
 {
-    return !index->primary && !index_is_replacement(index) && !index_has_other_icu(index);
+    return !index->primary && !index_is_replacement(index) && !index_has_other_icu(index) &&
+           !index_has_other_zone_rules(index);
 }
 
 static bool check_rows(struct check *check, const struct table_row *rows, size_t count)
@@ -429,6 +431,8 @@ bool storage_check_table(struct sql_txn *txn, const struct relation *table, stru
         if (!table->indexes[i].valid) findings_note(out, table->indexes[i].name, true, PROBLEM_NOT_VALID, 0);
         if (index_has_other_icu(&table->indexes[i]))
             findings_note(out, table->indexes[i].name, true, PROBLEM_OTHER_ICU, 0);
+        if (index_has_other_zone_rules(&table->indexes[i]))
+            findings_note(out, table->indexes[i].name, true, PROBLEM_OTHER_ZONE_RULES, 0);
         bool is_outdated; /* check_all reports expressions that can't be bound */
         if (index_needs_rebuild(txn, table, &table->indexes[i], &is_outdated, err) && is_outdated)
             findings_note(out, table->indexes[i].name, true, PROBLEM_OUTDATED, 0);

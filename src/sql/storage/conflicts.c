@@ -3,6 +3,7 @@
  *
  * A probe waits for a transaction that is adding or giving up its key. A key that it finds absent stays locked, so the insert that
  * follows can't collide there. */
+#include "data/txn/prefetch.h"
 #include "data/txn/writers.h"
 #include "sql/catalog/covering.h"
 #include "sql/catalog/exclusions.h"
@@ -232,5 +233,65 @@ bool conflict_find(struct table_writer *writer, struct table_writer *holder, str
             return false;
     }
     *out_found = search.found;
+    return true;
+}
+
+/* ---- prefetching ----
+ *
+ * Probes run one after the other, as each depends on the rows before it. So that their disk reads overlap, a batch's keys are read first,
+ * without locks. Triggers have not run yet, so a key is only a guess. No expression is computed for it, since that could fail or have effects. */
+
+enum { PREFETCH_ROWS_MIN = 4 }; /* for fewer, another request costs cached rows too much */
+
+static bool guess_entry(struct table_writer *writer, const struct index *index, const struct value *const *columns,
+                        size_t row)
+{
+    struct value keys[INDEX_KEYS_MAX];
+    for (size_t i = 0; i < index->key_count; i++) {
+        if (index->keys[i].column < 0) return false;
+        keys[i] = columns[index->keys[i].column][row];
+        if (keys[i].null) return false;
+    }
+    buf_clear(&writer->scratch.key);
+    index_put_keys(writer->table, index, keys, index->key_count, &writer->scratch.key);
+    return writer->scratch.key.n <= INDEX_ENTRY_BYTES_MAX;
+}
+
+static bool prefetch_keys(struct sql_txn *txn, const struct bytes *keys, size_t count, unsigned flags,
+                          struct data_value *out, struct sql_error *err)
+{
+    return count == 0 || storage_get_through(txn, txn->data, keys, count, DATA_NO_LOCK,
+                                             DATA_PREFETCH | DATA_LATEST | flags, out, err);
+}
+
+static bool prefetch_index(struct table_writer *writer, const struct index *index, bool with_rows,
+                           const struct value *const *columns, size_t count, struct sql_error *err)
+{
+    struct arena *arena = &writer->scratch.arena;
+    arena_reset(arena);
+    struct bytes *keys = ARENA_ARRAY(arena, struct bytes, count);
+    struct data_value *found = ARENA_ARRAY(arena, struct data_value, count);
+    size_t entries = 0, rows = 0;
+    for (size_t r = 0; r < count; r++)
+        if (guess_entry(writer, index, columns, r))
+            keys[entries++] = arena_bytes(arena, buf_view(&writer->scratch.key));
+    if (!prefetch_keys(writer->txn, keys, entries, with_rows ? 0 : DATA_KEYS_ONLY, found, err)) return false;
+    for (size_t i = 0; with_rows && i < entries; i++)
+        if (found[i].found)
+            keys[rows++] = storage_row_key(arena, writer->table, entry_value_owner(index, found[i].value));
+    return prefetch_keys(writer->txn, keys, rows, DATA_KEYS_ONLY, found, err);
+}
+
+bool table_prefetch_conflicts(struct table_writer *writer, const struct conflict_probe *probe,
+                              const struct value *const *columns, size_t count, struct sql_error *err)
+{
+    const struct relation *table = writer->table;
+    if (count < PREFETCH_ROWS_MIN || relation_is_partitioned(table)) return true;
+    size_t arbiters = probe->arbiter_count > 0 ? probe->arbiter_count : table->index_count;
+    for (size_t i = 0; i < arbiters; i++) {
+        const struct index *index = probe->arbiter_count > 0 ? probe->arbiters[i] : &table->indexes[i];
+        if (index->unique && !prefetch_index(writer, index, probe->for_update && !index->primary, columns, count, err))
+            return false;
+    }
     return true;
 }

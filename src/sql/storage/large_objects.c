@@ -82,6 +82,16 @@ struct relation *large_header_definition(struct bytes header)
     return object_decode(bytes_of(header.p + 8, header.n - 8));
 }
 
+uint64_t large_header_pages(const struct large_item *header, struct large_pages *out)
+{
+    struct large_key key;
+    _Static_assert(sizeof out->keys[0] == KEY_BYTES, "a bound is a whole key");
+    memcpy(out->keys[0], key_of(&key, LARGE_PAGES, header->oid, 0).p, KEY_BYTES);
+    memcpy(out->keys[1], key_of(&key, LARGE_PAGES, header->oid, UINT32_MAX).p, KEY_BYTES);
+    out->range = (struct data_range){bytes_of(out->keys[0], KEY_BYTES), bytes_of(out->keys[1], KEY_BYTES)};
+    return get_be64(header->data.p);
+}
+
 bool large_object_open(struct large_object *object, bool to_change)
 {
     struct data_value header;

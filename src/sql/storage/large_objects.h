@@ -53,9 +53,15 @@ struct relation *large_header_definition(struct bytes header); /* of a stored on
 
 struct large_item {
     uint32_t oid, page;
-    struct bytes data;                 /* of a comment or a page */
+    struct bytes data;                 /* as it is stored */
     const struct relation *definition; /* of a header */
 };
+
+struct large_pages {
+    struct data_range range; /* of the database's table; it points into `keys` */
+    uint8_t keys[2][12];
+};
+uint64_t large_header_pages(const struct large_item *header, struct large_pages *out); /* returns the object's size */
 
 /* Visits the parts of one object, or with oid 0 of all, in order. `visit` may change objects; it fails by setting `err`. */
 bool large_objects_each(struct sql_txn *txn, enum large_part part, uint32_t oid,

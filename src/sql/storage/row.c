@@ -13,6 +13,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/table_group.h"
+#include "sql/catalog/zone_rules.h"
 #include "sql/storage/buckets.h"
 #include "sql/storage/copy_lines.h"
 #include "sql/storage/storage_internal.h"
@@ -177,7 +178,7 @@ bool index_key_values(struct sql_txn *txn, const struct relation *table, const s
                       struct sql_error *err)
 {
     const struct table_expressions *expressions;
-    if (!table_expressions(txn, table, &expressions, err)) return false;
+    if (!index_check_zone_rules(index, err) || !table_expressions(txn, table, &expressions, err)) return false;
     const struct index_expressions *bound = &expressions->indexes[index - table->indexes];
     struct value included = value_bool(true);
     if (bound->predicate != NULL && !row_expression_eval(txn, bound->predicate, values, scratch, &included, err))

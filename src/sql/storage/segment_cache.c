@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/project_scope.h"
 
 typedef struct cached_segment *segment_pointer;
 
@@ -52,13 +53,15 @@ static struct segment_table *new_table(struct column_cache *cache, struct bytes 
     return table;
 }
 
-struct segment_table *segment_table_of(struct column_cache *cache, uint32_t rows_table, const struct relation *relation)
+struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation)
 {
+    struct column_cache *cache = txn->engine->column_cache;
     struct buf key = {0};
     put_table_key(rows_table, relation, &key);
     struct cache_item *item = cache_item_find(cache, buf_view(&key));
     struct segment_table *table = item != NULL ? CONTAINER_OF(item, struct segment_table, item)
                                                : new_table(cache, buf_view(&key), relation);
+    if (item == NULL) table->project = sql_txn_project(txn);
     buf_deinit(&key);
     return table;
 }
@@ -97,7 +100,7 @@ static void describe_segment(const struct cache_item *item, cached_column_fn *ea
     for (size_t c = 0; c < columns->column_count; c++)
         if (columns->has[c] && (segment->is_unread == NULL || !segment->is_unread[c]))
             each(ctx, &(struct cached_column_info){segment->table->name, c, columns->row_count,
-                                                   columns->columns[c].bytes, segment->hits});
+                                                   columns->columns[c].bytes, segment->hits, segment->table->project});
 }
 
 static void remove_segment(struct cache_item *item)

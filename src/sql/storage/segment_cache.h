@@ -18,6 +18,7 @@
 struct segment_table {
     struct cache_item item;
     struct arena arena;
+    uint32_t project;
     const char *name;
     uint32_t *types;
     bool *needed;         /* some scan has wanted the column */
@@ -46,8 +47,7 @@ struct cached_segment {
     bool is_being_compared; /* with its table, by some scan */
 };
 
-struct segment_table *segment_table_of(struct column_cache *cache, uint32_t rows_table,
-                                       const struct relation *relation);
+struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation);
 static inline struct bytes segment_table_key(const struct segment_table *table) /* for segment_store.h */
 {
     return bytes_of(table->item.key.p + 1, table->item.key.n - 1);

@@ -43,7 +43,8 @@ bool segment_compare(struct sql_txn *txn, const struct segment_comparison *compa
 {
     const struct relation *relation = comparison->relation;
     struct merging m = {comparison->segment, .keys = out_keys};
-    struct data_cursor *cursor = data_scan(txn->data, comparison->rows_table, comparison->range, DATA_KEYS_ONLY, 0);
+    struct data_cursor *cursor = data_scan(txn->data, comparison->rows_table, comparison->range,
+                                           DATA_KEYS_ONLY | comparison->read_flags, 0);
     bool ok = true, shares_range = placement_rotates_keys(&relation->placement);
     for (size_t count = 1; ok && count != 0 && m.count <= comparison->count_max;) {
         const struct data_row *rows;

@@ -17,6 +17,7 @@ struct segment_comparison {
     struct data_range range;
     const struct column_segment *segment; /* with its keys and versions; its changes play no part */
     size_t count_max;                     /* it gives up when it has found more */
+    unsigned read_flags;                  /* 0, or DATA_BACKGROUND */
 };
 
 /* Appends the keys, each lp, that differ at the transaction's snapshot. The transaction must not have written in the range. */

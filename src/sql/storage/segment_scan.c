@@ -27,6 +27,7 @@ enum {
     FOLDS_PER_SCAN = 2, /* that could wait: segments that fill up together should not all delay one query */
     SCANS_AFTER_WASTE = 4,
     PACKED_ON_LOOP_BYTES = 64 << 10, /* a worker packs a larger draft */
+    SURELY_STORED_BYTES = 1 << 20,   /* a larger segment lacks a file only if the disk has failed */
 };
 
 #define WATCH_AGAIN_NS   NS_PER_S
@@ -45,6 +46,7 @@ struct segment_scan {
     struct table_share share;
     unsigned folds;
     bool by_primary_key; /* the plan relies on its order, so the scan counts as one of that index */
+    bool only_prepares;  /* see segment_scan_prepare */
 
     /* The table at hand. */
     const struct relation *relation;
@@ -193,11 +195,12 @@ static bool begin_table(struct segment_scan *scan, struct sql_error *err)
     scan->all = catalog_rows_range(&scan->all_key, relation);
     scan->next_range = 0;
     if (!table_attach(txn, relation, &scan->rows_table, err)) return false;
-    count_reading(scan, 1, 0);
+    if (!scan->only_prepares) count_reading(scan, 1, 0);
     if (txn->historic || txn->run->read_latest) return true;
     if (table_is_global(relation)) return true; /* only its leader could say that a segment is current */
     uint64_t now = column_cache_clock(txn->engine->column_cache);
-    struct segment_table *table = scan->table = segment_table_of(txn->engine->column_cache, scan->rows_table, relation);
+    struct segment_table *table = scan->table = segment_table_of(txn, scan->rows_table, relation);
+    if (scan->only_prepares) return true;
     scan->used_before = table->scanned_at != 0 ? table->scanned_at : now;
     scan->may_build = ++table->scans >= table->builds_from || scan->at_once;
     table->scanned_at = now;
@@ -214,7 +217,7 @@ bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, st
         table_is_global(relation))
         return true;
     if (!table_attach(txn, relation, &rows_table, err)) return false;
-    struct segment_table *table = segment_table_of(txn->engine->column_cache, rows_table, relation);
+    struct segment_table *table = segment_table_of(txn, rows_table, relation);
     uint64_t now_ns = sql_txn_clock_ns(txn);
     bool is_due = table->watched_ns == 0 || now_ns > table->watched_ns + WATCH_AGAIN_NS;
     if (is_due) table->watched_ns = now_ns;
@@ -308,7 +311,8 @@ static bool finish_build(struct segment_scan *scan, struct build *build, struct 
                                      range_without_marker(scan->relation, cached_segment_range(segment)), &shared,
                                      &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
-    if (cached_segment_recount(segment, scan->used_before) && shared) cached_segment_list(segment);
+    if (cached_segment_recount(segment, scan->used_before) && shared && !scan->only_prepares)
+        cached_segment_list(segment);
     if (shared)
         segment->stored = segment_store_add(txn->engine->segment_store, segment_table_key(scan->table),
                                             cached_segment_range(segment), &segment->columns);
@@ -411,7 +415,9 @@ static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, s
     struct table_scan_options options = {scan->relation, .share = &(struct table_share){&range, 1},
                                          .wanted = builds ? NULL : scan->wanted, .authorized = true,
                                          .counting = NOT_COUNTED};
-    return table_scan_open(scan->txn, &options, &scan->rows, err);
+    if (!scan->only_prepares) return table_scan_open(scan->txn, &options, &scan->rows, err);
+    scan->rows = scan_open(scan->txn, &options, DATA_BACKGROUND);
+    return true;
 }
 
 struct first_span {
@@ -567,8 +573,9 @@ static bool compare_versions(struct segment_scan *scan, struct buf *out_keys, en
                              struct sql_error *err)
 {
     struct cached_segment *segment = scan->segment;
-    struct segment_comparison comparison = {scan->relation, scan->rows_table, cached_segment_range(segment),
-                                            &segment->columns, changes_max(segment)};
+    struct segment_comparison comparison = {
+        scan->relation,    scan->rows_table,     cached_segment_range(segment),
+        &segment->columns, changes_max(segment), scan->only_prepares ? DATA_BACKGROUND : 0u};
     size_t count = 0;
     buf_clear(out_keys);
     *out = WRITTEN_UNKNOWN;
@@ -673,21 +680,38 @@ static bool read_segment(struct segment_scan *scan, struct cached_segment *segme
 
 /* ---- going through the keys ---- */
 
-static bool begin_stretch(struct segment_scan *scan, struct segment_view *out, struct sql_error *err)
+/* What has the key scan->at: one of these. None is held. */
+struct stretch_source {
+    struct cached_segment *cached;
+    struct stored_segment *stored;
+    struct bytes gap_end;
+};
+
+static struct stretch_source find_source(struct segment_scan *scan)
 {
     struct bytes at = buf_view(&scan->at), end = buf_view(&scan->end);
-    if (scan->table == NULL) return open_rows(scan, end, false, err);
     struct stored_segment *stored = segment_store_find(scan->txn->engine->segment_store, segment_table_key(scan->table),
                                                        at);
-    struct cached_segment *segment = segment_table_find(scan->table, at);
-    if (segment != NULL && bytes_compare(buf_view(&segment->lo), at) <= 0) {
+    struct cached_segment *cached = segment_table_find(scan->table, at);
+    if (cached != NULL && bytes_compare(buf_view(&cached->lo), at) <= 0) return (struct stretch_source){cached};
+    if (stored != NULL && bytes_compare(buf_view(&stored->header.lo), at) <= 0)
+        return (struct stretch_source){.stored = stored};
+    if (cached != NULL) end = lower_end(buf_view(&cached->lo), end);
+    return (struct stretch_source){.gap_end = stored != NULL ? lower_end(buf_view(&stored->header.lo), end) : end};
+}
+
+static bool begin_stretch(struct segment_scan *scan, struct segment_view *out, struct sql_error *err)
+{
+    if (scan->table == NULL) return open_rows(scan, buf_view(&scan->end), false, err);
+    struct stretch_source source = find_source(scan);
+    struct cached_segment *segment = source.cached;
+    if (segment != NULL) {
         cache_item_hold(&segment->item);
-    } else if (stored != NULL && bytes_compare(buf_view(&stored->header.lo), at) <= 0) {
-        segment = cached_segment_of_file(scan->table, stored);
+    } else if (source.stored != NULL) {
+        segment = cached_segment_of_file(scan->table, source.stored);
         cached_segment_list(segment);
     } else {
-        if (segment != NULL) end = lower_end(buf_view(&segment->lo), end);
-        return open_gap(scan, stored != NULL ? lower_end(buf_view(&stored->header.lo), end) : end, err);
+        return open_gap(scan, source.gap_end, err);
     }
     if (has_wanted_columns(scan, segment)) return read_segment(scan, segment, out, err);
     drop_segment(segment);
@@ -708,5 +732,86 @@ bool segment_scan_next(struct segment_scan *scan, struct scan_stretch *out, stru
         else return true;
     }
     if (ok) count_reading(scan, 0, out->view.segment != NULL ? rows_in_view(&out->view) : out->row_count);
+    return ok;
+}
+
+/* ---- preparing for later scans ---- */
+
+static void give_up_range(struct segment_scan *scan)
+{
+    close_rows(scan);
+    scan->has_keys_left = false;
+}
+
+static bool prepare_from_rows(struct segment_scan *scan, struct sql_error *err)
+{
+    struct scan_stretch unused = {0};
+    bool has_room = segment_store_has_spare_room(scan->txn->engine->segment_store, draft_bytes_max(scan));
+    if (has_room && !next_of_rows(scan, &unused, err)) return false;
+    const struct cached_segment *made = scan->segment;
+    if (!has_room || scan->rows_use != ROWS_BUILD ||
+        (made != NULL && made->stored == NULL && made->columns.bytes > SURELY_STORED_BYTES))
+        give_up_range(scan);
+    if (made != NULL) stored_segment_mark_unused(made->stored);
+    return true;
+}
+
+/* If no watch reaches back to the file, leaves the keys that differ as its proof. Their rows are for a real scan to fetch. */
+static bool prepare_file(struct segment_scan *scan, struct stored_segment *stored, bool replaces_stale,
+                         struct sql_error *err)
+{
+    struct cached_segment *segment = scan->segment = cached_segment_of_file(scan->table, stored);
+    struct buf keys = {0};
+    enum written_outcome outcome;
+    bool ok = ask_written(scan, cached_segment_range(segment), segment->as_of, &keys, &outcome, err);
+    if (ok && (segment->as_of == 0 || outcome != WRITTEN_LISTED)) {
+        ok = compare_versions(scan, &keys, &outcome, err);
+        if (ok && outcome == WRITTEN_LISTED) stored_segment_note_proof(stored, snapshot_of(scan), buf_view(&keys));
+        stored_segment_mark_unused(stored);
+    }
+    if (ok && outcome == WRITTEN_LISTED) {
+        pass_keys(scan, buf_view(&segment->hi));
+    } else if (ok && replaces_stale) {
+        stored_segment_unlist(stored);
+    } else if (stored->table != NULL) { /* a damaged one is gone, and is made again */
+        give_up_range(scan);
+    }
+    buf_deinit(&keys);
+    return ok;
+}
+
+/* A segment in memory is left to the scans that use it. */
+static bool prepare_stretch(struct segment_scan *scan, bool replaces_stale, struct sql_error *err)
+{
+    struct stretch_source source = find_source(scan);
+    if (source.stored != NULL) return prepare_file(scan, source.stored, replaces_stale, err);
+    if (source.cached == NULL) return open_gap(scan, source.gap_end, err);
+    pass_keys(scan, buf_view(&source.cached->hi));
+    return true;
+}
+
+bool segment_scan_prepare(struct sql_txn *txn, const struct segment_preparation *preparation, struct sql_error *err)
+{
+    const struct relation *relation = preparation->relation;
+    struct table_scan_options options = {relation, .share = &(struct table_share){&preparation->range, 1},
+                                         .wanted = ARENA_ARRAY(&txn->arena, bool, relation->column_count + 1),
+                                         .authorized = true};
+    struct segment_scan *scan;
+    ASSERT(!relation_is_partitioned(relation) && txn_snapshot_time(txn->data) != 0);
+    if (!segment_scan_open(txn, &options, true, &scan, err)) return false;
+    scan->only_prepares = scan->may_build = true;
+    bool ok = begin_table(scan, err);
+    if (ok && scan->table != NULL) {
+        if (scan->table->scans == 0)
+            scan->table->builds_from = 1; /* the first scan makes what is too small for a file */
+        begin_range(scan);
+    }
+    while (ok && (scan->rows != NULL || scan->has_keys_left) && preparation->may_go_on(preparation->ctx)) {
+        ASSERT(scan->table != NULL);
+        ok = scan->rows != NULL ? prepare_from_rows(scan, err)
+                                : prepare_stretch(scan, preparation->replaces_stale, err);
+        release_segment(scan);
+    }
+    segment_scan_close(scan);
     return ok;
 }

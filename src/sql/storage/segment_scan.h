@@ -9,6 +9,7 @@
 #ifndef CAIRN_SQL_STORAGE_SEGMENT_SCAN_H
 #define CAIRN_SQL_STORAGE_SEGMENT_SCAN_H
 
+#include "data/data.h"
 #include "scalar/column/segment.h"
 #include "sql/storage/table.h"
 
@@ -29,5 +30,16 @@ bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *opt
 bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 bool segment_scan_next(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err);
 void segment_scan_close(struct segment_scan *scan); /* NULL is fine */
+
+struct segment_preparation {
+    const struct relation *relation; /* without PARTITION BY, and not global */
+    struct data_range range;         /* of stored keys */
+    bool replaces_stale;             /* otherwise it ends at the first file that is far out of date */
+    bool (*may_go_on)(void *ctx);    /* asked before each segment */
+    void *ctx;
+};
+/* For later scans: writes the files that the range lacks while there is spare room, and checks those that no watch covers. It
+ * keeps no segment in memory, and counts as no scan. The transaction has its snapshot, and has written nothing. */
+bool segment_scan_prepare(struct sql_txn *txn, const struct segment_preparation *preparation, struct sql_error *err);
 
 #endif

@@ -16,16 +16,18 @@
 #include "env/yielding.h"
 #include "router/gate/gate.h"
 
-#define LOOK_NS        NS_PER_S
-#define PROBE_NS       (60 * NS_PER_S)
-#define SMALL_BYTES    (256u << 10) /* a smaller segment is made again as quickly as it is checked */
-#define WORKER_THREADS 2u
+#define LOOK_NS             NS_PER_S
+#define PROBE_NS            (60 * NS_PER_S)
+#define UNUSED_PROBE_ONE_IN 60u
+#define SMALL_BYTES         (256u << 10) /* a smaller segment is made again as quickly as it is checked */
+#define WORKER_THREADS      2u
 
 struct stored_table {
     struct link link; /* in the store's list */
     struct buf key;
     struct buf files; /* stored_pointer, by their ranges */
     uint64_t disk_bytes;
+    bool is_unused; /* no scan has read a file since stored_segment_mark_unused */
 };
 typedef struct stored_segment *stored_pointer;
 
@@ -187,6 +189,14 @@ void stored_segment_release(struct stored_segment *stored)
     free_if_unused(stored);
 }
 
+void stored_segment_mark_unused(struct stored_segment *stored)
+{
+    if (stored == NULL || stored->table == NULL) return;
+    link_remove(&stored->by_use);
+    stored->table->is_unused = true;
+    list_push_front(&stored->store->by_use, &stored->by_use);
+}
+
 /* A proof that finds no room is forgotten, and the next scan compares the versions again. */
 void stored_segment_note_proof(struct stored_segment *stored, hlc_t as_of, struct bytes changed_keys)
 {
@@ -226,6 +236,7 @@ bool stored_segment_read(struct stored_segment *stored, const bool *wanted, stru
     struct segment_store *store = stored->store;
     struct file_job job = {stored, .wanted = wanted, .columns = out};
     if (stored->table == NULL) return false;
+    stored->table->is_unused = false;
     link_remove(&stored->by_use);
     list_push_back(&store->by_use, &stored->by_use);
     if (on_worker(store, run_file_job, &job) && job.err.status == ST_OK) return true;
@@ -239,6 +250,11 @@ bool segment_store_has_room(const struct segment_store *store, struct bytes tabl
     const struct stored_table *table = bytes_map_get(&store->tables, table_key);
     return store->options.dir != NULL && !data_disk_is_short(store->options.data) &&
            (table != NULL ? table->disk_bytes : 0) + bytes <= store->options.disk_bytes_max;
+}
+
+bool segment_store_has_spare_room(const struct segment_store *store, uint64_t bytes)
+{
+    return store->options.dir != NULL && store->disk_bytes + bytes <= store->options.disk_bytes_max / 2;
 }
 
 /* Drops the files of other tables, so that a table which is too large keeps the part that it has. */
@@ -361,11 +377,13 @@ static bool table_is_gone(struct data_session *session, struct bytes table_key)
     return is_empty;
 }
 
-static void unlist_gone_tables(struct segment_store *store, struct data_session *session)
+static void unlist_gone_tables(struct segment_store *store, struct data_session *session, bool with_unused)
 {
     struct buf keys = {0};
-    for (struct link *k = list_first(&store->all_tables); k != NULL; k = list_next(&store->all_tables, k))
-        buf_put_lp(&keys, buf_view(&CONTAINER_OF(k, struct stored_table, link)->key));
+    for (struct link *k = list_first(&store->all_tables); k != NULL; k = list_next(&store->all_tables, k)) {
+        const struct stored_table *table = CONTAINER_OF(k, struct stored_table, link);
+        if (with_unused || !table->is_unused) buf_put_lp(&keys, buf_view(&table->key));
+    }
     for (struct reader in = reader_of(buf_view(&keys)); reader_left(&in) != 0;) {
         struct bytes key = reader_lp(&in);
         if (table_is_gone(session, key)) unlist_range(store, key, (struct data_range){0});
@@ -378,14 +396,14 @@ static void keep(void *ctx)
     struct segment_store *store = ctx;
     struct data_session *session = data_session_open(store->options.data, PRINCIPAL_NODE);
     struct error stopping;
-    uint64_t probed_ns = env_now_ns(store->env);
+    uint64_t probed_ns = env_now_ns(store->env), probes = 0;
     if (store->is_opening) open_directory(store);
     for (bool goes_on = true; goes_on && (!list_empty(&store->by_use) || store->removed.n != 0);) {
         goes_on = data_sleep(session, LOOK_NS, &stopping) == ST_OK;
         while (data_disk_is_short(store->options.data) && !list_empty(&store->all_tables))
             unlist_table(CONTAINER_OF(list_first(&store->all_tables), struct stored_table, link));
         if (goes_on && env_now_ns(store->env) > probed_ns + PROBE_NS) {
-            unlist_gone_tables(store, session);
+            unlist_gone_tables(store, session, ++probes % UNUSED_PROBE_ONE_IN == 0);
             probed_ns = env_now_ns(store->env);
         }
         struct directory_job job = {store, store->removed};

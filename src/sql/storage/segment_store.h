@@ -43,13 +43,16 @@ uint64_t segment_store_bytes(const struct segment_store *store);
 struct stored_segment *segment_store_find(struct segment_store *store, struct bytes table_key, struct bytes key);
 /* Whether a segment of that size would get a file, perhaps in place of those of other tables. */
 bool segment_store_has_room(const struct segment_store *store, struct bytes table_key, uint64_t bytes);
+/* Whether the files would then still take at most half of their budget. */
+bool segment_store_has_spare_room(const struct segment_store *store, uint64_t bytes);
 /* Blocks. Replaces the files that it overlaps. Returns the new one, held; or NULL if it is too small, or there is no room. */
 struct stored_segment *segment_store_add(struct segment_store *store, struct bytes table_key, struct data_range range,
                                          const struct column_segment *segment);
 
 void stored_segment_hold(struct stored_segment *stored);
-void stored_segment_release(struct stored_segment *stored); /* NULL is fine */
-void stored_segment_unlist(struct stored_segment *stored);  /* NULL is fine */
+void stored_segment_release(struct stored_segment *stored);     /* NULL is fine */
+void stored_segment_unlist(struct stored_segment *stored);      /* NULL is fine */
+void stored_segment_mark_unused(struct stored_segment *stored); /* it is the first to make room. NULL is fine */
 /* Blocks. As segment_file_read_columns. A file that can't be read is unlisted. */
 bool stored_segment_read(struct stored_segment *stored, const bool *wanted, struct packed_column *out);
 void stored_segment_note_proof(struct stored_segment *stored, hlc_t as_of, struct bytes changed_keys);

@@ -3,9 +3,13 @@
  *
  * A table's statistics are one row that all nodes share (analyze.h). Each shard counts the rows that its transactions change,
  * and adds them to that row once they are 1/256 of the table. The shard whose report takes the sum past a fifth of the table
- * samples it again, slowly. Below cluster version 3 nothing is reported, and a shard goes by its own changes.
+ * samples it again, slowly. A busy table may change by a fifth every second. So under a stream of changes that keep its size, it is
+ * sampled only every minute or two. Below cluster version 3 nothing is reported, and a shard goes by its own changes.
  *
  * A small table has no such row; whoever plans a query on it reads its first rows. */
+#include "sql/storage/statistics.h"
+
+#include "base/hash.h"
 #include "base/mem.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
@@ -20,6 +24,8 @@ enum {
     CHANGES_IGNORED = 20,
     REPORT_ONE_IN = 256,
     SAMPLE_ONE_IN = 5,
+    STREAM_REPORTS = 2, /* of one refresh, which ends with a quiet round unless it has put a sample off */
+    STREAM_SAMPLE_MS = 60000,
 };
 #define RELOAD_NS       (30 * NS_PER_S)
 #define REPORT_DELAY_NS NS_PER_S  /* gathers changes, and lets the ANALYZE after a load go first */
@@ -35,9 +41,9 @@ struct estimate {
     double rows;
     double planned_rows; /* when the statistics epoch last rose for this table */
     struct changes unreported;
-    uint64_t loaded_ns; /* 0: never */
-    bool small;         /* `stored` comes from all of its rows, and not from the shared row */
-    bool refreshing;
+    uint64_t loaded_ns;      /* 0: never */
+    bool small;              /* `stored` comes from all of its rows, and not from the shared row */
+    struct refresh *refresh; /* NULL: none is running */
     struct buf stored;
 };
 
@@ -145,11 +151,16 @@ static enum status read_first_rows(struct data_session *data, struct sql_databas
 struct refresh {
     struct sql_database *database;
     const struct relation *table;
-    bool unsampled;           /* the table is not small, and has no shared row or an incomplete one */
-    struct changes changes;   /* that it reports */
-    struct buf stored;        /* the shared row as it last saw it; empty if there is none */
-    bool stale;               /* this shard has to sample the table */
-    int64_t sampled_net_rows; /* the reported ones that its sample holds */
+    const struct relation *newest; /* the definition of the latest change, which the next round takes */
+    bool unsampled;                /* the table is not small, and has no shared row or an incomplete one */
+    struct changes changes;        /* that it reports */
+    struct buf stored;             /* the shared row as it last saw it; empty if there is none */
+    bool stale;                    /* this shard has to sample the table */
+    unsigned reports;              /* that it has made because of new changes */
+    uint64_t interval_ms;          /* between samples under a stream; it differs by shard, so one of them goes first */
+    bool has_news;                 /* this report is such a one */
+    uint64_t put_off_until_ms;     /* a sample, by the wall clock; 0: none is put off */
+    int64_t sampled_net_rows;      /* the reported ones that its sample holds */
     struct buf sample;
     uint32_t home; /* the Cairn table that has the shared row */
 };
@@ -179,6 +190,18 @@ static enum status put_shared_row(struct data_session *data, const struct refres
                     buf_view(&job->stored), err);
 }
 
+static uint64_t wall_ms_of(const struct refresh *job) { return env_wall_ms(job->database->engine->env); }
+
+/* For a table that has changed much. 0: at once. After a first report it waits one round, to see whether the changes go on. */
+static uint64_t time_of_next_sample(const struct refresh *job, const struct stored_statistics *shared)
+{
+    uint64_t now_ms = wall_ms_of(job), due_ms = hlc_ms(shared->sampled_at) + job->interval_ms;
+    bool keeps_size = MAX(shared->net_rows, -shared->net_rows) <= (int64_t)(shared->rows / SAMPLE_ONE_IN);
+    if (!keeps_size || !shared->has_distributions || now_ms >= due_ms) return 0;
+    if (job->reports >= STREAM_REPORTS) return due_ms;
+    return job->has_news ? now_ms : 0;
+}
+
 /* The shard that finds the statistics stale sets the sum back, so that no other samples the table too. */
 static enum status report_changes(struct data_session *data, void *ctx, struct error *err)
 {
@@ -192,7 +215,9 @@ static enum status report_changes(struct data_session *data, void *ctx, struct e
         shared.changed_rows += job->changes.rows;
         shared.net_rows += job->changes.net_rows;
     }
-    job->stale = shared.changed_rows > shared.rows / SAMPLE_ONE_IN + CHANGES_IGNORED ||
+    bool has_changed = shared.changed_rows > shared.rows / SAMPLE_ONE_IN + CHANGES_IGNORED;
+    job->put_off_until_ms = has_changed ? time_of_next_sample(job, &shared) : 0;
+    job->stale = (has_changed && job->put_off_until_ms == 0) ||
                  (!shared.has_distributions && statistics_are_shared(data_of(data))) ||
                  statistics_lack_pieces(&shared, job->table);
     job->sampled_net_rows = shared.net_rows;
@@ -238,6 +263,7 @@ static enum status refresh_once(struct data_session *data, struct refresh *job, 
     job->changes = estimate->unreported;
     job->sampled_net_rows = 0;
     job->unsampled = false;
+    job->put_off_until_ms = 0;
     estimate->unreported = (struct changes){0};
     enum status st = placement_find_statistics(data, job->database, job->table, &job->home, err);
     if (st == ST_OK) st = txn_run(data, TXN_READ_COMMITTED, report_changes, job, err);
@@ -259,11 +285,18 @@ static void refresh_in_background(void *ctx)
     struct refresh *job = ctx;
     struct data_session *data = data_session_open(job->database->engine->options.data, PRINCIPAL_NODE);
     struct error err;
-    while (data_sleep(data, REPORT_DELAY_NS, &err) == ST_OK &&
-           (job->unsampled || must_report(data_of(data), estimate_of(job->database, job->table->storage_id))) &&
-           refresh_once(data, job, &err) == ST_OK)
-        continue;
-    estimate_of(job->database, job->table->storage_id)->refreshing = false;
+    while (data_sleep(data, REPORT_DELAY_NS, &err) == ST_OK) {
+        object_unref(job->table);
+        job->table = object_ref(job->newest);
+        job->has_news = must_report(data_of(data), estimate_of(job->database, job->table->storage_id));
+        job->reports += job->has_news;
+        bool is_due = job->has_news || job->unsampled;
+        if (!is_due && job->put_off_until_ms == 0) break;
+        if ((is_due || wall_ms_of(job) >= job->put_off_until_ms) && refresh_once(data, job, &err) != ST_OK) break;
+    }
+    struct estimate *estimate = estimate_of(job->database, job->table->storage_id);
+    if (estimate->refresh == job) estimate->refresh = NULL; /* the cache may have been emptied */
+    object_unref(job->newest);
     data_session_close(data);
     object_unref(job->table);
     buf_deinit(&job->stored);
@@ -275,10 +308,16 @@ static void start_refresh(struct sql_database *database, const struct relation *
 {
     struct estimate *estimate = estimate_of(database, table->storage_id);
     struct data *data = database->engine->options.data;
-    if (estimate->refreshing || data_stopping(data)) return;
-    estimate->refreshing = true;
-    struct refresh job = {database, object_ref(table), unsampled};
-    data_spawn(data, refresh_in_background, mem_copy(&job, sizeof job));
+    if (estimate->refresh != NULL) {
+        const struct relation *older = estimate->refresh->newest;
+        estimate->refresh->newest = object_ref(table);
+        object_unref(older);
+    }
+    if (estimate->refresh != NULL || data_stopping(data)) return;
+    struct refresh job = {database, object_ref(table), object_ref(table), unsampled};
+    job.interval_ms = STREAM_SAMPLE_MS + hash_u64(estimate->unreported.last_at) % STREAM_SAMPLE_MS;
+    estimate->refresh = mem_copy(&job, sizeof job);
+    data_spawn(data, refresh_in_background, estimate->refresh);
 }
 
 /* ---- for transactions ---- */
@@ -299,6 +338,22 @@ static void load(struct sql_txn *txn, const struct relation *table)
     if (stored.found ? statistics_decode(stored.value, &shared) && statistics_lack_pieces(&shared, table)
                      : read_first_rows(txn->side, database, table, &small, &txn->data_error) == ST_OK && !small)
         start_refresh(database, table, true);
+}
+
+static bool may_be_sampling(const struct estimate *estimate)
+{
+    return estimate->refresh != NULL && estimate->refresh->put_off_until_ms == 0;
+}
+
+bool statistics_are_settled(struct sql_txn *txn, const struct relation *table)
+{
+    struct stored_statistics stored;
+    if (may_be_sampling(estimate_of(txn->database, table->storage_id))) return false;
+    load(txn, table);
+    const struct estimate *estimate = estimate_of(txn->database, table->storage_id);
+    /* Another shard is sampling a table that has grown by much. */
+    return !may_be_sampling(estimate) && statistics_decode(buf_view(&estimate->stored), &stored) &&
+           stored.net_rows <= (int64_t)(stored.rows / 2) + SMALL_ROWS;
 }
 
 /* A column whose values were nearly all different is taken to stay so as the table grows. */

@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "scalar/value/array.h"
 #include "sql/catalog/outdated.h"
+#include "sql/catalog/zone_rules.h"
 #include "sql/storage/inverted.h"
 #include "sql/storage/storage_internal.h"
 
@@ -115,26 +116,40 @@ static bool add_pending(void *ctx, const struct index_entry *entry)
     return true;
 }
 
-static void put_indexed_values(const struct relation *table, const struct index *index, const struct table_row *row,
-                               struct buf *out)
+static void put_inputs(const struct relation *table, const struct row_expression *expression,
+                       const struct table_row *row, struct buf *out)
+{
+    for (size_t i = 0; expression != NULL && i < table->column_count; i++)
+        if (row_expression_describe(expression)->used_columns[i])
+            value_encode(table->columns[i].type, row->values[i], out);
+}
+
+/* All that the row's entries are made from. */
+static void put_indexed_values(const struct relation *table, const struct index *index,
+                               const struct index_expressions *bound, const struct table_row *row, struct buf *out)
 {
     buf_put_lp(out, row->key);
-    for (size_t i = 0; i < index->key_count; i++)
-        value_encode(table->columns[index->keys[i].column].type, row->values[index->keys[i].column], out);
+    put_inputs(table, bound->predicate, row, out);
+    for (size_t i = 0; i < index->key_count; i++) {
+        int column = index->keys[i].column;
+        if (column < 0) put_inputs(table, bound->keys[i], row, out);
+        else value_encode(table->columns[column].type, row->values[column], out);
+    }
     for (size_t i = 0; i < index->included_count; i++)
         value_encode(table->columns[index->included[i]].type, row->values[index->included[i]], out);
 }
 
-/* Under any version of ICU. In doubt, no. */
-static bool index_entry_stays(const struct relation *table, const struct index *index, const struct table_row *old_row,
-                              const struct table_row *new_row)
+/* Under any version of ICU and of the time zone rules. In doubt, no. */
+static bool index_entry_stays(struct sql_txn *txn, const struct relation *table, const struct index *index,
+                              const struct table_row *old_row, const struct table_row *new_row)
 {
-    if (old_row == NULL || new_row == NULL || index->predicate_sql != NULL) return false;
-    for (size_t i = 0; i < index->key_count; i++)
-        if (index->keys[i].column < 0) return false;
+    const struct table_expressions *expressions;
+    struct sql_error ignored;
+    if (old_row == NULL || new_row == NULL || !table_expressions(txn, table, &expressions, &ignored)) return false;
+    const struct index_expressions *bound = &expressions->indexes[index - table->indexes];
     struct buf before = {0}, after = {0};
-    put_indexed_values(table, index, old_row, &before);
-    put_indexed_values(table, index, new_row, &after);
+    put_indexed_values(table, index, bound, old_row, &before);
+    put_indexed_values(table, index, bound, new_row, &after);
     bool stays = bytes_equal(buf_view(&before), buf_view(&after));
     buf_deinit(&before);
     buf_deinit(&after);
@@ -148,7 +163,9 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
     struct upkeep upkeep = {txn, index, new_row != NULL, err};
     upkeep.taken_at = taken_at;
     struct entry_list before, after;
-    if (index_has_other_icu(index) && index_entry_stays(table, index, old_row, new_row)) return true;
+    if ((index_has_other_icu(index) || index_has_other_zone_rules(index)) &&
+        index_entry_stays(txn, table, index, old_row, new_row))
+        return true;
     /* A build that failed on a row has left the index behind. That row has no entry, and may go. */
     if (!row_entries(txn, table, index, old_row, scratch, &before, err)) {
         if (index->valid || strncmp(err->sqlstate, "22", 2) != 0) return false;

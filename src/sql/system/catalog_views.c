@@ -1,6 +1,7 @@
 /* catalog_views.c - the relations of pg_catalog that are queries over the others, or have no rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #define VIEW_SCHEMA OID_NAMESPACE_CATALOG
+#include "sql/system/archiver_statistics.h"
 #include "sql/system/column_statistics.h"
 #include "sql/system/large_object_catalogs.h"
 #include "sql/system/views_internal.h"
@@ -14,7 +15,7 @@ static struct column pg_authid_columns[] = {
     C(10, rolconnlimit, INT4), C(11, rolpassword, TEXT), C(12, rolvaliduntil, TIMESTAMPTZ)};
 QUERY(1260, pg_authid, pg_authid_columns,
     "SELECT oid, rolname, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolreplication, "
-    "rolbypassrls, rolconnlimit FROM pg_roles");
+    "rolbypassrls, rolconnlimit, rolvaliduntil FROM pg_roles");
 
 static struct column pg_backend_memory_contexts_columns[] = {
     C(1, name, TEXT), C(2, ident, TEXT), C(3, parent, TEXT), C(4, level, INT4), C(5, total_bytes, INT8),
@@ -125,7 +126,7 @@ static struct column pg_shadow_columns[] = {
     C(1, usename, NAME), C(2, usesysid, OID), C(3, usecreatedb, BOOL), C(4, usesuper, BOOL), C(5, userepl, BOOL),
     C(6, usebypassrls, BOOL), C(7, passwd, TEXT), C(8, valuntil, TIMESTAMPTZ), C(9, useconfig, TEXT_ARRAY)};
 QUERY(12221, pg_shadow, pg_shadow_columns,
-    "SELECT usename, usesysid, usecreatedb, usesuper, userepl, usebypassrls, useconfig FROM pg_user");
+    "SELECT usename, usesysid, usecreatedb, usesuper, userepl, usebypassrls, valuntil, useconfig FROM pg_user");
 
 static struct column pg_shdepend_columns[] = {
     C(1, dbid, OID), C(2, classid, OID), C(3, objid, OID), C(4, objsubid, INT4), C(5, refclassid, OID),
@@ -186,8 +187,7 @@ static struct column pg_stat_archiver_columns[] = {
     ZERO(1, archived_count, INT8), C(2, last_archived_wal, TEXT), C(3, last_archived_time, TIMESTAMPTZ),
     ZERO(4, failed_count, INT8), C(5, last_failed_wal, TEXT), C(6, last_failed_time, TIMESTAMPTZ),
     C(7, stats_reset, TIMESTAMPTZ)};
-QUERY(12227, pg_stat_archiver, pg_stat_archiver_columns,
-    "SELECT pg_postmaster_start_time() stats_reset");
+VIEW(12227, pg_stat_archiver, pg_stat_archiver_columns, .produce = produce_pg_stat_archiver);
 
 static struct column pg_stat_bgwriter_columns[] = {
     ZERO(1, checkpoints_timed, INT8), ZERO(2, checkpoints_req, INT8), ZERO(3, checkpoint_write_time, FLOAT8),

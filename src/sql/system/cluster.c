@@ -4,6 +4,7 @@
 #include "data/data.h"
 #include "model/catalog/catalog_replaced.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/system/system_internal.h"
 
 /* A session exists only on a node that has a catalog. */
@@ -13,6 +14,7 @@ static const char *or_null(const char *text) { return text[0] != '\0' ? text : N
 
 bool cluster_nodes_rows(struct system_scan *scan)
 {
+    if (!project_refuse(scan->txn, "cairn.nodes", scan->context.error)) return false;
     const struct catalog *catalog = gate_catalog(gate_of(scan));
     for (size_t i = 0; i < catalog->node_count; i++) {
         const struct catalog_node *node = &catalog->nodes[i];
@@ -31,12 +33,15 @@ bool cluster_nodes_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
-/* The internal tables too. */
+/* Those of the session's project, the internal ones too. */
 static const struct catalog_table *each_table(struct system_scan *scan, size_t *at)
 {
     const struct catalog *catalog = gate_catalog(gate_of(scan));
-    while (*at < catalog->table_count && !catalog_table_is_own(&catalog->tables[*at])) ++*at;
-    return *at < catalog->table_count ? &catalog->tables[(*at)++] : NULL;
+    while (*at < catalog->table_count) {
+        const struct catalog_table *table = &catalog->tables[(*at)++];
+        if (catalog_table_is_own(table) && definition_project(&table->is) == sql_txn_project(scan->txn)) return table;
+    }
+    return NULL;
 }
 
 bool cluster_tables_rows(struct system_scan *scan)

@@ -1,6 +1,7 @@
 /* cluster_jobs.c - the views cairn.jobs, cairn.job_attempts, cairn.job_counters and cairn.column_cache.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 #include "sql/files/column_cache.h"
 #include "sql/system/system_internal.h"
@@ -22,6 +23,7 @@ bool cluster_job_counters_rows(struct system_scan *scan) { return add_rows(scan,
 static void add_cached_column(void *ctx, const struct cached_column_info *info)
 {
     struct system_scan *scan = ctx;
+    if (info->project != sql_txn_project(scan->txn)) return;
     row_begin(scan);
     row_text(scan, "source", info->title);
     row_int(scan, "column_number", (int64_t)info->column + 1);

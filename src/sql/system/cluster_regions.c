@@ -4,6 +4,7 @@
 #include "data/data.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/database_registry.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/system_internal.h"
 
@@ -22,6 +23,7 @@ static struct outlook *take_outlook(struct system_scan *scan)
 
 bool cluster_regions_rows(struct system_scan *scan)
 {
+    if (!project_refuse(scan->txn, "cairn.regions", scan->context.error)) return false;
     const struct outlook *outlook = take_outlook(scan);
     for (unsigned i = 0; i < outlook->regions.count; i++) {
         row_begin(scan);
@@ -56,6 +58,7 @@ static void add_goal(void *ctx, const struct goal *goal)
     const struct listing *listing = ctx;
     struct system_scan *scan = listing->scan;
     struct arena *arena = scan->context.arena;
+    if (definition_project(&goal->table->is) != sql_txn_project(scan->txn)) return;
     row_begin(scan);
     row_text(scan, "table_name", arena_strdup(arena, goal->table->is.name));
     row_text(scan, "database", database_of(listing, goal->table));

@@ -12,7 +12,9 @@
 
 #include "base/hex.h"
 #include "blob/chunk/chunk_row.h"
+#include "blob/files/scope.h"
 #include "data/access/access.h"
+#include "data/access/project.h"
 #include "document/collection.h"
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
@@ -289,14 +291,22 @@ static bool describe_in_topic(void *ctx, const struct topic *topic)
 /* The keys are in blob/chunk/chunk_row.c. */
 static void describe_file(struct description *d)
 {
+    struct reader whole = d->in;
+    struct bytes rest;
+    uint32_t project;
     uint8_t kind = reader_u8(&d->in);
     if (kind == ROW_CHUNK || kind == ROW_PART || kind == ROW_TICKET || kind == ROW_OWNERS || kind == ROW_CONVERSION ||
         kind == ROW_REPORT) {
         buf_put_text(&d->object, "chunks of files");
-    } else if (kind == ROW_BUCKET || kind == ROW_FILE || kind == ROW_LISTING || kind == ROW_HISTORY ||
-               kind == ROW_HISTORY_LISTING || kind == ROW_MULTIPART) {
+    } else if (bucket_key_split(reader_bytes(&whole, reader_left(&whole)), &project, &rest)) {
+        struct data *data = data_of(d->context->txn->data);
+        const struct project *owner = data_project(data) == PROJECT_DEFAULT
+                                          ? policy_project(access_cluster_policy(data_access(data)), project)
+                                          : NULL;
+        d->in = reader_of(rest);
         buf_put_text(&d->object, "bucket ");
         put_printable(take_until_zero(&d->in), &d->object);
+        if (owner != NULL) buf_printf(&d->object, "%c%s", PROJECT_MARK, owner->name);
         put_printable(take_until_zero(&d->in), &d->key);
     }
 }

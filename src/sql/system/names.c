@@ -3,6 +3,7 @@
 #include "scalar/func/extension.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/query.h"
 #include "sql/system/built_in_catalogs.h"
@@ -223,7 +224,7 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
         *out = schema_find_namespace(&context->txn->names, name);
         return *out != 0 || sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
     case TYPE_REGROLE:
-        *out = role_oid(context, name);
+        *out = role_oid(context, project_role_name(context->txn, name));
         return *out != 0 || sql_fail(context->error, "42704", "role \"%s\" does not exist", name);
     case TYPE_REGOPER: return check_namespace(context, namespace_name) && find_operator(context, name, out);
     case TYPE_REGPROC:

@@ -3,6 +3,8 @@
 #include "sql/system/past_functions.h"
 
 #include "blob/files/files.h"
+#include "blob/files/scope.h"
+#include "data/projects.h"
 #include "document/collection.h"
 #include "router/gate/gate.h"
 #include "scalar/value/composite.h"
@@ -27,15 +29,16 @@ static bool read_retention(struct call *call, struct value interval, uint64_t *o
 }
 
 /* It is no part of the transaction. */
-static bool set_window(struct call *call, struct catalog_hold hold, uint64_t window_ms, struct value *out)
+static bool set_window(struct call *call, struct data_session *session, struct catalog_hold hold, uint64_t window_ms,
+                       struct value *out)
 {
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error;
     hold.window_ms = window_ms;
-    enum status st = window_ms != 0 ? data_hold_ensure(txn->side, &hold, &txn->data_error)
-                                    : data_hold_drop(txn->side, hold.name, &txn->data_error);
+    enum status st = window_ms != 0 ? data_hold_ensure(session, &hold, &txn->data_error)
+                                    : data_hold_drop(session, hold.name, &txn->data_error);
     if (st == ST_OK && hold.window_ms != window_ms)
-        st = data_hold_set_window(txn->side, hold.name, window_ms, &txn->data_error);
+        st = data_hold_set_window(session, hold.name, window_ms, &txn->data_error);
     *out = value_string("");
     return (st == ST_NOT_FOUND && window_ms == 0) || sql_txn_ok(txn, st, err);
 }
@@ -45,7 +48,7 @@ bool set_retention(struct call *call, const struct value *args, struct value *ou
     struct sql_txn *txn = call->context->txn;
     uint64_t ms = 0;
     return past_check_access(txn, call->context->error) && read_retention(call, args[0], &ms) &&
-           set_window(call, past_hold(txn), ms, out);
+           set_window(call, txn->side, past_hold(txn), ms, out);
 }
 
 /* All collections share one table, and so one retention. */
@@ -57,10 +60,10 @@ bool set_collection_retention(struct call *call, const struct value *args, struc
     uint64_t ms = 0;
     return privileges_check_cluster(txn, MAY_ADMINISTER, err) &&
            sql_txn_ok(txn, data_internal_table(txn->side, DOCUMENT_TABLE, &hold.table, &txn->data_error), err) &&
-           read_retention(call, args[0], &ms) && set_window(call, hold, ms, out);
+           read_retention(call, args[0], &ms) && set_window(call, txn->side, hold, ms, out);
 }
 
-static void note_retention(void *longest_ms, const char *name, const struct bucket *bucket)
+static void note_retention(void *longest_ms, uint32_t project, const char *name, const struct bucket *bucket)
 {
     *(uint64_t *)longest_ms = MAX(*(uint64_t *)longest_ms, bucket_retention_ms(bucket));
 }
@@ -82,11 +85,14 @@ bool set_bucket_retention(struct call *call, const struct value *args, struct va
     enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_BRANCHES, "the retention of a bucket",
                                           &files.err);
     if (st == ST_OK) st = bucket_configure(&files, name, BUCKET_RETENTION, text);
-    if (st == ST_OK) st = bucket_list(&files, note_retention, &longest_ms);
+    if (st == ST_OK) st = bucket_list_everywhere(&files, note_retention, &longest_ms);
     blob_client_close(&files);
-    return files_ok(&files, st, err) &&
-           set_window(call, (struct catalog_hold){"retention.files", "buckets", files.table, HOLD_NEEDS_HISTORY},
-                      longest_ms, out);
+    if (!files_ok(&files, st, err)) return false;
+    struct catalog_hold hold = {"retention.files", "buckets", files.table, HOLD_NEEDS_HISTORY};
+    struct data_session *of_cluster = data_session_open(data_of_default_project(data_of(txn->data)), PRINCIPAL_NODE);
+    bool ok = set_window(call, of_cluster, hold, longest_ms, out);
+    data_session_close(of_cluster);
+    return ok;
 }
 
 /* ---- cairn.past ---- */

@@ -6,9 +6,11 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "data/access/prefix_grants.h"
 #include "scalar/func/support.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/project_scope.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/routine_catalogs.h"
@@ -160,7 +162,7 @@ static bool find_object(struct question *question)
                fail_unknown(question, "42704", "tablespace");
     case OF_SETTING: return setting_is_granted(context->txn, question->user, name, &question->may_use, context->error);
     case OF_ROLE:
-        question->role = question->by_oid ? role_name(context, oid) : name;
+        question->role = question->by_oid ? role_name(context, oid) : project_role_name(context->txn, name);
         return question->role != NULL || fail_unknown(question, "42704", "role");
     default: return fail_unknown(question, "42704", "server or foreign-data wrapper");
     }
@@ -173,8 +175,7 @@ static bool can_become_administrator(struct sql_txn *txn, const char *user)
     const struct policy *policy = access != NULL ? access_policy(access) : NULL;
     for (size_t i = 0; policy != NULL && i < policy->grant_count; i++) {
         const struct grant *grant = &policy->grants[i];
-        if (grant->type == ON_DATABASE && (grant->privileges & MAY_ADMINISTER) != 0 &&
-            strcmp(grant->name, sql_txn_database(txn)) == 0 &&
+        if ((grant->privileges & MAY_ADMINISTER) != 0 && grant_covers(grant, ON_DATABASE, sql_txn_database(txn)) &&
             privileges_user_is_member(txn, user, policy_role(policy, grant->role_id)->name))
             return true;
     }
@@ -238,7 +239,7 @@ static bool has_privilege(struct call *call, const struct value *args, struct va
     size_t at = call->argument_count - 2 - (question.subject == OF_COLUMN);
     if (at == 1) {
         question.user = call->argument_types[0] == TYPE_OID ? role_name(context, (uint32_t)args[0].i)
-                                                            : text_of(&question, args[0]);
+                                                            : project_role_name(txn, text_of(&question, args[0]));
         if (question.user == NULL) return give(out, value_bool(false));
         if (strcmp(question.user, "public") != 0 && role_oid(context, question.user) == 0)
             return sql_fail(context->error, "42704", "role \"%s\" does not exist", question.user);

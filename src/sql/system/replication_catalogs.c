@@ -3,6 +3,7 @@
 #include "sql/system/replication_catalogs.h"
 
 #include "data/bulk/transfer.h"
+#include "data/changes/project_holds.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
@@ -134,7 +135,7 @@ bool replication_slots_next(struct call *call, const struct value *args, struct 
     bool in_use;
     if (at == 0 && !sql_txn_ok(txn, data_catch_up_settings(txn->side, &txn->data_error), call->context->error))
         return false;
-    while (table == NULL && catalog_next_hold(data_holds(data), &at, &hold))
+    while (table == NULL && data_next_hold(data, &at, &hold))
         table = slot_name_of(&hold) != NULL ? data_hold_table_name(data, &hold) : NULL;
     state->position = (int64_t)at;
     state->done = table == NULL;

@@ -22,6 +22,7 @@ struct shown_role {
     uint64_t id; /* 0: it is not in the policy */
     const char *name;
     bool is_administrator, can_log_in, bypasses_row_security, inherits_nothing;
+    struct password_expiry expiry;
 };
 
 struct shown_roles {
@@ -45,7 +46,8 @@ static void show(struct arena *arena, const struct policy *policy, const struct 
                                                        (privileges & MAY_ADMINISTER) != 0,
                                                        role->can_log_in,
                                                        role->bypasses_row_security,
-                                                       role->inherits_nothing};
+                                                       role->inherits_nothing,
+                                                       role->expiry};
 }
 
 /* Does not yield, as the policy may change then. */
@@ -70,7 +72,8 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
                                          administers,
                                          own == NULL || own->can_log_in,
                                          own != NULL && own->bypasses_row_security,
-                                         own != NULL && own->inherits_nothing};
+                                         own != NULL && own->inherits_nothing,
+                                         own != NULL ? own->expiry : (struct password_expiry){0}};
     for (size_t i = 0; sees_all && i < policy->role_count; i++)
         if (&policy->roles[i] != own) show(arena, policy, &policy->roles[i], &roles);
     for (size_t i = 1; !sees_all && i < roles.count; i++) {
@@ -415,6 +418,7 @@ bool pg_roles_rows(struct system_scan *scan)
         row_int(scan, "rolconnlimit",
                 defaults_connection_limit(settings, 0, &(struct stored_grant){role->id, role->name}));
         row_text(scan, "rolpassword", "********");
+        if (role->expiry.is_set) row_int(scan, "rolvaliduntil", role->expiry.timestamp);
         row_int(scan, "rolbypassrls", role->is_administrator || role->bypasses_row_security);
         row_role_settings(scan, "rolconfig", settings, role->name);
         row_int(scan, "oid", role->oid);
@@ -438,6 +442,7 @@ bool pg_user_rows(struct system_scan *scan)
         row_int(scan, "userepl", may_replicate(scan, role));
         row_int(scan, "usebypassrls", role->is_administrator || role->bypasses_row_security);
         row_text(scan, "passwd", "********");
+        if (role->expiry.is_set) row_int(scan, "valuntil", role->expiry.timestamp);
         row_role_settings(scan, "useconfig", settings, role->name);
         row_end(scan);
     }

@@ -264,6 +264,13 @@ enum status engine_ingest_scan(struct engine_ingest *g, const struct engine_shar
     return st;
 }
 
+enum status engine_ingest_begin_part(struct engine_ingest *g, const struct ingest_part *part, struct error *err)
+{
+    ASSERT(part->range.lo.n >= sizeof(uint32_t) && part->range.hi.n >= sizeof(uint32_t));
+    ASSERT(part->similar.count <= SIMILAR_TABLES_MAX);
+    return g->ops->ingest_begin_part != NULL ? g->ops->ingest_begin_part(g, part, err) : ST_OK;
+}
+
 enum status engine_ingest_finish(struct engine_ingest *g, struct error *err)
 {
     struct engine *e = g->owner; /* g is freed */

@@ -8,6 +8,7 @@
 
 #include "store/engine/engine.h"
 #include "store/engine/gaps.h"
+#include "store/engine/ingest_parts.h"
 
 struct inner_snapshot; /* an implementation's */
 
@@ -51,6 +52,7 @@ struct engine_ops {
     /* NULL: by an iterator */
     enum status (*ingest_scan)(struct engine_ingest *, const struct engine_sharing *, struct engine_range,
                                bool (*)(void *, struct bytes, struct bytes), void *, struct error *);
+    enum status (*ingest_begin_part)(struct engine_ingest *, const struct ingest_part *, struct error *); /* or NULL */
     enum status (*ingest_finish)(struct engine_ingest *, struct error *);
     void (*ingest_abort)(struct engine_ingest *);
     void (*stats)(struct engine *, struct engine_stats *);

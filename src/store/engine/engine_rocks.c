@@ -823,6 +823,7 @@ static const struct engine_ops rocks_ops = {
     .ingest_add = rocks_ingest_add,
     .ingest_clear = rocks_ingest_clear,
     .ingest_scan = rocks_ingest_scan,
+    .ingest_begin_part = rocks_ingest_begin_part,
     .ingest_finish = rocks_ingest_finish,
     .ingest_abort = rocks_ingest_abort,
     .range_bytes = rocks_range_bytes,

@@ -1,14 +1,24 @@
 /* engine_rocks_ingest.c - writes table files beside RocksDB, and has it ingest them.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/buf_array.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "store/engine/engine_rocks_internal.h"
+#include "store/engine/share/block_search.h"
 #include "store/engine/share/file_scan.h"
 #include "store/engine/share/sink.h"
 
 /* Rows whose keys begin with FAR have a file of their own. They lie behind all others: one file with both would reach over all that is
  * between, and what overlaps with rows in memory has these flushed while writers wait, and can't go to the lowest level. */
-#define FAR 0xff
+#define FAR                 0xff
+
+/* A compaction of a few rows rewrites a whole file, which its links then keep. So each file is a small share of the rows so far. */
+#define PART_FILE_SHARE     8u
+#define PART_FILE_BYTES_MIN (4u << 20)
+#define PART_FILE_BYTES_MAX (64u << 20)
+/* Each change of the stamp needs a new file, and the engine keeps all files open. */
+#define STAMPED_FILES_MIN   16u
+#define STAMPED_FILE_BYTES  (1u << 20) /* of rows, for each further one */
 
 struct ingest_file {
     struct table_file *writer;      /* NULL: there is none */
@@ -21,24 +31,50 @@ struct rocks_ingest {
     struct rocks *e;
     struct ingest_file files[2]; /* the second: FAR */
     struct file_scan *scan;      /* NULL before the first rocks_ingest_scan */
+    struct buf finished;         /* char *: the paths of files that are complete */
+    struct buf last_key;         /* of those, but not a FAR one */
+
+    bool has_parts;
+    struct block_search *search; /* NULL: the present part has no similar tables */
+    struct row_rewrite rewrite;  /* of that part, without a stamp */
+    uint64_t part_bytes;         /* of the rows of all parts */
 };
+
+static void close_file(struct rocks_ingest *g, struct ingest_file *f)
+{
+    sharing_writer_free(f->sharing);
+    table_file_close(f->writer);
+    if (f->path != NULL) buf_put(&g->finished, &f->path, sizeof f->path);
+    *f = (struct ingest_file){0};
+}
+
+static enum status finish_file(struct rocks_ingest *g, struct ingest_file *f, struct error *err)
+{
+    if (f->writer == NULL) return ST_OK;
+    enum status st = f->sharing != NULL ? sharing_writer_finish(f->sharing, err) : table_file_finish(f->writer, err);
+    if (f == &g->files[0]) {
+        buf_clear(&g->last_key);
+        buf_put_bytes(&g->last_key, table_file_last_key(f->writer));
+    }
+    close_file(g, f);
+    return st;
+}
 
 static void ingest_free(struct rocks_ingest *g)
 {
-    for (size_t i = 0; i < ARRAY_COUNT(g->files); i++) {
-        struct ingest_file *f = &g->files[i];
-        if (f->path == NULL) continue;
-        if (f->sharing != NULL) rocks_remove_companions(f->path);
-        sharing_writer_free(f->sharing);
-        table_file_close(f->writer);
-        if (env_exists(g->e->base.env, f->path)) {
-            struct error err = {0};
-            if (env_unlink(g->e->base.env, f->path, &err) != ST_OK)
-                diag(DIAG_WARN, "engine.stale_file path=%s error=\"%s\"", f->path, err.text);
-        }
-        mem_free(f->path);
+    for (size_t i = 0; i < ARRAY_COUNT(g->files); i++) close_file(g, &g->files[i]);
+    for (size_t i = 0; i < BUF_COUNT(g->finished, char *); i++) {
+        char *path = BUF_ITEMS(g->finished, char *)[i];
+        struct error err = {0};
+        if (g->scan != NULL || g->has_parts) rocks_remove_companions(path);
+        if (env_exists(g->e->base.env, path) && env_unlink(g->e->base.env, path, &err) != ST_OK)
+            diag(DIAG_WARN, "engine.stale_file path=%s error=\"%s\"", path, err.text);
+        mem_free(path);
     }
     file_scan_free(g->scan);
+    block_search_free(g->search);
+    buf_deinit(&g->finished);
+    buf_deinit(&g->last_key);
     mem_free(g);
 }
 
@@ -69,17 +105,103 @@ static enum status file_for(struct rocks_ingest *g, struct bytes key, struct ing
     return table_file_create(g->e->base.env, f->path, &f->writer, err);
 }
 
+/* In a higher level than the last, a compaction would soon rewrite a shared table. Sinking and making room replace files, so they come
+ * before any is linked. `source` may be NULL. */
+static void prepare_last_level(struct rocks *e, struct bytes start, const struct engine_range *source)
+{
+    if (atomic_load(&e->held)) return;
+    rocks_note_run_end(e->options, (const char *)start.p, start.n);
+    atomic_fetch_add(&e->hurried, 1);
+    if (source != NULL) sink_young_rows(e->db, e->options, *source);
+    rocks_make_room_at(e->db, (const char *)start.p, start.n);
+    atomic_fetch_sub(&e->hurried, 1);
+}
+
+/* ---- parts ---- */
+
+static bool needs_new_file(struct rocks_ingest *g, const struct searched_row *row)
+{
+    struct ingest_file *f = &g->files[0];
+    uint64_t bytes_max = MIN(MAX(g->part_bytes / PART_FILE_SHARE, PART_FILE_BYTES_MIN), PART_FILE_BYTES_MAX);
+    if (f->writer == NULL || table_file_own_bytes(f->writer) >= bytes_max) return true;
+    return row->block != NULL && !sharing_writer_set_stamp(f->sharing, row->stamp) &&
+           BUF_COUNT(g->finished, char *) < STAMPED_FILES_MIN + g->part_bytes / STAMPED_FILE_BYTES;
+}
+
+static enum status write_to_part(struct rocks_ingest *g, const struct searched_row *row, struct error *err)
+{
+    struct ingest_file *f = &g->files[0];
+    enum status st = ST_OK;
+    if (needs_new_file(g, row)) {
+        st = finish_file(g, f, err);
+        if (st == ST_OK && bytes_compare(row->key, buf_view(&g->last_key)) <= 0)
+            st = error_set(err, ST_INVALID, "the keys of a table file must rise");
+        if (st == ST_OK) st = file_for(g, row->key, &f, err);
+        if (st != ST_OK) return st;
+        f->sharing = sharing_writer_new(g->e->base.env, f->writer, f->path, &g->rewrite);
+    }
+    g->part_bytes += row->key.n + row->value.n;
+    if (row->block != NULL && sharing_writer_set_stamp(f->sharing, row->stamp))
+        st = sharing_writer_offer(f->sharing, row->block, row->path, err);
+    return st == ST_OK ? sharing_writer_add(f->sharing, row->key, row->value, err) : st;
+}
+
+static enum status write_searched_rows(struct rocks_ingest *g, bool has_all, struct error *err)
+{
+    struct searched_row row;
+    enum status st = ST_OK;
+    while (st == ST_OK && block_search_next(g->search, has_all, &row)) st = write_to_part(g, &row, err);
+    return st;
+}
+
+static enum status add_to_part(struct rocks_ingest *g, struct bytes key, struct bytes value, struct error *err)
+{
+    if (g->search == NULL) return write_to_part(g, &(struct searched_row){key, value}, err);
+    block_search_add(g->search, key, value);
+    return write_searched_rows(g, false, err);
+}
+
+/* Completes the files of all rows so far, but for the FAR ones. */
+static enum status finish_rows(struct rocks_ingest *g, struct error *err)
+{
+    enum status st = g->search != NULL ? write_searched_rows(g, true, err) : ST_OK;
+    block_search_free(g->search);
+    g->search = NULL;
+    return st == ST_OK ? finish_file(g, &g->files[0], err) : st;
+}
+
+enum status rocks_ingest_begin_part(struct engine_ingest *base, const struct ingest_part *part, struct error *err)
+{
+    struct rocks_ingest *g = (struct rocks_ingest *)base;
+    struct buf lo = {0}, hi = {0};
+    uint32_t original = part->similar.original;
+    ASSERT(g->has_parts || g->files[0].writer == NULL);
+    enum status st = g->has_parts ? finish_rows(g, err) : rocks_flush(&g->e->base, err);
+    if (st != ST_OK) return st;
+    struct engine_range source = {key_in_table(part->range.lo, original, &lo),
+                                  key_in_table(part->range.hi, original, &hi)};
+    prepare_last_level(g->e, part->range.lo, original != 0 ? &source : NULL);
+    g->has_parts = true;
+    g->rewrite = (struct row_rewrite){get_be32(part->range.lo.p), part->stamp_at};
+    if (part->similar.count != 0) g->search = block_search_new(&g->e->base, g->e->db, part);
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+    return ST_OK;
+}
+
+/* ---- adding rows, and taking them in ---- */
+
 enum status rocks_ingest_add(struct engine_ingest *base, struct bytes key, struct bytes value, struct error *err)
 {
     struct rocks_ingest *g = (struct rocks_ingest *)base;
     struct ingest_file *f;
+    if (g->has_parts && key.p[0] != FAR) return add_to_part(g, key, value, err);
     enum status st = file_for(g, key, &f, err);
     if (st != ST_OK) return st;
     return f->sharing != NULL ? sharing_writer_add(f->sharing, key, value, err)
                               : table_file_add(f->writer, key, value, err);
 }
 
-/* In a higher level than the last, a compaction would soon rewrite the shared table. Sinking and making room replace files, so they come first. */
 static enum status begin_sharing(struct rocks_ingest *g, const struct engine_sharing *sharing, struct bytes lo,
                                  struct error *err)
 {
@@ -87,17 +209,9 @@ static enum status begin_sharing(struct rocks_ingest *g, const struct engine_sha
     struct ingest_file *f;
     struct buf start = {0};
     ASSERT(g->base.first.n == 0);
-    buf_put_be32(&start, sharing->rewrite.table);
-    buf_put(&start, lo.p + start.n, lo.n - start.n);
-    enum status st = file_for(g, buf_view(&start), &f, err);
-    if (st == ST_OK && !atomic_load(&e->held)) {
-        rocks_note_run_end(e->options, (const char *)start.p, start.n);
-        atomic_fetch_add(&e->hurried, 1);
-        sink_young_rows(e->db, e->options, (struct engine_range){lo, sharing->end});
-        rocks_make_room_at(e->db, (const char *)start.p, start.n);
-        atomic_fetch_sub(&e->hurried, 1);
-    }
+    enum status st = file_for(g, key_in_table(lo, sharing->rewrite.table, &start), &f, err);
     if (st == ST_OK) {
+        prepare_last_level(e, buf_view(&start), &(struct engine_range){lo, sharing->end});
         f->sharing = sharing_writer_new(e->base.env, f->writer, f->path, &sharing->rewrite);
         g->scan = file_scan_new(&e->base, e->db, sharing->snapshot, lo, f->sharing);
     }
@@ -118,22 +232,22 @@ static enum status take_in(struct rocks_ingest *g, struct error *err)
 {
     struct rocks *e = g->e;
     char *text = NULL;
-    const char *files[ARRAY_COUNT(g->files)];
-    size_t count = 0;
-    for (size_t i = 0; i < ARRAY_COUNT(g->files); i++)
-        if (g->files[i].writer != NULL) files[count++] = g->files[i].path;
+    const char *const *files = BUF_ITEMS(g->finished, const char *);
+    size_t count = BUF_COUNT(g->finished, char *);
     /* What is in memory and overlaps would be flushed by the ingest while writers wait: do most of that before. */
     enum status st = g->base.unflushed ? rocks_resume_if_stopped(e, err) : rocks_flush(&e->base, err);
     if (st != ST_OK || count == 0) return st;
-    struct bytes end = g->files[0].writer != NULL ? table_file_last_key(g->files[0].writer) : (struct bytes){0};
-    if (g->base.unflushed && end.n != 0) rocks_note_run_end(e->options, (const char *)end.p, end.n);
-    if (g->base.unflushed && !atomic_load(&e->held)) rocks_open_upper_level(e->db);
+    struct bytes end = buf_view(&g->last_key);
+    bool is_for_last_level = g->base.unflushed || g->has_parts;
+    if (is_for_last_level && end.n != 0) rocks_note_run_end(e->options, (const char *)end.p, end.n);
+    if (is_for_last_level && !atomic_load(&e->held)) rocks_open_upper_level(e->db);
     rocksdb_ingestexternalfileoptions_t *o = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(o, 1);
     rocksdb_ingestexternalfileoptions_set_allow_global_seqno(o, 1);
     /* To hide a file from snapshots RocksDB gives it a sequence number, and later rewrites it to be rid of that. A strict snapshot that
      * is taken during this call is of other rows, as the run's replica is busy. */
-    bool hidden = !g->base.unflushed || engine_must_hide(&e->base, buf_view(&g->base.first), buf_view(&g->base.end));
+    bool hidden = g->base.unflushed ? engine_must_hide(&e->base, buf_view(&g->base.first), buf_view(&g->base.end))
+                                    : !g->has_parts;
     rocksdb_ingestexternalfileoptions_set_snapshot_consistency(o, hidden);
     pthread_mutex_lock(&e->gate);
     atomic_store(&e->gated, true);
@@ -161,6 +275,8 @@ enum status rocks_ingest_clear(struct engine_ingest *base, struct bytes lo, stru
     struct rocks_ingest *g = (struct rocks_ingest *)base;
     struct ingest_file *f;
     if (!has_rows(g->e, lo, hi)) return ST_OK;
+    /* A tombstone in one file would hide the rows of the files before it. */
+    if (g->has_parts) return error_set(err, ST_BUSY, "the range is no longer empty");
     enum status st = file_for(g, lo, &f, err);
     if (st == ST_OK) table_file_delete_range(f->writer, lo, hi);
     return st;
@@ -169,10 +285,8 @@ enum status rocks_ingest_clear(struct engine_ingest *base, struct bytes lo, stru
 enum status rocks_ingest_finish(struct engine_ingest *base, struct error *err)
 {
     struct rocks_ingest *g = (struct rocks_ingest *)base;
-    enum status st = ST_OK;
-    for (struct ingest_file *f = g->files; f < g->files + ARRAY_COUNT(g->files) && st == ST_OK; f++)
-        if (f->writer != NULL)
-            st = f->sharing != NULL ? sharing_writer_finish(f->sharing, err) : table_file_finish(f->writer, err);
+    enum status st = finish_rows(g, err);
+    if (st == ST_OK) st = finish_file(g, &g->files[1], err);
     if (st == ST_OK) st = take_in(g, err);
     ingest_free(g);
     return st;

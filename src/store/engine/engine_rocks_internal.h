@@ -47,6 +47,7 @@ enum status rocks_ingest_clear(struct engine_ingest *base, struct bytes lo, stru
 enum status rocks_ingest_scan(struct engine_ingest *base, const struct engine_sharing *sharing,
                               struct engine_range range, bool (*each)(void *ctx, struct bytes key, struct bytes value),
                               void *ctx, struct error *err);
+enum status rocks_ingest_begin_part(struct engine_ingest *base, const struct ingest_part *part, struct error *err);
 enum status rocks_ingest_finish(struct engine_ingest *base, struct error *err);
 void rocks_ingest_abort(struct engine_ingest *g);
 

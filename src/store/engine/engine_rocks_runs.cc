@@ -5,7 +5,7 @@
  * last row to the replicas' own rows, and so over all that a load is about to add. While the last level is the only one in use, each
  * run would go to level 0, and every dozen of them would have the whole table rewritten.
  *
- * They also end them before shared tables and their sources, which a file that reached over them would have rewritten on its way down. */
+ * They also end them before and after shared tables and their sources, which a file that reached over them would have rewritten on its way down. */
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/options.h>
@@ -25,16 +25,16 @@ namespace
 /* More than level 0 can hold, so a compaction knows the ends of all runs that it takes from there. */
 constexpr size_t ENDS_MAX = 64;
 
-std::vector<std::string> shared_starts(rocks_directory *directory, const rocksdb::Slice &first,
+std::vector<std::string> shared_bounds(rocks_directory *directory, const rocksdb::Slice &first,
                                        const rocksdb::Slice &last)
 {
-    std::vector<std::string> starts;
+    std::vector<std::string> bounds;
     const rocks_range range = {first.data(), last.data(), first.size(), last.size()};
     auto add = [](void *all, const char *key, size_t size) {
         static_cast<std::vector<std::string> *>(all)->emplace_back(key, size);
     };
-    rocks_each_shared_start(directory, &range, add, &starts);
-    return starts;
+    rocks_each_shared_bound(directory, &range, add, &bounds);
+    return bounds;
 }
 
 class CutsAfterRuns : public rocksdb::SstPartitioner
@@ -47,15 +47,15 @@ class CutsAfterRuns : public rocksdb::SstPartitioner
     const char *Name() const override { return "CutsAfterRuns"; }
     bool CanDoTrivialMove(const rocksdb::Slice &first, const rocksdb::Slice &last) override
     {
-        return shared_starts(directory, first, last).empty();
+        return shared_bounds(directory, first, last).empty();
     }
 
     /* The keys rise from call to call. */
     rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest &request) override
     {
         bool cuts = false;
-        for (; next < ends.size() && request.current_user_key->compare(ends[next]) > 0; next++)
-            cuts = request.prev_user_key->compare(ends[next]) <= 0;
+        for (; next < ends.size() && request.current_user_key->compare(ends[next]) >= 0; next++)
+            cuts = request.prev_user_key->compare(ends[next]) < 0;
         return cuts ? rocksdb::kRequired : rocksdb::kNotRequired;
     }
 
@@ -81,7 +81,7 @@ class RunEnds : public rocksdb::SstPartitionerFactory
     std::unique_ptr<rocksdb::SstPartitioner>
     CreatePartitioner(const rocksdb::SstPartitioner::Context &context) const override
     {
-        std::vector<std::string> sorted = shared_starts(directory, context.smallest_user_key, context.largest_user_key);
+        std::vector<std::string> sorted = shared_bounds(directory, context.smallest_user_key, context.largest_user_key);
         std::lock_guard<std::mutex> guard(mutex);
         sorted.insert(sorted.end(), ends.begin(), ends.end());
         /* The replicas' own rows begin there, and all future tables lie just below. */
@@ -94,7 +94,7 @@ class RunEnds : public rocksdb::SstPartitionerFactory
   private:
     rocks_directory *directory;
     mutable std::mutex mutex;
-    std::deque<std::string> ends; /* the last keys of the latest runs */
+    std::deque<std::string> ends; /* just above the last keys of the latest runs */
 };
 } // namespace
 
@@ -106,7 +106,7 @@ extern "C" void rocks_leave_room_for_runs(rocksdb_options_t *options, rocks_dire
 extern "C" void rocks_note_run_end(rocksdb_options_t *options, const char *key, size_t size)
 {
     auto *factory = reinterpret_cast<rocksdb::Options *>(options)->sst_partitioner_factory.get();
-    static_cast<RunEnds *>(factory)->add(std::string(key, size));
+    static_cast<RunEnds *>(factory)->add(std::string(key, size) + '\0');
 }
 
 /* While only the last level has files, level 0 is compacted straight into it, and each time all ingested files are

@@ -609,12 +609,12 @@ static void step_off(struct twin_iter *it)
 }
 
 /* Ends a move, which needs the block at which it has stopped. The rows may change while it waits for that. */
-static void read_block(struct twin_iter *it)
+static void read_block(struct twin_iter *it, struct ordered_place place)
 {
     struct twin_cache *cache = it->t->cache;
     if (cache == NULL || it->status != ST_OK || (it->valid && it->value->seq > it->t->flushed_seq)) return;
     if (!it->valid && it->block != 0) return;
-    uint64_t block = twin_cache_block_at(cache, &it->t->rows, it->place);
+    uint64_t block = twin_cache_block_at(cache, &it->t->rows, place);
     if (block == it->block) return;
     if (!twin_cache_has(cache, block)) {
         if (it->mode == ENGINE_MEMORY) {
@@ -640,7 +640,10 @@ static void go_up(struct twin_iter *it)
         if (take(it, row)) break;
         ordered_next(&it->t->rows, &it->place);
     }
-    read_block(it);
+    /* A seek just past a range's last row must need no other block than a scan that has passed that row. */
+    struct ordered_place place = it->place;
+    if (!it->valid) ordered_prev(&it->t->rows, &place);
+    read_block(it, place);
 }
 
 /* Looks at the rows before it->place. */
@@ -652,7 +655,7 @@ static void go_down(struct twin_iter *it)
         if (bytes_compare(ordered_key(row), buf_view(&it->lo)) < 0) break;
         if (take(it, row)) break;
     }
-    read_block(it);
+    read_block(it, it->place);
 }
 
 static void twin_iter_seek(struct engine_iter *base, struct bytes key)

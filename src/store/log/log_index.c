@@ -5,6 +5,7 @@
  * terms as runs: they change seldom. Each segment counts the bytes of the entries that are still needed from it. */
 #include "base/mem.h"
 #include "store/log/log_internal.h"
+#include "store/log/log_tail.h"
 
 static void live_add(struct log *l, uint64_t pos, uint32_t size)
 {
@@ -34,6 +35,17 @@ uint64_t log_term_at(const struct replica *r, uint64_t index)
     }
     ASSERT(hi > lo && r->runs[lo].index <= index);
     return r->runs[lo].term;
+}
+
+bool log_tail_is_short(const struct log *l, uint64_t replica_id, uint64_t index, uint64_t bytes_max)
+{
+    enum { ENTRIES_MAX = 4096 };
+    const struct replica *r = map_get(&l->replicas, replica_id);
+    if (r == NULL || index >= r->view.last_index) return true;
+    uint64_t count = MIN(r->view.last_index - index, r->count), bytes = 0;
+    if (count > ENTRIES_MAX) return false;
+    for (size_t i = r->count - count; i < r->count; i++) bytes += r->size[r->start + i];
+    return bytes <= bytes_max;
 }
 
 static void make_room(struct replica *r)

@@ -431,19 +431,19 @@ void rows_worker_has_read(struct rows *r)
     if (r->page_misses != 0) r->page_misses--;
 }
 
-/* A read that finds its row not ready is queued and runs once more before it fetches the row. That second look-up
- * would be in vain, so it is skipped. A hash that is stale, or another key's, costs only a needless fetch. */
+/* A read that finds its row not ready is queued, runs once more, and is surveyed, before it fetches the row. Those two look-ups
+ * would be in vain, so they are skipped. A hash that is stale, or another key's, costs only a needless fetch. */
 static enum status ask_engine(struct rows *r, struct bytes key, uint32_t hash, struct engine_value *out)
 {
-    uint32_t *noted = &r->not_ready[hash % NOT_READY_SLOTS];
-    if (hash != 0 && *noted == hash) {
-        *noted = 0;
+    struct cold_key *noted = &r->not_ready[hash % NOT_READY_SLOTS];
+    if (noted->skips_left != 0 && noted->hash == hash) {
+        noted->skips_left--;
         return ST_NOT_READY;
     }
     enum engine_read mode = rows_read_mode(r);
     enum status st = engine_get(r->e, key, mode, out, NULL);
     if (mode == ENGINE_PAGE_CACHE) rows_count_page_reads(r, 1, st);
-    if (st == ST_NOT_READY) *noted = hash;
+    if (st == ST_NOT_READY) *noted = (struct cold_key){hash, .skips_left = 2};
     return st;
 }
 
@@ -687,7 +687,7 @@ void rows_begin_fetch(struct rows *r, struct fetch *f)
     uint32_t hash = hash_of(r, key);
     struct row *front = rows_find(r, key, hash);
     if (front != NULL) drop(r, front);
-    r->not_ready[hash % NOT_READY_SLOTS] = 0;
+    r->not_ready[hash % NOT_READY_SLOTS].skips_left = 0;
     f->row = insert(r, key, hash, ROW_UNKNOWN, bytes_of(&f, sizeof(struct fetch *)));
 }
 

@@ -134,10 +134,12 @@ struct rows {
     struct buf past; /* of rows_write_past: key lp, is deleted u8, value lp. Older than any dirty row of the same key */
     struct buf spill; /* counted in bytes and dirty_bytes until the flush, also what was overwritten since */
 
-    uint32_t not_ready[NOT_READY_SLOTS]; /* hashes of keys that the engine could not read just now; 0: none */
-    unsigned page_reads;                 /* since `task` last ran */
-    unsigned page_misses;                /* see rows_read_mode */
-    unsigned users;                      /* the owner, the queued task, sets and jobs: the last one frees this struct */
+    struct cold_key {
+        uint32_t hash, skips_left;
+    } not_ready[NOT_READY_SLOTS]; /* keys that the engine could not read just now */
+    unsigned page_reads;          /* since `task` last ran */
+    unsigned page_misses;         /* see rows_read_mode */
+    unsigned users;               /* the owner, the queued task, sets and jobs: the last one frees this struct */
     struct fetcher fetcher;
     struct env_task task;   /* runs the fetcher; moves the hand in a hurry */
     struct env_timer sweep; /* moves it otherwise */

@@ -1299,13 +1299,12 @@ static void a_slow_disk_is_left_to_the_workers(void **state)
     assert_int_equal(page_cache_gets, ROWS_PAGE_MISSES_MAX + 2);
 }
 
-static void only_the_second_look_for_a_cold_row_is_skipped(void **state)
+static void only_two_looks_for_a_cold_row_are_skipped(void **state)
 {
     struct fixture *f = *state;
     struct bytes value;
     all_cold = true;
-    assert_int_equal(rows_get(f->r, s("a"), &value), ST_NOT_READY);
-    assert_int_equal(rows_get(f->r, s("a"), &value), ST_NOT_READY);
+    for (int i = 0; i < 3; i++) assert_int_equal(rows_get(f->r, s("a"), &value), ST_NOT_READY);
     assert_int_equal(memory_gets, 1);
     all_cold = false;
     assert_row(f, "a", NULL);
@@ -1392,7 +1391,7 @@ int main(void)
         TEST(entries_are_whole_after_a_crash),
         TEST(page_cache_reads_are_bounded_in_each_loop_iteration),
         TEST(a_slow_disk_is_left_to_the_workers),
-        TEST(only_the_second_look_for_a_cold_row_is_skipped),
+        TEST(only_two_looks_for_a_cold_row_are_skipped),
         cmocka_unit_test(fetches_race_with_writes_on_real_threads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

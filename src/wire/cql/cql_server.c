@@ -6,6 +6,8 @@
 #include "wire/cql/cql_server.h"
 
 #include "base/mem.h"
+#include "data/access/logged_out.h"
+#include "data/access/project.h"
 #include "env/stall.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/scalar.h"
@@ -17,7 +19,11 @@ enum {
     REQUESTS_MAX = 256,         /* under way on one connection; further ones wait in its input */
     COMPRESSED_BYTES_MIN = 512, /* smaller responses are sent as they are */
     EVENT_STREAM = 0xffff,
+    USERS_POLLS_MAX = 500,
 };
+#define USERS_POLL_NS              (20 * NS_PER_MS)
+#define PASSWORD_AUTHENTICATOR     "org.apache.cassandra.auth.PasswordAuthenticator"
+#define TRANSITIONAL_AUTHENTICATOR "com.datastax.bdp.cassandra.auth.DseAuthenticator"
 
 enum phase { PHASE_NEW, PHASE_LOGIN, PHASE_CHECKING, PHASE_READY };
 
@@ -44,23 +50,74 @@ static struct cql_connection *cql_of(struct connection *base)
     return CONTAINER_OF(base, struct cql_connection, base);
 }
 
-/* ---- requests ---- */
+/* ---- logins ----
+ *
+ * Drivers send credentials only when they are asked. So a cluster with projects asks even if its default project has no users, and
+ * then takes any name that is not a project's. It asks as DataStax Enterprise does in its transitional mode, as some drivers that have
+ * no credentials answer that with empty ones instead of giving up. */
 
-/* The token is an authorization id, a user and a password, with zero bytes between them. */
-static bool log_in(struct cql_connection *connection, struct bytes token, struct sql_error *err)
+static bool await_users(struct connection *base, struct sql_error *err)
 {
+    for (int polls = 0; !access_knows_users(data_access(base->data)); polls++) {
+        if (polls == USERS_POLLS_MAX || base->stream == NULL)
+            return sql_fail(err, "53000", "This node does not know the cluster's users yet");
+        fiber_sleep(USERS_POLL_NS);
+    }
+    return true;
+}
+
+static bool start_up(struct job *job, struct sql_error *err)
+{
+    struct cql_connection *connection = job->connection;
+    const struct access *access = data_access(connection->base.data);
+    struct principal principal = connection->base.principal;
+    connection->phase = PHASE_CHECKING;
+    if (!access_is_locked(access) && !await_users(&connection->base, err)) {
+        connection->phase = PHASE_NEW;
+        return false;
+    }
+    bool is_locked = access_is_locked(access);
+    bool asks = is_locked ? !access_is_logged_in(access, principal) : access_may_have_projects(access);
+    connection->compression = job->parsed.compression;
+    connection->phase = asks ? PHASE_LOGIN : PHASE_READY;
+    cql_frame_begin(&job->request.output, job->parsed.stream, asks ? OPCODE_AUTHENTICATE : OPCODE_READY);
+    if (asks) cql_put_string(is_locked ? PASSWORD_AUTHENTICATOR : TRANSITIONAL_AUTHENTICATOR, &job->request.output);
+    return true;
+}
+
+static enum status check_password(struct connection *base, struct bytes user, struct bytes password, struct error *err)
+{
+    struct access *access = data_access(base->data);
+    bool may_mean_project = access_is_project_login(access, user) || access_may_be_project_token(access, password);
+    if (!may_mean_project && !access_is_locked(access) && access_is_logged_in(access, base->principal)) return ST_OK;
+    enum status st = access_login_password(access, &(struct login){"cql", base->backend.peer, user}, password,
+                                           &base->principal, err);
+    return st == ST_OK ? connection_enter_project(base, err) : st;
+}
+
+/* The token is an authorization id, a user and a password, with zero bytes between them. Some drivers first name their mechanism. */
+static bool log_in(struct job *job, struct sql_error *err)
+{
+    struct cql_connection *connection = job->connection;
+    struct bytes token = job->parsed.token;
+    bool names_mechanism = bytes_equal(token, BYTES_LIT("PLAIN"));
+    cql_frame_begin(&job->request.output, job->parsed.stream,
+                    names_mechanism ? OPCODE_AUTH_CHALLENGE : OPCODE_AUTH_SUCCESS);
+    cql_put_value(names_mechanism ? BYTES_LIT("PLAIN-START") : CQL_NULL, &job->request.output);
+    if (names_mechanism) return true;
     const uint8_t *first = token.n != 0 ? memchr(token.p, 0, token.n) : NULL;
     struct bytes rest = first != NULL ? text_from(token, (size_t)(first - token.p) + 1) : BYTES_LIT("");
     const uint8_t *second = memchr(rest.p, 0, rest.n);
     if (second == NULL) return sql_fail(err, "28000", "The token holds no user and password");
     struct error refusal;
-    struct login login = {"cql", connection->base.backend.peer, bytes_of(rest.p, (size_t)(second - rest.p))};
+    struct bytes user = bytes_of(rest.p, (size_t)(second - rest.p));
     connection->phase = PHASE_CHECKING;
-    enum status st = access_login_password(data_access(connection->base.all->data), &login,
-                                           text_from(rest, login.user.n + 1), &connection->base.principal, &refusal);
+    enum status st = check_password(&connection->base, user, text_from(rest, user.n + 1), &refusal);
     connection->phase = st == ST_OK ? PHASE_READY : PHASE_LOGIN;
     return st == ST_OK || sql_fail(err, st == ST_DENIED ? "28P01" : "53000", "%s", refusal.text);
 }
+
+/* ---- requests ---- */
 
 static void put_supported(struct buf *out)
 {
@@ -80,6 +137,7 @@ static bool run_statement(struct job *job, struct sql_error *err)
 {
     struct cql_connection *connection = job->connection;
     struct cql_request *request = &job->request;
+    request->engine = connection->base.server; /* a login may have ended since the request arrived */
     request->principal = connection->base.principal;
     memcpy(request->keyspace, connection->keyspace, sizeof request->keyspace);
     request->message = job->parsed.message;
@@ -108,18 +166,8 @@ static bool answer(struct job *job, struct sql_error *err)
         cql_frame_begin(out, message->stream, OPCODE_SUPPORTED);
         put_supported(out);
         return true;
-    case OPCODE_STARTUP: {
-        bool admitted = access_is_logged_in(data_access(connection->base.all->data), connection->base.principal);
-        connection->compression = message->compression;
-        connection->phase = admitted ? PHASE_READY : PHASE_LOGIN;
-        cql_frame_begin(out, message->stream, admitted ? OPCODE_READY : OPCODE_AUTHENTICATE);
-        if (!admitted) cql_put_string("org.apache.cassandra.auth.PasswordAuthenticator", out);
-        return true;
-    }
-    case OPCODE_AUTH_RESPONSE:
-        cql_frame_begin(out, message->stream, OPCODE_AUTH_SUCCESS);
-        cql_put_value(CQL_NULL, out);
-        return log_in(connection, message->token, err);
+    case OPCODE_STARTUP: return start_up(job, err);
+    case OPCODE_AUTH_RESPONSE: return log_in(job, err);
     case OPCODE_REGISTER:
         connection->events |= message->events;
         cql_watch_for_events(connection->base.server);
@@ -167,7 +215,7 @@ static bool run_on_frame(struct job *job, size_t size, void (*run)(void *job))
         return true;
     }
     struct error ignored;
-    struct data_session *session = data_session_open(job->connection->base.all->data, job->connection->base.principal);
+    struct data_session *session = data_session_open(job->connection->base.data, job->connection->base.principal);
     bool done = data_offload(session, run, job, &ignored) == ST_OK;
     data_session_close(session);
     return done;
@@ -200,7 +248,7 @@ static void run_job(void *ctx)
     struct cql_connection *connection = job->connection;
     struct cql_request *request = &job->request;
     struct sql_error err;
-    struct timed_request timed = timed_request_begin(connection->base.all->data);
+    struct timed_request timed = timed_request_begin(connection->base.data);
     bool ok = false;
     backend_request_begin(&request->listed, &connection->base.backend);
     if (connection->base.stream != NULL) {
@@ -228,7 +276,7 @@ static void start_job(struct cql_connection *connection, struct bytes frame, siz
     cql_request_init(&job->request, connection->base.server);
     job->frame = cql_copy(&job->request.arena, frame);
     connection_request_begin(&job->base, &connection->base, size);
-    data_spawn(connection->base.all->data, run_job, job);
+    data_spawn(connection->base.data, run_job, job);
 }
 
 /* ---- input ---- */
@@ -273,7 +321,7 @@ static void take_frames(struct connection *base)
 
 /* ---- events, and the end ---- */
 
-bool cql_send_event(void *connections, enum cql_event event, struct bytes body)
+bool cql_send_event(void *connections, const struct data *data, enum cql_event event, struct bytes body)
 {
     struct connections *all = connections;
     struct buf frame = {0};
@@ -287,8 +335,9 @@ bool cql_send_event(void *connections, enum cql_event event, struct bytes body)
     bool any = false;
     for (struct link *link = list_first(&all->list); link != NULL; link = list_next(&all->list, link)) {
         struct connection *base = CONTAINER_OF(link, struct connection, link);
-        if (base->protocol != PROTOCOL_CQL || base->stream == NULL || (cql_of(base)->events & event) == 0 ||
-            access_check(data_access(all->data), base->principal, database, MAY_CONNECT, &ignored) != ST_OK)
+        if (base->protocol != PROTOCOL_CQL || base->data != data || base->stream == NULL ||
+            (cql_of(base)->events & event) == 0 ||
+            access_check(data_access(data), base->principal, database, MAY_CONNECT, &ignored) != ST_OK)
             continue;
         any = true;
         if (!connection_is_backed_up(base)) connection_write(base, buf_view(&frame));

@@ -9,8 +9,9 @@
 #include "cql/exec/cql_engine.h"
 #include "wire/connection.h"
 
-extern const struct connection_type cql_connection_type; /* its server is the shard's struct cql_engine */
+extern const struct connection_type cql_connection_type; /* its server is the project's struct cql_engine */
 
-bool cql_send_event(void *connections, enum cql_event event, struct bytes body); /* for the engine's options */
+/* For the engine's options. */
+bool cql_send_event(void *connections, const struct data *data, enum cql_event event, struct bytes body);
 
 #endif

@@ -10,7 +10,7 @@
 
 bool dynamo_is_request(const struct http_head *head);
 /* Answers the request; the caller ends the transfer. A signature takes the place of `principal`, which may come from a
- * certificate, a password or a token. */
+ * certificate, a password or a token. `engine` is that of the default project; the request runs in its principal's. */
 void dynamo_handle(struct dynamo_engine *engine, struct http_transfer *transfer, struct principal principal,
                    const char *peer);
 void dynamo_refuse(struct http_transfer *transfer, const char *why); /* with AccessDeniedException */

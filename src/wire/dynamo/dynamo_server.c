@@ -1,5 +1,6 @@
 /* dynamo_server.c - takes a request from HTTP to the engine, and the result or the error back.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/projects.h"
 #include "wire/dynamo/dynamo.h"
 #include "wire/dynamo/dynamo_login.h"
 #include "wire/timed_request.h"
@@ -105,6 +106,9 @@ void dynamo_handle(struct dynamo_engine *engine, struct http_transfer *transfer,
     request.host = pairs_get(head->headers, "host");
     bool ok = dynamo_admit(&request, head) && read_body(transfer, &text, &err) &&
               dynamo_log_in(&request, head, buf_view(&text), peer);
+    struct data *project = ok ? data_ref(data_of_project(dynamo_engine_data(engine), request.principal.project)) : NULL;
+    if (project != NULL) request.engine = data_servers(project)->dynamo;
+    else if (ok) ok = sql_fail(&err, "42501", "The user or its project was dropped");
     if (ok && operation == NULL)
         ok = sql_fail(&err, DYNAMO_UNKNOWN_OPERATION, "The operation %s is not supported", target);
     ok = ok && dynamo_parse(&request, buf_view(&text));
@@ -119,4 +123,5 @@ void dynamo_handle(struct dynamo_engine *engine, struct http_transfer *transfer,
     else answer_error(transfer, &err, buf_view(&request.error_members));
     dynamo_request_deinit(&request);
     timed_request_end(&timed, request_label_of(http_transfer_listed(transfer), PROTOCOL_DYNAMODB, name));
+    data_unref(project);
 }

@@ -14,9 +14,10 @@
 enum {
     ANSWER_HEAD_MAX = 16 * 1024,
     RESERVED_BYTES_MAX = 6 << 20, /* for a body that is only announced so far */
+    BODY_PIECE_BYTES = 256 << 10,
 };
 #define LINK_ANSWER_BYTES_MAX ((size_t)1 << 30)
-#define REUSE_NS              (10 * NS_PER_S) /* a connection that was idle for longer may be about to be closed by the server */
+#define CANCEL_CHECK_NS       (NS_PER_S / 4)
 #define TOO_LARGE_TEXT        "the answer is larger than is allowed here"
 
 enum failure_source {
@@ -31,6 +32,8 @@ struct http_link {
     char *address;
     uint64_t timeout_ns, progress_ns;
     size_t answer_max;
+    bool is_outside;         /* it leads to another program than a node */
+    struct tls_context *tls; /* then; NULL: none */
     struct env_stream *stream;
     bool reusable;
     void (*on_progress)(struct http_link *link); /* the last thing that an event does; it may free the link */
@@ -169,16 +172,21 @@ static bool is_word(const char *s)
     return true;
 }
 
-/* Sends the head, connecting first if need be. `framing` is the header lines about the body and the connection. `outside`
- * is the options of a call that goes to another program than a node, or NULL. It does not call on_progress. */
-static void begin_request(struct http_link *link, struct http_link_request *r, const char *framing,
-                          const struct http_call_options *outside)
+static struct env_stream *connect_link(struct http_link *link)
+{
+    static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
+    if (link->tls != NULL) return tls_connect(link->loop, link->tls, link->address, &events, link, on_connected);
+    return (link->is_outside ? tls_connect_plain : env_connect)(link->loop, link->address, &events, link, on_connected);
+}
+
+/* Sends the head, connecting first if need be. `framing` is the header lines about the body and the connection. It does not
+ * call on_progress. */
+static void begin_request(struct http_link *link, struct http_link_request *r, const char *framing)
 {
     static const llhttp_settings_t settings = {
         .on_headers_complete = on_headers_complete, .on_body = on_body, .on_message_complete = on_message_complete};
-    static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
     ASSERT(link->request == NULL);
-    if (!link->reusable || now_ns(link) - link->progress_ns > REUSE_NS) disconnect(link);
+    if (!link->reusable || now_ns(link) - link->progress_ns > HTTP_LINK_REUSE_NS) disconnect(link);
     link->request = r;
     link->head_bytes = 0;
     link->expects_no_body = strcmp(r->method, "HEAD") == 0;
@@ -191,13 +199,11 @@ static void begin_request(struct http_link *link, struct http_link_request *r, c
         return;
     }
     llhttp_init(&link->parser, HTTP_RESPONSE, &settings);
-    if (link->stream == NULL)
-        link->stream = outside != NULL
-                           ? tls_connect(link->loop, outside->tls, link->address, &events, link, on_connected)
-                           : env_connect(link->loop, link->address, &events, link, on_connected);
+    if (link->stream == NULL) link->stream = connect_link(link);
     struct buf head = {0};
-    buf_printf(&head, "%s %s HTTP/1.1\r\nHost: %s\r\n%s%s%s\r\n", r->method, r->target, link->address, framing,
-               outside == NULL ? login_header : "", r->headers != NULL ? r->headers : "");
+    buf_printf(&head, "%s %s HTTP/1.1\r\nHost: %s\r\n%s%s%s\r\n", r->method, r->target,
+               r->host != NULL ? r->host : link->address, framing, link->is_outside ? "" : login_header,
+               r->headers != NULL ? r->headers : "");
     env_stream_write(link->stream, buf_view(&head));
     buf_deinit(&head);
 }
@@ -211,13 +217,37 @@ static void wake_fiber(struct http_link *link)
 
 static void await_event(struct http_link *link)
 {
-    uint64_t idle_ns = now_ns(link) - link->progress_ns;
-    if (idle_ns < link->timeout_ns) fiber_suspend_for(link->timeout_ns - idle_ns);
-    else fail(link, ST_TIMEOUT, FAILED_ON_THE_WIRE, "no answer in time");
+    const struct http_link_request *r = link->request;
+    uint64_t idle_ns = now_ns(link) - link->progress_ns,
+             timeout_ns = r->timeout_ns != 0 ? r->timeout_ns : link->timeout_ns;
+    if (idle_ns >= timeout_ns) {
+        fail(link, ST_TIMEOUT, FAILED_ON_THE_WIRE, "no answer in time");
+        return;
+    }
+    fiber_suspend_for(MIN(timeout_ns - idle_ns, r->is_cancelled != NULL ? CANCEL_CHECK_NS : UINT64_MAX));
+    if (is_pending(link) && r->is_cancelled != NULL && r->is_cancelled(r->cancel_ctx))
+        fail(link, ST_CANCELLED, FAILED_IN_CALLER, "cancelled");
+}
+
+/* As send_chunks. It sends pieces, so that the stream copies and encrypts little at a time, and a slow upload counts as progress. */
+static bool send_body(struct http_link *link, struct bytes body)
+{
+    while (body.n != 0 && is_pending(link)) {
+        if (env_stream_queued(link->stream) >= BODY_PIECE_BYTES) {
+            await_event(link);
+            continue;
+        }
+        size_t size = MIN(body.n, (size_t)BODY_PIECE_BYTES);
+        env_stream_write(link->stream, bytes_of(body.p, size));
+        body = bytes_of(body.p + size, body.n - size);
+        link->progress_ns = now_ns(link);
+        fiber_yield();
+    }
+    return body.n == 0;
 }
 
 /* Stops early if the answer comes first. Returns whether all of the body was sent. */
-static bool send_body(struct http_link *link, struct http_link_request *r)
+static bool send_chunks(struct http_link *link, struct http_link_request *r)
 {
     struct buf piece = {0};
     char size[24];
@@ -243,15 +273,25 @@ static bool send_body(struct http_link *link, struct http_link_request *r)
 
 enum status http_link_request(struct http_link *link, struct http_link_request *r, struct error *err)
 {
+    char framing[48] = "";
+    ASSERT(r->source == NULL || r->body.n == 0);
+    if (r->source != NULL) snprintf(framing, sizeof framing, "Transfer-Encoding: chunked\r\n");
+    else if (r->body.n != 0 || strcmp(r->method, "POST") == 0 || strcmp(r->method, "PUT") == 0)
+        snprintf(framing, sizeof framing, "Content-Length: %zu\r\n", r->body.n);
     link->fiber = fiber_current();
-    begin_request(link, r, r->source != NULL ? "Transfer-Encoding: chunked\r\n" : "Content-Length: 0\r\n", NULL);
-    bool sent = r->source == NULL || send_body(link, r);
+    link->answer_max = r->answer_max != 0 ? r->answer_max : LINK_ANSWER_BYTES_MAX;
+    begin_request(link, r, framing);
+    bool sent = r->source != NULL ? send_chunks(link, r) : send_body(link, r->body);
     while (is_pending(link)) await_event(link);
     link->request = NULL;
     link->fiber = NULL;
     if (!sent || !link->complete) disconnect(link);
     if (link->complete) return ST_OK;
     if (link->failure_source == FAILED_IN_CALLER) return error_set(err, link->failure.status, "%s", link->failure.text);
+    if (link->is_outside)
+        return error_set(err, link->failure.status, "%s %s: %s", link->address,
+                         link->failure_source == FAILED_IN_TLS ? "can't be asked" : "does not answer",
+                         link->failure.text);
     return error_set(err, link->failure.status, "%s: %s", link->address,
                      link->failure_source == FAILED_TO_CONNECT
                          ? "no node answers there; --address HOST:PORT asks another one"
@@ -261,11 +301,17 @@ enum status http_link_request(struct http_link *link, struct http_link_request *
 struct http_link *http_link_new(struct env_loop *loop, const char *address, uint64_t timeout_ns)
 {
     struct http_link *link = mem_alloc(sizeof *link);
-    *link = (struct http_link){.loop = loop,
-                               .address = mem_strdup(address),
-                               .timeout_ns = timeout_ns,
-                               .answer_max = LINK_ANSWER_BYTES_MAX,
-                               .on_progress = wake_fiber};
+    *link = (struct http_link){
+        .loop = loop, .address = mem_strdup(address), .timeout_ns = timeout_ns, .on_progress = wake_fiber};
+    return link;
+}
+
+struct http_link *http_link_new_outside(struct env_loop *loop, const char *address, struct tls_context *tls,
+                                        uint64_t timeout_ns)
+{
+    struct http_link *link = http_link_new(loop, address, timeout_ns);
+    link->is_outside = true;
+    link->tls = tls;
     return link;
 }
 
@@ -314,6 +360,8 @@ struct http_caller *http_call_start(struct env_loop *loop, const struct http_cal
     *c = (struct http_caller){.link = {.loop = loop,
                                        .address = mem_strdup(o->address),
                                        .answer_max = o->answer_max,
+                                       .is_outside = o->outside,
+                                       .tls = o->outside ? o->tls : NULL,
                                        .on_progress = end_call_if_over},
                               .request = {o->method, o->path, o->headers},
                               .done = o->done,
@@ -324,7 +372,7 @@ struct http_caller *http_call_start(struct env_loop *loop, const struct http_cal
     if (o->body.n > 0 || strcmp(o->method, "POST") == 0 || strcmp(o->method, "PUT") == 0)
         snprintf(framing, sizeof framing, "Connection: close\r\n%sContent-Length: %zu\r\n",
                  has_type ? "" : "Content-Type: application/json\r\n", o->body.n);
-    begin_request(&c->link, &c->request, framing, o->outside ? o : NULL);
+    begin_request(&c->link, &c->request, framing);
     if (is_pending(&c->link) && o->body.n > 0) env_stream_write(c->link.stream, o->body);
     env_timer_init(loop, &c->timer, on_call_timer);
     env_timer_start(&c->timer, is_pending(&c->link) ? o->timeout_ns : 0); /* done never runs within this call */

@@ -21,7 +21,9 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "data/access/external.h"
+#include "wire/http/http_hangup.h"
 #include "wire/http/http_internal.h"
+#include "wire/http/http_project.h"
 #include "wire/http/http_text.h"
 
 enum {
@@ -94,6 +96,7 @@ struct http_conn {
     struct http_exchange *exchange; /* HANDLING, STREAMING */
     struct http_transfer *transfer; /* TRANSFER */
     struct backend backend;
+    struct data *listed_in; /* a reference to the project that has the backend; NULL: the default one */
 };
 
 struct http_exchange {
@@ -101,6 +104,7 @@ struct http_exchange {
     bool head;              /* the method was HEAD */
     uint64_t began_ns;
     struct backend_request listed;
+    struct http_scope scope;
     struct buf headers;
     const struct http_stream_events *events; /* STREAMING */
     void *ctx;
@@ -124,6 +128,7 @@ static uint64_t now_ns(const struct http_conn *c) { return env_now_ns(env_loop_e
 static void exchange_free(struct http_exchange *x)
 {
     backend_request_end(&x->listed, false);
+    data_unref(x->scope.entered);
     buf_deinit(&x->headers);
     mem_free(x);
 }
@@ -149,6 +154,7 @@ static void conn_end(struct http_conn *c)
         http_transfer_wake(c->transfer);
     }
     backend_close(&c->backend);
+    data_unref(c->listed_in);
     link_remove(&c->link);
     buf_deinit(&c->headers);
     buf_deinit(&c->in);
@@ -233,6 +239,7 @@ static bool begin_transfer(struct http_conn *c, struct bytes query)
     t.keep_alive = llhttp_should_keep_alive(p) && !p->upgrade;
     t.owes_continue = c->expects_continue && p->http_minor > 0;
     t.half_closed = c->eof;
+    t.scope.of_default = o->data;
     c->transfer = mem_copy(&t, sizeof t);
     backend_request_begin(&c->transfer->listed, &c->backend);
     c->state = TRANSFER;
@@ -327,6 +334,74 @@ static void on_evict_timer(struct env_timer *timer)
 static void on_terminate(struct backend *backend)
 {
     env_timer_start(&CONTAINER_OF(backend, struct http_conn, backend)->evict_timer, 0);
+}
+
+static const struct backend_type backend_type = {on_terminate};
+
+/* ---- projects ---- */
+
+static struct data *data_in(struct http_scope scope)
+{
+    return scope.entered != NULL ? scope.entered : scope.of_default;
+}
+struct data *http_data(const struct http_exchange *x) { return data_in(x->scope); }
+struct data *http_transfer_data(const struct http_transfer *t) { return data_in(t->scope); }
+
+/* Moves a connection and its request to the list of a project. Either may be NULL. */
+static void list_in(struct http_conn *c, struct backend_request *request, struct http_scope scope)
+{
+    if (scope.of_default == NULL || (c != NULL && c->listed_in == scope.entered)) return;
+    if (c != NULL) {
+        backend_close(&c->backend);
+        data_unref(c->listed_in);
+        c->listed_in = data_ref(scope.entered);
+        backend_open(&c->backend, data_in(scope), &backend_type, PROTOCOL_HTTP, NULL, env_stream_peer(c->stream));
+    }
+    if (request == NULL) return;
+    struct backend_request before = *request;
+    backend_request_end(request, false);
+    if (c != NULL) backend_request_begin(request, &c->backend);
+    else backend_request_visit(request, data_in(scope), 0);
+    request->began_ns = before.began_ns;
+    backend_request_use(request, before.sessions[0], before.sessions[1], before.use);
+}
+
+static enum status enter(struct http_conn *c, struct backend_request *request, struct http_scope *scope,
+                         uint32_t project, struct error *err)
+{
+    if (project != PROJECT_DEFAULT && scope->entered == NULL) {
+        scope->entered = data_ref(data_of_project(scope->of_default, project));
+        if (scope->entered == NULL) return error_set(err, ST_UNAVAILABLE, "this node does not serve the project now");
+    }
+    ASSERT(project == PROJECT_DEFAULT || project == data_project(scope->entered));
+    if (scope->entered != NULL && data_stopping(scope->entered))
+        return error_set(err, ST_UNAVAILABLE, "%s", data_stop_reason(scope->entered));
+    list_in(c, request, *scope);
+    return ST_OK;
+}
+
+enum status http_enter_project(struct http_exchange *x, uint32_t project, struct error *err)
+{
+    return enter(x->conn, &x->listed, &x->scope, project, err);
+}
+
+enum status http_transfer_enter_project(struct http_transfer *t, uint32_t project, struct error *err)
+{
+    return enter(t->conn, &t->listed, &t->scope, project, err);
+}
+
+void http_door_close_project(struct http_door *d, const struct data *data)
+{
+    if (d == NULL) return;
+    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
+        struct http_conn *c = CONTAINER_OF(k, struct http_conn, link);
+        struct http_scope outside = {d->o.data};
+        if (c->listed_in != data) continue;
+        if (c->state == STREAMING || (c->transfer != NULL && c->transfer->scope.entered == data))
+            on_terminate(&c->backend);
+        else if (c->transfer != NULL) list_in(c, &c->transfer->listed, outside);
+        else list_in(c, c->exchange != NULL ? &c->exchange->listed : NULL, outside);
+    }
 }
 
 /* ---- the parser's callbacks ---- */
@@ -546,6 +621,7 @@ static void handle(struct http_conn *c)
     r.peer = env_stream_peer(c->stream);
     r.principal = identify(c);
     x->conn = c;
+    x->scope.of_default = c->door->o.data;
     x->began_ns = now_ns(c);
     backend_request_begin(&x->listed, &c->backend);
     x->head = c->parser.method == HTTP_HEAD;
@@ -647,6 +723,7 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
     if (c->state == HANDLING || c->in.n > 0) {
         buf_put_bytes(&c->in, data);
         if (c->state == READING) pump(c, buf_view(&c->in));
+        else if (c->state == HANDLING) set_paused(c, true); /* again, after http_client_has_hung_up */
         return;
     }
     pump(c, data);
@@ -752,8 +829,7 @@ void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes fi
     env_timer_init(d->o.loop, &c->timer, on_timer);
     env_timer_init(d->o.loop, &c->evict_timer, on_evict_timer);
     c->holder.evict = on_evict;
-    static const struct backend_type type = {on_terminate};
-    backend_open(&c->backend, d->o.data, &type, PROTOCOL_HTTP, NULL, env_stream_peer(s));
+    backend_open(&c->backend, d->o.data, &backend_type, PROTOCOL_HTTP, NULL, env_stream_peer(s));
     env_stream_set_events(s, &conn_events, c);
     list_push_back(&d->conns, &c->link);
     if (d->stats.connections++ >= d->o.connections_max) {
@@ -782,6 +858,13 @@ void http_describe(struct http_exchange *x, const struct http_request *r, const 
     kind_text_add(&text, " ");
     kind_text_add(&text, route);
     backend_request_describe(&x->listed, PROTOCOL_HTTP, r->principal, kind_text_view(&text));
+}
+
+bool http_client_has_hung_up(struct http_exchange *x)
+{
+    struct http_conn *c = x->conn;
+    if (c != NULL && c->in.n == 0) set_paused(c, false);
+    return c == NULL || c->eof;
 }
 
 void http_answer(struct http_exchange *x, int status, const char *type, struct bytes body)

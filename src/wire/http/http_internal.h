@@ -11,6 +11,12 @@
 
 struct http_conn;
 
+/* Where a request runs (http_project.h). */
+struct http_scope {
+    struct data *of_default;
+    struct data *entered; /* a reference; NULL in the default project */
+};
+
 struct http_transfer {
     /* Set by the connection. */
     struct http_conn *conn; /* NULL: the client is gone */
@@ -29,6 +35,7 @@ struct http_transfer {
     struct buf piece;   /* what http_transfer_read returned last */
     struct buf pending; /* the answer's headers, until they are sent */
     struct backend_request listed;
+    struct http_scope scope;
     bool begun, succeeded;
     uint64_t unsent; /* of the announced length */
     size_t held;

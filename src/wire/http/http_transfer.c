@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "wire/http/http_internal.h"
+#include "wire/http/http_project.h"
 #include "wire/http/http_text.h"
 
 #define DISCARD_BYTES_MAX ((uint64_t)16 << 20)
@@ -48,7 +49,8 @@ void http_transfer_describe(struct http_transfer *t, enum protocol protocol, str
     kind_text_begin(&text, operation);
     if (object.n != 0) kind_text_add(&text, " ");
     kind_text_put(&text, object);
-    backend_request_describe(&t->listed, protocol, principal, kind_text_view(&text));
+    if (http_transfer_enter_project(t, principal.project, NULL) == ST_OK)
+        backend_request_describe(&t->listed, protocol, principal, kind_text_view(&text));
 }
 
 void http_transfer_wake(struct http_transfer *t)
@@ -191,6 +193,7 @@ void http_transfer_end(struct http_transfer *t)
     backend_request_end(&t->listed, t->succeeded && t->unsent == 0);
     if (t->begun) send_pending(t);
     if (t->conn != NULL) http_conn_transfer_ended(t->conn, t->begun && t->keep_alive && t->unsent == 0);
+    data_unref(t->scope.entered);
     buf_deinit(&t->target);
     buf_deinit(&t->path);
     buf_deinit(&t->headers);

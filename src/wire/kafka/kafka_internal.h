@@ -15,9 +15,10 @@
 struct kafka_server {
     struct data *data;
     struct env *env;
-    struct bytes_map appenders; /* by topic and partition: those that have batches to append */
-    struct list fetches;        /* the requests that wait for records */
-    /* For appenders that take turns (kafka_produce.c). */
+    struct bytes_map appenders;      /* by topic and partition: those that have batches to append */
+    struct list fetches;             /* the requests that wait for records */
+    struct kafka_server *of_default; /* that of the default project */
+    /* For appenders that take turns (kafka_produce.c). All projects share the loop, so they use these of `of_default`. */
     unsigned large_commits;                /* under way */
     uint64_t own_requests, other_requests; /* its part of share_request_count, and the rest when it last looked */
     uint64_t others_stay_until_ns;
@@ -28,7 +29,7 @@ enum login_step { LOGIN_NONE, LOGIN_PLAIN, LOGIN_BEARER, LOGIN_SCRAM_FIRST, LOGI
 struct kafka_login {
     enum login_step step; /* what the next token is */
     bool has_bare_tokens; /* after version 0 of the handshake, tokens come in frames without a header */
-    char user[ROLE_NAME_MAX + 1];
+    char user[FULL_ROLE_NAME_MAX + 1];
     struct scram scram;
     struct scram_verifier verifier;
 };

@@ -1,6 +1,7 @@
-/* kafka_login.c - logins by SASL: PLAIN, SCRAM-SHA-256 and OAUTHBEARER.
+/* kafka_login.c - logins by SASL: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/external.h"
+#include "data/access/logged_out.h"
 #include "data/access/sasl.h"
 #include "wire/kafka/kafka_internal.h"
 
@@ -16,8 +17,13 @@ void kafka_sasl_handshake(struct kafka_request *request)
 {
     struct kafka_message *message = &request->message;
     request->login->step = LOGIN_NONE;
+    request->connection->principal = access_begin_login(access_of(request), request->connection->principal);
     offer(request, "PLAIN", LOGIN_PLAIN);
     offer(request, "SCRAM-SHA-256", LOGIN_SCRAM_FIRST);
+    offer(request, "SCRAM-SHA-512", LOGIN_SCRAM_FIRST);
+    scram_deinit(&request->login->scram);
+    request->login->scram = (struct scram){bytes_equal(message->mechanism, BYTES_LIT("SCRAM-SHA-512")) ? SCRAM_SHA512
+                                                                                                       : SCRAM_SHA256};
     if (access_takes_tokens(access_of(request))) offer(request, "OAUTHBEARER", LOGIN_BEARER);
     if (request->login->step == LOGIN_NONE) message->error = KAFKA_UNSUPPORTED_SASL_MECHANISM;
     else request->login->has_bare_tokens = message->version == 0;
@@ -44,13 +50,10 @@ static enum status check_bearer(struct kafka_request *request)
 static enum status challenge(struct kafka_request *request, struct buf *answer)
 {
     struct kafka_login *login = request->login;
-    struct principal claimed;
     uint8_t random[SCRAM_NONCE_BYTES];
-    scram_deinit(&login->scram);
-    login->scram = (struct scram){0};
     if (scram_read_user(request->message.token, login->user, sizeof login->user)) {
         env_random(request->server->env, random, sizeof random);
-        access_find_verifier(access_of(request), bytes_str(login->user), &login->verifier, &claimed);
+        access_find_verifier(access_of(request), bytes_str(login->user), &login->verifier);
         if (scram_server_first(&login->scram, &login->verifier, random, request->message.token, answer) == ST_OK)
             return ST_OK;
     }
@@ -74,17 +77,11 @@ static void allow_repeated_nonce(struct scram *exchange, struct bytes message)
 static enum status check_proof(struct kafka_request *request, struct buf *answer)
 {
     struct kafka_login *login = request->login;
-    struct scram_verifier newest;
-    struct principal claimed;
-    access_find_verifier(access_of(request), bytes_str(login->user), &newest, &claimed);
     allow_repeated_nonce(&login->scram, request->message.token);
-    bool proven = scram_server_final(&login->scram, &login->verifier, request->message.token, answer) == ST_OK &&
-                  memcmp(login->verifier.stored_key, newest.stored_key, SCRAM_KEY_BYTES) == 0;
-    enum status st = access_login_finish(
+    bool proven = scram_server_final(&login->scram, &login->verifier, request->message.token, answer) == ST_OK;
+    return access_login_finish_scram(
         access_of(request), &(struct login){"kafka", request->connection->backend.peer, bytes_str(login->user)},
-        claimed, proven, &request->err);
-    if (st == ST_OK) request->connection->principal = claimed;
-    return st;
+        &login->scram, &login->verifier, proven, &request->connection->principal, &request->err);
 }
 
 void kafka_sasl_authenticate(struct kafka_request *request)
@@ -98,6 +95,7 @@ void kafka_sasl_authenticate(struct kafka_request *request)
                      : step == LOGIN_SCRAM_FIRST ? challenge(request, &answer)
                      : step == LOGIN_SCRAM_FINAL ? check_proof(request, &answer)
                                                  : error_set(&request->err, ST_DENIED, "SaslHandshake must come first");
+    if (st == ST_OK && step != LOGIN_SCRAM_FIRST) st = connection_enter_project(request->connection, &request->err);
     login->step = st == ST_OK && step == LOGIN_SCRAM_FIRST ? LOGIN_SCRAM_FINAL : LOGIN_NONE;
     if (login->step == LOGIN_NONE) login->has_bare_tokens = false;
     message->token = st == ST_OK ? kafka_copy(request, buf_view(&answer)) : BYTES_LIT("");

@@ -80,7 +80,7 @@ static void wait_for_turn(struct kafka_server *server)
 static void commit_some(struct appender *appender, struct data_session *session)
 {
     struct kafka_server *server = appender->server;
-    bool takes_turns = has_other_clients(server);
+    bool takes_turns = has_other_clients(server->of_default);
     struct topic_append *appends[COMMIT_BATCHES_MAX];
     struct topic_log log = {session, NULL, (uint32_t)appender->key[1]};
     struct error err;
@@ -93,10 +93,10 @@ static void commit_some(struct appender *appender, struct data_session *session)
     } while (!list_empty(&appender->queue) && count < COMMIT_BATCHES_MAX &&
              bytes < (takes_turns ? LARGE_BYTES : COMMIT_BYTES_MAX));
     bool is_large = bytes >= LARGE_BYTES;
-    if (is_large && takes_turns) wait_for_turn(server);
-    server->large_commits += is_large;
+    if (is_large && takes_turns) wait_for_turn(server->of_default);
+    server->of_default->large_commits += is_large;
     enum status st = topic_log_append(&log, appends, count, &err);
-    server->large_commits -= is_large;
+    server->of_default->large_commits -= is_large;
     if (st == ST_OK) kafka_wake_fetches(server, log.topic->name);
     for (size_t i = 0; i < count; i++) answer(CONTAINER_OF(appends[i], struct queued_batch, append), st, &err);
 }

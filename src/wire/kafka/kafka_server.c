@@ -9,6 +9,7 @@
  * upon which clients ask for the new leaders and send the others again. */
 #include "base/diag.h"
 #include "base/mem.h"
+#include "data/projects.h"
 #include "data/shares.h"
 #include "env/stall.h"
 #include "topic/topic_upkeep.h"
@@ -114,7 +115,7 @@ void kafka_release(struct kafka_request *request)
 
 static bool is_logged_in(struct connection *base)
 {
-    return access_is_logged_in(data_access(base->all->data), base->principal);
+    return access_is_logged_in(data_access(base->data), base->principal);
 }
 
 /* Its call, and its group or its first topic. */
@@ -159,7 +160,7 @@ static void serve(struct job *job)
     if (!kafka_go_on(request)) return;
     uint64_t requests_before = share_request_count(request->server->data);
     describe(job);
-    request->server->own_requests += share_request_count(request->server->data) - requests_before;
+    request->server->of_default->own_requests += share_request_count(request->server->data) - requests_before;
     data_set_frees_space(request->session, handlers[message->call].frees_space);
     handlers[message->call].run(request);
 }
@@ -286,6 +287,8 @@ struct kafka_server *kafka_server_new(struct data *data, bool does_upkeep)
     struct kafka_server *server = mem_zalloc(sizeof *server);
     server->data = data;
     server->env = env_loop_env(data_loop(data));
+    server->of_default = data_project(data) == PROJECT_DEFAULT ? server
+                                                               : data_servers(data_of_default_project(data))->kafka;
     list_init(&server->fetches);
     if (does_upkeep) topic_upkeep_start(data);
     return server;

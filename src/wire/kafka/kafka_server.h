@@ -1,4 +1,4 @@
-/* kafka_server.h - the Kafka front end of one shard.
+/* kafka_server.h - the Kafka front end of one project on one shard.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   speaks Kafka's protocol on the connections that the port hands over.

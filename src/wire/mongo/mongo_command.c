@@ -6,6 +6,7 @@
 #include "data/changes/versions.h"
 #include "data/clock.h"
 #include "data/query_budget.h"
+#include "data/txn/snapshot.h"
 #include "wire/mongo/mongo_watch.h"
 
 /* ---- commands that touch no data ---- */
@@ -36,6 +37,7 @@ enum trait {
     MONITORS = 32, /* needs the privilege to monitor the cluster */
     AUDITED = 64,  /* changes collections or indexes */
     FREES = 128,   /* see data_set_frees_space */
+    LISTS = 256,   /* does not create the table of documents */
     DATA = STORED | TRANSACTIONAL,
     WRITE = DATA | CACHES,
     READ = DATA | CACHES | ONLY_READS,
@@ -79,8 +81,9 @@ static const struct command_kind {
     {"dropIndexes deleteIndexes", mongo_drop_indexes, STORED | AUDITED | FREES, MAY_ADMINISTER, "index"},
     {"reIndex", mongo_reindex, STORED, MAY_ADMINISTER, ""},
     {"listIndexes", mongo_list_indexes, STORED, MAY_READ, "cursor"},
-    {"listCollections", mongo_list_collections, STORED, MAY_READ, "filter cursor nameOnly authorizedCollections"},
-    {"listDatabases", mongo_list_databases, STORED, 0, "filter nameOnly authorizedDatabases"},
+    {"listCollections", mongo_list_collections, STORED | LISTS, MAY_READ,
+     "filter cursor nameOnly authorizedCollections"},
+    {"listDatabases", mongo_list_databases, STORED | LISTS, 0, "filter nameOnly authorizedDatabases"},
     {"collStats collstats", mongo_collection_stats, STORED | ONLY_READS, MAY_READ, "scale"},
     {"dbStats dbstats", mongo_database_stats, STORED | ONLY_READS, MAY_READ, "scale freeStorage"},
     {"validate", mongo_validate, STORED, MAY_ADMINISTER, "full scandata background"},
@@ -220,6 +223,14 @@ static void audit_command(struct mongo_command *command)
     audit_end(&audit);
 }
 
+static enum status find_table(struct mongo_command *command, const struct command_kind *kind, struct error *err)
+{
+    struct data_session *session = command->context.session;
+    if ((kind->traits & LISTS) == 0) return data_internal_table(session, DOCUMENT_TABLE, &command->table, err);
+    enum status st = data_internal_table_open(session, DOCUMENT_TABLE, &command->table, err);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
 static void run_with_session(struct mongo_command *command, const struct command_kind *kind)
 {
     struct doc_context *context = &command->context;
@@ -229,7 +240,7 @@ static void run_with_session(struct mongo_command *command, const struct command
     /* A client's transaction is listed by itself, with its locks. */
     backend_request_use(command->listed, context->session, NULL,
                         USE_CANCELS | (command->in_transaction ? 0 : USE_LOCKS));
-    doc_check_status(context, data_internal_table(context->session, DOCUMENT_TABLE, &command->table, &err), &err);
+    doc_check_status(context, find_table(command, kind, &err), &err);
     mongo_operation_begin(command);
     bool removes = kind->run == mongo_find_and_modify && bson_is_true(command_field(command, "remove"));
     data_set_frees_space(context->session, (kind->traits & FREES) != 0 || removes);
@@ -285,7 +296,8 @@ void mongo_command_run(struct mongo_command *command)
     } else if ((kind->traits & STORED) != 0) {
         context->session = mongo_open_session(command);
         context->cache = (kind->traits & CACHES) != 0 ? &command->server->cache : NULL;
-        context->reads_nearby = (kind->traits & ONLY_READS) != 0 && mongo_read_nearby(command);
+        command->only_reads = (kind->traits & ONLY_READS) != 0;
+        context->reads_nearby = command->only_reads && mongo_read_nearby(command);
         run_with_session(command, kind);
         if (command->operation_time == 0) command->operation_time = data_token(context->session);
         data_session_close(context->session);
@@ -356,6 +368,7 @@ static enum status run_attempt(struct data_session *session, void *ctx, struct e
     struct doc_context *context = &attempt->command->context;
     doc_clear_error(context);
     arena_release(&context->arena, attempt->mark);
+    if (attempt->command->only_reads) txn_reads_only(session, attempt->command->table);
     attempt->body(attempt->command, attempt->ctx);
     return doc_status(context, err);
 }

@@ -4,6 +4,7 @@
  * A find without a sort order or a small limit holds only its place, and reads on from there for each batch. Other cursors hold their
  * remaining documents in a spool, which is a temporary file if they are many. */
 #include "base/mem.h"
+#include "data/projects.h"
 #include "document/collation.h"
 #include "document/spool.h"
 #include "wire/mongo/mongo_watch.h"
@@ -98,7 +99,7 @@ static struct cursor *cursor_take(struct mongo_command *command, struct bson id)
     if (cursor == NULL || cursor->role_id != command->principal.role_id ||
         strcmp(cursor->database, command->message.database) != 0)
         return NULL;
-    command->server->cursor_bytes -= cursor_size(cursor);
+    command->server->of_default->cursor_bytes -= cursor_size(cursor);
     return map_remove(&command->server->cursors, cursor->id);
 }
 
@@ -108,9 +109,10 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
     struct doc_context *context = &command->context;
     struct mongo_server *server = command->server;
     has_more &= !bson_is_true(command_field(command, "singleBatch"));
-    if (has_more &&
-        (server->cursors.count >= CURSORS_MAX || server->cursor_bytes + cursor_size(cursor) > CURSOR_BYTES_MAX ||
-         map_get(&server->cursors, cursor->id) != NULL))
+    if (has_more && server->closed) doc_fail(context, DOC_SHUTTING_DOWN, "%s", data_stop_reason(server->options.data));
+    if (has_more && (server->cursors.count >= CURSORS_MAX ||
+                     server->of_default->cursor_bytes + cursor_size(cursor) > CURSOR_BYTES_MAX ||
+                     map_get(&server->cursors, cursor->id) != NULL))
         doc_fail(context, DOC_MEMORY_EXCEEDED, "too many cursors are open, or they hold too much");
     struct doc_builder reply = doc_begin(context, BSON_DOCUMENT);
     doc_put(&reply, "id", doc_wide(context, BSON_INT64, has_more ? (int64_t)cursor->id : 0));
@@ -126,7 +128,7 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
     command->message.repeats = command->message.allows_repeats && batch->documents.count != 0 &&
                                strcmp(command->name, "getMore") == 0;
     cursor->used_ns = env_now_ns(server->env);
-    server->cursor_bytes += cursor_size(cursor);
+    server->of_default->cursor_bytes += cursor_size(cursor);
     map_set(&server->cursors, cursor->id, cursor);
     mongo_sweep_later(server);
 }
@@ -140,7 +142,7 @@ void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns)
     for (size_t at = 0; map_each(&all, &at, &id, &value);) {
         struct cursor *cursor = value;
         if (now_ns - cursor->used_ns < cursor->idle_ns_max) continue;
-        server->cursor_bytes -= cursor_size(cursor);
+        server->of_default->cursor_bytes -= cursor_size(cursor);
         cursor_free(map_remove(&server->cursors, id));
     }
     map_deinit(&all);

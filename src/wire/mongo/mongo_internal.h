@@ -25,12 +25,14 @@ struct mongo_server {
     struct env *env;
     struct list running; /* the commands that have a data session */
     uint64_t began_ns, counters[COUNTER_COUNT];
+    uint64_t open_count, entered_count; /* of a project's connections. The default project reports the node's */
     uint32_t operations_begun;
     uint64_t last_stamp;     /* the last BSON timestamp that has replaced an empty one */
     struct map cursors;      /* by id */
     struct map transactions; /* by a hash of the session's id and the user */
     struct collection_cache cache;
-    size_t cursor_bytes;
+    struct mongo_server *of_default; /* that of the default project */
+    size_t cursor_bytes;             /* of all projects; only `of_default` counts them */
     struct env_timer sweep_timer;
     bool sweeping, draining, closed;
 };
@@ -39,11 +41,12 @@ struct mongo_server {
 struct mongo_login {
     struct connection base;
     uint64_t connection_id; /* unique in the node */
+    bool is_counted;        /* in its project's open_count */
     bool under_way;         /* between saslStart and the proof */
     bool proven;            /* the client has yet to send an empty last message */
     bool awaits_token;      /* MONGODB-OIDC has named the issuer */
     bool skips_last_message;
-    char user[ROLE_NAME_MAX + 1];
+    char user[FULL_ROLE_NAME_MAX + 1];
     struct scram scram;
     struct scram_verifier verifier;
 };
@@ -55,8 +58,9 @@ struct mongo_command {
     struct principal principal;
     struct mongo_login *login; /* NULL away from the connection's shard, where only data commands run */
     const char *name;
-    uint32_t table;
+    uint32_t table;      /* 0 in a listing, while the project has no table of documents */
     bool in_transaction; /* one of the client's */
+    bool only_reads;     /* and is outside a client's transaction */
     bool has_written;    /* an earlier statement of its batch has succeeded */
     struct doc_builder reply;
     hlc_t operation_time; /* of what it has read or written; 0: nothing */

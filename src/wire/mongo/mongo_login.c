@@ -1,6 +1,8 @@
 /* mongo_login.c - logins by passwords, certificates and tokens, and privileges on databases.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/external.h"
+#include "data/access/logged_out.h"
+#include "data/access/project.h"
 #include "data/access/sasl.h"
 #include "wire/mongo/mongo_internal.h"
 
@@ -32,7 +34,11 @@ bool mongo_administers_cluster(const struct mongo_command *command)
                         &ignored) == ST_OK;
 }
 
-void mongo_log_out(struct mongo_command *command) { command->login->base.principal = (struct principal){0}; }
+void mongo_log_out(struct mongo_command *command)
+{
+    struct principal *principal = &command->login->base.principal;
+    *principal = principal->project == PROJECT_DEFAULT ? (struct principal){0} : PRINCIPAL_LOGGED_OUT;
+}
 
 /* A login is enough for the records of retries and the list of databases. collection_open checks each collection. */
 struct data_session *mongo_open_session(struct mongo_command *command)
@@ -87,8 +93,9 @@ struct bson mongo_login_mechanisms(struct mongo_command *command)
     return doc_end(&names);
 }
 
-static bool check_outcome(struct mongo_command *command, enum status st, struct error *err)
+static bool finish_login(struct mongo_command *command, enum status st, struct error *err)
 {
+    if (st == ST_OK) st = connection_enter_project(&command->login->base, err);
     if (st == ST_DENIED) doc_fail(&command->context, DOC_AUTHENTICATION_FAILED, "Authentication failed: %s", err->text);
     else doc_check_status(&command->context, st, err);
     return st == ST_OK;
@@ -100,15 +107,16 @@ void mongo_authenticate(struct mongo_command *command)
     const char *mechanism = bson_text(command_field(command, "mechanism"));
     struct login login = {"mongodb", connection->backend.peer, bytes_str(bson_text(command_field(command, "user")))};
     struct error err;
+    connection->principal = access_begin_login(access_of(command), connection->principal);
     if (strcmp(mechanism, "MONGODB-X509") != 0 || access_of(command) == NULL) {
         doc_unsupported(&command->context, "authentication mechanism", mechanism);
         return;
     }
     enum status st = access_login_certificate(access_of(command), &login, connection->stream, &connection->principal,
                                               &err);
-    if (!check_outcome(command, st, &err)) return;
+    if (!finish_login(command, st, &err)) return;
     doc_put_text(&command->reply, "dbname", "$external");
-    doc_put_text(&command->reply, "user", access_name(access_of(command), connection->principal));
+    doc_put_text(&command->reply, "user", access_role_of(access_of(command), connection->principal)->login_name);
 }
 
 static void check_plain(struct mongo_command *command)
@@ -119,7 +127,7 @@ static void check_plain(struct mongo_command *command)
     struct error err;
     enum status st = sasl_read_plain(payload_of(command), &login.user, &password, &err);
     if (st == ST_OK) st = access_login_password(access_of(command), &login, password, &connection->principal, &err);
-    if (check_outcome(command, st, &err)) put_step(command, BYTES_LIT(""), true);
+    if (finish_login(command, st, &err)) put_step(command, BYTES_LIT(""), true);
 }
 
 /* The payload of MONGODB-OIDC is a document. A client that has no token yet first asks who issues them. */
@@ -139,7 +147,7 @@ static void step_oidc(struct mongo_command *command, bool is_first)
         enum status st = access_login_token(access_of(command), &(struct login){"mongodb", connection->backend.peer},
                                             bytes_str(bson_text(bson_get(payload, "jwt"))), &connection->principal,
                                             &err);
-        if (check_outcome(command, st, &err)) put_step(command, BYTES_LIT(""), true);
+        if (finish_login(command, st, &err)) put_step(command, BYTES_LIT(""), true);
     }
 }
 
@@ -152,11 +160,10 @@ static void challenge(struct mongo_command *command)
         refuse(command);
         return;
     }
-    struct principal claimed;
     struct buf answer = {0};
     uint8_t random[SCRAM_NONCE_BYTES];
     env_random(command->server->env, random, sizeof random);
-    access_find_verifier(access_of(command), bytes_str(login->user), &login->verifier, &claimed);
+    access_find_verifier(access_of(command), bytes_str(login->user), &login->verifier);
     scram_deinit(&login->scram);
     login->scram = (struct scram){0};
     login->skips_last_message = bson_is_true(bson_get(command_field(command, "options"), "skipEmptyExchange"));
@@ -170,24 +177,17 @@ static void challenge(struct mongo_command *command)
 static void check_proof(struct mongo_command *command)
 {
     struct mongo_login *login = command->login;
-    struct scram_verifier newest;
-    struct principal claimed;
     struct buf answer = {0};
     struct error err;
-    access_find_verifier(access_of(command), bytes_str(login->user), &newest, &claimed);
-    bool proven = scram_server_final(&login->scram, &login->verifier, payload_of(command), &answer) == ST_OK &&
-                  memcmp(login->verifier.stored_key, newest.stored_key, SCRAM_KEY_BYTES) == 0;
-    enum status st = access_login_finish(access_of(command),
-                                         &(struct login){"mongodb", login->base.backend.peer, bytes_str(login->user)},
-                                         claimed, proven, &err);
-    if (st == ST_OK) {
-        login->base.principal = claimed;
+    bool proven = scram_server_final(&login->scram, &login->verifier, payload_of(command), &answer) == ST_OK;
+    enum status st = access_login_finish_scram(
+        access_of(command), &(struct login){"mongodb", login->base.backend.peer, bytes_str(login->user)}, &login->scram,
+        &login->verifier, proven, &login->base.principal, &err);
+    if (st == ST_DENIED) {
+        refuse(command);
+    } else if (finish_login(command, st, &err)) {
         login->proven = !login->skips_last_message;
         put_step(command, buf_view(&answer), login->skips_last_message);
-    } else if (st == ST_DENIED) {
-        refuse(command);
-    } else {
-        doc_check_status(&command->context, st, &err);
     }
     buf_deinit(&answer);
 }
@@ -200,6 +200,7 @@ void mongo_sasl_start(struct mongo_command *command)
     const char *mechanism = bson_text(command_field(command, "mechanism"));
     bool takes_tokens = access_takes_tokens(access_of(command));
     login->under_way = login->proven = login->awaits_token = false;
+    login->base.principal = access_begin_login(access_of(command), login->base.principal);
     if (strcmp(mechanism, "SCRAM-SHA-256") == 0) challenge(command);
     else if (takes_tokens && strcmp(mechanism, "PLAIN") == 0) check_plain(command);
     else if (takes_tokens && strcmp(mechanism, "MONGODB-OIDC") == 0) step_oidc(command, true);

@@ -38,8 +38,10 @@ static struct bson give_counters(struct mongo_command *errand)
     struct doc_builder counters = doc_begin(&errand->context, BSON_DOCUMENT);
     for (size_t i = 0; i < COUNTER_COUNT; i++)
         doc_put_integer(&counters, counter_names[i], (int64_t)server->counters[i]);
-    doc_put_integer(&counters, "current", (int64_t)server->options.front_end->open_count);
-    doc_put_integer(&counters, "totalCreated", (int64_t)server->options.front_end->accepted_count);
+    const struct front_end *all = server->options.front_end;
+    bool is_default = server == server->of_default;
+    doc_put_integer(&counters, "current", (int64_t)(is_default ? all->open_count : server->open_count));
+    doc_put_integer(&counters, "totalCreated", (int64_t)(is_default ? all->accepted_count : server->entered_count));
     doc_put_integer(&counters, "total", (int64_t)server->cursors.count);
     return doc_end(&counters);
 }

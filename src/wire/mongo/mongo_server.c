@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
+#include "data/projects.h"
 #include "data/shares.h"
 #include "document/upkeep.h"
 #include "env/stall.h"
@@ -11,6 +12,8 @@
 
 #define POLL_NS  (100 * NS_PER_MS)
 #define SWEEP_NS (5 * NS_PER_S)
+
+enum { SENDS_MAX = 50 }; /* of one job, while the other shard does not serve its project */
 
 /* One request. Only the shard that runs it touches `command` until it is back. */
 struct mongo_job {
@@ -21,6 +24,8 @@ struct mongo_job {
     atomic_int references;
     uint16_t home;
     uint32_t process_id; /* of its connection */
+    uint32_t project;
+    bool was_taken; /* by its project's server on the other shard */
     bool is_on_data, is_back;
     struct fiber *waiter; /* this and is_back belong to the home shard */
 };
@@ -57,6 +62,11 @@ static void job_run(struct mongo_job *job)
     mongo_reply_put(&job->output, &job->command.message, reply);
 }
 
+static void send_home(const struct mongo_server_options *options, struct mongo_job *job)
+{
+    if (!options->send(options->ctx, job->home, job)) job_unref(job);
+}
+
 static void run_guest(void *ctx)
 {
     stall_label("mongodb");
@@ -69,26 +79,33 @@ static void run_guest(void *ctx)
     job_run(job);
     job->command.listed = NULL;
     backend_request_end(&listed, false);
-    if (!options->send(options->ctx, job->home, job)) job_unref(job);
+    send_home(options, job);
 }
 
 void mongo_server_receive(struct mongo_server *server, struct mongo_job *job)
 {
+    ASSERT(server == server->of_default);
     if (job->home == server->options.shard) {
         job->is_back = true;
         if (job->waiter != NULL) fiber_wake(job->waiter);
-    } else if (!server->closed && !data_stopping(server->options.data)) {
-        job->command.server = server;
-        data_spawn(server->options.data, run_guest, job);
+        job_unref(job);
         return;
     }
-    job_unref(job);
+    ASSERT(!job->was_taken);
+    struct data *data = data_of_project(server->options.data, job->project);
+    if (data == NULL || data_stopping(data)) {
+        send_home(&server->options, job);
+        return;
+    }
+    job->was_taken = true;
+    job->command.server = data_servers(data)->mongo;
+    data_spawn(data, run_guest, job);
 }
 
-/* Returns false if the node stops first. */
-static bool run_elsewhere(struct mongo_server *server, struct mongo_job *job, uint16_t shard)
+/* Returns false if the server stops first. */
+static bool send_and_wait(struct mongo_server *server, struct mongo_job *job, uint16_t shard)
 {
-    job->command.login = NULL;
+    job->is_back = false;
     atomic_store(&job->references, 2);
     if (!server->options.send(server->options.ctx, shard, job)) {
         atomic_store(&job->references, 1);
@@ -98,6 +115,19 @@ static bool run_elsewhere(struct mongo_server *server, struct mongo_job *job, ui
     while (!job->is_back && !server->closed) fiber_suspend_for(POLL_NS);
     job->waiter = NULL;
     return job->is_back;
+}
+
+/* Shards learn of a change of projects one after another. So if the other shard does not serve this one, it soon will, or this
+ * server is about to stop. Returns false if the job has no result. */
+static bool run_elsewhere(struct mongo_server *server, struct mongo_job *job, uint16_t shard)
+{
+    job->command.login = NULL;
+    job->project = data_project(server->options.data);
+    for (int sends = 0; sends < SENDS_MAX && !server->closed && send_and_wait(server, job, shard); sends++) {
+        if (job->was_taken) return true;
+        fiber_sleep(POLL_NS);
+    }
+    return false;
 }
 
 struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*ask)(struct mongo_command *errand),
@@ -114,7 +144,8 @@ struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*as
         job->command = (struct mongo_command){.server = server, .principal = command->principal};
         job->command.message.body = doc_copy(&job->command.context, body);
         if (shard == job->home) job_run(job);
-        else if (!run_elsewhere(server, job, shard)) doc_fail(context, DOC_SHUTTING_DOWN, "the node is stopping");
+        else if (!run_elsewhere(server, job, shard))
+            doc_fail(context, DOC_SHUTTING_DOWN, "%s", data_stop_reason(server->options.data));
         if (doc_ok(context)) doc_list_add(context, &answers, doc_copy(context, job->answer));
         job_unref(job);
     }
@@ -169,7 +200,7 @@ static void serve(struct connection *base, size_t size)
 static size_t next_message(struct connection *base)
 {
     if (base->stream == NULL || !connection_await(base, MONGO_HEADER_BYTES)) return 0;
-    bool trusted = access_is_logged_in(data_access(base->all->data), base->principal);
+    bool trusted = access_is_logged_in(data_access(base->data), base->principal);
     size_t size = get_u32(connection_input(base).p);
     if (size >= MONGO_HEADER_BYTES && size <= (trusted ? MONGO_MESSAGE_BYTES_MAX : ANONYMOUS_MESSAGE_BYTES_MAX))
         return connection_await(base, size) ? size : 0;
@@ -177,14 +208,30 @@ static size_t next_message(struct connection *base)
     return 0;
 }
 
+static void count_in_project(struct mongo_login *login)
+{
+    struct mongo_server *server = login->base.server;
+    if (login->is_counted || login->base.data == login->base.all->data) return;
+    login->is_counted = true;
+    server->open_count++;
+    server->entered_count++;
+}
+
 static void work(struct connection *base)
 {
     stall_label("mongodb");
-    for (size_t size; !connection_is_backed_up(base) && (size = next_message(base)) != 0; fiber_yield())
+    for (size_t size; !connection_is_backed_up(base) && (size = next_message(base)) != 0; fiber_yield()) {
         serve(base, size);
+        count_in_project(login_of(base));
+    }
 }
 
-static void on_deinit(struct connection *base) { scram_deinit(&login_of(base)->scram); }
+static void on_deinit(struct connection *base)
+{
+    struct mongo_server *server = base->server;
+    if (login_of(base)->is_counted) server->open_count--;
+    scram_deinit(&login_of(base)->scram);
+}
 
 const struct connection_type mongo_connection_type = {
     .size = sizeof(struct mongo_login), .is_backend = true, .work = work, .deinit = on_deinit};
@@ -211,6 +258,7 @@ void mongo_server_stop(struct mongo_server *server)
 {
     server->closed = true;
     env_timer_stop(&server->sweep_timer);
+    mongo_cursors_expire(server, UINT64_MAX); /* a change stream's sessions would keep the project from being freed */
     mongo_transactions_expire(server, UINT64_MAX);
 }
 
@@ -219,6 +267,8 @@ struct mongo_server *mongo_server_new(const struct mongo_server_options *options
     struct mongo_server *server = mem_zalloc(sizeof *server);
     server->options = *options;
     server->env = env_loop_env(data_loop(options->data));
+    struct data *of_default = data_of_default_project(options->data);
+    server->of_default = options->data == of_default ? server : data_servers(of_default)->mongo;
     list_init(&server->running);
     server->began_ns = env_now_ns(server->env);
     env_timer_init(data_loop(options->data), &server->sweep_timer, on_sweep);

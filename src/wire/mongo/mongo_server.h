@@ -1,4 +1,4 @@
-/* mongo_server.h - the MongoDB front end of one shard.
+/* mongo_server.h - the MongoDB front end of one project on one shard.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   speaks MongoDB's protocol on the connections that the port hands over.
@@ -29,6 +29,7 @@ struct mongo_server_options {
 extern const struct connection_type mongo_connection_type;
 
 struct mongo_server *mongo_server_new(const struct mongo_server_options *options);
+/* `server` is that of the default project, which outlives the others. It passes the job on to the job's own. */
 void mongo_server_receive(struct mongo_server *server, struct mongo_job *job);
 /* From now on no transaction begins. Returns how many are open. */
 size_t mongo_server_drain(struct mongo_server *server);

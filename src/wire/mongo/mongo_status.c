@@ -1,5 +1,6 @@
 /* mongo_status.c - what shells and monitors ask about a node. A figure that Cairn does not have is left out.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/projects.h"
 #include "router/gate/gate.h"
 #include "wire/mongo/mongo_internal.h"
 
@@ -34,7 +35,9 @@ void mongo_server_status(struct mongo_command *command)
     doc_put(reply, "uptimeEstimate", doc_wide(context, BSON_INT64, uptime_ms / 1000));
     doc_put(reply, "localTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
     doc_put(reply, "storageEngine", doc_of(context, "name", text(context, "cairn")));
-    doc_put(reply, "mem", doc_of(context, "resident", doc_integer(context, (int64_t)(process.resident_bytes >> 20))));
+    if (server == server->of_default)
+        doc_put(reply, "mem",
+                doc_of(context, "resident", doc_integer(context, (int64_t)(process.resident_bytes >> 20))));
     mongo_put_counters(command);
 }
 
@@ -43,6 +46,9 @@ void mongo_host_info(struct mongo_command *command)
     struct doc_context *context = &command->context;
     struct doc_builder system = doc_begin(context, BSON_DOCUMENT);
     struct env_process_stats process = {0};
+    struct error err;
+    if (!doc_check_status(context, data_refuse_in_project(command->server->options.data, "hostInfo", &err), &err))
+        return;
     env_process_stats(command->server->env, &process);
     doc_put(&system, "currentTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
     doc_put_text(&system, "hostname", own_address(command));

@@ -1,10 +1,10 @@
-/* mongo_users.c - MongoDB's commands for users and roles, on the users and roles of the cluster.
+/* mongo_users.c - MongoDB's commands for users and roles, on the users and roles of the project.
  * SPDX-License-Identifier: Apache-2.0
  *
  * MongoDB's role R of database D is the cluster's role "R@D". A built-in one is created, with its grants, when it is first
  * given to someone. So a user's roles read back as they were written, and revoking one leaves what another gives.
  *
- * A user's name holds for the whole cluster. The database in which it was created is remembered as its membership of the role
+ * A user's name holds for the whole project. The database in which it was created is remembered as its membership of the role
  * "$users@D", which has no grants. Other users count as those of "admin". */
 #include "wire/mongo/mongo_internal.h"
 
@@ -374,7 +374,8 @@ static void revoke_replaced(struct changes *changes, const struct role *role, co
         if (grants[i].type == ON_DATABASE)
             add(changes,
                 (struct policy_change){POLICY_REVOKE, name, .privileges = MAY_ALL,
-                                       .object = {ON_DATABASE, arena_strdup(&command->context.arena, grants[i].name)}});
+                                       .object = {ON_DATABASE, arena_strdup(&command->context.arena, grants[i].name),
+                                                  grants[i].object_id}});
 }
 
 /* Blocks. */
@@ -464,7 +465,9 @@ void mongo_change_user(struct mongo_command *command)
     }
     struct scram_verifier verifier = sets_password ? hash_password(command) : (struct scram_verifier){0};
     const struct role *user = role_named(command, name);
-    if (creates && user != NULL) doc_fail(context, DOC_USER_EXISTS, "User \"%s\" already exists in this cluster", name);
+    if (creates && user != NULL)
+        doc_fail(context, DOC_USER_EXISTS, "User \"%s\" already exists in this %s", name,
+                 policy_of(command)->is_of_project ? "project" : "cluster");
     if (!creates &&
         (user == NULL || !user->can_log_in || strcmp(database_of(command, user), command->message.database) != 0))
         doc_fail(context, DOC_USER_NOT_FOUND, "User %s@%s not found", name, command->message.database);

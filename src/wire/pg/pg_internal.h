@@ -41,6 +41,8 @@ void pg_close(struct pg_connection *connection, const struct sql_error *cause);
 
 /* pg_login.c. Blocks. The message that the caller was handling is not valid afterwards. */
 bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_token, struct sql_error *err);
+/* The session is made before the login, so the connection enters the project of the user that it claims to be, as nobody. */
+bool pg_enter_project(struct pg_connection *connection, const char *user, struct sql_error *err);
 void pg_handle_startup(struct pg_connection *connection, struct bytes body);
 void pg_handle_message(struct pg_connection *connection, const struct pg_message *message);
 

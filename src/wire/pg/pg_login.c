@@ -3,9 +3,12 @@
 #include <stdio.h>
 
 #include "data/access/external.h"
+#include "data/access/project.h"
+#include "env/tls.h"
 #include "wire/pg/pg_internal.h"
 
-#define MECHANISM "SCRAM-SHA-256"
+#define MECHANISM       "SCRAM-SHA-256"
+#define BOUND_MECHANISM MECHANISM "-PLUS" /* with channel binding */
 enum authentication { AUTHENTICATION_OK = 0, CLEAR_PASSWORD = 3, SASL_BEGIN = 10, SASL_CONTINUE = 11, SASL_FINAL = 12 };
 
 static void put_authentication(struct pg_connection *connection, enum authentication step, struct bytes data)
@@ -28,41 +31,57 @@ static bool ask(struct pg_connection *connection, enum authentication step, stru
     return (message.type == 'p' && message.body.n <= SCRAM_MESSAGE_BYTES_MAX) || malformed(err);
 }
 
+static bool check_step(enum status st, struct sql_error *err)
+{
+    if (st != ST_CONFLICT) return st != ST_INVALID || malformed(err);
+    sql_error_set(err, "28000", "SCRAM channel binding check failed");
+    return sql_hint(
+        err, "Something between client and node ends TLS. If that is your proxy, give the nodes --no-channel-binding.");
+}
+
 /* Leaves the server's signature in `reply`, if the client has proved that it knows the password. */
 static bool exchange(struct pg_connection *connection, struct scram *scram, const struct scram_verifier *verifier,
                      struct buf *reply, struct sql_error *err)
 {
-    uint8_t random[SCRAM_NONCE_BYTES];
+    uint8_t random[SCRAM_NONCE_BYTES], hash[TLS_CERTIFICATE_HASH_BYTES_MAX];
     struct bytes answer;
     env_random(env_loop_env(data_loop(connection->base.all->data)), random, sizeof random);
-    if (!ask(connection, SASL_BEGIN, BYTES_LIT(MECHANISM "\0\0"), &answer, err)) return false;
+    bool may_bind = access_binds_channels(data_access(connection->base.all->data));
+    size_t hash_size = may_bind ? tls_stream_certificate_hash(connection->base.stream, hash) : 0;
+    struct bytes offer = hash_size != 0 ? BYTES_LIT(BOUND_MECHANISM "\0" MECHANISM "\0\0")
+                                        : BYTES_LIT(MECHANISM "\0\0");
+    if (!ask(connection, SASL_BEGIN, offer, &answer, err)) return false;
     struct reader in = reader_of(answer);
-    bool offered = strcmp(pg_read_string(&in), MECHANISM) == 0;
+    const char *chosen = pg_read_string(&in);
+    bool binds = hash_size != 0 && strcmp(chosen, BOUND_MECHANISM) == 0;
     struct bytes first = reader_bytes(&in, reader_be32(&in));
-    if (!offered || !reader_done(&in) || scram_server_first(scram, verifier, random, first, reply) != ST_OK)
-        return malformed(err);
-    if (!ask(connection, SASL_CONTINUE, buf_view(reply), &answer, err)) return false;
+    if ((!binds && strcmp(chosen, MECHANISM) != 0) || !reader_done(&in)) return malformed(err);
+    if (hash_size != 0) scram->binding = binds ? SCRAM_BINDING_CHOSEN : SCRAM_BINDING_DECLINED;
+    scram->certificate_hash = bytes_of(hash, hash_size);
+    enum status st = scram_server_first(scram, verifier, random, first, reply);
+    scram->certificate_hash = (struct bytes){0};
+    if (!check_step(st, err) || !ask(connection, SASL_CONTINUE, buf_view(reply), &answer, err)) return false;
     buf_clear(reply);
-    return scram_server_final(scram, verifier, answer, reply) != ST_INVALID || malformed(err);
+    return check_step(scram_server_final(scram, verifier, answer, reply), err);
 }
 
 static bool check_password(struct pg_connection *connection, struct access *access, const char *user,
                            struct principal *out, struct sql_error *err)
 {
-    struct scram_verifier verifier, newest;
+    struct scram_verifier verifier;
     struct scram scram = {0};
     struct buf reply = {0};
     struct error refusal;
     char peer[64];
     snprintf(peer, sizeof peer, "%s", env_stream_peer(connection->base.stream));
-    access_find_verifier(access, bytes_str(user), &verifier, out);
-    bool ok = exchange(connection, &scram, &verifier, &reply, err);
+    access_find_verifier(access, bytes_str(user), &verifier);
+    bool ok = exchange(connection, &scram, &verifier, &reply, err), proven = reply.n != 0;
     if (ok) {
-        access_find_verifier(access, bytes_str(user), &newest, out); /* the client may have taken its time */
-        bool proven = reply.n != 0 && memcmp(verifier.stored_key, newest.stored_key, SCRAM_KEY_BYTES) == 0;
-        enum status st = access_login_finish(access, &(struct login){"postgresql", peer, bytes_str(user)}, *out, proven,
-                                             &refusal);
-        if (st == ST_DENIED) sql_error_set(err, "28P01", "password authentication failed for user \"%s\"", user);
+        enum status st = access_login_finish_scram(access, &(struct login){"postgresql", peer, bytes_str(user)}, &scram,
+                                                   &verifier, proven, out, &refusal);
+        if (st == ST_DENIED)
+            sql_error_set(err, "28P01", "password authentication failed for user \"%s\"%s%s", user, proven ? ": " : "",
+                          proven ? refusal.text : "");
         else if (st != ST_OK) sql_error_set(err, st == ST_OVERLOADED ? "28000" : "57P03", "%s", refusal.text);
         ok = st == ST_OK;
     }
@@ -95,10 +114,11 @@ static bool check_token(struct pg_connection *connection, struct access *access,
 static bool authenticate(struct pg_connection *connection, struct access *access, const char *user, bool offers_token,
                          struct principal *out, struct sql_error *err)
 {
-    const struct role *role = policy_role_named(access_policy(access), bytes_str(user));
+    struct principal named;
+    const struct role *role = access_role_of_login(access, bytes_str(user), &named);
     if (offers_token) return check_token(connection, access, user, out, err);
     struct principal certified = access_identify(access, connection->base.stream, NULL);
-    if (role != NULL && role->id == certified.role_id) {
+    if (role != NULL && named.role_id == certified.role_id && named.project == certified.project) {
         *out = access_identify(access, connection->base.stream, "postgresql");
         return true;
     }
@@ -107,13 +127,26 @@ static bool authenticate(struct pg_connection *connection, struct access *access
     return check_password(connection, access, user, out, err);
 }
 
+bool pg_enter_project(struct pg_connection *connection, const char *user, struct sql_error *err)
+{
+    struct access *access = data_access(connection->base.data);
+    struct principal named;
+    struct error refusal;
+    if (!access_is_project_login(access, bytes_str(user))) return true;
+    access_role_of_login(access, bytes_str(user), &named);
+    connection->base.principal = (struct principal){.project = named.project};
+    return connection_enter_project(&connection->base, &refusal) == ST_OK || sql_fail(err, "57P03", "%s", refusal.text);
+}
+
 bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_token, struct sql_error *err)
 {
     struct access *access = data_access(connection->base.all->data);
     struct principal principal = connection->base.principal;
-    if (!access_is_logged_in(access, principal) &&
+    if ((access_is_project_login(access, bytes_str(user)) || !access_is_logged_in(access, principal)) &&
         !authenticate(connection, access, user, offers_token, &principal, err))
         return false;
+    if (principal.project != data_project(connection->base.data))
+        return sql_fail(err, "57P03", "the project was created or reset during the login: connect again");
     sql_session_set_principal(connection->session, principal);
     put_authentication(connection, AUTHENTICATION_OK, BYTES_LIT(""));
     return true;

@@ -1,5 +1,6 @@
 /* pg_protocol.c - the messages that a client sends in a session.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/session/statement_log.h"
 #include "wire/pg/pg_replication.h"
 
 static bool well_formed(const struct reader *in, struct sql_error *err)
@@ -190,6 +191,7 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
     connection->skipping = !dispatch(connection, message, &err);
     if (connection->skipping) {
         pg_put_error(connection, 'E', "ERROR", &err);
+        statement_log_failure(connection->session, &err);
         sql_session_fail(connection->session);
     }
     if (type != 'Q' && type != 'S' && type != 'F') return;

@@ -158,6 +158,8 @@ static void on_closing(struct connection *base, enum close_cause cause, const ch
     struct pg_connection *connection = pg_of(base);
     struct sql_error error;
     if (cause == CLOSE_EVICTED) sql_error_set(&error, "53200", "%s", why);
+    else if (cause == CLOSE_STOPPING && why != NULL && base->all->phase == SERVING)
+        sql_error_set(&error, "57P01", "terminating connection because %s", why);
     else sql_error_set(&error, "57P01", "terminating connection because the node is shutting down");
     if (cause == CLOSE_EVICTED || cause == CLOSE_STOPPING) pg_put_error(connection, 'E', "FATAL", &error);
     if (connection->session != NULL) sql_session_abandon(connection->session);

@@ -75,6 +75,25 @@ static bool read_parameters(struct pg_connection *connection, struct reader *in,
            sql_fail(err, "28000", "no user name specified in startup packet");
 }
 
+static const char *find_parameter(struct reader parameters, const char *wanted)
+{
+    const char *found = "";
+    for (const char *name; *(name = pg_read_string(&parameters)) != 0;) {
+        const char *value = pg_read_string(&parameters);
+        if (strcmp(name, wanted) == 0) found = value;
+    }
+    return found;
+}
+
+/* Names the database among those of all projects. */
+static struct bytes database_hint(struct pg_connection *connection, struct reader parameters)
+{
+    const char *user = find_parameter(parameters, "user"), *database = find_parameter(parameters, "database");
+    const char *project = strchr(user, PROJECT_MARK);
+    return bytes_str(
+        arena_printf(&connection->scratch, "%s%s", *database != 0 ? database : user, project != NULL ? project : ""));
+}
+
 static bool start_session(struct pg_connection *connection, uint32_t version, struct reader *in, struct sql_error *err)
 {
     if (version >> 16 != 3)
@@ -83,6 +102,8 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     if (connection->base.all->phase != SERVING) return sql_fail(err, "57P03", "the node is shutting down");
     struct buf *out = &connection->base.output;
     struct startup startup = {0};
+    struct bytes hint = database_hint(connection, *in);
+    if (!pg_enter_project(connection, find_parameter(*in, "user"), err)) return false;
     connection->session = sql_session_new(connection->base.server, &pg_frontend, connection);
     sql_session_set_client(connection->session,
                            (struct client_origin){env_stream_peer(connection->base.stream),
@@ -97,14 +118,14 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     }
     buf_deinit(&startup.unknown_options);
     if (!ok || !pg_log_in(connection, startup.user, startup.offers_token, err)) return false;
+    if (data_project(connection->base.data) != PROJECT_DEFAULT) *strchr(startup.user, PROJECT_MARK) = 0;
     const char *database = startup.database != NULL && *startup.database != 0 ? startup.database : startup.user;
     if (!sql_session_start(connection->session, startup.user, database, err)) {
         if (strcmp(err->sqlstate, "3D000") == 0)
             sql_error_hint(err, "The database \"" SQL_DEFAULT_DATABASE "\" always exists.");
         return false;
     }
-    connection_note_table(&connection->base, bytes_str(database),
-                          sql_session_txn(connection->session)->database->table);
+    connection_note_table(&connection->base, hint, sql_session_txn(connection->session)->database->table);
     struct sql_signal key = sql_session_cancel_key(connection->session);
     size_t begun = pg_message_begin(out, 'K');
     buf_put_be32(out, key.process_id);
@@ -119,14 +140,9 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
 /* Whatever is wrong with the message is reported by the shard that starts the session. */
 static bool move_to_database(struct pg_connection *connection, struct bytes body, struct reader parameters)
 {
-    const char *user = "", *database = "";
-    for (const char *name; *(name = pg_read_string(&parameters)) != 0;) {
-        const char *value = pg_read_string(&parameters);
-        if (strcmp(name, "user") == 0) user = value;
-        else if (strcmp(name, "database") == 0) database = value;
-    }
+    const char *user = find_parameter(parameters, "user");
     struct bytes message = bytes_of(body.p - 4, body.n + 4); /* with its length */
-    return connection_move(&connection->base, bytes_str(*database != 0 ? database : user), bytes_str(user), message);
+    return connection_move(&connection->base, database_hint(connection, parameters), bytes_str(user), message);
 }
 
 void pg_handle_startup(struct pg_connection *connection, struct bytes body)

@@ -6,11 +6,15 @@
 
 #include "base/mem.h"
 #include "data/access/external.h"
+#include "data/access/logged_out.h"
+#include "data/access/project.h"
 #include "data/data.h"
 #include "data/shares.h"
+#include "env/tls.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_branch.h"
+#include "wire/resp/resp_projects.h"
 #include "wire/resp/resp_reply.h"
 #include "wire/resp/resp_txn.h"
 
@@ -22,6 +26,14 @@ const char *resp_access_user(const struct resp_conn *c)
 {
     const char *name = access_name(access_of(c->door), c->identity.principal);
     return name != NULL ? name : "default";
+}
+
+bool resp_access_is_user(const struct resp_conn *c, struct bytes name)
+{
+    struct principal named;
+    if (bytes_equal(name, bytes_str(resp_access_user(c)))) return true;
+    return c->door->project != PROJECT_DEFAULT && access_role_of_login(access_of(c->door), name, &named) != NULL &&
+           named.project == c->door->project && named.role_id == c->identity.principal.role_id;
 }
 
 const char *resp_access_audited_user(const struct resp_conn *c)
@@ -39,7 +51,9 @@ void cmd_acl_whoami(struct resp_conn *c, const struct bytes *argv, size_t argc)
 static struct access_object current_table(const struct resp_conn *c)
 {
     const struct catalog_table *table = gate_table(c->door->gate, c->table);
-    return (struct access_object){ON_TABLE, table != NULL ? table->is.name : ""};
+    return (struct access_object){ON_TABLE, table != NULL                   ? table->is.name
+                                            : c->table == RESP_TABLE_UNMADE ? "default"
+                                                                            : ""};
 }
 
 static void refresh(struct resp_conn *c)
@@ -71,10 +85,10 @@ static bool select_creates(struct resp_conn *c, struct bytes number, char *out_n
     uint64_t database;
     const struct catalog_table *table;
     if (!bytes_to_u64(number, &database) || database == 0 || database >= TABLE_DATABASES) return false;
-    for (size_t at = 0; (table = gate_each_table(c->door->gate, &at)) != NULL;)
+    for (size_t at = 0; (table = gate_each_table(c->door->gate, c->door->project, &at)) != NULL;)
         if (table->is.database == database) return false;
     snprintf(out_name, max, "db%u", (unsigned)database);
-    return !resp_number_awaits_branch(gate_catalog(c->door->gate), (unsigned)database, out_name);
+    return !resp_number_awaits_branch(c->door, (unsigned)database, out_name);
 }
 
 static bool is_allowed(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
@@ -155,10 +169,32 @@ static void end_login(struct resp_conn *c)
     else if (login != NULL) login->conn = NULL;
 }
 
+/* A client that has asked for a project which it is not in may do nothing until a login succeeds, even where none is needed. */
+static void bar(struct resp_conn *c)
+{
+    c->identity.principal = PRINCIPAL_LOGGED_OUT;
+    c->identity.current = false;
+}
+
+static bool is_barred(const struct resp_conn *c) { return c->identity.principal.project == PROJECT_OF_LOGGED_OUT; }
+
 void resp_access_reset(struct resp_conn *c)
 {
     end_login(c);
-    c->identity = (struct resp_identity){.on_table = MAY_ALL, .on_channels = MAY_ALL, .on_cluster = MAY_ALL};
+    c->identity = (struct resp_identity){.principal = is_barred(c) ? PRINCIPAL_LOGGED_OUT : (struct principal){0},
+                                         .has_project_certificate = c->identity.has_project_certificate,
+                                         .on_table = MAY_ALL,
+                                         .on_channels = MAY_ALL,
+                                         .on_cluster = MAY_ALL};
+}
+
+void resp_access_open(struct resp_conn *c)
+{
+    const struct access *access = access_of(c->door);
+    const struct tls_user *user = access_takes_certificates(access) ? tls_stream_user(c->stream) : NULL;
+    resp_access_reset(c);
+    c->identity.has_project_certificate = user != NULL && access_is_project_login(access, bytes_str(user->name));
+    if (c->identity.has_project_certificate) bar(c);
 }
 
 static bool find_credentials(const struct command *command, const struct bytes *argv, size_t argc,
@@ -179,6 +215,29 @@ static bool find_credentials(const struct command *command, const struct bytes *
     return false;
 }
 
+/* Whether the credentials may be meant for another project than the connection's. A token names its user inside. */
+static bool may_mean_other_project(const struct resp_conn *c, struct bytes user, struct bytes password)
+{
+    const struct access *access = access_of(c->door);
+    struct principal named;
+    if (c->door->project != PROJECT_DEFAULT)
+        return access_role_of_login(access, user, &named) == NULL || named.project != c->door->project;
+    return access_is_project_login(access, user) || access_may_be_project_token(access, password);
+}
+
+/* False: the error is written. */
+static bool enter_project(struct resp_conn *c, uint32_t project)
+{
+    bool may_leave = c->door->project == PROJECT_DEFAULT;
+    struct resp_door *to = may_leave ? resp_door_of_project(c->door, project) : NULL;
+    if (to != NULL) resp_conn_move(c, to);
+    else if (may_leave)
+        resp_put_status(resp_conn_out(c), true, ST_UNAVAILABLE, "this node does not serve the project now");
+    else
+        resp_put_errorf(resp_conn_out(c), "ERR a connection stays in the project of its first login: open another one");
+    return to != NULL;
+}
+
 /* The command waits at the front of the input while a fiber checks the password, and then comes again. */
 static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct bytes password)
 {
@@ -192,14 +251,17 @@ static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct
         login = c->identity.login = mem_zalloc(sizeof *login);
         login->conn = c;
         login->access = access_of(c->door);
-        buf_put(&login->user, user.p, MIN(user.n, (size_t)ROLE_NAME_MAX + 1));
+        buf_put(&login->user, user.p, MIN(user.n, (size_t)ROLE_NAME_MAX + 1 + PROJECT_NAME_MAX + 1));
         buf_put(&login->password, password.p, MIN(password.n, (size_t)TOKEN_BYTES_MAX + 1));
         snprintf(login->peer, sizeof login->peer, "%s", env_stream_peer(c->stream));
         data_spawn(c->door->config.data, check_login, login);
     }
     if (login == NULL || !login->done) return RESP_WAITS;
     enum status st = login->err.status;
-    if (st == ST_OK) {
+    if (st == ST_OK && login->principal.project != c->door->project) {
+        if (enter_project(c, login->principal.project)) return RESP_WAITS;
+        st = ST_DENIED;
+    } else if (st == ST_OK) {
         c->identity.principal = login->principal;
         refresh(c);
     } else if (st == ST_DENIED && !token_is_likely(password)) {
@@ -212,22 +274,41 @@ static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct
     return st == ST_OK ? RESP_ADMITTED : RESP_ANSWERED;
 }
 
-/* Until a client logs in, its certificate says who it is. */
+/* Until a client logs in, its certificate says who it is. Each project numbers its own roles, so only one of this project counts. */
 static void identify(struct resp_conn *c)
 {
-    if (c->identity.principal.role_id == 0)
-        c->identity.principal = access_identify(access_of(c->door), c->stream, "redis");
+    if (c->identity.principal.role_id != 0 || is_barred(c)) return;
+    struct principal principal = access_identify(access_of(c->door), c->stream, "redis");
+    if (principal.project == c->door->project) c->identity.principal = principal;
+    else bar(c);
+}
+
+/* True: it has moved. Having been barred from the start, it has nothing pending. */
+static bool follow_certificate(struct resp_conn *c)
+{
+    uint32_t project = access_identify(access_of(c->door), c->stream, NULL).project;
+    struct resp_door *to = resp_door_of_project(c->door, project);
+    if (to == NULL || to == c->door) return false;
+    resp_conn_move(c, to);
+    c->identity.has_project_certificate = false;
+    return true;
 }
 
 enum resp_admission resp_access_admit(struct resp_conn *c, const struct command *command, const struct bytes *argv,
                                       size_t argc)
 {
-    struct bytes user, password;
-    if (c->identity.login == NULL && !resp_access_locked(c->door)) return RESP_ADMITTED;
+    struct bytes user = {0}, password = {0};
+    bool logs_in = find_credentials(command, argv, argc, &user, &password);
+    if (logs_in) {
+        c->identity.has_project_certificate = false;
+        if (may_mean_other_project(c, user, password)) bar(c);
+    }
+    if (c->identity.login == NULL && !is_barred(c) && !resp_access_locked(c->door)) return RESP_ADMITTED;
+    if (c->identity.has_project_certificate && follow_certificate(c)) return RESP_WAITS;
     identify(c);
     if (!c->identity.current || c->identity.table != c->table) refresh(c);
     enum resp_admission admission = RESP_ANSWERED;
-    if (find_credentials(command, argv, argc, &user, &password)) admission = log_in(c, user, password);
+    if (logs_in) admission = log_in(c, user, password);
     else if (is_allowed(c, command, argv, argc) && may_store(c, command)) admission = RESP_ADMITTED;
     if (admission != RESP_ANSWERED) return admission;
     c->door->stats.errors++;
@@ -236,7 +317,7 @@ enum resp_admission resp_access_admit(struct resp_conn *c, const struct command 
 }
 
 /* What a connection waits for, or has queued, was checked earlier. If it has lost a privilege since, it is closed. */
-void resp_door_access_changed(struct resp_door *d)
+static void check_connections(struct resp_door *d)
 {
     for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
         struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
@@ -251,4 +332,9 @@ void resp_door_access_changed(struct resp_door *d)
         c->kill = true;
         resp_conn_wake(c);
     }
+}
+
+void resp_door_access_changed(struct resp_door *d)
+{
+    for (; d != NULL; d = d->next) check_connections(d);
 }

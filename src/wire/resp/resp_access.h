@@ -16,7 +16,8 @@ struct resp_login;
 
 struct resp_identity {
     struct principal principal;
-    struct resp_login *login; /* the one that is being checked, or whose command is about to come again */
+    struct resp_login *login;     /* the one that is being checked, or whose command is about to come again */
+    bool has_project_certificate; /* which it has yet to follow, as it has tried no other login */
     /* What it may do, as of its last command. */
     bool current;
     uint32_t table;
@@ -26,7 +27,9 @@ struct resp_identity {
 enum resp_admission { RESP_ADMITTED, RESP_ANSWERED, RESP_WAITS /* the command comes again */ };
 enum resp_admission resp_access_admit(struct resp_conn *c, const struct command *command, const struct bytes *argv,
                                       size_t argc);
-void resp_access_reset(struct resp_conn *c); /* as it was before any login; also before it is freed */
+void resp_access_open(struct resp_conn *c);
+void resp_access_reset(struct resp_conn *c); /* logs it out, but it stays in its project; also before it is freed */
+bool resp_access_is_user(const struct resp_conn *c, struct bytes name); /* with or without the project's name */
 const char *resp_access_user(const struct resp_conn *c);
 const char *resp_access_audited_user(const struct resp_conn *c); /* see access_audited_name */
 bool resp_access_locked(const struct resp_door *d);

@@ -372,8 +372,8 @@ struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struc
 {
     static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
     const char *refusal = d->stopping ? "-UNAVAILABLE not executed: this node is shutting down\r\n"
-                          : d->conn_count >= d->config.clients_max ? "-ERR max number of clients reached\r\n"
-                                                                   : NULL;
+                          : resp_door_clients(d) >= d->config.clients_max ? "-ERR max number of clients reached\r\n"
+                                                                          : NULL;
     if (refusal != NULL) {
         d->stats.rejected++;
         env_stream_write(s, bytes_str(refusal));
@@ -389,7 +389,7 @@ struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struc
     c->proto = 2;
     c->table = d->config.table;
     c->turn.run = conn_turn;
-    resp_access_reset(c);
+    resp_access_open(c);
     list_init(&c->pending);
     resp_parser_init(&c->parser, &d->config.limits);
     list_push_back(&d->conns, &c->link);

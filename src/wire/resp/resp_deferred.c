@@ -9,6 +9,7 @@ enum status resp_deferred_run(struct resp_door *d, struct data_session *s, const
 {
     struct resp_program p = {.door = d, .session = s, .table = command->table, .messages = *events};
     struct buf body = {0};
+    resp_door_find_table(d); /* it says which events are wanted */
     buf_put_bytes(&body, command->body);
     enum status st = resp_program_result(&p, command_find(bytes_str(command->name)),
                                          &(struct command_op){.opcode = command->opcode, .body = &body});

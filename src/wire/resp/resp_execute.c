@@ -206,7 +206,7 @@ static bool gives_up_on_catalog(struct resp_conn *c, const struct command *comma
     c->held = env_now_ns(d->env) - c->since_ns < d->config.catalog_wait_ns;
     d->awaits_catalog = d->awaits_catalog || c->held;
     if (c->held) return false;
-    resp_txn_refuse_early(c, command);
+    resp_txn_refuse_early(c, command, "this node has no catalog yet");
     return true;
 }
 
@@ -379,6 +379,8 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (c->script_batch != NULL && !(command->flags & COMMAND_RUNS_SCRIPT)) return false;
     c->found_command = command;
     enum resp_admission admission = resp_access_admit(c, command, argv, argc);
+    if (admission == RESP_ADMITTED && d->config.table == RESP_TABLE_UNMADE)
+        admission = resp_await_table(c, command, argv, argc);
     if (admission != RESP_ADMITTED) return admission == RESP_ANSWERED;
     if (c->subscriber != NULL && resp_pubsub_refuses(c, command)) return true;
     c->held = paused(c, command) || waits_for_flush(c, command);

@@ -36,6 +36,8 @@
 #define JOB_PARTS_UNDER_WAY 64u
 #define JOB_READS_AT_ONCE   256u /* parts of a job that are answered without others having their turn in between */
 
+#define RESP_TABLE_UNMADE   (TABLE_SYSTEM - 1) /* a project's database 0 before its first use; no table has this id */
+
 enum cmd_state { CMD_FREE, CMD_WAITING, CMD_RUNNING, CMD_DONE, CMD_AGAIN };
 
 /* What the slow log needs of a command that is not answered at once (resp_stats.c). */
@@ -86,6 +88,9 @@ struct slot_table {
 
 struct resp_door {
     struct resp_door_config config;
+    uint32_t project;
+    struct resp_door *of_default; /* the default project's, which may be this one */
+    struct resp_door *next;       /* the shard's front ends form a chain, which begins with of_default */
     struct gate *gate;
     struct env_loop *loop;
     struct env *env;
@@ -101,7 +106,7 @@ struct resp_door {
     struct dealt_turn {
         uint32_t next, round; /* a place of the partition whose turn it is; how often all have had theirs */
     } dealt[256];             /* round-robin and salted tables: by a hash of the key */
-    struct multi *multi;      /* requests to multi tables */
+    struct multi *multi;      /* requests to multi tables; NULL in a project, which has none */
     struct buf nowhere;       /* replies nobody wants (CLIENT REPLY OFF) */
     struct resp_receipt_text receipt_texts[RECEIPT_TEXTS];
     struct resp_door_stats stats;
@@ -111,13 +116,21 @@ struct resp_door {
     struct map askings;           /* resp_peers.c: its questions that wait for other nodes, by number */
     uint64_t last_asking;
     uint64_t started_ns;
+    uint64_t used_ns;  /* of a project: about when it last ran a command */
     uint64_t swept_ns; /* when it last looked for commands that stay unfinished */
     bool draining, stopping;
     /* CLIENT PAUSE: until then no command of a client begins, or none that writes. */
     uint64_t pause_ns;
     bool pause_all;
-    bool awaits_catalog;     /* some command is held back until the node has one */
-    struct buf flush_leases; /* resp_flush.c: the flushes that hold commands back */
+    bool awaits_catalog;             /* some command is held back until the node has one */
+    struct buf flush_leases;         /* resp_flush.c: the flushes that hold commands back */
+    struct resp_door_stats reported; /* of a project: how much of `stats` is in the node's totals */
+    struct {
+        bool is_under_way;
+        uint64_t looked_epoch; /* of the last catalog that lacked it */
+        uint64_t retry_ns;     /* until then, commands that need it fail with `err` */
+        struct error err;
+    } making; /* of a project's database 0 */
 };
 
 /* Lets the connections whose next command was held back try again. */
@@ -167,7 +180,7 @@ struct resp_conn {
     bool paused;            /* the stream is */
     bool stalled;           /* the command at the front of the input waits until nothing is pending */
     bool stuffed;           /* too much output is unsent to execute more */
-    bool held;              /* by CLIENT PAUSE, a flush, or the lack of a catalog */
+    bool held;              /* by CLIENT PAUSE, a flush, or the lack of a catalog or of database 0 */
     bool again;             /* AT: its command must wait, and comes again */
     bool barrier;           /* one command is under way, and nothing may pass it */
     bool starved;           /* the input holds no complete command */
@@ -313,11 +326,24 @@ bool resp_command_has_effects(const struct command *command);
 /* CLIENT PAUSE: the longer of two pauses counts, and the wider. 0: it is over. */
 void resp_door_pause(struct resp_door *d, uint64_t until_ns, bool all);
 void resp_door_clear_scratch(struct resp_door *d); /* and gives a large one back */
-void resp_door_go_round(struct resp_door *d, struct resp_round *r);
+void resp_door_reset_stats(struct resp_door *d);
+
+/* ---- resp_projects.c ---- */
+
+/* Takes a connection that has nothing pending, queued or subscribed out of the default project. It is then in database 0, and not
+ * logged in. The command that is being executed must come again. */
+void resp_conn_move(struct resp_conn *c, struct resp_door *to);
+void resp_door_go_round(struct resp_door *d, struct resp_round *r); /* to those of d's project */
+/* Replaces RESP_TABLE_UNMADE in the front end and its connections, if this node knows the table. False: it does not. */
+bool resp_door_find_table(struct resp_door *d);
+/* While database 0 is unmade: has it made if the command needs it. */
+enum resp_admission resp_await_table(struct resp_conn *c, const struct command *command, const struct bytes *argv,
+                                     size_t argc);
 
 /* ---- script/ ---- */
 
-void resp_scripts_free(struct resp_scripts *all); /* NULL is fine */
+void resp_scripts_free(struct resp_scripts *all);      /* NULL is fine */
+void resp_scripts_free_idle(struct resp_scripts *all); /* the interpreters that run nothing; likewise */
 /* Pipelined scripts share transactions (script_batch.c). A command to which that applies waits until there is room, and is added when
  * it is pending and RUNNING. No other command of the connection begins before the batch has ended. */
 bool script_batch_applies(const struct resp_conn *c, const struct command *command);

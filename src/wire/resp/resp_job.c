@@ -460,10 +460,11 @@ static void keep_rest(struct all *a, size_t number)
 }
 
 /* The first table above that id which FLUSHALL empties in this branch, or NULL. */
-static const struct catalog_table *table_to_flush(struct gate *g, uint64_t branch, uint32_t above)
+static const struct catalog_table *table_to_flush(const struct resp_door *d, uint64_t branch, uint32_t above)
 {
     const struct catalog_table *t;
-    for (size_t i = 0; (t = gate_each_table(g, &i)) != NULL;) /* multi tables are dropped, not emptied */
+    for (size_t i = 0;
+         (t = gate_each_table(d->gate, d->project, &i)) != NULL;) /* multi tables are dropped, not emptied */
         if (t->id > above && t->is.by.kind != EVERYWHERE && resp_table_is_in_branch(t, branch)) break;
     return t;
 }
@@ -471,7 +472,7 @@ static const struct catalog_table *table_to_flush(struct gate *g, uint64_t branc
 /* FLUSHALL: the next table that is there. */
 static bool next_table(struct all *a)
 {
-    const struct catalog_table *t = a->all_tables ? table_to_flush(a->job.door->gate, a->branch, a->job.table) : NULL;
+    const struct catalog_table *t = a->all_tables ? table_to_flush(a->job.door, a->branch, a->job.table) : NULL;
     if (t == NULL) return false;
     a->job.table = t->id;
     place_all(t->is.by, &a->at, &a->end);
@@ -674,7 +675,7 @@ static void flush_when_held(void *all, bool quiet)
 static bool has_multi_master_database(struct resp_conn *c)
 {
     const struct catalog_table *t;
-    for (size_t i = 0; (t = gate_each_table(c->door->gate, &i)) != NULL;) {
+    for (size_t i = 0; (t = gate_each_table(c->door->gate, c->door->project, &i)) != NULL;) {
         if (t->is.by.kind != EVERYWHERE || t->is.database == TABLE_NO_DATABASE) continue;
         if (!resp_table_is_in_branch(t, c->branch)) continue;
         resp_put_errorf(resp_conn_out(c), "ERR not executed: table '%s' is multi-master, and cannot be flushed",
@@ -693,11 +694,11 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     enum status st = command->build(argv, argc, &a->op);
     if (st != ST_OK) resp_put_error(resp_conn_out(c), buf_view(&error));
     buf_deinit(&error);
-    /* In a branch that was dropped or reset, FLUSHALL fails as FLUSHDB does. */
-    const struct catalog_table *of_branch = c->branch != 0 && gate_table(d->gate, c->table) != NULL
-                                                ? table_to_flush(d->gate, c->branch, 0)
-                                                : NULL;
-    a->all_tables = command->flags & COMMAND_ALL_TABLES && (c->branch == 0 || of_branch != NULL);
+    /* Where a branch has been, FLUSHALL does what FLUSHDB does. */
+    const struct catalog_table *first = command->flags & COMMAND_ALL_TABLES && !resp_branch_is_gone(c)
+                                            ? table_to_flush(d, c->branch, 0)
+                                            : NULL;
+    a->all_tables = first != NULL;
     a->branch = c->branch;
     if (st == ST_OK && a->op.opcode == KV_FLUSH && resp_salt_refuses_flush(c, a->all_tables)) st = ST_DENIED;
     if (st == ST_OK && a->all_tables && has_multi_master_database(c)) st = ST_DENIED;
@@ -714,7 +715,7 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
         return;
     }
     size_t width = a->op.opcode == KV_DBSIZE ? JOB_PARTS_UNDER_WAY : 1;
-    a->job.table = !a->all_tables ? c->table : of_branch != NULL ? of_branch->id : TABLE_DEFAULT;
+    a->job.table = first != NULL ? first->id : c->table;
     const struct catalog_table *t = gate_table(d->gate, a->job.table);
     place_all(t != NULL ? t->is.by : c->by, &a->at, &a->end);
     a->first = a->at;

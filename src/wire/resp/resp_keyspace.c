@@ -108,7 +108,7 @@ void resp_keyspace_count(struct resp_cmd *cmd, struct bytes text, keyspace_reply
                                 .free = count_free},
                         .reply = reply};
     buf_put_bytes(&c->text, text);
-    for (size_t i = 0; (table = gate_each_table(cmd->door->gate, &i)) != NULL;) {
+    for (size_t i = 0; (table = gate_each_table(cmd->door->gate, cmd->door->project, &i)) != NULL;) {
         if (table->is.database == TABLE_NO_DATABASE || is_dealt(table->is.by)) continue;
         c->tables[table->is.database] = table->id;
         c->counts.databases[table->is.database].asked = true;

@@ -31,12 +31,14 @@ static void on_evict(struct budget_holder *h, const char *why)
 bool resp_door_evict(struct resp_door *d, const char *why)
 {
     struct resp_conn *newest = NULL;
-    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
-        struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
-        if (!c->kill && c->stream != NULL) newest = c;
+    for (; d != NULL; d = d->next) {
+        for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
+            struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
+            if (!c->kill && c->stream != NULL && (newest == NULL || c->id > newest->id)) newest = c;
+        }
     }
     if (newest == NULL) return false;
-    budget_hold(d->config.budget, &newest->holder, 0);
+    budget_hold(newest->door->config.budget, &newest->holder, 0);
     on_evict(&newest->holder, why);
     return true;
 }

@@ -6,6 +6,7 @@
 #include "model/kv/kv_build_types.h"
 #include "model/op_table.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/resp_projects.h"
 
 static uint32_t asked_for(const struct resp_door *d, const struct catalog_table *t)
 {
@@ -52,6 +53,9 @@ void resp_notify(struct resp_program *p, enum notify_class class, const char *ev
 void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, enum key_removal why)
 {
     bool evicted = why == KEY_EVICTED;
+    if (t != NULL) d = resp_door_of_project(d, definition_project(&t->is));
+    if (d == NULL) return;
+    resp_door_find_table(d);
     if (why == KEY_FIELDS_EXPIRED || why == KEY_LAST_FIELDS_EXPIRED) {
         tell(d, NULL, t, NOTIFY_EXPIRED, "hexpired", key);
         if (why == KEY_LAST_FIELDS_EXPIRED) tell(d, NULL, t, NOTIFY_GENERIC, "del", key);

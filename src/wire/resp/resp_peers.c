@@ -4,6 +4,7 @@
 
 #include "base/cluster_version.h"
 #include "base/mem.h"
+#include "data/projects.h"
 #include "env/fiber.h"
 #include "mesh/mesh.h"
 
@@ -57,10 +58,11 @@ static enum status send_to(struct resp_door *d, uint64_t node, uint16_t shard, u
                            struct bytes body)
 {
     uint8_t head[HEAD_BYTES] = {question};
+    if (d->config.mesh == NULL) return ST_UNAVAILABLE; /* it was closed while a question went round */
     put_u64(head + 1, number);
     /* Not the urgent lane: a burst of large messages must not delay heartbeats. */
-    return mesh_send2(d->config.mesh, node, (uint16_t)(MESH_SHARD + shard), MESH_BULK, MESH_REDIS,
-                      bytes_of(head, sizeof head), body);
+    return project_send(d->config.mesh, d->project, node, shard, MESH_BULK, MESH_REDIS, bytes_of(head, sizeof head),
+                        body);
 }
 
 static void finish_if_answered(struct asking *a)
@@ -122,7 +124,7 @@ static void visit_start(struct resp_door *d, struct visit how, struct bytes body
 static void ask_nodes(struct resp_door *d, enum peers_question question, struct bytes body, struct asking *a)
 {
     struct gate_map map;
-    gate_map(d->gate, d->config.table, &map);
+    gate_map(d->gate, d->of_default->config.table, &map);
     for (const struct gate_node *n = map.nodes; n < map.nodes + map.node_count; n++) {
         uint64_t round_trip_ns;
         if (n->self) continue;

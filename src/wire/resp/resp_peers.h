@@ -3,6 +3,7 @@
  *
  * Purpose:    subscriptions, cached scripts and statistics live in the front end of each shard. A question visits them all, and
  *             their answers are joined end to end, in no particular order.
+ *             It reaches only those of the asker's project.
  * Delivery:   at most once. Nodes that are down are not waited for, and the others for at most PEERS_WAIT_NS.
  * Format:     MESH_REDIS: question u8 (0: this is an answer) | number u64 (0: no answer is wanted) | body
  * Threading:  the front end's shard. */

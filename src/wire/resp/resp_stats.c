@@ -391,6 +391,19 @@ static uint64_t count_held(const struct resp_door *d)
     return count;
 }
 
+/* In the default project, the node reports these. */
+static void put_traffic(const struct resp_door *d, struct buf *out)
+{
+    put_number(out, ROW_CLIENTS, "connected_clients", d->conn_count);
+    put_number(out, ROW_CLIENTS, "maxclients", d->config.clients_max);
+    put_number(out, ROW_STAT, "total_connections_received", d->stats.connections);
+    put_number(out, ROW_STAT, "total_commands_processed", d->stats.commands);
+    put_number(out, ROW_STAT, "total_error_replies", d->stats.errors);
+    put_number(out, ROW_STAT, "total_net_input_bytes", d->stats.bytes_in);
+    put_number(out, ROW_STAT, "total_net_output_bytes", d->stats.bytes_out);
+    put_number(out, ROW_STAT, "client_output_buffer_limit_disconnections", d->stats.slow_closed);
+}
+
 /* Body: the sections that INFO was asked for, lp each. */
 PEERS_ANSWER(stats_answer)
 {
@@ -417,12 +430,12 @@ PEERS_ANSWER(stats_answer)
     put_number(out, ROW_STAT, "pubsub_channels", resp_pubsub_topics(d, TOPIC_CHANNEL));
     put_number(out, ROW_STAT, "pubsub_patterns", resp_pubsub_topics(d, TOPIC_PATTERN));
     put_number(out, ROW_CLIENTS, "blocked_clients", d->stats.blocked + count_held(d));
+    if (d->project != PROJECT_DEFAULT) put_traffic(d, out);
 }
 
 PEERS_ANSWER(stats_answer_reset)
 {
-    uint64_t blocked = d->stats.blocked;
-    d->stats = (struct resp_door_stats){.blocked = blocked};
+    resp_door_reset_stats(d);
     reset_counts(d->counts);
 }
 

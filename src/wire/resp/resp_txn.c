@@ -40,7 +40,7 @@ struct resp_txn {
     bool cross_slot; /* they lie in several places */
     bool programs;   /* its data commands run one by one, as a program (resp_program.h) */
     bool spoiled;
-    bool too_early;   /* a command came before the catalog, and is not queued */
+    bool too_early;   /* a command came before the catalog or its table, and is not queued */
     uint64_t once_ms; /* not 0: the first command is ONCE, and its bytes are the id */
 };
 
@@ -102,16 +102,11 @@ size_t resp_txn_bytes(const struct resp_conn *c)
 bool resp_txn_writes(const struct resp_conn *c) { return c->txn->writes; }
 void resp_txn_spoil(struct resp_conn *c) { c->txn->spoiled = true; }
 
-static void put_no_catalog(struct buf *out)
-{
-    resp_put_status(out, true, ST_UNAVAILABLE, "this node has no catalog yet");
-}
-
-void resp_txn_refuse_early(struct resp_conn *c, const struct command *command)
+void resp_txn_refuse_early(struct resp_conn *c, const struct command *command, const char *why)
 {
     if (c->txn != NULL) c->txn->too_early = true;
     else if (command->run == resp_txn_watch) c->watch_failed = true;
-    put_no_catalog(resp_conn_out(c));
+    resp_put_status(resp_conn_out(c), true, ST_UNAVAILABLE, why);
 }
 
 static void refuse(struct resp_conn *c, const char *text)
@@ -729,7 +724,10 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (t->spoiled || c->watch_failed) {
         resp_put_errorf(out, "EXECABORT Transaction discarded because of previous errors.");
     } else if (t->too_early) {
-        put_no_catalog(out); /* not EXECABORT: nothing is wrong with it, and clients retry on UNAVAILABLE */
+        /* Not EXECABORT: nothing is wrong with it, and clients retry on UNAVAILABLE. */
+        resp_put_status(out, true, ST_UNAVAILABLE,
+                        c->door->project == PROJECT_DEFAULT ? "this node has no catalog yet"
+                                                            : "database 0 could not be made");
     } else if (watch_is_void(c)) {
         resp_put_nil_array(out, c->proto);
     } else if (watched && t->ops != 0 && c->watch_table != c->table) {

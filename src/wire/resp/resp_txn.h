@@ -21,8 +21,8 @@ void resp_txn_unwatch(struct resp_conn *c, const struct bytes *argv, size_t argc
 
 void resp_txn_queue(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 void resp_txn_spoil(struct resp_conn *c); /* a command was wrong: EXEC will be refused */
-/* Answers a command that the node has no catalog for. An EXEC that depends on it is refused too, even once the catalog is there. */
-void resp_txn_refuse_early(struct resp_conn *c, const struct command *command);
+/* Answers a command that the node has no catalog or table for. An EXEC that depends on it is refused too, even once that is there. */
+void resp_txn_refuse_early(struct resp_conn *c, const struct command *command, const char *why);
 void resp_txn_drop(struct resp_conn *c);
 void resp_watch_drop(struct resp_conn *c);
 size_t resp_txn_count(const struct resp_conn *c);

@@ -10,9 +10,9 @@
 #include "wire/s3/s3_sign.h"
 
 struct s3_options {
-    struct blob_service *service;
-    struct access *access;      /* while the cluster has no users, any signature is accepted */
-    struct principal principal; /* by a certificate, a password or a token; a signature takes its place */
+    struct blob_service *service; /* this and the next are the default project's */
+    struct access *access;        /* while the cluster has no users, any signature is accepted */
+    struct principal principal;   /* by a certificate, a password or a token; a signature takes its place */
     const char *peer;
     const char *foreign; /* why the request counts as that of another site's page; NULL: it does not */
     struct bytes bucket; /* that the host's name begins with; empty: the path begins with it */

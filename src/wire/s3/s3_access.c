@@ -162,12 +162,15 @@ bool s3_may(struct s3_request *r, const struct s3_target *t, struct s3_ask ask)
     return decide(r, t, &ask) == ALLOWED;
 }
 
+enum status s3_refuse_stranger(struct s3_request *r) { return s3_fail(r, 403, "AccessDenied", "Access is denied."); }
+
 /* What a stranger is told says nothing about the bucket, not even that it exists. */
 static enum status refuse(struct s3_request *r, const struct s3_target *t, enum s3_action action,
                           enum decision decision)
 {
     if (decision == DENIED_BY_POLICY && !is_stranger(r))
         return s3_fail(r, 403, "AccessDenied", "The bucket's policy denies %s.", s3_actions[action].name);
+    if (s3_is_in_project(r) && is_stranger(r)) return s3_refuse_stranger(r);
     if (r->foreign != NULL && !access_is_locked(r->access))
         return s3_fail(
             r, 403, "AccessDenied",
@@ -175,7 +178,7 @@ static enum status refuse(struct s3_request *r, const struct s3_target *t, enum 
             r->foreign);
     enum status st = access_check(r->access, r->principal, (struct access_object){ON_FILES, t->name.bucket},
                                   s3_actions[action].privileges, &r->client.err);
-    return st != ST_OK ? st : s3_fail(r, 403, "AccessDenied", "Access is denied.");
+    return st != ST_OK ? st : s3_refuse_stranger(r);
 }
 
 enum status s3_permit(struct s3_request *r, const struct s3_target *t, struct s3_ask ask)
@@ -256,6 +259,7 @@ bool s3_apply_cors(struct s3_request *r)
     struct cors_request request = {s3_header(r, "origin"),
                                    s3_or(s3_header(r, "access-control-request-method"), r->head->method),
                                    s3_or(s3_header(r, "access-control-request-headers"), "")};
+    r->has_applied_cors = true;
     if (rules == NULL) return false;
     http_transfer_header(r->transfer, "Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method");
     const char *rule = request.origin != NULL ? s3_cors_find(rules, &request) : NULL;

@@ -61,6 +61,7 @@ struct s3_request {
     bool verified; /* against a secret */
     struct file_name name;
     bool bucket_in_host;
+    bool has_applied_cors;
     struct s3_target target;
     struct s3_body_source body; /* zero: the request's own */
     struct arena arena;
@@ -129,7 +130,8 @@ enum status s3_check_found(struct s3_request *r, const struct s3_target *t);
 /* Refuses who can't be permitted whatever the request's body says. The operation calls s3_permit when it has read that. */
 enum status s3_admit(struct s3_request *r, enum s3_action action);
 enum status s3_permit_new_object(struct s3_request *r, struct bytes attributes, struct file_lock lock);
-bool s3_apply_cors(struct s3_request *r); /* adds the headers of the rule that matches; false: none does */
+bool s3_apply_cors(struct s3_request *r);             /* adds the headers of the rule that matches; false: none does */
+enum status s3_refuse_stranger(struct s3_request *r); /* the same whether or not the project exists */
 enum status s3_preflight(struct s3_request *r);
 
 /* s3_body.c */
@@ -256,5 +258,13 @@ enum status s3_upload_part(struct s3_request *r); /* also a copy */
 enum status s3_list_parts(struct s3_request *r);
 enum status s3_complete_upload(struct s3_request *r);
 enum status s3_abort_upload(struct s3_request *r);
+
+/* s3_project.c. Entering a project replaces the request's client and its access. A request enters only one. */
+void s3_open_client(struct s3_request *r, struct blob_service *service);
+void s3_close_client(struct s3_request *r);
+enum status s3_enter_named_project(struct s3_request *r); /* by the bucket's name or the principal */
+enum status s3_enter_project_of_key(struct s3_request *r, const char *key);
+bool s3_is_in_project(const struct s3_request *r); /* other than the default one */
+bool s3_checks_signature(const struct s3_request *r);
 
 #endif

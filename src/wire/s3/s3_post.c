@@ -75,14 +75,28 @@ static enum status read_fields(struct post *p)
     return st;
 }
 
+/* Until the form's key was known, the bucket was taken for one of the default project. */
+static enum status follow_key(struct s3_request *r)
+{
+    if (s3_is_in_project(r)) return ST_OK;
+    enum status st = s3_enter_project_of_key(r, r->signature.key);
+    if (st != ST_OK || !s3_is_in_project(r)) return st;
+    s3_target_deinit(&r->target);
+    r->target = (struct s3_target){r->name};
+    return s3_load(r, &r->target, false);
+}
+
 static enum status check_signature(struct post *p)
 {
     struct s3_request *r = p->request;
     const char *policy = field(p, "policy");
     enum status st = s3_signature_parse_form(buf_view(&p->fields), &r->signature, &r->client.err);
+    if (st == ST_OK) st = follow_key(r);
     if (st != ST_OK || policy == NULL) return st;
-    if (access_is_locked(r->access)) st = s3_verify_signature(r, policy);
+    if (s3_checks_signature(r)) st = s3_verify_signature(r, policy);
     if (st != ST_OK) return st;
+    if (s3_is_in_project(r))
+        http_transfer_describe(r->transfer, PROTOCOL_S3, r->principal, "PostObject", bytes_str(r->name.bucket));
     st = s3_form_check_policy(policy, buf_view(&p->fields), blob_wall_ms(&r->client), &p->limits, &r->client.err);
     return st == ST_INVALID ? s3_coded(r, st, "InvalidPolicyDocument") : st;
 }
@@ -192,6 +206,7 @@ enum status s3_post_object(struct s3_request *r)
     struct post p = {.request = r, .limits.bytes_max = UINT64_MAX};
     enum status st = read_fields(&p);
     if (st == ST_OK) st = check_signature(&p);
+    s3_apply_cors(r);
     if (st == ST_OK) st = store(&p);
     s3_form_deinit(&p.form);
     buf_deinit(&p.fields);

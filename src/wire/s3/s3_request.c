@@ -132,7 +132,7 @@ enum status s3_verify_signature(struct s3_request *r, const char *form_policy)
     struct s3_signature *s = &r->signature;
     const struct access_key *key = policy_key(access_policy(r->access), bytes_str(s->key));
     bool known = key != NULL;
-    r->principal = (struct principal){.role_id = known ? key->role_id : 0};
+    r->principal = (struct principal){known ? key->role_id : 0, .project = data_project(data_of(r->client.session))};
     r->verified = known && (form_policy != NULL ? s3_signature_verify_form(s, form_policy, key->secret)
                                                 : verify_request(r, key->secret));
     enum status st = access_login_finish(r->access, &(struct login){"s3", r->peer, bytes_str(s->key)}, r->principal,
@@ -150,13 +150,22 @@ static enum status authenticate(struct s3_request *r)
     if (authorization != NULL && !s3_is_signature(authorization) && access_is_locked(r->access))
         return ST_OK; /* the node has checked this password or token */
     enum status st = s3_signature_parse(r->head, buf_view(&r->params), s, &r->client.err);
+    if (st == ST_OK) st = s3_enter_project_of_key(r, s->key);
     if (st != ST_OK) return st;
     if (s->presigned && now_s >= s->expires_s) return s3_fail(r, 403, "AccessDenied", "Request has expired.");
-    if (!access_is_locked(r->access) || s->kind == S3_ANONYMOUS) return ST_OK;
+    if (!s3_checks_signature(r) || s->kind == S3_ANONYMOUS) return ST_OK;
     if (s->signed_s > now_s + CLOCK_SKEW_S_MAX || (!s->presigned && s->signed_s + CLOCK_SKEW_S_MAX < now_s))
         return s3_fail(r, 403, "RequestTimeTooSkewed",
                        "The request's time differs from the node's by over 15 minutes.");
     return s3_verify_signature(r, NULL);
+}
+
+/* The preflight for a presigned URL has its query, whose signature is for another method. */
+static enum status place_preflight(struct s3_request *r)
+{
+    struct s3_signature claimed;
+    if (s3_signature_parse(r->head, buf_view(&r->params), &claimed, NULL) != ST_OK) return ST_OK;
+    return s3_enter_project_of_key(r, claimed.key);
 }
 
 /* Gives the session to the user, so that the audit log names the user. For a stranger it stays the node's. */
@@ -422,7 +431,8 @@ static enum status serve(struct s3_request *r, struct http_head *head, struct bu
 {
     bool is_preflight = s3_is(head->method, "OPTIONS");
     enum status st = http_query_pairs(bytes_str(head->query), &r->params, &r->client.err);
-    if (st == ST_OK && !is_preflight) st = authenticate(r);
+    if (st == ST_OK) st = s3_enter_named_project(r);
+    if (st == ST_OK) st = is_preflight ? place_preflight(r) : authenticate(r);
     if (st != ST_OK) return refuse_with_cors(r, st);
     if (r->signature.presigned) {
         s3_lift_query_headers(head->headers, buf_view(&r->params), lifted_headers);
@@ -437,8 +447,10 @@ static enum status serve(struct s3_request *r, struct http_head *head, struct bu
     st = load_target(r, &route);
     if (st != ST_OK || is_preflight) return st == ST_OK ? s3_preflight(r) : st;
     s3_hold(r, 0);
-    s3_apply_cors(r);
-    return dispatch(r, &route);
+    if (route.permitting != PERMIT_AS_FORM) s3_apply_cors(r); /* a form may yet name a project */
+    st = dispatch(r, &route);
+    if (!r->has_applied_cors) s3_apply_cors(r);
+    return st;
 }
 
 void s3_handle(const struct s3_options *options, struct http_transfer *t)
@@ -454,9 +466,7 @@ void s3_handle(const struct s3_options *options, struct http_transfer *t)
     struct buf headers = {0};
     uint8_t id[8];
     r.name = name_of(&r, options->bucket);
-    blob_client_open(&r.client, options->service, PRINCIPAL_NODE);
-    r.client.requester.kind = REQUESTER_JUDGED;
-    backend_request_use(http_transfer_listed(t), r.client.session, NULL, USE_LOCKS);
+    s3_open_client(&r, options->service);
     blob_random(&r.client, id, sizeof id);
     hex_format(bytes_of(id, sizeof id), r.id);
     http_transfer_header(t, "x-amz-request-id", r.id);
@@ -466,8 +476,7 @@ void s3_handle(const struct s3_options *options, struct http_transfer *t)
         const char *code = s3_error_code(&r, st, &status);
         answer_error(t, status, code, r.client.err.text, r.id);
     }
-    backend_request_release(http_transfer_listed(t));
-    blob_client_close(&r.client);
+    s3_close_client(&r);
     s3_target_deinit(&r.target);
     arena_deinit(&r.arena);
     buf_deinit(&r.params);

@@ -291,7 +291,8 @@ void s3_put_authorization(struct buf *out, const struct s3_signer *signer, const
     for (size_t i = 0; i < count; i++) buf_printf(&names, "%s%s", i > 0 ? ";" : "", headers[i].name);
     mem_free(headers);
     s3_format_date(time_s, when);
-    snprintf(s.scope, sizeof s.scope, "%.8s/%s/s3/aws4_request", when, signer->region);
+    snprintf(s.scope, sizeof s.scope, "%.8s/%s/%s/aws4_request", when, signer->region,
+             signer->service != NULL ? signer->service : "s3");
     s.signed_headers = buf_view(&names);
     s.signing_key = signing_key_v4(signer->secret, bytes_str(s.scope));
     ASSERT(covers_headers(&s, head->headers));

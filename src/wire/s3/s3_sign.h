@@ -48,12 +48,13 @@ bool s3_signature_verify_trailer(struct s3_signature *s, struct digest_value sha
 
 struct s3_signer {
     const char *key, *secret, *region;
+    const char *service; /* NULL: "s3" */
 };
 enum { S3_DATE_BYTES = 17 };
 
 void s3_format_date(uint64_t time_s, char out[S3_DATE_BYTES]); /* for x-amz-date */
 void s3_put_query(struct buf *out, struct bytes params);       /* encoded and sorted, as it is signed */
-/* Appends the value of the Authorization header of a request to S3. It covers the head's method, raw path and all its
+/* Appends the value of the Authorization header of a request. It covers the head's method, raw path and all its
  * headers, which must have distinct names and include host, x-amz-content-sha256, and x-amz-date for time_s. */
 void s3_put_authorization(struct buf *out, const struct s3_signer *signer, const struct http_head *head,
                           struct bytes params, uint64_t time_s);

@@ -72,7 +72,7 @@ with Cluster(sys.argv[1], 3) as source:
         backup.send_signal(signal.SIGSTOP)
         cairn(first, "table", "drop", "doomed", "--yes")
         backup.send_signal(signal.SIGCONT)
-        assert "beginning again" in backup.communicate()[1] and backup.returncode == 0
+        assert "beginning again" not in backup.communicate()[1] and backup.returncode == 0
 
     scheduled = source.directory / "scheduled"
     schedule = subprocess.Popen(command(first, "backup", "schedule", "--to", scheduled, "--every", "2s", "--keep", "2"),

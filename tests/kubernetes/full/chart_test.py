@@ -2,6 +2,7 @@
 """The chart passes Helm's linter, agrees with the binary, and refuses bad values by name."""
 # SPDX-License-Identifier: Apache-2.0
 # test-rotation: no, it installs programs from conda-forge
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -26,8 +27,20 @@ for text in (f'"cairn:{version}"', '"runAsUser":10001,', "--split-keys=8000000",
              "--job-programs=yes", "-init-1"):
     assert text in rendered, text
 assert "-init-" not in helm("template", "--is-upgrade")
+assert "CAIRN_HOLD_UPGRADE" in rendered and "CAIRN_HOLD_UPGRADE" in helm("template", "--set", "holdUpgrade=null")
+assert "CAIRN_HOLD_UPGRADE" not in helm("template", "--set", "holdUpgrade=false")
+names = [re.findall(r"name: (\S+-init-\S+)", helm("template", "--name-template", "d" * 52, "--set", f"image.tag={tag}"))
+         for tag in ("old", "old", "new")]
+assert names[0] == names[1] != names[2] and len(names[0][0]) <= 63, names
+assert "backup" not in rendered
+scheduled = helm("template", "--set", "backup.to=s3://vault/db,backup.s3Endpoint=https://s3.example.com",
+                 "--set", "backup.keySecret=backup-key,backup.s3Secret=s3-keys")
+for text in ("--backup-places=https://s3.example.com/vault/db", "--to=s3://vault/db", "--retain=14d", "--archive",
+             "--key-file=/run/backup/key", 'secretName: "backup-key"', 'secretRef: {name: "s3-keys"}'):
+    assert text in scheduled, text
+assert "s3Endpoint" in helm("template", "--set", "backup.to=s3://vault/db", code=1)
 assert "ClusterRole" not in helm("template", "--set", "zoneLabel=")
 for value in ("replicas=0", "replicaCount=3", "image.repository=", "settings.join=db:7000", "storage.class=fast",
               "image.pullSecrets={registry}", "podAnnotations.scrape=true", "service.annotations.port=7000",
-              "nodeSelector.ssd=true"):
+              "nodeSelector.ssd=true", "backup.to=relative", "backup.every=often", "backup.keep=3"):
     assert value.split("=")[0].split(".")[-1] in helm("template", "--set", value, code=1), value

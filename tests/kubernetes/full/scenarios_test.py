@@ -146,8 +146,30 @@ def single_pod(db):
         db.wait_healthy(3)
 
 
+def syncs(db):
+    """Every sync renders a first installation. The first precedes the secret, and a later one changes the image."""
+    secret = db.api.call("GET", f"{CORE}/secrets/db-tls")
+    db.api.call("DELETE", f"{CORE}/secrets/db-tls")
+    db.kubelet.held = {"db-init", *(f"db-{number}" for number in range(4))}
+    db.sync("--set", "replicas=4")
+    db.api.call("POST", f"{CORE}/secrets", {"metadata": {"name": "db-tls"}, "data": secret["data"]})
+    db.kubelet.held = set()
+    db.wait_healthy(4)
+    db.wait(lambda: 0 in db.pods("db-init")[-1].exit_codes, "the init job has succeeded")
+    with db.writing():
+        db.sync("--set", "replicas=4")
+        assert len(db.pods("db-init")) == 1
+        db.sync("--set", "image.tag=newer")
+        db.wait(lambda: all(db.pod(number).spec["containers"][0]["image"] == "cairn:newer" for number in range(3)),
+                "all pods have the new image")
+        db.wait_healthy(3)
+        db.wait(lambda: [0 in pod.exit_codes for pod in db.pods("db-init")] == [True, True], "a second init job ran")
+        assert "yes" in db.shell("cairn query CONFIG GET hold-upgrade")
+    assert not db.failed
+
+
 SCENARIOS = {each.__name__: each for each in (first_start, rolling_update, new_addresses, lost_volume, resize,
-                                              single_pod)}
+                                              single_pod, syncs)}
 if sys.argv[1] == "--cases":
     print(*SCENARIOS)
 else:

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 from cluster import PATIENCE_SECONDS, Cluster, wait_until
+from projects import create_project
 
 JOBS = 30
 WORKERS = Path(__file__).resolve().parent.parent / "workers"
@@ -22,31 +23,31 @@ QUEUES = {
 }
 
 
-def connect(port):
+def connect(node, login):
     import redis  # not at the top: --cases is asked before the packages are installed
-    return redis.Redis(host="127.0.0.1", port=port)
+    return redis.Redis.from_url(f"redis://{login}{node.address}")
 
 
-def leader_of(cluster, key):
-    client = connect(cluster.port)
+def leader_of(cluster, login, key):
+    client = connect(cluster.nodes[0], login)
     slot = client.execute_command("CLUSTER", "KEYSLOT", key)
     port = next(master[1] for first, last, master, *_ in client.execute_command("CLUSTER", "SLOTS")
                 if first <= slot <= last)
     return next(node for node in cluster.nodes if node.port == port)
 
 
-def run_queue(cluster, worker_command, producer_command, key):
+def run_queue(cluster, login, worker_command, producer_command, key):
     """Each job notes its number and then waits for a permit, so that the leader dies with jobs under way."""
-    node = next(node for node in cluster.nodes if node is not leader_of(cluster, key))
-    client = connect(node.port)
-    url = f"redis://{node.address}/0"
+    node = next(node for node in cluster.nodes if node is not leader_of(cluster, login, key))
+    client = connect(node, login)
+    url = f"redis://{login}{node.address}/0"
     environment = os.environ | {"REDIS_URL": url, "RQ_REDIS_URL": url, "JOBS": str(JOBS)}
     worker, producer = [subprocess.Popen(command, cwd=WORKERS, env=environment, start_new_session=True)
                         for command in (worker_command, producer_command)]
     try:
         client.rpush("permits", *range(JOBS // 3))
         wait_until(lambda: client.llen("done") > JOBS // 3, "a third of the jobs has run")
-        victim = leader_of(cluster, key)
+        victim = leader_of(cluster, login, key)
         client.rpush("permits", *range(JOBS))
         (victim if victim is not node else next(other for other in cluster.nodes if other is not node)).kill()
         wait_until(lambda: client.llen("done") >= JOBS, "all jobs have run")
@@ -62,7 +63,10 @@ def run_queue(cluster, worker_command, producer_command, key):
 def main(binary, case):
     with Cluster(binary, nodes=3) as cluster:
         if case in QUEUES:
-            run_queue(cluster, *QUEUES[case])
+            run_queue(cluster, "", *QUEUES[case])
+        elif case.endswith("-in-project"):
+            project = create_project(cluster.nodes[0], "shop")
+            run_queue(cluster, f"{project.user}:{project.password}@", *QUEUES[case.removesuffix("-in-project")])
         elif case == "redis-benchmark":
             subprocess.run(["redis-benchmark", "-h", "127.0.0.1", "-p", str(cluster.port), "-n", "500", "-q"],
                            check=True)
@@ -73,6 +77,6 @@ def main(binary, case):
 
 
 if "--cases" in sys.argv:
-    print(*QUEUES, "others", "redis-benchmark", sep="\n")
+    print(*QUEUES, *(f"{name}-in-project" for name in QUEUES), "others", "redis-benchmark", sep="\n")
 else:
     main(*sys.argv[1:])

@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { FlowProducer, Queue, QueueEvents, Worker } from 'bullmq';
 import Redis from 'ioredis';
 
-const connection = { host: '127.0.0.1', port: Number(new URL(process.env.REDIS_URL).port) };
+const { port, username, password } = new URL(process.env.REDIS_URL);
+const connection = { host: '127.0.0.1', port: Number(port), username, password };
 
 if (process.argv[2] === 'work') {
   const redis = new Redis(connection);

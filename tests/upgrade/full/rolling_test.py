@@ -65,12 +65,20 @@ def check_new_features_wait(cluster, node, version):
     for workload in all_workloads():
         if workload.cluster_version == version + 1:
             steps = workload.steps("setup") + workload.steps("write")
-            outcomes = [run_step(node, step) for step in steps if not step.startswith("until ")]
+            outcomes = [run_step(node, step) for step in steps if not step.startswith(("until ", "as "))]
             if workload.refusal == "none":
                 assert not any(outcome.failed for outcome in outcomes), (workload.name, outcomes)
             else:
                 assert any(workload.refusal in str(outcome.output) for outcome in outcomes), (workload.name, outcomes)
     cluster.wait_healthy()
+
+
+def check_schedule_waits(node, version):
+    """An older node could neither take a schedule of backups over, nor raise its alerts."""
+    if version < 5:
+        done = subprocess.run([node.binary, "backup", "schedule", "set", "--to", "/backups", "--every", "1h",
+                               "--address", node.address], capture_output=True, text=True)
+        assert done.returncode == 1 and "not until all nodes are upgraded" in done.stderr, done
 
 
 def check_stop_is_not_stored(node):
@@ -138,6 +146,7 @@ def upgrade(cluster, load, old, new, version):
     check_new_features_wait(cluster, first, version)
     # Newer workloads that run in their old formats may have added roles.
     answers |= {step: answer_of(third, step) for step in answers if step.startswith("cairn user list")}
+    check_schedule_waits(first, version)
     if version == 2:
         check_stop_is_not_stored(first)
         check_partial_answers_warn(first, second)

@@ -6,7 +6,6 @@ import json
 import shutil
 import subprocess
 import sys
-import tempfile
 import threading
 
 from cluster import PATIENT, Cluster, wait_until
@@ -42,9 +41,10 @@ def cairn(node, *words):
 
 
 def firing(node, path="/api/alerts"):
-    """A busy machine's disk may really be slow."""
+    """A busy machine's disk may really be slow, or short of space."""
     labels = [alert["labels"] for alert in json.loads(node.http("GET", path)[1])]
-    return [(label["alertname"], label.get("node")) for label in labels if label["alertname"] != "DiskSlow"]
+    return [(label["alertname"], label.get("node")) for label in labels
+            if label["alertname"] not in ("DiskSlow", "DiskLow", "DiskRunningOut")]
 
 
 def expect(node, *alerts):
@@ -117,14 +117,6 @@ def too_few_replicas(cluster):
     expect(cluster.nodes[0])
     cluster.wait_healthy()
 
-
-with tempfile.TemporaryDirectory() as certs:
-    subprocess.check_output([CAIRN, "cert", "node", "--dir", certs, "--days", "5"])
-    with Cluster(CAIRN, options=[*OPTIONS, "--tls", f"{certs}/node"]) as secure:
-        expect(secure.nodes[0], ("CertificateExpiring", "1"))
-        subprocess.check_output([CAIRN, "cert", "node", "--dir", certs])
-        expect(secure.nodes[0])
-        secure.nodes[0].stop()
 
 server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook)
 threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -1,7 +1,8 @@
 # shellcheck shell=sh
 # Decommissions the pods that are about to go. If none is, Cairn is not asked: an upgrade may be what repairs it.
-statefulset=$(api_get "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$NAME")
-running=$(printf '%s' "$statefulset" | jq .spec.replicas)
+# The list is empty before the first installation.
+found=$(api_get "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets?fieldSelector=metadata.name=$NAME")
+running=$(printf '%s' "$found" | jq '.items[0].spec.replicas // 0')
 [ "$running" -gt "$REPLICAS" ] || exit 0
 
 status=$(cairn status --json)

@@ -22,7 +22,6 @@ app.kubernetes.io/component: node
 
 {{/* Service links are off because their variables, such as CAIRN_PORT, look like settings. */}}
 {{- define "cairn.pod" -}}
-serviceAccountName: {{ .Release.Name }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext: {{ toJson .Values.podSecurityContext }}
@@ -57,6 +56,15 @@ command:
     {{- range rest . }}
     {{- $root.Files.Get (printf "scripts/%s.sh" .) | trim | nindent 4 }}
     {{- end }}
+{{- end }}
+
+{{/* What the nodes must allow for the schedule of backups. */}}
+{{- define "cairn.backupPlace" -}}
+{{- if hasPrefix "s3://" .Values.backup.to -}}
+{{ required "set backup.s3Endpoint for a place in S3" .Values.backup.s3Endpoint | trimSuffix "/" }}/{{ trimPrefix "s3://" .Values.backup.to }}
+{{- else -}}
+{{ .Values.backup.to }}
+{{- end -}}
 {{- end }}
 
 {{- define "cairn.tlsVolume" -}}

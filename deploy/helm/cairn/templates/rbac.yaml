@@ -4,7 +4,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "cairn.labels" . | nindent 4 }}
 ---
-# The shrink hook reads the present number of pods.
+# `helm rollback` runs the shrink hook of the older chart. That of 0.3.0 reads the number of pods with this account.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,5 @@
 {{- $hasSite := or .Values.zoneLabel .Values.regionLabel -}}
+{{- $backup := .Values.backup | default dict -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -16,6 +17,7 @@ spec:
       labels: {{- include "cairn.nodeLabels" . | nindent 8 }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
+      serviceAccountName: {{ .Release.Name }}
       {{- include "cairn.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- if .Values.onePodPerNode }}
@@ -59,6 +61,9 @@ spec:
             {{- if $hasSite }}
             - --config=/run/site/cairn.conf
             {{- end }}
+            {{- if and $backup.to (not (hasKey .Values.settings "backup-places")) }}
+            - {{ printf "--backup-places=%s" (include "cairn.backupPlace" .) | quote }}
+            {{- end }}
             {{- range $name, $value := .Values.settings }}
             {{- if has $name (list "listen" "advertise" "join" "config" "data" "tls") }}
             {{- fail (printf "settings.%s can't be given: the chart sets it" $name) }}
@@ -71,8 +76,17 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: CAIRN_ADDRESS, value: "$(POD_NAME).{{ include "cairn.domain" . }}:7000"}
             - {name: CAIRN_TLS, value: /run/tls}
+            {{- /* `helm upgrade --reuse-values` gives an older release no default for this value. */}}
+            {{- if ne (toString .Values.holdUpgrade) "false" }}
+            # It is no flag, because an older image must be able to ignore it.
+            - {name: CAIRN_HOLD_UPGRADE, value: "yes"}
+            {{- end }}
             # The volume's own directory belongs to root, so the node could not close it to other accounts.
             - {name: CAIRN_DATA, value: /var/lib/cairn/data}
+          {{- if $backup.s3Secret }}
+          envFrom:
+            - secretRef: {name: {{ quote $backup.s3Secret }}}
+          {{- end }}
           ports:
             - {name: cairn, containerPort: 7000}
           # This holds up an update or an eviction until the replicas here have caught up. A restart would not speed that up.
@@ -106,6 +120,9 @@ spec:
             {{- if $hasSite }}
             - {name: site, mountPath: /run/site, readOnly: true}
             {{- end }}
+            {{- if $backup.keySecret }}
+            - {name: backup-key, mountPath: /run/backup, readOnly: true}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -115,6 +132,12 @@ spec:
         {{- if $hasSite }}
         - {name: site, emptyDir: {}}
         {{- include "cairn.apiVolume" . | nindent 8 }}
+        {{- end }}
+        {{- if $backup.keySecret }}
+        - name: backup-key
+          secret:
+            secretName: {{ quote $backup.keySecret }}
+            defaultMode: 0440
         {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}

@@ -6,12 +6,14 @@
  * key before it, however far away that is. Dropping one branch would thus have its neighbour written out.
  *
  * An *anchor* is the deletion of a tombstone's first key, if that has no row, so it changes nothing. A snapshot from just before it keeps the
- * first compaction from dropping it as needless. All of this only saves space: if a step fails, some shared table is rewritten. */
+ * first compaction from dropping it as needless. The next flush may be merged with the tombstone before that has gone down, so each anchor
+ * is set again with the next few. All of this only saves space: if a step fails, some shared table is rewritten. */
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/write_batch.h>
 
 #include <chrono>
+#include <map>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -22,13 +24,15 @@
 struct rocks_anchors {
     std::mutex mutex;
     std::vector<std::string> wanted;
+    std::map<std::string, int> recent; /* how many more times each is set */
     const rocksdb::Snapshot *before = nullptr;
 };
 
 namespace
 {
 constexpr size_t ANCHORS_MAX = 4096;
-constexpr int COMPACTION_WAITS = 50; /* of 2 ms */
+constexpr int COMPACTION_WAITS = 250; /* of 2 ms */
+constexpr int TIMES_SET = 16;
 
 rocksdb::DB *db_of(rocksdb_t *db) { return *reinterpret_cast<rocksdb::DB **>(db); /* its only member (db/c.cc) */ }
 
@@ -64,8 +68,13 @@ extern "C" bool rocks_set_anchors(rocks_anchors *anchors, rocksdb_t *handle)
     }
     if (starts.empty()) return false;
     std::string value;
-    for (const std::string &start : starts)
+    if (anchors->recent.size() > ANCHORS_MAX) anchors->recent.clear();
+    for (const std::string &start : starts) anchors->recent[start] = TIMES_SET;
+    for (auto anchor = anchors->recent.begin(); anchor != anchors->recent.end();) {
+        auto &[start, times] = *anchor;
         if (db->Get(rocksdb::ReadOptions(), start, &value).IsNotFound()) deletions.Delete(start).PermitUncheckedError();
+        anchor = --times == 0 ? anchors->recent.erase(anchor) : std::next(anchor);
+    }
     anchors->before = db->GetSnapshot();
     db->Write(without_waiting, &deletions).PermitUncheckedError();
     return true;

@@ -16,8 +16,6 @@
 enum {
     CLEAR_ROWS_MIN = 16, /* between two doubtful keys; fewer are not worth the seek that follows them */
     ASKED_ROWS_MAX = 4096,
-    LINKED_SHARE =
-        4, /* a link keeps a whole file on the disk, so at least one part in so many has to be of the table */
 };
 
 struct source {
@@ -112,13 +110,8 @@ void file_scan_free(struct file_scan *s)
 
 static bool is_worth_a_link(const struct file_scan *s, struct source *source)
 {
-    if (source->worth != UNMEASURED) return source->worth == WORTH_A_LINK;
-    struct sst_reader index;
-    sst_reader_open(&index, source->path);
-    uint64_t bytes = sst_reader_measure(&index, bytes_of(s->table_lo, sizeof s->table_lo), table_end(s));
-    sst_reader_close(&index);
-    source->worth = bytes >= stored_table_facts_of(source->reader.table).size / LINKED_SHARE ? WORTH_A_LINK
-                                                                                             : NOT_WORTH_A_LINK;
+    if (source->worth == UNMEASURED)
+        source->worth = sst_is_worth_a_link(source->path, get_be32(s->table_lo)) ? WORTH_A_LINK : NOT_WORTH_A_LINK;
     return source->worth == WORTH_A_LINK;
 }
 

@@ -60,7 +60,7 @@ struct Directory {
     std::mutex mutex;
     std::map<ino_t, std::weak_ptr<OpenFile>> files;
     std::multimap<string, SharedRange> shared; /* by their first keys */
-    std::multiset<string> starts;              /* those keys, and the same in the sources' tables */
+    std::multiset<string> bounds;              /* where those begin and end, also in their sources */
     std::atomic<uint64_t> bytes{0};
 };
 
@@ -142,17 +142,18 @@ class SharedTable : public FSRandomAccessFile
         range_ = directory_->shared.insert({{facts.keys.lo, facts.keys.lo_size},
                                             {{facts.keys.hi, facts.keys.hi_size}, facts.size, facts.stored_bytes}});
         const uint32_t source = htobe32(facts.source_table);
-        source_start_ =
-            string(range_->first).replace(0, sizeof source, reinterpret_cast<const char *>(&source), sizeof source);
-        directory_->starts.insert({range_->first, source_start_});
+        for (string bound : {range_->first, range_->second.last_key + '\0'}) {
+            bounds_.push_back(bound);
+            bounds_.push_back(bound.replace(0, sizeof source, reinterpret_cast<const char *>(&source), sizeof source));
+        }
+        directory_->bounds.insert(bounds_.begin(), bounds_.end());
     }
 
     ~SharedTable() override
     {
         stored_table_close(table_);
         std::lock_guard<std::mutex> guard(directory_->mutex);
-        for (const string &start : {range_->first, source_start_})
-            directory_->starts.erase(directory_->starts.find(start));
+        for (const string &bound : bounds_) directory_->bounds.erase(directory_->bounds.find(bound));
         directory_->shared.erase(range_);
     }
 
@@ -176,7 +177,7 @@ class SharedTable : public FSRandomAccessFile
     stored_table *table_;
     std::shared_ptr<Directory> directory_;
     std::multimap<string, SharedRange>::iterator range_;
-    string source_start_;
+    std::vector<string> bounds_; /* its own, and those of its source */
 };
 
 /* For a checkpoint on another file system, which thus gets an ordinary table. */
@@ -374,14 +375,14 @@ extern "C" bool rocks_has_shared_tables(rocks_directory *directory)
     return !directory->open->shared.empty();
 }
 
-extern "C" void rocks_each_shared_start(rocks_directory *directory, const rocks_range *range,
+extern "C" void rocks_each_shared_bound(rocks_directory *directory, const rocks_range *range,
                                         void (*each)(void *ctx, const char *key, size_t size), void *ctx)
 {
     const string lo(range->lo, range->lo_size), hi(range->hi, range->hi_size);
     std::lock_guard<std::mutex> guard(directory->open->mutex);
-    const auto &all = directory->open->starts;
-    for (auto start = all.upper_bound(lo); start != all.end() && *start <= hi; ++start)
-        each(ctx, start->data(), start->size());
+    const auto &all = directory->open->bounds;
+    for (auto bound = all.upper_bound(lo); bound != all.end() && *bound <= hi; ++bound)
+        each(ctx, bound->data(), bound->size());
 }
 
 /* RocksDB sees shared blocks without their compression. Shared tables overlap only if one is open twice, or was ingested again. */

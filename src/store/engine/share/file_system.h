@@ -39,8 +39,8 @@ struct rocks_directory *rocks_directory_open(const char *path);
 void rocks_directory_close(struct rocks_directory *directory);
 uint64_t rocks_directory_bytes(struct rocks_directory *directory); /* a file with several names counts once */
 bool rocks_has_shared_tables(struct rocks_directory *directory);
-/* The first keys of shared tables, and of their sources: those above lo, and at or below hi. */
-void rocks_each_shared_start(struct rocks_directory *directory, const struct rocks_range *range,
+/* Where shared tables and their sources begin, and the keys just after their ends: those above lo, and at or below hi. */
+void rocks_each_shared_bound(struct rocks_directory *directory, const struct rocks_range *range,
                              void (*each)(void *ctx, const char *key, size_t size), void *ctx);
 /* About what the rows of the range would take on the disk if they shared nothing. */
 uint64_t rocks_stored_bytes(struct rocks_directory *directory, rocksdb_t *db, const struct rocks_range *range);

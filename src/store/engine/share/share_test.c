@@ -18,6 +18,7 @@
 #include "env/real.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_rocks_extra.h"
+#include "store/engine/ingest_parts.h"
 
 enum { ROWS = 20000, STAMP_AT = 2, TABLES_MAX = 64 };
 
@@ -184,6 +185,36 @@ static uint64_t copy_table(uint32_t from, uint32_t to)
                          (struct copying){.rewrite = {to, STAMP_AT, 1000 + to}});
 }
 
+/* As the receiver of a snapshot does, in two parts. A stamp rises every so many rows. Returns the hash that the copy must have. */
+static uint64_t receive_table(uint32_t from, struct copying c, uint64_t rows_a_stamp, struct similar_tables similar)
+{
+    struct engine_ingest *ingest;
+    uint32_t to = c.rewrite.table;
+    uint64_t rows = 0;
+    OK(engine_ingest_new(engine, &ingest, &err));
+    for (uint64_t row = 0, end; row < ROWS; row = end) {
+        end = row + ROWS / 2;
+        struct ingest_part part = {{key_of(to, row), key_of(to, end)}, similar, c.rewrite.stamp != 0 ? STAMP_AT : 0};
+        OK(engine_ingest_begin_part(ingest, &part, &err));
+        struct engine_iter *it = engine_iter_new(engine, NULL, key_of(from, row), key_of(from, end), ENGINE_DISK);
+        for (engine_iter_first(it); engine_iter_valid(it); engine_iter_next(it)) {
+            c.rewrite.stamp += c.rewrite.stamp != 0 && ++rows % rows_a_stamp == 0;
+            c.ingest = ingest;
+            copy_row(&c, engine_iter_key(it), engine_iter_value(it));
+            c.ingest = NULL;
+            copy_row(&c, engine_iter_key(it), engine_iter_value(it));
+        }
+        OK(engine_iter_status(it, &err));
+        engine_iter_free(it);
+    }
+    OK(engine_ingest_add(ingest, BYTES_LIT("\xff\xff applied"), random_value(), &err));
+    OK(engine_ingest_clear(ingest, key_of(to, 0), key_of(to + 1, 0), &err));
+    OK(engine_ingest_finish(ingest, &err));
+    buf_deinit(&c.key);
+    buf_deinit(&c.value);
+    return c.hash;
+}
+
 static enum status scan_hash(uint32_t table, uint64_t *out)
 {
     uint64_t rows;
@@ -294,6 +325,75 @@ static void test_the_compactions_of_other_tables_leave_a_copy_alone(void **state
     assert_in_range(disk_bytes(), 0, shared * 3 / 2);
 }
 
+static void test_a_written_copy_outlasts_the_drop_of_its_neighbours(void **state)
+{
+    if (rocks_version() >= 802) skip(); /* as above */
+    put_rows(2, 0, ROWS, 1);
+    copy_table(2, 4);
+    for (uint32_t neighbour = 3; neighbour <= 5; neighbour += 2) {
+        put_rows(neighbour, 0, 10, 1);
+        put_rows(4, 0, ROWS, ROWS / 4);
+        OK(engine_flush(engine, &err));
+        drop(neighbour);
+        assert_true(disk_bytes() != 0);
+        assert_int_equal(count_files("*.map"), 1);
+    }
+}
+
+static void test_copies_outlast_drops_in_quick_succession(void **state)
+{
+    if (rocks_version() >= 802) skip(); /* as above */
+    put_rows(20, 0, ROWS, 1);
+    for (uint32_t copy = 21; copy <= 26; copy++) copy_table(20, copy);
+    for (uint32_t copy = 21; copy <= 26; copy++) {
+        put_rows(copy, 5, 6, 1);
+        delete_rows(copy, 2 * ROWS, 3 * ROWS, 1);
+    }
+    for (uint32_t table = 1; table <= 8; table++) {
+        put_rows(table, 0, 10, 1);
+        drop(table);
+    }
+    assert_true(disk_bytes() != 0);
+    assert_int_equal(count_files("*.map"), 6);
+}
+
+static void test_received_rows_share_with_any_similar_table(void **state)
+{
+    put_rows(1, 0, ROWS, 1);
+    put_rows(2, 0, ROWS, 1);
+    put_rows(9, 0, 10, 1);
+    compact();
+    uint64_t originals = disk_bytes();
+    struct engine_snapshot *unrelated = engine_snapshot_take_loose(engine);
+    receive_table(2, (struct copying){.rewrite = {3, STAMP_AT, 7}}, ROWS / 5, (struct similar_tables){{1, 2}, 2, 1});
+    uint64_t hash = receive_table(3, (struct copying){.rewrite = {4, STAMP_AT, 70}}, ROWS / 3,
+                                  (struct similar_tables){{3}, 1});
+    engine_snapshot_release(engine, unrelated);
+    assert_in_range(disk_bytes(), originals, originals * 115 / 100);
+    drop(2);
+    drop(3);
+    OK(reopen());
+    OK(engine_verify(engine, &err));
+    assert_int_equal(hash_by_gets(4), hash);
+
+    size_t files = count_files("*.sst");
+    hash = receive_table(1, (struct copying){.rewrite = {5, STAMP_AT, 7}}, 100, (struct similar_tables){{1}, 1});
+    assert_int_equal(hash_of(5), hash);
+    assert_in_range(count_files("*.sst"), 1, files + 25);
+}
+
+static void test_parts_replace_no_rows(void **state)
+{
+    struct engine_ingest *ingest;
+    put_rows(1, 0, 10, 1);
+    OK(engine_ingest_new(engine, &ingest, &err));
+    OK(engine_ingest_begin_part(ingest, &(struct ingest_part){{key_of(1, 0), key_of(1, ROWS)}}, &err));
+    OK(engine_ingest_add(ingest, key_of(1, 0), random_value(), &err));
+    assert_int_equal(engine_ingest_clear(ingest, key_of(1, 0), key_of(1, ROWS), &err), ST_BUSY);
+    engine_ingest_abort(ingest);
+    assert_int_equal(count_files("ingest-*"), 0);
+}
+
 static void test_a_small_table_keeps_no_large_file(void **state)
 {
     put_rows(1, 0, ROWS, 1);
@@ -389,7 +489,13 @@ static void test_copies_equal_their_snapshots(void **state)
         hashes[from] = hash_of(from);
         if (to % 11 == 0) compact();
         struct copying c = {.rewrite = {to, STAMP_AT, rng_below(&rng, 3)}, .odd_every = to % 2 * 500};
-        hashes[to] = copy_snapshot(snapshot, from, c);
+        if (to % 3 == 0) {
+            struct similar_tables similar = {{(uint32_t)rng_below(&rng, to), from}, 2};
+            hashes[to] = receive_table(from, c, 1 + rng_below(&rng, ROWS), similar);
+            engine_snapshot_release(engine, snapshot);
+        } else {
+            hashes[to] = copy_snapshot(snapshot, from, c);
+        }
         engine_snapshot_release(engine, older);
         assert_int_equal(hash_of(to), hashes[to]);
         with_maps += count_files("*.map") != 0;
@@ -408,6 +514,10 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_copies_take_little_space_and_outlive_their_sources, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_compactions_of_other_tables_leave_a_copy_alone, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_received_rows_share_with_any_similar_table, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_written_copy_outlasts_the_drop_of_its_neighbours, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_copies_outlast_drops_in_quick_succession, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_parts_replace_no_rows, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_small_table_keeps_no_large_file, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_checkpoint_has_the_companions, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_damage_is_noticed, set_up, tear_down),

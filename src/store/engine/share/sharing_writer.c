@@ -41,6 +41,13 @@ void sharing_writer_free(struct sharing_writer *w)
     mem_free(w);
 }
 
+bool sharing_writer_set_stamp(struct sharing_writer *w, uint64_t stamp)
+{
+    bool has_offer = reader_left(&w->expected.entries) != 0;
+    if (w->map.link_count == 0 && !has_offer) w->map.rewrite.stamp = stamp;
+    return w->map.rewrite.stamp == stamp;
+}
+
 /* Writes the rows that were held back. */
 static enum status decline_offer(struct sharing_writer *w, struct error *err)
 {

@@ -15,6 +15,8 @@ struct sharing_writer *sharing_writer_new(struct env *env, struct table_file *fi
                                           const struct row_rewrite *rewrite);
 void sharing_writer_free(struct sharing_writer *w); /* NULL is fine */
 
+/* A table has one stamp. False: blocks with another have been left out already. */
+bool sharing_writer_set_stamp(struct sharing_writer *w, uint64_t stamp);
 /* The next rows may be the copies of those in the block that the reader of that path has just begun. */
 enum status sharing_writer_offer(struct sharing_writer *w, const struct sst_reader *reader, const char *path,
                                  struct error *err);

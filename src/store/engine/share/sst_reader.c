@@ -177,3 +177,17 @@ uint64_t sst_reader_measure(struct sst_reader *r, struct bytes lo, struct bytes 
         bytes += r->cursors[INDEX_PARTITION].handle.size;
     return bytes;
 }
+
+bool sst_is_worth_a_link(const char *path, uint32_t table)
+{
+    enum { LINKED_SHARE = 4 };
+    struct sst_reader index;
+    uint8_t lo[sizeof table], hi[sizeof table];
+    put_be32(lo, table);
+    put_be32(hi, table + 1);
+    sst_reader_open(&index, path);
+    uint64_t bytes = sst_reader_measure(&index, bytes_of(lo, sizeof lo), bytes_of(hi, sizeof hi));
+    bool is_worth = !index.has_failed && bytes >= stored_table_facts_of(index.table).size / LINKED_SHARE;
+    sst_reader_close(&index);
+    return is_worth;
+}

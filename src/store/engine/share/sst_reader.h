@@ -33,4 +33,7 @@ static inline struct bytes sst_reader_key(const struct sst_reader *r) { return b
 /* About how many bytes the blocks of the range take in the file. It is the only call for its reader. */
 uint64_t sst_reader_measure(struct sst_reader *r, struct bytes lo, struct bytes hi);
 
+/* A link keeps a whole file on the disk, so a good part of the file has to be of the table. */
+bool sst_is_worth_a_link(const char *path, uint32_t table);
+
 #endif

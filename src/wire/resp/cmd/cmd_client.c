@@ -1,7 +1,7 @@
 /* cmd_client.c - CLIENT and its sub-commands.
  * SPDX-License-Identifier: Apache-2.0
  *
- * LIST, KILL and UNBLOCK go round the doors of all shards, and so see all connections of the node. */
+ * LIST, KILL and UNBLOCK go round the doors of all shards, and so see all the project's connections to the node. */
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -180,7 +180,7 @@ static void kill_each(struct client_round *r, struct resp_conn *c)
     bool me = c->id == r->me;
     if (r->has_addr && !bytes_equal(buf_view(&r->addr), bytes_str(env_stream_peer(c->stream)))) return;
     if (r->has_laddr && !bytes_equal(buf_view(&r->laddr), bytes_str(c->door->config.laddr))) return;
-    if (r->has_user && !bytes_equal(buf_view(&r->user), bytes_str(resp_access_user(c)))) return;
+    if (r->has_user && !resp_access_is_user(c, buf_view(&r->user))) return;
     if (!id_wanted(r, c->id) || !is_of_type(c, r->type) || (me && r->skip_me) || c->kill) return;
     r->killed++;
     r->enough = r->old_form;

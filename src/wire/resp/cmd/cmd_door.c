@@ -30,12 +30,6 @@ bool resp_name_valid(struct bytes name)
     return name.n <= CLIENT_NAME_MAX;
 }
 
-/* With users, resp_access_admit has checked the password. Without, the default user needs none, as in Redis. */
-static bool user_known(const struct resp_conn *c, struct bytes user)
-{
-    return bytes_equal(user, bytes_str(resp_access_user(c)));
-}
-
 #define WRONGPASS "WRONGPASS invalid username-password pair or user is disabled."
 #define BAD_NAME  "ERR Client names cannot contain spaces, newlines or special characters."
 
@@ -59,6 +53,7 @@ static void hello_reply(struct resp_conn *c)
     resp_put_array(out, 0);
 }
 
+/* With users, resp_access_admit has checked the password. Without, the default user needs none, as in Redis. */
 void cmd_hello(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     int64_t proto = c->proto;
@@ -73,7 +68,7 @@ void cmd_hello(struct resp_conn *c, const struct bytes *argv, size_t argc)
     }
     for (size_t i = 2; i < argc; i++) {
         if (bytes_equal_nocase(argv[i], "auth") && i + 2 < argc) {
-            if (!user_known(c, argv[i + 1])) {
+            if (!resp_access_is_user(c, argv[i + 1])) {
                 resp_put_errorf(resp_conn_out(c), WRONGPASS);
                 return;
             }
@@ -103,7 +98,7 @@ void cmd_auth(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_errorf(out,
                         "ERR AUTH <password> called without any password configured for the default user. Are you sure "
                         "your configuration is correct?");
-    else if (verified || user_known(c, argv[1])) resp_put_ok(out);
+    else if (verified || resp_access_is_user(c, argv[1])) resp_put_ok(out);
     else resp_put_errorf(out, WRONGPASS);
 }
 

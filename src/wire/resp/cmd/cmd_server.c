@@ -6,6 +6,7 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/release.h"
+#include "data/projects.h"
 #include "table/notify.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_keyspace.h"
@@ -15,11 +16,12 @@
 /* ---- INFO ---- */
 
 #define INFO_SECTIONS_MAX 64u /* several times as many as there are */
+#define KEYSPACE_HEAD     "# Keyspace\r\n"
 
 /* Of the door: the sections that only it knows. The rest is the gate's. */
 static void info_server(const struct resp_door *d, struct buf *out)
 {
-    uint64_t up = (env_now_ns(d->env) - d->started_ns) / NS_PER_S;
+    uint64_t up = (env_now_ns(d->env) - d->of_default->started_ns) / NS_PER_S;
     buf_printf(out,
                "# Server\r\nredis_version:%s\r\nredis_mode:%s\r\ncairn_version:%s\r\narch_bits:64\r\ntcp_port:%u\r\n"
                "uptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
@@ -64,10 +66,34 @@ static const struct {
     {"stats", info_stats},   {"cluster", info_cluster},
 };
 
+/* The node's figures would tell of other projects. The counts of this one are added to these sections later. */
+static void info_project_section(const struct resp_door *d, const char *name, struct buf *out)
+{
+    static const struct {
+        const char *name, *text;
+        void (*put)(const struct resp_door *d, struct buf *out);
+    } all[] = {
+        {"server", .put = info_server},   {"clients", "# Clients\r\n"},
+        {"memory", "# Memory\r\n"},       {"persistence", .put = info_persistence},
+        {"stats", "# Stats\r\n"},         {"replication", "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n"},
+        {"cluster", .put = info_cluster}, {"keyspace", KEYSPACE_HEAD},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(all); i++) {
+        if (name[0] != 0 && strcmp(name, all[i].name) != 0) continue;
+        if (out->n != 0) buf_put_bytes(out, BYTES_LIT("\r\n"));
+        if (all[i].put != NULL) all[i].put(d, out);
+        else buf_put_bytes(out, bytes_str(all[i].text));
+    }
+}
+
 /* The node knows more than one of its doors: where it has a section of the same name, that one is told. */
 static void info_section(const struct resp_door *d, const char *name, struct buf *out)
 {
     struct buf node = {0}, own = {0};
+    if (d->project != PROJECT_DEFAULT) {
+        info_project_section(d, name, out);
+        return;
+    }
     gate_info(d->gate, name, &node);
     for (size_t i = 0; i < ARRAY_COUNT(sections); i++) {
         if (name[0] != 0 && strcmp(name, sections[i].name) != 0) continue;
@@ -148,8 +174,6 @@ static struct buf info_text(const struct resp_conn *c, struct bytes names, struc
     return text;
 }
 
-#define KEYSPACE_HEAD "# Keyspace\r\n"
-
 static const uint8_t *find_keyspace(struct bytes text)
 {
     return text.n != 0 ? memmem(text.p, text.n, KEYSPACE_HEAD, strlen(KEYSPACE_HEAD)) : NULL;
@@ -195,7 +219,7 @@ static void on_stats(void *ctx, struct bytes stats)
     struct buf text = cmd->conn != NULL ? info_text(cmd->conn, buf_view(&info->names), stats) : (struct buf){0};
     buf_deinit(&info->names);
     mem_free(info);
-    if (find_keyspace(buf_view(&text)) != NULL && d->config.count_keys != NULL &&
+    if (find_keyspace(buf_view(&text)) != NULL && d->of_default->config.count_keys != NULL &&
         gate_cluster_version(d->gate) >= CLUSTER_VERSION_3) {
         resp_keyspace_count(cmd, buf_view(&text), reply_counted);
     } else {
@@ -312,6 +336,12 @@ static bool is_fixed(struct bytes name)
     return false;
 }
 
+/* Of the node's settings, a project sees only the limits that its clients meet. */
+static bool is_shown(const struct resp_door *d, const char *name)
+{
+    return d->project == PROJECT_DEFAULT || strcmp(name, "maxclients") == 0 || strcmp(name, "proto-max-bulk-len") == 0;
+}
+
 void cmd_config_get(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf pairs = {0};
@@ -328,6 +358,8 @@ void cmd_config_get(struct resp_conn *c, const struct bytes *argv, size_t argc)
             own_setting_show(c, (enum own_setting)own, value, sizeof value);
         } else if (!gate_config_get(c->door->gate, own - OWN_SETTINGS, &name, value, sizeof value)) {
             break;
+        } else if (!is_shown(c->door, name)) {
+            continue;
         }
         for (size_t i = 2; i < argc; i++) {
             if (!resp_glob(argv[i], bytes_str(name))) continue;
@@ -422,6 +454,12 @@ void cmd_config_set(struct resp_conn *c, const struct bytes *argv, size_t argc)
         }
         if (!found) {
             resp_put_errorf(out, "ERR Unknown option or number of arguments for CONFIG SET - '%s'", name);
+            return;
+        }
+        struct error err;
+        if (own_setting_named(argv[i]) == OWN_SETTINGS &&
+            data_refuse_in_project(c->door->config.data, name, &err) != ST_OK) {
+            resp_put_errorf(out, "ERR CONFIG SET failed (possibly related to argument '%s') - %s", name, err.text);
             return;
         }
         for (size_t k = 2; k < i; k += 2) {

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/project_tables.h"
 #include "model/catalog/catalog_home.h"
 #include "router/admin/table_change.h"
 #include "wire/resp/cmd/cmd_door.h"
@@ -27,7 +28,7 @@ struct table_job {
 /* After a failed SELECT or TABLE USE, a pipeline and some clients go on in database 0. If they meant a branch, that is its parent. */
 static void hang_up_if_branch(struct resp_conn *c, const struct table_definition *wanted)
 {
-    if (resp_names_branch(gate_catalog(c->door->gate), wanted->database, wanted->name)) c->hang_up = true;
+    if (resp_names_branch(c->door, wanted->database, wanted->name)) c->hang_up = true;
 }
 
 static void job_end(struct table_job *j)
@@ -69,6 +70,7 @@ static bool begin(struct resp_conn *c, const struct table_job *first, enum table
     }
     struct table_job *j = mem_copy(first, sizeof *first);
     j->cmd = cmd;
+    j->change.definition.extra[TABLE_EXTRA_PROJECT] = c->door->project;
     table_change_set_user(&j->change, resp_access_audited_user(c));
     ask(j, verb, answered);
     return true;
@@ -84,10 +86,10 @@ static void put_failure(const struct table_change *t, struct buf *out)
 
 /* ---- SELECT ---- */
 
-static const struct catalog_table *table_of_database(struct gate *g, uint8_t database)
+static const struct catalog_table *table_of_database(const struct resp_door *d, uint8_t database)
 {
     const struct catalog_table *t;
-    for (size_t i = 0; (t = gate_each_table(g, &i)) != NULL;)
+    for (size_t i = 0; (t = gate_each_table(d->gate, d->project, &i)) != NULL;)
         if (t->is.database == database) return t;
     return NULL;
 }
@@ -102,12 +104,12 @@ static bool looked(const struct table_change *t, struct buf *out)
 
 static bool awaits_branch(const struct table_job *j)
 {
-    return resp_number_awaits_branch(gate_catalog(j->cmd->door->gate), j->database, j->change.definition.name);
+    return resp_number_awaits_branch(j->cmd->door, j->database, j->change.definition.name);
 }
 
 static void select_looked(struct table_job *j, struct buf *out)
 {
-    const struct catalog_table *t = table_of_database(j->cmd->door->gate, j->database);
+    const struct catalog_table *t = table_of_database(j->cmd->door, j->database);
     if (j->change.status != ST_OK || t == NULL) hang_up_if_branch(j->cmd->conn, &j->change.definition);
     if (!looked(&j->change, out)) return;
     if (t == NULL && awaits_branch(j)) {
@@ -132,7 +134,7 @@ static void select_made(struct table_job *j, struct buf *out)
 /* The first time it has to be made. */
 static void select_first(struct table_job *j, struct buf *out)
 {
-    const struct catalog_table *t = table_of_database(j->cmd->door->gate, j->database);
+    const struct catalog_table *t = table_of_database(j->cmd->door, j->database);
     if (j->change.status == ST_OK && t == NULL && !awaits_branch(j)) ask(j, TABLE_CREATE, select_made);
     else select_looked(j, out);
 }
@@ -154,7 +156,7 @@ static bool is_at_home_here(struct gate *g, const struct catalog_table *t)
 static const struct catalog_table *known_here(struct resp_conn *c, struct bytes name, int64_t db)
 {
     const struct catalog_table *t;
-    for (size_t i = 0; (t = gate_each_table(c->door->gate, &i)) != NULL;)
+    for (size_t i = 0; (t = gate_each_table(c->door->gate, c->door->project, &i)) != NULL;)
         if ((name.n != 0 ? bytes_equal(name, bytes_str(t->is.name)) : t->is.database == db) &&
             (serves_a_minority(&t->is) || is_at_home_here(c->door->gate, t)))
             return t;
@@ -185,6 +187,7 @@ void cmd_select(struct resp_conn *c, const struct bytes *argv, size_t argc)
     } else {
         definition_init(&j.change.definition);
         snprintf(j.change.definition.name, sizeof j.change.definition.name, "db%d", (int)db);
+        if (c->door->project != PROJECT_DEFAULT) j.change.definition.partitions = 1;
         j.database = j.change.definition.database = (uint8_t)db;
         if (!begin(c, &j, TABLE_LOOK, select_first)) hang_up_if_branch(c, &j.change.definition);
     }
@@ -244,6 +247,7 @@ static bool read_arguments(struct resp_conn *c, const struct bytes *argv, size_t
         }
     }
     if (st == ST_OK && verb == TABLE_CREATE) st = definition_may_create(&t->definition, t->given, &err);
+    if (st == ST_OK && verb == TABLE_CREATE) st = data_check_room_for_table(c->door->config.data, &err);
     if (st == ST_OK && verb == TABLE_REPARTITION) st = definition_may_repartition(&t->definition, t->given, &err);
     if (st == ST_OK && sample && exact) st = error_set(&err, ST_INVALID, "SPLIT-AT and SAMPLE: give only one of them");
     if (st == ST_OK && sample && t->definition.partitions == 0)
@@ -371,7 +375,7 @@ static void put_no_table(const struct table_job *j, struct buf *out)
 static void tenants(struct table_job *j, struct buf *out)
 {
     struct gate *g = j->cmd->door->gate;
-    const struct catalog_table *t = gate_table_named(g, bytes_str(j->change.definition.name));
+    const struct catalog_table *t = gate_table_named(g, j->cmd->door->project, bytes_str(j->change.definition.name));
     struct catalog_own tenant;
     size_t n = 0;
     if (t == NULL) {
@@ -404,7 +408,8 @@ void cmd_table_tenants(struct resp_conn *c, const struct bytes *argv, size_t arg
 
 static void use(struct table_job *j, struct buf *out)
 {
-    const struct catalog_table *t = gate_table_named(j->cmd->door->gate, bytes_str(j->change.definition.name));
+    const struct catalog_table *t = gate_table_named(j->cmd->door->gate, j->cmd->door->project,
+                                                     bytes_str(j->change.definition.name));
     if (j->change.status != ST_OK || t == NULL) hang_up_if_branch(j->cmd->conn, &j->change.definition);
     if (t == NULL) {
         put_no_table(j, out);
@@ -448,7 +453,8 @@ static void put_salted(struct gate *g, const struct catalog_table *t, int proto,
 
 static void show(struct table_job *j, struct buf *out)
 {
-    const struct catalog_table *t = gate_table_named(j->cmd->door->gate, bytes_str(j->change.definition.name));
+    const struct catalog_table *t = gate_table_named(j->cmd->door->gate, j->cmd->door->project,
+                                                     bytes_str(j->change.definition.name));
     if (t == NULL) {
         put_no_table(j, out);
         return;
@@ -493,9 +499,11 @@ static void list(struct table_job *j, struct buf *out)
     struct gate *g = j->cmd->door->gate;
     const struct catalog_table *t;
     size_t n = 0;
-    for (size_t i = 0; gate_each_table(g, &i) != NULL;) n++;
-    resp_put_array(out, n);
-    for (size_t i = 0; (t = gate_each_table(g, &i)) != NULL;) resp_put_bulk_str(out, t->is.name);
+    for (size_t i = 0; gate_each_table(g, j->cmd->door->project, &i) != NULL;) n++;
+    bool lacks_default = !resp_door_find_table(j->cmd->door);
+    resp_put_array(out, n + lacks_default);
+    if (lacks_default) resp_put_bulk_str(out, "default");
+    for (size_t i = 0; (t = gate_each_table(g, j->cmd->door->project, &i)) != NULL;) resp_put_bulk_str(out, t->is.name);
 }
 
 void cmd_table_list(struct resp_conn *c, const struct bytes *argv, size_t argc)

@@ -16,9 +16,10 @@
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/script/script_internal.h"
 
-#define TEXTS_MAX      16384u
-#define TEXT_BYTES_MAX (64u << 20)
-#define BUSY_NS        NS_PER_S /* SCRIPT KILL ends the scripts that have run for this long */
+#define TEXTS_MAX              16384u
+#define TEXT_BYTES_MAX         (64u << 20)
+#define PROJECT_TEXT_BYTES_MAX (4u << 20) /* a shard may serve hundreds of projects */
+#define BUSY_NS                NS_PER_S   /* SCRIPT KILL ends the scripts that have run for this long */
 
 struct resp_scripts *script_all(struct resp_door *d)
 {
@@ -30,11 +31,18 @@ struct resp_scripts *script_all(struct resp_door *d)
     return d->scripts;
 }
 
+void resp_scripts_free_idle(struct resp_scripts *all)
+{
+    if (all == NULL) return;
+    for (struct link *k; (k = list_pop_front(&all->idle)) != NULL;) script_free(CONTAINER_OF(k, struct script, link));
+    all->idle_count = 0;
+}
+
 void resp_scripts_free(struct resp_scripts *all)
 {
     if (all == NULL) return;
     ASSERT(list_empty(&all->running));
-    for (struct link *k; (k = list_pop_front(&all->idle)) != NULL;) script_free(CONTAINER_OF(k, struct script, link));
+    resp_scripts_free_idle(all);
     row_tree_deinit(&all->texts);
     mem_free(all);
 }
@@ -77,7 +85,8 @@ static void keep_text(struct resp_door *d, struct bytes sha, struct bytes text)
 {
     struct resp_scripts *all = script_all(d);
     if (find_text(d, sha) != NULL || text.n > SCRIPT_TEXT_MAX) return;
-    if (all->texts.count >= TEXTS_MAX || all->text_bytes > TEXT_BYTES_MAX) forget_old_texts(all);
+    size_t bytes_max = d->project == PROJECT_DEFAULT ? TEXT_BYTES_MAX : PROJECT_TEXT_BYTES_MAX;
+    if (all->texts.count >= TEXTS_MAX || all->text_bytes > bytes_max) forget_old_texts(all);
     row_tree_put(&all->texts, sha, text)->number = ++all->uses;
     all->text_bytes += text.n;
 }

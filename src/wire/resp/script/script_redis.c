@@ -45,7 +45,16 @@ void script_call_select(struct script *s, const struct command *command, const s
         resp_put_errorf(&s->reply, "ERR DB index is out of range");
         return;
     }
-    for (size_t at = 0; (t = gate_each_table(p->door->gate, &at)) != NULL && t->is.database != database;) continue;
+    uint32_t made;
+    struct error err;
+    if (database == 0 && !resp_door_find_table(p->door) &&
+        data_table(p->session, BYTES_LIT("default"), &made, &err) != ST_OK) {
+        resp_put_status(&s->reply, true, ST_UNAVAILABLE, err.text);
+        return;
+    }
+    for (size_t at = 0;
+         (t = gate_each_table(p->door->gate, p->door->project, &at)) != NULL && t->is.database != database;)
+        continue;
     if (t == NULL) {
         resp_put_errorf(&s->reply, "ERR a script can only select a database that a client has selected before");
         return;

@@ -313,7 +313,7 @@ static void test_once_keeps_its_time(void **state)
         struct fake_stream *s = begin(&b);
         whole = interrupt_once(&b, s, cut);
         assert_answer(&b, s, "outcome {n}1 close 1s\r\n", "", "\r\n");
-        multi_read(b.door->multi, gate_table_named(&b.gate, BYTES_LIT("m"))->id, BYTES_LIT("{n}1"),
+        multi_read(b.door->multi, gate_table_named(&b.gate, PROJECT_DEFAULT, BYTES_LIT("m"))->id, BYTES_LIT("{n}1"),
                    &(struct quorum){QUORUM_ALL, 0}, read_claims, &id);
         settle_all(&b);
         assert_int_equal(id.other.ttl_ms, id.other.state == CLAIM_CLOSED ? 1000 : 60000);
@@ -494,7 +494,7 @@ static void test_fences(void **state)
         op.slot = (uint16_t)(i * SLOTS / REPLICAS);
         op.body = buf_view(&body);
         buf_clear(&b.gate.result);
-        uint32_t table = gate_table_named(&b.gate, BYTES_LIT("m"))->id;
+        uint32_t table = gate_table_named(&b.gate, PROJECT_DEFAULT, BYTES_LIT("m"))->id;
         assert_int_equal(memory_view_run(&b.gate.tables[table], &op, b.gate.ts += 1024, &b.gate.result), ST_OK);
         buf_deinit(&body);
     }

@@ -105,7 +105,7 @@ bool resp_salt_again(struct resp_conn *c, enum status st)
 bool resp_salt_refuses_flush(struct resp_conn *c, bool all_tables)
 {
     const struct catalog_table *t;
-    for (size_t i = 0; (t = gate_each_table(c->door->gate, &i)) != NULL;) {
+    for (size_t i = 0; (t = gate_each_table(c->door->gate, c->door->project, &i)) != NULL;) {
         if (t->salted_count == 0 || (all_tables ? !resp_table_is_in_branch(t, c->branch) : t->id != c->table)) continue;
         resp_put_errorf(resp_conn_out(c), "ERR not executed: table '%s' has salted keys: TABLE UNSALT them first",
                         t->is.name);

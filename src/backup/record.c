@@ -1,0 +1,220 @@
+/* record.c - tells the cluster what a place holds, what a verification has found there, and what has failed.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Commands and the cluster's own schedule send the same requests, so both feed the same status and alerts. */
+#include <stdlib.h>
+#include <time.h>
+
+#include "backup/protocol.h"
+#include "backup/segment.h"
+#include "base/buf_array.h"
+
+#define SETTLE_NS (NS_PER_S / 2) /* for a removal of old backups to show */
+enum { VERIFY_ATTEMPTS_MAX = 3 };
+
+static void put_place(const struct backup_run *run, struct buf *out)
+{
+    protocol_put_text(run->options.place.location, out);
+    protocol_put_text(run->options.place.account.endpoint, out);
+}
+
+/* ---- the window ---- */
+
+static int digits_at(const char *name, size_t offset, size_t count)
+{
+    int number = 0;
+    for (size_t i = offset; i < offset + count; i++) number = 10 * number + (name[i] - '0');
+    return number;
+}
+
+/* The name has the form 20261226T030000.412Z, which backup_list has checked. */
+static uint64_t ms_of_name(const char *name)
+{
+    struct tm parts = {.tm_year = digits_at(name, 0, 4) - 1900,
+                       .tm_mon = digits_at(name, 4, 2) - 1,
+                       .tm_mday = digits_at(name, 6, 2),
+                       .tm_hour = digits_at(name, 9, 2),
+                       .tm_min = digits_at(name, 11, 2),
+                       .tm_sec = digits_at(name, 13, 2)};
+    time_t seconds = timegm(&parts);
+    return (uint64_t)MAX(seconds, 0) * 1000 + (uint64_t)digits_at(name, 16, 3);
+}
+
+/* A span is of use from the first of these backups that lies in it. False if none does. */
+static bool begin_at_backup(const struct buf *names, struct archived_span span, struct backup_span *out)
+{
+    for (size_t i = 0; i < names->n / BACKUP_NAME_BYTES; i++) {
+        uint64_t second = ms_of_name(backup_name_at(names, i)) / 1000 + 1;
+        if (second < span.first_second || second > span.last_second) continue;
+        *out = (struct backup_span){second, span.last_second};
+        return true;
+    }
+    return false;
+}
+
+struct backup_window window_of_backups(struct backup_run *run, const struct buf *names)
+{
+    const struct backup_place *place = &run->options.place;
+    struct backup_window window = {backup_place_id(place->location, place->account.endpoint),
+                                   names->n / BACKUP_NAME_BYTES};
+    struct buf spans = {0};
+    if (window.backups == 0) return window;
+    window.oldest_ms = ms_of_name(backup_name_at(names, 0));
+    window.newest_ms = ms_of_name(backup_name_at(names, window.backups - 1));
+    (void)backup_archived_spans(run, &spans); /* a span that can't be read is left out */
+    for (size_t i = 0, count = 0; i < BUF_COUNT(spans, struct archived_span) && count < BACKUP_SPANS_MAX; i++)
+        count += begin_at_backup(names, BUF_ITEMS(spans, struct archived_span)[i], &window.spans[count]);
+    buf_deinit(&spans);
+    return window;
+}
+
+enum status record_window(struct backup_run *run, const struct buf *names, struct error *err)
+{
+    struct backup_window window = window_of_backups(run, names);
+    struct buf body = {0};
+    put_place(run, &body);
+    buf_put_varint(&body, window.backups);
+    buf_put_varint(&body, window.oldest_ms);
+    buf_put_varint(&body, window.newest_ms);
+    for (size_t i = 0; i < BACKUP_SPANS_MAX; i++) {
+        buf_put_varint(&body, window.spans[i].first_second);
+        buf_put_varint(&body, window.spans[i].last_second);
+    }
+    return run_call(run, "record-window", &body, NULL, err);
+}
+
+enum status record_chain(struct backup_run *run, struct backup_chain chain)
+{
+    struct buf body = {0};
+    struct error ignored;
+    put_place(run, &body);
+    buf_put_varint(&body, chain.owner);
+    buf_put_varint(&body, chain.began_ms);
+    buf_put_varint(&body, chain.until_ms);
+    return run_call(run, "record-chain", &body, NULL, &ignored);
+}
+
+void record_attempt(struct backup_run *run, enum backup_activity activity, const char *cause)
+{
+    struct buf body = {0};
+    struct error ignored;
+    buf_put_varint(&body, activity);
+    protocol_put_text(cause, &body);
+    (void)run_call(run, "record-failure", &body, NULL, &ignored);
+}
+
+/* ---- verification ---- */
+
+enum status record_ask_verified(struct backup_run *run, uint64_t *out_ms)
+{
+    struct buf body = {0}, answer = {0};
+    put_place(run, &body);
+    enum status st = run_call(run, "verified", &body, &answer, &run->err);
+    struct reader in = reader_of(buf_view(&answer));
+    *out_ms = st == ST_OK ? reader_varint(&in) : 0;
+    buf_deinit(&answer);
+    return st == ST_STALE ? ST_OK : st; /* a node of an earlier release, whose cluster has no schedule */
+}
+
+struct verification {
+    struct backup_run *run;
+    const char *wanted; /* NULL: the newest backup, and the archive */
+    void (*on_whole)(const struct backup_run *run, const char *name);
+    uint8_t cluster_id[CLUSTER_ID_BYTES]; /* zeros until the manifest has been read */
+    uint64_t backup_ms;
+};
+
+static enum status verify_backup(struct verification *v)
+{
+    struct backup_manifest manifest;
+    char name[BACKUP_NAME_BYTES];
+    enum status st = backup_open(v->run, v->wanted, &manifest);
+    memcpy(v->cluster_id, manifest.inventory.cluster_id, CLUSTER_ID_BYTES);
+    v->backup_ms = hlc_ms(manifest.inventory.moment);
+    backup_name(manifest.inventory.moment, name);
+    if (st == ST_OK) st = backup_verify(v->run, &manifest);
+    if (st == ST_OK && v->on_whole != NULL) v->on_whole(v->run, name);
+    backup_manifest_deinit(&manifest);
+    return st;
+}
+
+static enum status verify_archive(struct verification *v)
+{
+    enum status st = backup_verify_archive(v->run);
+    if (st == ST_OK && v->on_whole != NULL) v->on_whole(v->run, NULL);
+    return st;
+}
+
+/* The rest of a segment's name may change while it grows. */
+static int compare_times(const void *a, const void *b)
+{
+    return strncmp(a, b, (size_t)(repository_after_time(a) - (const char *)a));
+}
+
+static bool some_are_gone(struct backup_run *run, enum status (*list)(struct backup_run *run, struct buf *out),
+                          const struct buf *before)
+{
+    struct backup_run lister = {run->options, .host = run->host};
+    struct buf after = {0};
+    bool gone = false;
+    if (before->n == 0) return false;
+    fiber_sleep(SETTLE_NS);
+    enum status st = list(&lister, &after);
+    for (size_t i = 0; st == ST_OK && !gone && i < before->n / BACKUP_NAME_BYTES; i++)
+        gone = after.n == 0 || bsearch(backup_name_at(before, i), after.p, after.n / BACKUP_NAME_BYTES,
+                                       BACKUP_NAME_BYTES, compare_times) == NULL;
+    buf_deinit(&after);
+    return gone;
+}
+
+/* What retention removes meanwhile is no damage. Manifests and segments go before their blocks, so that shows in their list. */
+static enum status verify_beside_retention(struct verification *v, enum status (*verify)(struct verification *v),
+                                           enum status (*list)(struct backup_run *run, struct buf *out))
+{
+    struct backup_run *run = v->run;
+    for (unsigned attempt = 1;; attempt++) {
+        struct buf before = {0};
+        run->progress.bytes = 0;
+        enum status st = list(run, &before);
+        if (st == ST_OK) st = verify(v);
+        bool may_be_removed = st == ST_CORRUPT || (st == ST_NOT_FOUND && v->wanted == NULL);
+        bool repeats = may_be_removed && some_are_gone(run, list, &before);
+        buf_deinit(&before);
+        if (!repeats) return st;
+        if (attempt == VERIFY_ATTEMPTS_MAX)
+            return error_set(&run->err, ST_BUSY, "old backups keep being removed during the verification");
+        run->failed = false;
+    }
+}
+
+/* A command asks once, because it verifies also where the cluster is gone. A node of another cluster refuses by the id. */
+static bool record_check(const struct verification *v, enum check_outcome outcome)
+{
+    const struct backup_run *run = v->run;
+    struct backup_run sender = {run->options, .host = run->host};
+    struct buf body = {0};
+    if (run->host == NULL) sender.options.patience_ns = 0;
+    memcpy(sender.cluster.cluster_id, v->cluster_id, CLUSTER_ID_BYTES);
+    put_place(run, &body);
+    buf_put_varint(&body, outcome);
+    buf_put_varint(&body, v->wanted == NULL);
+    buf_put_varint(&body, v->backup_ms);
+    protocol_put_text(outcome != CHECK_WHOLE ? run->err.text : NULL, &body);
+    return run_call(&sender, "record-check", &body, NULL, &sender.err) == ST_OK;
+}
+
+enum status backup_verify_place(struct backup_run *run, const char *name,
+                                void (*on_whole)(const struct backup_run *run, const char *name), bool *out_is_recorded)
+{
+    struct verification v = {run, name, on_whole};
+    enum status st = verify_beside_retention(&v, verify_backup, backup_list);
+    enum check_outcome outcome = v.backup_ms != 0 ? CHECK_BACKUP_DAMAGED : CHECK_BACKUP_UNREADABLE;
+    if (st == ST_OK && name == NULL) {
+        st = verify_beside_retention(&v, verify_archive, segment_list);
+        outcome = CHECK_ARCHIVE_DAMAGED;
+    }
+    bool has_outcome = st == ST_OK || st == ST_CORRUPT || (st == ST_NOT_FOUND && name == NULL);
+    bool is_recorded = has_outcome && record_check(&v, st == ST_OK ? CHECK_WHOLE : outcome);
+    if (out_is_recorded != NULL) *out_is_recorded = is_recorded;
+    return st;
+}

@@ -1,0 +1,199 @@
+/* server_record.c - keeps the catalog's record of backups, from what commands and the schedule report.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The record is about one place: the schedule's, or else the one that is being archived to, or else that of the last backup. Only
+ * damage is recorded of any place. Each part of the record is a setting of its own, so reports of different kinds can't undo each other. */
+#include <inttypes.h>
+
+#include "backup/server_internal.h"
+#include "base/diag.h"
+#include "data/clock.h"
+
+enum status served_read_record(struct served *r, struct backup_record *out)
+{
+    enum status st = gate_require_version(r->gate, (uint32_t)FEATURE_BACKUP_SCHEDULE, "schedules of backups", r->err);
+    if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
+    catalog_backup_record(gate_catalog(r->gate), out);
+    return st;
+}
+
+enum status served_write(struct served *r, struct backup_setting setting)
+{
+    return data_set_setting(r->session, setting.name, setting.value, r->err);
+}
+
+static uint64_t now_ms(const struct served *r) { return data_wall_ms(data_of(r->session)); }
+
+/* Returns its id. */
+static uint64_t take_place(struct reader *in, const char **out_location)
+{
+    *out_location = protocol_take_text(in);
+    const char *endpoint = protocol_take_text(in);
+    in->failed = in->failed || *out_location == NULL;
+    return backup_place_id(*out_location, endpoint);
+}
+
+/* ---- the window ---- */
+
+enum status served_write_window(struct served *r, const struct backup_window *window, const char *location)
+{
+    struct backup_setting place = {BACKUP_PLACE_SETTING};
+    backup_copy_text(location, place.value, sizeof place.value);
+    bool is_known = strcmp(data_setting(data_of(r->session), place.name), place.value) == 0;
+    enum status st = is_known ? ST_OK : served_write(r, place);
+    return st == ST_OK ? served_write(r, backup_window_setting(window)) : st;
+}
+
+static bool replaces_window(const struct backup_record *record, const struct backup_window *window)
+{
+    const struct backup_window *known = &record->window;
+    if (window->place != record->place)
+        return record->schedule.id == 0 && !(record->is_chain_growing && record->chain.place == record->place);
+    /* A report may have been slow, or its list may be from before old backups were removed. */
+    return window->newest_ms > known->newest_ms ||
+           (window->newest_ms == known->newest_ms && window->backups <= known->backups);
+}
+
+enum status serve_record_window(struct served *r)
+{
+    struct backup_record record;
+    const char *location;
+    struct backup_window window = {take_place(&r->in, &location)};
+    window.backups = reader_varint(&r->in);
+    window.oldest_ms = reader_varint(&r->in);
+    window.newest_ms = reader_varint(&r->in);
+    for (size_t i = 0; i < BACKUP_SPANS_MAX; i++) {
+        window.spans[i].first_second = reader_varint(&r->in);
+        window.spans[i].last_second = reader_varint(&r->in);
+    }
+    enum status st = reader_done(&r->in) ? served_read_record(r, &record) : served_malformed(r);
+    if (st != ST_OK) return st;
+    return replaces_window(&record, &window) ? served_write_window(r, &window, location) : ST_OK;
+}
+
+/* ---- the archive ---- */
+
+enum status served_close_chain(struct served *r)
+{
+    struct backup_record record;
+    catalog_backup_record(gate_catalog(r->gate), &record);
+    if (record.chain.owner == 0) return ST_OK;
+    record.chain.owner = 0;
+    return served_write(r, backup_chain_setting(&record.chain));
+}
+
+enum status serve_record_chain(struct served *r)
+{
+    struct backup_record record;
+    const char *location;
+    struct backup_chain chain = {take_place(&r->in, &location)};
+    chain.owner = reader_varint(&r->in);
+    chain.began_ms = reader_varint(&r->in);
+    chain.until_ms = reader_varint(&r->in);
+    enum status st = reader_done(&r->in) ? served_read_record(r, &record) : served_malformed(r);
+    if (st != ST_OK) return st;
+    if (!record.has_hold || record.hold_owner != chain.owner)
+        return error_set(r->err, ST_DENIED, "another archiver has taken over");
+    struct backup_failure *failure = &record.failures[ACTIVITY_ARCHIVE];
+    /* As in pg_stat_archiver, the counts of successes and of failures begin together. */
+    bool is_new_chain = chain.began_ms != record.chain.began_ms;
+    bool changes_failure = failure->since_ms != 0 || (is_new_chain && failure->count != 0);
+    failure->since_ms = 0;
+    if (is_new_chain) failure->count = 0;
+    st = changes_failure ? served_write(r, backup_failure_setting(ACTIVITY_ARCHIVE, failure)) : ST_OK;
+    return st == ST_OK ? served_write(r, backup_chain_setting(&chain)) : st;
+}
+
+/* ---- verifications ---- */
+
+struct check_report {
+    uint64_t place, outcome, is_complete, backup_ms;
+    const char *cause;
+};
+
+static enum status record_verified(struct served *r, const struct backup_record *record,
+                                   const struct check_report *report)
+{
+    struct backup_verified verified = record->verified;
+    verified.place = report->place;
+    if (report->is_complete) {
+        verified.checked_ms = now_ms(r);
+        verified.checked_backup_ms = report->backup_ms != 0 ? report->backup_ms : record->window.newest_ms;
+    }
+    /* Backups share their blocks, so one that is damaged puts the others in doubt. */
+    bool is_backup_whole = report->outcome == CHECK_WHOLE || report->outcome == CHECK_ARCHIVE_DAMAGED;
+    verified.whole_backup_ms = is_backup_whole ? MAX(verified.whole_backup_ms, report->backup_ms) : 0;
+    return served_write(r, backup_verified_setting(&verified));
+}
+
+/* Nothing that is found in another place hides the damage of the record's own. */
+static enum status record_damage(struct served *r, const struct backup_record *record,
+                                 const struct check_report *report)
+{
+    struct backup_damage damage = record->damage;
+    bool was_damaged = damage.found_ms != 0 && !damage.is_repaired;
+    if (was_damaged && damage.place == record->place && report->place != record->place) return ST_OK;
+    if (report->outcome == CHECK_WHOLE) {
+        damage.is_repaired = 1;
+        return was_damaged && report->is_complete ? served_write(r, backup_damage_setting(&damage)) : ST_OK;
+    }
+    if (!was_damaged || damage.place != report->place)
+        damage = (struct backup_damage){report->place, .newest_backup_ms = record->window.newest_ms};
+    damage.found_ms = now_ms(r);
+    damage.is_in_archive = report->outcome == CHECK_ARCHIVE_DAMAGED;
+    backup_copy_text(report->cause, damage.cause, sizeof damage.cause);
+    diag(DIAG_ERROR, "backup.damaged why=\"%s\"", damage.cause);
+    return served_write(r, backup_damage_setting(&damage));
+}
+
+enum status serve_record_check(struct served *r)
+{
+    struct backup_record record;
+    const char *location;
+    struct check_report report = {take_place(&r->in, &location)};
+    report.outcome = reader_varint(&r->in);
+    report.is_complete = reader_varint(&r->in);
+    report.backup_ms = reader_varint(&r->in);
+    report.cause = protocol_take_text(&r->in);
+    if (!reader_done(&r->in) || report.outcome >= CHECK_OUTCOMES ||
+        (report.outcome == CHECK_WHOLE) != (report.cause == NULL))
+        return served_malformed(r);
+    enum status st = served_read_record(r, &record);
+    if (st != ST_OK) return st;
+    if (report.outcome == CHECK_BACKUP_UNREADABLE && (report.place != record.place || record.window.backups == 0))
+        return error_set(r->err, ST_NOT_FOUND, "the cluster knows of no backup in that place");
+    st = record_damage(r, &record, &report);
+    return st == ST_OK && report.place == record.place ? record_verified(r, &record, &report) : st;
+}
+
+enum status serve_verified(struct served *r)
+{
+    struct backup_record record;
+    const char *location;
+    uint64_t place = take_place(&r->in, &location);
+    enum status st = reader_done(&r->in) ? data_catch_up_settings(r->session, r->err) : served_malformed(r);
+    if (st != ST_OK) return st;
+    catalog_backup_record(gate_catalog(r->gate), &record);
+    buf_put_varint(r->out, record.schedule.id != 0 && record.place == place ? record.verified.whole_backup_ms : 0);
+    return ST_OK;
+}
+
+/* ---- failures ---- */
+
+enum status serve_record_failure(struct served *r)
+{
+    struct backup_record record;
+    uint64_t activity = reader_varint(&r->in);
+    const char *cause = protocol_take_text(&r->in);
+    if (!reader_done(&r->in) || activity >= BACKUP_ACTIVITIES) return served_malformed(r);
+    enum status st = served_read_record(r, &record);
+    struct backup_failure *failure = &record.failures[activity];
+    if (st != ST_OK || (cause == NULL && failure->since_ms == 0)) return st;
+    if (cause != NULL) {
+        failure->last_ms = now_ms(r);
+        failure->count++;
+        backup_copy_text(cause, failure->cause, sizeof failure->cause);
+    }
+    failure->since_ms = cause == NULL ? 0 : failure->since_ms != 0 ? failure->since_ms : failure->last_ms;
+    return served_write(r, backup_failure_setting((enum backup_activity)activity, failure));
+}

@@ -1,0 +1,261 @@
+/* backup_schedule.c - cairn backup schedule set, show and remove; and what cairn status says of backups.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/backup_schedule.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "backup/backup.h"
+#include "backup/schedule/policy.h"
+#include "base/units.h"
+#include "cli/status.h"
+#include "env/real.h"
+
+#define PATIENCE_NS (30 * NS_PER_S)
+#define DAY_MS      (UINT64_C(24) * 3600 * 1000)
+
+static struct {
+    const char *address, *to, *endpoint, *key_file;
+    uint64_t every_ns, retain_ns, verify_every_ns, rate, parallel;
+    bool archive, json;
+} options = {.address = DEFAULT_ADDRESS, .verify_every_ns = DAY_MS * NS_PER_MS, .rate = 256u << 20, .parallel = 4};
+
+static const struct cli_option set_options[] = {
+    {"to", CLI_TEXT, &options.to, "PLACE",
+     "a directory, or s3://BUCKET/PREFIX, that the nodes' --backup-places allows"},
+    {"every", CLI_DURATION, &options.every_ns, "TIME", "the time between two backups", NS_PER_S,
+     (SCHEDULE_EVERY_MS_MAX * NS_PER_MS)},
+    {"retain", CLI_DURATION, &options.retain_ns, "TIME", "how far back a restore must reach, such as 14d [keeps all]",
+     NS_PER_S, (SCHEDULE_RETAIN_MS_MAX * NS_PER_MS)},
+    {"archive", CLI_FLAG, &options.archive, NULL, "also stores every change, so that restore --at can give any second"},
+    {"verify-every", CLI_DURATION, &options.verify_every_ns, "TIME",
+     "how often the newest backup and the archive are read and checked [24h]", NS_PER_S,
+     (SCHEDULE_EVERY_MS_MAX * NS_PER_MS)},
+    {"key-file", CLI_TEXT, &options.key_file, "FILE", "encrypts with the key in this file, which each node must have"},
+    {"s3-endpoint", CLI_TEXT, &options.endpoint, "URL", "the S3 service of an s3:// place [$AWS_ENDPOINT_URL]"},
+    {"rate", CLI_SIZE, &options.rate, "SIZE", "bytes a second to read from the cluster; 0: no limit [256MiB]"},
+    {"parallel", CLI_NUMBER, &options.parallel, "N", "tasks under way at once, on each node [4]", 1,
+     SCHEDULE_PARALLEL_MAX},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
+};
+static const struct cli_option show_options[] = {
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
+    {"json", CLI_FLAG, &options.json, NULL, "prints JSON"},
+};
+
+void backup_schedule_help(void)
+{
+    printf("\nschedule set takes these; schedule show takes --json.\n");
+    cli_options_help(set_options, ARRAY_COUNT(set_options));
+}
+
+/* ---- printing ---- */
+
+static const char *time_of(const json_t *object, const char *key, char out[BACKUP_NAME_BYTES])
+{
+    return backup_time_text(num(object, key) / 1000, out);
+}
+
+static const char *duration_of(const json_t *object, const char *key, char out[32])
+{
+    uint64_t ms = num(object, key);
+    if (ms > DAY_MS && ms % DAY_MS == 0) snprintf(out, 32, "%" PRIu64 "d", ms / DAY_MS);
+    else format_duration(ms * NS_PER_MS, out, 32);
+    return out;
+}
+
+static void print_schedule(const json_t *schedule)
+{
+    char every[32], verify[32], retain[32];
+    printf("  schedule: every %s%s, verified every %s, ", duration_of(schedule, "every_ms", every),
+           json_is_true(json_object_get(schedule, "archives")) ? " with an archive" : "",
+           duration_of(schedule, "verify_every_ms", verify));
+    if (num(schedule, "retain_ms") != 0) printf("retained for %s", duration_of(schedule, "retain_ms", retain));
+    else printf("retained for ever");
+    if (num(schedule, "node") != 0) printf("; node %" PRIu64 " runs it", num(schedule, "node"));
+    putchar('\n');
+}
+
+static void print_restorable(const json_t *restorable)
+{
+    char from[BACKUP_NAME_BYTES], until[BACKUP_NAME_BYTES];
+    uint64_t count = num(restorable, "backups");
+    size_t i;
+    json_t *span, *name;
+    json_array_foreach(json_object_get(restorable, "spans"), i, span)
+    {
+        printf("  can restore any second from %s to %s\n", time_of(span, "from_ms", from),
+               time_of(span, "until_ms", until));
+    }
+    const json_t *unarchived = json_object_get(restorable, "unarchived_tables");
+    json_array_foreach(unarchived, i, name)
+    {
+        printf("%s%s", i == 0 ? "    but these tables only from a backup: " : ", ",
+               json_is_string(name) ? json_string_value(name) : "?");
+    }
+    if (json_array_size(unarchived) != 0) putchar('\n');
+    time_of(restorable, "oldest_backup_ms", from);
+    time_of(restorable, "newest_backup_ms", until);
+    if (count == 0) printf("  can restore nothing yet\n");
+    else if (count == 1) printf("  can restore 1 backup, of %s\n", until);
+    else printf("  can restore %" PRIu64 " backups, of %s to %s\n", count, from, until);
+    if (num(restorable, "verified_backup_ms") != 0)
+        printf("  the backup of %s was verified\n", time_of(restorable, "verified_backup_ms", from));
+    else if (count != 0) printf("  no backup is verified\n");
+}
+
+static bool print_backups(const json_t *backups, const char *before)
+{
+    const json_t *schedule = json_object_get(backups, "schedule"), *restorable = json_object_get(backups, "restorable");
+    if (schedule == NULL && restorable == NULL) return false;
+    printf("%sBackups in %s\n", before, text(schedule != NULL ? schedule : restorable, "place"));
+    if (schedule != NULL) print_schedule(schedule);
+    print_restorable(restorable);
+    return true;
+}
+
+void backup_print_status(const json_t *backups) { print_backups(backups, "\n"); }
+
+static int show(void)
+{
+    struct cluster cluster = {0};
+    int code = load_cluster(options.address, &cluster);
+    if (code != EXIT_OK) return code;
+    const json_t *backups = json_object_get(cluster.seen, "backups"), *schedule = json_object_get(backups, "schedule");
+    size_t i;
+    json_t *problem;
+    if (backups == NULL) {
+        cli_error("the node at %s keeps no record of backups: it runs an earlier release", options.address);
+        code = EXIT_FAILED;
+    } else if (options.json) {
+        json_dumpf(backups, stdout, JSON_COMPACT);
+        putchar('\n');
+    } else {
+        if (schedule == NULL) printf("The cluster has no schedule of backups.\n");
+        print_backups(backups, "");
+        if (text(schedule, "s3_endpoint")[0] != 0) printf("  at %s\n", text(schedule, "s3_endpoint"));
+        if (text(schedule, "s3_region")[0] != 0) printf("  in the region %s\n", text(schedule, "s3_region"));
+        if (text(schedule, "key_file")[0] != 0) printf("  encrypted with the key in %s\n", text(schedule, "key_file"));
+        json_array_foreach(json_object_get(backups, "problems"), i, problem)
+        {
+            printf("  problem: %s\n", json_is_string(problem) ? json_string_value(problem) : "?");
+        }
+    }
+    free_cluster(&cluster);
+    return code;
+}
+
+/* ---- set and remove ---- */
+
+static const char *variable(const char *name, const char *otherwise)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != 0 ? value : otherwise;
+}
+
+/* A relative path is taken from this directory, and `value` may be NULL. */
+static enum status take_text(const char *what, const char *value, bool is_path, char out[BACKUP_TEXT_MAX + 1],
+                             struct error *err)
+{
+    char directory[PATH_MAX] = "";
+    if (value == NULL) return ST_OK;
+    if (value[0] == 0) return error_set(err, ST_INVALID, "%s is empty", what);
+    if (is_path && value[0] != '/' && getcwd(directory, sizeof directory) == NULL) directory[0] = 0;
+    int length = snprintf(out, BACKUP_TEXT_MAX + 1, "%s%s%s", directory, directory[0] != 0 ? "/" : "", value);
+    if (length <= BACKUP_TEXT_MAX) return ST_OK;
+    return error_set(err, ST_INVALID, "%s is longer than %d bytes", what, BACKUP_TEXT_MAX);
+}
+
+static enum status take_schedule(struct backup_schedule *out, struct error *err)
+{
+    if (options.to == NULL || options.every_ns == 0)
+        return error_set(err, ST_INVALID, "schedule set needs --to PLACE and --every TIME");
+    *out = (struct backup_schedule){.every_ms = options.every_ns / NS_PER_MS,
+                                    .verify_every_ms = options.verify_every_ns / NS_PER_MS,
+                                    .retain_ms = options.retain_ns / NS_PER_MS,
+                                    .archives = options.archive,
+                                    .bytes_per_s = options.rate,
+                                    .parallel = options.parallel};
+    bool is_directory = strstr(options.to, "://") == NULL;
+    const char *endpoint = options.endpoint, *region = NULL;
+    if (!is_directory && endpoint == NULL)
+        endpoint = variable("AWS_ENDPOINT_URL_S3", variable("AWS_ENDPOINT_URL", NULL));
+    if (!is_directory) region = variable("AWS_REGION", variable("AWS_DEFAULT_REGION", NULL));
+    enum status st = take_text("the place", options.to, is_directory, out->texts[SCHEDULE_LOCATION], err);
+    if (st == ST_OK) st = take_text("the endpoint", endpoint, false, out->texts[SCHEDULE_ENDPOINT], err);
+    if (st == ST_OK) st = take_text("the region", region, false, out->texts[SCHEDULE_REGION], err);
+    if (st == ST_OK) st = take_text("the key file's path", options.key_file, true, out->texts[SCHEDULE_KEY_FILE], err);
+    return st == ST_OK ? schedule_check(out, err) : st;
+}
+
+struct change {
+    struct backup_run run;
+    const struct backup_schedule *schedule; /* NULL: it is removed */
+    enum status status;
+};
+
+static void print_note(const char *note) { cli_error("%s", note); }
+
+static void send_change(void *ctx)
+{
+    struct change *change = ctx;
+    struct backup_run *run = &change->run;
+    bool existed = false;
+    change->status = change->schedule != NULL ? backup_set_schedule(run, change->schedule)
+                                              : backup_remove_schedule(run, &existed);
+    if (change->status != ST_OK) print_note(run->err.text);
+    else if (change->schedule != NULL)
+        printf("the schedule is set, and %u of %zu nodes can run it\n", run->progress.nodes, run->cluster.node_count);
+    else printf("%s\n", existed ? "the schedule is removed, and its backups stay" : "the cluster has no schedule");
+    env_real_loop_stop(run->options.loop);
+}
+
+static int change_schedule(const struct backup_schedule *schedule)
+{
+    struct env *env = env_real_new();
+    struct env_loop *loop = env_real_loop_new(env);
+    struct backup_options run_options = {.loop = loop,
+                                         .fibers = fiber_pool_new(loop),
+                                         .address = options.address,
+                                         .patience_ns = PATIENCE_NS,
+                                         .note = print_note};
+    struct change change = {{run_options}, schedule};
+    fiber_start(run_options.fibers, send_change, &change);
+    env_real_loop_run(loop);
+    backup_run_deinit(&change.run);
+    fiber_pool_free(run_options.fibers);
+    env_real_loop_free(loop);
+    env_real_free(env);
+    return change.status == ST_OK ? EXIT_OK : EXIT_FAILED;
+}
+
+/* ---- the command ---- */
+
+static const char *verb_of(int argc, char **argv)
+{
+    static const char *const verbs[] = {"set", "show", "remove"};
+    for (int i = 1; i + 1 < argc; i++)
+        for (size_t k = 0; k < ARRAY_COUNT(verbs); k++)
+            if (strcmp(argv[i], "schedule") == 0 && strcmp(argv[i + 1], verbs[k]) == 0) return verbs[k];
+    return NULL;
+}
+
+bool backup_schedule_is_meant(int argc, char **argv) { return verb_of(argc, argv) != NULL; }
+
+int backup_schedule_main(int argc, char **argv)
+{
+    const char *verb = verb_of(argc, argv);
+    struct backup_schedule schedule;
+    struct error err;
+    if (strcmp(verb, "show") == 0)
+        return cli_options(show_options, ARRAY_COUNT(show_options), &argc, argv, 2) ? show() : EXIT_USAGE;
+    if (strcmp(verb, "remove") == 0) /* it takes only the address */
+        return cli_options(show_options, 1, &argc, argv, 2) ? change_schedule(NULL) : EXIT_USAGE;
+    if (!cli_options(set_options, ARRAY_COUNT(set_options), &argc, argv, 2)) return EXIT_USAGE;
+    if (take_schedule(&schedule, &err) == ST_OK) return change_schedule(&schedule);
+    cli_error("%s", err.text);
+    return EXIT_USAGE;
+}

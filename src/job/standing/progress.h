@@ -1,0 +1,23 @@
+/* progress.h - how far the continuous views and topologies of a cluster have come.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a job's counters say up to which time its results are complete. Unlike a stored lag, that stays true while the job
+ *            fails, hangs or has no node.
+ * Threading: a fiber. */
+#ifndef CAIRN_JOB_STANDING_PROGRESS_H
+#define CAIRN_JOB_STANDING_PROGRESS_H
+
+#include "job/store.h"
+
+struct standing_progress {
+    uint64_t complete_until_ms;
+    uint64_t pause_ms; /* for how long it rests after that checkpoint, as its options ask */
+};
+
+void standing_progress_count(struct job_counters *counters, struct standing_progress progress, uint64_t now_ms);
+/* For each view and topology that runs. One without a checkpoint is complete until its submission. `each` must not block. */
+enum status standing_progress_each(struct data_session *session,
+                                   void (*each)(void *ctx, const struct job *job, struct standing_progress progress),
+                                   void *ctx);
+
+#endif

@@ -1,0 +1,212 @@
+/* lag.c - measures the lag of slots, views and consumer groups, and shows it.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "node/alert/lag.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "data/bulk/transfer.h"
+#include "job/standing/progress.h"
+#include "scalar/value/scalar.h"
+#include "sql/catalog/slots.h"
+#include "topic/group_lag.h"
+
+#define PAUSE_NS_MIN (5 * NS_PER_S)
+#define PAUSE_NS_MAX (300 * NS_PER_S)
+enum { PAUSE_FACTOR = 20 }; /* times as long as the measurement took */
+enum { READERS_MAX = GROUP_LAGS_MAX, NAME_BYTES = 256 };
+
+enum reader_kind { READER_SLOTS, READER_VIEWS, READER_CONSUMERS, READER_KINDS };
+
+static const struct {
+    enum alert_kind alert;
+    const char *lag_metric, *lag_help;
+    const char *backlog_metric, *backlog_help; /* or NULL */
+} kinds[READER_KINDS] = {
+    [READER_SLOTS] = {ALERT_SLOT_LAGGING, "cairn_slot_lag_seconds", "the age of a replication slot's saved position",
+                      "cairn_slot_lag_bytes", "changes that are kept for a replication slot"},
+    [READER_VIEWS] = {ALERT_VIEW_LAGGING, "cairn_view_lag_seconds",
+                      "how far a continuous view or a topology is behind its input"},
+    [READER_CONSUMERS] = {ALERT_CONSUMER_LAGGING, "cairn_consumer_lag_seconds",
+                          "the age of the oldest record that a consumer group has not committed",
+                          "cairn_consumer_lag_records", "records that a consumer group has not committed"},
+};
+
+/* The readers of one kind. */
+struct measurement {
+    uint64_t began_ms;
+    size_t count;
+    struct buf lag_series, backlog_series; /* lines of the metrics */
+    uint64_t worst_ms;                     /* without the pause that a view's options ask for */
+    char worst[NAME_BYTES];
+};
+
+struct lags {
+    struct data_session *session;
+    struct env *env;
+    struct measurement latest[READER_KINDS];
+    uint64_t due_ns;
+    bool is_measuring;
+};
+
+/* ---- measuring ---- */
+
+/* Clients choose the names of groups. One byte that is not UTF-8 would make Prometheus reject the whole page, and
+ * simple readers split its lines at spaces. */
+static void put_label(struct buf *labels, const char *name, const char *value)
+{
+    struct sql_error ignored;
+    bool is_utf8 = sql_check_utf8(bytes_str(value), &ignored);
+    buf_printf(labels, "%s%s=\"", labels->n != 0 ? "," : "", name);
+    for (const uint8_t *c = (const uint8_t *)value; *c != 0; c++) {
+        if (*c == '"' || *c == '\\') buf_printf(labels, "\\%c", *c);
+        else if (*c <= ' ' || *c == '%' || *c == 0x7f || (*c > 0x7f && !is_utf8)) buf_printf(labels, "%%%02X", *c);
+        else buf_put_u8(labels, *c);
+    }
+    buf_put_u8(labels, '"');
+}
+
+struct reading {
+    struct buf labels;
+    uint64_t current_until_ms, excused_ms, backlog;
+};
+
+/* Takes the reading's labels. */
+static void add(struct measurement *m, enum reader_kind kind, struct reading *reading)
+{
+    uint64_t lag_ms = m->began_ms - MIN(m->began_ms, reading->current_until_ms);
+    int length = (int)reading->labels.n;
+    const char *labels = (const char *)reading->labels.p;
+    if (lag_ms > m->worst_ms + reading->excused_ms) {
+        struct bytes shown = utf8_clip(buf_view(&reading->labels), sizeof m->worst - 1);
+        m->worst_ms = lag_ms - reading->excused_ms;
+        snprintf(m->worst, sizeof m->worst, "%.*s", (int)shown.n, labels);
+    }
+    if (m->count++ < READERS_MAX) {
+        buf_printf(&m->lag_series, "%s{%.*s} %" PRIu64 ".%03" PRIu64 "\n", kinds[kind].lag_metric, length, labels,
+                   lag_ms / 1000, lag_ms % 1000);
+        if (kinds[kind].backlog_metric != NULL)
+            buf_printf(&m->backlog_series, "%s{%.*s} %" PRIu64 "\n", kinds[kind].backlog_metric, length, labels,
+                       reading->backlog);
+    }
+    buf_deinit(&reading->labels);
+}
+
+static void add_slots(struct measurement *m, struct data *data)
+{
+    struct catalog_hold hold;
+    for (size_t at = 0; catalog_next_hold(data_holds(data), &at, &hold);) {
+        struct reading reading = {.current_until_ms = hlc_ms(hold.position), .backlog = hold.bytes};
+        if (slot_name_of(&hold) == NULL) continue;
+        if (hold.state == HOLD_LOST) reading.excused_ms = m->began_ms; /* HoldGrowing says that */
+        put_label(&reading.labels, "slot", slot_name_of(&hold));
+        add(m, READER_SLOTS, &reading);
+    }
+}
+
+static void add_view(void *measurement, const struct job *job, struct standing_progress progress)
+{
+    struct reading reading = {.current_until_ms = progress.complete_until_ms, .excused_ms = progress.pause_ms};
+    buf_printf(&reading.labels, "job_id=\"%" PRIu64 "\"", job->id);
+    if (job->kind == JOB_VIEW) put_label(&reading.labels, "view", job->spec.output);
+    add(measurement, READER_VIEWS, &reading);
+}
+
+static void add_consumer(void *measurement, const struct group_lag *lag)
+{
+    struct reading reading = {.current_until_ms = lag->oldest_ms, .backlog = lag->records};
+    put_label(&reading.labels, "group", lag->group);
+    put_label(&reading.labels, "topic", lag->topic);
+    add(measurement, READER_CONSUMERS, &reading);
+}
+
+static void measurement_deinit(struct measurement *m)
+{
+    buf_deinit(&m->lag_series);
+    buf_deinit(&m->backlog_series);
+}
+
+static void measure_kind(struct lags *lags, enum reader_kind kind)
+{
+    struct measurement m = {.began_ms = env_wall_ms(lags->env)};
+    struct error err;
+    enum status st = ST_OK;
+    if (kind == READER_SLOTS) add_slots(&m, data_of(lags->session));
+    else if (kind == READER_VIEWS) st = standing_progress_each(lags->session, add_view, &m);
+    else st = group_lag_each(lags->session, add_consumer, &m, &err);
+    measurement_deinit(st == ST_OK ? &lags->latest[kind] : &m);
+    if (st == ST_OK) lags->latest[kind] = m;
+}
+
+static void measure(void *ctx)
+{
+    struct lags *lags = ctx;
+    uint64_t began_ns = env_now_ns(lags->env);
+    measure_kind(lags, READER_VIEWS);
+    measure_kind(lags, READER_CONSUMERS);
+    uint64_t now_ns = env_now_ns(lags->env), pause_ns = PAUSE_FACTOR * (now_ns - began_ns);
+    lags->due_ns = now_ns + MIN(MAX(pause_ns, PAUSE_NS_MIN), PAUSE_NS_MAX);
+    lags->is_measuring = false;
+}
+
+void lags_step(struct lags *lags)
+{
+    struct data *data = data_of(lags->session);
+    measure_kind(lags, READER_SLOTS); /* the catalog has them */
+    if (lags->is_measuring || env_now_ns(lags->env) < lags->due_ns || data_stopping(data) ||
+        data_is_being_restored(data))
+        return;
+    lags->is_measuring = true;
+    data_spawn(data, measure, lags);
+}
+
+struct lags *lags_new(struct data *data)
+{
+    struct lags *lags = mem_zalloc(sizeof *lags);
+    lags->session = data_session_open(data, PRINCIPAL_NODE);
+    lags->env = env_loop_env(data_loop(data));
+    return lags;
+}
+
+void lags_free(struct lags *lags)
+{
+    data_cancel(lags->session);
+    while (lags->is_measuring) fiber_sleep(NS_PER_MS);
+    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) measurement_deinit(&lags->latest[kind]);
+    data_session_close(lags->session);
+    mem_free(lags);
+}
+
+/* ---- showing ---- */
+
+unsigned lags_beyond(const struct lags *lags, uint64_t limit_ms)
+{
+    unsigned alerts = 0;
+    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++)
+        if (lags->latest[kind].worst_ms > limit_ms) alerts |= ALERT_BIT(kinds[kind].alert);
+    return alerts;
+}
+
+void lags_describe(const struct lags *lags, enum alert_kind kind, char *out, size_t size)
+{
+    for (enum reader_kind reader = 0; reader < READER_KINDS; reader++)
+        if (kinds[reader].alert == kind)
+            snprintf(out, size, "Furthest behind, by %" PRIu64 " s: %s", lags->latest[reader].worst_ms / 1000,
+                     lags->latest[reader].worst);
+}
+
+static void put_gauge(struct buf *out, const char *name, const char *help, const struct buf *series)
+{
+    buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
+    buf_put_bytes(out, buf_view(series));
+}
+
+void lags_put_metrics(const struct lags *lags, struct buf *out)
+{
+    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
+        put_gauge(out, kinds[kind].lag_metric, kinds[kind].lag_help, &lags->latest[kind].lag_series);
+        if (kinds[kind].backlog_metric != NULL)
+            put_gauge(out, kinds[kind].backlog_metric, kinds[kind].backlog_help, &lags->latest[kind].backlog_series);
+    }
+}

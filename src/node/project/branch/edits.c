@@ -1,0 +1,298 @@
+/* edits.c - who may branch a project, and the changes of the cluster's policy that add, open and drop a branch.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mutation.h"
+#include "data/access/project_life.h"
+#include "data/clock.h"
+#include "data/projects.h"
+#include "model/catalog/catalog_access.h"
+#include "node/project/branch/build_internal.h"
+
+/* What a project's administrator may take of the cluster's policy. */
+enum { BRANCHES_OF_FAMILY_MAX = 100, SHARED_POLICY_BYTES_MAX = CATALOG_ACCESS_BYTES_MAX / 4 * 3 };
+
+/* ---- rights ---- */
+
+static const struct policy *known_policy(const struct branch_build *build)
+{
+    return access_cluster_policy(data_access(build->request->data));
+}
+
+static bool administers(struct data *d, struct principal principal, uint32_t project)
+{
+    struct data *own = data_of_project(d, principal.project);
+    struct error ignored;
+    return own != NULL && (principal.project == PROJECT_DEFAULT || principal.project == project) &&
+           access_check(data_access(own), principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER, &ignored) ==
+               ST_OK;
+}
+
+/* The whole family counts against the limits of its first project, so that one's administrators must be able to remove any of it. */
+bool project_branch_is_kept_by(struct data *d, struct principal principal, const struct project *project,
+                               struct branch_origin *out)
+{
+    return project_has_servers(project) && branch_origin_decode(buf_view(&project->branch), out) &&
+           (administers(d, principal, out->parent) || administers(d, principal, out->family));
+}
+
+static enum status check_creator(const struct branch_request *request, uint32_t parent, struct error *err)
+{
+    if (administers(request->data, request->principal, parent)) return ST_OK;
+    return error_set(err, ST_DENIED, "only an administrator of the cluster or of the project may branch it");
+}
+
+static enum status refuse_unknown(const char *name, struct error *err)
+{
+    return error_set(err, ST_NOT_FOUND, "there is no branch '%.80s' of a project that this user administers", name);
+}
+
+/* ---- planning ---- */
+
+static enum status plan(struct branch_build *build, const struct project *parent, uint64_t lifetime_ms,
+                        struct bytes mask)
+{
+    hlc_t moment = build->request->moment;
+    if (mask.n > MASK_BYTES_MAX)
+        return error_set(build->err, ST_INVALID, "a mask script has at most %d KiB", MASK_BYTES_MAX >> 10);
+    if (hlc_ms(moment) > data_wall_ms(build->request->data))
+        return error_set(build->err, ST_INVALID, "the time of a branch must lie in the recent past");
+    if (moment != 0 && hlc_ms(moment) < MAX(parent->created_ms, parent->built_ms))
+        return error_set(build->err, ST_INVALID, "project '%s' did not exist at that time, or was reset since",
+                         parent->name);
+    buf_put_bytes(&build->mask, mask);
+    build->origin = (struct branch_origin){project_family(parent), parent->id, moment, lifetime_ms,
+                                           buf_view(&build->mask)};
+    return ST_OK;
+}
+
+enum status build_plan_creation(struct branch_build *build)
+{
+    const struct branch_request *request = build->request;
+    const struct project *parent = policy_open_project(known_policy(build), bytes_str(request->parent));
+    enum status st = check_creator(request, parent != NULL ? parent->id : PROJECT_DEFAULT, build->err);
+    if (st != ST_OK) return st;
+    if (strcmp(request->parent, "default") == 0)
+        return error_set(build->err, ST_UNSUPPORTED, "the default project can only be branched by naming its parts");
+    if (parent == NULL) return error_set(build->err, ST_NOT_FOUND, "project '%.80s' does not exist", request->parent);
+    if (policy_open_project(known_policy(build), bytes_str(request->name)) != NULL)
+        return error_set(build->err, ST_EXISTS, "a project or a branch '%s' already exists", request->name);
+    return plan(build, parent, request->lifetime_ms, request->mask);
+}
+
+enum status build_plan_reset(struct branch_build *build)
+{
+    const struct branch_request *request = build->request;
+    const struct project *old = policy_open_project(known_policy(build), bytes_str(request->name));
+    struct branch_origin origin;
+    if (!project_branch_is_kept_by(request->data, request->principal, old, &origin))
+        return refuse_unknown(request->name, build->err);
+    const struct project *parent = policy_project(known_policy(build), origin.parent);
+    if (parent == NULL || parent->state != PROJECT_OPEN)
+        return error_set(build->err, ST_CONFLICT, "the parent of branch '%s' was dropped", old->name);
+    build->replaced = old->id;
+    return plan(build, parent, origin.lifetime_ms, origin.mask);
+}
+
+/* ---- adding ---- */
+
+struct draft_edit {
+    struct branch_build *build;
+    struct draft_project *draft;
+};
+
+static enum status run_edit(struct branch_build *build, struct draft_project *draft,
+                            enum status (*edit)(struct policy *policy, void *ctx, struct error *err), struct error *err)
+{
+    return access_edit_projects(data_access(build->request->data), edit, &(struct draft_edit){build, draft}, err);
+}
+
+/* The origin may point into the bytes that it replaces. */
+static void set_origin(struct project *project, const struct branch_origin *origin)
+{
+    struct buf stored = {0};
+    branch_origin_encode(origin, &stored);
+    buf_deinit(&project->branch);
+    project->branch = stored;
+}
+
+static enum status check_room(const struct policy *policy, const struct branch_build *build, struct error *err)
+{
+    struct buf encoded = {0};
+    size_t count = 0;
+    if (build->request->principal.project == PROJECT_DEFAULT) return ST_OK;
+    for (const struct project *p = policy->projects; p < policy->projects + policy->project_count; p++)
+        count += project_has_servers(p) && p->branch.n != 0 && p->id != build->replaced &&
+                 project_family(p) == build->origin.family;
+    if (count > BRANCHES_OF_FAMILY_MAX)
+        return error_set(err, ST_TOO_LARGE, "a project's administrators can make at most %d branches",
+                         BRANCHES_OF_FAMILY_MAX);
+    policy_encode(policy, &encoded);
+    bool fits = encoded.n <= SHARED_POLICY_BYTES_MAX;
+    buf_deinit(&encoded);
+    return fits ? ST_OK : error_set(err, ST_TOO_LARGE, "the cluster has no room for the users of another branch");
+}
+
+static enum status add(struct policy *policy, void *ctx, struct error *err)
+{
+    const struct draft_edit *edit = ctx;
+    uint64_t now_ms = data_wall_ms(edit->build->request->data);
+    struct project *project;
+    enum status st = policy_add_project(policy, edit->build->request->name, now_ms, &project, err);
+    if (st != ST_OK) return st;
+    project->expires_ms = now_ms + PROJECT_BUILD_LEASE_MS;
+    set_origin(project, &edit->build->origin);
+    edit->draft->id = project->id;
+    if (MUTATION("reset_drops_project_first") && policy_project(policy, edit->build->replaced) != NULL)
+        policy_project(policy, edit->build->replaced)->state = PROJECT_PURGING;
+    return check_room(policy, edit->build, err);
+}
+
+/* After an error the id may be another builder's. If the project was added all the same, it expires. */
+enum status draft_add(struct branch_build *build, uint32_t source, struct draft_project *out)
+{
+    struct data *d = build->request->data;
+    struct draft_project draft = {.source = source};
+    enum status st = run_edit(build, &draft, add, build->err);
+    if (st != ST_OK) return st;
+    draft.lease = project_lease_begin(d, draft.id);
+    draft.data = data_ref(data_of_project(d, draft.id));
+    *out = draft;
+    return draft.data != NULL ? ST_OK : error_set(build->err, ST_STOPPED, "%s", data_stop_reason(d));
+}
+
+/* ---- opening ---- */
+
+/* They are taken after the data, so that the owner of every copied object is among them. */
+static enum status take_users(struct policy *policy, void *ctx, struct error *err)
+{
+    const struct draft_edit *edit = ctx;
+    struct project *project = policy_project(policy, edit->draft->id);
+    const struct project *source = policy_project(policy, edit->draft->source);
+    struct buf encoded = {0};
+    if (project == NULL || project->state != PROJECT_BUILDING || !project_has_servers(source))
+        return error_set(err, ST_CONFLICT, "the branch or its parent was dropped or reset meanwhile");
+    policy_encode(&source->policy, &encoded);
+    policy_deinit(&project->policy);
+    bool is_copied = policy_decode(buf_view(&encoded), &project->policy);
+    buf_deinit(&encoded);
+    ASSERT(is_copied);
+    project->policy.is_of_project = true;
+    enum status st = project_login_install(project, &edit->build->login, err);
+    return st == ST_OK ? check_room(policy, edit->build, err) : st;
+}
+
+enum status draft_take_users(struct branch_build *build, struct draft_project *draft)
+{
+    return run_edit(build, draft, take_users, build->err);
+}
+
+/* Roles are matched by name, because the branch and its parent have each given out ids since. */
+static enum status keep_credentials(const struct policy *old, struct policy *policy, struct error *err)
+{
+    bool has_login = false;
+    policy->key_count = 0;
+    for (struct role *role = policy->roles; role < policy->roles + policy->role_count; role++) {
+        const struct role *former = policy_role_named(old, bytes_str(role->name));
+        role->password = former != NULL ? former->password : (struct scram_verifier){0};
+        if (former != NULL) role->expiry = former->expiry;
+        has_login |= role->can_log_in && role->password.iterations != 0;
+    }
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < old->key_count; i++) {
+        const struct access_key *key = &old->keys[i];
+        const char *name = policy_role(old, key->role_id)->name;
+        if (policy_role_named(policy, bytes_str(name)) != NULL)
+            st = policy_apply(policy, &(struct policy_change){POLICY_ADD_KEY, name, .key = *key}, 1, err);
+    }
+    if (st != ST_OK || has_login || policy->key_count != 0) return st;
+    return error_set(err, ST_CONFLICT, "the parent has none of the branch's logins any more: create the branch anew");
+}
+
+static enum status take_place(struct policy *policy, uint32_t replaced, struct project *project, struct error *err)
+{
+    struct project *old = policy_project(policy, replaced);
+    struct branch_origin origin;
+    if (old == NULL || old->state != PROJECT_OPEN)
+        return error_set(err, ST_CONFLICT, "branch '%s' was dropped or reset meanwhile", project->name);
+    for (struct project *child = policy->projects; child < policy->projects + policy->project_count; child++) {
+        if (!branch_origin_decode(buf_view(&child->branch), &origin) || origin.parent != replaced) continue;
+        origin.parent = project->id;
+        set_origin(child, &origin);
+    }
+    enum status st = keep_credentials(&old->policy, &project->policy, err);
+    project->share = old->share;
+    old->share = (struct role_share){0};
+    old->policy.key_count = 0; /* the id of a key names one project */
+    old->state = PROJECT_PURGING;
+    return st;
+}
+
+static enum status open_branch(struct policy *policy, void *ctx, struct error *err)
+{
+    const struct draft_edit *edit = ctx;
+    const struct branch_build *build = edit->build;
+    struct project *project = policy_project(policy, edit->draft->id);
+    const struct project *parent = policy_project(policy, build->origin.parent);
+    ASSERT((edit->draft->source == build->origin.parent) == (build->origin.mask.n == 0)); /* invariant 2 */
+    if (project == NULL || !project_has_servers(parent))
+        return error_set(err, ST_CONFLICT, "the branch or its parent was dropped or reset meanwhile");
+    if (project->state == PROJECT_OPEN) return ST_OK; /* an earlier try of this edit has taken effect */
+    bool is_reset_by_family = build->replaced != 0 && build->request->principal.project == build->origin.family;
+    enum status st = check_creator(build->request, is_reset_by_family ? build->origin.family : parent->id, err);
+    if (st == ST_OK) st = take_users(policy, ctx, err);
+    if (st == ST_OK && build->replaced != 0) st = take_place(policy, build->replaced, project, err);
+    if (st != ST_OK) return st;
+    set_origin(project, &build->origin);
+    project->state = PROJECT_OPEN;
+    project->created_ms = MAX(data_wall_ms(build->request->data), hlc_ms(edit->draft->filled_at) + 1);
+    project->expires_ms = build->origin.lifetime_ms != 0 ? project->created_ms + build->origin.lifetime_ms : 0;
+    return policy_check_projects(policy, err);
+}
+
+enum status draft_open(struct branch_build *build, struct draft_project *draft)
+{
+    enum status st = run_edit(build, draft, open_branch, build->err);
+    if (st == ST_OK) draft->id = 0;
+    return st;
+}
+
+/* ---- dropping ---- */
+
+static enum status discard(struct policy *policy, void *ctx, struct error *err)
+{
+    struct project *project = policy_project(policy, ((const struct draft_edit *)ctx)->draft->id);
+    if (project != NULL && project->state == PROJECT_BUILDING) project->state = PROJECT_PURGING;
+    return ST_OK;
+}
+
+void draft_end(struct branch_build *build, struct draft_project *draft)
+{
+    struct error ignored; /* without its lease it expires */
+    project_lease_end(draft->lease);
+    if (draft->id != 0) (void)!run_edit(build, draft, discard, &ignored);
+    data_unref(draft->data);
+    *draft = (struct draft_project){0};
+}
+
+static enum status drop(struct policy *policy, void *ctx, struct error *err)
+{
+    const struct branch_request *request = ctx;
+    struct branch_origin origin;
+    bool is_found = false;
+    for (size_t i = 0; i < policy->project_count; i++) {
+        struct project *project = &policy->projects[i];
+        if (strcmp(project->name, request->name) != 0 ||
+            !project_branch_is_kept_by(request->data, request->principal, project, &origin))
+            continue;
+        project->state = PROJECT_PURGING;
+        is_found = true;
+    }
+    return is_found ? ST_OK : refuse_unknown(request->name, err);
+}
+
+enum status project_branch_drop(const struct branch_request *request, struct error *err)
+{
+    struct branch_request copy = *request;
+    enum status st = access_edit_projects(data_access(request->data), drop, &copy, err);
+    if (st == ST_OK) project_await_nodes(request->data);
+    return st;
+}

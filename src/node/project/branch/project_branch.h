@@ -1,0 +1,39 @@
+/* project_branch.h - creates, resets and drops the branches of projects.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Grants:    the principal must administer the cluster, or the branch's parent.
+ * Threading: a fiber, but for project_branch_is_kept_by.
+ * Errors:    only ST_OUTCOME_UNKNOWN may have changed something. */
+#ifndef CAIRN_NODE_PROJECT_BRANCH_PROJECT_BRANCH_H
+#define CAIRN_NODE_PROJECT_BRANCH_PROJECT_BRANCH_H
+
+#include "data/access/project_login.h"
+#include "data/data.h"
+#include "sql/branch/project/origin.h"
+
+struct branch_request {
+    struct data *data; /* the default project's */
+    struct principal principal;
+    const char *name;
+    hlc_t moment; /* 0: now */
+
+    /* Of a creation. A reset keeps what the branch has. */
+    const char *parent;
+    uint64_t lifetime_ms;
+    struct bytes mask;
+
+    bool (*is_cancelled)(void *ctx); /* is asked several times a second; may be NULL, like the next */
+    void (*notice)(void *ctx, const char *text);
+    void *ctx;
+};
+
+enum status project_branch_create(const struct branch_request *request, struct project_login *out, struct error *err);
+enum status project_branch_reset(const struct branch_request *request, struct error *err);
+/* Also ends a creation or a reset of that name. There is no undo. */
+enum status project_branch_drop(const struct branch_request *request, struct error *err);
+
+/* Whether the project is a branch, open or being built, which the principal may see, reset and drop. */
+bool project_branch_is_kept_by(struct data *d, struct principal principal, const struct project *project,
+                               struct branch_origin *out);
+
+#endif

@@ -1,0 +1,12 @@
+/* purger.h - removes the projects that have expired, with all their data.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: a fiber on one shard of each node. The node that leads the default table's first partition does the work. */
+#ifndef CAIRN_NODE_PROJECT_PURGER_H
+#define CAIRN_NODE_PROJECT_PURGER_H
+
+struct data;
+
+void project_purger_start(struct data *of_default);
+
+#endif

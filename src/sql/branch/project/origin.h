@@ -1,0 +1,33 @@
+/* origin.h - where a project that is a branch comes from: the bytes of project.branch, and its mask script.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: pure. FEATURE_PROJECTS. */
+#ifndef CAIRN_SQL_BRANCH_PROJECT_ORIGIN_H
+#define CAIRN_SQL_BRANCH_PROJECT_ORIGIN_H
+
+#include "base/bytes.h"
+#include "base/hlc.h"
+#include "base/status.h"
+
+enum { MASK_BYTES_MAX = 32 << 10 };
+
+struct branch_origin {
+    uint32_t family; /* the project whose share it counts against: the first ancestor that is no branch */
+    uint32_t parent;
+    hlc_t moment;
+    uint64_t lifetime_ms; /* from its creation or its last reset; 0: it does not expire */
+    struct bytes mask;    /* borrowed; empty: it has none */
+};
+
+void branch_origin_encode(const struct branch_origin *origin, struct buf *out);
+bool branch_origin_decode(struct bytes stored, struct branch_origin *out); /* false too if the project is no branch */
+
+/* A mask script is SQL, in which a line "\connect NAME" or "\c NAME" chooses the database for what follows. */
+struct mask_section {
+    struct bytes database; /* empty: the default one */
+    struct bytes sql;
+};
+/* Takes the first section off a script. False: the script is empty. */
+bool mask_next_section(struct bytes *script, struct mask_section *out);
+
+#endif

@@ -1,0 +1,21 @@
+/* topic_copy.h - what the branch of a project takes from its parent's table of topics.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: a fiber. `from` is the node's session in the parent, in a transaction at the branch's moment. `to` is one in the branch,
+ *            in a transaction too.
+ * Errors:    as in data/data.h. */
+#ifndef CAIRN_TOPIC_TOPIC_COPY_H
+#define CAIRN_TOPIC_TOPIC_COPY_H
+
+#include "base/arena.h"
+#include "data/data.h"
+
+/* Appends a struct data_range for each run of keys that can be copied as it is. Consumers' offsets come with the records. */
+enum status topics_live_ranges(struct data_session *from, bool with_records, struct arena *arena, struct buf *out,
+                               struct error *err);
+/* For a copy with records. The groups get no members, because a new consumer would have to wait until those time out. */
+enum status topics_copy_groups(struct data_session *from, struct data_session *to, struct error *err);
+/* For a copy without records. Each partition begins where its source ends, so the positions of continuous views stay valid. */
+enum status topics_copy_ends(struct data_session *from, struct data_session *to, struct error *err);
+
+#endif
