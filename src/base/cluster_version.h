@@ -67,6 +67,11 @@ enum cluster_feature {
     FEATURE_PREFIX_GRANTS = CLUSTER_VERSION_5,    /* a grant may name all objects with a prefix */
     FEATURE_SWAPPED_RESETS = CLUSTER_VERSION_5,   /* the reset of a branch copies first, and then swaps */
     FEATURE_SHARED_REBUILDS = CLUSTER_VERSION_5,  /* a new replica of a branch shares its parent's bytes */
+    FEATURE_KAFKA_COMMITS = CLUSTER_VERSION_5,    /* Kafka's transactions: markers, aborted ranges, producers' states */
+    FEATURE_CLIENT_TRACKING = CLUSTER_VERSION_5,  /* nodes tell each other which cached Redis keys have changed */
+    FEATURE_CLIENT_NETWORKS = CLUSTER_VERSION_5,  /* a node advertises an address to the clients of each network */
+    FEATURE_REMOTE_CANCEL = CLUSTER_VERSION_5,    /* a node forwards a cancel request to the session's node */
+    FEATURE_TEXT_LANGUAGES = CLUSTER_VERSION_5,   /* a document chooses its language under a text index */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
