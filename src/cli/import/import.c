@@ -1,29 +1,36 @@
-/* import.c - cairn import: moves a live PostgreSQL database into Cairn.
+/* import.c - cairn import: its options, and the choice of an adapter.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
 
-#include "cli/import/import_internal.h"
+#include "cli/import/adapter.h"
 
-enum { ATTEMPTS_MAX = 120 }; /* in a row, a second apart */
+/* The first that claims a source gets it. PostgreSQL's connection strings have many forms, so it gets the rest. */
+static const struct import_adapter *const adapters[] = {
+    &postgres_adapter,
+};
+
+static const char common_options[] = "--check --cutover --abandon --skip-refused --recopy --address";
 
 static struct import_options options;
 static const struct cli_option option_table[] = {
     {"check", CLI_FLAG, &options.check, "", "only list what Cairn would refuse, and what the source lacks", 0, 0},
-    {"cutover", CLI_FLAG, &options.cutover, "", "compare all rows, carry the sequences over, and stop following", 0, 0},
-    {"abandon", CLI_FLAG, &options.abandon, "", "stop following, and drop the slot and publications at the source", 0,
+    {"cutover", CLI_FLAG, &options.cutover, "", "compare all data, add what was held back, and stop following", 0, 0},
+    {"abandon", CLI_FLAG, &options.abandon, "", "stop following, and remove the import's own state on both sides", 0,
      0},
     {"database", CLI_TEXT, &options.database, "NAME",
      "the database in Cairn, which has no tables yet [the source's name]", 0, 0},
     {"skip-refused", CLI_FLAG, &options.skip_refused, "", "go on without the objects that Cairn refuses or lacks", 0,
      0},
-    {"with-grants", CLI_FLAG, &options.with_grants, "", "keep owners and grants; create their roles first", 0, 0},
-    {"recopy", CLI_FLAG, &options.recopy, "", "with --cutover: copy the tables that differ again", 0, 0},
+    {"with-grants", CLI_FLAG, &options.with_grants, "", "PostgreSQL: keep owners and grants; create their roles first",
+     0, 0},
+    {"recopy", CLI_FLAG, &options.recopy, "", "with --cutover: copy what differs again", 0, 0},
     {"accept-schema", CLI_FLAG, &options.accept_schema, "",
-     "with --cutover: the source's changes of the schema were made in Cairn too", 0, 0},
-    {"pg-dump", CLI_TEXT, &options.pg_dump, "PROGRAM", "of the source's version or later [pg_dump]", 0, 0},
+     "PostgreSQL, with --cutover: the source's changes of the schema were made in Cairn too", 0, 0},
+    {"pg-dump", CLI_TEXT, &options.pg_dump, "PROGRAM", "PostgreSQL: of the source's version or later [pg_dump]", 0, 0},
+    {"no-follow", CLI_FLAG, &options.no_follow, "", "Redis, MongoDB: return once Cairn has caught up", 0, 0},
+    {"scan", CLI_FLAG, &options.scan, "", "Redis: copy by SCAN, and not as a replica; writers must stop", 0, 0},
+    {"source-tls", CLI_TEXT, &options.source_tls, "DIR", "for rediss://: as --tls, but for the source [system]", 0, 0},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
 };
 
@@ -33,91 +40,30 @@ void import_help(void)
     printf("\nExample: cairn import postgres://mover@db1/shop, and later the same with --cutover\n");
 }
 
-static bool open_servers(struct import *im)
+static bool takes_given_options(const struct import_adapter *adapter, struct arena *arena)
 {
-    struct remote_rows rows;
-    if (!connect_to_source(im, SOURCE) || !connect_to_target(im, "cairn")) return false;
-    im->has_reached_both = true;
-    if (!ask(im, TARGET, &rows, "SELECT 1 FROM pg_database WHERE datname = %s", literal(im, options.database)))
+    const char *taken = arena_printf(arena, "%s %s ", common_options, adapter->options);
+    for (const struct cli_option *option = option_table; option < option_table + ARRAY_COUNT(option_table); option++) {
+        bool is_given = option->type == CLI_FLAG ? *(bool *)option->out : *(const char **)option->out != NULL;
+        if (!is_given || strstr(taken, arena_printf(arena, "--%s ", option->name)) != NULL) continue;
+        cli_error("--%s does not apply to an import from %s", option->name, adapter->name);
         return false;
-    im->has_database = rows.count != 0;
-    return !im->has_database || (connect_to_target(im, options.database) && find_subscription(im));
-}
-
-static bool begin_or_resume(struct import *im)
-{
-    struct source_tables tables;
-    if (im->slot != NULL && options.check)
-        return sql_fail(&im->err, IMPORT_FAILED, "database \"%s\" is being imported already", options.database);
-    if (im->slot == NULL && !import_schema(im)) return false;
-    if (options.check) return true;
-    if (!find_subscription(im) || !start_following(im, &tables) || !await_source(im)) return false;
-    for (size_t i = 0; i < tables.count; i++)
-        if (!tables.items[i].is_in_target) say("note: %s is not followed, as Cairn lacks it", tables.items[i].shown);
-    say("Database \"%s\" follows the source. To move, stop the source's writers and run this again with --cutover.",
-        options.database);
-    return true;
-}
-
-/* `was_ending`: an earlier attempt has come as far as dropping the subscription, perhaps with success. */
-static bool run_attempt(struct import *im, bool *was_ending)
-{
-    if (!open_servers(im)) return false;
-    if (!options.cutover && !options.abandon && !im->is_done) return begin_or_resume(im);
-    if (im->slot == NULL && !*was_ending)
-        return sql_fail(&im->err, IMPORT_FAILED, "no import into database \"%s\" is under way", options.database);
-    if (im->slot != NULL) {
-        if (options.cutover && !im->is_done && !cut_over(im)) return false;
-        *was_ending = true;
-        if (!end_import(im)) return false;
     }
-    if (options.abandon && !im->is_done)
-        say("The import has ended. Database \"%s\" keeps what it has got.", options.database);
-    else say("The cutover is done. Point the application at database \"%s\" of Cairn.", options.database);
     return true;
-}
-
-/* Once both servers have answered, either may be away for a while. */
-static bool run_attempts(void)
-{
-    bool has_reached_both = false, was_ending = false;
-    for (int failures = 1;; failures++) {
-        struct import im = {&options};
-        bool ok = run_attempt(&im, &was_ending);
-        disconnect_all(&im);
-        arena_deinit(&im.arena);
-        if (ok) return true;
-        has_reached_both |= im.has_reached_both;
-        if (im.has_worked) failures = 1;
-        if (!has_reached_both || !import_error_passes(im.err.sqlstate) || failures == ATTEMPTS_MAX) {
-            size_t length = strlen(im.err.message);
-            const char *stop = *im.err.hint == 0 ? "" : length != 0 && im.err.message[length - 1] == '.' ? " " : ". ";
-            cli_error("%s%s%s", im.err.message, stop, im.err.hint);
-            return false;
-        }
-        if (failures == 1) say("trying again: %s", im.err.message);
-        sleep(1);
-    }
 }
 
 /* No error quotes an argument, as it may hold the password. That is also wiped from what `ps` shows. */
-static bool read_source(int argc, char **argv, struct arena *arena)
+static const struct import_adapter *read_source(int argc, char **argv, struct arena *arena)
 {
-    struct sql_error err;
     if (argc != 2) {
         cli_error("give one source, such as postgres://mover@db1/shop");
-        return false;
+        return NULL;
     }
-    const char *text = arena_strdup(arena, argv[1]), *password = getenv("PGPASSWORD");
-    memset(argv[1], '*', strlen(text));
-    if (!conninfo_parse(text, arena, &options.source, &err)) {
-        cli_error("%s%s%s", err.message, *err.hint != 0 ? ". " : "", err.hint);
-        return false;
-    }
-    if (options.source.values[CONNINFO_PASSWORD] == NULL && password != NULL && *password != 0)
-        options.source.values[CONNINFO_PASSWORD] = password;
-    if (options.database == NULL) options.database = options.source.values[CONNINFO_DBNAME];
-    return true;
+    options.source = arena_strdup(arena, argv[1]);
+    memset(argv[1], '*', strlen(options.source));
+    size_t i = 0;
+    while (i + 1 < ARRAY_COUNT(adapters) && !adapters[i]->claims(options.source)) i++;
+    return takes_given_options(adapters[i], arena) && adapters[i]->prepare(&options, arena) ? adapters[i] : NULL;
 }
 
 static bool check_options(void)
@@ -134,10 +80,10 @@ static bool check_options(void)
 int import_main(int argc, char **argv)
 {
     struct arena arena = {0};
-    options = (struct import_options){.address = DEFAULT_ADDRESS, .pg_dump = "pg_dump"};
-    bool is_usable = cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, INT_MAX) && check_options() &&
-                     read_source(argc, argv, &arena);
-    int code = !is_usable ? EXIT_USAGE : run_attempts() ? EXIT_OK : EXIT_FAILED;
+    options = (struct import_options){.address = DEFAULT_ADDRESS};
+    bool is_usable = cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, INT_MAX) && check_options();
+    const struct import_adapter *adapter = is_usable ? read_source(argc, argv, &arena) : NULL;
+    int code = adapter == NULL ? EXIT_USAGE : import_flow(adapter, &options) ? EXIT_OK : EXIT_FAILED;
     arena_deinit(&arena);
     return code;
 }

@@ -7,7 +7,7 @@
 
 #include "base/bytes_map.h"
 #include "base/hash.h"
-#include "cli/import/import_internal.h"
+#include "cli/import/postgres/import_internal.h"
 
 #define NO_PUBLICATION "42704"
 #define CANNOT_CONNECT "08001"

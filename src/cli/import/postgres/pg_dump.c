@@ -8,14 +8,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/import/import_internal.h"
+#include "cli/import/postgres/import_internal.h"
 
 enum { SCRIPT_BYTES_MAX = 1 << 30 };
 
 /* Ours without libpq's variables, which could name another server, and with the password. */
 static char **environment_of(struct import *im)
 {
-    const char *password = im->options->source.values[CONNINFO_PASSWORD];
+    const char *password = im->source->values[CONNINFO_PASSWORD];
     size_t count = 0, kept = 0;
     while (environ[count] != NULL) count++;
     char **variables = ARENA_ARRAY(&im->arena, char *, count + 2);
@@ -27,7 +27,7 @@ static char **environment_of(struct import *im)
 
 static char **arguments_of(struct import *im, bool with_grants)
 {
-    struct conninfo source = im->options->source;
+    struct conninfo source = *im->source;
     const char *given = source.values[CONNINFO_OPTIONS];
     source.values[CONNINFO_OPTIONS] = arena_printf(&im->arena, "%s -c standard_conforming_strings=on",
                                                    given != NULL ? given : "");

@@ -1,6 +1,6 @@
 /* dump.c - cuts the script that pg_dump writes into its objects.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "cli/import/dump.h"
+#include "cli/import/postgres/dump.h"
 
 #include "sql/bind/tokens.h"
 

@@ -3,7 +3,7 @@
  *
  * The source's tables are locked against writers from before the last wait until Cairn has committed. A writer that turns
  * up shows that the application still runs, and its later writes would be lost, so it ends the cutover. */
-#include "cli/import/import_internal.h"
+#include "cli/import/postgres/import_internal.h"
 
 static bool check_schema(struct import *im, struct dump *out)
 {
@@ -85,9 +85,9 @@ static bool copy_again(struct import *im, const struct source_table *table)
            ask(im, TARGET, NULL, "COMMIT");
 }
 
-static bool compare_tables(struct import *im, const struct source_tables *tables)
+bool compare_tables(struct import *im)
 {
-    size_t different = 0;
+    const struct source_tables *tables = &im->tables;
     for (const struct source_table *table = tables->items; table < tables->items + tables->count; table++) {
         const char *text;
         bool equal;
@@ -95,11 +95,10 @@ static bool compare_tables(struct import *im, const struct source_tables *tables
         if (!check_no_writers(im) || !compare_table(im, table, &equal, &text)) return false;
         bool copies = !equal && (table->following != FOLLOW_ALL || im->options->recopy);
         if (copies && !(copy_again(im, table) && compare_table(im, table, &equal, &text))) return false;
-        say("%s: %s, %s%s", equal ? "equal" : "DIFFERENT", table->shown, text, copies ? ", copied now" : "");
-        different += !equal;
+        import_compared(im->run, equal, "%s, %s%s", table->shown, text, copies ? ", copied now" : "");
     }
-    return different == 0 ||
-           sql_fail(&im->err, IMPORT_FAILED, "%zu of the tables differ, and the import goes on%s", different,
+    return im->run->different == 0 ||
+           sql_fail(&im->err, IMPORT_FAILED, "%zu of the tables differ, and the import goes on%s", im->run->different,
                     im->options->recopy ? "" : ". --recopy replaces their rows by the source's");
 }
 
@@ -149,18 +148,21 @@ static bool refresh_views(struct import *im, const struct dump *dump)
     return true;
 }
 
+bool settle_source(struct import *im)
+{
+    struct source_tables *tables = &im->tables;
+    if (!check_schema(im, &im->dump) || !start_following(im, tables)) return false;
+    for (size_t i = 0; i < tables->count; i++)
+        if (!tables->items[i].is_in_target && !may_leave_out(im, tables->items[i].shown)) return false;
+    /* The first wait may be long, and holds up nobody. */
+    return check_no_writers(im) && await_source(im) && lock_source(im, tables) && await_source(im);
+}
+
+/* Asking SOURCE_LOCKS shows that its locks have lasted. */
 bool cut_over(struct import *im)
 {
-    struct source_tables tables;
-    struct dump dump;
-    if (!check_schema(im, &dump) || !start_following(im, &tables)) return false;
-    for (size_t i = 0; i < tables.count; i++)
-        if (!tables.items[i].is_in_target && !may_leave_out(im, tables.items[i].shown)) return false;
-    /* The first wait may be long, and holds up nobody. Asking SOURCE_LOCKS shows that its locks have lasted. */
-    if (!check_no_writers(im) || !await_source(im) || !lock_source(im, &tables) || !await_source(im) ||
-        !compare_tables(im, &tables) || !carry_sequences(im) || !ask(im, TARGET, NULL, "BEGIN") ||
-        !create_late_objects(im, &dump) || !refresh_views(im, &dump) || !check_no_writers(im) ||
-        !ask(im, SOURCE_LOCKS, NULL, "SELECT") ||
+    if (!carry_sequences(im) || !ask(im, TARGET, NULL, "BEGIN") || !create_late_objects(im, &im->dump) ||
+        !refresh_views(im, &im->dump) || !check_no_writers(im) || !ask(im, SOURCE_LOCKS, NULL, "SELECT") ||
         !ask(im, TARGET, NULL,
              "ALTER SUBSCRIPTION " SUBSCRIPTION " DISABLE; ALTER SUBSCRIPTION " SUBSCRIPTION
              " RENAME TO " DONE_SUBSCRIPTION "; COMMIT"))

@@ -4,8 +4,8 @@
  * Purpose:   pg_dump puts a comment with the name and type before each object. Settings and psql's commands are left out.
  * Ownership: results lie in the arena.
  * Threading: pure. Any bytes are accepted. */
-#ifndef CAIRN_CLI_IMPORT_DUMP_H
-#define CAIRN_CLI_IMPORT_DUMP_H
+#ifndef CAIRN_CLI_IMPORT_POSTGRES_DUMP_H
+#define CAIRN_CLI_IMPORT_POSTGRES_DUMP_H
 
 #include "base/arena.h"
 

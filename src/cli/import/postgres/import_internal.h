@@ -1,14 +1,14 @@
-/* import_internal.h - one attempt of `cairn import`.
+/* import_internal.h - one attempt to import from PostgreSQL.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Ownership: all results lie in the attempt's arena.
  * Threading: the main thread; calls block.
  * Errors:    false, with the error in `err`. The command's own have the SQLSTATE IMPORT_FAILED. */
-#ifndef CAIRN_CLI_IMPORT_IMPORT_INTERNAL_H
-#define CAIRN_CLI_IMPORT_IMPORT_INTERNAL_H
+#ifndef CAIRN_CLI_IMPORT_POSTGRES_IMPORT_INTERNAL_H
+#define CAIRN_CLI_IMPORT_POSTGRES_IMPORT_INTERNAL_H
 
-#include "cli/cli.h"
-#include "cli/import/dump.h"
+#include "cli/import/adapter.h"
+#include "cli/import/postgres/dump.h"
 #include "cli/sql_client.h"
 #include "sql/replication/remote.h"
 
@@ -16,10 +16,9 @@
 #define SUBSCRIPTION      "cairn_import"
 #define DONE_SUBSCRIPTION "cairn_import_done" /* its name from the cutover's commit until it is dropped */
 
-struct import_options {
-    const char *address, *database, *pg_dump;
-    bool check, cutover, abandon, skip_refused, with_grants, recopy, accept_schema;
-    struct conninfo source;
+struct source_tables {
+    struct source_table *items;
+    size_t count;
 };
 
 enum server {
@@ -29,7 +28,9 @@ enum server {
 };
 
 struct import {
+    struct import_run *run;
     const struct import_options *options;
+    const struct conninfo *source;
     struct arena arena;
     struct sql_error err;
     struct env *env;
@@ -37,9 +38,9 @@ struct import {
     struct fiber_pool *fibers;
     struct remote *sources[TARGET];
     struct sql_client *target;
-    bool has_reached_both;
     bool has_database; /* it existed when this attempt began */
-    bool has_worked;   /* the subscription was seen without an error */
+    struct source_tables tables;
+    struct dump dump; /* the schema at the cutover */
 
     /* Of the subscription. */
     const char *slot; /* NULL: the database has none. The source's publications are named after it */
@@ -68,7 +69,6 @@ bool copy_between(struct import *im, const char *copy_out, const char *copy_in);
 
 static inline const char *literal(struct import *im, const char *text) { return remote_literal(&im->arena, text); }
 const char *name_in_sql(struct import *im, const char *schema, const char *name); /* quoted */
-void say(const char *format, ...) __attribute__((format(printf, 1, 2)));          /* one line, escaped */
 
 /* ---- tables.c ---- */
 
@@ -87,11 +87,6 @@ struct source_table {
     const char *stored_columns; /* the same without the generated ones */
     enum following following;
     bool is_logged, is_owned, is_in_target;
-};
-
-struct source_tables {
-    struct source_table *items;
-    size_t count;
 };
 
 bool list_tables(struct import *im, struct source_tables *out);
@@ -121,6 +116,8 @@ bool end_import(struct import *im);   /* drops the publications, the slot and th
 
 /* ---- cutover.c ---- */
 
+bool settle_source(struct import *im); /* locks it, and waits for its last changes */
+bool compare_tables(struct import *im);
 bool cut_over(struct import *im);
 
 #endif

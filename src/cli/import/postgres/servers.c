@@ -7,8 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/escape.h"
-#include "cli/import/import_internal.h"
+#include "cli/import/postgres/import_internal.h"
 #include "env/fiber.h"
 #include "env/real.h"
 
@@ -31,20 +30,6 @@ static char *format_text(struct arena *arena, const char *format, va_list argume
     char *text = arena_alloc(arena, size);
     vsnprintf(text, size, format, arguments);
     return text;
-}
-
-void say(const char *format, ...)
-{
-    struct arena arena = {0};
-    struct buf escaped = {0};
-    va_list arguments;
-    va_start(arguments, format);
-    cli_escape(bytes_str(format_text(&arena, format, arguments)), &escaped);
-    va_end(arguments);
-    printf("%.*s\n", (int)escaped.n, (const char *)escaped.p);
-    fflush(stdout);
-    buf_deinit(&escaped);
-    arena_deinit(&arena);
 }
 
 const char *name_in_sql(struct import *im, const char *schema, const char *name)
@@ -109,7 +94,7 @@ static bool call_source(struct source_call *call)
 
 static bool open_source(struct source_call *call)
 {
-    struct remote_options options = {call->im->loop, NULL, &call->im->options->source, "cairn import"};
+    struct remote_options options = {call->im->loop, NULL, call->im->source, "cairn import"};
     return remote_open(&options, call->remote, &call->err);
 }
 

@@ -7,10 +7,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cli/import/import_internal.h"
+#include "cli/import/postgres/import_internal.h"
 #include "sql/catalog/slots.h"
 
-#define REPORT_NS (2 * NS_PER_S)
 enum { POLL_US = 100000 };
 
 static const char *const suffixes[] = {[FOLLOW_ALL] = "", [FOLLOW_INSERTS] = "_inserts"};
@@ -33,7 +32,7 @@ bool find_subscription(struct import *im)
 
 const char *connection_literal(struct import *im)
 {
-    const struct conninfo *source = &im->options->source;
+    const struct conninfo *source = im->source;
     return literal(im, conninfo_format(source, source->values[CONNINFO_PASSWORD_FILE] == NULL, &im->arena));
 }
 
@@ -121,7 +120,6 @@ bool start_following(struct import *im, struct source_tables *out)
 
 struct watch {
     uint64_t goal; /* the LSN to reach; 0 while tables are copied */
-    uint64_t reported_ns;
     bool has_copied, has_arrived;
     char error[sizeof((struct sql_error *)0)->message]; /* that was last shown */
 };
@@ -163,10 +161,9 @@ static bool look_once(struct import *im, struct watch *watch)
     if (rows.count == 0) return sql_fail(&im->err, IMPORT_FAILED, "the import's subscription was disabled or dropped");
     if (strcmp(state, "failing") == 0)
         return take_error(im, watch, remote_value(&rows, 0, SQLSTATE), remote_value(&rows, 0, ERROR));
-    im->has_worked = true;
+    im->run->has_worked = true;
     watch->error[0] = 0;
-    bool reports = env_now_ns(im->env) - watch->reported_ns >= REPORT_NS;
-    if (reports) watch->reported_ns = env_now_ns(im->env);
+    bool reports = import_progress_is_due(im->run);
     cli_thousands(number_in(&rows, 0, ROWS), first);
     if (strcmp(state, "copying") == 0) {
         watch->has_copied = true;
@@ -187,7 +184,8 @@ static bool look_once(struct import *im, struct watch *watch)
 
 bool await_source(struct import *im)
 {
-    for (struct watch watch = {.reported_ns = env_now_ns(im->env)};; usleep(POLL_US)) {
+    im->run->reported_ns = import_now_ns();
+    for (struct watch watch = {0};; usleep(POLL_US)) {
         struct arena_mark mark = arena_mark(&im->arena);
         bool ok = look_once(im, &watch);
         arena_release(&im->arena, mark);

@@ -1,6 +1,6 @@
 /* dump_fuzz.c - arbitrary bytes as a script of pg_dump.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "cli/import/dump.h"
+#include "cli/import/postgres/dump.h"
 
 #include "base/status.h"
 

@@ -6,7 +6,7 @@
  *
  * Of a table without a replica identity only the insertions can be followed. If it has a unique index, not even those: a row that
  * is deleted and inserted again would break that index in Cairn, and so stop the whole import. */
-#include "cli/import/import_internal.h"
+#include "cli/import/postgres/import_internal.h"
 
 /* The source does not send generated columns, so a key that has one identifies no row. */
 #define HAS_KEY(table)                                                                                                \
