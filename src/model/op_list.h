@@ -186,6 +186,7 @@
     X(KV_HTTL,           kv_op_httl,            READS,   FIRST,   ONE,     HEADS,    YES,     3, 0) \
     X(KV_HDEADLINES,     kv_op_hdeadlines,      READS,   BODY,    ONE,     HEADS,    YES,     3, 0) \
     X(KV_HSCAN_FIELDS,   kv_op_hscan,           READS,   FIRST,   ONE,     HEADS,    YES,     3, 0) \
+    X(KV_WRITTEN,        kv_op_written,         READS,   NONE,    ONE,     HEADS,    YES,     5, 0) \
     X(KV_HSET_ORDERED,   kv_op_hset,            GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \
     X(KV_HMSET_ORDERED,  kv_op_hset,            GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \
     X(KV_HSETNX_ORDERED, kv_op_hset,            GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \

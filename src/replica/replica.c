@@ -18,6 +18,7 @@
 #include "replica/repair/relatives.h"
 #include "replica/replica_members.h"
 #include "replica/serve/proofs.h"
+#include "replica/serve/written_keys.h"
 #include "replica/shared/permits.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
@@ -209,7 +210,8 @@ static bool queues_empty(const struct queues *qs)
     return qs->batch_count == 0 && list_empty(&qs->pending) && list_empty(&qs->flights) && list_empty(&qs->answers) &&
            qs->holds.count == 0 && qs->holds_at.n == 0 && qs->history_at.n == 0 && qs->reads_by_id.count == 0 &&
            qs->reads_out == 0 && list_empty(&qs->waits) && list_empty(&qs->awaits) && list_empty(&qs->prefetches) &&
-           qs->windows_dirty.count == 0 && qs->read_entries == NULL && qs->txn == NULL && qs->handed_locks.n == 0;
+           qs->windows_dirty.count == 0 && qs->read_entries == NULL && qs->txn == NULL && qs->handed_locks.n == 0 &&
+           qs->written == NULL;
 }
 
 static void queues_free(struct queues *qs)
@@ -255,6 +257,7 @@ void replica_free(struct replica *r)
     permit_revoke(r);
     txn_leader_end(r);
     recent_writes_end(r);
+    written_keys_end(r);
     replica_long_abandon(r);
     split_lost_leadership(r);
     near_free(r);

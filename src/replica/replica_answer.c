@@ -5,6 +5,7 @@
 #include "model/catalog/catalog.h"
 #include "model/result.h"
 #include "replica/replica_lead_internal.h"
+#include "replica/serve/written_keys.h"
 #include "replica/txn/txn_leader.h"
 
 #define EVALUATE_TRIES_MAX 64
@@ -195,6 +196,7 @@ void replica_lost_leadership(struct replica *r)
         finish(CONTAINER_OF(k, struct replica_request, link), ST_NOT_LEADER, false, (struct bytes){0});
     txn_leader_end(r);
     await_end_all(r);
+    written_keys_end(r);
     hold_forget_all(r, false);
     snapshot_abort_all(r);
 }

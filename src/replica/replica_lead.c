@@ -16,6 +16,7 @@
 #include "replica/repair/loss.h"
 #include "replica/replica_lead_internal.h"
 #include "replica/serve/proofs.h"
+#include "replica/serve/written_keys.h"
 #include "replica/shared/permits.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/txn_leader.h"
@@ -373,7 +374,8 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
     if (!read_leased(r, op, c, out, &began, &ended)) return false;
     if (txn_leader_finish_read(r, op, out, result_at) != ST_OK) return false;
     strong_receipt(r, c);
-    load_count_read(r, op, ended, ended - began);
+    if (op->opcode == KV_WRITTEN) written_keys_answer(r, op, out, result_at); /* no split would lessen this load */
+    else load_count_read(r, op, ended, ended - began);
     return true;
 }
 
@@ -487,6 +489,7 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, s
         }
         q->seen_hi = *view.hi;
         if (st == ST_OK && !q->near) st = txn_leader_finish_read(r, &op, &result, 0);
+        if (st == ST_OK && !q->near && op.opcode == KV_WRITTEN) written_keys_answer(r, &op, &result, 0);
         if (st == ST_STALE) st = ST_MOVED;
         if (st == ST_LOCKED && waits_for_intent(r, q)) done = false;
         if (st == ST_NOT_READY) done = read_fetch_missing(r, q, &op, &view, fetch);

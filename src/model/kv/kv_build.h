@@ -330,6 +330,7 @@ enum kv_opcode {
     KV_HINCR_ORDERED = OPCODE_KV + 195,
     KV_HINCR_FLOAT_ORDERED = OPCODE_KV + 196,
     KV_HSETEX_ORDERED = OPCODE_KV + 197,
+    KV_WRITTEN = OPCODE_KV + 198, /* kv_written.h */
 };
 
 /* The namesake of an op that creates ordered hashes; any other opcode as it is. */

@@ -372,6 +372,7 @@ enum status kv_op_garbage_find(struct kv_run *run);
 enum status kv_op_expired_find(struct kv_run *run);
 enum status kv_op_retention(struct kv_run *run);
 enum status kv_op_changes(struct kv_run *run);
+enum status kv_op_written(struct kv_run *run);
 enum status kv_op_key_changes(struct kv_run *run);
 enum status kv_op_history_find(struct kv_run *run);
 enum status kv_op_history_drop(struct kv_run *run);

@@ -19,6 +19,7 @@
 #include "replica/host/host_internal.h"
 #include "replica/serve/disk_view.h"
 #include "replica/serve/proofs.h"
+#include "replica/serve/written_keys.h"
 #include "replica/shared/permits.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
@@ -176,6 +177,7 @@ static enum status run_each_op(struct applying *a, const struct entry *e)
         struct bytes encoded = reader_lp(&in);
         if (in.failed || !op_decode(encoded, &a->ops[i])) return ST_CORRUPT;
         a->from_clients |= (a->ops[i].flags & (OP_HAS_ID | OP_BACKGROUND)) == OP_HAS_ID;
+        a->stage->writer = (uint32_t)i;
         enum status st = run_op(a, &a->ops[i], ts);
         if (st != ST_OK) return st;
         ts += op_timestamps(&a->ops[i]);
@@ -237,6 +239,7 @@ static void commit_ops(struct applying *a, const struct entry *e)
     if (a->counters.last_delete != r->counters.last_delete && a->stage->ranges.n != 0) host_flush_erased(r->host);
     if (r->counters.expires > 0 && replica_leads(r)) tell_expired(r, a->stage, a->last_ts);
     if (r->is_watched) recent_writes_note(r, a->stage, a->last_ts);
+    if (written_keys_are_listed(r)) written_keys_note(r, a->stage, a->ops, a->ran);
     stage_commit(a->stage);
     bool handed_over = r->counters.handover.state != a->counters.handover.state;
     r->counters = a->counters;
@@ -404,6 +407,8 @@ void replica_long_abandon(struct replica *r)
     long_free(r->long_run);
 }
 
+static bool long_ingests(const struct long_run *o) { return o->ingest.engine != NULL || o->clone != NULL; }
+
 /* Nothing of it was decided, or all of it is in the stage. */
 static void long_end(struct long_run *o)
 {
@@ -417,6 +422,7 @@ static void long_end(struct long_run *o)
         recent_writes_lose(r, buf_view(&o->ingest.lo), buf_view(&o->ingest.hi));
     }
     if (st == ST_OK && o->clone != NULL) clone_commit(o->clone, r);
+    if (st == ST_OK && long_ingests(o)) written_keys_lose(r);
     if (st == ST_OK) commit_ops(&o->a, e);
     else undo(&o->a);
     long_free(o);
@@ -459,8 +465,6 @@ static void long_work(struct env_job *job)
     if (o->ingest.engine != NULL) o->status = ingest_finish(&o->ingest, o->status);
     if (o->clone != NULL) o->status = clone_finish(o->clone, o->status);
 }
-
-static bool long_ingests(const struct long_run *o) { return o->ingest.engine != NULL || o->clone != NULL; }
 
 static void long_worked(struct env_job *job)
 {

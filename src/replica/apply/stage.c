@@ -94,13 +94,17 @@ static struct stage_row *find_or_add(struct stage *o, struct bytes key)
 {
     if ((o->count + 1) * 2 > o->index_cap) grow_index(o);
     size_t slot = slot_of(o, key);
-    if (o->index[slot] != 0) return &o->list[o->index[slot] - 1];
+    if (o->index[slot] != 0) {
+        struct stage_row *again = &o->list[o->index[slot] - 1];
+        if (again->writer != o->writer) again->writer = UINT32_MAX;
+        return again;
+    }
     if (o->count == o->cap) {
         o->cap = o->cap != 0 ? o->cap * 2 : 32;
         o->list = mem_realloc(o->list, o->cap * sizeof *o->list);
     }
     struct stage_row *r = &o->list[o->count++];
-    *r = (struct stage_row){.key_at = o->text.n, .key_size = (uint32_t)key.n};
+    *r = (struct stage_row){.key_at = o->text.n, .key_size = (uint32_t)key.n, .writer = o->writer};
     buf_put_bytes(&o->text, key);
     o->index[slot] = (uint32_t)o->count;
     return r;

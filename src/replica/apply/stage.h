@@ -18,6 +18,7 @@ struct stage_row {
     size_t key_at, value_at; /* in text */
     uint32_t key_size, value_size;
     uint32_t value_room;    /* in text, from value_at on */
+    uint32_t writer;        /* stage.writer of all who wrote it; UINT32_MAX if they differ */
     const uint8_t *outside; /* not NULL: the value lies here, in `stable` */
     bool deleted;
     bool early; /* it is in the engine already */
@@ -29,6 +30,7 @@ struct stage {
     struct bytes stable;    /* what stays where it is until the stage is cleared: large values of it are not copied */
     struct stage_row *list; /* in order of first writing */
     size_t count, cap;
+    uint32_t writer; /* the place in its entry of the op that runs */
     uint64_t fresh;  /* incarnations from here on are the entry's own; UINT64_MAX: there is no entry */
     uint32_t *index; /* open addressing over list, +1; 0 is free */
     size_t index_cap;

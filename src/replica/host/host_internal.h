@@ -205,7 +205,8 @@ struct queues {
     struct list awaits, awaits_due; /* await.c */
     struct map awaited;             /* hash of a head row's key → who waits for it */
     struct map await_lines;
-    uint64_t await_lengths; /* bit n: somebody has waited for keys that begin with certain n bytes */
+    uint64_t await_lengths;       /* bit n: somebody has waited for keys that begin with certain n bytes */
+    struct written_keys *written; /* NULL: nobody asks for them */
 
     /* apply */
     struct list prefetches;      /* of entries appended and not applied (prefetch.c) */
@@ -487,6 +488,7 @@ struct host {
     struct permits *permits; /* NULL: no other shard has ever read here */
     struct list watches;     /* of recent_writes.c, the least recently asked first */
     size_t watch_bytes;
+    size_t written_bytes;    /* of all lists of written_keys.h */
     struct map watched;      /* the address of a replica → its watches */
     struct host_stats stats; /* its leaders, keys, expires and damaged are kept up to date by host_share */
 };

@@ -37,6 +37,7 @@
 #include "model/view/history_blocks.h"
 #include "replica/host/host_internal.h"
 #include "replica/reshape/unpack.h"
+#include "replica/serve/written_keys.h"
 #include "replica/shared/permits.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
@@ -555,6 +556,7 @@ enum status split_apply(struct replica *r, const struct entry *e)
          (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index, at,
          (unsigned long long)s.child_id);
     host_flush_soon(r->host); /* the catalog is told once it is durable */
+    written_keys_lose(r);
     await_split(r);
     hold_forget_all(r, true); /* some are kept up elsewhere now, and may come back with a merge */
     return make_child(r, e, &s, &hi, &counters);

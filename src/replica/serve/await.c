@@ -15,12 +15,15 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/kv/kv_build.h"
 #include "model/kv/kv_changes.h"
+#include "model/kv/kv_written.h"
 #include "replica/host/host_internal.h"
 #include "table/place.h"
 
-#define GRACE_NS (100 * NS_PER_MS)
-#define CHECK_NS NS_PER_S /* between looks for those whose time is over, at most */
+#define WRITTEN_NS NS_PER_S /* a KV_WRITTEN waits no longer, because its reader takes silence for a loss */
+#define GRACE_NS   (100 * NS_PER_MS)
+#define CHECK_NS   NS_PER_S /* between looks for those whose time is over, at most */
 #define LATE_NS \
     (250 * NS_PER_MS) /* an await ends so much after its time: with others, and well before its gate gives it up */
 
@@ -174,6 +177,11 @@ enum status await_begin(struct replica *r, struct replica_request *q)
     op_reads(&op, &view, add_key, a);
     a->follows = kv_changes_awaits(&op, &prefix);
     if (a->follows && a->key_count == 0) add_prefix(a, prefix);
+    if (op.opcode == KV_WRITTEN) {
+        a->follows = true;
+        a->until_ns = now + WRITTEN_NS;
+        add_prefix(a, BYTES_LIT(""));
+    }
     enter_places(a);
     enter_line(a, q->wait_count);
     list_push_back(&queues(r)->awaits, &a->all);
@@ -313,7 +321,8 @@ static void look(struct await *a)
     bool ok = op_decode(buf_view(&a->op), &op), changed = a->changed;
     ASSERT(ok && !a->reading);
     a->changed = false;
-    if (a->over && !(a->follows && changed)) {
+    if (a->over && op.opcode == KV_WRITTEN) written_question_end_wait(&op);
+    if (a->over && op.opcode != KV_WRITTEN && !(a->follows && changed)) {
         end_with_nothing(a, &op);
     } else if (replica_read_now(r, &op, &strong, &result)) {
         judge(a, ST_OK, buf_view(&result));

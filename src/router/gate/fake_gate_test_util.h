@@ -16,6 +16,7 @@
 #include "model/result.h"
 #include "model/view/memory_view.h"
 #include "router/gate/gate.h"
+#include "router/gate/gate_writer.h"
 #include "table/place.h"
 
 #define FAKE_PARTITIONS_MAX 8u
@@ -187,6 +188,7 @@ void gate_cancel(struct gate *g, struct request *r)
     g->waiting_count--;
 }
 
+uint64_t gate_writer(const struct gate *g, const struct request *r) { return 0; }
 void gate_pass_on(struct gate *g, const struct request *r) { ASSERT(r->kind == REQUEST_AWAIT); }
 
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)

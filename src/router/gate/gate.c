@@ -12,11 +12,13 @@
 #include "base/mutation.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv.h"
+#include "model/kv/kv_written.h"
 #include "model/op.h"
 #include "replica/host/host.h"
 #include "replica/shared/shared_reads.h"
 #include "router/gate/flight_internal.h"
 #include "router/gate/gate_shared.h"
+#include "router/gate/gate_writer.h"
 #include "router/multi/agreed.h"
 
 #define RETRY_TICK_NS  NS_PER_MS /* while requests wait to be retried … */
@@ -343,6 +345,13 @@ void gate_submit(struct gate *g, struct request *r)
     }
     list_push_back(&g->answered, &f->queue);
     env_defer(g->options.loop, &g->answer);
+}
+
+uint64_t gate_writer(const struct gate *g, const struct request *r)
+{
+    if (r->sequence == 0 || r->owner == g->agreed) return 0;
+    const struct flight *f = r->owner;
+    return f->named != NULL ? written_by(f->named->session, r->sequence) : 0;
 }
 
 void gate_pass_on(struct gate *g, const struct request *r)

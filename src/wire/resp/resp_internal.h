@@ -112,6 +112,7 @@ struct resp_door {
     struct resp_door_stats stats;
     struct resp_stats *counts;
     struct resp_pubsub *pubsub;   /* NULL: nobody has subscribed yet */
+    struct tracking *tracking;    /* NULL: nobody has turned it on yet */
     struct resp_scripts *scripts; /* NULL: nobody has sent one yet */
     struct map askings;           /* resp_peers.c: its questions that wait for other nodes, by number */
     uint64_t last_asking;
@@ -207,12 +208,14 @@ struct resp_conn {
     struct env_task turn;
     struct list pending;
     size_t pending_count, pending_bytes;
+    uint64_t answered;        /* how many commands have left `pending` */
     size_t barrier_bytes;     /* of the results that the barrier under way has gathered */
     struct slot_table *slots; /* NULL while nothing is pending */
     const struct command *last_command;
     const struct command *found_command; /* the one that is being executed; NULL: its name or arity is wrong */
     struct resp_subscriber *subscriber;  /* NULL: it has not subscribed to anything */
     size_t subscribed_bytes;
+    struct tracker *tracker;         /* NULL: CLIENT TRACKING is off */
     bool notifies;                   /* its writes make keyspace notifications, as of table_epoch */
     struct resp_block *block;        /* NULL: it is not blocked */
     char *name, *lib_name, *lib_ver; /* NULL: none */

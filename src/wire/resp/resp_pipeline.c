@@ -92,6 +92,7 @@ static void pending_remove(struct resp_conn *c, struct resp_cmd *cmd)
     ASSERT(c->pending_count > 0 && c->pending_bytes >= cmd->bytes);
     link_remove(&cmd->link);
     c->pending_count--;
+    c->answered++;
     c->pending_bytes -= cmd->bytes;
     cmd->bytes = 0;
     if (c->pending_count != 0 || c->slots == NULL) return;

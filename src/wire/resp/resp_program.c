@@ -151,6 +151,7 @@ void resp_program_init(struct resp_program *p, struct resp_conn *c)
     *p = (struct resp_program){.door = c->door,
                                .session = data_session_open(c->door->config.data, c->identity.principal),
                                .principal = c->identity.principal,
+                               .client_id = c->id,
                                .table = c->table,
                                .context = resp_conn_op(c, NULL, NULL),
                                .proto = c->proto};

@@ -21,6 +21,7 @@ struct resp_program {
     struct data_session *session;
     struct backend_request listed;
     struct principal principal;
+    uint64_t client_id;
     uint32_t table;
     struct command_op context; /* what builders are told */
     uint8_t proto;             /* of the replies that it writes */
