@@ -76,7 +76,7 @@ COMMANDS = {name: users for users, names in [
     (OWN, """table|create table|alter table|drop table|repartition table|cancel-repartition table|assign
         table|unassign table|salt table|unsalt"""),
     (MONITOR, "client|list config|get slowlog|len"),
-    (CLUSTER_READ, "slowlog|get"),
+    (CLUSTER_READ, "slowlog|get replconf sync"),
     (CLUSTER_WRITE, "flushall"),
     (ADMIN, """swapdb client|kill client|pause client|unpause client|unblock config|set config|resetstat config|rewrite
         script|flush script|kill function|flush monitor slowlog|reset"""),

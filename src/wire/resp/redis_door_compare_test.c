@@ -198,6 +198,8 @@ static void test_commands_cover_the_door(void **state)
                                        "client|capa",
                                        "config|set",
                                        "monitor" /* it never ends */,
+                                       "replconf",
+                                       "sync", /* tests/import: its reply is a file */
                                        "acl",
                                        "pubsub",
                                        "script",

@@ -192,9 +192,10 @@ struct resp_conn {
     bool turn_queued;
     bool reply_off, reply_skip, reply_skip_next;
     bool readonly, capa_redirect;
-    bool more_input;     /* another command has arrived behind the one that is being executed */
-    bool flushing;       /* its barrier is a flush that holds others back */
-    bool capa_unordered; /* its commands on different slots may overtake each other */
+    bool takes_end_mark, wants_only_rdb; /* by REPLCONF */
+    bool more_input;                     /* another command has arrived behind the one that is being executed */
+    bool flushing;                       /* its barrier is a flush that holds others back */
+    bool capa_unordered;                 /* its commands on different slots may overtake each other */
     struct resp_parser parser;
     struct buf room; /* for the op of a large command, prepared while that arrives (base/large.h) */
     struct buf in;   /* bytes not yet executed, from in_at */

@@ -72,6 +72,38 @@ enum status resp_program_op(struct resp_program *p, uint16_t opcode, uint8_t fla
     return st;
 }
 
+struct partition_read {
+    struct request request;
+    struct fiber *fiber;
+    struct buf *result;
+    bool answered;
+};
+
+static void on_read(struct request *r)
+{
+    struct partition_read *read = CONTAINER_OF(r, struct partition_read, request);
+    if (r->status == ST_OK) buf_put_bytes(read->result, r->result);
+    read->answered = true;
+    fiber_wake(read->fiber);
+}
+
+enum status resp_program_read_partition(struct resp_program *p, const struct command_op *op, struct point *at)
+{
+    struct partition_read read = {.fiber = fiber_current(), .result = &p->result};
+    struct request *r = &read.request;
+    *r = (struct request){
+        .kind = REQUEST_READ, .table = p->table, .at = *at, .opcode = op->opcode, .op_flags = OP_READ, .done = on_read};
+    buf_put_bytes(&r->body, buf_view(op->body));
+    buf_clear(&p->result);
+    gate_submit(p->door->gate, r);
+    while (!read.answered) fiber_suspend();
+    buf_deinit(&r->body);
+    *at = r->seen_hi;
+    if (r->status != ST_OK) return error_set(&p->err, r->status, "%s", r->err.text);
+    bool reads_all = op->opcode == KV_KEYS || op->opcode == KV_DBSIZE;
+    return r->seen_before && reads_all ? error_set(&p->err, ST_CONFLICT, "partitions were merged") : ST_OK;
+}
+
 enum status resp_program_compute(struct resp_program *p, size_t items, void (*run)(void *ctx), void *ctx)
 {
     if (items > LOOP_ITEMS_MAX) return data_offload(p->session, run, ctx, &p->err);

@@ -48,6 +48,9 @@ enum status resp_program_result(struct resp_program *p, const struct command *co
 /* Runs one op. *out stands at its result, which is valid until the next op. */
 enum status resp_program_op(struct resp_program *p, uint16_t opcode, uint8_t flags, struct bytes body,
                             struct reader *out);
+/* Reads, outside the transaction, from the partition that has the point *at, and moves that to where the partition ends.
+ * The result is p->result. */
+enum status resp_program_read_partition(struct resp_program *p, const struct command_op *op, struct point *at);
 /* The keys that the transaction may have written, each behind its table's id (u32). */
 const struct row_tree *resp_program_written(struct resp_program *p);
 /* Runs a function that sorts so many items: on a worker, unless they are few. */

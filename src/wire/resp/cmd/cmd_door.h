@@ -101,6 +101,8 @@ DOOR_HANDLER(cmd_publish);
 DOOR_HANDLER(cmd_pubsub_topics);
 DOOR_HANDLER(cmd_pubsub_subscribers);
 DOOR_HANDLER(cmd_monitor);
+DOOR_HANDLER(cmd_replconf);
+DOOR_HANDLER(cmd_sync);
 /* resp_stats.c */
 DOOR_HANDLER(cmd_slowlog);
 /* script/script_command.c */

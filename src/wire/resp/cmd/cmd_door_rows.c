@@ -187,6 +187,9 @@ const struct command commands_door[] = {
              cmd_function_flush),
     DOOR_ROW("monitor", 1, CONNECTION, COMMAND_VERSION_2 | COMMAND_NO_MULTI | COMMAND_ADMIN | BARRIER, NO_KEYS,
              GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT, cmd_monitor),
+    DOOR_ROW("replconf", -1, SERVER, COMMAND_ADMIN, NO_KEYS, GRANT(CLUSTER, MAY_READ), NO_SCRIPT, cmd_replconf),
+    DOOR_ROW("sync", 1, SERVER, COMMAND_VERSION_2 | COMMAND_ADMIN | LISTS_TABLES | BARRIER, NO_KEYS,
+             GRANT(CLUSTER, MAY_READ), NO_SCRIPT, cmd_sync),
     CONTAINER_ROW("slowlog", CONNECTION),
     /* It shows arguments, so it needs the right to read. */
     DOOR_ROW("slowlog|get", -2, CONNECTION, CLIENT_ROUND | BARRIER, NO_KEYS, GRANT(CLUSTER, MAY_READ), NO_SCRIPT,

@@ -10,7 +10,7 @@ struct dump {
     struct rdb_value value;
     struct buf deadlines; /* the result of KV_HDEADLINES */
     struct reader result; /* of the command that read the key */
-    struct buf payload;
+    struct buf *payload;
 };
 
 static struct result next(struct reader *in)
@@ -125,7 +125,7 @@ static void make_payload(void *ctx)
     case KV_STREAM: take_stream(&d->result, &d->value); break;
     default: take_members(&d->result, &d->value);
     }
-    rdb_write(&d->value, &d->payload);
+    rdb_write(&d->value, d->payload);
 }
 
 /* Runs the command that gives all of a key of that type. A lock answers WRONGTYPE. */
@@ -156,30 +156,36 @@ static enum status read_whole(struct resp_program *p, uint8_t type, struct bytes
     return st;
 }
 
-static enum status run_dump(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out)
+enum status dump_key(struct resp_program *p, struct bytes key, struct buf *out_payload, struct buf *out_error)
 {
-    struct dump d = {0};
-    enum status st = resp_program_op(p, KV_TYPE, OP_READ, argv[1], &d.result);
-    if (st != ST_OK || resp_program_failed(d.result, out)) return st;
+    struct dump d = {.payload = out_payload};
+    enum status st = resp_program_op(p, KV_TYPE, OP_READ, key, &d.result);
+    if (st != ST_OK || resp_program_failed(d.result, out_error)) return st;
     d.value.type = kv_type_named(next(&d.result).bytes);
-    if (d.value.type == UINT8_MAX) {
-        resp_put_nil(out, p->proto);
-        return ST_OK;
-    }
+    if (d.value.type == UINT8_MAX) return ST_OK;
     if (d.value.type == KV_HASH) {
-        st = resp_program_op(p, KV_HDEADLINES, OP_READ, argv[1], &d.result);
-        if (st != ST_OK || resp_program_failed(d.result, out)) return st;
+        st = resp_program_op(p, KV_HDEADLINES, OP_READ, key, &d.result);
+        if (st != ST_OK || resp_program_failed(d.result, out_error)) return st;
         d.deadlines = p->result;
         p->result = (struct buf){0};
     }
-    st = read_whole(p, d.value.type, argv[1], &d.result);
-    if (st == ST_OK && !resp_program_failed(d.result, out)) {
+    st = read_whole(p, d.value.type, key, &d.result);
+    if (st == ST_OK && !resp_program_failed(d.result, out_error)) {
         st = resp_program_compute(p, (p->result.n + d.deadlines.n) / DUMP_ITEM_BYTES, make_payload, &d);
-        if (st == ST_OK) resp_put_bulk(out, buf_view(&d.payload));
     }
     rdb_value_deinit(&d.value);
     buf_deinit(&d.deadlines);
-    buf_deinit(&d.payload);
+    return st;
+}
+
+static enum status run_dump(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out)
+{
+    struct buf payload = {0};
+    size_t before = out->n;
+    enum status st = dump_key(p, argv[1], &payload, out);
+    if (st == ST_OK && payload.n != 0) resp_put_bulk(out, buf_view(&payload));
+    else if (st == ST_OK && out->n == before) resp_put_nil(out, p->proto);
+    buf_deinit(&payload);
     return st;
 }
 

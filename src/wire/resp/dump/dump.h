@@ -10,6 +10,9 @@
 /* Bytes of a payload that take about as long as one item of resp_program_compute. */
 #define DUMP_ITEM_BYTES 16u
 
+/* Appends the key's payload, or an error reply, or for an absent key neither. */
+enum status dump_key(struct resp_program *p, struct bytes key, struct buf *out_payload, struct buf *out_error);
+
 enum status command_build_dump(const struct bytes *argv, size_t argc, struct command_op *out);
 enum status command_build_restore(const struct bytes *argv, size_t argc, struct command_op *out);
 

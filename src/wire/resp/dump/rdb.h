@@ -20,6 +20,7 @@
 struct rdb_value {
     uint8_t type; /* enum kv_type */
     uint64_t count;
+    uint64_t count_before; /* of the items in earlier pieces (struct rdb_pieces) */
     struct buf items;
     bool has_deadlines;
     struct kv_id last, deleted; /* of a stream */
@@ -40,6 +41,7 @@ enum rdb_type {
     RDB_ZSET_TEXT = 3,
     RDB_HASH = 4,
     RDB_ZSET = 5,
+    RDB_MODULE = 7,
     RDB_LIST_ZIPLIST = 10,
     RDB_SET_INTSET = 11,
     RDB_ZSET_ZIPLIST = 12,
@@ -76,7 +78,27 @@ enum { RDB_STRING_COST = 32 };
 /* Whatever the outcome, the caller deinits the value. */
 enum rdb_outcome rdb_read(struct bytes payload, struct rdb_limits limits, struct rdb_value *out);
 void rdb_write(const struct rdb_value *value, struct buf *out);
-uint64_t rdb_checksum(struct bytes data);
+uint64_t rdb_checksum_after(uint64_t sum, struct bytes data); /* of what has that sum, and then the data */
+static inline uint64_t rdb_checksum(struct bytes data) { return rdb_checksum_after(0, data); }
+
+/* ---- for files (rdb_file.h) ---- */
+
+enum { RDB_PIECE_ITEMS = 1024, RDB_PIECE_BYTES = 256 << 10 };
+/* Gets a value's items whenever they have come to a piece. They are then dropped, and bytes_max counts anew. */
+struct rdb_pieces {
+    void (*take)(void *ctx, const struct rdb_value *piece);
+    void *ctx;
+};
+/* Takes one value off `in`; `out` is its last piece. It passes over a value that is too large or unsupported, if it can: `in` has
+ * then not failed. */
+enum rdb_outcome rdb_take_value(struct reader *in, uint8_t type, uint16_t version, struct rdb_limits limits,
+                                const struct rdb_pieces *pieces, struct rdb_value *out);
+uint64_t rdb_take_length(struct reader *in);
+struct bytes rdb_take_string(struct reader *in, uint64_t bytes_max, struct buf *room); /* lies in `in` or in `room` */
+void rdb_put_length(struct buf *out, uint64_t length);
+bool rdb_knows_version(uint16_t version);
+bool rdb_knows_type(uint8_t type, uint16_t version);
+
 /* An element of a listpack ends with its size, in so many bytes. */
 unsigned rdb_back_length_bytes(size_t size);
 

@@ -1,4 +1,4 @@
-/* rdb_read.c - parses the payload of RESTORE.
+/* rdb_read.c - parses a value, of RESTORE or of a file.
  * SPDX-License-Identifier: Apache-2.0
  *
  * The first failure is kept, and every later read gives nothing, so only loops have to look at it. */
@@ -18,8 +18,11 @@ struct parser {
     struct rdb_limits limits; /* bytes_max is what is left */
     enum rdb_outcome outcome;
     struct rdb_value *value;
-    struct buf string; /* the last string, unless it lies in the payload */
-    struct buf packed; /* the same for a list that is packed into a string */
+    const struct rdb_pieces *pieces; /* NULL: the value is kept whole */
+    uint64_t piece_bytes_max;
+    enum rdb_outcome refusal; /* with pieces: why the value is only passed over */
+    struct buf string;        /* the last string, unless it lies in the payload */
+    struct buf packed;        /* the same for a list that is packed into a string */
 };
 
 static bool going(const struct parser *p) { return p->outcome == RDB_OK && !p->in.failed; }
@@ -28,6 +31,24 @@ static void fail(struct parser *p, enum rdb_outcome why)
 {
     if (going(p)) p->outcome = why;
     p->in.failed = true;
+}
+
+/* In a file, other keys follow, so the parser goes on to the value's end. */
+static void refuse(struct parser *p, enum rdb_outcome why)
+{
+    if (p->pieces == NULL) fail(p, why);
+    else if (p->refusal == RDB_OK) p->refusal = why;
+}
+
+static void end_item(struct parser *p)
+{
+    struct rdb_value *value = p->value;
+    if (p->pieces == NULL || !going(p) || (value->count < RDB_PIECE_ITEMS && value->items.n < RDB_PIECE_BYTES)) return;
+    p->pieces->take(p->pieces->ctx, value);
+    value->count_before += value->count;
+    value->count = 0;
+    buf_clear(&value->items);
+    p->limits.bytes_max = p->piece_bytes_max;
 }
 
 static void require(struct parser *p, bool holds)
@@ -93,7 +114,10 @@ static struct bytes take_string_into(struct parser *p, struct buf *room)
     require(p, first == 0xc3);
     uint64_t compressed = take_length(p), size = take_length(p);
     struct bytes data = reader_bytes(&p->in, compressed);
-    if (size > p->limits.bytes_max) fail(p, RDB_TOO_LARGE);
+    if (size > p->limits.bytes_max) {
+        refuse(p, RDB_TOO_LARGE);
+        return (struct bytes){0};
+    }
     require(p, going(p) && expand(reader_of(data), size, room));
     return going(p) ? buf_view(room) : (struct bytes){0};
 }
@@ -102,7 +126,10 @@ static struct bytes take_string(struct parser *p) { return take_string_into(p, &
 
 static void keep(struct parser *p, struct buf *out, struct bytes string, uint64_t bytes_max)
 {
-    if (string.n > MIN(bytes_max, p->limits.value_bytes_max)) fail(p, RDB_TOO_LARGE);
+    if (string.n > MIN(bytes_max, p->limits.value_bytes_max)) {
+        refuse(p, RDB_TOO_LARGE);
+        string.n = 0;
+    }
     if (spend(p, string.n + RDB_STRING_COST)) buf_put_lp(out, string);
 }
 
@@ -250,7 +277,7 @@ static void take_item(struct source *s, enum rdb_type type, uint64_t first_deadl
 
 static void take_packed(struct parser *p, enum rdb_type type, enum packing packing)
 {
-    for (struct source s = open_packed(p, packing); has_more(&s);) take_item(&s, type, 0);
+    for (struct source s = open_packed(p, packing); has_more(&s); end_item(p)) take_item(&s, type, 0);
 }
 
 static void take_collection(struct parser *p, enum rdb_type type, enum packing packing)
@@ -265,8 +292,9 @@ static void take_collection(struct parser *p, enum rdb_type type, enum packing p
         require(p, node == NODE_PLAIN || node == NODE_PACKED);
         if (node == NODE_PLAIN) take_item(&payload, type, first_deadline_ms);
         else take_packed(p, type, packing);
+        end_item(p);
     }
-    require(p, p->value->count != 0);
+    require(p, p->value->count_before + p->value->count != 0);
 }
 
 /* ---- streams ---- */
@@ -323,7 +351,7 @@ static void take_node(struct parser *p)
     int64_t shared_count = take_number(&s);
     for (int64_t i = 0; i < shared_count && going(p); i++) keep(p, &shared, take_element(&s), UINT64_MAX);
     require(p, take_number(&s) == 0);
-    while (has_more(&s)) take_entry(&s, base, buf_view(&shared), shared_count);
+    for (; has_more(&s); end_item(p)) take_entry(&s, base, buf_view(&shared), shared_count);
     buf_deinit(&shared);
 }
 
@@ -385,11 +413,23 @@ static void take_group(struct parser *p, enum rdb_type type)
         keep_unique_name(p, &names);
         take_consumer(p, type, &pending);
     }
-    if (type >= RDB_STREAM_RETURNED && take_length(p) != 0) fail(p, RDB_UNSUPPORTED);
-    require(p, pending.unowned == 0);
+    uint64_t returned = type >= RDB_STREAM_RETURNED ? take_length(p) : 0;
+    if (returned != 0) refuse(p, RDB_UNSUPPORTED);
+    require(p, pending.unowned == returned);
+    reader_bytes(&p->in, pending.unowned * sizeof(struct kv_id));
     row_tree_deinit(&names);
     mem_free(pending.owned);
     buf_deinit(&pending.entries);
+}
+
+static void skip_producer(struct parser *p)
+{
+    refuse(p, RDB_UNSUPPORTED);
+    take_string(p);
+    for (uint64_t left = take_length(p); left != 0 && going(p); left--) {
+        take_string(p);
+        take_id(p);
+    }
 }
 
 static void take_stream(struct parser *p, enum rdb_type type)
@@ -397,16 +437,17 @@ static void take_stream(struct parser *p, enum rdb_type type)
     struct rdb_value *value = p->value;
     struct row_tree names = {0};
     for (uint64_t nodes = take_length(p); nodes != 0 && going(p); nodes--) take_node(p);
-    require(p, take_length(p) == value->count);
+    uint64_t count = value->count_before + value->count;
+    require(p, take_length(p) == count);
     struct kv_id last = take_id(p);
     require(p, kv_id_compare(last, value->last) >= 0);
     value->last = last;
-    value->added = value->count;
+    value->added = count;
     if (type >= RDB_STREAM_COUNTED) {
         take_id(p); /* of the first entry */
         value->deleted = take_id(p);
         value->added = take_length(p);
-        require(p, value->added >= value->count && value->added <= INT64_MAX);
+        require(p, value->added >= count && value->added <= INT64_MAX);
     }
     value->group_count = take_length(p);
     for (uint64_t i = 0; i < value->group_count && going(p); i++) {
@@ -417,7 +458,7 @@ static void take_stream(struct parser *p, enum rdb_type type)
     if (type < RDB_STREAM_PRODUCERS) return;
     take_length(p); /* for how long, and for how many entries, a producer is remembered */
     take_length(p);
-    if (take_length(p) != 0) fail(p, RDB_UNSUPPORTED);
+    for (uint64_t left = take_length(p); left != 0 && going(p); left--) skip_producer(p);
     take_length(p); /* how many entries producers have added, and repeated */
     take_length(p);
 }
@@ -454,10 +495,34 @@ static const struct form {
 };
 
 /* Redis and Valkey give different meanings to the numbers from RDB_HASH_DEADLINES_VALKEY on. */
-static bool is_known(uint8_t type, uint16_t version)
+bool rdb_knows_type(uint8_t type, uint16_t version)
 {
     if (type >= ARRAY_COUNT(forms) || forms[type].type == KV_NONE) return false;
     return type < RDB_HASH_DEADLINES_VALKEY || (type == RDB_HASH_DEADLINES_VALKEY) == (version == VALKEY_VERSION);
+}
+
+bool rdb_knows_version(uint16_t version) { return version <= REDIS_VERSION_MAX || version == VALKEY_VERSION; }
+
+static void take_value(struct parser *p, uint8_t type, uint16_t version)
+{
+    struct rdb_value *out = p->value;
+    if (!rdb_knows_type(type, version)) {
+        fail(p, RDB_UNSUPPORTED);
+        return;
+    }
+    out->type = forms[type].type;
+    if (out->type == KV_STREAM) {
+        take_stream(p, type);
+    } else if (out->type != KV_STRING) {
+        take_collection(p, type, forms[type].packing);
+    } else {
+        struct bytes string = take_string(p);
+        if (string.n > MIN(p->limits.value_bytes_max, p->limits.bytes_max)) refuse(p, RDB_TOO_LARGE);
+        else buf_put_bytes(&out->items, string);
+        out->count = 1;
+    }
+    buf_deinit(&p->string);
+    buf_deinit(&p->packed);
 }
 
 enum rdb_outcome rdb_read(struct bytes payload, struct rdb_limits limits, struct rdb_value *out)
@@ -466,24 +531,40 @@ enum rdb_outcome rdb_read(struct bytes payload, struct rdb_limits limits, struct
     if (payload.n < RDB_FOOTER_BYTES) return RDB_BAD_FOOTER;
     const uint8_t *footer = payload.p + payload.n - RDB_FOOTER_BYTES;
     uint16_t version = get_u16(footer);
-    if ((version > REDIS_VERSION_MAX && version != VALKEY_VERSION) ||
+    if (!rdb_knows_version(version) ||
         get_u64(footer + 2) != rdb_checksum(bytes_of(payload.p, payload.n - sizeof(uint64_t))))
         return RDB_BAD_FOOTER;
     struct parser p = {.in = reader_of(bytes_of(payload.p, payload.n - RDB_FOOTER_BYTES)), limits, .value = out};
     uint8_t type = reader_u8(&p.in);
-    if (!is_known(type, version)) return RDB_UNSUPPORTED;
-    out->type = forms[type].type;
-    if (out->type == KV_STREAM) {
-        take_stream(&p, type);
-    } else if (out->type != KV_STRING) {
-        take_collection(&p, type, forms[type].packing);
-    } else {
-        struct bytes string = take_string(&p);
-        if (string.n > MIN(limits.value_bytes_max, limits.bytes_max)) fail(&p, RDB_TOO_LARGE);
-        else buf_put_bytes(&out->items, string);
-        out->count = 1;
-    }
-    buf_deinit(&p.string);
-    buf_deinit(&p.packed);
+    take_value(&p, type, version);
     return p.outcome == RDB_OK && !reader_done(&p.in) ? RDB_BAD_DATA : p.outcome;
+}
+
+/* ---- parts of a file ---- */
+
+enum rdb_outcome rdb_take_value(struct reader *in, uint8_t type, uint16_t version, struct rdb_limits limits,
+                                const struct rdb_pieces *pieces, struct rdb_value *out)
+{
+    struct parser p = {.in = *in, limits, .value = out, .pieces = pieces, .piece_bytes_max = limits.bytes_max};
+    *out = (struct rdb_value){0};
+    take_value(&p, type, version);
+    *in = p.in;
+    if (p.refusal != RDB_OK) return p.refusal;
+    return p.outcome == RDB_OK && in->failed ? RDB_BAD_DATA : p.outcome;
+}
+
+uint64_t rdb_take_length(struct reader *in)
+{
+    struct parser p = {.in = *in};
+    uint64_t length = take_length(&p);
+    *in = p.in;
+    return length;
+}
+
+struct bytes rdb_take_string(struct reader *in, uint64_t bytes_max, struct buf *room)
+{
+    struct parser p = {.in = *in, .limits.bytes_max = bytes_max};
+    struct bytes string = take_string_into(&p, room);
+    *in = p.in;
+    return string;
 }

@@ -15,7 +15,7 @@ void rdb_value_deinit(struct rdb_value *value)
 }
 
 /* ISA-L inverts the sum before and after, and Redis does neither. */
-uint64_t rdb_checksum(struct bytes data) { return ~crc64_jones_refl(UINT64_MAX, data.p, data.n); }
+uint64_t rdb_checksum_after(uint64_t sum, struct bytes data) { return ~crc64_jones_refl(~sum, data.p, data.n); }
 
 int rdb_compare_pending(const void *left, const void *right)
 {
@@ -29,7 +29,7 @@ unsigned rdb_back_length_bytes(size_t size)
     return size < 128 ? 1 : size < (1 << 14) - 1 ? 2 : size < (1 << 21) - 1 ? 3 : size < (1 << 28) - 1 ? 4 : 5;
 }
 
-static void put_length(struct buf *out, uint64_t length)
+void rdb_put_length(struct buf *out, uint64_t length)
 {
     if (length < 1 << 6) {
         buf_put_u8(out, (uint8_t)length);
@@ -46,7 +46,7 @@ static void put_length(struct buf *out, uint64_t length)
 
 static void put_string(struct buf *out, struct bytes string)
 {
-    put_length(out, string.n);
+    rdb_put_length(out, string.n);
     buf_put_bytes(out, string);
 }
 
@@ -69,11 +69,11 @@ static void put_hash(const struct rdb_value *value, struct buf *out)
     uint64_t first_ms = value->has_deadlines ? first_deadline(value) : 0;
     buf_put_u8(out, value->has_deadlines ? RDB_HASH_DEADLINES : RDB_HASH);
     if (value->has_deadlines) buf_put_u64(out, first_ms);
-    put_length(out, value->count);
+    rdb_put_length(out, value->count);
     for (struct reader in = reader_of(buf_view(&value->items)); reader_left(&in) != 0;) {
         struct bytes field = reader_lp(&in), content = reader_lp(&in);
         uint64_t deadline_ms = reader_u64(&in);
-        if (value->has_deadlines) put_length(out, deadline_ms != 0 ? deadline_ms - first_ms + 1 : 0);
+        if (value->has_deadlines) rdb_put_length(out, deadline_ms != 0 ? deadline_ms - first_ms + 1 : 0);
         put_string(out, field);
         put_string(out, content);
     }
@@ -83,7 +83,7 @@ static void put_members(const struct rdb_value *value, struct buf *out)
 {
     bool scored = value->type == KV_TYPE_ZSET;
     buf_put_u8(out, scored ? RDB_ZSET : value->type == KV_TYPE_SET ? RDB_SET : RDB_LIST);
-    put_length(out, value->count);
+    rdb_put_length(out, value->count);
     for (struct reader in = reader_of(buf_view(&value->items)); reader_left(&in) != 0;) {
         double score = scored ? kv_score_decode(reader_u64(&in)) : 0;
         put_string(out, reader_lp(&in));
@@ -133,8 +133,8 @@ static void put_raw_id(struct buf *out, struct kv_id id)
 
 static void put_id(struct buf *out, struct kv_id id)
 {
-    put_length(out, id.ms);
-    put_length(out, id.seq);
+    rdb_put_length(out, id.ms);
+    rdb_put_length(out, id.seq);
 }
 
 /* Takes some entries. They share no fields; the node has one for them to share, because Redis expects some. */
@@ -161,9 +161,9 @@ static void put_node(struct reader *entries, struct buf *out)
     pack_string(&front, BYTES_LIT(""));
     pack_number(&front, 0);
     size_t size = HEADER_BYTES + front.elements.n + list.elements.n + 1;
-    put_length(out, sizeof base);
+    rdb_put_length(out, sizeof base);
     put_raw_id(out, base);
-    put_length(out, size);
+    rdb_put_length(out, size);
     buf_put_u32(out, (uint32_t)size);
     buf_put_u16(out, (uint16_t)MIN(front.count + list.count, UINT16_MAX));
     buf_put_bytes(out, buf_view(&front.elements));
@@ -178,24 +178,24 @@ static void put_group(struct reader *in, struct buf *out)
     struct buf pending = {0}, consumers = {0};
     put_string(out, reader_lp(in));
     put_id(out, kv_take_id(in));
-    put_length(out, reader_u64(in));
+    rdb_put_length(out, reader_u64(in));
     uint64_t count = reader_varint(in);
-    put_length(&consumers, count);
+    rdb_put_length(&consumers, count);
     for (; count != 0; count--) {
         put_string(&consumers, reader_lp(in));
         buf_put_u64(&consumers, reader_u64(in));
         struct bytes own = reader_lp(in);
         buf_put_bytes(&pending, own);
-        put_length(&consumers, own.n / RDB_PENDING_BYTES);
+        rdb_put_length(&consumers, own.n / RDB_PENDING_BYTES);
         for (struct reader r = reader_of(own); reader_left(&r) != 0; reader_bytes(&r, 2 * sizeof(uint64_t)))
             put_raw_id(&consumers, kv_take_id(&r));
     }
     if (pending.n != 0) qsort(pending.p, pending.n / RDB_PENDING_BYTES, RDB_PENDING_BYTES, rdb_compare_pending);
-    put_length(out, pending.n / RDB_PENDING_BYTES);
+    rdb_put_length(out, pending.n / RDB_PENDING_BYTES);
     for (struct reader r = reader_of(buf_view(&pending)); reader_left(&r) != 0;) {
         put_raw_id(out, kv_take_id(&r));
         buf_put_u64(out, reader_u64(&r));
-        put_length(out, reader_u64(&r));
+        rdb_put_length(out, reader_u64(&r));
     }
     buf_put_bytes(out, buf_view(&consumers));
     buf_deinit(&pending);
@@ -209,15 +209,15 @@ static void put_stream(const struct rdb_value *value, struct buf *out)
     uint64_t node_count = 0;
     for (; reader_left(&entries) != 0; node_count++) put_node(&entries, &nodes);
     buf_put_u8(out, RDB_STREAM_COUNTED);
-    put_length(out, node_count);
+    rdb_put_length(out, node_count);
     buf_put_bytes(out, buf_view(&nodes));
     buf_deinit(&nodes);
-    put_length(out, value->count);
+    rdb_put_length(out, value->count);
     put_id(out, value->last);
     put_id(out, kv_take_id(&first));
     put_id(out, value->deleted);
-    put_length(out, value->added);
-    put_length(out, value->group_count);
+    rdb_put_length(out, value->added);
+    rdb_put_length(out, value->group_count);
     for (struct reader groups = reader_of(buf_view(&value->groups)); reader_left(&groups) != 0;)
         put_group(&groups, out);
 }

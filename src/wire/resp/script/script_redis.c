@@ -89,39 +89,6 @@ void script_call_echo(struct script *s, const struct command *command, const str
 
 /* ---- KEYS, SCAN and DBSIZE: what is committed, corrected by the transaction's own writes ---- */
 
-struct partition_read {
-    struct request request;
-    struct fiber *fiber;
-    struct buf *result;
-    bool answered;
-};
-
-static void on_read(struct request *r)
-{
-    struct partition_read *read = CONTAINER_OF(r, struct partition_read, request);
-    if (r->status == ST_OK) buf_put_bytes(read->result, r->result);
-    read->answered = true;
-    fiber_wake(read->fiber);
-}
-
-/* Reads from the partition that has the point *at, and moves that to where the partition ends. The result is p->result. */
-static enum status read_partition(struct resp_program *p, const struct command_op *op, struct point *at)
-{
-    struct partition_read read = {.fiber = fiber_current(), .result = &p->result};
-    struct request *r = &read.request;
-    *r = (struct request){
-        .kind = REQUEST_READ, .table = p->table, .at = *at, .opcode = op->opcode, .op_flags = OP_READ, .done = on_read};
-    buf_put_bytes(&r->body, buf_view(op->body));
-    buf_clear(&p->result);
-    gate_submit(p->door->gate, r);
-    while (!read.answered) fiber_suspend();
-    buf_deinit(&r->body);
-    *at = r->seen_hi;
-    if (r->status != ST_OK) return error_set(&p->err, r->status, "%s", r->err.text);
-    bool reads_all = op->opcode == KV_KEYS || op->opcode == KV_DBSIZE;
-    return r->seen_before && reads_all ? error_set(&p->err, ST_CONFLICT, "partitions were merged") : ST_OK;
-}
-
 /* The answer to one of the three commands, while it is gathered. The keys are in script.scratch. */
 struct listing {
     struct script *script;
@@ -180,7 +147,7 @@ static enum status list_written_key(struct listing *l, struct bytes key)
         struct point at;
         kv_build_key(&body, key);
         place_of(p->context.by, key, &at);
-        enum status st = read_partition(p, &(struct command_op){.opcode = KV_TYPE, .body = &body}, &at);
+        enum status st = resp_program_read_partition(p, &(struct command_op){.opcode = KV_TYPE, .body = &body}, &at);
         buf_deinit(&body);
         if (st != ST_OK) return st;
         l->count -= has_wanted_type(l);
@@ -212,7 +179,7 @@ static enum status read_all_partitions(struct script *s, const struct command_op
     struct point at, end;
     buf_clear(&s->scratch);
     for (place_all(p->context.by, &at, &end); point_compare(&at, &end) < 0;) {
-        enum status st = read_partition(p, op, &at);
+        enum status st = resp_program_read_partition(p, op, &at);
         struct reader r = reader_of(buf_view(&p->result));
         struct result part;
         if (st != ST_OK || resp_program_failed(r, &s->reply)) return st;
@@ -269,7 +236,7 @@ static enum status call_on_all_keys(struct script *s, const struct command *comm
         st = read_all_partitions(s, &op);
     } else if (op.opcode == KV_SCAN && !place_ordered(op.by)) {
         struct point at = point_of_slot((uint32_t)(get_u64(body.p) >> 48) % SLOTS);
-        st = read_partition(p, &op, &at);
+        st = resp_program_read_partition(p, &op, &at);
         if (st == ST_OK) st = put_scan_page(s, &op);
     } else {
         resp_put_errorf(&s->reply, "ERR This Redis command is not allowed from script");
