@@ -123,39 +123,51 @@ static bool is_utf8(struct bytes text)
 }
 
 /* The size of the string at the start of the bytes; 0 if it is malformed. */
-static size_t string_size(struct bytes data)
+static size_t string_size(struct bytes data, bool any_text)
 {
     size_t size = value_size(BSON_STRING, data);
-    return size >= 5 && size <= data.n && data.p[size - 1] == 0 && is_utf8(bytes_of(data.p + 4, size - 5)) ? size : 0;
+    return size >= 5 && size <= data.n && data.p[size - 1] == 0 && (any_text || is_utf8(bytes_of(data.p + 4, size - 5)))
+               ? size
+               : 0;
 }
 
-static bool check_value(struct bson value, unsigned depth_max)
+static bool check_document(struct bytes document, unsigned depth_max, bool any_text);
+
+static bool check_value(struct bson value, unsigned depth_max, bool any_text)
 {
     switch (value.type) {
     case BSON_DOCUMENT:
-    case BSON_ARRAY: return bson_check(value.data, depth_max);
+    case BSON_ARRAY: return check_document(value.data, depth_max, any_text);
     case BSON_STRING:
     case BSON_SYMBOL:
     case BSON_POINTER:
-    case BSON_CODE: return string_size(value.data) != 0;
-    case BSON_REGEX: return is_utf8(value.data);
+    case BSON_CODE: return string_size(value.data, any_text) != 0;
+    case BSON_REGEX: return any_text || is_utf8(value.data);
     case BSON_BOOL: return value.data.p[0] <= 1;
     case BSON_SCOPED_CODE: {
-        size_t code = value.data.n >= 4 ? string_size(bytes_of(value.data.p + 4, value.data.n - 4)) : 0;
-        return code != 0 && bson_check(bytes_of(value.data.p + 4 + code, value.data.n - 4 - code), depth_max);
+        size_t code = value.data.n >= 4 ? string_size(bytes_of(value.data.p + 4, value.data.n - 4), any_text) : 0;
+        return code != 0 &&
+               check_document(bytes_of(value.data.p + 4 + code, value.data.n - 4 - code), depth_max, any_text);
     }
     default: return true;
     }
 }
 
-bool bson_check(struct bytes document, unsigned depth_max)
+static bool check_document(struct bytes document, unsigned depth_max, bool any_text)
 {
     if (depth_max == 0 || document.n < 5 || get_u32(document.p) != document.n || document.p[document.n - 1] != 0)
         return false;
     struct bson_field field = bson_fields((struct bson){BSON_DOCUMENT, document});
     while (bson_next(&field))
-        if (!is_utf8(bytes_str(field.name)) || !check_value(field.value, depth_max - 1)) return false;
+        if (!(any_text || is_utf8(bytes_str(field.name))) || !check_value(field.value, depth_max - 1, any_text))
+            return false;
     return field.rest.n == 0;
+}
+
+bool bson_check(struct bytes document, unsigned depth_max) { return check_document(document, depth_max, false); }
+bool bson_check_structure(struct bytes document, unsigned depth_max)
+{
+    return check_document(document, depth_max, true);
 }
 
 /* ---- scalars ---- */

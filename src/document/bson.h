@@ -61,6 +61,7 @@ size_t bson_count(struct bson container);
 
 /* Whether the bytes are exactly one well-formed document, nested no deeper than this. */
 bool bson_check(struct bytes document, unsigned depth_max);
+bool bson_check_structure(struct bytes document, unsigned depth_max); /* its text need not be UTF-8 */
 
 static inline bool bson_is_container(struct bson v) { return v.type == BSON_DOCUMENT || v.type == BSON_ARRAY; }
 static inline bool bson_is_integer(struct bson v) { return v.type == BSON_INT32 || v.type == BSON_INT64; }

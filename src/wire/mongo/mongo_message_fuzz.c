@@ -66,6 +66,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct doc_context context = {0};
     struct mongo_message message;
+    ASSERT(bson_check_structure(bytes_of(data, size), BSON_DEPTH_MAX) ||
+           !bson_check(bytes_of(data, size), BSON_DEPTH_MAX));
     if (size >= MONGO_HEADER_BYTES && mongo_message_parse(&context, bytes_of(data, size), &message))
         run_language(&context, message.body);
     arena_deinit(&context.arena);
