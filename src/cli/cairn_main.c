@@ -167,10 +167,11 @@ static const struct cli_command commands[] = {
      "makes writable copies of a project, or of some databases, key-value tables and buckets, as of one moment",
      "Without any source, create branches the SQL database cairn. It takes an administrator of every source.",
      branch_main, branch_help},
-    {"import", "postgres://USER@HOST/DATABASE [--check | --cutover | --abandon] [--database NAME] …",
-     "moves a live PostgreSQL database into Cairn",
-     "Lists what Cairn would refuse, copies the schema and the rows, and returns once the cluster follows the source.\n"
-     "It can be interrupted and run again. The password may be in PGPASSWORD. It runs pg_dump to read the schema.",
+    {"import", "SOURCE [--check | --cutover | --abandon] …",
+     "moves a live PostgreSQL, Redis or MongoDB database into Cairn",
+     "SOURCE is postgres://USER@HOST/DATABASE, redis://HOST, rediss://HOST, an RDB file, or mongodb://HOST.\n"
+     "Lists what Cairn would refuse, copies the data, and follows the source's changes. It can be interrupted and run\n"
+     "again. The source's password may be in PGPASSWORD or REDISCLI_AUTH. A project's login imports into that project.",
      import_main, import_help},
     {"load", "FILE|- [--key COLUMN] [--table NAME] [--prefix TEXT] [--sql TABLE] …",
      "loads a CSV, TSV, JSON, JSON Lines, Parquet or deb822 file",

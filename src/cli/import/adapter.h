@@ -72,6 +72,7 @@ struct import_adapter {
 };
 
 extern const struct import_adapter postgres_adapter;
+extern const struct import_adapter redis_adapter;
 
 bool import_flow(const struct import_adapter *adapter, const struct import_options *options); /* prints its error */
 
@@ -83,6 +84,7 @@ bool import_fail(struct import_run *run, const char *format, ...) IMPORT_PRINTF(
 bool import_retry(struct import_run *run, const char *format, ...) IMPORT_PRINTF(2); /* the same, if it may pass */
 void say(const char *format, ...) IMPORT_PRINTF(1);                                  /* one line, escaped */
 void import_refuse(struct import_run *run, const char *format, ...) IMPORT_PRINTF(2);
+bool import_accepts_refusals(struct import_run *run); /* fails if there were any, unless --skip-refused was given */
 void import_compared(struct import_run *run, bool is_equal, const char *format, ...) IMPORT_PRINTF(3);
 bool import_progress_is_due(struct import_run *run); /* true every two seconds: say "copying: …" or the like */
 uint64_t import_now_ns(void);                        /* monotonic */

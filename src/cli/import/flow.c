@@ -12,20 +12,12 @@ static const char *capital_subject(struct import_run *run)
     return arena_printf(&run->arena, "%c%s", toupper((unsigned char)*run->subject), run->subject + 1);
 }
 
-static bool check(const struct import_adapter *adapter, struct import_run *run)
-{
-    return adapter->check(run) &&
-           (run->refused == 0 || run->options->skip_refused ||
-            import_fail(run,
-                        "Cairn refuses what is listed. Change it at the source, or leave it out with --skip-refused"));
-}
-
 static bool begin_or_resume(const struct import_adapter *adapter, struct import_run *run)
 {
     static const char next_step[] = "To move, stop the source's writers and run this again with --cutover.";
     if (run->stage != IMPORT_ABSENT && run->options->check)
         return import_fail(run, "%s is being imported already", run->subject);
-    if (run->stage == IMPORT_ABSENT && !check(adapter, run)) return false;
+    if (run->stage == IMPORT_ABSENT && !(adapter->check(run) && import_accepts_refusals(run))) return false;
     if (run->options->check) return true;
     if (!adapter->copy(run)) return false;
     if (run->cannot_follow) {

@@ -39,6 +39,13 @@ void import_refuse(struct import_run *run, const char *format, ...)
     run->refused++;
 }
 
+bool import_accepts_refusals(struct import_run *run)
+{
+    return run->refused == 0 || run->options->skip_refused ||
+           import_fail(run,
+                       "Cairn refuses what is listed. Change it at the source, or leave it out with --skip-refused");
+}
+
 void import_compared(struct import_run *run, bool is_equal, const char *format, ...)
 {
     va_list arguments;

@@ -1,0 +1,126 @@
+/* copy.c - turns the snapshot's keys into commands, one piece at a time.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/import/redis/redis_internal.h"
+#include "cli/resp_client.h"
+#include "model/kv/stream/kv_build_stream.h"
+
+struct redis_item redis_take_item(struct reader *items, uint8_t type)
+{
+    struct redis_item item = {0};
+    if (type == KV_STREAM) {
+        item.id = kv_take_id(items);
+        item.count = 2 * reader_varint(items);
+        const uint8_t *first = items->p;
+        for (uint64_t i = 0; i < item.count; i++) reader_lp(items);
+        item.value = bytes_of(first, (size_t)(items->p - first));
+        return item;
+    }
+    if (type == KV_TYPE_ZSET) item.score = kv_score_decode(reader_u64(items));
+    item.name = reader_lp(items);
+    if (type != KV_HASH) return item;
+    item.value = reader_lp(items);
+    item.deadline_ms = reader_u64(items);
+    return item;
+}
+
+struct copier {
+    struct redis_import *im;
+    uint64_t database;
+    struct bytes key;
+    bool ok;
+};
+
+static void copy_members(void *ctx, const struct rdb_value *piece)
+{
+    static const char *const formats[] = {
+        [KV_HASH] = "HSET %b", [KV_TYPE_SET] = "SADD %b", [KV_TYPE_LIST] = "RPUSH %b", [KV_TYPE_ZSET] = "ZADD %b"};
+    struct copier *c = ctx;
+    struct buf *out = &c->im->command;
+    uint8_t type = piece->type;
+    if (!c->ok) return;
+    redis_put_front(out, piece->count * (type == KV_HASH || type == KV_TYPE_ZSET ? 2 : 1), formats[type], c->key);
+    for (struct reader in = reader_of(buf_view(&piece->items)); reader_left(&in) != 0;) {
+        struct redis_item item = redis_take_item(&in, type);
+        char score[32];
+        if (type == KV_TYPE_ZSET)
+            command_word(out, bytes_of(score, (size_t)snprintf(score, sizeof score, "%.17g", item.score)));
+        command_word(out, item.name);
+        if (type == KV_HASH) command_word(out, item.value);
+    }
+    c->ok = redis_queue_command(c->im, c->database);
+    for (struct reader in = reader_of(buf_view(&piece->items));
+         c->ok && piece->has_deadlines && reader_left(&in) != 0;) {
+        struct redis_item item = redis_take_item(&in, type);
+        if (item.deadline_ms != 0)
+            c->ok = redis_queue(c->im, c->database, "HPEXPIREAT %b %u FIELDS 1 %b", c->key,
+                                redis_hold(c->im, HOLDS_FIELDS, item.deadline_ms), item.name);
+    }
+}
+
+static void copy_entries(void *ctx, const struct rdb_value *piece)
+{
+    struct copier *c = ctx;
+    for (struct reader in = reader_of(buf_view(&piece->items)); c->ok && reader_left(&in) != 0;) {
+        struct redis_item item = redis_take_item(&in, KV_STREAM);
+        redis_put_front(&c->im->command, item.count, "XADD %b %i", c->key, item.id);
+        for (struct reader strings = reader_of(item.value); reader_left(&strings) != 0;)
+            command_word(&c->im->command, reader_lp(&strings));
+        c->ok = redis_queue_command(c->im, c->database);
+    }
+}
+
+/* Only RESTORE can make an entry pending that was deleted. So a long stream begins as one with its groups and no entries. */
+void redis_stream_payload(const struct rdb_value *last_piece, struct buf *out)
+{
+    struct rdb_value groups = {.type = KV_STREAM, .group_count = last_piece->group_count, .groups = last_piece->groups};
+    rdb_write(last_piece->count_before == 0 ? last_piece : &groups, out);
+}
+
+static void copy_stream(struct copier *c, const struct rdb_value *value)
+{
+    struct buf payload = {0};
+    redis_stream_payload(value, &payload);
+    c->ok = redis_queue(c->im, c->database, "RESTORE %b 0 %b", c->key, buf_view(&payload));
+    buf_deinit(&payload);
+    if (value->count_before == 0) return;
+    rdb_file_pieces(&c->im->snapshot, &(struct rdb_pieces){copy_entries, c});
+    c->ok = c->ok && redis_queue(c->im, c->database, "XSETID %b %i ENTRIESADDED %u MAXDELETEDID %i", c->key,
+                                 value->last, value->added, value->deleted);
+}
+
+bool redis_copy_entry(struct redis_import *im, bool replaces)
+{
+    const struct rdb_entry *entry = &im->snapshot.entry;
+    struct copier c = {im, entry->database, entry->name, true};
+    uint64_t deadline_ms = redis_hold(im, HOLDS_KEYS, entry->deadline_ms);
+    if (entry->value.type == KV_STRING)
+        return redis_queue(im, c.database, deadline_ms != 0 ? "SET %b %b PXAT %u" : "SET %b %b", c.key,
+                           buf_view(&entry->value.items), deadline_ms);
+    if (replaces && !redis_queue(im, c.database, "DEL %b", c.key)) return false;
+    if (entry->value.type == KV_STREAM) copy_stream(&c, &entry->value);
+    else rdb_file_pieces(&im->snapshot, &(struct rdb_pieces){copy_members, &c});
+    return c.ok && (deadline_ms == 0 || redis_queue(im, c.database, "PEXPIREAT %b %u", c.key, deadline_ms));
+}
+
+/* An earlier run has copied the keys before now.offset. It may have copied later ones too, or a part of one. */
+bool redis_copy_snapshot(struct redis_import *im)
+{
+    const struct rdb_entry *entry = &im->snapshot.entry;
+    bool replaces = im->may_repeat_keys || im->now.offset != 0;
+    uint64_t count = 0;
+    char done[32], all[32];
+    for (im->snapshot.next = (struct rdb_place){0};;) {
+        if (!redis_next_entry(im)) return false;
+        if (entry->kind == RDB_ENTRY_END) break;
+        if (!redis_takes_entry(im)) continue;
+        count++;
+        if (entry->place.offset < im->now.offset) continue;
+        if (!redis_copy_entry(im, replaces)) return false;
+        im->now.offset = im->snapshot.next.offset;
+        if (import_progress_is_due(im->run))
+            say("copying: %s of %s keys", cli_thousands(count, done), cli_thousands(im->key_count, all));
+    }
+    if (!redis_commit(im)) return false;
+    say("Copied %s keys.", cli_thousands(count, done));
+    return true;
+}

@@ -1,0 +1,95 @@
+/* replica.c - reads the source's replication stream, from the offset that Cairn has stored.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/import/redis/redis_internal.h"
+
+#define IDLE_NS        (250 * NS_PER_MS)
+#define ACKNOWLEDGE_NS (250 * NS_PER_MS)
+
+/* A source that refuses REPLCONF refuses PSYNC too, or would drop a replica that can't acknowledge. */
+bool redis_ask_to_follow(struct redis_import *im, const struct redis_record *from, struct bytes *out)
+{
+    struct redis_link *link = &im->replica;
+    if (!redis_link_open(link, im->run, im->loop, &im->source_server) ||
+        !redis_temporary_file(im->run, &link->overflow))
+        return false;
+    redis_send(link, "REPLCONF capa eof capa psync2");
+    if (!redis_link_line(link, out)) return false;
+    if (redis_begins(*out, "-")) return true;
+    if (from != NULL) redis_send(link, "PSYNC %b %u", bytes_str(from->origin), from->offset + 1);
+    else redis_send(link, "PSYNC ? -1");
+    return redis_link_line(link, out);
+}
+
+/* The source's WAIT counts this replica, so it is told only what Cairn has committed. */
+static void acknowledge(struct env_timer *timer)
+{
+    struct redis_import *im = CONTAINER_OF(timer, struct redis_import, acknowledger);
+    redis_send(&im->replica, "REPLCONF ACK %u", im->committed.phase == REDIS_FOLLOWING ? im->committed.offset : 0);
+    env_timer_start(timer, ACKNOWLEDGE_NS);
+}
+
+void redis_start_acknowledging(struct redis_import *im)
+{
+    env_timer_init(im->loop, &im->acknowledger, acknowledge);
+    acknowledge(&im->acknowledger);
+}
+
+void redis_stop_following(struct redis_import *im)
+{
+    if (im->acknowledger.fire != NULL) env_timer_stop(&im->acknowledger);
+    redis_link_close(&im->replica);
+}
+
+/* After a failover, the source goes on under a new id. */
+static bool resume(struct redis_import *im)
+{
+    struct bytes line;
+    if (im->replica.stream != NULL) return true;
+    if (!redis_ask_to_follow(im, &im->now, &line) || !redis_link_accepts(&im->replica, line)) return false;
+    im->has_gap = !redis_begins(line, "+CONTINUE");
+    if (im->has_gap)
+        return import_fail(
+            im->run,
+            "there is a gap: the source no longer has its changes after offset %" PRIu64
+            ", or is another server. Stop its writers and use --cutover --recopy; or --abandon, empty Cairn's "
+            "databases, and begin again with a larger repl-backlog-size",
+            im->now.offset);
+    if (line.n == strlen("+CONTINUE ") + ORIGIN_BYTES)
+        memcpy(im->now.origin, line.p + line.n - ORIGIN_BYTES, ORIGIN_BYTES);
+    redis_start_acknowledging(im);
+    return true;
+}
+
+static bool commit_progress(struct redis_import *im)
+{
+    if (!(im->now.offset != im->committed.offset ? redis_commit(im) : redis_check_owner(im))) return false;
+    im->run->has_worked = true;
+    return true;
+}
+
+bool redis_follow_to(struct redis_import *im, uint64_t offset)
+{
+    if (!resume(im)) return false;
+    while (im->now.offset < offset) {
+        struct bytes command;
+        char left[32];
+        if (offset != UINT64_MAX && import_progress_is_due(im->run))
+            say("catching up: %s of the source's log", cli_bytes(offset - im->now.offset, left));
+        if (!redis_link_poll(&im->replica, im->now.offset != im->committed.offset ? 0 : IDLE_NS)) {
+            if (!commit_progress(im)) return false;
+        } else if (!redis_link_reply(&im->replica, &command) || !redis_replay(im, command)) {
+            return false;
+        }
+    }
+    return commit_progress(im);
+}
+
+/* The connection is new, as the source may have closed the last one for being idle. */
+bool redis_catch_up(struct redis_import *im)
+{
+    const char *info;
+    if (im->now.phase != REDIS_FOLLOWING) return true;
+    return redis_link_open(&im->source, im->run, im->loop, &im->source_server) &&
+           redis_info(&im->source, "replication", &info) &&
+           redis_follow_to(im, redis_info_number(info, "master_repl_offset"));
+}

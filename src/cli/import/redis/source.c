@@ -1,0 +1,113 @@
+/* source.c - what the source says about itself, and about the commands that its clients use.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdlib.h>
+
+#include "cli/import/redis/redis_internal.h"
+#include "wire/resp/command.h"
+
+enum { SOURCE_VERSION_MIN = 7 }; /* earlier ones replicate relative expiries */
+
+bool redis_info(struct redis_link *link, const char *section, const char **out)
+{
+    struct bytes reply;
+    if (!redis_ask(link, &reply, "INFO %b", bytes_str(section))) return false;
+    *out = arena_string(&link->run->arena, redis_next(&reply).text);
+    return true;
+}
+
+uint64_t redis_info_number(const char *info, const char *name)
+{
+    char label[64];
+    snprintf(label, sizeof label, "\n%s:", name);
+    const char *found = strstr(info, label);
+    return found != NULL ? strtoull(found + strlen(label), NULL, 10) : 0;
+}
+
+bool redis_info_next_database(const char **info, uint64_t *out)
+{
+    const char *found = strstr(*info, "\ndb");
+    if (found == NULL) return false;
+    *info = found + strlen("\ndb");
+    *out = strtoull(*info, NULL, 10);
+    return true;
+}
+
+bool redis_open_source(struct redis_import *im)
+{
+    const char *info;
+    if (!redis_link_open(&im->source, im->run, im->loop, &im->source_server) ||
+        !redis_info(&im->source, "default", &info))
+        return false;
+    if (redis_info_number(info, "redis_version") < SOURCE_VERSION_MIN)
+        return import_fail(im->run, "the source is older than Redis %d: import its RDB file instead",
+                           SOURCE_VERSION_MIN);
+    if (strstr(info, "_mode:sentinel") != NULL)
+        return import_fail(im->run, "the source is a Sentinel: give the address of its master");
+    return redis_info_number(info, "cluster_enabled") == 0 ||
+           import_fail(im->run, "the source is a node of Redis Cluster, which cannot be imported");
+}
+
+/* ---- commands ---- */
+
+struct command_use {
+    struct bytes name;
+    uint64_t calls;
+    bool is_lacking, writes, reads;
+};
+
+static bool next_use(const char **info, struct command_use *out)
+{
+    const char *name = strstr(*info, "\ncmdstat_"), *calls = name != NULL ? strstr(name, ":calls=") : NULL;
+    if (calls == NULL) return false;
+    name += strlen("\ncmdstat_");
+    *out = (struct command_use){bytes_of(name, (size_t)(calls - name)), strtoull(calls + strlen(":calls="), NULL, 10)};
+    *info = calls;
+    return true;
+}
+
+/* The writes of a script are counted as commands of their own. */
+static bool classify(struct redis_import *im, struct command_use *use)
+{
+    const struct command *command = command_find(use->name);
+    struct bytes reply;
+    use->is_lacking = command == NULL || bytes_equal_nocase(use->name, "move") ||
+                      bytes_equal_nocase(use->name, "swapdb");
+    if (command != NULL) {
+        use->writes = (command->flags & (COMMAND_WRITE | COMMAND_RUNS_SCRIPT)) == COMMAND_WRITE;
+        return true;
+    }
+    redis_send(&im->source, "COMMAND INFO %b", use->name);
+    if (!redis_link_reply(&im->source, &reply)) return false;
+    for (struct reply_part part; (part = redis_next(&reply)).type != 0;) {
+        use->writes |= bytes_equal_nocase(part.text, "write");
+        use->reads |= bytes_equal_nocase(part.text, "readonly");
+    }
+    return true;
+}
+
+bool redis_check_commands(struct redis_import *im)
+{
+    const char *info;
+    if (!redis_info(&im->source, "commandstats", &info)) return false;
+    for (struct command_use use; next_use(&info, &use);) {
+        if (!classify(im, &use)) return false;
+        if (use.is_lacking && use.calls != 0 && (use.writes || use.reads))
+            import_refuse(im->run, "the command %.*s, which the source has run since its start or CONFIG RESETSTAT",
+                          SHOWN(use.name));
+    }
+    return true;
+}
+
+bool redis_count_writes(struct redis_import *im, uint64_t *out)
+{
+    const char *info;
+    *out = 0;
+    if (!redis_info(&im->source, "commandstats", &info)) return false;
+    if (strstr(info, "\ncmdstat_") == NULL)
+        say("note: the source does not count its commands, so a writer may go unnoticed");
+    for (struct command_use use; next_use(&info, &use);) {
+        if (!classify(im, &use)) return false;
+        if (use.writes) *out += use.calls;
+    }
+    return true;
+}
