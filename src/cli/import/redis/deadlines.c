@@ -9,6 +9,7 @@
 
 #define HELD_FROM_MS (5ull << 60)
 #define HELD_SPAN_MS (1ull << 44) /* a deadline after the year 2500 needs no holding */
+enum { SMALL_HASH_BYTES = 4096 }; /* of the names of its fields */
 
 uint64_t redis_hold(struct redis_import *im, enum redis_holds kind, uint64_t deadline_ms)
 {
@@ -62,13 +63,41 @@ static bool release(struct redis_import *im, uint64_t database, const struct byt
     return ok;
 }
 
+/* Sets the number of each hash that is large or has a held field. That takes two round trips for the whole page. */
+static bool mark_hashes(struct redis_import *im, struct redis_page *page)
+{
+    struct redis_link *link = &im->target;
+    struct bytes reply;
+    redis_page_send(link, page, "HSCAN %b 0 COUNT 128 NOVALUES");
+    for (size_t i = 0; i < page->count; i++) {
+        if (!redis_link_reply(link, &reply) || !redis_link_accepts(link, reply)) return false;
+        redis_next(&reply);
+        bool is_whole = bytes_equal(redis_next(&reply).text, BYTES_LIT("0"));
+        uint64_t fields = redis_next(&reply).count;
+        page->numbers[i] = !is_whole || fields == 0 || reply.n > SMALL_HASH_BYTES;
+        if (page->numbers[i] != 0) continue;
+        redis_put_front(&im->command, fields, "HPEXPIRETIME %b FIELDS %u", page->names[i], fields);
+        buf_put_bytes(&im->command, reply);
+    }
+    redis_link_write(link, buf_view(&im->command));
+    buf_clear(&im->command);
+    for (size_t i = 0; i < page->count; i++) {
+        if (page->numbers[i] != 0) continue;
+        if (!redis_link_reply(link, &reply) || !redis_link_accepts(link, reply)) return false;
+        for (uint64_t left = redis_next(&reply).count; left != 0; left--)
+            page->numbers[i] |= is_held((uint64_t)redis_number(redis_next_whole(&reply)));
+    }
+    return true;
+}
+
 static bool release_hashes(struct redis_import *im, uint64_t database)
 {
     struct redis_page page = {.type = "hash"};
     bool ok = true;
     while (ok && !page.is_last) {
-        ok = redis_select(im, database) && redis_page_next(&im->target, &page);
-        for (size_t i = 0; ok && i < page.count; i++) ok = release(im, database, &page.names[i]);
+        ok = redis_select(im, database) && redis_page_next(&im->target, &page) && mark_hashes(im, &page);
+        for (size_t i = 0; ok && i < page.count; i++)
+            ok = page.numbers[i] == 0 || release(im, database, &page.names[i]);
     }
     arena_deinit(&page.arena);
     return ok;

@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+"""`cairn import` from Redis: as a replica, by SCAN and from a file; refusals, gaps and differences; the way out."""
+# SPDX-License-Identifier: Apache-2.0
+import sys
+
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
+from redis_move import CHANGES, FAR_MS, Connection, assert_same, do, fill_all, move_from
+
+PLANTED = {"count": "INCR count", "list": "LSET list 2000 x", "set": "SADD set y", "hash": "HSET hash 7 x",
+           "zset": "ZINCRBY zset 1e-9 9", "jobs": "XCLAIM jobs g one 0 2", "timed": f"PEXPIREAT timed {FAR_MS + 1}",
+           "sketch": "PFADD sketch planted", "b": "DEL b", "extra": "SET extra 1", "sorted": "SET sorted 1",
+           "stream": "XGROUP SETID stream idle 1"}
+
+
+def as_replica(move):
+    source, target = move.source, move.target
+    fill_all(source)
+    assert "0 refused" in move.run("--check") and target("DBSIZE") == 0
+    with move.running():
+        do(source, CHANGES)
+        wait_until(lambda: target("GET", "count") == b"3", "the changes arrive")
+    # The first deadline has passed by the time that Cairn hears of it.
+    do(source, "INCR count; MULTI; SET renewed 1 PX 1000; PERSIST renewed; EXEC; SET gone 1 PX 1000")
+    wait_until(lambda: not source("EXISTS", "gone"), "a key expires")
+    with move.running() as follower:
+        do(target, ";".join(PLANTED.values()))
+        output = move.run("--cutover", code=1)
+        assert follower.wait(PATIENCE_SECONDS) == 0
+    assert {line.split('"')[1] for line in output.splitlines() if line.startswith("the key")} == set(PLANTED), output
+    assert "DIFFERENT: database 0" in output and "equal: database 3" in output, output
+    assert "The cutover is done" in move.run("--cutover", "--recopy")
+    assert_same(source, target)
+    move.check_way_out()
+    assert "has keys already" in move.run(code=1)
+
+
+def with_gap(move):
+    do(move.source, "CONFIG SET repl-backlog-size 16384 repl-diskless-sync no; SET timed 1 EX 9000")
+    move.run("--no-follow")
+    do(move.source, "SWAPDB 1 2; INCR count")
+    assert "not applied: SWAPDB" in move.run("--no-follow", code=1)
+    wait_until(lambda: b"connected_slaves:0" in move.source("INFO"), "the source forgets its replica")
+    for _ in range(20):
+        move.source("APPEND", "long", "x" * 20000)
+    assert "there is a gap" in move.run(code=1)
+    move.run("--cutover", "--recopy")
+    assert_same(move.source, move.target)
+
+
+def by_scan(move):
+    source = move.source
+    do(source, "ACL SETUSER mover on >p@ss ~* +@read +@connection +info +function|dump; SET timed 1 EX 9000")
+    do(source, "SET cairn:import 1; SETRANGE huge 17000000 x; SET moved 1; MOVE moved 17; RPUSH list a b")
+    source("SADD", "wide", "x" * 70000)
+    source("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")
+    move.address = f"redis://mover:secret@127.0.0.1:{move.port}"
+    output = move.run(code=1)
+    assert "WRONGPASS" in output and "secret" not in output, output
+    move.address = move.address.replace("secret", "p%40ss")
+    output = move.run(code=1)
+    for text in '"cairn:import"', '"huge"', '"wide"', "name=lib", "database 17", "command move", "writers must stop":
+        assert text in output, (text, output)
+    assert move.target("DBSIZE") == 0
+    assert "later writes are not followed" in move.run("--skip-refused")
+    move.run("--cutover", "--skip-refused")
+    do(source, "DEL cairn:import huge wide")
+    assert_same(source, move.target)
+
+
+def from_file(move):
+    do(move.source, "SET timed value EX 9000; SELECT 3; RPUSH list a b")
+    file = move.save()
+    move.address, whole = str(file), file.read_bytes()
+    for damaged, text in (whole[:-12], "cut short"), (whole.replace(b"value", b"valve"), "checksum"), (b"a", "not an"):
+        file.write_bytes(damaged)
+        assert text in move.run(code=1) and move.target("DBSIZE") == 0
+    file.write_bytes(whole)
+    assert "does not apply" in move.run("--database", "x", code=2)
+    move.run()
+    do(move.target, "SET extra 1")
+    assert "keys that the file lacks" in move.run("--cutover", code=1)
+    move.run("--cutover", "--recopy")
+    assert_same(move.source, move.target)
+
+
+def abandoned(move):
+    do(move.source, "SET timed 1 EX 9000")
+    move.run("--no-follow")
+    move.run("--abandon")
+    assert_same(move.source, move.target)
+    assert "no import" in move.run("--abandon", code=1)
+
+
+with Cluster(sys.argv[1]) as cluster:
+    outsider = Connection(cluster.port)
+    do(outsider, "SET outsider 1; SELECT 3; SET outsider 1")
+    for case in as_replica, with_gap, by_scan, from_file, abandoned:
+        with move_from(cluster.nodes[0], "redis-server", "--databases", "20") as current:
+            case(current)
+    assert outsider("KEYS", "*") == [b"outsider"]
