@@ -6,6 +6,7 @@ import sys
 from cluster import PATIENCE_SECONDS, Cluster, wait_until
 from redis_move import CHANGES, FAR_MS, Connection, assert_same, do, fill_all, move_from
 
+OFFSET = 5  # in the import's record
 PLANTED = {"count": "INCR count", "list": "LSET list 2000 x", "set": "SADD set y", "hash": "HSET hash 7 x",
            "zset": "ZINCRBY zset 1e-9 9", "jobs": "XCLAIM jobs g one 0 2", "timed": f"PEXPIREAT timed {FAR_MS + 1}",
            "sketch": "PFADD sketch planted", "b": "DEL b", "extra": "SET extra 1", "sorted": "SET sorted 1",
@@ -30,6 +31,7 @@ def as_replica(move):
     assert "DIFFERENT: database 0" in output and "equal: database 3" in output, output
     assert "The cutover is done" in move.run("--cutover", "--recopy")
     assert_same(source, target)
+    do(target, "LOCK left_out 3600000")
     move.check_way_out()
     assert "has keys already" in move.run(code=1)
 
@@ -85,6 +87,15 @@ def from_file(move):
 
 def abandoned(move):
     do(move.source, "SET timed 1 EX 9000")
+    move.run("--no-follow")
+    before = move.target("GET", "cairn:import").split()
+    do(move.source, "INCR count")
+    move.run("--no-follow")
+    # A kill between the commits of two databases leaves the offset to resume at behind what the first has applied.
+    record = move.target("GET", "cairn:import").split()
+    assert int(before[OFFSET]) < int(record[OFFSET])
+    record[OFFSET] = before[OFFSET]
+    move.target("SET", "cairn:import", b" ".join(record))
     move.run("--no-follow")
     move.run("--abandon")
     assert_same(move.source, move.target)

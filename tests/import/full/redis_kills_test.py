@@ -15,6 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from redis_move import Connection, assert_same, do, fill_all, move_from, redis_server  # noqa: E402
 
 CAIRN = sys.argv[1]
+GRANTS = "~* +@read +@connection +info +function|dump +replconf +psync"  # as in the guide
 
 
 def write_until(stop, port):
@@ -91,8 +92,9 @@ def within_memory(move):
 
 def with_tls(directory):
     def run(*options):
-        return subprocess.run([CAIRN, "import", f"rediss://127.0.0.1:{port}", "--address", cluster.nodes[0].address,
-                               "--tls", ours, "--user", project.user, *options], text=True, capture_output=True,
+        return subprocess.run([CAIRN, "import", f"rediss://mover:@127.0.0.1:{port}", "--tls", ours, "--user",
+                               project.user, "--address", cluster.nodes[0].address, *options],
+                              text=True, capture_output=True,
                               env={**os.environ, "CAIRN_PASSWORD": project.password, "REDISCLI_AUTH": "secret"})
 
     ours, theirs, port = directory / "ours/127.0.0.1", directory / "theirs/127.0.0.1", free_port()
@@ -100,9 +102,9 @@ def with_tls(directory):
         subprocess.run([CAIRN, "cert", files.name, "--dir", files.parent], check=True, stdout=subprocess.DEVNULL)
     with Cluster(CAIRN, options=["--tls", str(ours)]) as cluster, redis_server(
             "redis-server", "--tls-port", str(port), "--tls-cert-file", theirs / "tls.crt", "--tls-key-file",
-            theirs / "tls.key", "--tls-ca-cert-file", theirs / "ca.crt", "--requirepass", "secret") as plain:
+            theirs / "tls.key", "--tls-ca-cert-file", theirs / "ca.crt", "--requirepass", "other") as plain:
         project = create_project(cluster.nodes[0], "shop")
-        do(Connection(plain), "AUTH secret; MSET a 1 b 2")
+        do(Connection(plain), "AUTH other; MSET a 1 b 2; ACL SETUSER mover on >secret " + GRANTS)
         assert "certificate" in run("--source-tls", ours).stderr
         assert "has caught up" in (done := run("--source-tls", theirs, "--no-follow")).stdout, done
         assert "equal: database 0, 2 keys" in (done := run("--source-tls", theirs, "--cutover")).stdout, done

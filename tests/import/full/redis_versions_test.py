@@ -11,9 +11,9 @@ from conda import conda_environment
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from redis_move import CHANGES, assert_same, do, fill_all, move_from  # noqa: E402
 
-NEWER = """HSETEX fields EX 9000 FIELDS 4 a 1 b 2 c 3 d 4; HGETEX fields EX 8000 FIELDS 1 a; HPERSIST fields FIELDS 1 b
-HINCRBYFLOAT fields c 1.5; HEXPIRE fields 9500 GT FIELDS 2 a c; HGETDEL fields FIELDS 1 d; SET b 3 IFEQ 2 EX 9000
-HSETEX fields FNX PX 1000 FIELDS 2 renewed 1 gone 1; HPERSIST fields FIELDS 1 renewed"""
+NEWER = """HSETEX user EX 9000 FIELDS 4 a 1 b 2 c 3 d 4; HGETEX user EX 8000 FIELDS 1 a; HPERSIST user FIELDS 1 b
+HINCRBYFLOAT user c 1.5; HEXPIRE user 9500 GT FIELDS 2 a c; HGETDEL user FIELDS 1 d; SET b 3 IFEQ 2 EX 9000
+HSETEX user FNX PX 1000 FIELDS 2 renewed 1 gone 1; HPERSIST user FIELDS 1 renewed"""
 
 
 def installed(package):
@@ -27,7 +27,7 @@ def follow(move):
     move.run("--no-follow")
     do(source, f"{CHANGES};{NEWER}")
     source("RESTORE", "restored", 9_000_000, source("DUMP", "small"))
-    wait_until(lambda: source("HLEN", "fields") == 4, "a field expires")
+    wait_until(lambda: source("HLEN", "user") == 4, "a field expires")
     move.run("--no-follow")
     do(move.target, "HPERSIST hash FIELDS 1 7")
     output = move.run("--cutover", "--recopy")
@@ -55,7 +55,7 @@ with Cluster(sys.argv[1]) as cluster:
     with move_from(cluster.nodes[0], valkey) as current:
         follow(current)
         for side in current.source, current.target:
-            do(side, "DEL hash small fields restored")  # Valkey stores the deadlines of fields in another form
+            do(side, "DEL hash small user restored")  # Valkey stores the deadlines of fields in another form
         current.check_way_out(valkey)
     with move_from(cluster.nodes[0], redis) as current:
         refusals(current)

@@ -15,6 +15,9 @@ bool redis_ask_to_follow(struct redis_import *im, const struct redis_record *fro
     redis_send(link, "REPLCONF capa eof capa psync2");
     if (!redis_link_line(link, out)) return false;
     if (redis_begins(*out, "-")) return true;
+    /* Valkey sends the deadlines of fields only to a replica of this version. Redis answers with an error. */
+    redis_send(link, "REPLCONF version 9.0.0");
+    if (!redis_link_line(link, out)) return false;
     if (from != NULL) redis_send(link, "PSYNC %b %u", bytes_str(from->origin), from->offset + 1);
     else redis_send(link, "PSYNC ? -1");
     return redis_link_line(link, out);

@@ -141,13 +141,14 @@ static bool scan_database(struct redis_import *im, struct scanner *scanner, uint
     return ok;
 }
 
-/* FUNCTION DUMP gives the libraries as they stand in a file. A source that forbids it is taken to have none. */
+/* FUNCTION DUMP gives the libraries as they stand in a file. */
 static bool receive_functions(struct redis_import *im)
 {
     struct bytes reply;
     redis_send(&im->source, "FUNCTION DUMP");
     if (!redis_link_reply(&im->source, &reply)) return false;
     struct reply_part dump = redis_next(&reply);
+    if (dump.type == '-') say("note: the source forbids FUNCTION DUMP, so its functions are not checked");
     return dump.type != '$' || dump.text.n <= RDB_FOOTER_BYTES ||
            spool(im, bytes_of(dump.text.p, dump.text.n - RDB_FOOTER_BYTES));
 }
