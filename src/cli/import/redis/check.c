@@ -35,6 +35,9 @@ bool redis_takes_entry(struct redis_import *im)
 static bool check_room(struct redis_import *im, uint64_t wanted)
 {
     const char *info;
+    if (!redis_info(&im->target, "cluster", &info)) return false;
+    if (redis_info_number(info, "cluster_enabled") != 0)
+        return import_fail(im->run, "an import needs transactions across slots, and so a node without redis-redirects");
     if (!redis_info(&im->target, "keyspace", &info)) return false;
     for (uint64_t database; redis_info_next_database(&info, &database);)
         if (database < TABLE_DATABASES && wanted >> database & 1 && !redis_uses(im, database))

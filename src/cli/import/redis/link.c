@@ -122,7 +122,7 @@ static const char *name_of(const struct redis_link *link)
 
 static struct bytes unread(const struct redis_link *link)
 {
-    return link->in.n != 0 ? bytes_of(link->in.p + link->in_at, link->in.n - link->in_at) : BYTES_LIT("");
+    return link->in.p != NULL ? bytes_of(link->in.p + link->in_at, link->in.n - link->in_at) : BYTES_LIT("");
 }
 
 static bool has_news(const struct redis_link *link)
@@ -206,7 +206,7 @@ bool redis_link_line(struct redis_link *link, struct bytes *out)
 {
     for (;;) {
         struct bytes all = unread(link);
-        const uint8_t *end = memchr(all.p, '\n', all.n);
+        const uint8_t *end = all.p != NULL ? memchr(all.p, '\n', all.n) : NULL;
         if (end == NULL && all.n > LINE_BYTES_MAX) return not_redis(link);
         if (end == NULL && !read_more(link)) return false;
         if (end == NULL) continue;
@@ -222,10 +222,7 @@ static const char *hint_for(const struct redis_link *link, struct bytes error)
 {
     if (!link->server->is_cairn)
         return redis_begins(error, "-NOAUTH") ? " (give the password in the address, or in REDISCLI_AUTH)" : "";
-    if (redis_begins(error, "-NOAUTH")) return connection_login_hint();
-    bool needs_transactions = redis_begins(error, "-MOVED") || redis_begins(error, "-CROSSSLOT");
-    return needs_transactions ? " (an import needs transactions across slots, and so a node without redis-redirects)"
-                              : "";
+    return redis_begins(error, "-NOAUTH") ? connection_login_hint() : "";
 }
 
 bool redis_link_accepts(struct redis_link *link, struct bytes reply)
