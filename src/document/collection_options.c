@@ -89,7 +89,7 @@ static void check_options(struct collection *collection, struct bson options)
     if (bson_get(options, "pipeline").type != BSON_MISSING)
         doc_fail(context, DOC_INVALID_OPTIONS, "'pipeline' requires 'viewOn'");
     check_word(context, options, "validationLevel", "off strict moderate");
-    check_word(context, options, "validationAction", "error warn");
+    check_word(context, options, "validationAction", "error warn errorAndLog");
     const struct filter *validator = parse_validator(context, options);
     if (filter_has(validator, FILTER_TEXT) || filter_near(validator) != NULL)
         doc_fail(context, DOC_BAD_VALUE, "a validator can't use $text or $near");

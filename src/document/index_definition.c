@@ -18,6 +18,9 @@
 #include "document/index_marks.h"
 #include "document/text_query.h"
 
+/* These only tune MongoDB's own storage, and change no result. They are not kept. */
+#define TUNING_OPTIONS "storageEngine coarsestIndexedLevel finestIndexedLevel textIndexVersion 2dsphereIndexVersion"
+
 enum { WEIGHT_MAX = 99999, WILDCARD_KEY_BYTES_MAX = 4096 };
 
 /* The length of the path before "$**", with its dot. SIZE_MAX if it does not end so. */
@@ -187,12 +190,11 @@ static void put_geo_options(struct doc_builder *definition, struct bson given)
 
 struct bson index_check_definition(struct collection *collection, struct bson given)
 {
-    static const char *const own_options[] = {
-        [INDEX_ORDINARY] = "",
-        [INDEX_HASHED] = "",
-        [INDEX_WILDCARD] = "wildcardProjection",
-        [INDEX_TEXT] = "weights default_language language_override textIndexVersion",
-        [INDEX_GEO] = "2dsphereIndexVersion bits min max"};
+    static const char *const own_options[] = {[INDEX_ORDINARY] = "",
+                                              [INDEX_HASHED] = "",
+                                              [INDEX_WILDCARD] = "wildcardProjection",
+                                              [INDEX_TEXT] = "weights default_language language_override",
+                                              [INDEX_GEO] = "bits min max"};
     struct doc_context *context = collection->context;
     struct bson pattern = bson_get(given, "key"), expiry = bson_get(given, "expireAfterSeconds"),
                 collation = bson_get(given, "collation");
@@ -202,7 +204,8 @@ struct bson index_check_definition(struct collection *collection, struct bson gi
         context, given, "an index",
         arena_printf(
             &context->arena,
-            "key name unique sparse hidden collation partialFilterExpression expireAfterSeconds background v ns %s",
+            "key name unique sparse hidden collation partialFilterExpression expireAfterSeconds background v ns " TUNING_OPTIONS
+            " %s",
             own_options[type]));
     if (expiry.type != BSON_MISSING) index_check_expiry(context, pattern, expiry);
     if (pattern.type != BSON_DOCUMENT || bson_count(pattern) == 0 || bson_count(pattern) > INDEX_FIELDS_MAX ||

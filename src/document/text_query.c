@@ -10,10 +10,15 @@
 
 #include "base/hash.h"
 #include "base/map.h"
-#include "scalar/search/words.h"
+#include "document/text_languages.h"
 
 enum { TERM_BYTES_MAX = 1024, SCORES_MAX = 4 << 20, BYTES_PER_POLL = 4096 };
-enum folding { FOLD_CASE = 1, FOLD_DIACRITICS = 2, FOLD_ALL = 3 };
+enum folding {
+    FOLD_CASE = 1,
+    FOLD_DIACRITICS = 2,
+    FOLD_ALL = 3,
+    FOLD_TURKISH = 4 /* I is the capital of a dotless i */
+};
 
 struct text_query {
     struct bson index;
@@ -25,23 +30,7 @@ struct text_query {
 
 /* ---- words ---- */
 
-static const struct configuration *language_named(struct doc_context *context, struct bson name)
-{
-    static const char *const languages[][3] = {{"english", "english", "en"}, {"simple", "none", "none"},
-                                               {"french", "french", "fr"},   {"german", "german", "de"},
-                                               {"dutch", "dutch", "nl"},     {"spanish", "spanish", "es"}};
-    const char *wanted = NULL;
-    for (size_t i = 0; i < ARRAY_COUNT(languages); i++)
-        if (strcasecmp(bson_text(name), languages[i][1]) == 0 || strcasecmp(bson_text(name), languages[i][2]) == 0)
-            wanted = languages[i][0];
-    if (wanted == NULL) doc_unsupported(context, "for a text index, the language", bson_text(name));
-    uint32_t oid;
-    size_t number = 0;
-    while (wanted != NULL && strcmp(configuration_at(number, &oid)->name, wanted) != 0) number++;
-    return configuration_at(number, &oid);
-}
-
-void text_check_language(struct doc_context *context, struct bson name) { language_named(context, name); }
+void text_check_language(struct doc_context *context, struct bson name) { text_language_named(context, name); }
 
 static UChar32 next_character(struct bytes text, size_t *at)
 {
@@ -72,7 +61,9 @@ static struct bytes fold(struct doc_context *context, struct bytes text, unsigne
     size_t size = 0;
     for (size_t at = 0, step = 1; at < text.n && (step % BYTES_PER_POLL != 0 || doc_poll(context)); step++) {
         UChar32 character = next_character(text, &at);
-        if (folding & FOLD_CASE) character = u_foldCase(character, U_FOLD_CASE_DEFAULT);
+        if (folding & FOLD_CASE)
+            character = u_foldCase(character,
+                                   folding & FOLD_TURKISH ? U_FOLD_CASE_EXCLUDE_SPECIAL_I : U_FOLD_CASE_DEFAULT);
         if (folding & FOLD_DIACRITICS) character = without_diacritics(character);
         if (character != 0) U8_APPEND_UNSAFE(folded, size, character);
     }
@@ -135,6 +126,7 @@ static bool is_stop_word(const struct configuration *language, struct bytes word
 static void add_terms(struct doc_context *context, const struct configuration *language, struct bytes text,
                       unsigned folding, struct doc_list *terms)
 {
+    unsigned alphabet = strcmp(language->name, "turkish") == 0 ? FOLD_TURKISH : 0;
     for (size_t at = 0; at < text.n && doc_poll(context);) {
         size_t start = at, clipped = at;
         while (at < text.n && (at % BYTES_PER_POLL != 0 || doc_poll(context)) &&
@@ -142,8 +134,8 @@ static void add_terms(struct doc_context *context, const struct configuration *l
             if (at - start <= TERM_BYTES_MAX) clipped = at;
         }
         struct bytes word = bytes_of(text.p + start, clipped - start);
-        if (word.n == 0 || is_stop_word(language, fold(context, word, FOLD_CASE))) continue;
-        word = word_stem(&context->arena, language, fold(context, word, folding & FOLD_CASE));
+        if (word.n == 0 || is_stop_word(language, fold(context, word, FOLD_CASE | alphabet))) continue;
+        word = word_stem(&context->arena, language, fold(context, word, (folding & FOLD_CASE) | alphabet));
         doc_list_add(context, terms, BSON_NONE)->key = fold(context, word, folding & FOLD_DIACRITICS);
     }
 }
@@ -187,7 +179,7 @@ static void walk_value(struct text_walk *walk, struct bson value, const char *pa
         return;
     }
     struct bson own = value.type == BSON_DOCUMENT ? bson_get(value, walk->override) : BSON_NONE;
-    if (own.type != BSON_MISSING) language = language_named(context, own);
+    if (own.type != BSON_MISSING) language = text_language_named(context, own);
     for (struct bson_field field = bson_fields(value); bson_next(&field) && doc_poll(context);) {
         if (field.value.type != BSON_STRING && !bson_is_container(field.value)) continue;
         if (value.type == BSON_ARRAY) {
@@ -204,7 +196,7 @@ static const struct text *texts_of(struct doc_context *context, struct bson inde
 {
     struct text_walk walk = {context, bson_get(index, "weights"), bson_text(bson_get(index, "language_override"))};
     walk.takes_all = bson_get(walk.weights, "$**").type != BSON_MISSING;
-    walk_value(&walk, document, "", language_named(context, bson_get(index, "default_language")));
+    walk_value(&walk, document, "", text_language_named(context, bson_get(index, "default_language")));
     return walk.texts;
 }
 
@@ -273,7 +265,7 @@ struct text_query *text_query_new(struct doc_context *context, struct bson index
                      (bson_is_true(bson_get(operand, "$diacriticSensitive")) ? 0u : FOLD_DIACRITICS);
     parse_search(
         context, query,
-        language_named(context, language.type != BSON_MISSING ? language : bson_get(index, "default_language")),
+        text_language_named(context, language.type != BSON_MISSING ? language : bson_get(index, "default_language")),
         bson_string(bson_get(operand, "$search")));
     query->terms = as_strings(context, query->terms);
     doc_list_unique(&query->wanted);

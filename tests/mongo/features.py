@@ -81,6 +81,27 @@ def check_text_search(db: Any) -> None:
     same([search(word) for word in ("can't", "now", "would")], [[], [5], []])
 
 
+def check_text_languages(db: Any) -> None:
+    db.c.create_index([("t", "text")])
+    for language, stop_word, written, sought in [
+            ("da", "og", "hestene", "heste"), ("fi", "ja", "talossa", "talo"), ("hu", "és", "házak", "ház"),
+            ("it", "gli", "gatti", "gatto"), ("nb", "ikke", "bilene", "bil"), ("Portuguese", "não", "livros", "livro"),
+            ("ro", "acea", "lupilor", "lup"), ("ru", "она", "Книги", "книга"), ("sv", "och", "flickorna", "flicka"),
+            ("tr", "ve", "KAPILAR", "kapı")]:
+        db.c.insert_one({"_id": language, "language": language, "t": f"{stop_word} {written}"})
+        found = [ids(db.c.find({"$text": {"$search": word, "$language": language}})) for word in (stop_word, sought)]
+        same(found, [[], [language]], language)
+    same(db.c.delete_many({}).deleted_count, 10)
+
+
+def check_options_of_storage(db: Any) -> None:
+    engine = {"wiredTiger": {"configString": "block_compressor=zstd"}}
+    db.create_collection("c", storageEngine=engine, indexOptionDefaults={"storageEngine": engine})
+    db.c.create_index("a", storageEngine=engine)
+    db.c.create_index([("b", "2dsphere")], finestIndexedLevel=20, coarsestIndexedLevel=5)
+    same(sorted(db.c.index_information()), ["_id_", "a_1", "b_2dsphere"])
+
+
 def check_places(db: Any) -> None:
     def within(region: object) -> list[Any]:
         return sorted(ids(db.c.find({"at": {"$geoWithin": region}})))
@@ -342,4 +363,5 @@ def check_empty_timestamps(db: Any) -> None:
 CHECKS = [check_bulk_write, check_empty_timestamps, check_orders_of_updates_and_hints, check_paths_with_dollars,
           check_bounds, check_clustered_collections, check_background_is_kept, check_stable_api,
           check_collations, check_text_search, check_places, check_hashed_and_wildcard_indexes, check_validators,
-          check_views, check_capped_collections, check_expressions, check_stages]
+          check_views, check_capped_collections, check_expressions, check_stages, check_text_languages,
+          check_options_of_storage]

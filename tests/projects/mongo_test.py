@@ -50,6 +50,7 @@ CHANGES = [
 OF_ADMIN = [
     {"bulkWrite": 1, "ops": [{"insert": 0, "document": {"v": OWN}}], "nsInfo": [{"ns": "app.items"}]},
     {"applyOps": [{"op": "i", "ns": "app.items", "o": {"_id": 77, "v": OWN}}]},
+    {"_mergeAuthzCollections": 1, "tempUsersCollection": "admin.tempusers"},
     {"renameCollection": "app.items", "to": "app.renamed"}]
 DROPS = [{"dropUser": "clerk"}, {"dropAllUsersFromDatabase": 1}, {"dropRole": "team"}, {"dropAllRolesFromDatabase": 1},
          {"drop": "view"}, {"dropDatabase": 1}]

@@ -162,7 +162,7 @@ MONGO = {name: users for users, names in [
     (ANYBODY, "connectionStatus whatsmyuri authenticate logout"),
     (LOGIN, "getParameter killOp killSessions killAllSessions startSession refreshSessions fsync"),
     (READ, "collStats collstats dbStats dbstats"),
-    (OWN, "validate"),
+    (OWN, "validate _mergeAuthzCollections"),
     (ADMIN, "currentOp"),  # without $ownOps, it shows other users' commands
     (MONITOR, "serverStatus hostInfo getCmdLineOpts getLog replSetGetStatus replSetGetConfig"),
     (ADMIN, """usersInfo createUser updateUser grantRolesToUser revokeRolesFromUser dropUser dropAllUsersFromDatabase

@@ -1,5 +1,6 @@
 /* mongo_command.c - the table of commands, and what is checked before one runs.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/diag.h"
 #include "base/hash.h"
 #include "base/release.h"
 #include "data/audited.h"
@@ -26,6 +27,15 @@ static void build_info(struct mongo_command *command)
 /* A session holds nothing but its transaction, which drivers abort themselves and which expires otherwise. */
 static void acknowledge(struct mongo_command *command) {}
 
+/* A dump's users are not restored: the first would turn logins on for the whole cluster, in the middle of the restore. An error
+ * would end mongorestore before it has replayed the oplog and built the indexes. */
+static void skip_dumped_users(struct mongo_command *command)
+{
+    diag(DIAG_WARN, "documents.users_not_restored client=%s", command->peer);
+    doc_put_text(&command->reply, "note",
+                 "users and roles are not restored; create them with createUser and createRole");
+}
+
 /* ---- the table ---- */
 
 enum trait {
@@ -42,6 +52,9 @@ enum trait {
     WRITE = DATA | CACHES,
     READ = DATA | CACHES | ONLY_READS,
 };
+
+/* These only tune MongoDB's own storage, and change no result. They are not kept. */
+#define STORAGE_FIELDS   "storageEngine indexOptionDefaults flags recordIdsReplicated"
 
 #define AGGREGATE_FIELDS "pipeline cursor hint allowDiskUse bypassDocumentValidation collation let explain"
 
@@ -70,7 +83,7 @@ static const struct command_kind {
     {"distinct", mongo_distinct, READ, MAY_READ, "key query hint collation"},
     {"explain", mongo_explain, STORED, MAY_READ, "verbosity"},
     {"commitTransaction abortTransaction", acknowledge, DATA | FREES, 0, ""},
-    {"create", mongo_create, DATA | AUDITED, MAY_ADMINISTER, "idIndex " COLLECTION_OPTIONS},
+    {"create", mongo_create, DATA | AUDITED, MAY_ADMINISTER, "idIndex " STORAGE_FIELDS " " COLLECTION_OPTIONS},
     {"collMod", mongo_modify_collection, STORED | AUDITED | FREES, MAY_ADMINISTER,
      "index validator validationLevel validationAction viewOn pipeline cappedSize cappedMax changeStreamPreAndPostImages"},
     {"drop", mongo_drop, STORED | AUDITED | FREES, MAY_ADMINISTER, ""},
@@ -107,6 +120,7 @@ static const struct command_kind {
     {"grantRolesToRole revokeRolesFromRole", mongo_change_role, 0, 0, "roles"},
     {"grantPrivilegesToRole revokePrivilegesFromRole", mongo_change_role, 0, 0, "privileges"},
     {"dropRole dropAllRolesFromDatabase", mongo_change_role, 0, 0, ""},
+    {"_mergeAuthzCollections", skip_dumped_users, 0, MAY_ADMINISTER, "tempUsersCollection tempRolesCollection drop db"},
     {"connectionStatus", mongo_connection_status, ANONYMOUS, 0, "showPrivileges"},
     {"whatsmyuri", mongo_client_address, ANONYMOUS, 0, ""},
     {"logout", mongo_log_out, ANONYMOUS, 0, ""},

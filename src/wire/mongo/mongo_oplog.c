@@ -106,7 +106,7 @@ static void apply_command(const struct replay *replay, struct bson logged)
     struct doc_builder body = doc_begin(context, BSON_DOCUMENT), index = doc_begin(context, BSON_DOCUMENT);
     struct bson_field first = bson_first(logged);
     if (doc_name_in(first.name, "startIndexBuild abortIndexBuild dbCheck") ||
-        strcmp(bson_text(first.value), VIEWS) == 0)
+        doc_name_in(bson_text(first.value), VIEWS " system.users system.roles"))
         return;
     if (strcmp(first.name, "applyOps") == 0) {
         if (doc_check_fields(context, logged, "a nested applyOps", "applyOps")) apply_all(replay->command, first.value);
@@ -136,6 +136,8 @@ static void apply_entry(struct mongo_command *command, struct bson entry)
     struct bson object = bson_get(entry, "o"), id = bson_get(*kind == 'u' ? bson_get(entry, "o2") : object, "_id");
     /* These two collections hold the other server's own state. */
     if (strcmp(kind, "n") == 0 || doc_name_in(name, "admin.system.keys admin.system.version")) return;
+    /* Users and roles, whose _id is DATABASE.NAME, are left out like those of the dump itself. */
+    if (doc_name_in(name, "admin.system.users admin.system.roles") && id.type == BSON_STRING) return;
     if (!doc_name_in(kind, "i u d c")) doc_unsupported(context, "in an oplog entry, the operation", kind);
     else if (replay.collection == NULL)
         doc_fail(context, DOC_INVALID_NAMESPACE, "an oplog entry has the invalid namespace '%s'", name);
@@ -143,7 +145,8 @@ static void apply_entry(struct mongo_command *command, struct bson entry)
     else if (*kind == 'c') apply_command(&replay, object);
     else if (id.type == BSON_MISSING) doc_fail(context, DOC_BAD_VALUE, "an oplog entry for '%s' has no _id", name);
     else if (strcmp(replay.collection, VIEWS) == 0) change_view(&replay, id, *kind != 'd' ? object : BSON_NONE);
-    else if (bytes_equal(doc_path_head(replay.collection), BYTES_LIT("system")))
+    else if (bytes_equal(doc_path_head(replay.collection), BYTES_LIT("system")) &&
+             strcmp(replay.collection, "system.js") != 0)
         doc_unsupported(context, "in an oplog entry, the collection", name);
     else
         change_document(&replay, id, *kind != 'd' ? object : BSON_NONE,

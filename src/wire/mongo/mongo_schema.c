@@ -1,6 +1,7 @@
 /* mongo_schema.c - the commands for databases, collections and indexes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/change_stream.h"
+#include "document/dry_run.h"
 #include "wire/mongo/mongo_internal.h"
 
 /* Programs list the databases often, and expect that to be quick. So large ones are not measured. */
@@ -25,27 +26,13 @@ static void create(struct mongo_command *command, void *ctx)
     struct collection *collection = mongo_open_target(command, true);
     struct bson id_index = command_field(command, "idIndex");
     if (id_index.type != BSON_MISSING &&
-        doc_check_fields(&command->context, id_index, "idIndex", "v key name ns background collation") &&
+        doc_check_fields(&command->context, id_index, "idIndex", "v key name ns background collation storageEngine") &&
         (bson_count(bson_get(id_index, "key")) != 1 || bson_number(doc_path_get(id_index, "key._id")) != 1))
         doc_fail(&command->context, DOC_BAD_VALUE, "the key of idIndex must be {_id: 1}");
     if (require_absent(collection)) collection_configure(collection, command->message.body);
 }
 
 void mongo_create(struct mongo_command *command) { mongo_atomically(command, create, NULL); }
-
-/* Old servers stored any field that a client gave them, and their dumps repeat it. MongoDB's own options stay, so that one
- * which is not supported is refused. */
-static struct bson without_unknown_options(struct doc_context *context, struct bson definition)
-{
-    struct doc_builder known = doc_begin(context, BSON_DOCUMENT);
-    for (struct bson_field field = bson_fields(definition); bson_next(&field);)
-        if (doc_name_in(field.name,
-                        "key name unique sparse partialFilterExpression expireAfterSeconds collation hidden "
-                        "weights default_language language_override textIndexVersion 2dsphereIndexVersion "
-                        "bits min max wildcardProjection prepareUnique clustered"))
-            doc_put(&known, field.name, field.value);
-    return doc_end(&known);
-}
 
 static void create_indexes(struct mongo_command *command, void *ctx)
 {
@@ -62,7 +49,7 @@ static void create_indexes(struct mongo_command *command, void *ctx)
     for (struct bson_field index = bson_fields(command_field(command, "indexes"));
          bson_next(&index) && doc_poll(&command->context);)
         collection_add_index(collection,
-                             is_lenient ? without_unknown_options(&command->context, index.value) : index.value);
+                             is_lenient ? index_without_unknown_options(&command->context, index.value) : index.value);
     counts[1] = collection->index_count - collection_id_index(collection);
 }
 

@@ -76,6 +76,7 @@ static struct bson parameters(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
     struct doc_builder all = doc_begin(context, BSON_DOCUMENT);
+    doc_put_integer(&all, "authSchemaVersion", 5);
     doc_put(&all, "authenticationMechanisms", mongo_login_mechanisms(command));
     doc_put_integer(&all, "cursorTimeoutMillis", MONGO_CURSOR_IDLE_S * 1000);
     doc_put(&all, "enableTestCommands", bson_bool(false));

@@ -8,7 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from bson import CodecOptions, encode
+from bson import Code, CodecOptions, encode
 from bson.raw_bson import RawBSONDocument
 from cluster import Cluster
 from pymongo.errors import WriteError
@@ -38,6 +38,17 @@ def change_documents(db):
 
 
 def change_schema(db):
+    db.command("createRole", "clerk", privileges=[], roles=["read"])
+    db.command("createUser", "ada", pwd="secret", roles=["clerk"])
+    db.command("updateUser", "ada", pwd="other")
+    db["system.js"].insert_one({"_id": "twice", "value": Code("x => 2 * x")})
+    engine = {"wiredTiger": {"configString": "block_compressor=zstd"}}
+    db.create_collection("texts", storageEngine=engine).create_index([("t", "text")], storageEngine=engine)
+    db.texts.insert_one({"t": "i gatti", "language": "it"})
+    db.create_collection("clustered", clusteredIndex={"key": {"_id": 1}, "unique": True}).create_index("a")
+    db.create_collection("caseless", collation={"locale": "en", "strength": 2}).insert_one({"_id": "a"})
+    db.caseless.create_index("a", collation={"locale": "simple"}, expireAfterSeconds=5)
+    db.command("collMod", "caseless", index={"name": "a_1", "expireAfterSeconds": 9, "hidden": True})
     db.create_collection("checked", validator={"a": {"$gt": 0}}).create_index("a", unique=True)
     db.command("collMod", "checked", validator={"a": {"$gt": 1}})
     with db.client.start_session() as session, session.start_transaction():
@@ -92,3 +103,4 @@ with tempfile.TemporaryDirectory() as scratch, replica_set(1) as [(port, _)], Cl
         for name in found | expected:
             same(found.get(name), expected.get(name), (dump.name, name))
         assert "lost" not in ours.list_database_names()
+        same(ours.shop.command("usersInfo")["users"], [])
