@@ -24,6 +24,7 @@ echo /etc/cairn/cairn.conf >"$root/DEBIAN/conffiles"
 # dpkg-shlibdeps finds the packages of the libraries that the binary uses. It insists on a source tree.
 echo 'Source: cairn' >"$work/debian/control"
 libraries=$(cd "$work" && dpkg-shlibdeps -O debian/cairn/usr/bin/cairn | sed -n 's/^shlibs:Depends=//p')
+on_demand=$(dpkg-query --search '*/libmongoc-1.0.so.0' | sed -n '1s/:.*//p') # `cairn import` loads it
 version=$("$root/usr/bin/cairn" version | cut -d' ' -f2)
 architecture=$(dpkg --print-architecture)
 cat >"$root/DEBIAN/control" <<END
@@ -32,7 +33,7 @@ Version: $version
 Architecture: $architecture
 Maintainer: The Cairn project
 Installed-Size: $(du -sk "$root" | cut -f1)
-Depends: adduser, $libraries
+Depends: adduser, $libraries, $on_demand
 Suggests: redis-tools
 Section: database
 Priority: optional

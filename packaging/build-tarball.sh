@@ -61,9 +61,9 @@ add_package() { # PACKAGE
     echo "$1 $version" >>"$licences/PACKAGES"
 }
 
-add_libraries_of() { # FILE
+add_libraries_of() { # FILE [LIBRARY …], where FILE loads those libraries on demand
     local library package
-    for library in $(patchelf --print-needed "$1"); do
+    for library in $(patchelf --print-needed "$1") "${@:2}"; do
         [[ -e $root/lib/$library || $library == ld-linux* ]] && continue
         package=$(package_of "$library") || fail "no package has $library, so its licence is unknown"
         [[ $package == libc6 ]] && continue
@@ -104,7 +104,7 @@ mkdir -p "$root/lib" "$licences"
 sed 's|/usr/bin/cairn|/opt/cairn/bin/cairn|' "$here/cairn.service" >"$root/share/cairn/cairn.service"
 echo "The libraries in lib/ come from these packages. 'apt-get source PACKAGE=VERSION' gives their source." >"$licences/PACKAGES"
 cp -rL /usr/share/common-licenses "$licences/" # the packages' files refer to these
-add_libraries_of "$root/bin/cairn"
+add_libraries_of "$root/bin/cairn" libmongoc-1.0.so.0
 # Unlike a RUNPATH, an RPATH also holds for the libraries' own libraries, and goes before LD_LIBRARY_PATH.
 # shellcheck disable=SC2016 # the loader expands it
 patchelf --force-rpath --set-rpath '$ORIGIN/../lib' "$root/bin/cairn"

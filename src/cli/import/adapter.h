@@ -71,6 +71,7 @@ struct import_adapter {
     bool (*end)(struct import_run *run); /* removes the import's own state from both sides */
 };
 
+extern const struct import_adapter mongo_adapter;
 extern const struct import_adapter postgres_adapter;
 extern const struct import_adapter redis_adapter;
 

@@ -8,6 +8,7 @@
 /* The first that claims a source gets it. PostgreSQL's connection strings have many forms, so it gets the rest. */
 static const struct import_adapter *const adapters[] = {
     &redis_adapter,
+    &mongo_adapter,
     &postgres_adapter,
 };
 

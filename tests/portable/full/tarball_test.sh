@@ -17,6 +17,9 @@ trap 'rm -rf "$work"' EXIT
 ls "$root"/opt/cairn/share/{cairn/{prometheus-rules.yml,grafana-dashboard.json},doc/cairn/licences/librocksdb*}
 outside=$(chroot "$root" ldd /opt/cairn/bin/cairn | awk '/=>/ && !/\/opt\/cairn\// && !/lib(c|m|dl|pthread|rt)\.so/')
 [[ -z $outside ]]
+# Only libmongoc, which is loaded on demand, gives this error.
+refusal=$("$cairn" import 'mongodb://127.0.0.1/?misspelt=1' 2>&1) && false
+[[ $refusal == *"Unsupported URI option"* ]]
 
 # The last processors without x86-64-v2, and the first with it.
 refusal=$(qemu-x86_64 -cpu Penryn "$root/opt/cairn/bin/cairn" serve --data "$work/data" 2>&1) && false
