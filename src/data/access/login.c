@@ -19,6 +19,7 @@
 #include "router/gate/gate.h"
 
 enum { FAILURES_FREE = 10, DELAYED_MAX = 256 };
+enum { NEW_SALT_BYTES = 28 }; /* libmongoc, on which the C++ and PHP drivers build, refuses any other length */
 #define FAILURE_NS NS_PER_S
 #define DELAY_NS   (250 * NS_PER_MS)
 
@@ -206,8 +207,8 @@ enum status access_hash_password(struct access *access, struct bytes password, s
 {
     if (password.n == 0 || password.n > PASSWORD_BYTES_MAX || memchr(password.p, 0, password.n) != NULL)
         return error_set(err, ST_INVALID, "a password has 1 to %d bytes, and no zero byte", PASSWORD_BYTES_MAX);
-    *out = (struct scram_verifier){.iterations = SCRAM_ITERATIONS, .salt_size = SCRAM_SALT_BYTES};
-    env_random(access->env, out->salt, SCRAM_SALT_BYTES);
+    *out = (struct scram_verifier){.iterations = SCRAM_ITERATIONS, .salt_size = NEW_SALT_BYTES};
+    env_random(access->env, out->salt, NEW_SALT_BYTES);
     struct buf storage = {0};
     uint32_t version = gate_cluster_version(data_gate(access->data));
     /* A node of an earlier version checks a password only as it was typed. */
@@ -218,15 +219,31 @@ enum status access_hash_password(struct access *access, struct bytes password, s
     return st == ST_OK && version >= FEATURE_SCRAM_SHA512 ? derive(access, out, SCRAM_SHA512, password, err) : st;
 }
 
+/* Passwords from before projects, and those that came as verifiers, have PostgreSQL's shorter salt. So that this does not give their
+ * users away, a name without a password imitates some user who has one. */
+static struct scram_verifier decoy_verifier(const struct access *access, struct bytes user)
+{
+    const struct policy *policy = access_cluster_policy(access);
+    struct scram_verifier decoy = {.iterations = SCRAM_ITERATIONS, .salt_size = NEW_SALT_BYTES};
+    secret_hmac(bytes_str(policy->cluster_key), user, decoy.salt);
+    if (user.n != 0 && memchr(user.p, PROJECT_MARK, user.n) != NULL) return decoy;
+    size_t first = get_u32(decoy.salt + NEW_SALT_BYTES); /* no client sees these bytes */
+    for (size_t i = 0; i < policy->role_count; i++) {
+        const struct scram_verifier *model = &policy->roles[(first + i) % policy->role_count].password;
+        if (model->iterations == 0) continue;
+        if (model->salt_size == SCRAM_SALT_BYTES) decoy.salt_size = SCRAM_SALT_BYTES;
+        break;
+    }
+    return decoy;
+}
+
 /* Returns nobody, unless the user can log in and has a password. */
 static struct principal find_verifier(const struct access *access, struct bytes user, struct scram_verifier *out)
 {
     struct principal principal;
     const struct role *role = access_role_of_login(access, user, &principal);
     bool usable = role != NULL && role->can_log_in && role->password.iterations != 0;
-    *out = usable ? role->password
-                  : (struct scram_verifier){.iterations = SCRAM_ITERATIONS, .salt_size = SCRAM_SALT_BYTES};
-    if (!usable) secret_hmac(bytes_str(access_cluster_policy(access)->cluster_key), user, out->salt);
+    *out = usable ? role->password : decoy_verifier(access, user);
     return usable ? principal : (struct principal){0};
 }
 
