@@ -93,8 +93,8 @@ def contents(db: Any, name: str) -> tuple[object, ...]:
 
 
 def assert_equal(found: Any, expected: Any) -> None:
-    names = sorted(name for name in expected.list_collection_names() if not name.startswith("system."))
-    assert sorted(found.list_collection_names()) == names, (found.list_collection_names(), names)
+    listed, names = (set(db.list_collection_names()) - {"system.views"} for db in (found, expected))
+    assert listed == names, listed ^ names
     for name in names:
         ours, theirs = contents(found, name), contents(expected, name)
         assert ours == theirs, (name, ours[:2], theirs[:2])

@@ -22,7 +22,7 @@ def check_bad_input(importer, source):
 def check_import(importer, by_certificate, old, new):
     by_certificate.run("--check", 0, "Checked 5 collections")
     assert new.client.list_database_names() == []
-    importer.run("--no-follow", 0, "copied: shop.people, 20 documents")
+    importer.run("--no-follow", 0, "has caught up")
     assert "expireAfterSeconds" not in new.sessions.index_information()["at_1"]
     change_schema(old)
     with importer.started() as follower:

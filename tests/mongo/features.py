@@ -87,7 +87,7 @@ def check_text_languages(db: Any) -> None:
             ("da", "og", "hestene", "heste"), ("fi", "ja", "talossa", "talo"), ("hu", "és", "házak", "ház"),
             ("it", "gli", "gatti", "gatto"), ("nb", "ikke", "bilene", "bil"), ("Portuguese", "não", "livros", "livro"),
             ("ro", "acea", "lupilor", "lup"), ("ru", "она", "Книги", "книга"), ("sv", "och", "flickorna", "flicka"),
-            ("tr", "ve", "KAPILAR", "kapı")]:
+            ("tr", "ve", "KIZLAR", "kız")]:
         db.c.insert_one({"_id": language, "language": language, "t": f"{stop_word} {written}"})
         found = [ids(db.c.find({"$text": {"$search": word, "$language": language}})) for word in (stop_word, sought)]
         same(found, [[], [language]], language)

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 if "--cases" in sys.argv:
-    print("under_writes\nrefusals\nunique_indexes\ngap\nsecured\nsharded\nlarge")
+    print("under_writes\nrefusals\nunique_indexes\nelection\ngap\nsecured\nsharded\nlarge")
     sys.exit()
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[2] / area) for area in ("import", "mongo")]
@@ -111,6 +111,23 @@ def unique_indexes():
         old.people.delete_one({"_id": 2})
         old.people.update_one({"_id": 1}, {"$set": {"seat": 2}})
         importer.run("--cutover", 0, "index seat_1 of shop.people waits")
+        assert_equal(ours.shop, old)
+
+
+def election():
+    with replica_set(2) as [(first, _), (second, _)]:
+        old = connect(first, replicaSet="rs0", w=2).shop
+        importer = importer_of(f"{first},127.0.0.1:{second}", "shop?replicaSet=rs0")
+        fill(old)
+        with importer.started() as follower:
+            read_until(follower, "follows the source")
+            config = old.client.admin.command("replSetGetConfig")["config"]
+            config["members"][1]["priority"] = 2
+            old.client.admin.command("replSetReconfig", config | {"version": config["version"] + 1})
+            wait_until(lambda: old.client.primary == ("127.0.0.1", second), "the other member is the primary")
+            change_schema(old)
+            wait_until(lambda: ours.shop.log.find_one("last"), "its writes have arrived")
+            importer.run("--cutover", 0)
         assert_equal(ours.shop, old)
 
 

@@ -209,7 +209,9 @@ bool mover_ask(struct mover *m, enum side side, const char *database, struct bso
     m->code = 0;
     if (!doc_ok(&m->context)) return import_fail(m->run, "%s", m->context.message);
     if (driver_call(m->connections[side], database, command.data, &reply.data, &err) != ST_OK)
-        return import_retry(m->run, "%s: %s", side_names[side], err.text);
+        return import_retry(
+            m->run, "%s: %s%s", side_names[side], err.text,
+            strstr(err.text, "salt length") != NULL ? ". Check the user's name, or set its password again" : "");
     if (!mover_check_reply(m, side, reply, 0)) return false;
     if (out != NULL) *out = doc_copy(&m->context, reply);
     return true;
