@@ -36,7 +36,7 @@ def check_refusals(db):
         ("$densify", lambda: db.c.aggregate([{"$densify": {}}])),
         ("$function", lambda: db.c.aggregate([{"$project": {"a": {"$function": {}}}}])),
         ("returnKey", lambda: db.c.find_one({}, return_key=True)),
-        ("turkish", lambda: db.c.create_index([("a", "text")], default_language="turkish")),
+        ("klingon", lambda: db.c.create_index([("a", "text")], default_language="klingon")),
         ("timeseries", lambda: db.command("create", "log", timeseries={"timeField": "at"})),
         ("$expr", lambda: db.c.create_index("a", partialFilterExpression={"$expr": {"$lt": ["$a", "$$NOW"]}})),
         ("strongest", lambda: db.command("find", "c", readConcern={"level": "strongest"})),
