@@ -17,18 +17,18 @@ x-node: &node
 services:
   node1:
     <<: *node
-    command: serve --advertise node1:7000
-    ports: ["127.0.0.1:7000:7000"]
+    command: serve --advertise node1:7000 --client-networks host=127.0.0.1:7000@7100
+    ports: ["127.0.0.1:7000:7100"]
     volumes: ["node1:/var/lib/cairn"]
   node2:
     <<: *node
-    command: serve --advertise node2:7000
-    ports: ["127.0.0.1:7001:7000"]
+    command: serve --advertise node2:7000 --client-networks host=127.0.0.1:7001@7100
+    ports: ["127.0.0.1:7001:7100"]
     volumes: ["node2:/var/lib/cairn"]
   node3:
     <<: *node
-    command: serve --advertise node3:7000
-    ports: ["127.0.0.1:7002:7000"]
+    command: serve --advertise node3:7000 --client-networks host=127.0.0.1:7002@7100
+    ports: ["127.0.0.1:7002:7100"]
     volumes: ["node3:/var/lib/cairn"]
   init:
     <<: *node

@@ -15,4 +15,8 @@ void names_encode(struct buf *out);
 /* Adds the names that have no address yet. A line that can't be read is skipped. */
 void names_decode(struct bytes text);
 
+struct env_stream;
+/* On the loop of a stream that has not connected: the "IP:port" that its name has resolved to, of IPv4 if it has one. */
+bool names_resolved_for(const struct env_stream *stream, char *out, size_t max);
+
 #endif

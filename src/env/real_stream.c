@@ -20,8 +20,10 @@
 
 #include "base/mem.h"
 #include "env/descriptors.h"
+#include "env/names.h"
 #include "env/real_internal.h"
 #include "env/stream_move.h"
+#include "env/stream_origin.h"
 #include "env/tls_internal.h"
 
 enum { TLS_WRITE_PIECE = 256 * 1024 }; /* encrypted at a time, which bounds the loop's scratch space */
@@ -59,6 +61,7 @@ struct real_stream {
     char peer[64];          /* empty: not yet written out */
     struct real_address peer_address;
     struct tls_session *tls; /* NULL: not encrypted */
+    char network[NETWORK_NAME_BYTES];
 };
 
 static struct real_stream *stream_of(const struct env_stream *s) { return (struct real_stream *)s; }
@@ -282,6 +285,7 @@ struct detached_stream {
     int fd;
     struct real_address peer;
     struct tls_session *tls;
+    char network[NETWORK_NAME_BYTES];
 };
 
 static void stream_open(struct real_loop *l, struct detached_stream from, env_accept_fn accept, void *ctx)
@@ -290,6 +294,7 @@ static void stream_open(struct real_loop *l, struct detached_stream from, env_ac
     r->state = STREAM_OPEN;
     r->peer_address = from.peer;
     r->tls = from.tls;
+    memcpy(r->network, from.network, sizeof r->network);
     if (uv_tcp_open(&r->tcp, from.fd) != 0) {
         close(from.fd);
         real_stream_close(&r->base);
@@ -315,6 +320,7 @@ struct detached_stream *stream_detach(struct env_stream *stream)
     if (!is_quiet || uv_fileno((const uv_handle_t *)&r->tcp, &fd) != 0) return NULL;
     struct detached_stream detached = {fcntl(fd, F_DUPFD_CLOEXEC, 0), r->peer_address, r->tls};
     if (detached.fd < 0) return NULL;
+    memcpy(detached.network, r->network, sizeof r->network);
     r->tls = NULL;
     r->state = STREAM_FAILED; /* so that closing does not discard what has arrived */
     real_stream_close(stream);
@@ -487,6 +493,36 @@ const char *real_stream_peer(const struct env_stream *s)
     struct real_stream *r = stream_of(s);
     if (r->peer[0] == '\0') real_address_text(&r->peer_address, r->peer, sizeof r->peer);
     return r->peer;
+}
+
+static bool is_real(const struct env_stream *s) { return s->loop->env->ops->stream_write == real_stream_write; }
+
+void stream_set_peer(struct env_stream *stream, const char *peer)
+{
+    char host[256], port[8];
+    if (is_real(stream) && real_address_split(peer, host, port, NULL) == ST_OK &&
+        real_address_numeric(host, port, &stream_of(stream)->peer_address))
+        stream_of(stream)->peer[0] = '\0';
+}
+
+void stream_set_network(struct env_stream *stream, const char *name)
+{
+    if (is_real(stream)) snprintf(stream_of(stream)->network, NETWORK_NAME_BYTES, "%s", name);
+}
+
+const char *stream_network(const struct env_stream *stream)
+{
+    return stream != NULL && is_real(stream) ? stream_of(stream)->network : "";
+}
+
+bool names_resolved_for(const struct env_stream *stream, char *out, size_t max)
+{
+    const struct stream_connect *c = is_real(stream) ? stream_of(stream)->connect : NULL;
+    if (c == NULL || c->n == 0) return false;
+    unsigned chosen = 0;
+    while (chosen < c->n && c->addresses[chosen].any.sa_family != AF_INET) chosen++;
+    real_address_text(&c->addresses[chosen % c->n], out, max);
+    return true;
 }
 
 /* ---- closing ---- */

@@ -27,6 +27,7 @@ void node_options_default(struct node_options *o)
     *o = (struct node_options){
         .dir = "cairn-data",
         .listen = "127.0.0.1:7000",
+        .redis_sentinel_name = RESP_SENTINEL_NAME,
         .stores = 1,
         .partitions = 16,
         .replicas = 3,

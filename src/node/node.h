@@ -85,6 +85,8 @@ struct node_options {
     uint16_t job_tasks;                    /* … so many at a time; 0: as many as it has shards */
     const struct sandbox_calls *sandboxes; /* the simulator's; NULL: real ones */
     char project_hosts[1024];
+    char client_networks[400], proxy_from[400]; /* wire/networks.h */
+    char redis_sentinel_name[64];
     char backup_places
         [1024]; /* the directories and S3 endpoints that backups may use from this node, separated by commas */
     char password_dir[1024];        /* holds the files that subscriptions may take their passwords from */

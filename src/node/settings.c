@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/sanitizer.h"
 #include "base/units.h"
+#include "wire/networks.h"
 
 /* A lease must outlast the longest loop iteration, which AddressSanitizer makes several times longer. All nodes of a cluster need
  * the same lease, so such a node must not join plain ones. */
@@ -42,6 +43,12 @@ static const struct setting rows[] = {
      SETTING_FLAG, false, NODE(hold_upgrade), 0, 1},
     {"advertise", NULL, "HOST:PORT", "the one it listens on",
      "the address at which other nodes and clients reach this node", SETTING_ADDRESS, false, OWN(advertise)},
+    {"client-networks", NULL, "LIST", "none",
+     "this node's address for the clients of other networks, each as NAME=HOST:PORT@PORT or NAME=HOST:PORT@RANGE",
+     SETTING_TEXT, false, NODE(client_networks)},
+    {"proxy-from", NULL, "RANGE,…", "none",
+     "addresses of load balancers that may name their clients by the PROXY protocol", SETTING_TEXT, false,
+     NODE(proxy_from)},
     {"config", NULL, "FILE", "none", "file with one 'name = value' per line; the environment and flags override it",
      SETTING_TEXT, false, OWN(config)},
     {"shards", NULL, "N", "the number of cores", "number of event loops; may change at any start", SETTING_NUMBER,
@@ -109,6 +116,8 @@ static const struct setting rows[] = {
     {"mongo-replica-set", NULL, "NAME", "none",
      "presents the cluster to MongoDB drivers as a replica set of this name, not as routers", SETTING_TEXT, false,
      NODE(mongo_replica_set)},
+    {"redis-sentinel-name", NULL, "NAME", NULL, "the name of the master for clients of Redis Sentinel", SETTING_TEXT,
+     false, NODE(redis_sentinel_name)},
     {"job-programs", NULL, NULL, NULL, "lets jobs run shell commands on this node", SETTING_FLAG, false,
      NODE(job_programs), 0, 1},
     {"job-tasks", NULL, "N", "one per shard", "tasks of jobs that this node runs at a time", SETTING_NUMBER, false,
@@ -603,7 +612,11 @@ static enum status check_logins(struct settings *s, struct error *err)
 
 enum status settings_check(struct settings *s, struct error *err)
 {
+    struct networks networks;
     if (check_logins(s, err) != ST_OK) return ST_INVALID;
+    if (networks_parse(s->node.client_networks, s->node.proxy_from, &networks, err) != ST_OK) return ST_INVALID;
+    if (strchr(s->node.redis_sentinel_name, ' ') != NULL)
+        return error_set(err, ST_INVALID, "--redis-sentinel-name must be one word");
     s->node.always_locked = !is_loopback(s->listen) && !s->insecure;
     if (s->node.always_locked && s->tls[0] == 0)
         return error_set(err, ST_DENIED,

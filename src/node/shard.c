@@ -142,7 +142,10 @@ static void on_tick(struct env_timer *timer)
         node_memory_tick(s);
         shard_tell_stats(s);
         if (s->opened && !s->node->stopping) shard_ask_leaders(s, now);
-        if (s->index == 0 && s->opened && !s->node->stopping) replace_retire(s);
+        if (s->index == 0 && s->opened && !s->node->stopping) {
+            replace_retire(s);
+            shard_publish_networks(s);
+        }
     }
     s->quiet = s->reconciled && s->logs_read && s->freed && !s->clock.starting &&
                id_queue_count(&s->steer) + id_queue_count(&s->transfer) == 0;

@@ -66,6 +66,7 @@ void shard_open_doors(struct shard *s)
     resp.redirects = n->options.redirects;
     resp.ordered_pipelines = n->options.ordered_pipelines;
     resp.port = n->port;
+    resp.sentinel_name = n->options.redis_sentinel_name;
     snprintf(resp.laddr, sizeof resp.laddr, "%.60s", n->advertise);
     resp.client_id_first = s->index + 1u;
     resp.client_id_step = n->shard_count;

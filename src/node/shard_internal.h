@@ -29,4 +29,8 @@ void shard_ask_leaders(struct shard *s, uint64_t now);
 void shard_drive_salter(struct shard *s);
 void shard_end_if_removed(struct shard *s);
 
+/* ---- shard_networks.c ---- */
+
+void shard_publish_networks(struct shard *s); /* once a second, on shard 0 */
+
 #endif

@@ -5,6 +5,7 @@
 #include "base/diag.h"
 #include "env/descriptors.h"
 #include "node/shard_internal.h"
+#include "wire/networks.h"
 
 struct shard_places shard_places(const struct shard *s)
 {
@@ -86,9 +87,12 @@ enum status shard_open_port(struct shard *s, struct error *err)
         char *colon = strrchr(address, ':');
         if (colon != NULL) snprintf(colon, sizeof address - (size_t)(colon - address), ":%u", n->port);
     }
+    struct networks networks;
+    if (networks_parse(n->options.client_networks, n->options.proxy_from, &networks, err) != ST_OK) return ST_INVALID;
     struct shard_places places = shard_places(s);
     struct port_options port = {.loop = s->loop,
                                 .address = address,
+                                .networks = &networks,
                                 .unidentified_max = places.unidentified,
                                 .clients_max = places.clients,
                                 .http_max = places.http,

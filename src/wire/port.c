@@ -3,6 +3,7 @@
 #include "wire/port.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/diag.h"
 #include "base/list.h"
@@ -11,7 +12,9 @@
 #include "env/tls.h"
 #include "format/pg_message.h"
 #include "mesh/mesh_frame.h"
+#include "wire/networks.h"
 #include "wire/port_detect.h"
+#include "wire/proxy_header.h"
 
 enum { HTTP_FOR_OPERATORS = 2 };
 
@@ -23,12 +26,21 @@ struct unidentified {
     struct buf first; /* empty as long as one read was enough */
     uint64_t until_ns;
     bool silent;
-    unsigned offers; /* of encryption, by a PostgreSQL client */
+    bool is_past_header; /* a PROXY header can no longer come */
+    unsigned offers;     /* of encryption, by a PostgreSQL client */
+};
+
+struct network_listener {
+    struct port *port;
+    const char *network;
+    struct env_listener *listener; /* NULL: the network has no port of its own */
 };
 
 struct port {
     struct port_options o;
     struct env_listener *listener;
+    struct networks networks;
+    struct network_listener of_network[NETWORKS_MAX];
     struct list waiting;
     struct list silent;     /* have said nothing in time: connections that a pool of clients keeps for later */
     struct env_timer timer; /* for the oldest; all wait equally long */
@@ -318,6 +330,41 @@ static bool is_cancel_request(struct bytes first)
     return first.n >= 8 && memcmp(first.p, "\0\0\0\20\x04\xd2\x16\x2e", 8) == 0;
 }
 
+/* Keeps the bytes, which are the end of those kept if there are any, until more arrive. */
+static void keep(struct unidentified *u, struct bytes first)
+{
+    if (u->first.n == 0) {
+        buf_put_bytes(&u->first, first);
+    } else if (first.n < u->first.n) {
+        memmove(u->first.p, first.p, first.n);
+        u->first.n = first.n;
+    }
+}
+
+/* Takes a PROXY header off *first. Returns false if the connection waits for the rest of one, or has been refused. */
+static bool pass_proxy_header(struct unidentified *u, struct bytes *first)
+{
+    struct port *p = u->port;
+    struct proxy_header header;
+    enum proxy_verdict verdict = proxy_header_parse(*first, &header);
+    u->is_past_header = verdict != PROXY_PARTIAL;
+    if (verdict == PROXY_ABSENT) return true;
+    bool is_listed = networks_is_proxy(&p->networks, env_stream_peer(u->stream));
+    if (verdict == PROXY_PARTIAL) {
+        if (is_listed) keep(u, *first);
+        return !is_listed; /* an empty line of a Redis client begins like version 2 */
+    }
+    if (!is_listed || verdict == PROXY_MALFORMED) {
+        say(p, u->stream,
+            is_listed ? "its PROXY header is malformed" : "it sends a PROXY header, and is not in --proxy-from");
+        env_stream_close(unidentified_end(u));
+        return false;
+    }
+    if (header.client[0] != 0) stream_set_peer(u->stream, header.client);
+    *first = bytes_of(first->p + header.size, first->n - header.size);
+    return true;
+}
+
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 {
     struct unidentified *u = ctx;
@@ -331,15 +378,18 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
         buf_put_bytes(&u->first, data); /* at most a line and one read */
         first = buf_view(&u->first);
     }
+    if (!u->is_past_header && !pass_proxy_header(u, &first)) return;
     enum port_verdict verdict = port_detect(first);
     if (verdict == DETECT_MORE) {
-        if (u->first.n == 0) buf_put_bytes(&u->first, data);
+        keep(u, first);
         return;
     }
     if (negotiate_tls(u, first, verdict)) return;
     struct buf kept = u->first; /* first may lie in it */
     u->first = (struct buf){0};
     unidentified_end(u);
+    if (p->networks.count != 0 && stream_network(s)[0] == 0)
+        stream_set_network(s, networks_of_peer(&p->networks, env_stream_peer(s)));
     if (is_cancel_request(first) || !refuse_insecure(p, s, verdict)) decide(p, s, first, verdict);
     buf_deinit(&kept);
 }
@@ -380,17 +430,47 @@ static void on_accept(void *ctx, struct env_stream *s)
     env_stream_set_events(s, &events, u);
 }
 
+static void on_accept_in_network(void *ctx, struct env_stream *s)
+{
+    struct network_listener *listener = ctx;
+    stream_set_network(s, listener->network);
+    on_accept(listener->port, s);
+}
+
+/* They have the host of the main listener. */
+static enum status listen_for_networks(struct port *p, struct error *err)
+{
+    for (size_t i = 0; i < p->networks.count; i++) {
+        const struct client_network *network = &p->networks.at[i];
+        struct network_listener *own = &p->of_network[i];
+        char address[320];
+        if (network->port == 0) continue;
+        if (network->port == port_number(p))
+            return error_set(err, ST_INVALID, "--client-networks: '%s' needs another port than that of --listen",
+                             network->name);
+        snprintf(address, sizeof address, "%.*s:%u", (int)(strrchr(p->o.address, ':') - p->o.address), p->o.address,
+                 network->port);
+        *own = (struct network_listener){p, network->name};
+        enum status st = env_listen(p->o.loop, address, on_accept_in_network, own, &own->listener, err);
+        if (st != ST_OK) return error_prefix(err, st, "--client-networks: ");
+    }
+    return ST_OK;
+}
+
 enum status port_open(const struct port_options *options, struct port **out, struct error *err)
 {
     ASSERT(options->resp != NULL && options->http != NULL && options->mesh != NULL && options->unidentified_max > 0);
     struct port *p = mem_zalloc(sizeof *p);
     p->o = *options;
+    if (options->networks != NULL) p->networks = *options->networks;
+    p->o.networks = &p->networks;
     list_init(&p->waiting);
     list_init(&p->silent);
     env_timer_init(p->o.loop, &p->timer, on_timer);
     enum status st = env_listen(p->o.loop, p->o.address, on_accept, p, &p->listener, err);
+    if (st == ST_OK) st = listen_for_networks(p, err);
     if (st != ST_OK) {
-        mem_free(p);
+        port_close(p);
         return st;
     }
     p->o.address = NULL; /* the caller's */
@@ -399,6 +479,7 @@ enum status port_open(const struct port_options *options, struct port **out, str
 }
 
 uint16_t port_number(const struct port *p) { return env_listener_port(p->listener); }
+const struct networks *port_networks(const struct port *p) { return &p->networks; }
 
 void port_entered(struct port *p, enum port_class c) { p->stats.open[c]++; }
 
@@ -417,7 +498,9 @@ void port_close(struct port *p)
     for (struct unidentified *u; (u = first_of(&p->waiting)) != NULL;) env_stream_close(unidentified_end(u));
     for (struct unidentified *u; (u = first_of(&p->silent)) != NULL;) env_stream_close(unidentified_end(u));
     env_timer_stop(&p->timer);
-    env_listener_close(p->listener);
+    if (p->listener != NULL) env_listener_close(p->listener);
+    for (size_t i = 0; i < p->networks.count; i++)
+        if (p->of_network[i].listener != NULL) env_listener_close(p->of_network[i].listener);
     mem_free(p);
 }
 

@@ -7,6 +7,8 @@
  *             anything else → RESP (inline commands at their first line).
  * TLS:        with a context, every connection begins with a handshake, directly or after PostgreSQL's SSLRequest, and the
  *             protocol is told from the decrypted bytes. Only a node's certificate admits to the mesh.
+ * Origin:     a listed proxy may send a PROXY header before all else. The port also listens for each client network that has a port of
+ *             its own (networks.h). It notes the client's address and network in the stream (env/stream_origin.h).
  * Silence:    a connection that has not said a byte in time is kept: a pool of clients may have made it for later. It has a
  *             place that no client needs. One that has begun a line and does not end it is closed.
  * Bounds:     connections not yet identified have a small pool (unidentified_max), where the oldest makes room for others.
@@ -19,11 +21,13 @@
 #include "base/latency.h"
 #include "env/env.h"
 
+struct networks;
 struct port;
 struct tls_context;
 struct port_options {
     struct env_loop *loop;
     const char *address;
+    const struct networks *networks; /* is copied; NULL: none */
     size_t unidentified_max, clients_max, http_max, peers_max;
     uint64_t identify_ns;    /* 5 s */
     struct tls_context *tls; /* NULL: TLS is refused */
@@ -44,6 +48,7 @@ enum port_class { PORT_RESP, PORT_HTTP, PORT_MESH, PORT_CLASSES };
 
 enum status port_open(const struct port_options *options, struct port **out, struct error *err);
 uint16_t port_number(const struct port *p);
+const struct networks *port_networks(const struct port *p);
 void port_set_clients_max(struct port *p, size_t clients_max); /* those that are open stay */
 void port_entered(struct port *p, enum port_class c);          /* one that another shard's port has admitted */
 void port_left(struct port *p, enum port_class c);             /* p is NULL: the port was closed before */

@@ -10,6 +10,7 @@
 #include "base/diag.h"
 #include "env/fake_env.h"
 #include "mesh/mesh_frame.h"
+#include "wire/networks.h"
 #include "wire/port.h"
 #include "wire/port_detect.h"
 
@@ -131,7 +132,10 @@ static struct bench *bench_new(void)
     struct bench *b = mem_zalloc(sizeof *b);
     b->f = fake_env_new();
     b->loop = fake_loop_new(b->f);
+    struct networks networks;
+    assert_int_equal(networks_parse("", "127.0.0.1", &networks, NULL), ST_OK);
     struct port_options o = {.loop = b->loop,
+                             .networks = &networks,
                              .address = "p:1",
                              .unidentified_max = 8,
                              .clients_max = 3,
@@ -175,11 +179,15 @@ static void test_hands_over_with_every_byte(void **state)
     static const struct {
         struct bytes text;
         enum port_class class;
+        size_t header_bytes;
     } table[] = {
         {BYTES_LIT("*1\r\n$4\r\nPING\r\n"), PORT_RESP},
         {BYTES_LIT("PING\r\nPING\r\n"), PORT_RESP},
         {BYTES_LIT("GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n"), PORT_HTTP},
         {BYTES_LIT("CAIRNMSHrest of it"), PORT_MESH},
+        {BYTES_LIT("PROXY TCP6 ::1 ::2 3 4\r\nGET / HTTP/1.1\r\n"), PORT_HTTP, 24},
+        {BYTES_LIT("\r\n\r\n\0\r\nQUIT\n\x21\x11\0\14srceDESTspDPPING\r\n"), PORT_RESP, 28},
+        {BYTES_LIT("\r\nPING\r\n"), PORT_RESP},
     };
     for (size_t i = 0; i < ARRAY_COUNT(table); i++) {
         for (size_t cut = 0; cut <= table[i].text.n; cut++) { /* two writes, cut there */
@@ -193,7 +201,9 @@ static void test_hands_over_with_every_byte(void **state)
             env_stream_write(c.s, bytes_of(table[i].text.p + cut, table[i].text.n - cut));
             fake_run(b->f);
             assert_int_equal(b->taken_count[table[i].class], 1);
-            assert_true(bytes_equal(buf_view(&b->first[table[i].class]), table[i].text));
+            struct bytes rest = bytes_of(table[i].text.p + table[i].header_bytes,
+                                         table[i].text.n - table[i].header_bytes);
+            assert_true(bytes_equal(buf_view(&b->first[table[i].class]), rest));
             assert_int_equal(stats(b).open[table[i].class], 1);
             assert_int_equal(stats(b).unidentified, 0);
             fake_advance(b->f, 100 * NS_PER_S); /* the port has let go of it */

@@ -12,7 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import PATIENCE_SECONDS, Node, wait_until  # noqa: E402
 
 COMMANDS = ["GET a", "MSET a 1 b 2", "DBSIZE", "PUBLISH a b", "RANGE - +", "TABLE LIST", "CLUSTER SLOTS",
-            "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER MYID", "CLUSTER COUNTKEYSINSLOT 0"]
+            "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER MYID", "CLUSTER COUNTKEYSINSLOT 0", "SENTINEL MASTERS"]
 ROUTES = ["/api/tables", "/api/tenants?name=t", "/api/users", "/api/checkpoints", "/api/locks", "/api/key?key=a"]
 
 

@@ -68,6 +68,8 @@ COMMANDS = {name: users for users, names in [
         command|getkeys command|getkeysandflags client|id client|info client|setname client|getname client|setinfo
         client|reply client|no-evict client|no-touch client|capa client|tracking client|trackinginfo client|getredir
         client|caching cluster|slots cluster|shards cluster|nodes cluster|info cluster|keyslot cluster|myid
+        sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|myid sentinel|replicas
+        sentinel|sentinels sentinel|slaves
         cluster|replicas cluster|links table|use table|list table|show unsubscribe punsubscribe sunsubscribe"""),
     (READ, """watch cluster|countkeysinslot cluster|getkeysinslot table|tenants subscribe psubscribe ssubscribe
         pubsub|channels pubsub|shardchannels pubsub|numpat pubsub|numsub pubsub|shardnumsub script|load

@@ -61,6 +61,13 @@ service:
   type: ClusterIP
   annotations: {}
 
+# For clients outside Kubernetes. A domain adds a load balancer for RELEASE.DOMAIN, and one for each pod's RELEASE-N.DOMAIN.
+external:
+  domain: ""
+  # The addresses that may connect, such as [203.0.113.0/24]. Empty admits all.
+  sourceRanges: []
+  annotations: {}
+
 # After a new image, the cluster keeps its version until `cairn upgrade finish`. Until then you can go back to the old image.
 holdUpgrade: true
 

@@ -6,6 +6,8 @@
  * counts from the time of the row's leader if that is later. While a driver has registered for events, its shard
  * compares the schema and the list of nodes with those of a second before. */
 #include "cql/exec/cql_internal.h"
+#include "model/catalog/catalog_networks.h"
+#include "router/gate/gate.h"
 
 #define EXPIRY_PERIOD_NS (20 * NS_PER_S)
 #define EVENT_PERIOD_NS  NS_PER_S
@@ -51,7 +53,7 @@ static void announce_schema(struct cql_engine *engine, const char *change, const
     struct buf body = {0};
     cql_put_string("SCHEMA_CHANGE", &body);
     cql_put_schema_change(change, target, keyspace, name, &body);
-    engine->options.send_event(engine->options.ctx, engine->options.data, EVENT_SCHEMA, buf_view(&body));
+    engine->options.send_event(engine->options.ctx, engine->options.data, EVENT_SCHEMA, NULL, buf_view(&body));
     buf_deinit(&body);
 }
 
@@ -93,36 +95,62 @@ static void announce_objects(struct cql_engine *engine, const struct schema_view
     }
 }
 
+/* It has no padding, so two can be compared as bytes. */
+struct announced_node {
+    char network[NETWORK_NAME_BYTES];
+    struct cql_peer peer;
+};
+
 static void announce_nodes(struct cql_engine *engine, const struct buf *nodes, const struct buf *other,
                            const char *change)
 {
-    for (size_t at = 0; at < nodes->n; at += sizeof(struct cql_peer)) {
+    for (size_t at = 0; at < nodes->n; at += sizeof(struct announced_node)) {
         bool known = false;
-        for (size_t k = 0; k < other->n; k += sizeof(struct cql_peer))
-            known = known || memcmp(nodes->p + at, other->p + k, sizeof(struct cql_peer)) == 0;
+        for (size_t k = 0; k < other->n; k += sizeof(struct announced_node))
+            known = known || memcmp(nodes->p + at, other->p + k, sizeof(struct announced_node)) == 0;
         if (known) continue;
-        struct cql_peer peer;
+        struct announced_node node;
         struct buf body = {0};
-        memcpy(&peer, nodes->p + at, sizeof peer);
+        memcpy(&node, nodes->p + at, sizeof node);
         cql_put_string("TOPOLOGY_CHANGE", &body);
         cql_put_string(change, &body);
-        buf_put_u8(&body, (uint8_t)peer.address_size);
-        buf_put(&body, peer.address, peer.address_size);
-        buf_put_be32(&body, peer.port);
-        engine->options.send_event(engine->options.ctx, engine->options.data, EVENT_TOPOLOGY, buf_view(&body));
+        buf_put_u8(&body, (uint8_t)node.peer.address_size);
+        buf_put(&body, node.peer.address, node.peer.address_size);
+        buf_put_be32(&body, node.peer.port);
+        engine->options.send_event(engine->options.ctx, engine->options.data, EVENT_TOPOLOGY, node.network,
+                                   buf_view(&body));
         buf_deinit(&body);
     }
 }
 
-static void compare_with_announced(struct cql_engine *engine, struct schema_view *view)
+static void add_nodes_of(struct cql_engine *engine, const char *network, struct buf *nodes)
 {
     struct arena arena = {0};
-    struct buf nodes = {0};
+    struct announced_node node = {0};
     size_t count;
-    const struct cql_node *listed = cql_list_nodes(engine->options.data, &engine->host_names, &arena, &count);
-    for (size_t i = 0; i < count; i++)
-        if (listed[i].peer.address_size != 0) buf_put(&nodes, &listed[i].peer, sizeof listed[i].peer);
+    memcpy(node.network, network, MIN(strlen(network), sizeof node.network - 1));
+    const struct cql_node *listed = cql_list_nodes(engine->options.data, &engine->host_names, node.network, &arena,
+                                                   &count);
+    for (size_t i = 0; i < count; i++) {
+        node.peer = listed[i].peer;
+        if (node.peer.address_size != 0) buf_put(nodes, &node, sizeof node);
+    }
     arena_deinit(&arena);
+}
+
+static void compare_with_announced(struct cql_engine *engine, struct schema_view *view)
+{
+    struct gate *gate = data_gate(engine->options.data);
+    struct buf networks = {0}, nodes = {0}; /* the names are copied, because listing nodes may wait */
+    const char *name, *address;
+    buf_put_u8(&networks, 0);
+    for (size_t at = 0; catalog_next_network(gate_catalog(gate), gate_self(gate), &at, &name, &address);)
+        buf_put(&networks, name, strlen(name) + 1);
+    for (size_t at = 0; at < networks.n; at += strlen(name) + 1) {
+        name = (const char *)networks.p + at;
+        add_nodes_of(engine, name, &nodes);
+    }
+    buf_deinit(&networks);
     if (engine->announced_view != NULL) {
         announce_nodes(engine, &engine->announced_nodes, &nodes, "REMOVED_NODE");
         announce_nodes(engine, &nodes, &engine->announced_nodes, "NEW_NODE");
@@ -148,7 +176,7 @@ static void watch(void *ctx)
         compare_with_announced(engine, embedded_view(txn));
     embedded_give(&engine->sessions, txn);
     engine->watching = is_running(engine) && engine->options.send_event(engine->options.ctx, engine->options.data,
-                                                                        EVENT_SCHEMA | EVENT_TOPOLOGY, CQL_NULL);
+                                                                        EVENT_SCHEMA | EVENT_TOPOLOGY, NULL, CQL_NULL);
     if (engine->watching) {
         env_timer_start(&engine->event_timer, EVENT_PERIOD_NS);
         return;

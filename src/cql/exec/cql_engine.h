@@ -10,6 +10,7 @@
 #include "cql/exec/cql_message.h"
 #include "cql/schema/cql_schema.h"
 #include "data/backends.h"
+#include "env/stream_origin.h"
 
 enum { CQL_REQUEST_MEMORY_MAX = 256 << 20 };
 
@@ -20,8 +21,10 @@ struct cql_engine_options {
     struct data *data;
     struct sql_engine *sql;
     bool removes_expired; /* for one shard of each node */
-    /* Sends an event's body to the project's clients that have registered for it. With no body it only says if there are any. */
-    bool (*send_event)(void *ctx, const struct data *data, enum cql_event event, struct bytes body);
+    /* Sends an event's body to the project's clients that have registered for it. With no body it only says if there are any.
+     * Unless `network` is NULL, only the clients of that network count. */
+    bool (*send_event)(void *ctx, const struct data *data, enum cql_event event, const char *network,
+                       struct bytes body);
     void *ctx;
 };
 
@@ -34,6 +37,7 @@ struct cql_request {
     struct cql_engine *engine;
     struct principal principal;
     char keyspace[CQL_OBJECT_NAME_MAX + 1]; /* of the connection; USE changes it */
+    char network[NETWORK_NAME_BYTES];       /* the client's */
     struct cql_message message;
     struct arena arena;
     struct buf output;             /* the result's body is appended to what it holds */

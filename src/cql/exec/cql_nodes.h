@@ -28,7 +28,8 @@ struct cql_node {
 
 /* The protocol has no place for a host name. `names` keeps the IP addresses that a shard has found for them; it starts as an
  * empty list. The first use of a name waits for it a little, and later ones take the address that it had last. */
-struct cql_node *cql_list_nodes(struct data *data, struct list *names, struct arena *arena, size_t *out_count);
+struct cql_node *cql_list_nodes(struct data *data, struct list *names, const char *network, struct arena *arena,
+                                size_t *out_count);
 void cql_names_close(struct list *names); /* ends the lookups under way */
 void cql_names_deinit(struct list *names);
 

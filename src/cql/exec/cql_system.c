@@ -122,8 +122,8 @@ static void add_nodes(struct system_rows *rows, bool local)
 {
     size_t count;
     struct cql_engine *engine = rows->request->engine;
-    const struct cql_node *nodes = cql_list_nodes(engine->options.data, &engine->host_names, rows->context->arena,
-                                                  &count);
+    const struct cql_node *nodes = cql_list_nodes(engine->options.data, &engine->host_names, rows->request->network,
+                                                  rows->context->arena, &count);
     bool any_port = cql_find_column(rows->table, "native_port") >= 0;
     uint16_t own_port = 0;
     for (size_t i = 0; i < count; i++)

@@ -1,7 +1,8 @@
 /* node_http.c - the HTTP names that a node answers: health, status, metrics, admin.
  * SPDX-License-Identifier: Apache-2.0
  *
- * GET  /health              200, or 503 with the reason; JSON. With ?leaving=fail also 503 on a drained or removed node
+ * GET  /health              200, or 503 with the reason; JSON. With ?leaving=fail also 503 on a drained or removed node.
+ *                           ?leaving=drain is for a load balancer that cuts connections
  * GET  /metrics             Prometheus
  * GET  /status.json          with ?replicas=all of all copies here, however many there are
  * GET  /hot.json            the keys and partitions that this node is asked for most
@@ -30,6 +31,7 @@
 #include "base/units.h"
 #include "data/access/key_privacy.h"
 #include "env/tls.h"
+#include "model/catalog/catalog_networks.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "node/admin/node_login.h"
@@ -117,31 +119,49 @@ static void get_metrics(struct shard *s, struct http_exchange *x, const struct h
     get_page(s, x, r, REPORT_METRICS, METRICS_TYPE, page_metrics);
 }
 
-static void health_reported(void *ctx, struct shard *s, const struct node_report *r)
+static void answer_health(struct http_exchange *x, const struct shard *s, int status, const char *reason)
 {
     struct buf body = {0};
     struct json j = {&body, false};
-    bool good = r->unhealthy[0] == 0;
+    bool good = status == 200;
     json_begin_object(&j, NULL);
     json_put_text(&j, "status", good ? "ok" : "unavailable");
-    if (!good) json_put_text(&j, "reason", r->unhealthy);
+    if (!good) json_put_text(&j, "reason", reason);
     json_put_u64(&j, "node", s->node_id);
     json_put_text(&j, "version", CAIRN_VERSION);
     json_end_object(&j);
     buf_put_u8(&body, '\n');
-    http_answer(ctx, good ? 200 : 503, JSON_TYPE, buf_view(&body));
+    http_answer(x, status, JSON_TYPE, buf_view(&body));
     buf_deinit(&body);
 }
 
+static void health_reported(void *ctx, struct shard *s, const struct node_report *r)
+{
+    answer_health(ctx, s, r->unhealthy[0] == 0 ? 200 : 503, r->unhealthy);
+}
+
+#define LEAVING_TEXT "the node is drained or removed"
+
 /* A removed node ends as soon as it is empty, so a load balancer has to give it up before. */
+static bool is_leaving(const struct shard *s)
+{
+    const struct catalog_node *self = s->catalog != NULL ? catalog_node(s->catalog, s->node_id) : NULL;
+    return self != NULL && self->state != NODE_UP;
+}
+
 static void health_unless_leaving_reported(void *ctx, struct shard *s, const struct node_report *r)
 {
-    struct node_report shown = *r;
-    const struct catalog_node *self = r->unhealthy[0] == 0 && s->catalog != NULL ? catalog_node(s->catalog, s->node_id)
-                                                                                 : NULL;
-    if (self != NULL && self->state != NODE_UP)
-        snprintf(shown.unhealthy, sizeof shown.unhealthy, "the node is drained or removed");
-    health_reported(ctx, s, &shown);
+    if (r->unhealthy[0] == 0 && is_leaving(s)) answer_health(ctx, s, 503, LEAVING_TEXT);
+    else health_reported(ctx, s, r);
+}
+
+/* An election or full disks make all nodes unhealthy at once, and the balancer would then cut every connection. So this fails only
+ * where another node may do better. HAProxy takes 404 to mean that open connections may stay. */
+static void health_for_balancer_reported(void *ctx, struct shard *s, const struct node_report *r)
+{
+    if (r->routing == ROUTING_STOPS) answer_health(ctx, s, 404, "the node is stopping");
+    else if (r->routing == ROUTING_FAILS && r->unhealthy[0] != 0) answer_health(ctx, s, 503, r->unhealthy);
+    else answer_health(ctx, s, is_leaving(s) ? 404 : 200, LEAVING_TEXT);
 }
 
 static void get_health(struct shard *s, struct http_exchange *x, const struct http_request *r)
@@ -149,7 +169,8 @@ static void get_health(struct shard *s, struct http_exchange *x, const struct ht
     char leaving[PARAMETER_BYTES];
     if (!http_query(r->query, "leaving", leaving, sizeof leaving)) node_report(s, REPORT_HEALTH, health_reported, x);
     else if (strcmp(leaving, "fail") == 0) node_report(s, REPORT_HEALTH, health_unless_leaving_reported, x);
-    else answer_error(x, 400, "the only value of leaving is fail");
+    else if (strcmp(leaving, "drain") == 0) node_report(s, REPORT_HEALTH, health_for_balancer_reported, x);
+    else answer_error(x, 400, "the values of leaving are fail and drain");
 }
 
 /* ---- a change of the catalog ---- */
@@ -591,8 +612,13 @@ static bool address_has_host(const char *address, struct bytes host)
 bool node_is_named(const struct shard *s, struct bytes host)
 {
     bool found = address_has_host(s->node->listen, host) || address_has_host(s->node->advertise, host);
-    for (size_t i = 0; s->catalog != NULL && i < s->catalog->node_count && !found; i++)
+    for (size_t i = 0; s->catalog != NULL && i < s->catalog->node_count && !found; i++) {
+        const char *network, *address;
         found = address_has_host(s->catalog->nodes[i].address, host);
+        for (size_t at = 0;
+             !found && catalog_next_network(s->catalog, s->catalog->nodes[i].id, &at, &network, &address);)
+            found = address_has_host(address, host);
+    }
     return found;
 }
 

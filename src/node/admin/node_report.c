@@ -207,6 +207,17 @@ static void fill_health(struct shard *s, char *out, size_t max)
     if (out[0] == 0 && !n->ready_told) snprintf(out, max, "the node leads partitions but waits for its leases");
 }
 
+static enum report_routing routing_of(struct shard *s)
+{
+    const struct node *n = s->node;
+    if (n->draining || s->gate == NULL) return ROUTING_STOPS;
+    struct gate_map map;
+    size_t up = 0;
+    gate_map(s->gate, TABLE_DEFAULT, &map);
+    for (size_t i = 0; i < map.node_count; i++) up += map.nodes[i].up || map.nodes[i].self;
+    return n->ready_told && !n->identity.mistaken && 2 * up > map.node_count ? ROUTING_WORKS : ROUTING_FAILS;
+}
+
 static void fill_meta(struct shard *s, enum report_scope scope, struct node_report *out)
 {
     struct control *c = s->node->control;
@@ -283,6 +294,7 @@ static void fill_part(struct shard *s, void *arg)
     struct part *p = arg;
     if (s->index == 0 && p->scope != REPORT_LOADS) {
         fill_health(s, p->report.unhealthy, sizeof p->report.unhealthy);
+        p->report.routing = routing_of(s);
         fill_meta(s, p->scope, &p->report);
         if (p->scope == REPORT_METRICS) alerts_put_metrics(s->node, &p->report.alert_metrics);
     }

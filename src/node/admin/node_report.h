@@ -86,10 +86,14 @@ struct report_shard {
     size_t hot_count[2];
 };
 
+/* Whether the node can pass requests on to leaders, whatever the state of its own replicas. */
+enum report_routing { ROUTING_FAILS, ROUTING_WORKS, ROUTING_STOPS };
+
 struct node_report {
     bool shows_values; /* its reader may see keys that hold values (key_privacy.h) */
     /* shard 0's: */
     char unhealthy[500]; /* "": the node serves; else why it does not */
+    enum report_routing routing;
     bool meta_leads;
     struct report_health *nodes;
     size_t node_count;

@@ -9,6 +9,7 @@
 #include "base/release.h"
 #include "cluster/control/move.h"
 #include "model/catalog/catalog_loss.h"
+#include "model/catalog/catalog_networks.h"
 #include "model/catalog/catalog_replaced.h"
 #include "model/catalog/catalog_version.h"
 #include "node/admin/node_backups.h"
@@ -214,6 +215,11 @@ static void put_nodes(struct json *j, struct shard *s, const struct node_report 
         json_begin_object(j, NULL);
         json_put_u64(j, "id", n->id);
         json_put_text(j, "address", catalog_node_address(n, (char[CATALOG_NAME_MAX + 1]){0}));
+        const char *network, *address;
+        json_begin_object(j, "client_networks");
+        for (size_t at = 0; catalog_next_network(c, n->id, &at, &network, &address);)
+            json_put_text(j, network, address);
+        json_end_object(j);
         json_put_text(j, "zone", n->site.zone);
         json_put_text(j, "region", n->site.region);
         json_put_u64(j, "capacity", n->site.capacity);

@@ -16,6 +16,7 @@
 #include "model/result.h"
 #include "model/view/memory_view.h"
 #include "router/gate/gate.h"
+#include "router/gate/gate_nodes.h"
 #include "router/gate/gate_writer.h"
 #include "table/place.h"
 
@@ -244,6 +245,11 @@ void gate_map(struct gate *g, uint32_t table, struct gate_map *out)
                              .partition_count = g->no_map ? 0 : g->partitions,
                              .epoch = g->epoch,
                              .self_node = 1};
+}
+
+void gate_map_for_network(struct gate *g, uint32_t table, const char *network, struct gate_map *out)
+{
+    gate_map(g, table, out);
 }
 
 const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, const struct point *at)

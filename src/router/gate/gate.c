@@ -527,6 +527,7 @@ void gate_free(struct gate *g)
     map_deinit(&g->flights);
     catalog_unref(g->catalog);
     mem_free(g->map_nodes);
+    mem_free(g->network_nodes);
     for (size_t i = 0; i < GATE_MAPS; i++) mem_free(g->maps[i].partitions);
     mem_free(g);
 }

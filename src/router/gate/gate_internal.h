@@ -66,6 +66,7 @@ struct gate {
     /* the map as doors see it */
     uint64_t map_version; /* rises when something in it changes */
     struct gate_node *map_nodes;
+    struct gate_node *network_nodes; /* the last result of gate_map_for_network */
     size_t map_node_count;
     uint64_t map_nodes_version;
     bool node_down[CATALOG_NODES_MAX + 1]; /* by node id */

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog_loss.h"
+#include "model/catalog/catalog_networks.h"
 #include "router/gate/gate_internal.h"
 #include "router/gate/gate_nodes.h"
 
@@ -156,6 +157,19 @@ void gate_map(struct gate *g, uint32_t table, struct gate_map *out)
     out->partition_count = t->count;
     out->leaderless = t->leaderless;
     out->epoch = g->catalog->epoch;
+}
+
+void gate_map_for_network(struct gate *g, uint32_t table, const char *network, struct gate_map *out)
+{
+    gate_map(g, table, out);
+    if (network[0] == 0 || out->node_count == 0) return;
+    struct gate_node *nodes = g->network_nodes = mem_realloc(g->network_nodes, out->node_count * sizeof *nodes);
+    for (size_t i = 0; i < out->node_count; i++) {
+        nodes[i] = out->nodes[i];
+        split_address(catalog_client_address(g->catalog, catalog_node(g->catalog, nodes[i].node_id), network),
+                      &nodes[i]);
+    }
+    out->nodes = nodes;
 }
 
 const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, const struct point *at)

@@ -151,6 +151,26 @@ bool survey_replicas(struct sql_engine *engine, uint32_t table, struct bytes que
     return gather(engine->service, NULL, &table, question, out, &missed, &ok, NULL) == 0;
 }
 
+void survey_tell(struct sql_engine *engine, uint64_t node_id, struct bytes question)
+{
+    struct query_service *service = engine->service;
+    struct buf answer = {0};
+    struct survey survey = {{env_random_u64(engine->env), NO_EXCHANGE, receive}, .answers = &answer};
+    uint64_t until_ns = service_clock_ns(service) + GLANCE_NS;
+    add_shard(&survey, node_id, 0);
+    service_listen(service, &survey.listener);
+    bool is_asked = send_requests(service, &survey, question) != 0;
+    while (is_asked && count_nodes_that_answered(&survey) == 0 && service_clock_ns(service) <= until_ns &&
+           !data_stopping(service->data)) {
+        survey.waiting = fiber_current();
+        fiber_suspend_as(TIME_NODES, ASK_AGAIN_NS);
+        survey.waiting = NULL;
+    }
+    service_stop_listening(service, &survey.listener);
+    buf_deinit(&survey.shards);
+    buf_deinit(&answer);
+}
+
 void survey_warn(struct sql_txn *txn, size_t missed)
 {
     if (missed == 0) return;

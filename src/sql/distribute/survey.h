@@ -20,5 +20,7 @@ void survey_warn(struct sql_txn *txn, size_t missed);
 void survey_glance(struct sql_engine *engine, struct bytes question, struct buf *out);
 /* The same for this node and those with a replica of the table. False if one that is up has not answered. */
 bool survey_replicas(struct sql_engine *engine, uint32_t table, struct bytes question, struct buf *out);
+/* Asks shard 0 of one node, at most once, and waits up to two seconds for its answer. */
+void survey_tell(struct sql_engine *engine, uint64_t node_id, struct bytes question);
 
 #endif

@@ -13,6 +13,7 @@
 #include "sql/distribute/survey.h"
 #include "sql/session/answers.h"
 #include "sql/session/blocking.h"
+#include "sql/session/cancel_request.h"
 #include "sql/session/connection_limits.h"
 #include "sql/session/idle_segments.h"
 #include "sql/session/session_internal.h"
@@ -215,6 +216,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
                           &(struct sql_signal){(uint32_t)id, .trusted = true, .terminate = kind == ASK_TO_TERMINATE});
         return;
     }
+    if (kind == ASK_TO_CANCEL_BY_KEY) cancel_request_respond(engine, question);
     if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
     if (kind == ASK_EXPORTER) snapshots_respond(engine, question, answer);
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);

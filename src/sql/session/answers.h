@@ -21,11 +21,12 @@ enum question {
     ASK_STATEMENTS,
     ASK_TO_RESET_STATEMENTS,
     ASK_CLIENTS,
-    ASK_USAGE,     /* with a question and an answer of its own form: see usage_views.c */
-    ASK_TO_RELOAD, /* with a question of its own form: see stored_settings.c */
-    ASK_EXPORTER,  /* with a question and an answer of its own form: see snapshots.c */
-    ASK_SHARES,    /* with an answer of its own form: see share_view.c */
-    ASK_IDLE,      /* with a question and an answer of its own form: see idle_segments.c */
+    ASK_USAGE,            /* with a question and an answer of its own form: see usage_views.c */
+    ASK_TO_RELOAD,        /* with a question of its own form: see stored_settings.c */
+    ASK_EXPORTER,         /* with a question and an answer of its own form: see snapshots.c */
+    ASK_SHARES,           /* with an answer of its own form: see share_view.c */
+    ASK_IDLE,             /* with a question and an answer of its own form: see idle_segments.c */
+    ASK_TO_CANCEL_BY_KEY, /* with a question of its own form: see cancel_request.h */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

@@ -139,6 +139,8 @@ static bool run_statement(struct job *job, struct sql_error *err)
     struct cql_request *request = &job->request;
     request->engine = connection->base.server; /* a login may have ended since the request arrived */
     request->principal = connection->base.principal;
+    const char *network = stream_network(connection->base.stream);
+    memcpy(request->network, network, strlen(network) + 1);
     memcpy(request->keyspace, connection->keyspace, sizeof request->keyspace);
     request->message = job->parsed.message;
     cql_frame_begin(&request->output, job->parsed.stream, OPCODE_RESULT);
@@ -321,7 +323,8 @@ static void take_frames(struct connection *base)
 
 /* ---- events, and the end ---- */
 
-bool cql_send_event(void *connections, const struct data *data, enum cql_event event, struct bytes body)
+bool cql_send_event(void *connections, const struct data *data, enum cql_event event, const char *network,
+                    struct bytes body)
 {
     struct connections *all = connections;
     struct buf frame = {0};
@@ -337,6 +340,7 @@ bool cql_send_event(void *connections, const struct data *data, enum cql_event e
         struct connection *base = CONTAINER_OF(link, struct connection, link);
         if (base->protocol != PROTOCOL_CQL || base->data != data || base->stream == NULL ||
             (cql_of(base)->events & event) == 0 ||
+            (network != NULL && strcmp(network, stream_network(base->stream)) != 0) ||
             access_check(data_access(data), base->principal, database, MAY_CONNECT, &ignored) != ST_OK)
             continue;
         any = true;

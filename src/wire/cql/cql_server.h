@@ -12,6 +12,7 @@
 extern const struct connection_type cql_connection_type; /* its server is the project's struct cql_engine */
 
 /* For the engine's options. */
-bool cql_send_event(void *connections, const struct data *data, enum cql_event event, struct bytes body);
+bool cql_send_event(void *connections, const struct data *data, enum cql_event event, const char *network,
+                    struct bytes body);
 
 #endif

@@ -5,8 +5,10 @@
  * breaks if nodes name different ones. */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "env/stream_origin.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
+#include "router/gate/gate_nodes.h"
 #include "wire/kafka/kafka_internal.h"
 
 enum { KEY_OF_GROUP = 0 };
@@ -62,7 +64,7 @@ void kafka_describe_cluster(struct kafka_request *request)
     struct kafka_message *message = &request->message;
     const struct catalog *catalog = gate_catalog(gate_of(request));
     struct gate_map map;
-    gate_map(gate_of(request), 0, &map);
+    gate_map_for_network(gate_of(request), 0, stream_network(request->connection->stream), &map);
     message->operations = kafka_operations(request, ON_CLUSTER, BYTES_LIT(""), message->wants_cluster_operations);
     message->node_id = INT32_MAX;
     for (const struct gate_node *node = map.nodes; node < map.nodes + map.node_count; node++) {

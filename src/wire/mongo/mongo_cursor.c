@@ -19,6 +19,7 @@ enum { STREAM_COST_BYTES = 256 << 10 };
 
 struct cursor {
     uint64_t id, role_id, used_ns, idle_ns_max;
+    uint64_t pinned_to; /* see struct mongo_command */
     char *database, *collection;
     struct spool *results; /* NULL: it is a find that reads on, with the fields below */
     struct buf find;
@@ -72,6 +73,7 @@ static struct cursor *cursor_new(struct mongo_command *command)
     const char *collection = bson_text(bson_first(command->message.body).value);
     cursor->id = ((env_random_u64(command->server->env) >> 18) + 1) * options->shard_count + options->shard;
     cursor->role_id = command->principal.role_id;
+    cursor->pinned_to = command->pinned_to;
     cursor->idle_ns_max = bson_is_true(command_field(command, "noCursorTimeout")) ? SESSION_IDLE_NS : IDLE_NS;
     cursor->database = mem_strdup(command->message.database);
     cursor->collection = mem_strdup(*collection != 0 ? collection
@@ -146,6 +148,16 @@ void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns)
         cursor_free(map_remove(&server->cursors, id));
     }
     map_deinit(&all);
+}
+
+void mongo_cursors_release(struct mongo_server *server, uint64_t pinned_to)
+{
+    uint64_t id;
+    void *value;
+    for (size_t at = 0; map_each(&server->cursors, &at, &id, &value);) {
+        struct cursor *cursor = value;
+        if (cursor->pinned_to == pinned_to) cursor->idle_ns_max = 0; /* the next sweep frees it */
+    }
 }
 
 static void reply_held(struct mongo_command *command, struct cursor *cursor, struct batch batch)

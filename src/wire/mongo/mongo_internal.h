@@ -18,6 +18,7 @@
 enum { MONGO_CURSOR_IDLE_S = 600, MONGO_SESSION_IDLE_S = 1800 };
 enum { COUNTER_COUNT = 6 }; /* the kinds of operations that serverStatus counts */
 
+struct gate_map;
 struct gate_node;
 
 struct mongo_server {
@@ -42,6 +43,7 @@ struct mongo_login {
     struct connection base;
     uint64_t connection_id; /* unique in the node */
     bool is_counted;        /* in its project's open_count */
+    bool is_balanced;       /* its driver has said loadBalanced */
     bool under_way;         /* between saslStart and the proof */
     bool proven;            /* the client has yet to send an empty last message */
     bool awaits_token;      /* MONGODB-OIDC has named the issuer */
@@ -66,6 +68,8 @@ struct mongo_command {
     hlc_t operation_time; /* of what it has read or written; 0: nothing */
     hlc_t snapshot_time;  /* of a read with the concern `snapshot`, outside a transaction, once it has read */
     char peer[64];
+    uint64_t
+        pinned_to; /* the id of its connection if that is balanced, else 0. Its cursor or transaction ends with that */
     struct link link; /* among the running ones */
     uint32_t operation_id;
     uint64_t began_ns;
@@ -136,7 +140,8 @@ void mongo_check_api_version(struct mongo_command *command);
 /* ---- mongo_topology.c ---- */
 
 void mongo_hello(struct mongo_command *command);
-void mongo_replica_set_status(struct mongo_command *command); /* or its configuration */
+void mongo_replica_set_status(struct mongo_command *command);                         /* or its configuration */
+void mongo_map_for_client(const struct mongo_command *command, struct gate_map *out); /* as gate_map_for_network */
 const char *mongo_address_of(struct doc_context *context, const struct gate_node *node);
 /* Sets the session's level if the read preference lets replicas answer, and returns whether it does. */
 bool mongo_read_nearby(struct mongo_command *command);
@@ -154,6 +159,7 @@ struct mongo_transaction;
 struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command);
 /* Commits or aborts if the command says so, and aborts if the command failed. */
 void mongo_transaction_leave(struct mongo_command *command, struct mongo_transaction *transaction, bool failed);
+void mongo_transactions_release(struct mongo_server *server, uint64_t pinned_to);
 void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns);
 /* Aborts this shard's transactions: all, or those of the command's user in the sessions of the array. An empty one names them all. */
 void mongo_transactions_abort(struct mongo_command *command, struct bson sessions, bool of_all_users);
@@ -169,6 +175,7 @@ void mongo_reply_spool(struct mongo_command *command, struct spool *results,
 /* The same for what `read` adds to a spool, in a transaction as for mongo_atomically. */
 void mongo_reply_read(struct mongo_command *command, void (*read)(struct mongo_command *command, struct spool *results),
                       struct bson batch_size);
+void mongo_cursors_release(struct mongo_server *server, uint64_t pinned_to);
 void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns);
 struct selection mongo_selection_of(struct collection *collection, struct bson find); /* from a find command */
 void mongo_find(struct mongo_command *command);

@@ -177,6 +177,7 @@ static void serve(struct connection *base, size_t size)
     *command = (struct mongo_command){
         .server = server, .principal = base->principal, .login = login_of(base), .listed = &listed};
     command->login->connection_id = base->number * server->options.shard_count + server->options.shard;
+    if (command->login->is_balanced) command->pinned_to = command->login->connection_id;
     memcpy(command->peer, base->backend.peer, sizeof command->peer);
     uint8_t *message = arena_copy(&command->context.arena, connection_input(base).p, size);
     connection_consume(base, size);
@@ -217,6 +218,27 @@ static void count_in_project(struct mongo_login *login)
     server->entered_count++;
 }
 
+static struct bson release_here(struct mongo_command *errand)
+{
+    uint64_t connection_id = get_u64(command_field(errand, "connection").data.p);
+    ASSERT(connection_id != 0);
+    mongo_cursors_release(errand->server, connection_id);
+    mongo_transactions_release(errand->server, connection_id);
+    return BSON_EMPTY;
+}
+
+/* A driver behind a load balancer can't come back to this node, to end what it has begun on a connection that is now closed. */
+static void release_pinned(struct mongo_login *login)
+{
+    struct mongo_command command = {.server = login->base.server};
+    struct doc_context *context = &command.context;
+    login->is_balanced = false;
+    if (command.server->closed) return;
+    mongo_ask_shards(&command, release_here,
+                     doc_of(context, "connection", doc_wide(context, BSON_INT64, (int64_t)login->connection_id)));
+    arena_deinit(&context->arena);
+}
+
 static void work(struct connection *base)
 {
     stall_label("mongodb");
@@ -224,6 +246,7 @@ static void work(struct connection *base)
         serve(base, size);
         count_in_project(login_of(base));
     }
+    if (base->stream == NULL && login_of(base)->is_balanced) release_pinned(login_of(base));
 }
 
 static void on_deinit(struct connection *base)

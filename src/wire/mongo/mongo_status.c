@@ -12,7 +12,7 @@ static struct bson text(struct doc_context *context, const char *value)
 static const char *own_address(struct mongo_command *command)
 {
     struct gate_map map;
-    gate_map(data_gate(command->server->options.data), 0, &map);
+    mongo_map_for_client(command, &map);
     for (size_t i = 0; i < map.node_count; i++)
         if (map.nodes[i].self) return mongo_address_of(&command->context, &map.nodes[i]);
     return "";

@@ -5,7 +5,9 @@
  * the nodes name one primary only because drivers need one. */
 #include "document/record.h"
 #include "env/clock_guard.h"
+#include "env/stream_origin.h"
 #include "router/gate/gate.h"
+#include "router/gate/gate_nodes.h"
 #include "wire/mongo/mongo_internal.h"
 
 enum { WIRE_VERSION = 25 /* MongoDB 8.0 */, MEMBERS_MAX = 50 };
@@ -27,6 +29,12 @@ bool mongo_is_first(struct data *data)
     return first != NULL && first->self;
 }
 
+void mongo_map_for_client(const struct mongo_command *command, struct gate_map *out)
+{
+    const char *network = command->login != NULL ? stream_network(command->login->base.stream) : "";
+    gate_map_for_network(data_gate(command->server->options.data), 0, network, out);
+}
+
 const char *mongo_address_of(struct doc_context *context, const struct gate_node *node)
 {
     bool needs_brackets = strchr(node->host, ':') != NULL && node->host[0] != '[';
@@ -39,7 +47,7 @@ static bool put_replica_set(struct mongo_command *command)
     struct doc_context *context = &command->context;
     struct doc_builder *reply = &command->reply, hosts = doc_begin(context, BSON_ARRAY);
     struct gate_map map;
-    gate_map(data_gate(command->server->options.data), 0, &map);
+    mongo_map_for_client(command, &map);
     const struct gate_node *primary = first_node(&map);
     for (size_t i = 0; i < map.node_count; i++) {
         const struct gate_node *node = &map.nodes[i];
@@ -57,12 +65,23 @@ static bool put_replica_set(struct mongo_command *command)
     return primary != NULL && primary->self;
 }
 
+/* Behind a load balancer, a driver tells the nodes apart by this. When one fails, it closes the connections with its id. */
+static void put_service_id(struct mongo_command *command)
+{
+    uint8_t id[12] = {0};
+    put_u64(id, gate_self(data_gate(command->server->options.data)));
+    doc_put(&command->reply, "serviceId", (struct bson){BSON_OBJECT_ID, bytes_of(id, sizeof id)});
+}
+
 void mongo_hello(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
     struct doc_builder *reply = &command->reply;
     bool is_writable = true;
-    if (command->server->options.replica_set[0] != 0) is_writable = put_replica_set(command);
+    command->login->is_balanced |= bson_is_true(command_field(command, "loadBalanced"));
+    if (command->login->is_balanced) put_service_id(command);
+    if (command->server->options.replica_set[0] != 0 && !command->login->is_balanced)
+        is_writable = put_replica_set(command);
     else doc_put_text(reply, "msg", "isdbgrid");
     doc_put(reply, strcmp(command->name, "hello") == 0 ? "isWritablePrimary" : "ismaster", bson_bool(is_writable));
     doc_put(reply, "helloOk", bson_bool(true));
@@ -89,7 +108,7 @@ void mongo_replica_set_status(struct mongo_command *command)
     if (*name == 0) doc_fail(context, DOC_COMMAND_NOT_FOUND, "%s is not supported through a router", command->name);
     struct doc_builder members = doc_begin(context, BSON_ARRAY), config = doc_begin(context, BSON_DOCUMENT);
     struct gate_map map;
-    gate_map(data_gate(command->server->options.data), 0, &map);
+    mongo_map_for_client(command, &map);
     const struct gate_node *primary = first_node(&map);
     for (size_t i = 0; i < map.node_count; i++) {
         const struct gate_node *node = &map.nodes[i];

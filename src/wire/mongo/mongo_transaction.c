@@ -23,6 +23,7 @@ struct mongo_transaction {
     bool in_use;
     bool terminated; /* while it was in use */
     uint64_t used_ns;
+    uint64_t pinned_to;     /* see struct mongo_command */
     struct backend backend; /* these two while it is open */
     struct backend_request listed;
 };
@@ -136,6 +137,7 @@ static void begin(struct mongo_command *command, struct mongo_transaction *trans
     end(transaction, OPEN);
     transaction->number = number;
     transaction->terminated = false;
+    transaction->pinned_to = command->pinned_to;
     transaction->session = mongo_open_session(command);
     data_set_lock_timeout(transaction->session, LOCK_TIMEOUT_NS);
     txn_begin(transaction->session, (struct txn_options){.isolation = TXN_REPEATABLE_READ});
@@ -276,13 +278,27 @@ void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns)
     void *value;
     for (size_t at = 0; map_each(&all, &at, &hash, &value);) {
         struct mongo_transaction *transaction = value;
-        if (transaction->in_use || now_ns - transaction->used_ns < (is_secondary ? DESERTED_NS : IDLE_NS)) continue;
+        uint64_t idle_ns_max = is_secondary && transaction->pinned_to == 0 ? DESERTED_NS : IDLE_NS;
+        if (transaction->in_use || now_ns - transaction->used_ns < idle_ns_max) continue;
         end(transaction, ABORTED);
         map_remove(&server->transactions, hash);
         buf_deinit(&transaction->owner);
         mem_free(transaction);
     }
     map_deinit(&all);
+}
+
+void mongo_transactions_release(struct mongo_server *server, uint64_t pinned_to)
+{
+    uint64_t hash;
+    void *value;
+    for (size_t at = 0; map_each(&server->transactions, &at, &hash, &value);) {
+        struct mongo_transaction *transaction = value;
+        if (transaction->pinned_to != pinned_to) continue;
+        /* Another connection may be repeating its commit, so a command under way is left to end. */
+        if (transaction->in_use) transaction->terminated = true;
+        else interrupt(transaction);
+    }
 }
 
 size_t mongo_server_drain(struct mongo_server *server)

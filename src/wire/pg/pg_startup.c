@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/tls.h"
 #include "sql/catalog/txn.h"
+#include "sql/session/cancel_request.h"
 #include "wire/pg/pg_replication.h"
 
 struct startup {
@@ -153,9 +154,8 @@ void pg_handle_startup(struct pg_connection *connection, struct bytes body)
     if (code == PG_SSL_REQUEST || code == PG_GSS_REQUEST) { /* on a node with TLS, the port has answered SSLRequest */
         buf_put_u8(&connection->base.output, 'N');
     } else if (code == PG_CANCEL_REQUEST) {
-        struct sql_signal signal = {.process_id = reader_be32(&in)};
-        signal.secret = reader_be32(&in);
-        if (reader_done(&in)) sql_engine_broadcast(connection->base.server, &signal);
+        uint32_t process_id = reader_be32(&in), secret = reader_be32(&in);
+        if (reader_done(&in)) cancel_request_send(connection->base.server, process_id, secret);
         pg_close(connection, NULL);
     } else if (!move_to_database(connection, body, in) && !start_session(connection, code, &in, &err)) {
         pg_close(connection, &err);

@@ -7,6 +7,7 @@
 #include "model/kv/kv.h"
 #include "router/multi/multi.h"
 #include "table/place.h"
+#include "wire/resp/cmd/cmd_sentinel.h"
 #include "wire/resp/resp_flush.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
@@ -23,6 +24,7 @@ void resp_door_config_init(struct resp_door_config *c)
     *c = (struct resp_door_config){
         .table = TABLE_DEFAULT,
         .limits = {.args_max = RESP_ARGS_MAX, .bulk_max = 16u << 20, .command_max = 64u << 20},
+        .sentinel_name = RESP_SENTINEL_NAME,
         .clients_max = 10000,
         .commands_max = 65536,
         .pending_max = 1024,
@@ -208,6 +210,7 @@ static void tick(struct resp_door *d)
         next = list_next(&d->late, k);
         resp_conn_late(CONTAINER_OF(k, struct resp_conn, late));
     }
+    sentinel_tick(d);
     resp_flush_tick(d);
     resp_memory_tick(d);
     resp_stats_tick(d);

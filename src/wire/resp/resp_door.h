@@ -16,6 +16,8 @@
 struct catalog_table;
 struct mesh_frame;
 struct resp_conn;
+#define RESP_SENTINEL_NAME "mymaster" /* as in the examples of Redis and its clients */
+
 struct resp_door;
 struct table_users;
 
@@ -53,6 +55,7 @@ struct resp_door_config {
     bool redirects;              /* answer MOVED for slots led elsewhere, as Redis Cluster does */
     bool ordered_pipelines;      /* a connection's commands run in order, also on different slots */
     uint16_t port;               /* the one listened on, for INFO */
+    const char *sentinel_name;   /* of the master; it outlives the front end */
     char laddr[64];              /* "host:port" listened on, for CLIENT LIST */
     /* Client ids are first, first + step, …: shards of a node take turns. */
     uint64_t client_id_first, client_id_step;

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/cluster_version.h"
 #include "base/mutation.h"
+#include "env/stream_origin.h"
+#include "router/gate/gate_nodes.h"
 #include "table/place.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
@@ -120,7 +122,7 @@ bool resp_conn_moved(struct resp_conn *c, const struct point *at, bool read, str
     const struct gate_partition *p = gate_partition_of(d->gate, d->config.table, at);
     if (p == NULL || p->leader_node == 0) return false; /* the gate finds it, or says that there is none */
     struct gate_map map;
-    gate_map(d->gate, d->config.table, &map);
+    gate_map_for_network(d->gate, d->config.table, stream_network(c->stream), &map);
     if (p->leader_node == map.self_node) return false; /* on another shard of this node */
     if (read && c->readonly)
         for (size_t i = 0; i < p->replica_count; i++)

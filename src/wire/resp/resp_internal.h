@@ -117,8 +117,9 @@ struct resp_door {
     struct map askings;           /* resp_peers.c: its questions that wait for other nodes, by number */
     uint64_t last_asking;
     uint64_t started_ns;
-    uint64_t used_ns;  /* of a project: about when it last ran a command */
-    uint64_t swept_ns; /* when it last looked for commands that stay unfinished */
+    uint64_t used_ns;         /* of a project: about when it last ran a command */
+    uint64_t swept_ns;        /* when it last looked for commands that stay unfinished */
+    uint64_t sentinel_master; /* the node that subscribers know as the master; 0: none */
     bool draining, stopping;
     /* CLIENT PAUSE: until then no command of a client begins, or none that writes. */
     uint64_t pause_ns;

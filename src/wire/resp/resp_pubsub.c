@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "model/view/row_tree.h"
 #include "wire/resp/cmd/cmd_door.h"
+#include "wire/resp/cmd/cmd_sentinel.h"
 #include "wire/resp/resp_peers.h"
 
 #define SUBSCRIPTION_BYTES 256u /* about what one takes beside its name */
@@ -202,6 +203,7 @@ void cmd_subscribe(struct resp_conn *c, const struct bytes *argv, size_t argc)
     enum topic_kind kind = kind_of(argv[0], strlen("subscribe"));
     for (size_t i = 1; i < argc; i++) {
         subscribe(c, kind, argv[i]);
+        sentinel_note_subscription(c->door, argv[i]);
         confirm_head(c, kind, "subscribe", &argv[i]);
         confirm_count(c, kind);
     }
@@ -307,6 +309,33 @@ void resp_pubsub_post(struct resp_door *d, enum topic_kind kind, struct bytes ch
     resp_pubsub_message(&body, kind, channel, message);
     resp_peers_ask(d, PEERS_PUBLISH, buf_view(&body), NULL, NULL);
     buf_deinit(&body);
+}
+
+static void announce_to(const struct topic *t, bool is_pattern, struct bytes channel,
+                        void (*describe)(void *ctx, const struct resp_conn *c, struct buf *out), void *ctx)
+{
+    struct buf text = {0};
+    for (struct link *k = list_first(&t->subscriptions); k != NULL; k = list_next(&t->subscriptions, k)) {
+        struct resp_conn *c = CONTAINER_OF(k, struct subscription, of_topic)->conn;
+        buf_clear(&text);
+        describe(ctx, c, &text);
+        deliver(c, &(struct message){.kind = TOPIC_CHANNEL, .channel = channel, .text = buf_view(&text)},
+                is_pattern ? t : NULL);
+    }
+    buf_deinit(&text);
+}
+
+void resp_pubsub_announce(struct resp_door *d, struct bytes channel,
+                          void (*describe)(void *ctx, const struct resp_conn *c, struct buf *out), void *ctx)
+{
+    const struct list *patterns = &topics_of(d, TOPIC_PATTERN)->all;
+    const struct topic *t = topic_find(d, TOPIC_CHANNEL, channel);
+    if (t != NULL) announce_to(t, false, channel, describe, ctx);
+    for (struct link *k = list_first(patterns); k != NULL; k = list_next(patterns, k)) {
+        t = CONTAINER_OF(k, struct topic, link);
+        if (t->name.n != 0 && t->name.p[0] != '*' && t->name.p[0] != '?' && kv_glob(t->name, channel))
+            announce_to(t, true, channel, describe, ctx);
+    }
 }
 
 void cmd_publish(struct resp_conn *c, const struct bytes *argv, size_t argc)

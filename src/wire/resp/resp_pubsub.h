@@ -17,6 +17,10 @@ enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARD_CHANNEL, TOPIC_MONIT
 void resp_pubsub_message(struct buf *body, enum topic_kind kind, struct bytes channel, struct bytes message);
 /* Publishes without waiting for it. */
 void resp_pubsub_post(struct resp_door *d, enum topic_kind kind, struct bytes channel, struct bytes message);
+/* An event of the server, for the subscribers of this front end, with a text for each. Patterns that begin with a wildcard are
+ * left out, because applications use them for their own messages. */
+void resp_pubsub_announce(struct resp_door *d, struct bytes channel,
+                          void (*describe)(void *ctx, const struct resp_conn *c, struct buf *out), void *ctx);
 
 size_t resp_pubsub_count(const struct resp_conn *c, enum topic_kind kind);
 size_t resp_pubsub_topics(const struct resp_door *d, enum topic_kind kind);

@@ -2,11 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/s3/s3_condition.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/ip_range.h"
 #include "base/pairs.h"
 #include "wire/s3/s3_text.h"
 
@@ -104,36 +104,11 @@ enum status s3_values_of(const struct s3_json *node, struct arena *arena, struct
 
 /* ---- networks ---- */
 
-struct network {
-    uint8_t address[16]; /* one of IPv4 is mapped into IPv6 */
-    uint64_t bits;
-    bool is_v4;
-};
-
-static bool parse_network(const char *text, struct network *out)
-{
-    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
-    char host[INET6_ADDRSTRLEN];
-    size_t length = strcspn(text, "/");
-    if (length >= sizeof host) return false;
-    snprintf(host, sizeof host, "%.*s", (int)length, text);
-    memcpy(out->address, mapped, sizeof mapped);
-    bool is_dotted = inet_pton(AF_INET, host, out->address + sizeof mapped) == 1;
-    if (!is_dotted && inet_pton(AF_INET6, host, out->address) != 1) return false;
-    uint64_t bits_max = is_dotted ? 32 : 128, bits = bits_max;
-    if (text[length] != 0 && (!s3_parse_count(text + length + 1, &bits) || bits > bits_max)) return false;
-    out->bits = bits + 128 - bits_max;
-    out->is_v4 = out->bits >= 96 && memcmp(out->address, mapped, sizeof mapped) == 0;
-    return true;
-}
-
 static bool network_has(const char *text, const char *address)
 {
-    struct network network, host;
-    if (!parse_network(text, &network) || !parse_network(address, &host) || network.is_v4 != host.is_v4) return false;
-    for (size_t bit = 0; bit < network.bits; bit++)
-        if (((network.address[bit / 8] ^ host.address[bit / 8]) & (0x80 >> bit % 8)) != 0) return false;
-    return true;
+    struct ip_range network, host;
+    return ip_range_parse(bytes_str(text), &network) && ip_range_parse(bytes_str(address), &host) &&
+           ip_range_has(&network, &host);
 }
 
 /* ---- operators and keys ---- */
@@ -223,10 +198,10 @@ static bool parse_ordered(enum operand operand, const char *text, uint64_t *out)
 
 static enum status check_value(const struct s3_condition *c, const char *value, bool has_variables, struct error *err)
 {
-    struct network network;
+    struct ip_range network;
     uint64_t number;
     if (c->test->operand == OF_TEXT) return has_variables ? s3_check_variables(value, err) : ST_OK;
-    if (c->test->operand == OF_ADDRESS ? parse_network(value, &network)
+    if (c->test->operand == OF_ADDRESS ? ip_range_parse(bytes_str(value), &network)
                                        : parse_ordered(c->test->operand, value, &number))
         return ST_OK;
     return error_set(err, ST_INVALID, "'%.80s' is not a valid value for %s.", value, c->test->name);
@@ -329,12 +304,13 @@ bool s3_conditions_use_key(const struct s3_condition *list, const char *key)
 
 static bool confines(const struct s3_condition *c)
 {
-    struct network network;
+    struct ip_range network;
     if (c->test->negated || c->if_exists) return false;
     if (strcmp(c->key->name, "aws:username") == 0) return c->test->operand == OF_TEXT;
     if (strcmp(c->key->name, "aws:SourceIp") != 0 || c->test->operand != OF_ADDRESS) return false;
     for (size_t i = 0; i < c->values.count; i++)
-        if (!parse_network(c->values.items[i], &network) || network.bits < (network.is_v4 ? 96 + 8 : 32)) return false;
+        if (!ip_range_parse(bytes_str(c->values.items[i]), &network) || network.bits < (network.is_v4 ? 96 + 8 : 32))
+            return false;
     return true;
 }
 

@@ -39,8 +39,15 @@ for text in ("--backup-places=https://s3.example.com/vault/db", "--to=s3://vault
              "--key-file=/run/backup/key", 'secretName: "backup-key"', 'secretRef: {name: "s3-keys"}'):
     assert text in scheduled, text
 assert "s3Endpoint" in helm("template", "--set", "backup.to=s3://vault/db", code=1)
+assert "external" not in rendered and "external" not in helm("template", "--set", "external=null")
+exposed = helm("template", "--name-template", "db", "--set", "external.domain=example.com")
+for text in ("--client-networks=external=$(POD_NAME).example.com:7000@7100", "{name: external, containerPort: 7100}",
+             '"db.example.com"', '"db-2.example.com"', "pod-name: db-2"):
+    assert text in exposed, text
+assert exposed.count("targetPort: external") == 4
 assert "ClusterRole" not in helm("template", "--set", "zoneLabel=")
 for value in ("replicas=0", "replicaCount=3", "image.repository=", "settings.join=db:7000", "storage.class=fast",
               "image.pullSecrets={registry}", "podAnnotations.scrape=true", "service.annotations.port=7000",
-              "nodeSelector.ssd=true", "backup.to=relative", "backup.every=often", "backup.keep=3"):
+              "nodeSelector.ssd=true", "backup.to=relative", "backup.every=often", "backup.keep=3",
+              "external.domain=https://db"):
     assert value.split("=")[0].split(".")[-1] in helm("template", "--set", value, code=1), value

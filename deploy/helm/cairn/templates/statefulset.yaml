@@ -1,5 +1,6 @@
 {{- $hasSite := or .Values.zoneLabel .Values.regionLabel -}}
 {{- $backup := .Values.backup | default dict -}}
+{{- $domain := (.Values.external | default dict).domain -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -55,6 +56,12 @@ spec:
             - serve
             - --listen=0.0.0.0:7000
             - --advertise=$(CAIRN_ADDRESS)
+            {{- if $domain }}
+            {{- if hasKey .Values.settings "client-networks" }}
+            {{- fail "settings.client-networks can't be given with external.domain, which sets it" }}
+            {{- end }}
+            - --client-networks=external=$(POD_NAME).{{ $domain }}:7000@7100
+            {{- end }}
             {{- if gt (int .Values.replicas) 1 }}
             - --join={{ include "cairn.joinList" . }}
             {{- end }}
@@ -89,6 +96,9 @@ spec:
           {{- end }}
           ports:
             - {name: cairn, containerPort: 7000}
+            {{- if $domain }}
+            - {name: external, containerPort: 7100}
+            {{- end }}
           # This holds up an update or an eviction until the replicas here have caught up. A restart would not speed that up.
           startupProbe:
             exec:

@@ -7,8 +7,10 @@
 
 #include "base/hex.h"
 #include "base/mem.h"
+#include "env/stream_origin.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "router/gate/gate_nodes.h"
 #include "table/place.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_job.h"
@@ -17,7 +19,7 @@
 
 static void map_of(const struct resp_conn *c, struct gate_map *out)
 {
-    gate_map(c->door->gate, c->door->config.table, out);
+    gate_map_for_network(c->door->gate, c->door->config.table, stream_network(c->stream), out);
 }
 
 static const struct gate_node *node_of(const struct gate_map *m, uint64_t id)

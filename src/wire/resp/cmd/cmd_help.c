@@ -89,6 +89,24 @@ static const char *const config_help[] = {
     "    Prints this help.",
     NULL,
 };
+static const char *const sentinel_help[] = {
+    "GET-MASTER-ADDR-BY-NAME <name>",
+    "    Return the host and port of the node that clients should use.",
+    "MASTER <name>",
+    "    Describe that node.",
+    "MASTERS",
+    "    The same, as a list of one.",
+    "MYID",
+    "    Return the id of this node.",
+    "REPLICAS <name>",
+    "    Describe all nodes but the master. SLAVES is the same.",
+    "SENTINELS <name>",
+    "    Describe all nodes but this one.",
+    "HELP",
+    "    Print this help.",
+    NULL,
+};
+
 static const char *const cluster_help[] = {
     "COUNTKEYSINSLOT <slot>",
     "    Return the number of keys in <slot>.",
@@ -253,19 +271,13 @@ static const char *const acl_help[] = {
 static const struct {
     const char *name, *upper;
     const char *const *lines;
-} containers[] = {{"client", "CLIENT", client_help},
-                  {"command", "COMMAND", command_help},
-                  {"config", "CONFIG", config_help},
-                  {"cluster", "CLUSTER", cluster_help},
-                  {"object", "OBJECT", object_help},
-                  {"table", "TABLE", table_help},
-                  {"xgroup", "XGROUP", xgroup_help},
-                  {"xinfo", "XINFO", xinfo_help},
-                  {"pubsub", "PUBSUB", pubsub_help},
-                  {"script", "SCRIPT", script_help},
-                  {"slowlog", "SLOWLOG", slowlog_help},
-                  {"memory", "MEMORY", memory_help},
-                  {"acl", "ACL", acl_help}};
+} containers[] = {{"client", "CLIENT", client_help},       {"command", "COMMAND", command_help},
+                  {"config", "CONFIG", config_help},       {"cluster", "CLUSTER", cluster_help},
+                  {"sentinel", "SENTINEL", sentinel_help}, {"object", "OBJECT", object_help},
+                  {"table", "TABLE", table_help},          {"xgroup", "XGROUP", xgroup_help},
+                  {"xinfo", "XINFO", xinfo_help},          {"pubsub", "PUBSUB", pubsub_help},
+                  {"script", "SCRIPT", script_help},       {"slowlog", "SLOWLOG", slowlog_help},
+                  {"memory", "MEMORY", memory_help},       {"acl", "ACL", acl_help}};
 
 void cmd_help(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
