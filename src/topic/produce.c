@@ -163,7 +163,7 @@ static enum status note_topic(struct data_session *s, struct data_session *outsi
         topic_replica_count(data_of(s), used.topic.table) == 1)
         return error_set(err, ST_UNAVAILABLE, "topic \"%s\" has fewer replicas than min.insync.replicas",
                          used.topic.name);
-    used.batch_bytes_max = (size_t)topic_setting_number(&used.topic.settings, TOPIC_MAX_MESSAGE_BYTES);
+    used.batch_bytes_max = topic_batch_bytes_max(&used.topic.settings);
     used.keyless_partition = (uint32_t)(env_random_u64(env_loop_env(data_loop(data_of(s)))) %
                                         used.topic.partition_count);
     return txn_defer(s, &deferred_records, name, bytes_of(&used, sizeof used), budget, err);

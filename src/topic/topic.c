@@ -141,11 +141,11 @@ struct topic_work {
 /* An older node could not read the definition. */
 static enum status check_settings_are_known(struct data_session *s, const struct topic *topic, struct error *err)
 {
-    for (enum topic_setting setting = TOPIC_FIRST_LATER_SETTING; setting < TOPIC_SETTING_COUNT; setting++)
-        if (topic->settings.given[setting][0] != 0)
-            return gate_require_version(data_gate(data_of(s)), FEATURE_TOPIC_SEGMENTS,
-                                        topic_setting_infos[setting].name, err);
-    return ST_OK;
+    enum status st = ST_OK;
+    for (enum topic_setting setting = 0; st == ST_OK && setting < TOPIC_SETTING_COUNT; setting++)
+        st = gate_require_version(data_gate(data_of(s)), topic_setting_version(&topic->settings, setting),
+                                  topic_setting_infos[setting].name, err);
+    return st;
 }
 
 /* Also creates the partitions from `first_new` on. */

@@ -5,6 +5,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/cluster_version.h"
+#include "topic/codec.h"
+
+enum { FEATURE_MIRRORED_TOPICS = CLUSTER_VERSION_5 };
+
 #define NO_LIMIT "9223372036854775807"
 
 const struct topic_setting_info topic_setting_infos[TOPIC_SETTING_COUNT] = {
@@ -14,7 +19,7 @@ const struct topic_setting_info topic_setting_infos[TOPIC_SETTING_COUNT] = {
                                 .choices = "producer|uncompressed|gzip|snappy|lz4|zstd"},
     [TOPIC_DELETE_RETENTION_MS] = {"delete.retention.ms", "86400000", TOPIC_TYPE_LONG, 0, INT64_MAX},
     [TOPIC_MAX_COMPACTION_LAG_MS] = {"max.compaction.lag.ms", NO_LIMIT, TOPIC_TYPE_LONG, 1, INT64_MAX},
-    [TOPIC_MAX_MESSAGE_BYTES] = {"max.message.bytes", "1048588", TOPIC_TYPE_INT, 0, 12 << 20},
+    [TOPIC_MAX_MESSAGE_BYTES] = {"max.message.bytes", "1048588", TOPIC_TYPE_INT, 0, INT32_MAX},
     [TOPIC_TIMESTAMP_TYPE] = {"message.timestamp.type", "CreateTime", TOPIC_TYPE_STRING,
                               .choices = "CreateTime|LogAppendTime"},
     [TOPIC_MIN_DIRTY_RATIO] = {"min.cleanable.dirty.ratio", "0.5", TOPIC_TYPE_DOUBLE, 0, 1},
@@ -24,14 +29,14 @@ const struct topic_setting_info topic_setting_infos[TOPIC_SETTING_COUNT] = {
     [TOPIC_RETENTION_MS] = {"retention.ms", "604800000", TOPIC_TYPE_LONG, -1, INT64_MAX},
     [TOPIC_SEGMENT_BYTES] = {"segment.bytes", "1073741824", TOPIC_TYPE_INT, 14, INT32_MAX},
     [TOPIC_SEGMENT_MS] = {"segment.ms", "604800000", TOPIC_TYPE_LONG, 1, INT64_MAX},
-    [TOPIC_UNCLEAN_ELECTION] = {"unclean.leader.election.enable", "false", TOPIC_TYPE_BOOLEAN, .choices = "false"},
+    [TOPIC_UNCLEAN_ELECTION] = {"unclean.leader.election.enable", "false", TOPIC_TYPE_BOOLEAN, .choices = "true|false"},
     [TOPIC_TIMESTAMP_AFTER_MAX_MS] = {"message.timestamp.after.max.ms", NO_LIMIT, TOPIC_TYPE_LONG, 0, INT64_MAX},
     [TOPIC_TIMESTAMP_BEFORE_MAX_MS] = {"message.timestamp.before.max.ms", NO_LIMIT, TOPIC_TYPE_LONG, 0, INT64_MAX},
     [TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS] = {"message.timestamp.difference.max.ms", NO_LIMIT, TOPIC_TYPE_LONG, 0,
                                            INT64_MAX},
-    [TOPIC_DOWNCONVERSION] = {"message.downconversion.enable", "true", TOPIC_TYPE_BOOLEAN, .choices = "true"},
-    [TOPIC_FORMAT_VERSION] = {"message.format.version", "3.0-IV1", TOPIC_TYPE_STRING, .choices = "3.0-IV1"},
-    [TOPIC_REMOTE_STORAGE] = {"remote.storage.enable", "false", TOPIC_TYPE_BOOLEAN, .choices = "false"},
+    [TOPIC_DOWNCONVERSION] = {"message.downconversion.enable", "true", TOPIC_TYPE_BOOLEAN, .choices = "true|false"},
+    [TOPIC_FORMAT_VERSION] = {"message.format.version", "3.0-IV1", TOPIC_TYPE_STRING},
+    [TOPIC_REMOTE_STORAGE] = {"remote.storage.enable", "false", TOPIC_TYPE_BOOLEAN, .choices = "true|false"},
     [TOPIC_THROTTLED_FOLLOWERS] = {"follower.replication.throttled.replicas", "", TOPIC_TYPE_LIST, .choices = ""},
     [TOPIC_THROTTLED_LEADERS] = {"leader.replication.throttled.replicas", "", TOPIC_TYPE_LIST, .choices = ""},
     [TOPIC_FILE_DELETE_DELAY_MS] = {"file.delete.delay.ms", "60000", TOPIC_TYPE_LONG, 0, INT64_MAX},
@@ -76,6 +81,7 @@ static bool is_valid(const struct topic_setting_info *info, const char *text)
     int64_t number;
     char *end;
     if (info->choices != NULL) return is_choice(info->choices, text);
+    if (info->type == TOPIC_TYPE_STRING) return strchr(text, '.') != NULL && text[strspn(text, "0123456789.-IV ")] == 0;
     if (info->type != TOPIC_TYPE_DOUBLE)
         return bytes_to_i64(bytes_str(text), &number) && number >= info->min && number <= info->max;
     double ratio = strtod(text, &end);
@@ -95,6 +101,7 @@ enum status topic_setting_set(struct topic_settings *settings, enum topic_settin
     if (info->choices != NULL)
         return error_set(err, ST_INVALID, "%s can only be %s", info->name,
                          *info->choices != 0 ? info->choices : "empty");
+    if (info->type == TOPIC_TYPE_STRING) return error_set(err, ST_INVALID, "%s must be a version of Kafka", info->name);
     return error_set(err, ST_INVALID, "%s must be a number from %" PRId64 " to %" PRId64, info->name, info->min,
                      info->max);
 }
@@ -115,6 +122,24 @@ int64_t topic_setting_number(const struct topic_settings *settings, enum topic_s
 bool topic_setting_has(const struct topic_settings *settings, enum topic_setting setting, const char *word)
 {
     return strstr(topic_setting_text(settings, setting), word) != NULL;
+}
+
+size_t topic_batch_bytes_max(const struct topic_settings *settings)
+{
+    return (size_t)MIN(topic_setting_number(settings, TOPIC_MAX_MESSAGE_BYTES), (int64_t)CODEC_PLAIN_BYTES_MAX);
+}
+
+uint32_t topic_setting_version(const struct topic_settings *settings, enum topic_setting setting)
+{
+    enum { EARLIER_MESSAGE_BYTES_MAX = 12 << 20 };
+    const char *given = settings->given[setting];
+    if (*given == 0) return 0;
+    bool was_fixed = setting == TOPIC_UNCLEAN_ELECTION || setting == TOPIC_DOWNCONVERSION ||
+                     setting == TOPIC_FORMAT_VERSION || setting == TOPIC_REMOTE_STORAGE;
+    if ((was_fixed && !is_choice(topic_setting_infos[setting].default_text, given)) ||
+        (setting == TOPIC_MAX_MESSAGE_BYTES && topic_setting_number(settings, setting) > EARLIER_MESSAGE_BYTES_MAX))
+        return FEATURE_MIRRORED_TOPICS;
+    return setting >= TOPIC_FIRST_LATER_SETTING ? FEATURE_TOPIC_SEGMENTS : 0;
 }
 
 /* As in Kafka, the limit for both directions applies where that for one is not set. */

@@ -23,17 +23,17 @@ enum topic_setting {
     TOPIC_RETENTION_MS,
     TOPIC_SEGMENT_BYTES, /* there are no segments, but this and the next say what compaction spares */
     TOPIC_SEGMENT_MS,
-    TOPIC_UNCLEAN_ELECTION,
+    TOPIC_UNCLEAN_ELECTION, /* allows what Raft never does */
     TOPIC_TIMESTAMP_AFTER_MAX_MS,
     TOPIC_TIMESTAMP_BEFORE_MAX_MS,
     TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS,
-    /* These can only have their defaults. */
     TOPIC_DOWNCONVERSION,
-    TOPIC_FORMAT_VERSION,
-    TOPIC_REMOTE_STORAGE,
+    /* These can only have their defaults. */
     TOPIC_THROTTLED_FOLLOWERS,
     TOPIC_THROTTLED_LEADERS,
     /* These tune Kafka's files and remote storage, and change nothing here. */
+    TOPIC_FORMAT_VERSION,
+    TOPIC_REMOTE_STORAGE,
     TOPIC_FILE_DELETE_DELAY_MS,
     TOPIC_FLUSH_MESSAGES,
     TOPIC_FLUSH_MS,
@@ -73,7 +73,7 @@ struct topic_setting_info {
     const char *name, *default_text;
     enum topic_setting_type type;
     int64_t min, max;
-    const char *choices; /* separated by '|' */
+    const char *choices; /* separated by '|'; a string without any is a version of Kafka */
 };
 extern const struct topic_setting_info topic_setting_infos[TOPIC_SETTING_COUNT];
 
@@ -85,6 +85,11 @@ enum status topic_setting_set(struct topic_settings *settings, enum topic_settin
 const char *topic_setting_text(const struct topic_settings *settings, enum topic_setting setting);
 int64_t topic_setting_number(const struct topic_settings *settings, enum topic_setting setting);
 bool topic_setting_has(const struct topic_settings *settings, enum topic_setting setting, const char *word);
+
+/* max.message.bytes, or the limit of all batches if that is lower. */
+size_t topic_batch_bytes_max(const struct topic_settings *settings);
+/* The cluster version from which all nodes can read the setting's value; 0: any. */
+uint32_t topic_setting_version(const struct topic_settings *settings, enum topic_setting setting);
 
 /* ST_INVALID if the topic takes no records whose times are so far from now. */
 enum status topic_settings_check_times(const struct topic_settings *settings, int64_t min_time_ms, int64_t max_time_ms,

@@ -3,12 +3,14 @@
 import io
 import struct
 import sys
+import tempfile
 import time
 
 from cluster import Cluster
 from kafka.protocol.admin import AlterConfigsRequest, DescribeConfigsRequest
-from kafka.protocol.types import Array, Boolean, Int16, Int32, Int64, Schema, String
-from kafka_client import Connection, batch
+from kafka.protocol.fetch import FetchRequest
+from kafka.protocol.types import Array, Boolean, Int8, Int16, Int32, Int64, Schema, String
+from kafka_client import Connection, batch, kcat
 
 NO_ID, NEVER = bytes(16), 2**63 - 1
 ONE = batch([(b"k", b"v")])
@@ -83,8 +85,8 @@ def settings(client):
     for topic in "set", "sized":
         described = client.call(DescribeConfigsRequest[0]([(2, topic, None)])).resources[0][-1]
         assert {name: value for name, value, *_ in described} == DEFAULTS
-    for name, value in [("remote.storage.enable", "true"), ("leader.replication.throttled.replicas", "*"),
-                        ("message.downconversion.enable", "false"), ("flush.ms", "-1"), ("no.such", "1")]:
+    for name, value in [("remote.storage.enable", "maybe"), ("leader.replication.throttled.replicas", "*"),
+                        ("message.format.version", "new"), ("flush.ms", "-1"), ("no.such", "1")]:
         error, text = alter(name, value)
         assert error == 40 and name in text
     now, day = int(1000 * time.time()), 86400000
@@ -94,6 +96,27 @@ def settings(client):
                 for other in (now - day, -1, now, now + day)] == errors
 
 
+def mirrored_settings(client):
+    given = {"max.message.bytes": str(20 << 20), "cleanup.policy": "compact", "message.format.version": "2.8-IV1",
+             "remote.storage.enable": "true", "unclean.leader.election.enable": "true",
+             "message.downconversion.enable": "false"}
+    client.create("mirrored", 3, given)
+    changes = Array(("name", String()), ("operation", Int8), ("value", String()))
+    resources = Array(("type", Int8), ("name", String()), ("changes", changes))
+    for operation, error in (0, 40), (1, 0):  # an unknown setting can't be set, but can be deleted
+        client.send_body(44, 0, resources.encode([(2, "mirrored", [("a.vendors.own", operation, "1")])]) + bytes(1))
+        assert client.receive_body()[8:10] == Int16.encode(error)
+    described = client.call(DescribeConfigsRequest[0]([(2, "mirrored", None)])).resources[0][-1]
+    assert {name: value for name, value, *_ in described} == DEFAULTS | given
+    assert client.partition_of(FetchRequest[2](-1, 0, 0, [("mirrored", [(0, 0, 1000)])]))[0] == 35
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(b"v" * (19 << 20))
+        file.flush()
+        kcat(cluster.port, "-P", "-t", "mirrored", "-k", "key", "-Xmessage.max.bytes=30000000",
+             "-Xenable.idempotence=true", file.name)
+    assert kcat(cluster.port, "-C", "-t", "mirrored", "-e") == "v" * (19 << 20) + "\n"
+
+
 with Cluster(sys.argv[1]) as cluster:
-    for check in ids, sizes, settings:
+    for check in ids, sizes, settings, mirrored_settings:
         check(Connection(cluster.port))

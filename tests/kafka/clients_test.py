@@ -47,7 +47,7 @@ def librdkafka_administers(servers):
     assert create("a b", 1, 1) == "TOPIC_EXCEPTION"
     assert create("other", 1, 4) == "INVALID_REPLICATION_FACTOR"
     assert create("other", 5000, 1) == "INVALID_PARTITIONS"
-    assert create("other", 1, 1, config={"remote.storage.enable": "true"}) == "INVALID_CONFIG"
+    assert create("other", 1, 1, config={"cleanup.policy": "never"}) == "INVALID_CONFIG"
     assert error_of(admin.create_topics([rd_admin.NewTopic("other", 1, 1)], validate_only=True)) is None
     assert (settings()["retention.ms"].value, settings()["retention.ms"].is_default) == ("123456789", False)
     replacement = rd_admin.ConfigResource("topic", "kept", {"retention.bytes": "5000"})

@@ -130,7 +130,7 @@ bool topic_sink_write(struct sink_queue *queue)
     if (!topic_status_ok(txn, st, err) || !check_keys(&sink.topic, sink.view, err)) return false;
     if (options->sinks.key_number != 0)
         sink.key_column = relation_column_by_number(sink.view, options->sinks.key_number);
-    sink.batch_bytes_max = (size_t)topic_setting_number(&sink.topic.settings, TOPIC_MAX_MESSAGE_BYTES);
+    sink.batch_bytes_max = topic_batch_bytes_max(&sink.topic.settings);
     sink.partitions = ARENA_ARRAY(&sink.arena, struct partition_batches, sink.topic.partition_count);
     sink.context = sql_txn_local_context(txn, &sink.scratch, err);
     /* A key must keep its text whatever the settings of the database become. */

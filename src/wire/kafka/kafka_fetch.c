@@ -141,6 +141,11 @@ static void open_sources(struct fetch *fetch)
     fetch->heads = ARENA_ARRAY(&request->arena, struct topic_head, total);
     KAFKA_EACH (kafka_topic, asked, request->message.topics) {
         const struct topic *topic = kafka_open_topic(request, asked, MAY_READ, KAFKA_NOT_LEADER);
+        if (topic != NULL && request->message.version < BATCHES_SINCE_VERSION &&
+            topic_setting_has(&topic->settings, TOPIC_DOWNCONVERSION, "false")) {
+            KAFKA_EACH (kafka_partition, partition, asked->partitions) partition->error = KAFKA_UNSUPPORTED_VERSION;
+            topic = NULL;
+        }
         fetch->is_urgent = fetch->is_urgent || topic == NULL;
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
             partition->log_start = partition->log_end = -1;

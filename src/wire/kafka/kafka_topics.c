@@ -116,7 +116,8 @@ static enum status apply_config(const struct kafka_config *config, struct topic_
 {
     enum topic_setting setting;
     enum status st = topic_setting_find(config->name, &setting, err);
-    if (st != ST_OK) return st;
+    /* MirrorMaker deletes each setting that has its default at the source, also those of other versions and vendors. */
+    if (st != ST_OK) return config->operation == OPERATION_DELETE ? ST_OK : st;
     if (config->operation == OPERATION_SET) return topic_setting_set(settings, setting, config->value, err);
     if (config->operation == OPERATION_DELETE) return topic_setting_set(settings, setting, (struct bytes){0}, err);
     if (setting == TOPIC_CLEANUP_POLICY &&
