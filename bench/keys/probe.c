@@ -228,7 +228,9 @@ static void map_ask(struct map *m, const char *address)
     struct conn c;
     char type, host[64], leader[80];
     long ranges, parts, nodes, first, last, port;
-    bool good = conn_open(&c, address) && conn_send(&c, "CLUSTER SLOTS\r\n", 15) &&
+    /* Cairn shows each slot's leader only to a client that follows redirects. */
+    static const char question[] = "CLIENT REPLY SKIP\r\nCLIENT CAPA redirect\r\nCLUSTER SLOTS\r\n";
+    bool good = conn_open(&c, address) && conn_send(&c, question, sizeof question - 1) &&
                 element(&c, &type, &ranges, host, sizeof host) && type == '*';
     for (long i = 0; good && i < ranges; i++) {
         good = element(&c, &type, &parts, host, sizeof host) && element(&c, &type, &first, host, sizeof host) &&

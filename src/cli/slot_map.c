@@ -108,6 +108,16 @@ struct ask {
     bool waiting; /* for an answer; else for the time to ask again */
 };
 
+/* Only a client that follows redirects is shown each slot's leader. This gets no reply, also from a server that lacks it. */
+static void ask_for_leaders(struct resp_client *c)
+{
+    static const char *const commands[][3] = {{"CLIENT", "REPLY", "SKIP"}, {"CLIENT", "CAPA", "redirect"}};
+    for (size_t i = 0; i < ARRAY_COUNT(commands); i++) {
+        command_begin(&c->out, 3);
+        for (size_t k = 0; k < 3; k++) command_word(&c->out, bytes_str(commands[i][k]));
+    }
+}
+
 static void send_question(struct ask *a)
 {
     command_begin(&a->client.out, 2);
@@ -154,6 +164,7 @@ enum status slot_map_ask(struct env *env, const char *address, uint64_t timeout_
     a.client = (struct resp_client){.reply = on_reply, .failed = on_failed, .ctx = &a};
     env_timer_init(a.loop, &a.timer, on_timer);
     resp_client_open(&a.client, a.loop, address);
+    ask_for_leaders(&a.client);
     send_question(&a);
     env_real_loop_run(a.loop);
     env_timer_stop(&a.timer);

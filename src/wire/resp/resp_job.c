@@ -17,6 +17,7 @@
 #include "wire/resp/resp_cursor.h"
 #include "wire/resp/resp_flush.h"
 #include "wire/resp/resp_memory.h"
+#include "wire/resp/resp_topology.h"
 #include "wire/resp/spread/resp_dealt.h"
 #include "wire/resp/spread/resp_salt.h"
 
@@ -426,7 +427,7 @@ struct all {
     struct flush_hold *hold; /* FLUSH; may be NULL */
     bool all_tables;         /* FLUSHALL … */
     uint64_t branch;         /* … of the tables of this branch; 0: of those that are in none */
-    bool led_only;           /* as a node of Redis Cluster: partitions that another node leads are left out */
+    uint64_t led_by; /* as a node of Redis Cluster: partitions that another node leads are left out; 0: none is */
     bool done;
 };
 
@@ -510,7 +511,7 @@ static void skip_foreign(const struct all *a, struct point *at, const struct poi
     struct gate *gate = a->job.door->gate;
     while (point_compare(at, end) < 0) {
         const struct gate_partition *p = gate_partition_of(gate, a->job.table, at);
-        if (p == NULL || p->leader_node == 0 || p->leader_node == gate_self(gate)) return;
+        if (p == NULL || p->leader_node == 0 || p->leader_node == a->led_by) return;
         *at = p->hi;
     }
 }
@@ -535,7 +536,7 @@ static bool all_part(struct resp_job *j, struct request *r)
     if (j->waiting || (a->again && j->running != 0)) return false;
     if (a->again) begin_again(a);
     if (j->stop) return false;
-    if (a->led_only && !a->done) go_to_led(a);
+    if (a->led_by != 0 && !a->done) go_to_led(a);
     if (a->done || (at_end(a) && a->rest_count == 0 && !next_table(a))) return false;
     bool gone = gate_epoch(d->gate) != 0 && gate_table(d->gate, j->table) == NULL;
     if (gone && a->all_tables && !next_table(a)) return false; /* it was dropped meanwhile: nothing is left in it */
@@ -685,6 +686,14 @@ static bool has_multi_master_database(struct resp_conn *c)
     return false;
 }
 
+/* A client that reads from replicas may list a master's keys there. */
+static uint64_t listed_master(const struct resp_conn *c)
+{
+    struct resp_topology t = {0};
+    gate_map(c->door->gate, c->table, &t.map);
+    return c->readonly ? resp_topology_master_of(&t, t.map.self_node) : t.map.self_node;
+}
+
 void resp_job_all(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
     struct resp_door *d = c->door;
@@ -719,8 +728,9 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     const struct catalog_table *t = gate_table(d->gate, a->job.table);
     place_all(t != NULL ? t->is.by : c->by, &a->at, &a->end);
     a->first = a->at;
-    a->led_only = d->config.redirects && c->table == d->config.table && a->at.slot < SLOTS &&
-                  (a->op.opcode == KV_DBSIZE || a->op.opcode == KV_KEYS || a->op.opcode == KV_SCAN);
+    if (d->config.redirects && c->table == d->config.table && a->at.slot < SLOTS &&
+        (a->op.opcode == KV_DBSIZE || a->op.opcode == KV_KEYS || a->op.opcode == KV_SCAN))
+        a->led_by = listed_master(c);
     if (a->op.opcode == KV_SCAN && a->at.slot < SLOTS) {
         struct reader r = reader_of(buf_view(&a->body));
         a->at = point_of_slot((uint32_t)(reader_u64(&r) >> 48) % SLOTS);

@@ -30,6 +30,7 @@ def connect(node, login):
 
 def leader_of(cluster, login, key):
     client = connect(cluster.nodes[0], login)
+    client.execute_command("CLIENT", "CAPA", "redirect")
     slot = client.execute_command("CLUSTER", "KEYSLOT", key)
     port = next(master[1] for first, last, master, *_ in client.execute_command("CLUSTER", "SLOTS")
                 if first <= slot <= last)

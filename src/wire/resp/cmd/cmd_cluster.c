@@ -1,10 +1,11 @@
 /* cmd_cluster.c - CLUSTER: the partition map in Redis Cluster's words.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A node is a "master" of the slots that it leads now, and a "replica" of those of whose partitions it has a copy. Node
- * ids are Cairn's, as 40 hexadecimal digits. All of it is about the default table: Redis Cluster has no other. */
+ * resp_topology.h gives the nodes their roles. Node ids are Cairn's, as 40 hexadecimal digits. All of it is about the default
+ * table: Redis Cluster has no other. */
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "base/hex.h"
 #include "base/mem.h"
 #include "env/stream_origin.h"
@@ -14,6 +15,7 @@
 #include "table/place.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_job.h"
+#include "wire/resp/resp_topology.h"
 
 #define NODE_ID_DIGITS 40
 
@@ -22,11 +24,12 @@ static void map_of(const struct resp_conn *c, struct gate_map *out)
     gate_map_for_network(c->door->gate, c->door->config.table, stream_network(c->stream), out);
 }
 
-static const struct gate_node *node_of(const struct gate_map *m, uint64_t id)
+static struct resp_topology topology_of(const struct resp_conn *c)
 {
-    for (size_t i = 0; i < m->node_count; i++)
-        if (m->nodes[i].node_id == id) return &m->nodes[i];
-    return NULL;
+    struct resp_topology t = {0};
+    map_of(c, &t.map);
+    if (!c->door->config.redirects && !c->capa_redirect) resp_topology_unite(&t);
+    return t;
 }
 
 static void put_node_id(struct buf *out, uint64_t id)
@@ -49,31 +52,51 @@ static bool parse_node_id(struct bytes text, uint64_t *out)
     return true;
 }
 
-/* The end of a run of partitions that have the same leader and replicas and lie side by side: one range for clients. */
-static size_t run_end(const struct gate_map *m, size_t i)
+/* Slots that lie side by side and have one master. Zero is before the first range. */
+struct slot_range {
+    size_t next_partition;
+    uint64_t master;
+    uint32_t first, last;
+};
+
+static bool next_range(const struct resp_topology *t, struct slot_range *range)
 {
-    const struct gate_partition *a = &m->partitions[i];
-    for (i++; i < m->partition_count; i++) {
-        const struct gate_partition *b = &m->partitions[i];
-        if (b->lo.slot != m->partitions[i - 1].hi.slot || b->leader_node != a->leader_node ||
-            b->replica_count != a->replica_count ||
-            memcmp(a->replica_nodes, b->replica_nodes, a->replica_count * sizeof a->replica_nodes[0]) != 0)
-            break;
-    }
-    return i;
+    const struct gate_partition *partitions = t->map.partitions;
+    size_t first = range->next_partition, end = first + 1;
+    if (first == t->map.partition_count) return false;
+    uint64_t master = resp_topology_owner(t, first);
+    while (end < t->map.partition_count && resp_topology_owner(t, end) == master &&
+           partitions[end].lo.slot == partitions[end - 1].hi.slot)
+        end++;
+    *range = (struct slot_range){end, master, partitions[first].lo.slot, partitions[end - 1].hi.slot - 1u};
+    return true;
 }
 
-static bool served(const struct gate_map *m, const struct gate_partition *p)
+/* The master of each of the map's nodes. The caller frees it. */
+static uint64_t *masters_of_nodes(const struct resp_topology *t)
 {
-    const struct gate_node *leader = node_of(m, p->leader_node);
-    return leader != NULL && leader->up;
+    uint64_t *masters = mem_zalloc((t->map.node_count + 1) * sizeof *masters);
+    for (size_t i = 0; i < t->map.node_count; i++) masters[i] = resp_topology_master_of(t, t->map.nodes[i].node_id);
+    return masters;
 }
 
-/* CLUSTER SLOTS has no way to flag a failed replica, so it leaves it out. */
-static const struct gate_node *live_follower(const struct gate_map *m, const struct gate_partition *p, size_t k)
+/* An array whose length is known only at its end. */
+struct items {
+    struct buf encoded;
+    size_t count;
+};
+
+static struct buf *add_item(struct items *items)
 {
-    const struct gate_node *n = node_of(m, p->replica_nodes[k]);
-    return n != NULL && n->up && n->node_id != p->leader_node ? n : NULL;
+    items->count++;
+    return &items->encoded;
+}
+
+static void finish_items(struct items *items, struct buf *out)
+{
+    resp_put_array(out, items->count);
+    buf_put_bytes(out, buf_view(&items->encoded));
+    buf_deinit(&items->encoded);
 }
 
 static void put_slots_node(struct buf *out, int proto, const struct gate_node *n)
@@ -85,32 +108,27 @@ static void put_slots_node(struct buf *out, int proto, const struct gate_node *n
     resp_put_map(out, proto, 0);
 }
 
+/* The reply has no way to flag a failed node. So it leaves out such a replica, and the slots of such a master. */
 void cmd_cluster_slots(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    struct gate_map m;
-    struct buf ranges = {0};
-    size_t count = 0;
-    map_of(c, &m);
-    for (size_t i = 0, end; i < m.partition_count; i = end) {
-        const struct gate_partition *p = &m.partitions[i];
-        end = run_end(&m, i);
-        if (!served(&m, p)) continue; /* as Redis leaves out slots without a master */
-        size_t nodes = 1;
-        for (size_t k = 0; k < p->replica_count; k++) nodes += live_follower(&m, p, k) != NULL;
-        resp_put_array(&ranges, 2 + nodes);
-        resp_put_int(&ranges, p->lo.slot);
-        resp_put_int(&ranges, (int64_t)m.partitions[end - 1].hi.slot - 1);
-        put_slots_node(&ranges, c->proto, node_of(&m, p->leader_node));
-        for (size_t k = 0; k < p->replica_count; k++) {
-            const struct gate_node *n = live_follower(&m, p, k);
-            if (n != NULL) put_slots_node(&ranges, c->proto, n);
+    struct resp_topology t = topology_of(c);
+    uint64_t *masters = masters_of_nodes(&t);
+    struct items ranges = {0};
+    for (struct slot_range range = {0}; next_range(&t, &range);) {
+        struct items parts = {0};
+        if (!resp_topology_is_up(&t, range.master)) continue;
+        resp_put_int(add_item(&parts), range.first);
+        resp_put_int(add_item(&parts), range.last);
+        put_slots_node(add_item(&parts), c->proto, resp_topology_node(&t, range.master));
+        for (size_t i = 0; i < t.map.node_count; i++) {
+            const struct gate_node *n = &t.map.nodes[i];
+            if (masters[i] == range.master && n->node_id != range.master && n->up)
+                put_slots_node(add_item(&parts), c->proto, n);
         }
-        count++;
+        finish_items(&parts, add_item(&ranges));
     }
-    struct buf *out = resp_conn_out(c);
-    resp_put_array(out, count);
-    buf_put_bytes(out, buf_view(&ranges));
-    buf_deinit(&ranges);
+    finish_items(&ranges, resp_conn_out(c));
+    mem_free(masters);
 }
 
 static void put_shard_node(struct buf *out, int proto, const struct gate_node *n, bool leader)
@@ -132,65 +150,61 @@ static void put_shard_node(struct buf *out, int proto, const struct gate_node *n
     resp_put_bulk_str(out, n->up ? "online" : "fail");
 }
 
-/* One shard per run of slots. */
+static void put_shard(struct buf *out, int proto, const struct resp_topology *t, const uint64_t *masters,
+                      const struct gate_node *master)
+{
+    struct items slots = {0}, nodes = {0};
+    for (struct slot_range range = {0}; next_range(t, &range);) {
+        if (range.master != master->node_id) continue;
+        resp_put_int(add_item(&slots), range.first);
+        resp_put_int(add_item(&slots), range.last);
+    }
+    put_shard_node(add_item(&nodes), proto, master, true);
+    for (size_t i = 0; i < t->map.node_count; i++)
+        if (masters[i] == master->node_id && &t->map.nodes[i] != master)
+            put_shard_node(add_item(&nodes), proto, &t->map.nodes[i], false);
+    resp_put_map(out, proto, 2);
+    resp_put_bulk_str(out, "slots");
+    finish_items(&slots, out);
+    resp_put_bulk_str(out, "nodes");
+    finish_items(&nodes, out);
+}
+
 void cmd_cluster_shards(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    struct gate_map m;
-    struct buf shards = {0};
-    size_t count = 0;
-    map_of(c, &m);
-    for (size_t i = 0, end; i < m.partition_count; i = end) {
-        const struct gate_partition *p = &m.partitions[i];
-        end = run_end(&m, i);
-        size_t nodes = 0;
-        for (size_t k = 0; k < p->replica_count; k++) nodes += node_of(&m, p->replica_nodes[k]) != NULL;
-        resp_put_map(&shards, c->proto, 2);
-        resp_put_bulk_str(&shards, "slots");
-        resp_put_array(&shards, 2);
-        resp_put_int(&shards, p->lo.slot);
-        resp_put_int(&shards, (int64_t)m.partitions[end - 1].hi.slot - 1);
-        resp_put_bulk_str(&shards, "nodes");
-        resp_put_array(&shards, nodes);
-        for (size_t k = 0; k < p->replica_count; k++) {
-            const struct gate_node *n = node_of(&m, p->replica_nodes[k]);
-            if (n != NULL) put_shard_node(&shards, c->proto, n, n->node_id == p->leader_node);
-        }
-        count++;
-    }
-    struct buf *out = resp_conn_out(c);
-    resp_put_array(out, count);
-    buf_put_bytes(out, buf_view(&shards));
-    buf_deinit(&shards);
+    struct resp_topology t = topology_of(c);
+    uint64_t *masters = masters_of_nodes(&t);
+    struct items shards = {0};
+    for (size_t i = 0; i < t.map.node_count; i++)
+        if (masters[i] == t.map.nodes[i].node_id) put_shard(add_item(&shards), c->proto, &t, masters, &t.map.nodes[i]);
+    finish_items(&shards, resp_conn_out(c));
+    mem_free(masters);
 }
 
-/* The line of CLUSTER NODES; `master`: shown as a replica of that node. */
-static void put_node_line(struct buf *out, const struct gate_map *m, const struct gate_node *n, uint64_t master)
+static void put_node_line(struct buf *out, const struct resp_topology *t, const struct gate_node *n)
 {
+    uint64_t master = resp_topology_master_of(t, n->node_id);
     buf_printf(out, "%040llx %s:%u@%u %s%s%s ", (unsigned long long)n->node_id, n->host, n->port, n->port,
-               n->self ? "myself," : "", master != 0 ? "slave" : "master", n->up ? "" : ",fail");
-    if (master != 0) buf_printf(out, "%040llx ", (unsigned long long)master);
+               n->self ? "myself," : "", master != n->node_id ? "slave" : "master", n->up ? "" : ",fail");
+    if (master != n->node_id) buf_printf(out, "%040llx ", (unsigned long long)master);
     else buf_put_bytes(out, BYTES_LIT("- "));
-    buf_printf(out, "0 0 %llu %s", (unsigned long long)m->epoch, n->up ? "connected" : "disconnected");
-    if (master != 0) return;
-    for (size_t i = 0; i < m->partition_count;) {
-        uint32_t lo = m->partitions[i].lo.slot, hi = lo;
-        for (; i < m->partition_count && m->partitions[i].leader_node == n->node_id &&
-               (hi == lo || m->partitions[i].lo.slot == hi);
-             i++)
-            hi = m->partitions[i].hi.slot;
-        if (hi == lo) i++;
-        else if (hi == lo + 1) buf_printf(out, " %u", lo);
-        else buf_printf(out, " %u-%u", lo, hi - 1);
+    buf_printf(out, "0 0 %llu %s", (unsigned long long)t->map.epoch, n->up ? "connected" : "disconnected");
+    for (struct slot_range range = {0}; next_range(t, &range);) {
+        if (range.master != n->node_id) continue;
+        buf_printf(out, " %u", range.first);
+        if (range.last != range.first) buf_printf(out, "-%u", range.last);
     }
 }
 
+/* redis-benchmark --cluster refuses a cluster with one master, and has to keep working. It does not introduce itself, as libraries
+ * do, so such a connection is shown the leaders. */
 void cmd_cluster_nodes(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    struct gate_map m;
+    struct resp_topology t = topology_of(c);
     struct buf text = {0};
-    map_of(c, &m);
-    for (size_t i = 0; i < m.node_count; i++) {
-        put_node_line(&text, &m, &m.nodes[i], 0);
+    if (c->proto == 2 && c->name == NULL && c->lib_name == NULL) t.sole_master = 0;
+    for (size_t i = 0; i < t.map.node_count; i++) {
+        put_node_line(&text, &t, &t.map.nodes[i]);
         buf_put_u8(&text, '\n');
     }
     resp_put_verbatim(resp_conn_out(c), c->proto, buf_view(&text));
@@ -199,58 +213,61 @@ void cmd_cluster_nodes(struct resp_conn *c, const struct bytes *argv, size_t arg
 
 void cmd_cluster_replicas(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    struct gate_map m;
-    struct buf lines = {0};
+    struct resp_topology t = topology_of(c);
+    struct items lines = {0};
     struct buf *out = resp_conn_out(c);
     uint64_t id;
-    size_t count = 0;
-    map_of(c, &m);
-    if (!parse_node_id(argv[2], &id) || node_of(&m, id) == NULL) {
+    if (!parse_node_id(argv[2], &id) || resp_topology_node(&t, id) == NULL) {
         resp_put_errorf(out, "ERR Unknown node %.*s", (int)MIN(argv[2].n, 128), (const char *)argv[2].p);
         return;
     }
-    for (size_t i = 0; i < m.node_count; i++) {
-        const struct gate_node *n = &m.nodes[i];
-        bool follows = false;
-        for (size_t k = 0; k < m.partition_count && n->node_id != id && !follows; k++)
-            for (size_t r = 0; r < m.partitions[k].replica_count && m.partitions[k].leader_node == id; r++)
-                follows = follows || m.partitions[k].replica_nodes[r] == n->node_id;
-        if (!follows) continue;
+    for (size_t i = 0; i < t.map.node_count; i++) {
+        const struct gate_node *n = &t.map.nodes[i];
         struct buf line = {0};
-        put_node_line(&line, &m, n, id);
-        resp_put_bulk(&lines, buf_view(&line));
+        if (n->node_id == id || resp_topology_master_of(&t, n->node_id) != id) continue;
+        put_node_line(&line, &t, n);
+        resp_put_bulk(add_item(&lines), buf_view(&line));
         buf_deinit(&line);
-        count++;
     }
-    resp_put_array(out, count);
-    buf_put_bytes(out, buf_view(&lines));
-    buf_deinit(&lines);
+    finish_items(&lines, out);
+}
+
+/* GLIDE scans a node again if this number has changed meanwhile. So it changes exactly when the slots do that the node lists,
+ * which the catalog's epoch would not. */
+static uint32_t own_epoch(const struct resp_topology *t)
+{
+    uint32_t digest = 0;
+    for (struct slot_range range = {0}; next_range(t, &range);) {
+        const uint32_t bounds[] = {range.first, range.last};
+        if (t->sole_master != 0 || range.master == t->map.self_node) digest = crc32c(digest, bounds, sizeof bounds);
+    }
+    return digest >> 1;
 }
 
 void cmd_cluster_info(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    struct gate_map m;
+    struct resp_topology t = topology_of(c);
+    const struct gate_map m = t.map;
     struct buf text = {0};
     uint32_t assigned = 0, ok = 0;
-    size_t leaders = 0;
-    map_of(c, &m);
+    size_t masters = 0;
     for (size_t i = 0; i < m.partition_count; i++) {
         uint32_t width = (uint32_t)m.partitions[i].hi.slot - m.partitions[i].lo.slot;
         assigned += width;
-        if (served(&m, &m.partitions[i])) ok += width;
+        if (resp_topology_is_up(&t, m.partitions[i].leader_node)) ok += width;
     }
     for (size_t i = 0; i < m.node_count; i++) {
-        bool leads = false;
-        for (size_t k = 0; k < m.partition_count; k++)
-            leads = leads || m.partitions[k].leader_node == m.nodes[i].node_id;
-        leaders += leads;
+        bool has_slots = false;
+        for (size_t k = 0; k < m.partition_count && !has_slots; k++)
+            has_slots = resp_topology_owner(&t, k) == m.nodes[i].node_id;
+        masters += has_slots;
     }
     buf_printf(&text,
                "cluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\ncluster_slots_pfail:0\r\n"
                "cluster_slots_fail:%u\r\ncluster_known_nodes:%zu\r\ncluster_size:%zu\r\ncluster_current_epoch:%llu\r\n"
                "cluster_my_epoch:%llu\r\n",
-               ok == SLOTS ? "ok" : "fail", assigned, ok, assigned - ok, m.node_count, leaders,
-               (unsigned long long)m.epoch, (unsigned long long)m.epoch);
+               ok == SLOTS ? "ok" : "fail", assigned, ok, assigned - ok, m.node_count, masters,
+               (unsigned long long)m.epoch, (unsigned long long)own_epoch(&t));
     resp_put_verbatim(resp_conn_out(c), c->proto, buf_view(&text));
     buf_deinit(&text);
 }
