@@ -9,6 +9,8 @@
 #include "cql/exec/cql_engine.h"
 #include "data/access/external.h"
 #include "dynamo/dynamo_engine.h"
+#include "env/file_cipher.h"
+#include "model/catalog/catalog_encryption.h"
 #include "node/init.h"
 #include "node/memory/node_memory.h"
 #include "node/project/served.h"
@@ -110,6 +112,15 @@ static void note_logs_read(struct shard *s)
     s->node->time.shards_loading--;
 }
 
+/* Each tick proposes it until the catalog has it. */
+static void announce_encryption(struct shard *s)
+{
+    struct buf body = {0};
+    if (catalog_op_announce_encryption(&body, s->catalog, s->node_id, data_key_in_use()))
+        shard_propose(s, CATALOG_SETTING, buf_view(&body), NS_PER_S);
+    buf_deinit(&body);
+}
+
 static void on_tick(struct env_timer *timer)
 {
     struct shard *s = CONTAINER_OF(timer, struct shard, tick);
@@ -124,6 +135,7 @@ static void on_tick(struct env_timer *timer)
         if (s->index == 0 && n->control != NULL)
             repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control),
                               s->options.repartition_pause_ns);
+        if (s->index == 0) announce_encryption(s);
         shard_drive_salter(s);
         if (blob_service_in_use(s->blobs)) shard_end_if_removed(s);
         if (s->index == 0) upgrade_step(&n->upgrade, s);

@@ -136,6 +136,8 @@ def every_s3_operation():
         "PutBucketLifecycle": BUCKET | {"LifecycleConfiguration": shop.rules},
         "PutPublicAccessBlock": BUCKET | {"PublicAccessBlockConfiguration": {"IgnorePublicAcls": True}},
         "PutBucketOwnershipControls": BUCKET | {"OwnershipControls": {"Rules": [{"ObjectOwnership": "ObjectWriter"}]}},
+        "PutBucketEncryption": BUCKET | {"ServerSideEncryptionConfiguration": {"Rules": [
+            {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}, "BucketKeyEnabled": True}]}},
         "PutObjectLockConfiguration": BUCKET | {"ObjectLockConfiguration": {
             "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}}},
         "PutObject": FILE | {"Body": content(CHUNKED_BYTES)},
@@ -156,7 +158,7 @@ def every_s3_operation():
         GetBucketTagging GetBucketPolicy GetBucketPolicyStatus GetPublicAccessBlock GetBucketOwnershipControls
         GetBucketCors GetBucketLifecycle GetObjectLockConfiguration ListObjects HeadBucket DeleteBucketTagging
         DeleteBucketPolicy DeletePublicAccessBlock DeleteBucketOwnershipControls DeleteBucketCors
-        DeleteBucketLifecycle""".split(), BUCKET)
+        DeleteBucketLifecycle GetBucketEncryption DeleteBucketEncryption""".split(), BUCKET)
     assert post_form(s3)[0] == 204
     assert (answer := shop.ask("PUT", "/uploads?home", **{"x-cairn-home": "east"}))[0] == 200, answer
     wait_until(lambda: any(goal["table"] == "_files" for goal in node.status()["goals"]), "the rows have a home")
@@ -237,9 +239,11 @@ def the_clusters_administrator_is_a_stranger():
 S3_ROUTES = re.findall(r'\{"(\w+)", ON_(\w+), "(\w+)", ([^,]+),', (ROOT / "src/wire/s3/s3_request.c").read_text())
 OPTIONS = ["--free-deleted-after", "1s", "--lifecycle-day", "1s", "--region", "east", "--partitions", "1"]
 with Cluster(sys.argv[1], 0, OPTIONS, aged=False) as cluster:
+    disk_key = cluster.directory / "key"  # for the calls on a bucket's encryption
+    disk_key.write_text(content(32).hex())
     for zone in "abc":
         node = cluster.new_node()
-        node.options += ["--zone", zone]
+        node.options += ["--zone", zone, "--encryption-key-file", str(disk_key)]
         node.start()
         node.wait_ready()
     cluster.wait_healthy()

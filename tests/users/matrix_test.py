@@ -91,14 +91,15 @@ S3 = {name: users for users, names in [
         BUCKET:GET:tagging BUCKET:GET: BUCKET:HEAD: OBJECT:GET:uploadId OBJECT:GET:attributes OBJECT:GET:acl
         OBJECT:GET:tagging OBJECT:GET: OBJECT:HEAD: BUCKET:GET:policy BUCKET:GET:policyStatus BUCKET:GET:cors
         BUCKET:GET:publicAccessBlock BUCKET:GET:ownershipControls BUCKET:GET:lifecycle BUCKET:GET:object-lock
-        OBJECT:GET:retention OBJECT:GET:legal-hold"""),
+        OBJECT:GET:retention OBJECT:GET:legal-hold BUCKET:GET:encryption"""),
     (WRITE, """BUCKET:POST:delete BUCKET:PUT: OBJECT:POST:uploads OBJECT:PUT:uploadId OBJECT:POST:uploadId
         OBJECT:DELETE:uploadId OBJECT:PUT:acl OBJECT:PUT:tagging OBJECT:DELETE:tagging OBJECT:PUT: OBJECT:DELETE:
         OBJECT:PUT:retention OBJECT:PUT:legal-hold"""),
     (OWN, """BUCKET:PUT:acl BUCKET:PUT:tagging BUCKET:DELETE:tagging BUCKET:DELETE: BUCKET:PUT:versioning
         BUCKET:PUT:policy BUCKET:DELETE:policy BUCKET:PUT:cors BUCKET:DELETE:cors BUCKET:PUT:publicAccessBlock
         BUCKET:DELETE:publicAccessBlock BUCKET:PUT:ownershipControls BUCKET:DELETE:ownershipControls
-        BUCKET:PUT:lifecycle BUCKET:DELETE:lifecycle BUCKET:PUT:object-lock BUCKET:PUT:home"""),
+        BUCKET:PUT:lifecycle BUCKET:DELETE:lifecycle BUCKET:PUT:object-lock BUCKET:PUT:home BUCKET:PUT:encryption
+        BUCKET:DELETE:encryption"""),
 ] for name in names.split()}
 
 WEBHDFS = {name: users for users, names in [

@@ -28,6 +28,7 @@
 /* A bucket's attributes, beside those of files.h. */
 #define SETTING_CORS            "@cors"                /* see s3_cors.h */
 #define SETTING_PUBLIC_BLOCK    "@public-access-block" /* '0' or '1' for each enum s3_block */
+#define SETTING_ENCRYPTION      "@encryption"          /* BucketKeyEnabled, which is only read back */
 #define SETTING_OWNERSHIP       "@ownership"           /* S3's word for it */
 #define OWNERSHIP_ENFORCED      "BucketOwnerEnforced"
 
@@ -209,6 +210,14 @@ enum status s3_put_versioning(struct s3_request *r);
 enum status s3_get_lifecycle(struct s3_request *r);
 enum status s3_put_lifecycle(struct s3_request *r);
 enum status s3_delete_lifecycle(struct s3_request *r);
+
+/* s3_encryption.c */
+/* Refuses encryption that the request or its bucket asks for and the cluster lacks. Tells the client of what the cluster has. */
+enum status s3_check_encryption(struct s3_request *r, enum s3_action action);
+bool s3_asks_for_encryption(const struct s3_request *r);
+enum status s3_get_encryption(struct s3_request *r);
+enum status s3_put_encryption(struct s3_request *r);
+enum status s3_delete_encryption(struct s3_request *r);
 
 /* s3_lock.c */
 enum status s3_take_lock(struct s3_request *r, struct file_lock *out); /* from the headers */

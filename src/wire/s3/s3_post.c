@@ -192,6 +192,7 @@ static enum status store(struct post *p)
     r->body = (struct s3_body_source){read_file, p};
     if (st == ST_OK) st = s3_require(r, &r->target, S3_PUT);
     if (st == ST_OK) st = s3_refuse_headers(r);
+    if (st == ST_OK) st = s3_check_encryption(r, S3_PUT);
     if (st == ST_OK) st = s3_check_found(r, &r->target);
     if (st == ST_OK) st = s3_store_body(r, etag);
     if (st == ST_OK) st = answer(p, etag);

@@ -182,7 +182,6 @@ static enum status hand_over_session(struct s3_request *r)
 static const struct {
     const char *subresource, *feature, *absent;
 } unsupported[] = {
-    {"encryption", "server-side encryption", "ServerSideEncryptionConfigurationNotFoundError"},
     {"website", "static websites", "NoSuchWebsiteConfiguration"},
     {"replication", "replication between buckets", "ReplicationConfigurationNotFoundError"},
     {"notification", "event notifications", NULL},
@@ -216,8 +215,6 @@ enum status s3_refuse_headers(struct s3_request *r)
     static const struct {
         const char *prefix, *feature;
     } rows[] = {
-        {"x-amz-server-side-encryption", "server-side encryption"},
-        {"x-amz-copy-source-server-side-encryption", "server-side encryption"},
         {"x-amz-grant-", "access control lists that are not canned"},
         {"x-amz-website-redirect-location", "static websites"},
         {"x-amz-write-offset-bytes", "appending through S3 (WebHDFS appends)"},
@@ -297,6 +294,9 @@ static const struct route routes[] = {
     {"GetBucketOwnershipControls", ON_BUCKET, "GET", "ownershipControls", S3_GET_OWNERSHIP, s3_get_ownership},
     {"PutBucketOwnershipControls", ON_BUCKET, "PUT", "ownershipControls", S3_PUT_OWNERSHIP, s3_put_ownership},
     {"DeleteBucketOwnershipControls", ON_BUCKET, "DELETE", "ownershipControls", S3_PUT_OWNERSHIP, s3_delete_ownership},
+    {"GetBucketEncryption", ON_BUCKET, "GET", "encryption", S3_GET_ENCRYPTION, s3_get_encryption},
+    {"PutBucketEncryption", ON_BUCKET, "PUT", "encryption", S3_PUT_ENCRYPTION, s3_put_encryption},
+    {"DeleteBucketEncryption", ON_BUCKET, "DELETE", "encryption", S3_PUT_ENCRYPTION, s3_delete_encryption},
     {"GetBucketCors", ON_BUCKET, "GET", "cors", S3_GET_CORS, s3_get_cors},
     {"PutBucketCors", ON_BUCKET, "PUT", "cors", S3_PUT_CORS, s3_put_cors},
     {"DeleteBucketCors", ON_BUCKET, "DELETE", "cors", S3_PUT_CORS, s3_delete_cors},
@@ -388,6 +388,8 @@ static enum status dispatch(struct s3_request *r, const struct route *route)
         st = waits_for_body ? s3_admit(r, route->action) : s3_require(r, &r->target, route->action);
     if (st == ST_OK) st = hand_over_session(r);
     if (st == ST_OK) st = s3_refuse_headers(r);
+    if (st == ST_OK)
+        st = s3_check_encryption(r, is_form ? S3_OTHER_WRITE : route->action); /* a form checks its fields */
     if (st == ST_OK && !takes_version && !s3_is(s3_or(r->target.version_id, VERSION_ID_NULL), VERSION_ID_NULL))
         st = s3_fail(r, 400, "InvalidArgument", "This operation takes no version id.");
     if (st == ST_OK && plain) st = refuse_subresources(r);

@@ -110,7 +110,7 @@ static enum status choose_attributes(struct s3_request *r, const struct s3_targe
             pairs_put(out, a.name, a.value);
     if (st == ST_OK && new_metadata) st = s3_take_metadata(r, out);
     if (st == ST_OK && new_tags) st = s3_take_tags(r, out);
-    *out_replaced = new_metadata || new_tags;
+    *out_replaced = new_metadata || new_tags || s3_asks_for_encryption(r);
     return st;
 }
 

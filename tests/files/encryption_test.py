@@ -1,0 +1,77 @@
+"""S3's server-side encryption is accepted and reported exactly while every node encrypts its disk."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import sys
+
+from botocore.exceptions import ClientError
+from cluster import Cluster, wait_until
+from file_clients import request, s3_client
+
+BUCKET = {"Bucket": "secrets"}
+FILE = BUCKET | {"Key": "file"}
+AES = {"ServerSideEncryption": "AES256"}
+
+
+def add_node(encrypts):
+    node = cluster.new_node()
+    if encrypts:
+        key = node.directory.with_suffix(".key")
+        key.write_text(os.urandom(32).hex())
+        node.options += ["--encryption-key-file", str(key)]
+    node.start()
+    node.wait_ready()
+    cluster.wait_healthy()
+    return node
+
+
+def refusal(call, **arguments):
+    try:
+        call(**arguments)
+    except ClientError as error:
+        return "{Code}: {Message}".format(**error.response["Error"])
+    return ""
+
+
+def configuration(bucket_key=False, **default):
+    return {"ServerSideEncryptionConfiguration": {"Rules": [
+        {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"} | default, "BucketKeyEnabled": bucket_key}]}}
+
+
+def has(answer, fields):
+    return all(answer.get(name) == value for name, value in fields.items())
+
+
+with Cluster(sys.argv[1], 0) as cluster:
+    add_node(True)
+    s3 = s3_client(add_node(True))
+    s3.create_bucket(**BUCKET)
+    assert has(s3.put_object(**FILE, **AES, Body=b"text"), AES)
+    assert has(s3.copy_object(**FILE, **AES, CopySource=FILE), AES)
+    assert has(begun := s3.create_multipart_upload(**FILE, **AES), AES)
+    upload = FILE | {"UploadId": begun["UploadId"]}
+    assert has(part := s3.upload_part(**upload, PartNumber=1, Body=b"part"), AES)
+    parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
+    assert has(s3.complete_multipart_upload(**upload, MultipartUpload=parts), AES)
+    assert has(s3.head_object(**FILE), AES)
+    assert has(s3.get_bucket_encryption(**BUCKET), configuration())
+    s3.put_bucket_encryption(**BUCKET, **configuration(True))
+    assert has(s3.get_bucket_encryption(**BUCKET), configuration(True))
+    assert has(s3.put_object(**FILE, Body=b"unasked"), AES)
+
+    for own_key in {"ServerSideEncryption": "aws:kms"}, AES | {"SSEKMSKeyId": "k"}, {"SSECustomerAlgorithm": "AES256"}:
+        assert "NotImplemented" in refusal(s3.put_object, **FILE, **own_key)
+    for own_key in {"SSEAlgorithm": "aws:kms"}, {"KMSMasterKeyID": "k"}:
+        assert "NotImplemented" in refusal(s3.put_bucket_encryption, **BUCKET, **configuration(**own_key))
+    assert "InvalidArgument" in refusal(s3.put_object, **FILE, ServerSideEncryption="ROT13")
+    for rule in "", "<Rule/>", "<Rule><ApplyServerSideEncryptionByDefault/></Rule>":
+        xml = f"<ServerSideEncryptionConfiguration>{rule}</ServerSideEncryptionConfiguration>"
+        assert b"MalformedXML" in request(cluster.nodes[0], "PUT", "/secrets?encryption", xml)[2]
+
+    for client in s3, s3_client(add_node(False)):
+        wait_until(lambda: "node 3 has none" in refusal(client.put_object, **FILE, **AES), "the header is refused")
+        assert "encryption configuration" in refusal(client.put_object, **FILE)
+        assert "node 3 has none" in refusal(client.put_bucket_encryption, **BUCKET, **configuration())
+        assert "NotFoundError" in refusal(client.get_bucket_encryption, **BUCKET)
+        assert "ServerSideEncryption" not in client.head_object(**FILE)
+    s3.delete_bucket_encryption(**BUCKET)
+    assert "ServerSideEncryption" not in s3.put_object(**FILE)
