@@ -125,7 +125,7 @@ stop() { # expects an orderly end
 }
 
 # ---- usage ----
-says 'cairn serve.*cairn local.*cairn status' help
+says 'Get started:.*cairn local.*cairn status.*Set up a cluster:.*cairn serve' help
 says 'cairn [0-9]+\.[0-9]+\.[0-9]+' version
 says 'cairn [0-9]' --version
 says '--value-max SIZE.*16MiB' help serve

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A cancelled reset leaves its branch as it was. A branch may have many tables, or be of a time before an undone drop."""
+"""A cancelled reset keeps its branch. A branch may have many tables, or be of a time before an undone drop."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
 
@@ -27,7 +27,8 @@ def check_cancelled_reset():
     mongo.shop_t.carts.insert_one({})
     mongo.shop_t.own.insert_one({})
     limit_ms = 1
-    while state := fails(connect(node.port, options=f"-cstatement_timeout={limit_ms}"), "SELECT cairn.reset_branch('t')"):
+    while state := fails(connect(node.port, options=f"-cstatement_timeout={limit_ms}"),
+                         "SELECT cairn.reset_branch('t')"):
         assert state == "57014", state
         assert contents() == (7, [b"copied", b"own"], ["carts", "own"], 2), limit_ms
         limit_ms += 1 + limit_ms // 2

@@ -104,7 +104,8 @@ def check_copy(shell):
     shell.type("\\copy t TO stdout\r", "7\t) to x", PROMPT)
     shell.type("\\copy t TO /dev/full\r", "could not be written", PROMPT)
     shell.type("\\copy t TO PROGRAM 'cat'\r", "does not support", PROMPT)
-    for script, refusal in [(f"\\copy customer TO {cluster.directory}/out", "can't write"), ("\\e", "only at a terminal")]:
+    for script, refusal in [(f"\\copy customer TO {cluster.directory}/out", "can't write"),
+                            ("\\e", "only at a terminal")]:
         assert refusal in subprocess.run(sql, input=script, text=True, capture_output=True).stderr
 
 
