@@ -40,13 +40,23 @@ def changed_files(patch: list[str]) -> Iterator[str]:
             yield path
 
 
+def recorded_commits(test: str) -> Iterator[str]:
+    """Those of the test's passes, newest first."""
+    yield History(Path.cwd()).last_commit(test)
+    for line in git("log", "--format=", *PATCH, "--", "tests/history.tsv"):
+        if line.startswith(f"+{test}\t"):
+            yield line.split("\t")[-1]
+
+
+def exists(commit: str) -> bool:
+    return subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], stderr=subprocess.DEVNULL).returncode == 0
+
+
 def base_commit(test: str) -> str | None:
-    """None if the clone lacks the recorded commit, so that nothing is known to be clean."""
+    """A rebase may have replaced the last pass's commit, so an earlier pass serves too. None if no commit is left."""
     if "CAIRN_LINT_BASE" in os.environ:
         return os.environ["CAIRN_LINT_BASE"]
-    commit = History(Path.cwd()).last_commit(test)
-    found = subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], stderr=subprocess.DEVNULL)
-    return commit if commit and found.returncode == 0 else None
+    return next(filter(exists, recorded_commits(test)), None)
 
 
 def changed_sources() -> list[str]:
