@@ -22,11 +22,14 @@ export const post = async (name, body) => (await request(`/api/console/${name}`,
 })).json();
 
 export const OWN_MARK = 'WITH console_page'; // not a comment, which pg_stat_statements would drop
-export const literal = text => `'${text.replaceAll("'", "''")}'`;
+
+/** Means the same whatever `standard_conforming_strings` is. */
+export const literal = text => `E'${text.replace(/['\\]/g, '$&$&')}'`;
+export const identifier = name => `"${name.replaceAll('"', '""')}"`;
 
 /** Runs a SELECT of the console's own, and marks it as such. Gives its first rows as objects of texts, and how many there are in all. */
-export async function query(sql, database) {
-  const { results: [result], error } = await post('sql', { sql: `${OWN_MARK} AS (SELECT) ${sql}`, database });
+export async function query(sql, database, options = {}) {
+  const { results: [result], error } = await post('sql', { sql: `${OWN_MARK} AS (SELECT) ${sql}`, database, ...options });
   if (error) throw new Error(error.message);
   const rows = result.rows.map(row => Object.fromEntries(row.map((value, index) => [result.columns[index].name, value])));
   return { rows, total: result.row_count };

@@ -1,13 +1,14 @@
-// Lists, creates, resets and drops branches, through SQL's functions.
+// Lists, creates, compares, resets and drops branches, through SQL's functions.
 // SPDX-License-Identifier: Apache-2.0
 import { get, literal, query } from './api.js';
+import { diffCard } from './branch_diff.js';
 import { cluster } from './cluster.js';
-import { badge, card, fill, h, loader, notice, table } from './dom.js';
+import { badge, card, empty, fill, h, loader, notice, table } from './dom.js';
 import { moment } from './format.js';
 
 const milliseconds = column => `(extract(epoch FROM ${column}) * 1000)::bigint`;
 const LISTING = `SELECT branch, state, creator, ${milliseconds('branched_at')} AS at, ${milliseconds('expires_at')} AS expires,
-  json_agg(concat(kind, ' ', source, ' → ', name, ' (SELECT ' || redis_database || ')')) AS parts
+  json_agg(json_build_array(kind, source, name, redis_database)) AS parts
   FROM cairn.branches() GROUP BY 1, 2, 3, 4, 5 ORDER BY 1`;
 
 const names = text => `ARRAY[${text.split(/[\s,]+/).filter(Boolean).map(literal).join()}]::text[]`;
@@ -24,21 +25,37 @@ const FIELDS = [
   ['expires_in', 'Expires in', 'never, or such as 2 days', text => `${literal(text)}::interval`],
 ];
 
+/** As `cairn branch list` gives it, for the address by which the browser has reached this node. */
+function address(kind, name, redisDatabase) {
+  const secure = location.protocol === 'https:', path = encodeURIComponent(name);
+  const node = `${location.hostname}:${location.port || (secure ? 443 : 80)}`;
+  if (kind === 'database') return `postgresql://${node}/${path}`;
+  if (kind === 'MongoDB database') return `mongodb://${node}/${path}${secure ? '?tls=true' : ''}`;
+  if (kind === 'bucket') return `${location.protocol}//${node}/${path}`;
+  if (kind === 'topic') return `kafka://${node}/${path}`;
+  return redisDatabase == null ? `TABLE USE ${name}` : `${secure ? 'rediss' : 'redis'}://${node}/${redisDatabase}`;
+}
+
+const partsTable = parts => table(['Kind', 'Source', 'Copy', ['Address', 'mono']],
+  parts.map(([kind, source, name, redisDatabase]) => [kind, source, name, address(kind, name, redisDatabase)]));
+
 async function projectBranches() {
   const { branches } = await get('/api/projects/branches');
   return card('Branches of the whole project', `cairn branch create NAME --project ${cluster.project} makes one`,
-    table(['Name', 'Of', 'State', 'Masked', 'As of', 'Expires'], branches.map(each => [
-      each.name, each.project, badge(each.state === 'ready' ? 'good' : 'warn', each.state), each.masked ? 'yes' : 'no',
+    table(['Name', 'Of', ['Login and address', 'mono'], 'State', 'Masked', 'As of', 'Expires'], branches.map(each => [
+      each.name, each.project, `USER~${each.name}@${location.host}`, badge(each.state === 'ready' ? 'good' : 'warn', each.state), each.masked ? 'yes' : 'no',
       each.branched_ms && moment(each.branched_ms), each.expires_ms ? moment(each.expires_ms) : 'never']), 'None that you administer.'));
 }
 
 export function branchesPage(root) {
   const loadOfProject = cluster.project && loader(root.appendChild(h('div')));
   const inputs = FIELDS.map(([name, , placeholder]) => h('input', { placeholder, required: name === 'name' }));
-  root.append(h('form.card', { submit }, h('div.row', {},
+  root.append(h('form.card', { submit }, h('h2', {}, 'Branch single databases, tables, buckets and topics'), h('div.fields', {},
     FIELDS.map(([, label], index) => h('label', {}, label, inputs[index])), h('button.primary', {}, 'Create'))));
   const outcome = root.appendChild(h('div', { role: 'status' }));
-  const load = loader(root.appendChild(h('div')));
+  const load = loader(root.appendChild(h('div.stack')));
+  const difference = root.appendChild(h('div'));
+  let askedIn; // the database that has answered, unless it is the default one
   const database = inputs[FIELDS.findIndex(([name]) => name === 'database')];
   database.addEventListener('change', () => load(report));
 
@@ -46,10 +63,12 @@ export function branchesPage(root) {
   const ask = sql => query(sql).catch(error => {
     if (!error.message.includes("grant 'connect'")) throw error;
     if (!database.value.trim()) throw new Error('Enter a SQL database that you may connect to.');
-    return query(sql, database.value.trim());
+    askedIn = database.value.trim();
+    return query(sql, askedIn);
   });
 
   async function change(call, done) {
+    difference.replaceChildren();
     fill(outcome, notice('plain', 'Working…'));
     fill(outcome, await ask(`SELECT cairn.${call}`).then(() => notice('good', done), error => notice('bad', 'That failed.', error.message)));
     load(report);
@@ -69,14 +88,24 @@ export function branchesPage(root) {
       change(`${verb.toLowerCase()}_branch(${literal(branch)})`, `Branch ${branch} was ${done}.`),
   }, verb);
 
+  const compare = branch => h('button', {
+    id: `Compare-${branch}`,
+    'aria-label': `Compare branch ${branch}`,
+    click: () => {
+      difference.replaceChildren(diffCard(branch, askedIn));
+      difference.scrollIntoView();
+    },
+  }, 'Compare');
+
   async function report() {
     const { rows } = await ask(LISTING);
-    return card(cluster.project ? 'Branches within the project' : 'Branches',  'those that you administer', table(['Name', 'State', 'Parts', 'As of', 'Expires', 'Created by', 'Change'],
-      rows.map(({ branch, state, parts, at, expires, creator }) => [
-        branch, badge(state === 'ready' ? 'good' : 'warn', state), JSON.parse(parts).map(part => h('div', {}, part)),
-        moment(Number(at)), expires ? moment(Number(expires)) : 'never', creator,
-        h('div.row', {}, state === 'ready' && button(branch, 'Reset', 'reset'), button(branch, 'Drop', 'dropped'))]),
-      'There are no branches.'));
+    const title = cluster.project ? 'Branches within the project' : 'Branches';
+    if (rows.length === 0) return card(title, 'those that you administer', empty('There are no branches.'));
+    return rows.map(({ branch, state, parts, at, expires, creator }) => card(
+      h('span.row', {}, branch, badge(state === 'ready' ? 'good' : 'warn', state)),
+      [`as of ${moment(Number(at))}`, expires && ` · expires ${moment(Number(expires))}`, creator && ` · created by ${creator}`],
+      partsTable(JSON.parse(parts)),
+      h('div.row', {}, state === 'ready' && [compare(branch), button(branch, 'Reset', 'reset')], button(branch, 'Drop', 'dropped'))));
   }
 
   load(report); // a user without the grant `monitor` gets no updates

@@ -45,7 +45,24 @@ export const notice = (tone, title, ...text) => h(`p.notice.${tone}`, {}, h('str
 export const empty = text => h('p.empty', {}, text);
 export const failure = error => notice('bad', 'Not available.', error.message);
 
+export const nullValue = () => h('i.muted', {}, 'null');
+
+/** A long text shows its beginning, and opens on a click. */
+export const folded = (text, length) => text.length <= length ? text
+  : h('details', {}, h('summary', {}, h('span', {}, text.slice(0, length), '…')), text);
+
+/** The parts of a page's argument, each of which was encoded by encodeURIComponent. A malformed one is taken as it is. */
+export const partsOf = argument => argument.split('/').map(part => new URLSearchParams(`part=${part}`).get('part'));
+
 export const numbers = (...titles) => titles.map(title => [title, 'number']);
+
+/** Only a cell with a long word may break anywhere. Otherwise the browser would squeeze the short words of other columns too. */
+function tableCell(content, kind) {
+  const cell = h('td', { class: kind }, content);
+  if (/\S{24}/.test(cell.textContent)) cell.classList.add('long');
+  else if (kind === 'mono' && cell.textContent.length < 30) cell.classList.add('short');
+  return cell;
+}
 
 /** A column is its title, or [title, class]. */
 export function table(columns, rows, whenEmpty = 'Nothing to show.') {
@@ -53,7 +70,7 @@ export function table(columns, rows, whenEmpty = 'Nothing to show.') {
   const parts = columns.map(column => [column].flat());
   return h('div.scroll', {}, h('table', {},
     h('thead', {}, h('tr', {}, parts.map(([title, kind]) => h('th', { scope: 'col', class: kind === 'number' && kind }, title)))),
-    h('tbody', {}, rows.map(row => h('tr', {}, row.map((cell, index) => h('td', { class: parts[index][1] }, cell)))))));
+    h('tbody', {}, rows.map(row => h('tr', {}, row.map((cell, index) => tableCell(cell, parts[index][1])))))));
 }
 
 export const seriesColor = index => `var(--series-${index % 6})`;

@@ -23,3 +23,22 @@ export function duration(milliseconds) {
 }
 
 export const durationOrDash = milliseconds => milliseconds == null ? '–' : duration(milliseconds);
+
+const escaped = byte => `\\x${byte.toString(16).padStart(2, '0')}`;
+
+/** The node sends bytes in hex. UTF-8 is shown as text, and anything else with escapes. */
+export function textOf(hex) {
+  const data = Uint8Array.from(hex.match(/../g) ?? [], pair => parseInt(pair, 16));
+  try {
+    const text = new TextDecoder('utf-8', { fatal: true }).decode(data, { stream: data.length > 1000 }); // a long one may be cut
+    return text.replace(/[^\P{Cc}\n\t]/gu, control => escaped(control.codePointAt(0)));
+  } catch {
+    return Array.from(data, byte => byte >= 32 && byte < 127 ? String.fromCharCode(byte) : escaped(byte)).join('');
+  }
+}
+
+/** Each row has the `total` of the list. */
+export function shownOf(rows, noun) {
+  const total = Number(rows[0]?.total ?? 0);
+  return total > rows.length ? `the first ${count(rows.length)} by name, of ${counted(total, noun)}` : counted(total, noun);
+}

@@ -2,21 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import { get, post } from './api.js';
 import { badge, card, empty, failure, fill, h, loader, setOptions, table } from './dom.js';
-import { bytes, count, duration } from './format.js';
+import { bytes, count, duration, textOf } from './format.js';
 
 const hexOf = text => Array.from(new TextEncoder().encode(text), byte => byte.toString(16).padStart(2, '0')).join('');
-const escaped = byte => `\\x${byte.toString(16).padStart(2, '0')}`;
-
-/** The node sends bytes in hex. UTF-8 is shown as text, and anything else with escapes. */
-function textOf(hex) {
-  const data = Uint8Array.from(hex.match(/../g) ?? [], pair => parseInt(pair, 16));
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(data, { stream: data.length > 1000 }); // a long one may be cut
-    return text.replace(/[^\P{Cc}\n\t]/gu, control => escaped(control.codePointAt(0)));
-  } catch {
-    return Array.from(data, byte => byte >= 32 && byte < 127 ? String.fromCharCode(byte) : escaped(byte)).join('');
-  }
-}
 
 const pairs = list => list.flatMap((item, index) => index % 2 ? [] : [[textOf(item), textOf(list[index + 1])]]);
 const mono = (...titles) => titles.map(title => [title, 'mono']);

@@ -5,6 +5,7 @@ import { alertsPage, firingAlerts } from './alerts.js';
 import { backupsPage } from './backups.js';
 import { branchesPage } from './branches.js';
 import { cluster, isDown, watchCluster } from './cluster.js';
+import { collectionsPage } from './collections.js';
 import { cutPage } from './cut.js';
 import { badge, fill, h, notice, svg } from './dom.js';
 import { filesPage } from './files.js';
@@ -25,27 +26,35 @@ import { topicsPage } from './topics.js';
 import { usersPage } from './users.js';
 import { viewsPage } from './views.js';
 
-const PAGES = new Map(Object.entries({
-  overview: { title: 'Overview', show: overviewPage, icon: 'M3 12h4l3-8 4 16 3-8h4' },
-  partitions: { title: 'Partitions', show: partitionsPage, icon: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z' },
-  hot: { title: 'Hot keys', show: hotPage, icon: 'M13 3 5 14h6l-1 7 9-12h-6z' },
-  alerts: { title: 'Alerts', show: alertsPage, icon: 'M12 4 3 20h18zM12 10v4M12 17v.1' },
-  jobs: { title: 'Jobs', show: jobsPage, inProject: true, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
-  sql: { title: 'SQL', show: sqlPage, inProject: true, icon: 'm4 6 6 6-6 6M13 18h7' },
-  sessions: { title: 'Sessions', show: sessionsPage, inProject: true, icon: 'M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0' },
-  statements: { title: 'Statements', show: statementsPage, inProject: true, icon: 'M4 6h16M4 12h11M4 18h6' },
-  tables: { title: 'Tables', show: tablesPage, inProject: true, icon: 'M4 5h16v14H4zM4 10h16M10 10v9' },
-  keys: { title: 'Keys', show: keysPage, inProject: true, icon: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3' },
-  views: { title: 'Views', show: viewsPage, inProject: true, icon: 'M3 5h18l-7 8v6l-4-2v-4z' },
-  topics: { title: 'Topics', show: topicsPage, inProject: true, icon: 'M3 8h13v8H3zM7.5 8v8M12 8v8M19 9l3 3-3 3' },
-  files: { title: 'Files', show: filesPage, inProject: true, icon: 'M3 5h6l2 3h10v11H3z' },
-  sizes: { title: 'Sizes', show: sizesPage, inProject: true, icon: 'M21 12a9 9 0 1 1-9-9v9zM16 3a9 9 0 0 1 5 5h-5z' },
-  users: { title: 'Users', show: usersPage, inProject: true, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
-  projects: { title: 'Projects', show: projectsPage, icon: 'm12 3 8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9' },
-  backups: { title: 'Backups', show: backupsPage, icon: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4' },
-  branches: { title: 'Branches', show: branchesPage, inProject: true, icon: 'M7 3v18M7 16c0-6 10-3 10-10V3' },
-  cut: { title: 'Cut preview', show: cutPage, icon: 'M3 12h5M16 12h5M14 4l-4 16' },
-}));
+const GROUPS = {
+  Data: {
+    sql: { title: 'SQL', show: sqlPage, inProject: true, icon: 'm4 6 6 6-6 6M13 18h7' },
+    tables: { title: 'Tables', show: tablesPage, inProject: true, icon: 'M4 5h16v14H4zM4 10h16M10 10v9' },
+    collections: { title: 'Collections', show: collectionsPage, inProject: true, icon: 'M6 3h8l4 4v14H6zM9 12h6M9 16h6' },
+    keys: { title: 'Keys', show: keysPage, inProject: true, icon: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3' },
+    topics: { title: 'Topics', show: topicsPage, inProject: true, icon: 'M3 8h13v8H3zM7.5 8v8M12 8v8M19 9l3 3-3 3' },
+    files: { title: 'Files', show: filesPage, inProject: true, icon: 'M3 5h6l2 3h10v11H3z' },
+    views: { title: 'Views', show: viewsPage, inProject: true, icon: 'M3 5h18l-7 8v6l-4-2v-4z' },
+    branches: { title: 'Branches', show: branchesPage, inProject: true, icon: 'M7 3v18M7 16c0-6 10-3 10-10V3' },
+    sizes: { title: 'Sizes', show: sizesPage, inProject: true, icon: 'M21 12a9 9 0 1 1-9-9v9zM16 3a9 9 0 0 1 5 5h-5z' },
+  },
+  Activity: {
+    sessions: { title: 'Sessions', show: sessionsPage, inProject: true, icon: 'M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0' },
+    statements: { title: 'Statements', show: statementsPage, inProject: true, icon: 'M4 6h16M4 12h11M4 18h6' },
+    jobs: { title: 'Jobs', show: jobsPage, inProject: true, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
+    hot: { title: 'Hot keys', show: hotPage, icon: 'M13 3 5 14h6l-1 7 9-12h-6z' },
+  },
+  Cluster: {
+    overview: { title: 'Overview', show: overviewPage, icon: 'M3 12h4l3-8 4 16 3-8h4' },
+    alerts: { title: 'Alerts', show: alertsPage, icon: 'M12 4 3 20h18zM12 10v4M12 17v.1' },
+    partitions: { title: 'Partitions', show: partitionsPage, icon: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z' },
+    backups: { title: 'Backups', show: backupsPage, icon: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4' },
+    projects: { title: 'Projects', show: projectsPage, icon: 'm12 3 8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9' },
+    users: { title: 'Users', show: usersPage, inProject: true, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
+    cut: { title: 'Cut preview', show: cutPage, icon: 'M3 12h5M16 12h5M14 4l-4 16' },
+  },
+};
+const PAGES = new Map(Object.values(GROUPS).flatMap(Object.entries));
 
 const element = id => document.getElementById(id);
 let updatePage, shownProject = null;
@@ -100,8 +109,10 @@ function navigate() {
   const name = pages.has(wanted) ? wanted : cluster.project ? 'sizes' : 'overview';
   shownProject = cluster.project;
   const { title, show } = PAGES.get(name);
-  fill(element('pages'), [...pages].map(([each, page]) => h('a', { href: `#${each}`, 'aria-current': each === name && 'page' },
-    svg('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: page.icon })), page.title)));
+  const link = ([each, page]) => pages.has(each) && h('a', { href: `#${each}`, 'aria-current': each === name && 'page' },
+    svg('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: page.icon })), page.title);
+  fill(element('pages'), Object.entries(GROUPS).map(([group, members]) =>
+    h('section', {}, h('h2', {}, group === 'Cluster' && cluster.project ? 'Project' : group), Object.entries(members).map(link))));
   document.title = `${title} · Cairn`;
   element('title').textContent = title;
   element('page').replaceChildren();

@@ -32,9 +32,11 @@ async function readSessions() {
   return { total, sessions: rows.sort((a, b) => b.heldUp - a.heldUp).slice(0, ROWS) };
 }
 
+const twoLines = (first, second) => [h('div', {}, first), ' ', h('div.muted', {}, second)];
+
 function waits({ blockers, heldUp: blocked }) {
-  const names = blockers.map(pid => pid === '0' ? 'an unlisted transaction' : pid).join(', ');
-  return [blocked > 0 && badge('bad', `blocks ${counted(blocked, 'session')}`), names && badge('warn', `waits for ${names}`)];
+  const names = blockers.map(pid => pid === '0' ? 'an unlisted transaction' : pid);
+  return [blocked > 0 && badge('bad', `blocks ${counted(blocked, 'session')}`), names.map(name => badge('warn', `waits for ${name}`))];
 }
 
 export function sessionsPage(root) {
@@ -60,10 +62,9 @@ export function sessionsPage(root) {
     const { sessions, total } = await readSessions();
     const remark = `${total > sessions.length ? `${sessions.length} of ` : ''}${counted(total, 'session')} · all nodes`;
     return card('Sessions', remark, table(
-      [['Session', 'number'], 'User', 'Protocol', 'Database', 'Client', 'State', ['For', 'number'], 'Locks', ['Last statement', 'mono'], 'Stop'],
-      sessions.map(each => [each.pid, each.usename, each.protocol, each.datname,
-        [each.application_name, each.client].filter(Boolean).join(' at '),
-        each.state, each.ms && duration(Math.max(Number(each.ms), 0)), waits(each), each.query, buttons(each)]),
+      ['Session', 'User and database', 'Client', 'State', ['Last statement', 'mono long'], 'Stop'],
+      sessions.map(each => [twoLines(each.pid, each.protocol), twoLines(each.usename, each.datname), twoLines(each.client, each.application_name),
+        [twoLines(each.state, each.ms && `for ${duration(Math.max(Number(each.ms), 0))}`), waits(each)], each.query, buttons(each)]),
       'No client is connected.'));
   }
 

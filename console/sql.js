@@ -1,8 +1,8 @@
 // An SQL editor. Each run is a session of its own, as the user who has logged in.
 // SPDX-License-Identifier: Apache-2.0
-import { post, query } from './api.js';
+import { identifier, post, query } from './api.js';
 import { downloadCsv } from './csv.js';
-import { card, failure, fill, h, notice, setOptions, table } from './dom.js';
+import { card, failure, fill, h, notice, nullValue, setOptions, table } from './dom.js';
 import { count, counted, duration } from './format.js';
 import { planCard } from './plan.js';
 
@@ -11,7 +11,7 @@ const LIST_TABLES = `SELECT table_schema, table_name FROM information_schema.tab
 const NUMBER_TYPES = new Set([20, 21, 23, 700, 701, 1700]);
 
 const draft = { database: 'cairn', text: 'SELECT version()' }; // kept while the user looks at other pages
-const quoted = name => /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
+const quoted = name => /^[a-z_][a-z0-9_]*$/.test(name) ? name : identifier(name);
 const rowsOf = async sql => (await query(sql, draft.database)).rows.map(Object.values);
 
 /** The plan, if the result is that of EXPLAIN (FORMAT JSON). */
@@ -31,7 +31,7 @@ function resultCard({ tag, columns, rows, row_count: total }) {
   const download = h('button.link', { click: () => downloadCsv('result.csv', [columns.map(column => column.name), ...rows]) }, 'Download these as CSV');
   const remark = total > rows.length ? `the first ${count(rows.length)} of ${counted(total, 'row')}` : counted(total, 'row');
   return card('Result', [remark, rows.length > 0 && [' · ', download]], table(columns.map(column => [column.name, NUMBER_TYPES.has(column.type) ? 'number' : 'mono']),
-    rows.map(row => row.map(value => value ?? h('i.muted', {}, 'null'))), 'No rows.'));
+    rows.map(row => row.map(value => value ?? nullValue())), 'No rows.'));
 }
 
 function outcome({ results, notices, error, left_open: leftOpen }, isTrial) {

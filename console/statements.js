@@ -30,7 +30,7 @@ async function statements() {
   const whole = all.reduce((sum, each) => sum + each.total, 0) || 1;
   const share = part => h('div.row', {}, bar(`${count(100 * part)} %`, [[part, 1]]), `${count(100 * part)} %`);
   return card('Statements', `by total time · ${history.covered}`, table(
-    [['Statement', 'mono'], 'Protocol', 'Database', ...numbers('Calls', 'Rows', 'Median', '99th', 'Total'), 'Share of all time'],
+    [['Statement', 'mono long'], 'Protocol', 'Database', ...numbers('Calls', 'Rows', 'Median', '99th', 'Total'), 'Share of all time'],
     all.slice(0, STATEMENTS_SHOWN).map(each => [h('a', { id: `statement-${each.path}`, href: `#statements/${each.path}` }, each.text),
       each.protocol, each.database, count(each.calls), each.protocol === 'postgresql' && count(each.rows),
       ...[each.quantile(0.5), each.quantile(0.99), each.total].map(durationOrDash), share(each.total / whole)]), 'No statement has run.'));
@@ -42,7 +42,7 @@ const TOTALS = `SELECT query AS text, sum(calls) AS calls, sum(total_exec_time) 
 /** The nodes keep a history only for the default project. */
 async function totals() {
   const { rows } = await query(TOTALS);
-  return card('Statements', 'by total time, since each node started', table([['Statement', 'mono'], ...numbers('Calls', 'Mean', 'Longest', 'Total')],
+  return card('Statements', 'by total time, since each node started', table([['Statement', 'mono long'], ...numbers('Calls', 'Mean', 'Longest', 'Total')],
     rows.map(({ text, calls, total, longest }) => [text, count(calls), ...[total / calls, longest, total].map(duration)]), 'No statement has run.'));
 }
 

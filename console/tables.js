@@ -1,9 +1,9 @@
-// The tables of a SQL database with their sizes and usage, the definition of one of them, and the cluster's collections.
+// The tables of a SQL database with their sizes and usage, and the rows and the definition of one of them.
 // SPDX-License-Identifier: Apache-2.0
 import { literal, query } from './api.js';
-import { cluster } from './cluster.js';
-import { badge, bar, card, empty, h, loader, numbers, setOptions, table } from './dom.js';
-import { bytes, count, counted } from './format.js';
+import { badge, bar, card, empty, h, loader, numbers, partsOf, setOptions, table } from './dom.js';
+import { bytes, count, shownOf } from './format.js';
+import { rowsCard } from './rows.js';
 
 const TABLES_SHOWN = 200;
 const KINDS = { r: 'table', p: 'partitioned table', m: 'materialized view', v: 'view', cql: 'CQL table' };
@@ -23,14 +23,14 @@ const listTables = search => `SELECT t.*, n_live_tup AS rows, pg_table_size(stor
       AND strpos(lower(nspname || '.' || c.relname), lower(${literal(search)})) > 0 ORDER BY 3, 4 LIMIT ${TABLES_SHOWN}) t
   LEFT JOIN pg_stat_all_tables ON relid = stored ORDER BY nspname, t.relname`;
 
-const listCollections = `SELECT * FROM (SELECT *, count(*) OVER () AS total FROM cairn.collections() ORDER BY 1, 2 LIMIT ${TABLES_SHOWN}) c,
-  cairn.collection_size(database, name) ORDER BY database, name`;
-
 const definitionQueries = oid => [
   `SELECT oid::regclass AS name, relkind, obj_description(oid, 'pg_class') AS comment,
     CASE WHEN relkind IN ('v', 'm') THEN pg_get_viewdef(oid, true) END AS view FROM pg_class WHERE oid = ${oid}`,
   `SELECT attname, format_type(atttypid, atttypmod) AS type, attnotnull, attidentity, attgenerated, pg_get_expr(adbin, adrelid) AS default,
-    col_description(attrelid, attnum) AS comment FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+    col_description(attrelid, attnum) AS comment, has_column_privilege(attrelid, attnum, 'SELECT') AS readable,
+    (SELECT typcategory FROM pg_type WHERE oid = atttypid) AS category,
+    (SELECT array_position(conkey, attnum) FROM pg_constraint WHERE conrelid = ${oid} AND contype = 'p') AS in_key
+    FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attrelid = ${oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum`,
   `SELECT indexrelid::regclass AS name, pg_get_indexdef(indexrelid) AS definition, indisvalid, indisprimary,
     pg_relation_size(indexrelid) AS size, idx_scan FROM pg_index LEFT JOIN pg_stat_all_indexes USING (indexrelid)
@@ -41,11 +41,6 @@ const definitionQueries = oid => [
 
 const countOrBlank = number => number && count(number);
 const link = (database, oid, text) => h('a', { href: `#tables/${encodeURIComponent(database)}/${oid}` }, text);
-
-function shownOf(rows, noun) {
-  const total = Number(rows[0]?.total ?? 0);
-  return total > rows.length ? `the first ${count(rows.length)} by name, of ${counted(total, noun)}` : counted(total, noun);
-}
 
 async function tableList(database, search) {
   const { rows } = await query(listTables(search), database);
@@ -60,13 +55,6 @@ async function tableList(database, search) {
     search ? 'No name matches.' : 'This database has no tables.'));
 }
 
-async function collectionList() {
-  const { rows } = await query(listCollections);
-  const sizes = row => row.documents ? [count(row.documents), bytes(row.bytes), bytes(row.index_bytes)] : ['', '', ''];
-  return card('Collections', `${shownOf(rows, 'collection')} in the databases that you administer`,
-    table(['Name', 'Database', ...numbers('Documents', 'Size', 'Indexes')], rows.map(row => [row.name, row.database, ...sizes(row)]), 'None.'));
-}
-
 const defaultOf = column => column.attidentity ? 'identity' : column.attgenerated ? `generated as ${column.default}` : column.default;
 
 async function definition(database, oid) {
@@ -77,7 +65,8 @@ async function definition(database, oid) {
   const other = each => Number(each.conrelid) !== oid ? ['from ', link(database, each.conrelid, each.owner)]
     : each.confrelid !== '0' && ['to ', link(database, each.confrelid, each.parent)];
   return [
-    card(trail, KINDS[relation.relkind], relation.comment && h('p', {}, relation.comment),
+    rowsCard(trail, database, relation, columns),
+    card('Columns', KINDS[relation.relkind], relation.comment && h('p', {}, relation.comment),
       table([['Column', 'mono'], ['Type', 'mono'], 'Nulls', ['Default', 'mono'], 'Comment'],
         columns.map(each => [each.attname, each.type, each.attnotnull === 't' ? 'not null' : '', defaultOf(each), each.comment]), 'No columns.')),
     relation.view && card('Query', '', h('pre', {}, relation.view)),
@@ -91,26 +80,19 @@ async function definition(database, oid) {
 
 /** The argument is "DATABASE" or "DATABASE/OID". */
 export function tablesPage(root, argument) {
-  const [encoded, oid] = argument.split('/');
-  const database = new URLSearchParams(`name=${encoded}`).get('name') || 'cairn';
-  const [list, collections] = [h('div.stack'), h('div')];
+  const [named, oid] = partsOf(argument);
+  const [database, list] = [named || 'cairn', h('div.stack')];
   const load = loader(list);
   if (/^\d{1,10}$/.test(oid)) {
     root.append(list);
     load(() => definition(database, Number(oid)));
-    return undefined;
+    return;
   }
   const choice = h('select', { change: () => { location.hash = `tables/${encodeURIComponent(choice.value)}`; } }, h('option', {}, database));
   const search = h('input', { type: 'search', spellcheck: 'false' });
   const show = () => load(() => tableList(database, search.value));
   root.append(h('form.card', { submit: event => { event.preventDefault(); show(); } }, h('div.row', {},
-    h('label', {}, 'Database', choice), h('label.grow', {}, 'Names that contain', search), h('button.primary', {}, 'List'))), list, collections);
+    h('label', {}, 'Database', choice), h('label.grow', {}, 'Names that contain', search), h('button.primary', {}, 'List'))), list);
   show();
   query('SELECT datname FROM pg_database ORDER BY 1', database).then(({ rows }) => setOptions(choice, rows.map(row => [row.datname, row.datname])), () => {});
-  let hasCollections = false;
-  return () => {
-    if (hasCollections || !cluster.status.tables.some(each => each.name === '_documents')) return;
-    hasCollections = true;
-    loader(collections)(collectionList);
-  };
 }

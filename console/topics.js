@@ -4,6 +4,7 @@ import { post } from './api.js';
 import { card, h, loader, notice, numbers, oneAtATime, table } from './dom.js';
 import { bytes, count, moment } from './format.js';
 import { rateMeter } from './rates.js';
+import { recordsCard } from './records.js';
 
 const sum = (items, value) => items.reduce((total, item, index) => total + value(item, index), 0);
 const link = name => h('a', { href: `#topics/${name}` }, name);
@@ -51,7 +52,7 @@ export function topicsPage(root, name) {
     root.append(h('form.card', { submit: event => { event.preventDefault(); show(); } },
       h('div.row', {}, h('label.grow', {}, 'Names that contain', search), h('button.primary', {}, 'List'))));
   }
-  root.append(list);
+  root.append(name && recordsCard(name), list);
   const update = oneAtATime(show);
   update();
   return update;

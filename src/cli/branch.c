@@ -73,7 +73,7 @@ static const char *converted(struct arena *arena, const char *text, void (*conve
     return kept;
 }
 
-const char *literal_of(struct arena *arena, const char *text)
+static const char *literal_of(struct arena *arena, const char *text)
 {
     return text != NULL ? converted(arena, text, sql_quote_literal) : "NULL";
 }
@@ -234,16 +234,7 @@ static enum status drop(struct command *c)
 
 static enum status diff(struct command *c)
 {
-    struct diff_request request = {options.address, c->name};
-    struct text_rows parts;
-    enum status st = read_parts(c, &parts);
-    for (size_t i = 0; st == ST_OK && i < parts.count; i++) {
-        if (options.since_branching) request.as_of = parts.rows[i][BRANCHED_AT];
-        if (strcmp(parts.rows[i][KIND], "database") != 0) continue;
-        request.parent_database = parts.rows[i][SOURCE];
-        request.database = parts.rows[i][NAME];
-    }
-    return st == ST_OK ? branch_diff(c->client, &request, &c->err) : st;
+    return branch_print_diff(c->client, options.address, c->name, options.since_branching, &c->err);
 }
 
 /* ---- the command ---- */

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
-import { launch } from './browser.mjs';
+import { launch, overflowing } from './browser.mjs';
 
 const [address, screenshots] = process.argv.slice(2);
 const origin = `http://${address}`;
@@ -17,12 +17,12 @@ async function ask(action) {
 }
 
 const browser = await launch();
-const problems = [];
+const problems = [], tooWide = [];
 let page;
 
 async function open(options = {}) {
   await page?.context().close();
-  page = await (await browser.newContext({ viewport: { width: 1360, height: 800 }, ...options })).newPage();
+  page = await (await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options })).newPage();
   page.setDefaultTimeout(Number(process.env.CAIRN_BROWSER_TIMEOUT_MS ?? 120000));
   page.on('pageerror', error => problems.push(error.stack));
   page.on('console', message => /Content Security|Trusted/.test(message.text()) && problems.push(message.text()));
@@ -39,6 +39,7 @@ async function done(name) {
   assert.equal(await page.evaluate(() => window.injected), undefined);
   assert.deepEqual(problems, []);
   if (screenshots) await page.screenshot({ path: `${screenshots}/${name}.png`, fullPage: true });
+  tooWide.push(...(await overflowing(page)).map(text => `${name}: ${text}`));
 }
 
 async function overview() {
@@ -136,9 +137,11 @@ WHERE name <> '${MARKUP}' GROUP BY name ORDER BY 2 DESC LIMIT 5`);
 }
 
 async function tables() {
-  await go('Tables');
+  await go('Collections');
   await sees('crm', row('notes'));
   await sees(/^[\d.]+ (B|KiB)$/, row('notes'));
+  await done('collections');
+  await go('Tables');
   await sees('CQL table', row('readings'));
   await sees('dynamodb', row('baskets'));
   assert.equal(await page.getByText(/\$rows|\$keyspace|:tokens/).count(), 0);
@@ -151,11 +154,11 @@ async function tables() {
   await page.getByLabel('Names that contain').fill('SAL');
   await page.keyboard.press('Enter');
   await page.getByRole('link', { name: 'sale', exact: true }).click();
-  await sees('identity', row('id'));
+  await page.getByRole('row', { name: 'id bigint not null identity' }).waitFor();
   await sees('CHECK', row('sale_total_check'));
   await done('schema');
   await row('sale_customer_fkey').getByRole('link', { name: 'customer' }).click();
-  await sees('2020-01-01', row(`${MARKUP}`));
+  await page.getByRole('row', { name: `${MARKUP} date '2020-01-01'` }).waitFor();
   await done('schema-parent');
 }
 
@@ -180,7 +183,7 @@ async function branches() {
   await page.getByLabel('Expires in').fill('2 days');
   await page.keyboard.press('Enter');
   await sees('Branch trial is ready.');
-  await sees('default → default_trial (SELECT 15)');
+  await sees(`redis://${address}/15`, row('default_trial'));
   await done('branches');
   for (const [verb, outcome] of [['Reset', 'Branch trial was reset.'], ['Drop', 'There are no branches.']]) {
     page.once('dialog', dialog => dialog.accept());
@@ -309,15 +312,18 @@ async function logins() {
   await page.getByLabel('SQL database').fill('till');
   await page.getByLabel('How long ago').fill('-2s');
   await page.keyboard.press('Enter');
-  await sees('till → till_mine');
+  await sees(`postgresql://${address}/till_mine`);
+  await page.getByLabel('Compare branch mine').click();
+  await sees('placements are not compared');
 }
 
 try {
   await open();
   for (const step of [overview, partitions, sqlByKeyboard, csvAndPlans, tables, sessions, topicsViewsAndSizes, keysAndFiles, jobs,
     backups, branches, cut, logins]) await step();
+  assert.deepEqual(tooWide, []);
 } catch (error) {
-  console.error(problems, await page?.locator('main').innerText());
+  console.error(problems, tooWide, await page?.locator('main').innerText());
   throw error;
 } finally {
   await browser.close();

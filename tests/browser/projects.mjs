@@ -1,12 +1,13 @@
 // Opens the page Projects, and then every page that a project's login gets. full/projects_test.py prepares the cluster.
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
-import { launch } from './browser.mjs';
+import { launch, overflowing } from './browser.mjs';
 
 const [address, username, password, screenshots] = process.argv.slice(2);
 const EXPECTED = {
-  Jobs: 'No job has run', SQL: 'Ctrl+Enter', Sessions: 'all nodes', Statements: 'marker_shop', Tables: 'marker_shop', Keys: 'marker_shop',
-  Views: 'There is none', Topics: 'no such topic', Files: 'marker-shop', Sizes: 'marker-shop', Users: 'marker_shop', Branches: 'pr42',
+  SQL: 'Ctrl+Enter', Tables: 'marker_shop', Collections: '0 collections', Keys: 'marker_shop', Topics: 'no such topic', Files: 'marker-shop',
+  Views: 'There is none', Branches: 'USER~pr42@', Sizes: 'marker-shop', Sessions: 'all nodes', Statements: 'marker_shop', Jobs: 'No job has run',
+  Users: 'marker_shop',
 };
 
 const browser = await launch();
@@ -21,6 +22,7 @@ async function visit(title, ...texts) {
   for (const text of texts) await page.locator('#page').getByText(text).locator('visible=true').first().waitFor();
   assert.deepEqual([...problems, ...await page.locator('.notice.bad').allTextContents()], [], title);
   if (screenshots) await page.screenshot({ path: `${screenshots}/${title}.png` });
+  assert.deepEqual(await overflowing(page), [], title);
 }
 
 await page.goto(`http://${address}/`);

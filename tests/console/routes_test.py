@@ -69,6 +69,7 @@ def sql_runs():
     assert post("sql", sql="DELETE FROM t; SELECT 1 / 0")["error"]["code"] == "22012"
     assert post("sql", sql="SELECT 1 / (1400 - n) FROM t")["error"]["code"] == "22012"
     assert post("sql", sql="SELECT count(*) FROM t")["results"][0]["rows"] == [["1500"]]
+    assert post("sql", sql="DELETE FROM t", read_only=True)["error"]["code"] == "25006"
     for statement in ("COPY t TO STDOUT", "COPY t FROM STDIN"):
         assert post("sql", sql=statement)["error"]["code"] == "0A000"
     assert post("sql", sql="SELECT 1", database="none")["error"]["code"] == "3D000"
@@ -144,6 +145,44 @@ def topics_are_listed():
     assert post("topics", search="other")["topics"] == []
 
 
+def must_run_sql(sql, database=""):
+    answer = post("sql", sql=sql, database=database)
+    assert "error" not in answer, answer
+
+
+def records_are_paged():
+    def pages(**body):
+        page = post("records", topic="orders", **body)
+        offsets = [record["offset"] for record in page["records"]]
+        return [offsets] + (pages(**body | {"from": page["next"]}) if "next" in page else [])
+
+    must_run_sql("""SELECT cairn.produce('orders', 'key ' || n, n, partition => 0) FROM generate_series(5, 98) n;
+                    SELECT cairn.produce('orders', NULL, repeat('y', 20000), '{"a": null}', 0)""")
+    assert pages() == [list(range(50)), list(range(50, 100))]
+    assert pages(partition=0, start=97) == pages(start=-3) == [[97, 98, 99]]
+    assert pages(search="key 7", start=-2**63) == [[7, *range(70, 80)]]
+    assert pages(start=2**63 - 1) == [[]]
+    [large] = post("records", topic="orders", search="yy")["records"]
+    assert (large["key"], large["value"]) == (None, {"hex": "79" * 16384, "length": 20000})
+    assert large["headers"] == [[{"hex": "61", "length": 1}, None]]
+    for status, body in ((404, {"topic": "none"}), (404, {"partition": 99}), (404, {"partition": -1}),
+                         (400, {"start": "1"}), (400, {"from": {}})):
+        post("records", status, **{"topic": "orders"} | body)
+
+
+def a_branch_is_compared():
+    must_run_sql("CREATE DATABASE shop")
+    must_run_sql("CREATE TABLE item (id int PRIMARY KEY, n int); INSERT INTO item VALUES (1), (2), (3)", "shop")
+    must_run_sql("SELECT cairn.create_branch('trial', 'shop')")
+    assert post("diff", branch="trial") == {"differences": [], "cut": False}
+    must_run_sql("UPDATE item SET n = 1 WHERE id < 3; ALTER TABLE item ADD note text", "shop_trial")
+    must_run_sql("INSERT INTO item VALUES (4)", "shop")
+    assert post("diff", branch="trial")["differences"] == [
+        {"side": "branch", "object": "column public.item.note", "text": "text"},
+        {"kind": "table", "name": "public.item", "added": 0, "changed": 2, "removed": 1}]
+    post("diff", 404, branch="it's")
+
+
 def keys_are_listed():
     def all_keys(table, prefix):
         page, keys = {"next": ""}, []
@@ -198,6 +237,8 @@ def grants_apply():
     assert post("sql", user="root", sql="SELECT current_user")["results"][0]["rows"] == [["root"]]
     post("keys", 403, "guest", table="default")
     post("value", 403, "guest", table="default", key=b"key:1".hex())
+    post("records", 403, "guest", topic="orders")
+    post("diff", 403, "guest", branch="trial")
     post("backups", 403, "guest")
     for path in ("nodes/2/hot.json", "history/0", "statements/1/0"):
         assert request("GET", f"/api/console/{path}", user="guest")[0] == 403
@@ -219,6 +260,8 @@ with Cluster(sys.argv[1], 2) as cluster:
     a_trial_changes_nothing()
     backups_are_reported()
     keys_are_listed()
+    records_are_paged()
+    a_branch_is_compared()
     other_sites_are_refused()
     other_nodes_report()
     history_survives_a_restart()

@@ -132,6 +132,14 @@ def every_route():
     call("POST /api/console/keys", {"table": "default"}, marked=True)
     call("POST /api/console/value", {"table": "default", "key": b"k".hex(), "type": "string"}, marked=True)
     call("POST /api/console/topics", {}, marked=True)
+    shop.sql(f"SELECT cairn.produce('{shop.marker}', NULL, v) FROM t")
+    call("POST /api/console/records", {"topic": shop.marker}, marked=True)
+    assert shop.ask("POST", "/api/console/records", {"topic": blog.marker})[0] == 404
+    shop.sql("SELECT cairn.create_branch('trial')")
+    shop.sql(f"CREATE TABLE {shop.marker} ()")
+    call("POST /api/console/diff", {"branch": "trial"}, marked=True)
+    assert blog.ask("POST", "/api/console/diff", {"branch": "trial"})[0] == 404
+    shop.sql("SELECT cairn.drop_branch('trial')")
     assert call("POST /api/console/project", {}).count('"_jobs"') == 1
     call("GET /api/jobs/1/logs")
     call("POST /api/jobs/1/cancel", {}, statuses=[409])

@@ -27,7 +27,7 @@ COMMANDS = [
     ("node drain 3 --force --no-wait", "being drained"), ("node undrain 3", "undrained"),
     ("rebalance --explain", "share held"), ("recover --explain", ""), ("recover --log", "No majority"),
     ("alerts", ""), ("alerts silence HotKey", ""), ("locks", ""), ("top", "STATEMENT"),
-    ("debug bundle", "Wrote"),
+    ("debug bundle", "Wrote"), ("project list", ""),
     ("settings set hold-limit 1GiB", "1GiB"), ("settings", "1GiB"), ("upgrade hold", "held"), ("upgrade finish", ""),
     ("user whoami", "root"), ("user list", "admin on cluster"), ("query SET k v", "OK"),
     ("table create carts --partitions 1", ""), ("table list", "carts"), ("partition split 2", "being split"),
@@ -94,7 +94,13 @@ def the_console_opens_under_the_names_of_the_certificate(root):
     reads = ["/console/", "/console/main.js", "/logs/people.csv", *re.findall(r"\bget\('(/.*?)'", scripts),
              *(f"/api/console/nodes/2/{page}" for page in pages)]
     posts = {"sql": {"sql": "SELECT 1"}, "keys": {"table": "default"}, "value": {"table": "default", "key": "6b"},
-             "backups": {}, "topics": {"search": ""}}
+             "backups": {}, "topics": {"search": ""}, "project": {}, "records": {"topic": "feed"},
+             "diff": {"branch": "compared"}}
+    for line in ("branch create compared --database cairn",
+                 "sql \"CREATE MATERIALIZED VIEW feed WITH (continuous, topic = 'feed') AS TABLE people\""):
+        code, printed = cairn(line, root.node.address)
+        assert code == 0, printed
+    wait_until(lambda: root.http("POST", "/api/console/records", posts["records"])[0] == 200, "the topic exists")
     assert set(re.findall(r"\bpost\('(\w+)'", scripts)) == set(posts) and len(reads) > 10
     for path, body in [*((path, None) for path in reads), *((f"/api/console/{name}", posts[name]) for name in posts)]:
         status, answer = browse(root, "Console.Example", path, body)

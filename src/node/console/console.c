@@ -180,7 +180,8 @@ static const struct route {
 } routes[] = {
     {"sql", console_sql, ROUTE_OF_PROJECT},         {"keys", console_keys, ROUTE_OF_PROJECT},
     {"value", console_value, ROUTE_OF_PROJECT},     {"topics", console_topics, ROUTE_OF_PROJECT},
-    {"project", console_project, ROUTE_OF_PROJECT}, {"backups", console_backups},
+    {"project", console_project, ROUTE_OF_PROJECT}, {"records", console_records, ROUTE_OF_PROJECT},
+    {"diff", console_diff, ROUTE_OF_PROJECT},       {"backups", console_backups},
 };
 
 static const struct route *find_route(const char *name)

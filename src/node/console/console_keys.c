@@ -18,7 +18,7 @@ enum {
     WORDS_MAX = 5,
 };
 
-static void put_hex(struct json *j, const char *name, struct bytes data)
+void console_put_hex(struct json *j, const char *name, struct bytes data)
 {
     struct buf text = {0};
     hex_format(data, (char *)buf_extend(&text, 2 * data.n + 1));
@@ -73,7 +73,7 @@ static void put_keys(struct json *j, struct key_search *search, struct bytes pag
             continue;
         }
         json_begin_object(j, NULL);
-        put_hex(j, "key", record.key);
+        console_put_hex(j, "key", record.key);
         json_put_text(j, "type", key_record_type(&record));
         json_end_object(j);
         search->found++;
@@ -96,7 +96,7 @@ static enum status search_keys(struct console_request *r, struct key_search *sea
         if (st == ST_OK) put_keys(&r->answer, search, buf_view(&page));
     }
     json_end_array(&r->answer);
-    if (search->position.n != 0) put_hex(&r->answer, "next", buf_view(&search->position));
+    if (search->position.n != 0) console_put_hex(&r->answer, "next", buf_view(&search->position));
     data_session_close(session);
     buf_deinit(&page);
     return st;
@@ -189,7 +189,7 @@ static void put_result(struct json *j, const char *name, struct reader *in)
         for (uint64_t i = result_inner(&value); i != 0; i--) put_result(j, NULL, in);
         json_end_array(j);
     } else {
-        put_hex(j, name, bytes_of(value.bytes.p, MIN(value.bytes.n, (size_t)STRING_BYTES_MAX)));
+        console_put_hex(j, name, bytes_of(value.bytes.p, MIN(value.bytes.n, (size_t)STRING_BYTES_MAX)));
     }
 }
 

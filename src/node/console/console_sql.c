@@ -4,7 +4,8 @@
  * The answer has `results`, each with `tag` and, if it has rows, `columns`, `rows` and `row_count`; `notices`; and `error` or
  * `left_open`. Rows beyond the limits are counted but not kept, so a statement has the same effect as anywhere else.
  *
- * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so. */
+ * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so.
+ * With "read_only": true, transactions begin read-only, so that looking at a view changes nothing. */
 #include "node/console/console_internal.h"
 #include "sql/session/session.h"
 #include "sql/session/statement_log.h"
@@ -143,21 +144,29 @@ static bool run_text(struct sql_session *session, struct bytes text, bool is_tri
            sql_session_query(session, text, error);
 }
 
+bool console_start_session(struct console_request *r, struct sql_session *session, const char *database,
+                           struct sql_error *err)
+{
+    const char *user = access_name(data_access(r->data), r->principal);
+    sql_session_set_principal(session, r->principal);
+    sql_session_set_client(session, r->origin);
+    return sql_session_configure(session, "statement_timeout", STATEMENT_TIMEOUT, err) &&
+           sql_session_configure(session, "application_name", "console", err) &&
+           sql_session_start(session, user != NULL ? user : "cairn", database[0] != 0 ? database : SQL_DEFAULT_DATABASE,
+                             err);
+}
+
 enum status console_sql(struct console_request *r)
 {
-    const char *database = console_field(r, "database"), *user = access_name(data_access(r->data), r->principal);
+    bool reads_only = json_is_true(json_object_get(r->body, "read_only"));
     bool is_trial = json_is_true(json_object_get(r->body, "trial"));
     struct editor e = {.json = &r->answer, .cell_bytes_max = is_trial ? PLAN_BYTES_MAX : CELL_BYTES_MAX};
     struct sql_error error;
     struct sql_engine *engine = data_servers(r->data)->sql;
     if (engine == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
     e.session = sql_session_new(engine, &editor_frontend, &e);
-    sql_session_set_principal(e.session, r->principal);
-    sql_session_set_client(e.session, r->origin);
-    bool started = sql_session_configure(e.session, "statement_timeout", STATEMENT_TIMEOUT, &error) &&
-                   sql_session_configure(e.session, "application_name", "console", &error) &&
-                   sql_session_start(e.session, user != NULL ? user : "cairn",
-                                     database[0] != 0 ? database : SQL_DEFAULT_DATABASE, &error);
+    bool started = (!reads_only || sql_session_configure(e.session, "default_transaction_read_only", "on", &error)) &&
+                   console_start_session(r, e.session, console_field(r, "database"), &error);
     json_begin_array(e.json, "results");
     bool ok = started && run_text(e.session, bytes_str(console_field(r, "sql")), is_trial, &error);
     on_complete(&e, NULL);
