@@ -12,7 +12,7 @@ import boto3
 import confluent_kafka
 import psycopg2
 import pymongo
-import redis
+import redis  # type: ignore[import]
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import Cluster
 from cassandra.connection import DefaultEndPoint
@@ -30,14 +30,15 @@ def connect_sql(to: Deployment, options: str = "") -> Any:
 
 
 def sql(to: Deployment, stack: ExitStack) -> Write:
+    connection = connect_sql(to)
+    connection.cursor().execute("CREATE TABLE IF NOT EXISTS written (number int PRIMARY KEY)")
+
     def write(number: int) -> None:
         nonlocal connection
         if connection.closed:  # as a pool does
             connection = connect_sql(to, "?connect_timeout=2")
         connection.cursor().execute("INSERT INTO written VALUES (%s)", [number])
 
-    connection = connect_sql(to)
-    connection.cursor().execute("CREATE TABLE IF NOT EXISTS written (number int PRIMARY KEY)")
     return write
 
 
