@@ -88,7 +88,7 @@ static const char help[] =
     "  --stores N      stores of each node, 2 to 8, between which replicas move all the time (default: one for each shard)\n"
     "  --faults LIST   only these kinds, with commas (default: all); `none`; `--faults help` lists them\n"
     "  --profile NAME  a kind of run: `none`, or one that makes certain bugs likely (default: drawn); `help` lists them\n"
-    "  --scenario NAME run SQL clients with checks of their own: " SCENARIO_NAMES ";\n"
+    "  --scenario NAME run clients with checks of their own: " SCENARIO_NAMES ";\n"
     "                  it goes with --seed, --seeds, --seconds, --first, --jobs and --log\n"
     "  --fill          after the faults, while the clients go on: fill the disks, drop the table, and check that the space comes back\n"
     "  --first         stop at the first seed that fails\n"

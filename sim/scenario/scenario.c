@@ -5,6 +5,7 @@
 #include "data/data_node.h"
 #include "sim/cluster_internal.h"
 #include "sim/scenario/branches.h"
+#include "sim/scenario/caches.h"
 #include "sim/scenario/one_commit.h"
 #include "sim/scenario/project_branches.h"
 
@@ -18,6 +19,7 @@ scenario_fn *scenario_named(const char *name)
     } scenarios[] = {{"branches", branches_under_faults},
                      {"branch-kills", branches_with_dead_coordinators},
                      {"branch-clones", branches_with_failed_clones},
+                     {"caches", caches_under_faults},
                      {"project-branches", project_branches_under_faults},
                      {"one-commit", one_commit_under_faults}};
     for (size_t i = 0; i < ARRAY_COUNT(scenarios); i++)

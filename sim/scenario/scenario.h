@@ -16,7 +16,7 @@ struct scenario_result {
 /* Runs in a new world, with random faults for so many virtual seconds if it has any. It prints a line about what it did. */
 typedef struct scenario_result scenario_fn(struct world *world, uint64_t seconds);
 
-#define SCENARIO_NAMES "branches branch-kills branch-clones project-branches one-commit"
+#define SCENARIO_NAMES "branches branch-kills branch-clones caches project-branches one-commit"
 scenario_fn *scenario_named(const char *name); /* NULL: there is none */
 struct scenario_result scenario_run(scenario_fn *scenario, uint64_t seed, uint64_t seconds);
 

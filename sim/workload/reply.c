@@ -12,10 +12,11 @@ size_t reply_parse(struct bytes in, struct token *out, size_t max, size_t *out_u
         if (cr == NULL || cr + 1 >= in.p + in.n) return 0;
         struct bytes line = bytes_of(in.p + at + 1, (size_t)(cr - in.p) - at - 1);
         struct token t = {(char)in.p[at], line};
+        bool is_list = t.type == '*' || t.type == '>' || t.type == '%';
         int64_t count = 0;
         at = (size_t)(cr - in.p) + 2;
-        if (t.type == '*' || t.type == '$') bytes_to_i64(line, &count);
-        if (t.type == '*' && count > 0) left += (uint64_t)count;
+        if (is_list || t.type == '$') bytes_to_i64(line, &count);
+        if (is_list && count > 0) left += (uint64_t)count * (t.type == '%' ? 2 : 1);
         if (t.type == '$' && count >= 0) {
             if (at + (size_t)count + 2 > in.n) return 0;
             t.text = bytes_of(in.p + at, (size_t)count);

@@ -173,7 +173,7 @@ void key_feed_tick(struct key_feed *feed)
     if (key_feed_suits(table) && table->rows != feed->rows) follow_rows(feed, table);
     for (const struct part *part = feed->parts; part != NULL; part = part->next)
         reported_ns = MIN(reported_ns, part->reported_ns);
-    if (now_ns < MAX(reported_ns, feed->lost_ns) + KEY_FEED_SILENCE_NS || MUTATION("silent_leader_trusted")) return;
+    if (now_ns < MAX(reported_ns, feed->lost_ns) + KEY_FEED_SILENCE_NS) return;
     feed->has_started = true;
     report_loss(feed);
 }

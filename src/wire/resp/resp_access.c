@@ -17,6 +17,7 @@
 #include "wire/resp/resp_projects.h"
 #include "wire/resp/resp_reply.h"
 #include "wire/resp/resp_txn.h"
+#include "wire/resp/tracking/tracking.h"
 
 static struct access *access_of(const struct resp_door *d) { return data_access(d->config.data); }
 
@@ -174,6 +175,7 @@ static void bar(struct resp_conn *c)
 {
     c->identity.principal = PRINCIPAL_LOGGED_OUT;
     c->identity.current = false;
+    tracking_check_grants(c);
 }
 
 static bool is_barred(const struct resp_conn *c) { return c->identity.principal.project == PROJECT_OF_LOGGED_OUT; }
@@ -228,6 +230,10 @@ static bool may_mean_other_project(const struct resp_conn *c, struct bytes user,
 /* False: the error is written. */
 static bool enter_project(struct resp_conn *c, uint32_t project)
 {
+    if (c->tracker != NULL) {
+        resp_put_errorf(resp_conn_out(c), "ERR log in to a project before CLIENT TRACKING ON");
+        return false;
+    }
     bool may_leave = c->door->project == PROJECT_DEFAULT;
     struct resp_door *to = may_leave ? resp_door_of_project(c->door, project) : NULL;
     if (to != NULL) resp_conn_move(c, to);
@@ -264,6 +270,7 @@ static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct
     } else if (st == ST_OK) {
         c->identity.principal = login->principal;
         refresh(c);
+        tracking_check_grants(c);
     } else if (st == ST_DENIED && !token_is_likely(password)) {
         resp_put_errorf(resp_conn_out(c), "WRONGPASS invalid username-password pair or user is disabled.");
     } else {
@@ -326,6 +333,7 @@ static void check_connections(struct resp_door *d)
         identify(c);
         refresh(c);
         now->current = false;
+        tracking_check_grants(c);
         bool lost = (before.on_table & ~now->on_table) != 0 || (before.on_channels & ~now->on_channels) != 0 ||
                     (before.on_cluster & ~now->on_cluster) != 0;
         if (!busy || !lost) continue;

@@ -17,6 +17,9 @@
 #include "wire/resp/resp_pubsub.h"
 #include "wire/resp/resp_stats.h"
 #include "wire/resp/resp_txn.h"
+#include "wire/resp/tracking/tracking.h"
+
+#define IDS_PER_NODE UINT64_C(10000000000)
 
 static void conn_turn(struct env_task *task);
 
@@ -118,6 +121,7 @@ static size_t run_commands(struct resp_conn *c, struct bytes in)
             c->stalled = true;
             break;
         }
+        if (c->tracker != NULL) tracking_end_command(c);
         if (c->room.p != NULL) buf_deinit(&c->room);
         done += used;
         c->door->stats.commands++;
@@ -285,6 +289,7 @@ static void conn_turn(struct env_task *task)
     }
     run_buffered(c);
     resp_pending_advance(c);
+    if (c->tracker != NULL) tracking_send(c);
     if (!c->evicted) flush(c);
     if (!c->evicted) resp_pending_read_again(c); /* a stream that took all at once never says that it has drained */
     bool finished = c->hang_up || (c->eof && (c->starved || c->in.n == c->in_at));
@@ -335,6 +340,7 @@ void resp_conn_close(struct resp_conn *c)
     if (c->steps != NULL) resp_steps_lost(c->steps);
     env_stream_close(c->stream);
     resp_pubsub_drop(c);
+    tracking_detach(c);
     resp_txn_drop(c);
     resp_watch_drop(c);
     mem_free(c->watches);
@@ -383,7 +389,8 @@ struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struc
     struct resp_conn *c = mem_zalloc(sizeof *c);
     c->door = d;
     c->stream = s;
-    c->id = d->next_client_id;
+    /* Ids differ between nodes, or a REDIRECT through a load balancer could name a stranger. */
+    c->id = (MAX(gate_self(d->gate), 1) - 1) * IDS_PER_NODE + d->next_client_id;
     d->next_client_id += d->config.client_id_step;
     c->since_ns = c->active_ns = env_now_ns(d->env);
     c->proto = 2;
@@ -405,7 +412,7 @@ void resp_conn_describe(const struct resp_conn *c, struct buf *out)
 {
     uint64_t now = env_now_ns(c->door->env);
     buf_printf(
-        out, "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s db=%d sub=%zu psub=%zu ssub=%zu multi=%d ",
+        out, "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s%s db=%d sub=%zu psub=%zu ssub=%zu multi=%d ",
         (unsigned long long)c->id, env_stream_peer(c->stream), c->door->config.laddr, c->name != NULL ? c->name : "",
         (unsigned long long)((now - c->since_ns) / NS_PER_S), (unsigned long long)((now - c->active_ns) / NS_PER_S),
         resp_conn_blocked(c)                       ? "b"
@@ -413,14 +420,16 @@ void resp_conn_describe(const struct resp_conn *c, struct buf *out)
         : resp_pubsub_count(c, TOPIC_MONITOR) != 0 ? "O"
         : c->txn != NULL                           ? "x"
         : c->readonly                              ? "r"
+        : c->tracker != NULL                       ? ""
                                                    : "N",
-        c->database != TABLE_NO_DATABASE ? c->database : -1, resp_pubsub_count(c, TOPIC_CHANNEL),
+        tracking_flags(c), c->database != TABLE_NO_DATABASE ? c->database : -1, resp_pubsub_count(c, TOPIC_CHANNEL),
         resp_pubsub_count(c, TOPIC_PATTERN), resp_pubsub_count(c, TOPIC_SHARD_CHANNEL),
         c->txn != NULL ? (int)resp_txn_count(c) : -1);
     size_t unsent = resp_conn_unsent(c);
-    buf_printf(out, "watch=%zu pending=%zu qbuf=%zu omem=%zu events=%s cmd=%s user=%s redir=-1 resp=%u", c->watch_count,
-               c->pending_count, c->in.n - c->in_at, unsent, c->paused ? "w" : "r",
-               c->last_command != NULL ? c->last_command->name : "NULL", resp_access_user(c), c->proto);
+    buf_printf(out, "watch=%zu pending=%zu qbuf=%zu omem=%zu events=%s cmd=%s user=%s redir=%lld resp=%u",
+               c->watch_count, c->pending_count, c->in.n - c->in_at, unsent, c->paused ? "w" : "r",
+               c->last_command != NULL ? c->last_command->name : "NULL", resp_access_user(c),
+               (long long)tracking_redirect(c), c->proto);
     /* Client libraries require these fields. Arguments stay in the input buffer, and there is no list of replies. */
     buf_printf(out, " qbuf-free=%zu argv-mem=0 multi-mem=0 obl=%zu oll=0 tot-mem=%zu", c->in.cap - c->in.n, unsent,
                sizeof *c + c->in.cap + unsent);

@@ -16,6 +16,7 @@
 #include "wire/resp/resp_pubsub.h"
 #include "wire/resp/resp_stats.h"
 #include "wire/resp/resp_txn.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define IDLE_NS (5 * NS_PER_S) /* without a command, after which a project gives its pools back */
 
@@ -115,6 +116,7 @@ void resp_door_close_all(struct resp_door *d)
 {
     for (struct link *k; (k = list_first(&d->conns)) != NULL;) resp_conn_close(CONTAINER_OF(k, struct resp_conn, link));
     ASSERT(d->conn_count == 0);
+    tracking_free(d);
     resp_peers_stop(d);
 }
 
@@ -212,6 +214,7 @@ static void tick(struct resp_door *d)
     }
     sentinel_tick(d);
     resp_flush_tick(d);
+    tracking_tick(d);
     resp_memory_tick(d);
     resp_stats_tick(d);
 }

@@ -16,6 +16,7 @@
 #include "wire/resp/spread/resp_dealt.h"
 #include "wire/resp/spread/resp_multi.h"
 #include "wire/resp/spread/resp_salt.h"
+#include "wire/resp/tracking/tracking.h"
 
 bool resp_command_keys(const struct command *command, const struct bytes *argv, size_t argc, size_t *out_first,
                        size_t *out_last, size_t *out_step)
@@ -378,14 +379,15 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
         buf_put_bytes(resp_conn_out(c), buf_view(&d->scratch));
         return true;
     }
-    if (c->script_batch != NULL && !(command->flags & COMMAND_RUNS_SCRIPT)) return false;
+    if (c->script_batch != NULL && (!(command->flags & COMMAND_RUNS_SCRIPT) || c->tracker != NULL)) return false;
     c->found_command = command;
     enum resp_admission admission = resp_access_admit(c, command, argv, argc);
     if (admission == RESP_ADMITTED && d->config.table == RESP_TABLE_UNMADE)
         admission = resp_await_table(c, command, argv, argc);
     if (admission != RESP_ADMITTED) return admission == RESP_ANSWERED;
     if (c->subscriber != NULL && resp_pubsub_refuses(c, command)) return true;
-    c->held = paused(c, command) || waits_for_flush(c, command);
+    bool tracks = c->tracker != NULL || command->run == cmd_client_tracking;
+    c->held = paused(c, command) || waits_for_flush(c, command) || (tracks && !tracking_admit(c, command, argv, argc));
     if (c->held) return false;
     if (c->txn == NULL) c->demands = (struct demands){0};
     bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;
@@ -407,6 +409,7 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
         return !c->again;
     }
     bool begun = execute_data(c, command, argv, argc);
+    if (begun && tracks) tracking_note_command(c, command, argv, argc);
     bool waits = command->flags & COMMAND_BLOCKING && resp_conn_blocked(c);
     if ((waits || (begun && c->barrier && c->by.kind == DEALT)) && !c->reply_skip) resp_salt_keep(c, argv, argc);
     return begun;

@@ -4,8 +4,10 @@
 
 #include <stdio.h>
 
+#include "base/mutation.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_internal.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define AHEAD_MS 1500u /* a token's time may be so far ahead of this node's wall clock: writes are stamped above it */
 
@@ -41,6 +43,10 @@ void resp_level_ask(const struct resp_conn *c, const struct level *l, struct req
     bool read = r->kind == REQUEST_READ && r->opcode != KV_LOCK_RENEW; /* that is for the leader alone */
     if (read || (r->kind == REQUEST_WRITE && l->kind == LEVEL_WEAK)) r->consistency.level = *l;
     if (read && c->readonly && l->kind == LEVEL_STRONG) r->consistency.level.kind = LEVEL_NEAR;
+    /* A follower may still have a value whose change has been reported, and the client would keep that for ever. */
+    if (read && c->tracker != NULL && tracking_covers_command(c) && !is_dealt(c->by) &&
+        s->replication != REPLICATION_PAXOS && !MUTATION("tracked_read_on_follower"))
+        r->consistency.level = (struct level){0};
     resp_level_expose(c, r);
     if (!s->used && l->kind == LEVEL_STRONG) return;
     /* A leader may not have applied yet what a follower has answered already: so strong reads look at it, too. */
@@ -62,6 +68,7 @@ void resp_level_got(struct resp_conn *c, const struct request *r)
     const struct receipt *got = &r->consistency.got;
     hlc_t *to = r->kind == REQUEST_WRITE ? &c->session.wrote_to : &c->session.read_to;
     *to = MAX(*to, got->ts);
+    if (c->tracker != NULL && r->kind == REQUEST_WRITE) tracking_note_write(c, r);
     /* A loss that became known while the request was under way may have taken its answer. */
     if (got->uncommitted)
         expose(&c->session.exposure, &(struct exposure){got->ts, got->ts, r->consistency.exposure.losses_known});

@@ -19,6 +19,7 @@
 #include "wire/resp/resp_txn.h"
 #include "wire/resp/spread/resp_dealt.h"
 #include "wire/resp/spread/resp_salt.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define MALFORMED "ERR internal error: malformed result"
 
@@ -626,6 +627,7 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
     struct request *r = &cmd->request;
     if (op.opcode == KV_XADD) kv_xadd_in_steps(&r->body);
     cmd->write = !(op.flags & OP_READ);
+    cmd->by_itself = cmd->write && c->tracker != NULL && tracking_hides_own_writes(c); /* so that its op is its own */
     r->kind = cmd->write ? REQUEST_WRITE : REQUEST_READ;
     r->table = c->table;
     r->at = *at;

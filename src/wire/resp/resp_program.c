@@ -8,6 +8,7 @@
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_notify.h"
 #include "wire/resp/resp_peers.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define LOOP_ITEMS_MAX     4096u
 #define NEWLY_WRITTEN_MAX  (64u << 10)
@@ -157,6 +158,7 @@ enum status resp_program_command(struct resp_program *p, const struct command *c
     struct command_op op = p->context;
     enum status st = ST_OK;
     if (beyond_limits(p, command, argv, argc, out)) return ST_OK;
+    if (p->door->tracking != NULL) tracking_note_call(p, command, argv, argc);
     op.body = &body;
     op.error = &error;
     if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(p->door->env);

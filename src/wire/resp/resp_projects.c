@@ -9,6 +9,7 @@
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_backend.h"
 #include "wire/resp/resp_txn.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define RETRY_NS NS_PER_S /* after database 0 could not be made, so that a pipeline waits only once */
 
@@ -22,7 +23,8 @@ struct resp_door *resp_door_of_project(struct resp_door *d, uint32_t project)
 void resp_conn_move(struct resp_conn *c, struct resp_door *to)
 {
     ASSERT(c->door == to->of_default && c->door != to);
-    ASSERT(resp_conn_quiet(c) && c->txn == NULL && c->subscriber == NULL);
+    ASSERT(resp_conn_quiet(c) && c->txn == NULL && c->subscriber == NULL && c->tracker == NULL);
+    tracking_detach(c);
     backend_close(&c->backend);
     link_remove(&c->link);
     if (link_linked(&c->late)) link_remove(&c->late); /* its next turn lists it again */

@@ -11,6 +11,7 @@
 #include "wire/resp/resp_backend.h"
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_pubsub.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define ERROR_CODES_MAX  128u /* scripts can make up any number of them */
 #define ERROR_CODE_BYTES 32u
@@ -430,6 +431,9 @@ PEERS_ANSWER(stats_answer)
     put_number(out, ROW_STAT, "pubsub_channels", resp_pubsub_topics(d, TOPIC_CHANNEL));
     put_number(out, ROW_STAT, "pubsub_patterns", resp_pubsub_topics(d, TOPIC_PATTERN));
     put_number(out, ROW_CLIENTS, "blocked_clients", d->stats.blocked + count_held(d));
+    put_number(out, ROW_CLIENTS, "tracking_clients", tracking_count(d).clients);
+    put_number(out, ROW_STAT, "tracking_total_keys", tracking_count(d).keys);
+    put_number(out, ROW_STAT, "tracking_total_items", tracking_count(d).items);
     if (d->project != PROJECT_DEFAULT) put_traffic(d, out);
 }
 

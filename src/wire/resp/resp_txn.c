@@ -7,10 +7,12 @@
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "table/place.h"
+#include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_across.h"
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_notify.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define WATCHES_MAX 4096u
 
@@ -390,6 +392,7 @@ static void exec_one(struct resp_conn *c, const struct resp_txn *t, size_t i, st
     }
     struct bytes *argv = arguments_of(t, q);
     c->out_elsewhere = out;
+    if (q->command->scope == SCOPE_ALL && c->tracker != NULL) tracking_note_command(c, q->command, argv, q->argc);
     if (q->command->scope == SCOPE_ALL) resp_job_all(c, q->command, argv, q->argc);
     else resp_conn_run_door(c, q->command, argv, q->argc);
     c->out_elsewhere = NULL;
@@ -557,9 +560,20 @@ static void exec_program_done(void *ctx, const struct buf *out)
     resp_cmd_done(cmd);
 }
 
+/* Programs name their keys when they run. */
+static void track_keys(struct resp_conn *c, const struct resp_txn *t)
+{
+    for (const struct queued *q = t->queue; q < t->queue + t->count; q++) {
+        if (q->command->run == cmd_client_caching) tracking_cover_command(c);
+        if (q->op && q->argc == 0)
+            tracking_note_op(c, &(struct op){.opcode = q->opcode, .body = bytes_of(t->bytes.p + q->at, q->n)});
+    }
+}
+
 static void exec_start(struct exec *e, struct resp_cmd *cmd)
 {
     e->job.cmd = cmd;
+    if (cmd->conn->tracker != NULL) track_keys(cmd->conn, &e->txn);
     if (e->txn.programs) resp_program_spawn(cmd, exec_program, exec_program_done, e);
     else resp_job_start(&e->job, cmd, 1);
 }

@@ -366,39 +366,6 @@ void cmd_client_capa(struct resp_conn *c, const struct bytes *argv, size_t argc)
     resp_put_ok(resp_conn_out(c));
 }
 
-void cmd_client_tracking(struct resp_conn *c, const struct bytes *argv, size_t argc)
-{
-    struct buf *out = resp_conn_out(c);
-    if (bytes_equal_nocase(argv[2], "on")) resp_put_errorf(out, "ERR CLIENT TRACKING is not supported");
-    else if (bytes_equal_nocase(argv[2], "off") && argc == 3) resp_put_ok(out);
-    else resp_put_errorf(out, SYNTAX);
-}
-
-void cmd_client_trackinginfo(struct resp_conn *c, const struct bytes *argv, size_t argc)
-{
-    struct buf *out = resp_conn_out(c);
-    resp_put_map(out, c->proto, 3);
-    resp_put_bulk_str(out, "flags");
-    resp_put_set(out, c->proto, 1);
-    resp_put_bulk_str(out, "off");
-    resp_put_bulk_str(out, "redirect");
-    resp_put_int(out, -1);
-    resp_put_bulk_str(out, "prefixes");
-    resp_put_array(out, 0);
-}
-
-void cmd_client_getredir(struct resp_conn *c, const struct bytes *argv, size_t argc)
-{
-    resp_put_int(resp_conn_out(c), -1);
-}
-
-void cmd_client_caching(struct resp_conn *c, const struct bytes *argv, size_t argc)
-{
-    resp_put_errorf(resp_conn_out(c),
-                    "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN "
-                    "or OPTOUT mode enabled");
-}
-
 /* ---- PAUSE and UNPAUSE: at all doors of the node ---- */
 
 struct pause_round {

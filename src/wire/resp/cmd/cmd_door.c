@@ -6,6 +6,7 @@
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_pubsub.h"
 #include "wire/resp/resp_txn.h"
+#include "wire/resp/tracking/tracking.h"
 
 void cmd_ping(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
@@ -113,6 +114,7 @@ void cmd_reset(struct resp_conn *c, const struct bytes *argv, size_t argc)
     resp_txn_drop(c);
     resp_watch_drop(c);
     resp_pubsub_drop(c);
+    tracking_stop(c);
     resp_conn_set_text(&c->name, bytes_of(NULL, 0));
     resp_conn_use_default(c);
     resp_access_reset(c);

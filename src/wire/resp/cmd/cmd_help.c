@@ -3,6 +3,8 @@
 #include "wire/resp/cmd/cmd_door.h"
 
 static const char *const client_help[] = {
+    "CACHING (YES|NO)",
+    "    With OPTIN or OPTOUT, say whether the keys of the next command are tracked.",
     "GETREDIR",
     "    Return the client ID we are redirecting to when tracking is enabled.",
     "GETNAME",
@@ -39,6 +41,8 @@ static const char *const client_help[] = {
     "    Assign the name <name> to the current connection.",
     "UNBLOCK <clientid> [TIMEOUT|ERROR]",
     "    Unblock the specified blocked client.",
+    "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]",
+    "    Be told when keys change that the client may have cached.",
     "TRACKINGINFO",
     "    Report tracking status for the current connection.",
     "NO-EVICT (ON|OFF)",
