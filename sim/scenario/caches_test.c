@@ -106,7 +106,7 @@ static void test_the_messages_are_those_of_redis(void **state)
 {
     char text[1000], line[1100], id[32];
     unsigned wrong = 0;
-    FILE *file = fopen("sim/scenario/testdata/tracking.txt", "r");
+    FILE *file = fopen("testdata/tracking.txt", "r");
     assert_non_null(file);
     snprintf(id, sizeof id, "%s", say('r', "CLIENT ID", 100) + strlen("[r] :"));
     while (fgets(text, sizeof text, file) != NULL) {

@@ -31,8 +31,11 @@ bool resp_name_valid(struct bytes name)
     return name.n <= CLIENT_NAME_MAX;
 }
 
-#define WRONGPASS "WRONGPASS invalid username-password pair or user is disabled."
-#define BAD_NAME  "ERR Client names cannot contain spaces, newlines or special characters."
+#define WRONGPASS     "WRONGPASS invalid username-password pair or user is disabled."
+#define BAD_NAME      "ERR Client names cannot contain spaces, newlines or special characters."
+
+/* redis-py refuses to cache below this. INFO keeps RESP_VERSION, by which tools choose commands and the format of dumps. */
+#define HELLO_VERSION "7.4.0"
 
 static void hello_reply(struct resp_conn *c)
 {
@@ -41,7 +44,7 @@ static void hello_reply(struct resp_conn *c)
     resp_put_bulk_str(out, "server");
     resp_put_bulk_str(out, "redis");
     resp_put_bulk_str(out, "version");
-    resp_put_bulk_str(out, RESP_VERSION);
+    resp_put_bulk_str(out, HELLO_VERSION);
     resp_put_bulk_str(out, "proto");
     resp_put_int(out, c->proto);
     resp_put_bulk_str(out, "id");

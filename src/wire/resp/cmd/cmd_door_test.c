@@ -47,7 +47,7 @@ static void test_replies(void **state)
         {"hello 3 auth a b\r\n", "-WRONGPASS invalid username-password pair or user is disabled.\r\n"},
         {"hello 3 setname 'a b'\r\n", "-ERR Client names cannot contain spaces, newlines or special characters.\r\n"},
         {"hello\r\n",
-         "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n"
+         "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n"
          ":1\r\n$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"},
         {"client id\r\n", ":1\r\n"},
         {"client getname\r\n", "$-1\r\n"},
@@ -187,7 +187,7 @@ static void test_resp3(void **state)
     bed_open(&b);
     struct fake_stream *s = client_new(&b);
     ask(s, "hello 3 auth default x setname me\r\n",
-        "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:1\r\n$"
+        "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:1\r\n$"
         "4\r\nmode\r\n"
         "$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n");
     ask(s, "get nokey\r\n", "_\r\n");
@@ -209,10 +209,10 @@ static void test_resp3(void **state)
         "$7\r\nkeystep\r\n:1\r\n$5\r\nlimit\r\n:0\r\n~0\r\n");
     ask(s, "reset\r\nget nokey\r\n", "+RESET\r\n$-1\r\n");
     ask(s, "hello 2\r\nhello 3\r\n*1\r\n", /* a protocol change in a pipeline; an unfinished command */
-        "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n:"
+        "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n:"
         "1\r\n$4\r\nmode\r\n"
         "$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
-        "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:1\r\n$"
+        "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:1\r\n$"
         "4\r\nmode\r\n"
         "$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n");
     bed_close(&b);
