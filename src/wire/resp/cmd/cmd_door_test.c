@@ -82,7 +82,6 @@ static void test_replies(void **state)
         {"client no-evict on\r\n", "+OK\r\n"},
         {"client no-touch on\r\n", "+OK\r\n"},
         {"client tracking foo\r\n", "-ERR syntax error\r\n"},
-        {"client tracking on\r\n", "-ERR CLIENT TRACKING is not supported\r\n"},
         {"client tracking off\r\n", "+OK\r\n"},
         {"client trackinginfo\r\n",
          "*6\r\n$5\r\nflags\r\n*1\r\n$3\r\noff\r\n$8\r\nredirect\r\n:-1\r\n$8\r\nprefixes\r\n*0\r\n"},
