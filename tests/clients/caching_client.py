@@ -14,5 +14,5 @@ for line in sys.stdin:
         client.set(key, *value)
     before = list(client.get_cache().collection.values())
     found = client.get(key)
-    is_hit = set(map(id, client.get_cache().collection.values())) <= set(map(id, before))
+    is_hit = any(old.cache_key.redis_keys == (key,) and client.get_cache().get(old.cache_key) is old for old in before)
     print(found or "nil", "hit" if is_hit else "miss", flush=True)

@@ -41,7 +41,8 @@ with tempfile.TemporaryDirectory() as directory:
         clients = [subprocess.Popen([*command, url_of(home)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
                    for command in CLIENTS]
         for client in clients:
-            assert [ask(client, f"own {i}") for i in range(50)] == [f"{i} miss" for i in range(50)]
+            answers = [ask(client, f"own {i}") for i in range(50)]
+            assert answers == [f"{i} miss" for i in range(50)], (client.args[1], answers)
         for number, victim in enumerate(others):
             writer = redis.from_url(url_of(others[number - 1]), ssl_ca_certs=authority)
             writer.mset(dict.fromkeys(KEYS, "before"))
