@@ -4,7 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdlib.h>
+#include <stddef.h>
 
 #include <cmocka.h>
 
@@ -27,6 +27,7 @@ static struct {
     } lines[4];
     const char *to_send;
 } bed;
+static uint64_t bed_seed = 1;
 
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 {
@@ -78,7 +79,7 @@ static const char *say(char name, const char *commands, uint64_t ms)
 static int start(void **state)
 {
     memset(&bed, 0, sizeof bed);
-    bed.world = world_new(1);
+    bed.world = world_new(bed_seed);
     bed.cluster = sim_cluster_new(bed.world, &(struct sim_cluster_options){.nodes = 3,
                                                                            .shards = 2,
                                                                            .partitions = 2,
@@ -221,8 +222,10 @@ static void test_planted_bugs_are_found(void **state)
 }
 #endif
 
-int main(void)
+/* The optional argument is the seed of the scripted tests. */
+int main(int argc, char **argv)
 {
+    if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &bed_seed)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_messages_are_those_of_redis, start, stop),
         cmocka_unit_test_setup_teardown(test_an_idle_cache_stays_and_its_feed_ends_with_it, start, stop),
