@@ -1,10 +1,11 @@
 /* kafka_test.c - Kafka's producers and a consumer group under faults, while nodes join and the topic's rows are split apart.
- * Then the same producers on a compacted topic, whose every record a continuous view must count.
+ * Then the same producers on a compacted topic, whose every record a continuous view must count. Then transactions.
  * With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/catalog/catalog.h"
 #include "sim/scenario/rig_test_util.h"
 #include "sim/workload/pg_client.h"
+#include "sim/workload/topic_transactions.h"
 #include "sim/workload/topics.h"
 
 enum { HUNT_SEEDS = 40 };
@@ -31,7 +32,7 @@ static void split_all(struct rig *g)
         admin_split_middle(g->c, partition.id);
 }
 
-static struct rig start_cluster(uint64_t seed)
+static struct rig start_nodes(uint64_t seed)
 {
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_POWER | 1u << FAULT_POWER_ALL | 1u << FAULT_CUT_BOTH |
                             1u << FAULT_CUT_ONE_WAY | 1u << FAULT_ISOLATE | 1u << FAULT_RESET | 1u << FAULT_PAUSE |
@@ -43,6 +44,12 @@ static struct rig start_cluster(uint64_t seed)
     struct rig g = {.w = world_new(seed)};
     g.c = sim_cluster_new(g.w, &options);
     world_run(g.w, 5 * NS_PER_S);
+    return g;
+}
+
+static struct rig start_cluster(uint64_t seed)
+{
+    struct rig g = start_nodes(seed);
     sim_topics_start(&topics, g.w, g.c, seed);
     return g;
 }
@@ -144,7 +151,72 @@ static void test_compaction_waits_for_a_view(void **state)
     for (uint64_t seed = 1; seed <= seed_count; seed++) assert_true(view_misses_nothing(seed));
 }
 
+/* ---- transactions ---- */
+
+static struct sim_ledger ledger;
+
+static void run_ledger_for(struct rig *g, unsigned seconds)
+{
+    for (unsigned i = 0; i < seconds && ledger.finding[0] == 0 && ledger.clients_left != 0; i++)
+        world_run(g->w, NS_PER_S);
+}
+
+static bool transactions_hold(uint64_t seed)
+{
+    struct rig g = start_nodes(seed);
+    sim_ledger_start(&ledger, g.w, g.c, seed);
+    for (int round = 0; round < 3; round++) {
+        run_ledger_for(&g, 4);
+        split_all(&g);
+    }
+    sim_cluster_disturb(g.c, true);
+    run_ledger_for(&g, 35);
+    sim_cluster_heal(g.c);
+    ledger.stops_producing = true;
+    run_ledger_for(&g, 120);
+    const char *finding = ledger.finding[0] != 0     ? ledger.finding
+                          : ledger.clients_left != 0 ? "an abandoned transaction still blocks its readers"
+                                                     : sim_cluster_finding(g.c);
+    printf("seed %d: %u of %u transactions committed, %u late requests. %s\n", (int)seed, ledger.committed,
+           ledger.begun, ledger.late_requests, finding != NULL ? finding : "");
+    fflush(stdout);
+    ledger.stops = true;
+    while (ledger.clients_left != 0) world_run(g.w, NS_PER_S);
+    sim_cluster_free(g.c);
+    world_free(g.w);
+    return finding == NULL;
+}
+
+static void test_transactions_are_atomic(void **state)
+{
+    for (uint64_t seed = 1; seed <= seed_count; seed++) {
+        assert_true(transactions_hold(seed));
+        assert_true(ledger.committed > 5 && ledger.late_requests != 0);
+    }
+}
+
 #ifdef CAIRN_MUTATIONS
+static void test_planted_bugs_of_transactions_are_found(void **state)
+{
+    static const char *const bugs[] = {"fetch_passes_stable_end",
+                                       "overlapping_abort_missed",
+                                       "abort_covers_earlier_commits",
+                                       "fence_commits_last_partition",
+                                       "late_end_counts",
+                                       "late_offsets_count",
+                                       "fenced_producer_goes_on",
+                                       "offsets_pass_their_transaction",
+                                       "transaction_never_expires"};
+    for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
+        bool found = false;
+        printf("planted: %s\n", bugs[i]);
+        mutation_set(bugs[i]);
+        for (uint64_t seed = 1; seed <= HUNT_SEEDS && !found; seed++) found = !transactions_hold(seed);
+        mutation_set(NULL);
+        assert_true(found);
+    }
+}
+
 static void test_planted_bugs_are_found(void **state)
 {
     static const char *const bugs[] = {"retried_batch_appended_twice", "topic_head_not_locked",
@@ -163,14 +235,17 @@ static void test_planted_bugs_are_found(void **state)
 }
 #endif
 
-/* The optional argument is the number of seeds. */
+/* The optional arguments are the number of seeds, and a pattern for the names of tests. */
 int main(int argc, char **argv)
 {
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
+    if (argc > 2) cmocka_set_test_filter(argv[2]);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_gap_loss_or_duplicate_and_one_owner),
         cmocka_unit_test(test_compaction_waits_for_a_view),
+        cmocka_unit_test(test_transactions_are_atomic),
 #ifdef CAIRN_MUTATIONS
+        cmocka_unit_test(test_planted_bugs_of_transactions_are_found),
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif
     };

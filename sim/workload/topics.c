@@ -5,25 +5,17 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "env/fiber.h"
+#include "sim/workload/kafka_client.h"
 #include "topic/record_batch.h"
-#include "wire/kafka/kafka_message.h"
 
-#define NAME        BYTES_LIT("events") /* of the topic and the group */
-#define PATIENCE_NS (12 * NS_PER_S)
+#define NAME BYTES_LIT("events") /* of the topic and the group */
 
 enum { SESSION_MS = 4000, CLOCK_SLACK_MS = 1000, BATCH_RECORDS_MAX = 5, RECORD_BYTES = 100 };
 
 struct client {
     struct sim_topics *topics;
     unsigned number;
-    struct env_loop *loop;
-    struct fiber *fiber;
-    struct env_stream *stream;
-    struct buf input;
-    struct arena arena;
-    struct kafka_message response;
-    uint64_t sent_ns;
+    struct kafka_client kafka;
 
     char member_id[128];
     int32_t generation;
@@ -40,98 +32,10 @@ static void report(const struct client *client, const char *what, int partition,
 
 static uint64_t below(const struct client *client, uint64_t bound) { return rng_below(&client->topics->rng, bound); }
 
-/* ---- calls ---- */
-
-static void disconnect(struct client *client)
-{
-    if (client->stream != NULL) env_stream_close(client->stream);
-    client->stream = NULL;
-    buf_clear(&client->input);
-}
-
-static void on_data(struct env_stream *stream, void *ctx, struct bytes data)
-{
-    struct client *client = ctx;
-    buf_put_bytes(&client->input, data);
-    fiber_wake(client->fiber);
-}
-
-static void on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text)
-{
-    disconnect(ctx);
-    fiber_wake(((struct client *)ctx)->fiber);
-}
-
-static void on_connected(struct env_stream *stream, void *ctx, enum status st)
-{
-    if (st != ST_OK) on_closed(stream, ctx, st, "");
-}
-
-static bool has_frame(const struct buf *input) { return input->n >= 4 && input->n - 4 >= get_be32(input->p); }
-
-/* Uses a random version from `first_version` on. False: no response came. */
-static bool call(struct client *client, struct kafka_message *request, int first_version, uint64_t patience_ns)
-{
-    static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
-    struct sim_topics *topics = client->topics;
-    struct buf out = {0};
-    int16_t last_version = 0;
-    fiber_sleep((1 + below(client, 60)) * NS_PER_MS);
-    if (below(client, 10) == 0) disconnect(client);
-    if (client->stream == NULL) {
-        size_t node = below(client, *sim_cluster_address_count(topics->cluster));
-        client->stream = env_connect(client->loop, sim_cluster_addresses(topics->cluster)[node], &events, client,
-                                     on_connected);
-    }
-    kafka_last_version(request->call, &last_version);
-    request->version = (int16_t)rng_between(&topics->rng, (uint64_t)first_version, (uint64_t)last_version);
-    kafka_request_encode(request, &out);
-    env_stream_write(client->stream, buf_view(&out));
-    buf_deinit(&out);
-    client->sent_ns = world_now_ns(topics->world);
-    for (uint64_t waited_ns = 0; client->stream != NULL && !has_frame(&client->input);
-         waited_ns = world_now_ns(topics->world) - client->sent_ns) {
-        if (waited_ns >= patience_ns) disconnect(client);
-        else fiber_suspend_for(patience_ns - waited_ns);
-    }
-    if (client->stream == NULL) return false;
-    arena_reset(&client->arena);
-    struct bytes frame = bytes_of(arena_copy(&client->arena, client->input.p + 4, client->input.n - 4),
-                                  client->input.n - 4);
-    client->response = (struct kafka_message){request->call, request->version};
-    bool is_whole = kafka_response_decode(&client->arena, frame, &client->response);
-    ASSERT(is_whole);
-    buf_clear(&client->input);
-    return true;
-}
-
-/* Returns what the response says of the partition, or NULL. */
 static const struct kafka_partition *call_on(struct client *client, struct kafka_message request,
                                              struct kafka_partition partition, int first_version, uint64_t patience_ns)
 {
-    struct kafka_topic topic = {NAME, .partitions = {&partition, 1}};
-    struct kafka_group group = {NAME, .topics = {&topic, 1}};
-    request.topics = group.topics;
-    request.groups = (struct kafka_array){&group, 1};
-    if (!call(client, &request, first_version, patience_ns)) return NULL;
-    const struct kafka_group *groups = client->response.groups.items;
-    const struct kafka_topic *topics = groups != NULL ? groups->topics.items : client->response.topics.items;
-    return topics->partitions.items;
-}
-
-static void create_topic(struct client *client)
-{
-    struct kafka_topic topic = {NAME, .replica_count = -1, .partition_count = SIM_TOPIC_PARTITIONS};
-    struct kafka_message request = {KAFKA_CREATE_TOPICS, .topics = {&topic, 1}};
-    struct kafka_config compaction[] = {{BYTES_LIT("cleanup.policy"), BYTES_LIT("compact")},
-                                        {BYTES_LIT("min.cleanable.dirty.ratio"), BYTES_LIT("0")},
-                                        {BYTES_LIT("segment.ms"), BYTES_LIT("1")}};
-    if (client->topics->is_compacted) topic.configs = (struct kafka_array){compaction, ARRAY_COUNT(compaction)};
-    while (!client->topics->stops) {
-        if (!call(client, &request, 0, PATIENCE_NS)) continue;
-        int error = ((const struct kafka_topic *)client->response.topics.items)->error;
-        if (error == KAFKA_OK || error == KAFKA_TOPIC_ALREADY_EXISTS) return;
-    }
+    return kafka_client_call_on(&client->kafka, request, NAME, partition, first_version, patience_ns);
 }
 
 static void observe(const struct client *client, int index, int64_t offset, uint32_t record)
@@ -165,7 +69,7 @@ static void send_batch(struct client *client, int index, struct record_batch bat
     batch.records = buf_view(&records);
     record_batch_encode(&batch, &encoded);
     for (; !client->topics->stops; client->topics->resent_batches++) {
-        uint64_t patience_ns = below(client, 4) == 0 ? below(client, 5 * NS_PER_MS) : PATIENCE_NS;
+        uint64_t patience_ns = below(client, 4) == 0 ? below(client, 5 * NS_PER_MS) : KAFKA_PATIENCE_NS;
         const struct kafka_partition *answer = call_on(client, (struct kafka_message){KAFKA_PRODUCE, .acks = -1},
                                                        (struct kafka_partition){index, .records = buf_view(&encoded)},
                                                        3, patience_ns);
@@ -185,8 +89,8 @@ static void produce(struct client *client)
     int32_t sequences[SIM_TOPIC_PARTITIONS] = {0};
     int64_t id = -1;
     while (id < 0 && !client->topics->stops)
-        if (call(client, &(struct kafka_message){KAFKA_INIT_PRODUCER_ID}, 0, PATIENCE_NS))
-            id = client->response.producer_id;
+        if (kafka_client_call(&client->kafka, &(struct kafka_message){KAFKA_INIT_PRODUCER_ID}, 0, KAFKA_PATIENCE_NS))
+            id = client->kafka.response.producer_id;
     while (!client->topics->stops_producing) {
         int index = (int)below(client, SIM_TOPIC_PARTITIONS);
         int32_t count = 1 + (int32_t)below(client, BATCH_RECORDS_MAX);
@@ -218,7 +122,7 @@ static void own_until(const struct client *client, uint64_t until_ns)
 /* After a response that says that the generation goes on. */
 static void renew(const struct client *client)
 {
-    own_until(client, client->sent_ns + (SESSION_MS - CLOCK_SLACK_MS) * NS_PER_MS);
+    own_until(client, client->kafka.sent_ns + (SESSION_MS - CLOCK_SLACK_MS) * NS_PER_MS);
 }
 
 static void take_partition(struct client *client, int index)
@@ -239,11 +143,11 @@ static int join(struct client *client)
 {
     struct kafka_protocol protocol = {BYTES_LIT("random"), BYTES_LIT("")};
     struct kafka_message request = as_member(client, KAFKA_JOIN_GROUP);
-    const struct kafka_message *response = &client->response;
+    const struct kafka_message *response = &client->kafka.response;
     request.session_timeout_ms = request.rebalance_timeout_ms = SESSION_MS;
     request.protocol_type = BYTES_LIT("simulated");
     request.protocols = (struct kafka_array){&protocol, 1};
-    if (!call(client, &request, 0, PATIENCE_NS)) return -1;
+    if (!kafka_client_call(&client->kafka, &request, 0, KAFKA_PATIENCE_NS)) return -1;
     if (response->error == KAFKA_UNKNOWN_MEMBER_ID) client->member_id[0] = 0;
     if (response->error != KAFKA_OK) return -1;
     snprintf(client->member_id, sizeof client->member_id, "%.*s", (int)response->member_id.n,
@@ -252,11 +156,11 @@ static int join(struct client *client)
     client->topics->generation = MAX(client->topics->generation, client->generation);
     request = as_member(client, KAFKA_SYNC_GROUP);
     request.members = response->members;
-    uint8_t *bits = arena_zalloc(&client->arena, 1 + request.members.count), *own = bits;
+    uint8_t *bits = arena_zalloc(&client->kafka.arena, 1 + request.members.count), *own = bits;
     for (int index = 0; index < SIM_TOPIC_PARTITIONS && request.members.count != 0; index++)
         bits[below(client, request.members.count)] |= (uint8_t)(1 << index);
     KAFKA_EACH (kafka_member, member, request.members) member->assignment = bytes_of(own++, 1);
-    if (!call(client, &request, 0, PATIENCE_NS) || response->error != KAFKA_OK) return -1;
+    if (!kafka_client_call(&client->kafka, &request, 0, KAFKA_PATIENCE_NS) || response->error != KAFKA_OK) return -1;
     if (response->assignment.n == 1) return response->assignment.p[0];
     report(client, "a member has no assignment", -1, client->generation);
     return -1;
@@ -266,7 +170,7 @@ static bool resume(struct client *client, int index)
 {
     int64_t committed = client->topics->partitions[index].committed;
     const struct kafka_partition *answer = call_on(client, as_member(client, KAFKA_OFFSET_FETCH),
-                                                   (struct kafka_partition){index}, 0, PATIENCE_NS);
+                                                   (struct kafka_partition){index}, 0, KAFKA_PATIENCE_NS);
     if (answer == NULL || answer->error != KAFKA_OK) return false;
     client->positions[index] = MAX(answer->offset, 0);
     if (committed != 0 && answer->offset < 0) report(client, "a committed offset is lost", index, committed);
@@ -280,7 +184,7 @@ static void fetch(struct client *client, int index)
     const struct kafka_partition *answer = call_on(
         client, (struct kafka_message){KAFKA_FETCH, .wait_ms = 100, .min_bytes = 1, .max_bytes = INT32_MAX},
         (struct kafka_partition){index, .max_bytes = (int32_t)below(client, 30000), .offset = *position}, 4,
-        PATIENCE_NS);
+        KAFKA_PATIENCE_NS);
     if (answer == NULL || answer->error == KAFKA_NOT_LEADER) return;
     if (answer->error != KAFKA_OK) report(client, "a fetch was refused", index, answer->error);
     if (answer->log_end < acknowledged) report(client, "acknowledged records are missing", index, answer->log_end);
@@ -305,7 +209,7 @@ static void commit(struct client *client, int index)
     bool has_ended = client->generation < client->topics->generation;
     const struct kafka_partition *answer = call_on(client, as_member(client, KAFKA_OFFSET_COMMIT),
                                                    (struct kafka_partition){index, .offset = client->positions[index]},
-                                                   1, PATIENCE_NS);
+                                                   1, KAFKA_PATIENCE_NS);
     if (answer == NULL || answer->error != KAFKA_OK) return;
     if (has_ended) report(client, "an offset was committed for a generation that had ended", index, client->generation);
     partition->committed = MAX(partition->committed, client->positions[index]);
@@ -330,13 +234,13 @@ static void consume_generation(struct client *client, unsigned bits)
         struct kafka_message request = as_member(client, fate == 1 ? KAFKA_LEAVE_GROUP : KAFKA_HEARTBEAT);
         request.members = (struct kafka_array){&(struct kafka_member){request.member_id}, 1};
         if (fate == 1) own_until(client, 0);
-        bool was_answered = fate != 2 && call(client, &request, 0, PATIENCE_NS);
+        bool was_answered = fate != 2 && kafka_client_call(&client->kafka, &request, 0, KAFKA_PATIENCE_NS);
         if (fate == 1 || fate == 2) { /* it leaves, or vanishes, and comes back as another */
             client->member_id[0] = 0;
             return;
         }
-        if (!was_answered || client->response.error == KAFKA_COORDINATOR_NOT_AVAILABLE) continue;
-        if (client->response.error != KAFKA_OK) return;
+        if (!was_answered || client->kafka.response.error == KAFKA_COORDINATOR_NOT_AVAILABLE) continue;
+        if (client->kafka.response.error != KAFKA_OK) return;
         renew(client);
     }
 }
@@ -355,8 +259,9 @@ static void consume(struct client *client)
 static void run_client(void *ctx)
 {
     struct client *client = ctx;
-    client->fiber = fiber_current();
-    create_topic(client);
+    while (!client->topics->stops &&
+           !kafka_client_create_topic(&client->kafka, NAME, SIM_TOPIC_PARTITIONS, client->topics->is_compacted))
+        continue;
     if (client->number < SIM_CONSUMERS) {
         if (!client->topics->is_compacted) consume(client);
     } else {
@@ -364,18 +269,18 @@ static void run_client(void *ctx)
         while (client->topics->waits) fiber_sleep(100 * NS_PER_MS);
         produce(client);
     }
-    disconnect(client);
+    kafka_client_deinit(&client->kafka);
     client->topics->clients_left--;
-    buf_deinit(&client->input);
-    arena_deinit(&client->arena);
     mem_free(client);
 }
 
 static void clients_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
 {
+    struct sim_topics *topics = ctx;
+    struct kafka_client kafka = {topics->world, topics->cluster, &topics->rng, loops[0]};
     struct fiber_pool *pool = fiber_pool_new(loops[0]);
     for (unsigned i = 0; i < SIM_CONSUMERS + SIM_PRODUCERS; i++)
-        fiber_start(pool, run_client, mem_copy(&(struct client){ctx, i, loops[0]}, sizeof(struct client)));
+        fiber_start(pool, run_client, mem_copy(&(struct client){ctx, i, kafka}, sizeof(struct client)));
 }
 
 void sim_topics_start(struct sim_topics *topics, struct world *world, struct sim_cluster *cluster, uint64_t seed)

@@ -14,6 +14,7 @@
 #include "cli/job.h"
 #include "cli/project.h"
 #include "cli/settings.h"
+#include "cli/topic.h"
 #include "cli/upgrade.h"
 #include "cql/value/cql_sql.h"
 #include "node/settings.h"
@@ -184,6 +185,8 @@ static const struct cli_command commands[] = {
      fs_main, fs_help},
     {"bucket", "create NAME [--replicas N | --erasure K+M] | alter NAME | list | show NAME | drop NAME [--force]",
      "creates, lists, shows and drops buckets of files", NULL, bucket_main, bucket_help},
+    {"topic", "create NAME [SETTING=VALUE …] [--partitions N] [--address HOST:PORT] …", "creates a Kafka topic", NULL,
+     topic_main, topic_help},
     {"job",
      "mapreduce --input PATH --output PATH --mapper COMMAND … | sql STATEMENTS | run FILE | list | show ID | logs ID | cancel ID",
      "runs MapReduce jobs, SQL jobs and topologies, and follows them",
@@ -210,7 +213,7 @@ static const struct {
     const char *title, *names[10];
 } groups[] = {
     {"Get started", {"local", "project", "sql", "import", "status"}},
-    {"Work with data", {"query", "table", "load", "fs", "bucket", "job", "branch"}},
+    {"Work with data", {"query", "table", "load", "fs", "bucket", "topic", "job", "branch"}},
     {"Set up a cluster", {"serve", "init", "cert", "user", "settings", "upgrade"}},
     {"Find out what is wrong", {"alerts", "top", "hot", "locks", "check", "debug"}},
     {"Add and remove nodes, and move data", {"node", "moves", "rebalance", "partition"}},

@@ -12,12 +12,14 @@
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
 #include "data/data_configure.h"
+#include "data/projects.h"
 #include "data/txn/deferred.h"
 #include "model/catalog/catalog_cluster_settings.h"
 #include "node/memory/node_memory.h"
 #include "node/settings.h"
 #include "node/shard_internal.h"
 #include "replica/host/host_configure.h"
+#include "wire/kafka/kafka_server.h"
 
 enum { VALUE_TEXT_BYTES = 32 };
 
@@ -94,6 +96,8 @@ static void configure_front_ends(struct shard *s)
     if (s->resp != NULL)
         resp_door_configure(s->resp, shard_places(s).clients, o->value_bytes_max, o->redirects, o->ordered_pipelines);
     data_front_ends(s->data)->argument_bytes_max = o->value_bytes_max;
+    if (data_servers(s->data)->kafka != NULL)
+        kafka_server_set_auto_topics(data_servers(s->data)->kafka, o->auto_topics);
     if (s->sql != NULL) s->sql->options.clients_max = o->clients_max;
     port_set_clients_max(s->port, node_memory_clients_max(s));
     node_memory_set_client_cap(s->node->memory, node_client_bytes(o));

@@ -43,6 +43,7 @@ void node_options_default(struct node_options *o)
         .databases = {.split = {.live_bytes = UINT64_C(4) << 30, .busy_us = 250000}, .merge_soon = true},
         .compare_ns = 10 * NS_PER_S,
         .ordered_pipelines = true,
+        .auto_topics = true,
         .clients_max = 10000,
         .column_files_bytes = UINT64_C(32) << 30,
         .client_bytes_max = 512 << 20,

@@ -158,6 +158,8 @@ static const struct setting rows[] = {
     {"redis-ordered-pipelines", NULL, NULL, NULL,
      "runs the pipelined commands of a Redis connection one after another, also those on different slots", SETTING_FLAG,
      true, NODE(ordered_pipelines), 0, 1},
+    {"kafka-auto-create-topics", NULL, NULL, NULL, "lets a Kafka client create a topic by its first use", SETTING_FLAG,
+     true, NODE(auto_topics), 0, 1},
     {"clients-max", "maxclients", "N", NULL, "maximum number of client connections to this node", SETTING_NUMBER, true,
      NODE(clients_max), 1, 1000000},
     {"client-memory", "maxmemory-clients", "SIZE", NULL,

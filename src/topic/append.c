@@ -20,10 +20,10 @@ struct remembered_batch {
 _Static_assert(sizeof(struct remembered_batch) == 24, "it is stored as it is");
 
 struct producer {
-    int64_t id; /* negative: none has been read */
-    uint64_t written_ms;
+    int64_t id;          /* negative: none has been read */
+    uint64_t written_ms; /* 0: nothing is known of it */
     int16_t epoch;
-    size_t count; /* 0: nothing is known of it */
+    size_t count;
     struct remembered_batch batches[REMEMBERED_BATCHES];
 };
 
@@ -63,18 +63,11 @@ static enum status read_producer(const struct topic_log *log, int64_t id, struct
     return st != ST_OK || !value.found || decode_producer(value.value, out) ? st : topic_corrupt(err);
 }
 
-static enum status remember(const struct topic_log *log, struct producer *producer, const struct topic_append *append,
-                            uint64_t now_ms, struct error *err)
+static enum status put_producer(const struct topic_log *log, const struct producer *producer, uint64_t now_ms,
+                                struct error *err)
 {
-    const struct record_batch *batch = &append->batch;
     struct log_key key;
     struct buf value = {0};
-    if (producer->epoch != batch->producer_epoch) producer->count = 0;
-    if (producer->count == REMEMBERED_BATCHES)
-        memmove(producer->batches, producer->batches + 1, --producer->count * sizeof *producer->batches);
-    producer->epoch = batch->producer_epoch;
-    producer->batches[producer->count++] = (struct remembered_batch){
-        (uint32_t)batch->first_sequence, (uint32_t)batch->count, append->first_offset, append->append_time_ms};
     buf_put_u8(&value, TOPIC_FORMAT);
     buf_put_u64(&value, now_ms);
     buf_put_u16(&value, (uint16_t)producer->epoch);
@@ -85,16 +78,36 @@ static enum status remember(const struct topic_log *log, struct producer *produc
     return st;
 }
 
+static enum status remember(const struct topic_log *log, struct producer *producer, const struct topic_append *append,
+                            uint64_t now_ms, struct error *err)
+{
+    const struct record_batch *batch = &append->batch;
+    if (producer->epoch != batch->producer_epoch) producer->count = 0;
+    if (producer->count == REMEMBERED_BATCHES)
+        memmove(producer->batches, producer->batches + 1, --producer->count * sizeof *producer->batches);
+    producer->epoch = batch->producer_epoch;
+    producer->written_ms = now_ms;
+    producer->batches[producer->count++] = (struct remembered_batch){
+        (uint32_t)batch->first_sequence, (uint32_t)batch->count, append->first_offset, append->append_time_ms};
+    return put_producer(log, producer, now_ms, err);
+}
+
+enum status log_fence_producer(const struct topic_log *log, struct producer_epoch producer, struct error *err)
+{
+    return put_producer(log, &(struct producer){producer.id, .epoch = producer.epoch},
+                        data_wall_ms(data_of(log->session)), err);
+}
+
 /* Returns false, with the answer, if the batch is not to be appended. An unknown producer begins with 0, or its second batch
  * could overtake a first that has failed; but one that may have been forgotten goes on anywhere. */
 static bool is_next(const struct topic_head *head, const struct producer *producer, struct topic_append *append)
 {
     const struct record_batch *batch = &append->batch;
     append->outcome = APPEND_OUT_OF_ORDER;
-    if (producer->count == 0) return batch->first_sequence == 0 || producer->id <= head->forgotten_producer;
+    if (producer->written_ms == 0) return batch->first_sequence == 0 || producer->id <= head->forgotten_producer;
     if (batch->producer_epoch < producer->epoch) append->outcome = APPEND_OLD_EPOCH;
-    if (batch->producer_epoch != producer->epoch)
-        return batch->producer_epoch > producer->epoch && batch->first_sequence == 0;
+    if (batch->producer_epoch != producer->epoch || producer->count == 0)
+        return batch->producer_epoch >= producer->epoch && batch->first_sequence == 0;
     for (const struct remembered_batch *old = producer->batches; old < producer->batches + producer->count; old++) {
         if (old->first_sequence != (uint32_t)batch->first_sequence || old->count != (uint32_t)batch->count) continue;
         append->outcome = APPEND_DONE;
@@ -121,10 +134,27 @@ static enum status add_batch(const struct topic_log *log, struct topic_head *hea
     append->append_time_ms = batch->has_append_time ? batch->max_time_ms : -1;
     if (head->compacted == head->end) head->dirty_ms = head->appended_ms;
     head->end = stored.end;
-    head->max_time_ms = stored.max_time_so_far_ms = MAX(head->max_time_ms, batch->max_time_ms);
+    if (!batch->is_marker) head->max_time_ms = MAX(head->max_time_ms, batch->max_time_ms);
+    stored.max_time_so_far_ms = head->max_time_ms;
     head->bytes += BATCH_HEADER_BYTES + batch->records.n;
     head->appended_bytes += BATCH_HEADER_BYTES + batch->records.n;
     return log_put_batch(log, &stored, err);
+}
+
+enum status log_append_marker(const struct topic_log *log, struct topic_head *head, struct producer_epoch producer,
+                              bool commits, struct error *err)
+{
+    head->appended_ms = MAX(head->appended_ms, data_wall_ms(data_of(log->session)));
+    struct record_batch marker = {.first_time_ms = (int64_t)head->appended_ms,
+                                  .max_time_ms = (int64_t)head->appended_ms,
+                                  .producer_id = producer.id,
+                                  .producer_epoch = producer.epoch,
+                                  .first_sequence = -1,
+                                  .count = 1,
+                                  .is_transactional = true,
+                                  .is_marker = true,
+                                  .records = record_batch_marker(commits)};
+    return add_batch(log, head, &(struct topic_append){marker}, err);
 }
 
 struct append_work {
@@ -148,6 +178,10 @@ static enum status append_all(struct data_session *s, void *ctx, struct error *e
         append->log_start = head.start;
         if (id >= 0 && id != producer.id) st = read_producer(work->log, id, &producer, err);
         if (st == ST_OK && id >= 0 && !is_next(&head, &producer, append)) continue;
+        if (st == ST_OK && append->batch.is_transactional) {
+            st = log_admit_batch(work->log, &head, append, err);
+            if (st == ST_OK && append->outcome != APPEND_DONE) continue;
+        }
         if (st == ST_OK) st = add_batch(work->log, &head, append, err);
         if (st == ST_OK && id >= 0) st = remember(work->log, &producer, append, head.appended_ms, err);
         if (st != ST_OK) break;

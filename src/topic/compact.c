@@ -12,7 +12,10 @@
  * after the head, so a hold that a round misses is younger than every record that the round sees.
  *
  * A tombstone, which is a record without a value, goes delete.retention.ms after a round first kept it. By then the older records of
- * its key have been gone for that long. The last record always stays, so that a consumer reaches the end. */
+ * its key have been gone for that long. The last record always stays, so that a consumer reaches the end.
+ *
+ * Of producers' transactions, a round sees only what is below the stable end. Aborted records replace nothing, and are removed. So
+ * are markers: by then the round has removed what they have aborted, and no consumer needs that of a commit. */
 #include <math.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
@@ -117,7 +120,7 @@ static bool is_due(const struct topic *topic, const struct topic_head *head, int
 bool log_may_need_compaction(const struct topic *topic, const struct topic_head *head, uint64_t now_ms)
 {
     return topic_setting_has(&topic->settings, TOPIC_CLEANUP_POLICY, "compact") &&
-           is_due(topic, head, head->end, now_ms);
+           is_due(topic, head, topic_stable_end(head), now_ms);
 }
 
 /* Of the first batch that has not been noted whole. */
@@ -174,7 +177,9 @@ static bool note_batch(void *ctx, const struct stored_batch *stored)
 {
     struct compaction *c = ctx;
     c->dirty_ms = stored->appended_ms;
-    if (!is_before_horizon(c, stored) || !on_worker(c, stored, note_records) || c->noted != stored->end) return false;
+    if (!is_before_horizon(c, stored)) return false;
+    if (!stored_batch_counts(stored)) c->noted = stored->end;
+    else if (!on_worker(c, stored, note_records) || c->noted != stored->end) return false;
     c->dirty_bytes -= (int64_t)stored->encoded.n;
     return true;
 }
@@ -240,18 +245,26 @@ static enum status replace_batch(struct data_session *s, void *ctx, struct error
     row.value = value.value;
     if (!log_decode_batch(&row, &now) || now.batch.count != c->stored->batch.count)
         return error_set(err, ST_BUSY, "another node is compacting the partition");
+    /* The round has skipped the batches below the start, which a reader with an older head may still meet. */
+    if (record_batch_is_abort(&now.batch) && head.trimmed != head.start) return ST_OK;
     head.bytes -= (uint64_t)saved_bytes(c);
     if (now.end > head.compacted) head.compacted_bytes += (uint64_t)saved_bytes(c); /* the round may be cut short */
     head.oldest_ms = 0;
-    st = batch->count != 0 ? log_put_batch(c->log, &c->rewritten, err)
-                           : data_delete(s, c->log->topic->table, row.key, err);
+    st = batch->count != 0 ? log_put_batch(c->log, &c->rewritten, err) : log_delete_batch(c->log, c->stored, err);
     return st == ST_OK ? log_put_head(c->log, &head, err) : st;
 }
 
 static bool compact_batch(void *ctx, const struct stored_batch *stored)
 {
     struct compaction *c = ctx;
-    if (stored->batch.first_offset >= c->noted || !on_worker(c, stored, filter_records)) return false;
+    if (stored->batch.first_offset >= c->noted) return false;
+    if (!stored_batch_counts(stored)) {
+        c->stored = stored;
+        c->rewritten = *stored;
+        if (stored->end != topic_stable_end(&c->head)) c->rewritten.batch.count = 0;
+    } else if (!on_worker(c, stored, filter_records)) {
+        return false;
+    }
     uint64_t kept_ms = c->rewritten.kept_ms;
     if (stored->end > c->noted) c->dirty_bytes -= saved_bytes(c);
     if (kept_ms != 0 && (c->tombstones_ms == 0 || kept_ms < c->tombstones_ms)) c->tombstones_ms = kept_ms;
@@ -281,7 +294,8 @@ static enum status compact_batches(struct compaction *c)
     struct topic_head head = c->head;
     c->tombstones_ms = 0;
     for (;;) {
-        enum status st = topic_log_read(c->log, head.start, c->head.end, compact_batch, c, c->err);
+        enum status st = topic_log_read_stable(c->log, head.start, topic_stable_end(&c->head), c->head.aborts_end,
+                                               compact_batch, c, c->err);
         if (st != ST_TOO_OLD) return st == ST_OK ? c->status : st;
         st = topic_log_head(c->log, &head, c->err);
         if (st != ST_OK) return st;
@@ -293,7 +307,7 @@ enum status log_compact_once(const struct topic_log *log, uint64_t now_ms, struc
     struct env *env = env_loop_env(data_loop(data_of(log->session)));
     struct compaction c = {.log = log, .now_ms = now_ms, .secret = env_random_u64(env), .slot_count = 2, .err = err};
     enum status st = topic_log_head(log, &c.head, err);
-    c.held = c.head.end;
+    c.held = topic_stable_end(&c.head);
     if (st == ST_OK && !MUTATION("compaction_ignores_holds")) st = topic_hold_lowest(log, &c.held, err);
     if (st != ST_OK || !is_due(log->topic, &c.head, c.held, now_ms)) return st;
     c.noted = first_dirty(&c.head);
@@ -304,7 +318,7 @@ enum status log_compact_once(const struct topic_log *log, uint64_t now_ms, struc
            (int64_t)c.slot_count / 2 < c.head.end - c.noted)
         c.slot_count *= 2;
     c.slots = mem_zalloc(c.slot_count * sizeof *c.slots);
-    st = topic_log_read(log, c.noted, c.head.end, note_batch, &c, err);
+    st = topic_log_read_stable(log, c.noted, topic_stable_end(&c.head), c.head.aborts_end, note_batch, &c, err);
     if (st == ST_OK) st = c.status;
     ASSERT(c.noted <= c.held);
     bool has_work = c.noted != first_dirty(&c.head) || has_old_tombstones(log->topic, &c.head, now_ms);

@@ -45,11 +45,34 @@ static bool note_offset(void *ctx, const struct listed_offset *listed)
     return positions + 1 < GROUP_LAG_OFFSETS_MAX;
 }
 
+struct skipping {
+    int64_t next;
+    size_t bytes;
+};
+
+/* Consumers commit the offset after their last record, so the markers and aborted batches that follow it are no lag. */
+static bool skip_batch(void *ctx, const struct stored_batch *stored)
+{
+    enum { SKIPPED_BYTES_MAX = 4 << 20 };
+    struct skipping *skipping = ctx;
+    if (stored_batch_counts(stored)) return false;
+    skipping->next = stored->end;
+    skipping->bytes += stored->encoded.n;
+    return skipping->bytes < SKIPPED_BYTES_MAX;
+}
+
 static enum status add_partition(const struct topic_log *log, const struct topic_head *head, int64_t committed,
                                  struct group_lag *lag, struct error *err)
 {
     int64_t next = MAX(committed, head->start), batch_end;
     uint64_t appended_ms;
+    if (head->has_transactions) {
+        struct skipping skipping = {next};
+        enum status st = topic_log_read_stable(log, next, topic_stable_end(head), head->aborts_end, skip_batch,
+                                               &skipping, err);
+        if (st != ST_OK && st != ST_TOO_OLD) return st;
+        next = skipping.next;
+    }
     if (next >= head->end) return ST_OK;
     enum status st = topic_log_peek(log, next, head->end, &appended_ms, &batch_end, err);
     lag->records += (uint64_t)(head->end - next);

@@ -17,6 +17,7 @@ struct used_topic {
     struct topic topic;
     size_t batch_bytes_max;
     uint32_t keyless_partition;
+    bool is_new; /* the transaction itself has created it, so a COMMIT would not find its heads */
 };
 
 struct noted_record {
@@ -93,7 +94,7 @@ static bool append_by_commit(struct data_session *s, const struct deferred_write
         if (!is_partition(writes->targets[i])) continue;
         struct topic_log log = log_of(s, writes->targets[i]);
         struct record_batch batch = fill_batch(s, &next, &records);
-        fits = next == NULL && log_append_by_commit(&log, &batch);
+        fits = next == NULL && !noted(writes->targets[i]->first)->used->is_new && log_append_by_commit(&log, &batch);
     }
     buf_deinit(&records);
     return fits;
@@ -158,6 +159,8 @@ static enum status note_topic(struct data_session *s, struct data_session *outsi
 {
     struct used_topic used;
     enum status st = data_read_shared(outside, open_topic, name, &used.topic, sizeof used.topic, err);
+    used.is_new = st == ST_NOT_FOUND;
+    if (used.is_new) st = open_topic(s, name, &used.topic, err);
     if (st != ST_OK) return st;
     if (topic_setting_number(&used.topic.settings, TOPIC_MIN_INSYNC_REPLICAS) > 1 &&
         topic_replica_count(data_of(s), used.topic.table) == 1)

@@ -27,7 +27,8 @@ bool record_batch_parse(struct bytes encoded, struct record_batch *out)
     uint16_t attributes = reader_be16(&in);
     out->codec = (enum codec)(attributes & ATTRIBUTE_CODEC);
     out->has_append_time = (attributes & ATTRIBUTE_APPEND_TIME) != 0;
-    out->is_transactional = (attributes & (ATTRIBUTE_TRANSACTIONAL | ATTRIBUTE_CONTROL)) != 0;
+    out->is_transactional = (attributes & ATTRIBUTE_TRANSACTIONAL) != 0;
+    out->is_marker = (attributes & ATTRIBUTE_CONTROL) != 0;
     out->last_offset = wrapping_sum(out->first_offset, (int32_t)reader_be32(&in));
     out->first_time_ms = (int64_t)reader_be64(&in);
     out->max_time_ms = (int64_t)reader_be64(&in);
@@ -49,7 +50,9 @@ void record_batch_encode(const struct record_batch *batch, struct buf *out)
     buf_put_be32(out, UINT32_MAX); /* leaders have no epochs */
     buf_put_u8(out, BATCH_MAGIC);
     buf_put_be32(out, 0);
-    buf_put_be16(out, (uint16_t)(batch->codec | (batch->has_append_time ? ATTRIBUTE_APPEND_TIME : 0)));
+    buf_put_be16(out, (uint16_t)(batch->codec | (batch->has_append_time ? ATTRIBUTE_APPEND_TIME : 0) |
+                                 (batch->is_transactional ? ATTRIBUTE_TRANSACTIONAL : 0) |
+                                 (batch->is_marker ? ATTRIBUTE_CONTROL : 0)));
     buf_put_be32(out, (uint32_t)(batch->last_offset - batch->first_offset));
     buf_put_be64(out, (uint64_t)batch->first_time_ms);
     buf_put_be64(out, (uint64_t)batch->max_time_ms);
@@ -59,6 +62,18 @@ void record_batch_encode(const struct record_batch *batch, struct buf *out)
     buf_put_be32(out, (uint32_t)batch->count);
     buf_put_bytes(out, batch->records);
     put_be32(out->p + start + CRC_AT, crc32c(0, out->p + start + CHECKED_FROM, size - CHECKED_FROM));
+}
+
+/* The key is a version (2) and the outcome (2). The value is a version (2) and the coordinator's epoch (4). */
+struct bytes record_batch_marker(bool commits)
+{
+    static const uint8_t records[2][17] = {{32, 0, 0, 0, 8, 0, 0, 0, 0, 12}, {32, 0, 0, 0, 8, 0, 0, 0, 1, 12}};
+    return bytes_of(records[commits], sizeof *records);
+}
+
+bool record_batch_is_abort(const struct record_batch *batch)
+{
+    return batch->is_marker && bytes_equal(batch->records, record_batch_marker(false));
 }
 
 /* ---- records ---- */
@@ -162,7 +177,7 @@ enum status record_batch_check(struct bytes encoded, bool needs_keys, struct rec
     if (!record_batch_parse(encoded, out)) return error_set(err, ST_CORRUPT, "the records are not one whole batch");
     if (get_be32(encoded.p + CRC_AT) != crc32c(0, encoded.p + CHECKED_FROM, encoded.n - CHECKED_FROM))
         return error_set(err, ST_CORRUPT, "the checksum of a batch of records is wrong");
-    if (out->producer_id >= 0 && (out->first_sequence < 0 || out->producer_epoch < 0))
+    if (out->producer_id >= 0 && !out->is_marker && (out->first_sequence < 0 || out->producer_epoch < 0))
         return error_set(err, ST_INVALID, "a batch with a producer's id needs an epoch and a sequence number");
     struct record_cursor cursor = {0};
     struct topic_record record;

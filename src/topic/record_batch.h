@@ -19,6 +19,7 @@ struct record_batch {
     enum codec codec;
     bool has_append_time; /* max_time_ms is the time of every record */
     bool is_transactional;
+    bool is_marker;       /* it ends its producer's transaction, and its one record is not for applications */
     struct bytes records; /* compressed by the codec */
     int64_t min_time_ms;  /* only from record_batch_check: of the records that have a time, or INT64_MAX */
 };
@@ -37,6 +38,9 @@ static inline bool record_batch_is_light(const struct record_batch *batch)
 {
     return batch->codec == CODEC_NONE && batch->records.n <= 64 << 10;
 }
+
+struct bytes record_batch_marker(bool commits); /* the records of a marker */
+bool record_batch_is_abort(const struct record_batch *batch);
 
 /* Parses a producer's batch and checks all of it; max_time_ms is taken from its records. Errors: ST_CORRUPT, ST_TOO_LARGE,
  * and ST_INVALID for a record without a key or with a wrong offset. */

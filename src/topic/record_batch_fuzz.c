@@ -1,6 +1,8 @@
 /* record_batch_fuzz.c - any bytes as a batch, as a set of messages, and as the records of a batch whose checksum is right.
+ * Also as the row of a transactional.id.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "topic/message_set.h"
+#include "topic/transaction_row.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -21,12 +23,23 @@ static void use_batch(struct bytes encoded)
     buf_deinit(&converted);
 }
 
+static void use_transaction_row(struct bytes value)
+{
+    struct transaction_row row;
+    struct buf again = {0};
+    if (!transaction_row_decode(value, &row)) return;
+    transaction_row_encode(&row, &again);
+    ASSERT(bytes_equal(value, buf_view(&again)));
+    buf_deinit(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
     struct buf encoded = {0};
     struct error err;
     use_batch(input);
+    use_transaction_row(input);
     if (message_set_to_batch(input, &encoded, &err) == ST_OK) use_batch(buf_view(&encoded));
     if (size > BATCH_HEADER_BYTES) {
         struct record_batch batch;

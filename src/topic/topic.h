@@ -21,6 +21,9 @@ enum topic_row_kind {
     TOPIC_ROW_LOG = 'l',
     TOPIC_ROW_OFFSET = 'o',
     TOPIC_ROW_LAST_PRODUCER = 'p',
+    TOPIC_ROW_PENDING_OFFSET = 'q',
+    TOPIC_ROW_TRANSACTION = 't',
+    TOPIC_ROW_UNDECIDED = 'u',
     TOPIC_ROW_DELETED = 'x'
 };
 

@@ -37,6 +37,9 @@ enum status topics_live_ranges(struct data_session *from, bool with_records, str
     add_kind(&list, TOPIC_ROW_LAST_PRODUCER);
     if (!with_records) return ST_OK;
     add_kind(&list, TOPIC_ROW_OFFSET);
+    add_kind(&list, TOPIC_ROW_PENDING_OFFSET);
+    add_kind(&list, TOPIC_ROW_TRANSACTION);
+    add_kind(&list, TOPIC_ROW_UNDECIDED);
     return topic_each(from, add_log, &list, err);
 }
 
@@ -55,7 +58,7 @@ enum status topics_copy_groups(struct data_session *from, struct data_session *t
         for (size_t i = 0; st == ST_OK && i < count; i++)
             st = group_ensure_exists(to, target, bytes_of(rows[i].key.p + 1, rows[i].key.n - 1), err);
     data_cursor_close(cursor);
-    return st;
+    return st == ST_OK ? transactions_abort_all(to, target, err) : st;
 }
 
 struct end_copy {

@@ -8,14 +8,17 @@
 
 #include "data/sweeper.h"
 #include "topic/topic_log.h"
+#include "topic/transaction_row.h"
 
 enum { TOPIC_FORMAT = 1 }; /* the first byte of every value */
 
 enum log_row_kind {
     LOG_BATCH = 'b', /* by the last offset that it had when it was appended */
     LOG_HEAD = 'h',
+    LOG_OPEN = 'o',     /* a transaction, by its producer's id */
     LOG_PRODUCER = 'p', /* by its id */
-    LOG_HOLD = 'r'      /* see topic_hold.c */
+    LOG_HOLD = 'r',     /* see topic_hold.c */
+    LOG_ABORTED = 'x'   /* a transaction, by its marker's offset */
 };
 
 enum { LOG_KEY_BYTES = 22, LOG_KEY_TOPIC_BYTES = 9 };
@@ -47,6 +50,58 @@ static inline bool has_passed(uint64_t since_ms, int64_t duration_ms, uint64_t n
 {
     return now_ms >= since_ms && now_ms - since_ms >= (uint64_t)duration_ms;
 }
+
+/* The newest rows of a range, one by one. It ends at the first error, which its user may set too. */
+struct row_scan {
+    struct data_session *session;
+    struct data_cursor *cursor;
+    const struct data_row *row;
+    size_t left; /* of its page, with that row */
+    enum status status;
+};
+
+static inline struct row_scan row_scan_open(struct data_session *s, uint32_t table, struct data_range range)
+{
+    return (struct row_scan){s, data_scan(s, table, range, DATA_LATEST, 0)};
+}
+
+static inline bool row_scan_next(struct row_scan *scan, struct error *err)
+{
+    if (scan->status == ST_OK) scan->status = data_yield(scan->session, err);
+    if (scan->status != ST_OK) return false;
+    if (scan->left != 0 && --scan->left != 0) scan->row++;
+    else scan->status = data_next(scan->cursor, &scan->row, &scan->left, err);
+    return scan->status == ST_OK && scan->left != 0;
+}
+
+static inline enum status row_scan_close(struct row_scan *scan)
+{
+    data_cursor_close(scan->cursor);
+    return scan->status;
+}
+
+/* ---- producers' transactions. The functions on a log run in a transaction ---- */
+
+enum transaction_ending { ENDING_COMMIT, ENDING_ABORT, ENDING_FENCE /* an abort that ends the epoch too */ };
+
+/* Lets the producer append. */
+enum status log_open_transaction(const struct topic_log *log, struct bytes id, struct producer_epoch producer,
+                                 uint64_t deadline_ms, struct error *err);
+/* Sets the outcome of a transactional batch. With APPEND_DONE, the caller must append it and write the head. */
+enum status log_admit_batch(const struct topic_log *log, struct topic_head *head, struct topic_append *append,
+                            struct error *err);
+enum status log_end_transaction(const struct topic_log *log, int64_t producer_id, enum transaction_ending ending,
+                                struct error *err);
+enum status log_append_marker(const struct topic_log *log, struct topic_head *head, struct producer_epoch producer,
+                              bool commits, struct error *err);
+/* Batches of earlier epochs get APPEND_OLD_EPOCH from now on. */
+enum status log_fence_producer(const struct topic_log *log, struct producer_epoch producer, struct error *err);
+/* The marker of an abort may go only after the batches that it has aborted. */
+enum status log_delete_batch(const struct topic_log *log, const struct stored_batch *stored, struct error *err);
+
+enum status transactions_abort_overdue(struct data_session *s, uint32_t table, uint64_t now_ms, struct error *err);
+enum status transactions_forget_idle(struct data_session *s, uint32_t table, uint64_t now_ms, struct error *err);
+enum status transactions_abort_all(struct data_session *s, uint32_t table, struct error *err);
 
 /* ---- compact.c ---- */
 

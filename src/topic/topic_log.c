@@ -1,7 +1,7 @@
 /* topic_log.c - the rows of a partition, and reading them.
  * SPDX-License-Identifier: Apache-2.0
  *
- *   head    format u8 | the numbers of struct topic_head, in its order, 8 bytes each
+ *   head    format u8 | the numbers of struct topic_head, in its order, 8 bytes each; those for transactions only if it has any
  *   batch   format u8 | appended_ms 8 | kept_ms 8 | max_time_so_far_ms 8 | the batch in Kafka's format
  *
  * model/txn/txn_append.c writes these rows too.
@@ -39,23 +39,27 @@ const struct gate_partition *topic_log_place(const struct topic_log *log)
 enum status log_put_head(const struct topic_log *log, const struct topic_head *head, struct error *err)
 {
     ASSERT(head->trimmed <= head->start && head->start <= head->end);
+    ASSERT(topic_stable_end(head) <= head->end && head->aborts_end <= head->end);
     const uint64_t numbers[] = {
         (uint64_t)head->start, (uint64_t)head->end, (uint64_t)head->max_time_ms,        head->appended_ms,
         head->appended_bytes,  head->bytes,         (uint64_t)head->forgotten_producer, (uint64_t)head->trimmed,
         head->oldest_ms,       head->oldest_bytes,  (uint64_t)head->compacted,          head->compacted_bytes,
         head->dirty_ms,        head->tombstones_ms};
-    uint8_t value[1 + sizeof numbers] = {TOPIC_FORMAT};
+    const uint64_t tail[] = {head->open_count, (uint64_t)head->oldest_open.first_offset, head->oldest_open.appended_ms,
+                             head->oldest_open.deadline_ms, (uint64_t)head->aborts_end};
+    size_t size = 1 + sizeof numbers + (head->has_transactions ? sizeof tail : 0);
+    uint8_t value[1 + sizeof numbers + sizeof tail] = {TOPIC_FORMAT};
     struct log_key key;
     memcpy(value + 1, numbers, sizeof numbers);
-    return data_put(log->session, log->topic->table, log_key_of(&key, log, LOG_HEAD, 0), bytes_of(value, sizeof value),
-                    err);
+    memcpy(value + 1 + sizeof numbers, tail, sizeof tail);
+    return data_put(log->session, log->topic->table, log_key_of(&key, log, LOG_HEAD, 0), bytes_of(value, size), err);
 }
 
 static bool decode_head(const struct data_value *value, struct topic_head *out)
 {
     struct reader in = reader_of(value->value);
     uint8_t format = reader_u8(&in);
-    out->exists = value->found;
+    *out = (struct topic_head){value->found};
     out->start = (int64_t)reader_u64(&in);
     out->end = (int64_t)reader_u64(&in);
     out->max_time_ms = (int64_t)reader_u64(&in);
@@ -70,6 +74,14 @@ static bool decode_head(const struct data_value *value, struct topic_head *out)
     out->compacted_bytes = reader_u64(&in);
     out->dirty_ms = reader_u64(&in);
     out->tombstones_ms = reader_u64(&in);
+    out->has_transactions = reader_left(&in) != 0;
+    if (out->has_transactions) {
+        out->open_count = reader_u64(&in);
+        out->oldest_open.first_offset = (int64_t)reader_u64(&in);
+        out->oldest_open.appended_ms = reader_u64(&in);
+        out->oldest_open.deadline_ms = reader_u64(&in);
+        out->aborts_end = (int64_t)reader_u64(&in);
+    }
     return !value->found || (format == TOPIC_FORMAT && reader_done(&in));
 }
 
@@ -141,6 +153,7 @@ bool log_decode_batch(const struct data_row *row, struct stored_batch *out)
     out->end = (int64_t)get_be64(row->key.p + LOG_KEY_BYTES - 8) + 1;
     out->appended_ms = reader_u64(&in);
     out->kept_ms = reader_u64(&in);
+    out->aborted_at = 0;
     out->max_time_so_far_ms = (int64_t)reader_u64(&in);
     out->encoded = reader_bytes(&in, reader_left(&in));
     return record_batch_parse(out->encoded, &out->batch);
@@ -301,7 +314,7 @@ static void search_records(void *ctx)
 static bool search_batch(void *ctx, const struct stored_batch *stored)
 {
     struct time_search *search = ctx;
-    if (stored->batch.max_time_ms < search->time_ms) return true;
+    if (stored->batch.is_marker || stored->batch.max_time_ms < search->time_ms) return true;
     search->batch = &stored->batch;
     enum status st = data_offload(search->session, search_records, search, search->err);
     if (st != ST_OK) search->status = st;

@@ -18,6 +18,12 @@ struct topic_log {
     uint32_t partition;
 };
 
+/* A producer's transaction that has records in the partition, and no marker yet. */
+struct open_transaction {
+    int64_t first_offset;
+    uint64_t appended_ms, deadline_ms; /* when that record came; when the transaction times out */
+};
+
 struct topic_head {
     bool exists;
     int64_t start, end;                   /* the lowest offset that may be read, and the next to be given */
@@ -36,7 +42,19 @@ struct topic_head {
     uint64_t compacted_bytes; /* appended_bytes, less the size of the batches beyond that offset */
     uint64_t dirty_ms;        /* no batch beyond that offset came earlier */
     uint64_t tombstones_ms;   /* the earliest kept_ms of a batch; 0: none */
+
+    /* For Kafka's transactions. All are zero until one writes here. */
+    bool has_transactions;
+    uint64_t open_count;
+    struct open_transaction oldest_open; /* if there is any */
+    int64_t aborts_end;                  /* nothing has been aborted from this offset on */
 };
+
+/* Kafka's last stable offset: each record below it is either committed or aborted. */
+static inline int64_t topic_stable_end(const struct topic_head *head)
+{
+    return head->open_count != 0 ? MAX(head->start, head->oldest_open.first_offset) : head->end;
+}
 
 struct stored_batch {
     struct record_batch batch;
@@ -45,7 +63,14 @@ struct stored_batch {
     uint64_t appended_ms;       /* never below that of an earlier batch */
     uint64_t kept_ms;           /* when compaction first kept a tombstone of it; 0: it has not */
     int64_t max_time_so_far_ms; /* of this batch and all earlier ones */
+    int64_t aborted_at; /* only from topic_log_read_stable: the offset of the marker that has aborted it, or 0 */
 };
+
+/* Whether an application is to see its records. */
+static inline bool stored_batch_counts(const struct stored_batch *stored)
+{
+    return !stored->batch.is_marker && stored->aborted_at == 0;
+}
 
 /* Reads several heads at once. All logs have the same session. */
 enum status topic_log_heads(const struct topic_log *logs, size_t count, struct topic_head *out, struct error *err);
@@ -60,11 +85,13 @@ enum status topic_new_producer(struct data_session *s, int64_t *out_id, struct e
 enum append_outcome {
     APPEND_DONE, /* now, or when the producer sent it before */
     APPEND_OUT_OF_ORDER,
-    APPEND_OLD_EPOCH
+    APPEND_OLD_EPOCH,
+    APPEND_NO_TRANSACTION /* the partition is no part of an open transaction of this producer */
 };
 
 struct topic_append {
-    struct record_batch batch; /* from record_batch_check */
+    struct record_batch batch;     /* from record_batch_check */
+    struct bytes transactional_id; /* of a transactional batch; the caller has checked the grant on it */
     enum append_outcome outcome;
     int64_t first_offset, log_start;
     int64_t append_time_ms; /* -1 unless the topic stamps its records */
@@ -85,6 +112,13 @@ enum status topic_log_peek(const struct topic_log *log, int64_t offset, int64_t 
  * The first may begin earlier. `each` may block. ST_TOO_OLD: the next records have been deleted meanwhile. */
 enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t end,
                            bool (*each)(void *ctx, const struct stored_batch *stored), void *ctx, struct error *err);
+/* The same up to a head's stable end at most, with that head's aborts_end. It says which batches were aborted. */
+enum status topic_log_read_stable(const struct topic_log *log, int64_t offset, int64_t end, int64_t aborts_end,
+                                  bool (*each)(void *ctx, const struct stored_batch *stored), void *ctx,
+                                  struct error *err);
+/* Outside a transaction. If a producer's transaction holds the stable end back beyond its time-out, tries to abort it, and reads
+ * the head again. So readers do not depend on the sweeper. */
+void topic_log_end_overdue(const struct topic_log *log, struct topic_head *head);
 /* Lowers *end, which is that of a newer head, to what it was at a time. It needs no history, but is right only if the partition
  * has never been compacted. */
 enum status topic_log_end_at(const struct topic_log *log, hlc_t time, int64_t start, int64_t *end, struct error *err);

@@ -39,11 +39,12 @@ static bool succeeded(enum status st, const struct error *err)
 
 /* ---- retention ---- */
 
-/* Of the first batch. As in Kafka, a partition keeps at least retention.bytes. */
+/* Of the first batch. As in Kafka, a partition keeps at least retention.bytes. What waits for an open transaction stays. */
 static bool has_expired(const struct topic *topic, const struct topic_head *head, uint64_t now_ms)
 {
     int64_t kept_ms = topic_setting_number(&topic->settings, TOPIC_RETENTION_MS);
     int64_t kept_bytes = topic_setting_number(&topic->settings, TOPIC_RETENTION_BYTES);
+    if (head->open_count != 0 && head->start == topic_stable_end(head)) return false;
     return topic_setting_has(&topic->settings, TOPIC_CLEANUP_POLICY, "delete") &&
            ((kept_ms >= 0 && has_passed(head->oldest_ms, kept_ms, now_ms)) ||
             (kept_bytes >= 0 && head->bytes - head->oldest_bytes >= (uint64_t)kept_bytes));
@@ -73,12 +74,13 @@ static enum status trim(struct data_session *s, void *ctx, struct error *err)
         }
         head.oldest_ms = stored.appended_ms;
         head.oldest_bytes = stored.encoded.n;
-        task->has_more = stored.end <= head.start || has_expired(task->log->topic, &head, task->now_ms);
+        task->has_more = stored.end <= head.start ||
+                         (stored.end <= topic_stable_end(&head) && has_expired(task->log->topic, &head, task->now_ms));
         if (!task->has_more) break;
         head.bytes -= stored.encoded.n;
         head.trimmed = stored.end;
         head.start = MAX(head.start, stored.end);
-        st = data_delete(s, task->log->topic->table, rows[i].key, err);
+        st = log_delete_batch(task->log, &stored, err);
     }
     data_cursor_close(cursor);
     if (task->has_more) head.oldest_ms = 0;
@@ -180,6 +182,33 @@ static void erase_deleted_topics(struct sweep *sweep, void *ctx)
     data_cursor_close(cursor);
 }
 
+static bool abort_overdue(void *ctx, uint64_t now_ms)
+{
+    const struct sweep *sweep = ctx;
+    struct error err;
+    succeeded(transactions_abort_overdue(sweep->session, sweep->table, now_ms, &err), &err);
+    return false;
+}
+
+static void visit_open_transactions(struct sweep *sweep, void *ctx)
+{
+    sweep_range(sweep, bytes_of(&(uint8_t){TOPIC_ROW_UNDECIDED}, 1), abort_overdue, sweep);
+}
+
+static bool forget_idle_ids(void *ctx, uint64_t now_ms)
+{
+    const struct sweep *sweep = ctx;
+    struct error err;
+    succeeded(transactions_forget_idle(sweep->session, sweep->table, now_ms, &err), &err);
+    return false;
+}
+
+static void visit_producers(struct sweep *sweep, void *chore)
+{
+    visit_topics(sweep, chore);
+    sweep_range(sweep, bytes_of(&(uint8_t){TOPIC_ROW_TRANSACTION}, 1), forget_idle_ids, sweep);
+}
+
 bool topic_find_table(struct data *d, uint32_t *out_table)
 {
     return data_internal_table_find(d, TOPIC_TABLE, out_table) == ST_OK;
@@ -191,6 +220,7 @@ void topic_upkeep_start(struct data *d)
                         producers = {may_have_producers, forget_batch};
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_topics, &retention});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_topics, &compaction});
-    sweeper_start(d, (struct sweep_source){PRODUCERS_PERIOD_NS, topic_find_table, visit_topics, &producers});
+    sweeper_start(d, (struct sweep_source){PRODUCERS_PERIOD_NS, topic_find_table, visit_producers, &producers});
+    sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_open_transactions});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, erase_deleted_topics});
 }

@@ -1,4 +1,4 @@
-/* topic_upkeep.h - retention, compaction, and erasing deleted topics, in the background.
+/* topic_upkeep.h - retention, compaction, the time-outs of transactions, and erasing deleted topics, in the background.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_TOPIC_TOPIC_UPKEEP_H
 #define CAIRN_TOPIC_TOPIC_UPKEEP_H

@@ -61,16 +61,6 @@ def librdkafka_administers(servers):
     assert error_of(admin.delete_topics(["kept"])) == "UNKNOWN_TOPIC_OR_PART"
 
 
-def transactions_are_refused(servers):
-    producer = confluent_kafka.Producer({"bootstrap.servers": servers, "transactional.id": "t", "log_level": 0})
-    try:
-        producer.init_transactions(PATIENCE_SECONDS)
-    except confluent_kafka.KafkaException as error:
-        assert "transactions are not supported" in str(error), error
-    else:
-        raise AssertionError("a transaction has begun")
-
-
 def librdkafka_shares_a_group(ports, strategy):
     Connection(ports[0]).create(strategy, 4)
     consumers, got = [], []
@@ -136,7 +126,7 @@ def main():
         failures = []
         threading.excepthook = lambda failure: (failures.append(failure), threading.__excepthook__(failure))
         threads = [threading.Thread(target=target, args=arguments) for target, *arguments in [
-            (librdkafka_administers, servers), (transactions_are_refused, servers), (kafka_python, servers),
+            (librdkafka_administers, servers), (kafka_python, servers),
             (librdkafka_shares_a_group, ports, "range"), (librdkafka_shares_a_group, ports, "cooperative-sticky")]]
         for thread in threads:
             thread.start()

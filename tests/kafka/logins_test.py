@@ -14,6 +14,7 @@ from kafka.protocol.commit import OffsetCommitRequest, OffsetFetchRequest
 from kafka.protocol.fetch import FetchRequest
 from kafka.protocol.metadata import MetadataRequest
 from kafka_client import Connection, batch, kcat
+from transactional import Writer, describe_transaction, list_transactions
 
 CAIRN = Path(sys.argv[1]).resolve()
 PASSWORD = "a password"
@@ -86,6 +87,18 @@ def check(node, certificates):
     cairn_user("grant", "clerk", "admin", "--group", "desk")
     assert clerk.call(DeleteGroupsRequest[0](["desk"])).results == [("desk", 0)]
     assert clerk.call(OffsetFetchRequest[3]("desk", None)).topics == []
+
+    foreign = Writer(log_in("root")[0], "of-root")
+    assert foreign.write("news", "v") == 0 and b"of-root" not in list_transactions(clerk, "Ongoing")
+    foreign.client.create("secret")
+    foreign.client = clerk
+    assert {Writer(clerk, "of-root").error, foreign.append("news", "v"), foreign.end(True),
+            describe_transaction(clerk, "of-root")[0]} == {53}
+    foreign.name = "desk"
+    assert foreign.append("news", "v") == 48
+    own = Writer(clerk, "desk")
+    assert [own.add("secret"), own.send_offset("other", "news", 1)] == [29, 30]
+    assert own.write("news", "v") == own.send_offset("desk", "news", 1) == own.end(True) == 0
 
 
 with tempfile.TemporaryDirectory() as directory:

@@ -1,25 +1,24 @@
 """Every call of Kafka's stays within its project, whose login may create any topic and group."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import struct
+import subprocess
 import sys
+import time
 from pathlib import Path
 
 from cluster import PATIENT, Cluster, wait_until
 from enumeration import OWN, Enumeration, drop_project, partition_count
 from kafka.protocol import admin, commit, group
 from kafka.protocol.metadata import MetadataRequest
+from projects import Project
 
 sys.path.append(str(Path(__file__).parents[1] / "kafka"))
 from kafka_client import Connection, batch, kcat  # noqa: E402
+from transactional import Writer, describe_transaction, list_transactions, pack, stable_end, stable_offset  # noqa: E402
 
 UNKNOWN_MEMBER, LOGIN_FAILED, TOPIC, BROKER, SESSION_MS = 25, 58, 2, 4, 600000
 DELETE_RECORDS, INIT_PRODUCER_ID, DESCRIBE_LOG_DIRS, INCREMENTAL_ALTER, OFFSET_DELETE, CLUSTER = 21, 22, 35, 44, 47, 60
-
-
-def pack(*fields):
-    """Texts, 32-bit numbers and bytes, for the calls that kafka-python lacks."""
-    return b"".join(struct.pack(">h", len(field)) + field.encode() if isinstance(field, str) else
-                    struct.pack(">i", field) if isinstance(field, int) else field for field in fields)
 
 
 class Client(Connection):
@@ -67,11 +66,15 @@ def fill(client, marker):
     client.member = joined.member_id
     synced = client.call(group.SyncGroupRequest[0]("readers", 1, client.member, [(client.member, marker.encode())]))
     assert synced.member_assignment == marker.encode()
+    for name in (marker, "writer"):
+        client.writer = Writer(client, name)
+        assert client.writer.write(marker, marker) == client.writer.send_offset(name, "orders", 2) == 0
 
 
 def look(client):
     return (client.topics(), [record.value for record in client.read("orders")], client.setting("retention.ms"),
             client.call(admin.ListGroupsRequest[0]()).groups,
+            list_transactions(client, "Ongoing"), describe_transaction(client, "writer"),
             client.call(commit.OffsetFetchRequest[2]("readers", None)),
             client.call(admin.DescribeGroupsRequest[0](["readers"])).groups)
 
@@ -85,6 +88,28 @@ def check_groups(own):
     own.call_packed(OFFSET_DELETE, "readers", 1, "orders", 1, 0)
     assert own.committed() == -1
     assert own.call(admin.DeleteGroupsRequest[0](["readers"])).results == [("readers", 0)]
+
+
+def check_transactions(own):
+    assert OWN.encode() in list_transactions(own, "Ongoing") and OWN.encode() in describe_transaction(own, "writer")[1]
+    assert own.writer.end(True) == 0 and stable_offset(own, "writer", "orders") == (0, 2)
+
+
+def check_branch_aborts(own):
+    answer = subprocess.check_output([sys.argv[1], "branch", "create", "copy", "--project", "shop", "--json",
+                                      "--address", node.address])
+    copy = Client(Project.from_answer(json.loads(answer)))
+    assert (stable_end(own, OWN), stable_end(copy, OWN)) == (0, 4) and stable_offset(copy, OWN, "orders") == (0, 1)
+    assert b"CompleteAbort" in describe_transaction(copy, OWN)[1] and b"Ongoing" in describe_transaction(own, OWN)[1]
+
+
+def check_readers_need_no_sweeper(own):
+    own.create("left")
+    timeout_ms = 100
+    while Writer(own, "leaver", timeout_ms).write("left", "v") != 0:
+        timeout_ms *= 2
+    time.sleep(2 * timeout_ms / 1000)
+    assert stable_end(own, "left") == own.offset("left", -1)
 
 
 def check_topics(own):
@@ -142,6 +167,9 @@ with Cluster(sys.argv[1], options=["--shards", "2", *PATIENT]) as cluster:
     assert partition_count(node) == partitions
     test.fill(fill, look)
     check_groups(test.own)
+    check_transactions(test.own)
+    check_branch_aborts(test.own)
+    check_readers_need_no_sweeper(test.own)
     check_topics(test.own)
     check_librdkafka(test.projects[OWN])
     versions = test.own.call(admin.ApiVersionRequest[0]()).api_versions

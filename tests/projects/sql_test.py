@@ -65,7 +65,7 @@ OWN_CALLS = {
     "describe_key": r"'_sql.1', '\x0000400001'", "set_key": "'default', 'same', 'new'", "entries": "'default'",
     "add_to_list": "'default', 'list', 'new'", "add_to_stream": """'default', 'stream', '{"a": 1}'""",
     "produce": "'same', 'k', 'new'", "commit_offset": BOTH_NAMES + ", 0, 0, 1",
-    "committed_offset": BOTH_NAMES + ", 0",
+    "committed_offset": BOTH_NAMES + ", 0", "create_topic": "'same', 1, NULL, true",
     "insert_document": BOTH_NAMES + ", '{}'", "update_document": BOTH_NAMES + """, '{}', '{"$set": {"v": 1}}'""",
     "delete_document": BOTH_NAMES + ", '{}', true", "put_file": "'/same/a.csv', 'new'", "delete_file": "'/same/a.csv'",
     "register_bucket": "'outer', 'ENDPOINT', 'here', 'new', 'dummy'", "unregister_bucket": "'outer'",

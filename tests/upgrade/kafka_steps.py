@@ -4,18 +4,22 @@
     kafka append TOPIC VALUE            the first record of an idempotent producer
     kafka delete TOPIC
     kafka producer -                    takes a producer's id
+    kafka transaction TOPIC ID END N    N as a record and as the offset of the group ID. END: commit, abort or abandon
     kafka join TOPIC GROUP              a member joins, and then falls silent
     kafka described - GROUP             the group's protocol type, which outlasts its members
     kafka commit TOPIC GROUP OFFSET
     kafka committed TOPIC GROUP
 """
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import socket
 import struct
+from typing import Callable, Iterator
 
 from cluster import PATIENCE_SECONDS, Node
 
 ONE = struct.pack(">i", 1)  # the length of an array
+TIMEOUT = struct.pack(">i", 600000)
 
 
 def string(text: str) -> bytes:
@@ -36,14 +40,16 @@ def crc32c(data: bytes) -> int:
     return crc ^ 0xFFFFFFFF
 
 
-def batch_of(value: str) -> bytes:
+def batch_of(value: str, transactional_producer: bytes = b"") -> bytes:
     """The value is short, so that each varint is one byte."""
     record = bytes([0, 0, 0, 1, 2 * len(value)]) + value.encode() + b"\0"
-    checked = struct.pack(">hiqqqhiiB", 0, 0, 1000, 1000, 1, 0, 0, 1, 2 * len(record)) + record
+    attributes, producer = (16, transactional_producer) if transactional_producer else (0, struct.pack(">qh", 1, 0))
+    checked = struct.pack(">hiqq10siiB", attributes, 0, 1000, 1000, producer, 0, 1, 2 * len(record)) + record
     return struct.pack(">qiibI", 0, 9 + len(checked), -1, 2, crc32c(checked)) + checked
 
 
-def exchange(node: Node, call: int, version: int, body: bytes) -> bytes:
+@contextlib.contextmanager
+def connect(node: Node) -> Iterator[Callable[[int, int, bytes], bytes]]:
     def ask(call: int, version: int, body: bytes) -> bytes:
         peer.sendall(struct.pack(">ihhih", 10 + len(body), call, version, 0, 0) + body)
         size, = struct.unpack(">i", stream.read(4))
@@ -54,7 +60,30 @@ def exchange(node: Node, call: int, version: int, body: bytes) -> bytes:
             token = "\0".join(("", *node.login)).encode()
             ask(17, 1, string("PLAIN"))
             assert ask(36, 0, struct.pack(">i", len(token)) + token)[:2] == bytes(2), f"{node.login[0]} can't log in"
+        yield ask
+
+
+def exchange(node: Node, call: int, version: int, body: bytes) -> bytes:
+    with connect(node) as ask:
         return ask(call, version, body)
+
+
+def transact(node: Node, partition: bytes, name: str, end: str, number: str) -> bytes:
+    """Returns the first error code, or that of success."""
+    with connect(node) as ask:
+        started = ask(22, 0, string(name) + TIMEOUT)
+        error, producer = started[4:6], started[6:]
+        sender, batch = string(name) + producer, batch_of(number, producer)
+        records = string(name) + struct.pack(">hi", -1, 0) + partition + struct.pack(">i", len(batch)) + batch
+        offsets = string(name) + sender + partition + struct.pack(">q", int(number)) + string("")
+        requests = [(24, 0, sender + partition, -2), (0, 3, records, len(partition)),
+                    (25, 0, sender + string(name), -2), (28, 0, offsets, -2)]
+        if end != "abandon":
+            requests.append((26, 0, sender + bytes([end == "commit"]), -2))
+        for call, version, body, error_at in requests:
+            if not any(error):
+                error = ask(call, version, body)[error_at:][:2]
+        return error
 
 
 def kafka_step(node: Node, verb: str, topic: str, *words: str) -> tuple[int, str]:
@@ -73,6 +102,9 @@ def kafka_step(node: Node, verb: str, topic: str, *words: str) -> tuple[int, str
         answer = exchange(node, 20, 0, topics + bytes(4))[len(topics):]
     elif verb == "producer":
         answer = exchange(node, 22, 0, struct.pack(">hi", -1, 0))[4:]
+    elif verb == "transaction":
+        error, = struct.unpack(">h", transact(node, partition, *words))
+        return error, f"error {error}"
     elif verb == "join":
         subscription = bytes(2) + topics + bytes(4)
         protocols = ONE + string("range") + struct.pack(">i", len(subscription)) + subscription

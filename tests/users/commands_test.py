@@ -32,7 +32,7 @@ COMMANDS = [
     ("user whoami", "root"), ("user list", "admin on cluster"), ("query SET k v", "OK"),
     ("table create carts --partitions 1", ""), ("table list", "carts"), ("partition split 2", "being split"),
     ("load people.csv", "2 "), ("load people.csv --sql people --key id", "2 "),
-    ("sql 'SELECT name FROM people'", "bob"), ("check", ""), ("undo", ""),
+    ("sql 'SELECT name FROM people'", "bob"), ("check", ""), ("undo", ""), ("topic create news", "news"),
     ("bucket create logs", ""), ("fs cp people.csv cairn:/logs/people.csv", ""), ("fs cat /logs/people.csv", "bob"),
     ("job sql 'SELECT count(*) FROM people' --output /logs/count", ""), ("job list", "sql"),
     ("branch create trial --database cairn --bucket logs", "cairn_trial"), ("branch list", "logs-trial"),

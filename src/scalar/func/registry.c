@@ -205,6 +205,7 @@ static const struct named_parameters {
     {"jsonb_array_elements_text", {"from_json"}},
     {"parse_ident", {"str", "strict"}, {[1] = "true"}},
     {"jsonb_insert", {"jsonb_in", "path", "replacement", "insert_after"}, {[3] = "false"}},
+    {"cairn.create_topic", {"name", "partitions", "settings", "if_not_exists"}, {[1] = "NULL", "NULL"}},
     {"cairn.produce", {"topic", "key", "value", "headers", "partition"}, {[1] = "NULL", [3] = "NULL"}},
     {"cairn.committed_offset", {"group_id", "topic", "partition"}},
     {"cairn.commit_offset", {"group_id", "topic", "partition", "from_offset", "to_offset"}},

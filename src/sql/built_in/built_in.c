@@ -34,7 +34,7 @@ extern const struct function added_system_functions[], server_functions[], absen
     acl_functions[], type_measure_functions[];
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
-    extension_script_functions[], key_read_functions[];
+    extension_script_functions[], key_read_functions[], topic_functions[];
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -122,6 +122,7 @@ static const struct function *tables[] = {
     type_measure_functions,
     built_in_queries,
     key_read_functions,
+    topic_functions,
 };
 
 static const struct extension extensions[] = {

@@ -36,6 +36,11 @@ bool topic_open_at_snapshot(struct sql_txn *txn, struct bytes name, struct topic
     return topic_status_ok(txn, st, err);
 }
 
+static struct topic_place place_of_head(const struct topic_head *head)
+{
+    return (struct topic_place){head->start, topic_stable_end(head), .aborts_end = head->aborts_end};
+}
+
 /* Sets each place to all that its partition has. A topic that was created after the snapshot is empty. */
 static enum status read_heads(struct topic_reader *reader, struct data_session *s, struct error *err)
 {
@@ -45,8 +50,13 @@ static enum status read_heads(struct topic_reader *reader, struct data_session *
     if (reader->places == NULL) reader->places = mem_zalloc(count * sizeof *reader->places);
     for (uint32_t i = 0; i < count; i++) logs[i] = (struct topic_log){s, &reader->topic, i};
     enum status st = topic_log_heads(logs, count, heads, err);
+    reader->stable_ms = UINT64_MAX;
     for (uint32_t i = 0; st == ST_OK && i < count; i++) {
-        reader->places[i] = (struct topic_place){heads[i].start, heads[i].end};
+        struct topic_head newer = heads[i];
+        topic_log_end_overdue(&(struct topic_log){reader->txn->side, &reader->topic, i}, &newer);
+        if (s == reader->txn->side) heads[i] = newer;
+        reader->places[i] = place_of_head(&heads[i]);
+        if (heads[i].open_count != 0) reader->stable_ms = MIN(reader->stable_ms, heads[i].oldest_open.appended_ms - 1);
         if (!heads[i].exists && !reader->at_snapshot) st = error_set(err, ST_NOT_FOUND, "the topic has been deleted");
     }
     mem_free(heads);
@@ -98,6 +108,10 @@ static enum status do_without_history(struct topic_reader *reader, bool knows_en
         if (st != ST_OK || knows_ends) continue;
         *place = (struct topic_place){head.start, head.end};
         st = topic_log_end_at(&log, snapshot, head.start, &place->end, err);
+        if (st != ST_OK || !head.has_transactions) continue;
+        /* The stable end of that time is known only if nothing has been appended since. */
+        if (place->end == head.end) *place = place_of_head(&head);
+        else st = ST_TOO_OLD;
     }
     read_newest_batches(reader);
     return st;
@@ -130,7 +144,7 @@ static bool add_to_page(void *ctx, const struct stored_batch *stored)
     struct topic_place *place = &reader->places[reader->partition];
     place->next_ms = stored->appended_ms;
     if (stored->appended_ms > reader->round_ms) return false;
-    buf_put_lp(&reader->page, stored->encoded);
+    if (stored_batch_counts(stored)) buf_put_lp(&reader->page, stored->encoded);
     place->next = stored->end;
     return reader->page.n < PAGE_BYTES;
 }
@@ -141,7 +155,7 @@ static enum status read_page(struct topic_reader *reader, const struct topic_log
     struct topic_head head;
     buf_clear(&reader->page);
     reader->page_from = place->next;
-    enum status st = topic_log_read(log, place->next, place->end, add_to_page, reader, err);
+    enum status st = topic_log_read_stable(log, place->next, place->end, place->aborts_end, add_to_page, reader, err);
     reader->page_rest = reader_of(buf_view(&reader->page));
     if (st == ST_OK && reader->page.n < PAGE_BYTES && place->next_ms <= reader->round_ms) place->next = place->end;
     if (st != ST_TOO_OLD) return st;

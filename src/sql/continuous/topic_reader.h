@@ -3,7 +3,7 @@
  *
  * Purpose:   a query reads the topic as it was at its snapshot. A continuous view reads up to the ends that the partitions had
  *            when the reader was opened. It takes from every partition what had arrived by one time, so no partition runs
- *            ahead of the others.
+ *            ahead of the others. Of Kafka's transactions, both see what a consumer with read_committed does.
  * Threading: the session's fiber.
  * Errors:    false, with the error in err. */
 #ifndef CAIRN_SQL_CONTINUOUS_TOPIC_READER_H
@@ -16,7 +16,8 @@ struct sql_txn;
 
 struct topic_place {
     int64_t next, end;
-    uint64_t next_ms; /* the batch at `next` did not arrive earlier */
+    uint64_t next_ms;   /* the batch at `next` did not arrive earlier */
+    int64_t aborts_end; /* of its head */
 };
 
 struct topic_reader {
@@ -27,6 +28,7 @@ struct topic_reader {
     struct topic topic;
     struct topic_place *places; /* one for each partition; they begin at its start */
     uint64_t missed;            /* offsets that retention took before they were read */
+    uint64_t stable_ms;         /* no record that had arrived by then waits for a producer's open transaction */
 
     uint64_t round_ms; /* it takes what had arrived by then; the caller sets it */
     uint32_t partition;

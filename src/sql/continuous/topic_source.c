@@ -6,7 +6,8 @@
  *
  * Each task reads some of the partitions. An epoch takes from all of them what had arrived by one time, so that the watermark, which
  * moves when it ends, passes no record that arrived earlier in another partition. That time is the earliest at which a partition
- * has given its part of the epoch's rows. */
+ * has given its part of the epoch's rows. In a view with a watermark, it is also before the records of a producer's open transaction,
+ * which would otherwise be late once they are committed. */
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/topic_rows.h"
 #include "topic/topic_hold.h"
@@ -61,6 +62,8 @@ static bool choose_end(struct topic_operator *source)
         if (!is_own(source, i)) place->end = place->next;
     }
     if (!flow_will_read(flow, (uint64_t)unread)) return false;
+    if (flow->view->continuous.watermark_us >= 0) reader->round_ms = reader->stable_ms;
+    flow->checkpoint.complete_ms = MIN(flow->checkpoint.complete_ms, reader->round_ms);
     if (flow->reading_ns == 0) return true;
     int64_t quota = (int64_t)flow->pace_rows / MAX(busy_partitions, 1);
     for (uint32_t i = 0; i < reader->topic.partition_count; i++) {
@@ -73,9 +76,10 @@ static bool choose_end(struct topic_operator *source)
         if (!sql_txn_ok(txn, st, flow->state.err)) return false;
         end_ms = (int64_t)MIN((uint64_t)end_ms, arrival_ms);
     }
-    int64_t negated = -end_ms;
+    int64_t negated = -(int64_t)MIN((uint64_t)end_ms,
+                                    reader->round_ms); /* other tasks have read the heads at other times */
     if (!flow_share_highest(&source->base, &negated)) return false;
-    if (-negated == INT64_MAX) return true;
+    if (-negated == INT64_MAX || (uint64_t)-negated >= reader->round_ms) return true;
     reader->round_ms = (uint64_t)-negated;
     flow->has_backlog = flow->is_paced = true;
     flow->checkpoint.complete_ms = MIN(flow->checkpoint.complete_ms, reader->round_ms);

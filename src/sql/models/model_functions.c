@@ -94,7 +94,8 @@ enum variant {
     PUT_FILE,
     DELETE_FILE,
     GET_KEY,
-    GET_KEY_BYTES
+    GET_KEY_BYTES,
+    CREATE_TOPIC
 };
 
 static const struct model_function {
@@ -119,6 +120,7 @@ static const struct model_function {
     [DELETE_FILE] = {model_delete_file, 1, BRANCH_BUCKET, .frees_space = true},
     [GET_KEY] = {model_get_key, 2, BRANCH_TABLE},
     [GET_KEY_BYTES] = {model_get_key_bytes, 2, BRANCH_TABLE},
+    [CREATE_TOPIC] = {model_create_topic, 1, BRANCH_TOPIC},
 };
 
 static bool check_may_write(struct model_call *call, const struct function *function)
@@ -218,5 +220,13 @@ const struct function key_read_functions[] = {
                  .variant = GET_KEY),
     SQL_FUNCTION("cairn.get_key_bytes", call_model, TYPE_BYTEA, (TYPE_TEXT, TYPE_ANY), .flags = IN_TRANSACTION,
                  .variant = GET_KEY_BYTES),
+    {0},
+};
+
+const struct function topic_functions[] = {
+    WRITER("create_topic", CREATE_TOPIC, TYPE_VOID, TYPE_TEXT),
+    WRITER("create_topic", CREATE_TOPIC, TYPE_VOID, TYPE_TEXT, TYPE_INT4),
+    WRITER("create_topic", CREATE_TOPIC, TYPE_VOID, TYPE_TEXT, TYPE_INT4, TYPE_JSONB),
+    WRITER("create_topic", CREATE_TOPIC, TYPE_VOID, TYPE_TEXT, TYPE_INT4, TYPE_JSONB, TYPE_BOOL),
     {0},
 };

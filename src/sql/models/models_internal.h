@@ -30,6 +30,7 @@ bool model_pairs(struct model_call *call, size_t position, const char *what, str
 bool model_ok(struct model_call *call, enum status st);
 struct arena_budget *model_budget(const struct model_call *call); /* or NULL */
 
+bool model_create_topic(struct model_call *call);
 bool model_produce(struct model_call *call);
 bool model_committed_offset(struct model_call *call);
 bool model_commit_offset(struct model_call *call);

@@ -1,4 +1,4 @@
-/* topic_writes.c - cairn.produce, cairn.commit_offset and cairn.committed_offset.
+/* topic_writes.c - cairn.create_topic, cairn.produce, cairn.commit_offset and cairn.committed_offset.
  * SPDX-License-Identifier: Apache-2.0
  *
  * SQL's client need not be a member of the group, so no generation fences it. Instead it says where it began to consume, and the
@@ -6,10 +6,41 @@
 #include <inttypes.h>
 
 #include "base/mutation.h"
+#include "data/audited.h"
 #include "sql/continuous/topic_reader.h"
 #include "sql/models/models_internal.h"
 #include "topic/group_offset.h"
 #include "topic/produce.h"
+
+static bool take_settings(struct model_call *call, size_t position, struct topic_settings *out)
+{
+    struct bytes *pairs = NULL;
+    size_t count = 0;
+    enum status st = ST_OK;
+    if (!call->args[position].null && !model_pairs(call, position, "settings", &pairs, &count)) return false;
+    for (size_t i = 0; st == ST_OK && i < count; i++) {
+        enum topic_setting setting;
+        st = topic_setting_find(pairs[2 * i], &setting, &call->txn->data_error);
+        if (st == ST_OK) st = topic_setting_set(out, setting, pairs[2 * i + 1], &call->txn->data_error);
+    }
+    return model_ok(call, st);
+}
+
+bool model_create_topic(struct model_call *call)
+{
+    enum { NAME, PARTITIONS, SETTINGS, IF_NOT_EXISTS };
+    struct sql_txn *txn = call->txn;
+    int64_t count = call->args[PARTITIONS].null ? 1 : call->args[PARTITIONS].i;
+    struct topic topic = {.partition_count = (uint32_t)count};
+    if (count < 1 || count > TOPIC_PARTITIONS_MAX)
+        return sql_fail(call->err, "22023", "a topic has 1 to %d partitions", TOPIC_PARTITIONS_MAX);
+    if (!take_settings(call, SETTINGS, &topic.settings)) return false;
+    enum status st = topic_create(txn->data, value_view(call->args[NAME]), &topic, &txn->data_error);
+    if (st == ST_EXISTS)
+        return model_flag(call, IF_NOT_EXISTS) || sql_fail(call->err, "42710", "%s", txn->data_error.text);
+    if (st == ST_OK) audit_object(data_audited_user(txn->data), st, "create", "topic", topic.name);
+    return model_ok(call, st);
+}
 
 bool model_produce(struct model_call *call)
 {

@@ -348,6 +348,12 @@ enum kafka_error group_leave(struct group *group, struct bytes member_id, struct
 enum kafka_error group_commit(struct group *group, const struct kafka_message *request)
 {
     struct group_member *sender;
+    if (request->call == KAFKA_TXN_OFFSET_COMMIT) {
+        bool names_member = request->version >= 3 && (request->generation >= 0 || request->member_id.n != 0);
+        if (names_member) return hear_from(group, request, &sender);
+        if (group->state == GROUP_ABSENT) group->state = GROUP_EMPTY;
+        return KAFKA_OK;
+    }
     if ((request->generation < 0 || request->version == 0) && group->member_count == 0) {
         group->state = GROUP_EMPTY;
         return KAFKA_OK;

@@ -64,7 +64,8 @@ enum kafka_error group_join(struct group *group, const struct kafka_message *req
 enum kafka_error group_sync(struct group *group, const struct kafka_message *request);
 enum kafka_error group_heartbeat(struct group *group, const struct kafka_message *request);
 enum kafka_error group_leave(struct group *group, struct bytes member_id, struct bytes instance_id);
-/* Whether the sender may commit offsets. One without a generation may while the group has no members. */
+/* Whether the sender may commit offsets. One without a generation may while the group has no members, or in a
+ * transaction, which its producer's epoch fences. */
 enum kafka_error group_commit(struct group *group, const struct kafka_message *request);
 
 #endif

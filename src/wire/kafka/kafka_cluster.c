@@ -11,7 +11,7 @@
 #include "router/gate/gate_nodes.h"
 #include "wire/kafka/kafka_internal.h"
 
-enum { KEY_OF_GROUP = 0 };
+enum { KEY_OF_GROUP, KEY_OF_TRANSACTION };
 
 void kafka_api_versions(struct kafka_request *request)
 {
@@ -134,6 +134,7 @@ static enum status find_or_create(struct kafka_request *request, struct bytes na
     struct data_session *s = request->session;
     enum status st = topic_open(s, name, MAY_READ, out, &request->err);
     if (st != ST_NOT_FOUND || (request->message.version >= 4 && !request->message.creates_topics)) return st;
+    if (request->server->of_default->no_auto_topics) return st;
     *out = (struct topic){.partition_count = 1};
     st = topic_create(s, name, out, &request->err);
     if (st == ST_EXISTS) return topic_open(s, name, MAY_READ, out, &request->err);
@@ -227,9 +228,14 @@ static void find_coordinator(struct kafka_request *request, struct kafka_group *
 {
     uint64_t highest = 0, name_hash = crc32c(0, group->id.p, group->id.n);
     group->coordinator = group->port = -1;
-    if (request->message.key_type != KEY_OF_GROUP) {
+    enum status st = ST_OK;
+    if (request->message.key_type == KEY_OF_TRANSACTION)
+        st = transaction_authorize(request->session, group->id, &request->err);
+    else if (request->message.key_type != KEY_OF_GROUP)
+        st = error_set(&request->err, ST_INVALID, "only groups and transactions have coordinators");
+    if (st != ST_OK) {
         group->error = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED; /* clients try again after most other codes */
-        group->error_text = BYTES_LIT(KAFKA_NO_TRANSACTIONS);
+        group->error_text = kafka_error_text(request);
         return;
     }
     KAFKA_EACH (kafka_broker, broker, request->message.brokers) {

@@ -3,20 +3,22 @@
  *
  * A fetch that has too little waits. An append on the same shard wakes it; others it finds by reading the heads again, at growing
  * intervals. It keeps what it has read, and goes on from there. */
+#include "base/mutation.h"
 #include "topic/message_set.h"
 #include "wire/kafka/kafka_internal.h"
 
 #define FIRST_PAUSE_NS (2 * NS_PER_MS)
 #define PAUSE_MAX_NS   (50 * NS_PER_MS)
 
-enum { RESPONSE_BYTES_MAX = 8 << 20, HEADS_AT_ONCE = 1024, BATCHES_SINCE_VERSION = 4 };
+enum { RESPONSE_BYTES_MAX = 8 << 20, HEADS_AT_ONCE = 1024, BATCHES_SINCE_VERSION = 4, ABORTED_MAX = 256 };
 enum { TIME_LATEST = -1, TIME_EARLIEST = -2, TIME_HIGHEST = -3 };
 
 /* One partition of a fetch. */
 struct source {
     struct kafka_partition *partition;
-    int64_t next;    /* the first offset that has not been taken */
-    size_t capacity; /* of partition->records */
+    int64_t next;        /* the first offset that has not been taken */
+    size_t capacity;     /* of partition->records */
+    int64_t last_marker; /* of the aborted transactions that the response lists, or 0 */
     bool is_full;
 };
 
@@ -79,13 +81,32 @@ static void convert_batch(void *ctx)
                                            &fetch->converted, &fetch->request->err);
 }
 
+static void list_aborted(struct fetch *fetch, const struct stored_batch *stored)
+{
+    struct source *source = fetch->source;
+    struct kafka_aborted aborted = {stored->batch.producer_id, stored->batch.first_offset, stored->aborted_at};
+    KAFKA_EACH (kafka_aborted, listed, source->partition->aborted)
+        if (listed->marker_offset == aborted.marker_offset) return;
+    *KAFKA_ADD(kafka_aborted, &fetch->request->arena, source->partition->aborted) = aborted;
+    source->last_marker = MAX(source->last_marker, aborted.marker_offset);
+    source->is_full = source->partition->aborted.count == ABORTED_MAX;
+}
+
 /* The first batch of a response is given whatever its size, so that the consumer gets past it. */
 static bool take_batch(void *ctx, const struct stored_batch *stored)
 {
     struct fetch *fetch = ctx;
     struct source *source = fetch->source;
     struct bytes records = stored->encoded;
-    if (fetch->request->message.version < BATCHES_SINCE_VERSION) {
+    bool is_old = fetch->request->message.version < BATCHES_SINCE_VERSION;
+    /* Compaction may just have taken a marker, without which the consumer would drop the producer's later records too. */
+    if (stored->batch.first_offset > source->next && source->last_marker != 0 && source->next <= source->last_marker) {
+        source->is_full = true;
+        return false;
+    }
+    if (is_old && stored->batch.is_marker) {
+        records.n = 0;
+    } else if (is_old) {
         fetch->stored = stored;
         buf_clear(&fetch->converted);
         enum status st = data_offload(fetch->request->session, convert_batch, fetch, &fetch->request->err);
@@ -96,6 +117,7 @@ static bool take_batch(void *ctx, const struct stored_batch *stored)
     }
     if (records.n > room_left(fetch) && fetch->bytes != 0) source->is_full = true;
     else add_records(fetch, records);
+    if (!source->is_full && stored->aborted_at != 0) list_aborted(fetch, stored);
     source->next = stored->end;
     source->is_full = source->is_full || room_left(fetch) == 0;
     return !source->is_full && kafka_go_on(fetch->request);
@@ -104,14 +126,21 @@ static bool take_batch(void *ctx, const struct stored_batch *stored)
 static enum status read_source(struct fetch *fetch, size_t i)
 {
     struct source *source = fetch->source = &fetch->sources[i];
-    const struct topic_head *head = &fetch->heads[i];
+    struct topic_head *head = &fetch->heads[i];
+    bool reads_committed = fetch->request->message.reads_committed;
     if (!head->exists) return ST_NOT_FOUND;
+    if (reads_committed) topic_log_end_overdue(&fetch->logs[i], head);
+    int64_t end = reads_committed && !MUTATION("fetch_passes_stable_end") ? topic_stable_end(head) : head->end;
+    source->partition->stable_end = topic_stable_end(head);
     source->partition->log_start = head->start;
     source->partition->log_end = head->end;
     if (source->next < head->start || source->next > head->end) return ST_TOO_OLD;
-    if (source->is_full || source->next == head->end || (room_left(fetch) == 0 && fetch->bytes != 0)) return ST_OK;
+    if (source->is_full || source->next >= end || (room_left(fetch) == 0 && fetch->bytes != 0)) return ST_OK;
+    struct error *err = &fetch->request->err;
     fetch->status = ST_OK;
-    enum status st = topic_log_read(&fetch->logs[i], source->next, head->end, take_batch, fetch, &fetch->request->err);
+    enum status st = reads_committed ? topic_log_read_stable(&fetch->logs[i], source->next, end, head->aborts_end,
+                                                             take_batch, fetch, err)
+                                     : topic_log_read(&fetch->logs[i], source->next, end, take_batch, fetch, err);
     return st != ST_OK ? st : fetch->status;
 }
 
@@ -148,7 +177,7 @@ static void open_sources(struct fetch *fetch)
         }
         fetch->is_urgent = fetch->is_urgent || topic == NULL;
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
-            partition->log_start = partition->log_end = -1;
+            partition->log_start = partition->log_end = partition->stable_end = -1;
             if (topic == NULL) continue;
             fetch->sources[fetch->count] = (struct source){partition, partition->offset};
             fetch->logs[fetch->count++] = (struct topic_log){request->session, topic, (uint32_t)partition->index};
@@ -193,8 +222,11 @@ static enum status find_offset(struct kafka_request *request, const struct topic
     bool is_old = request->message.version == 0;
     enum status st = topic_log_head(&log, &head, &request->err);
     if (st != ST_OK) return st;
-    if (partition->time_ms == TIME_LATEST || partition->time_ms == TIME_EARLIEST) {
-        partition->offset = partition->time_ms == TIME_LATEST ? head.end : head.start;
+    if (request->message.reads_committed) topic_log_end_overdue(&log, &head);
+    int64_t end = request->message.reads_committed ? topic_stable_end(&head) : head.end;
+    bool is_by_time = partition->time_ms != TIME_LATEST && partition->time_ms != TIME_EARLIEST;
+    if (!is_by_time) {
+        partition->offset = partition->time_ms == TIME_LATEST ? end : head.start;
         partition->time_ms = -1;
     } else if (partition->time_ms == TIME_HIGHEST) {
         st = topic_log_find_highest_time(&log, &partition->time_ms, &partition->offset, &request->err);
@@ -203,6 +235,8 @@ static enum status find_offset(struct kafka_request *request, const struct topic
     } else {
         st = topic_log_find_time(&log, &partition->time_ms, &partition->offset, &request->err);
     }
+    if (is_by_time && request->message.reads_committed && partition->offset >= end)
+        partition->offset = partition->time_ms = -1;
     /* Version 0 asks where to begin so as to miss nothing from that time on. */
     if (st == ST_OK && is_old && partition->max_offsets > 0)
         KAFKA_ADD(kafka_offset, &request->arena, partition->offsets)->value = partition->offset >= 0 ? partition->offset

@@ -6,11 +6,9 @@
 #include "base/bytes_map.h"
 #include "data/access/access.h"
 #include "topic/topic_log.h"
+#include "topic/transaction.h"
 #include "wire/kafka/group.h"
 #include "wire/kafka/kafka_server.h"
-
-#define KAFKA_NO_TRANSACTIONS \
-    "Kafka's transactions are not supported: use an idempotent producer, without transactional.id"
 
 struct kafka_server {
     struct data *data;
@@ -18,6 +16,7 @@ struct kafka_server {
     struct bytes_map appenders;      /* by topic and partition: those that have batches to append */
     struct list fetches;             /* the requests that wait for records */
     struct kafka_server *of_default; /* that of the default project */
+    bool no_auto_topics;             /* the node's setting; only that of `of_default` counts */
     /* For appenders that take turns (kafka_produce.c). All projects share the loop, so they use these of `of_default`. */
     unsigned large_commits;                /* under way */
     uint64_t own_requests, other_requests; /* its part of share_request_count, and the rest when it last looked */
@@ -58,6 +57,7 @@ bool kafka_sleep(struct kafka_request *request, uint64_t ns);
 /* The response waits until each hold has been released, while later Produce requests begin. A release may free the request. */
 void kafka_hold(struct kafka_request *request);
 void kafka_release(struct kafka_request *request);
+uint64_t kafka_connection_number(struct kafka_request *request); /* for a struct transaction_call */
 
 /* ---- kafka_topics.c ---- */
 
@@ -107,7 +107,11 @@ bool kafka_coordinates(struct kafka_request *request, struct bytes group_id); /*
 /* The client's grants on a topic, a group or the cluster, as Kafka's set of operations. */
 int32_t kafka_operations(struct kafka_request *request, enum object_type kind, struct bytes name, bool is_wanted);
 
-/* ---- kafka_fetch.c ---- */
+/* ---- kafka_transactions.c ---- */
+
+struct transaction_call kafka_transaction_call(struct kafka_request *request);
+int16_t kafka_transaction_error(enum status st);
+int16_t kafka_verdict_error(const struct kafka_message *message, enum transaction_verdict verdict);
 
 /* ---- the handlers ---- */
 
@@ -120,6 +124,11 @@ void kafka_sasl_handshake(struct kafka_request *request);
 void kafka_sasl_authenticate(struct kafka_request *request);
 void kafka_produce(struct kafka_request *request);
 void kafka_init_producer_id(struct kafka_request *request);
+void kafka_add_partitions_to_txn(struct kafka_request *request);
+void kafka_add_offsets_to_txn(struct kafka_request *request);
+void kafka_end_txn(struct kafka_request *request);
+void kafka_describe_transactions(struct kafka_request *request);
+void kafka_list_transactions(struct kafka_request *request);
 void kafka_fetch(struct kafka_request *request);
 void kafka_list_offsets(struct kafka_request *request);
 void kafka_create_topics(struct kafka_request *request);
@@ -134,7 +143,7 @@ void kafka_leave_group(struct kafka_request *request);
 void kafka_describe_groups(struct kafka_request *request);
 void kafka_list_groups(struct kafka_request *request);
 void kafka_delete_groups(struct kafka_request *request);
-void kafka_offset_commit(struct kafka_request *request);
+void kafka_offset_commit(struct kafka_request *request); /* also in a producer's transaction */
 void kafka_offset_fetch(struct kafka_request *request);
 void kafka_offset_delete(struct kafka_request *request);
 

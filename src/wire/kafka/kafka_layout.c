@@ -16,6 +16,7 @@
 #define GROUP(member)     FIELD(kafka_group, member)
 #define MEMBER(member)    FIELD(kafka_member, member)
 #define BROKER(member)    FIELD(kafka_broker, member)
+#define TXN(member)       FIELD(kafka_transaction, member)
 
 #define FIELDS(...)          (const struct kafka_field[]){__VA_ARGS__, {FIELD_END}}
 #define OF(type, ...)        .item_bytes = sizeof(struct type), .fields = FIELDS(__VA_ARGS__)
@@ -32,11 +33,12 @@
 #define TIMEOUT         CONSTANT(4, 0)
 #define REPLICA_ID      CONSTANT(4, -1)
 #define LEADER_EPOCH    CONSTANT(4, -1)
-#define ISOLATION_LEVEL CONSTANT(1, 0) /* without transactions, both levels see the same */
+#define ISOLATION_LEVEL MESSAGE(reads_committed)
 #define FALSE_FLAG      CONSTANT(1, 0)
 #define NULL_STRING     .kind = FIELD_NULL_STRING, NULLABLE
 #define EMPTY_ARRAY     .kind = FIELD_EMPTY_ARRAY
 
+#define PRODUCER      {MESSAGE(producer_id)}, {MESSAGE(producer_epoch)}
 #define NEVER_COMPACT INT16_MAX
 #define BROKERS(rack_since)                                                                                \
     MESSAGE(brokers), OF(kafka_broker, {BROKER(id)}, {BROKER(host)}, {BROKER(port)}, {NULL_STRING, .since = (rack_since)})
@@ -66,8 +68,10 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                {MESSAGE(unused), OF(kafka_topic, {TOPIC(name)}, {PARTITION_NUMBERS}), .since = 7},
                {MESSAGE(host), .since = 11}), /* the client's rack */
         FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error), .since = 7}, {MESSAGE(session_id), .since = 7},
-               {TOPICS({PARTITIONS({PARTITION(error)}, {PARTITION(log_end)}, {PARTITION(log_end), .since = 4},
-                                   {PARTITION(log_start), .since = 5}, {EMPTY_ARRAY, .since = 4},
+               {TOPICS({PARTITIONS({PARTITION(error)}, {PARTITION(log_end)}, {PARTITION(stable_end), .since = 4},
+                                   {PARTITION(log_start), .since = 5},
+                                   {PARTITION(aborted), .since = 4, OF(kafka_aborted, {FIELD(kafka_aborted, producer_id)},
+                                                                       {FIELD(kafka_aborted, first_offset)})},
                                    {REPLICA_ID, .since = 11}, {PARTITION(records), BLOB})})})},
     [KAFKA_LIST_OFFSETS] = {7, 6,
         FIELDS({REPLICA_ID}, {ISOLATION_LEVEL, .since = 2},
@@ -101,7 +105,7 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
         FIELDS({MESSAGE(group_id), .before = 8}, {TOPICS({PARTITION_NUMBERS}), .before = 8},
                {MESSAGE(groups), .since = 8, OF(kafka_group, {GROUP(id)},
                    {GROUP(topics), OF(kafka_topic, {TOPIC(name)}, {PARTITION_NUMBERS})})},
-               {FALSE_FLAG, .since = 7}),
+               {MESSAGE(wants_stable_offsets), .since = 7}),
         FIELDS({THROTTLE_TIME, .since = 3}, {MESSAGE(topics), COMMITTED_OFFSETS, .before = 8},
                {MESSAGE(error), .since = 2, .before = 8},
                {MESSAGE(groups), .since = 8,
@@ -183,9 +187,23 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
         FIELDS({TOPICS({PARTITIONS({PARTITION(offset)})})}, {TIMEOUT}),
         FIELDS({THROTTLE_TIME}, {TOPICS({PARTITIONS({PARTITION(log_start)}, {PARTITION(error)})})})},
     [KAFKA_INIT_PRODUCER_ID] = {4, 2,
-        FIELDS({MESSAGE(transactional_id), NULLABLE}, {TIMEOUT}, {MESSAGE(producer_id), .since = 3},
-               {CONSTANT(2, -1), .since = 3}), /* its epoch */
-        FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, {MESSAGE(producer_id)}, {CONSTANT(2, 0)})},
+        FIELDS({MESSAGE(transactional_id), NULLABLE}, {MESSAGE(transaction_timeout_ms)},
+               {MESSAGE(producer_id), .since = 3}, {MESSAGE(producer_epoch), .since = 3}),
+        FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, PRODUCER)},
+    [KAFKA_ADD_PARTITIONS_TO_TXN] = {3, 3,
+        FIELDS({MESSAGE(transactional_id)}, PRODUCER, {TOPICS({PARTITION_NUMBERS})}),
+        FIELDS({THROTTLE_TIME}, {TOPICS({PARTITIONS({PARTITION(error)})})})},
+    [KAFKA_ADD_OFFSETS_TO_TXN] = {3, 3,
+        FIELDS({MESSAGE(transactional_id)}, PRODUCER, {MESSAGE(group_id)}),
+        FIELDS({THROTTLE_TIME}, {MESSAGE(error)})},
+    [KAFKA_END_TXN] = {3, 3,
+        FIELDS({MESSAGE(transactional_id)}, PRODUCER, {MESSAGE(commits)}),
+        FIELDS({THROTTLE_TIME}, {MESSAGE(error)})},
+    [KAFKA_TXN_OFFSET_COMMIT] = {3, 3,
+        FIELDS({MESSAGE(transactional_id)}, {MESSAGE(group_id)}, PRODUCER, {MESSAGE(generation), .since = 3},
+               {MESSAGE(member_id), .since = 3}, {MESSAGE(instance_id), NULLABLE, .since = 3},
+               {TOPICS({PARTITIONS({PARTITION(offset)}, {LEADER_EPOCH, .since = 2}, {PARTITION(metadata)})})}),
+        FIELDS({THROTTLE_TIME}, {TOPICS({PARTITIONS({PARTITION(error)})})})},
     [KAFKA_DESCRIBE_CONFIGS] = {4, 4,
         FIELDS({RESOURCES({TOPIC(config_names), OF_BARE(kafka_name, name)})}, {FALSE_FLAG, .since = 1},
                {FALSE_FLAG, .since = 3}),
@@ -230,5 +248,16 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
         FIELDS({MESSAGE(wants_cluster_operations)}),
         FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, {MESSAGE(error_text), NULLABLE}, {MESSAGE(cluster_id)},
                {MESSAGE(node_id)}, {BROKERS(0)}, {MESSAGE(operations)})},
+    [KAFKA_DESCRIBE_TRANSACTIONS] = {0, 0,
+        FIELDS({MESSAGE(transactions), OF_BARE(kafka_transaction, id)}),
+        FIELDS({THROTTLE_TIME},
+               {MESSAGE(transactions), OF(kafka_transaction, {TXN(error)}, {TXN(id)}, {TXN(state)}, {TXN(timeout_ms)},
+                   {TXN(began_ms)}, {TXN(producer_id)}, {TXN(producer_epoch)},
+                   {TXN(topics), OF(kafka_topic, {TOPIC(name)}, {PARTITION_NUMBERS})})})},
+    [KAFKA_LIST_TRANSACTIONS] = {1, 0,
+        FIELDS({MESSAGE(names), OF_BARE(kafka_name, name)}, {MESSAGE(producer_ids), OF_BARE(kafka_offset, value)},
+               {MESSAGE(duration_ms), .since = 1}),
+        FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, {MESSAGE(names), OF_BARE(kafka_name, name)},
+               {MESSAGE(transactions), OF(kafka_transaction, {TXN(id)}, {TXN(producer_id)}, {TXN(state)})})},
 };
 /* clang-format on */

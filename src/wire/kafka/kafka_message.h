@@ -32,6 +32,10 @@ enum kafka_call {
     KAFKA_DELETE_TOPICS = 20,
     KAFKA_DELETE_RECORDS = 21,
     KAFKA_INIT_PRODUCER_ID = 22,
+    KAFKA_ADD_PARTITIONS_TO_TXN = 24,
+    KAFKA_ADD_OFFSETS_TO_TXN = 25,
+    KAFKA_END_TXN = 26,
+    KAFKA_TXN_OFFSET_COMMIT = 28,
     KAFKA_DESCRIBE_CONFIGS = 32,
     KAFKA_ALTER_CONFIGS = 33,
     KAFKA_DESCRIBE_LOG_DIRS = 35,
@@ -41,6 +45,8 @@ enum kafka_call {
     KAFKA_INCREMENTAL_ALTER_CONFIGS = 44,
     KAFKA_OFFSET_DELETE = 47,
     KAFKA_DESCRIBE_CLUSTER = 60,
+    KAFKA_DESCRIBE_TRANSACTIONS = 65,
+    KAFKA_LIST_TRANSACTIONS = 66,
     KAFKA_CALL_COUNT
 };
 
@@ -55,6 +61,7 @@ enum kafka_error {
     KAFKA_REQUEST_TIMED_OUT = 7,
     KAFKA_MESSAGE_TOO_LARGE = 10,
     KAFKA_OFFSET_METADATA_TOO_LARGE = 12,
+    KAFKA_COORDINATOR_LOAD_IN_PROGRESS = 14,
     KAFKA_COORDINATOR_NOT_AVAILABLE = 15,
     KAFKA_NOT_COORDINATOR = 16,
     KAFKA_INVALID_TOPIC = 17,
@@ -81,7 +88,11 @@ enum kafka_error {
     KAFKA_POLICY_VIOLATION = 44,
     KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER = 45,
     KAFKA_INVALID_PRODUCER_EPOCH = 47,
+    KAFKA_INVALID_TXN_STATE = 48,
+    KAFKA_INVALID_PRODUCER_ID_MAPPING = 49,
+    KAFKA_INVALID_TRANSACTION_TIMEOUT = 50,
     KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED = 53,
+    KAFKA_OPERATION_NOT_ATTEMPTED = 55,
     KAFKA_SASL_AUTHENTICATION_FAILED = 58,
     KAFKA_NON_EMPTY_GROUP = 68,
     KAFKA_GROUP_ID_NOT_FOUND = 69,
@@ -90,7 +101,10 @@ enum kafka_error {
     KAFKA_FENCED_INSTANCE_ID = 82,
     KAFKA_GROUP_SUBSCRIBED_TO_TOPIC = 86,
     KAFKA_INVALID_RECORD = 87,
-    KAFKA_UNKNOWN_TOPIC_ID = 100
+    KAFKA_UNSTABLE_OFFSET_COMMIT = 88,
+    KAFKA_PRODUCER_FENCED = 90,
+    KAFKA_UNKNOWN_TOPIC_ID = 100,
+    KAFKA_TRANSACTIONAL_ID_NOT_FOUND = 105
 };
 
 /* In all of these structs, bytes whose p is NULL are a null where the protocol has one, and empty elsewhere. */
@@ -128,13 +142,20 @@ struct kafka_broker {
     struct bytes host;
 };
 
+/* A consumer drops the producer's batches from this offset up to its next marker. */
+struct kafka_aborted {
+    int64_t producer_id, first_offset;
+    int64_t marker_offset; /* does not travel */
+};
+
 struct kafka_partition {
     int32_t index, leader, max_bytes, max_offsets;
     int16_t error;
-    int64_t offset, time_ms, log_start, log_end, stored_bytes;
+    int64_t offset, time_ms, log_start, log_end, stable_end, stored_bytes;
     struct bytes records, metadata, error_text;
     struct kafka_array replicas, live_replicas; /* kafka_number */
     struct kafka_array offsets;                 /* kafka_offset */
+    struct kafka_array aborted;                 /* kafka_aborted */
 };
 
 struct kafka_config {
@@ -182,6 +203,14 @@ struct kafka_group {
     struct kafka_array members, topics;
 };
 
+struct kafka_transaction {
+    struct bytes id, state;
+    int64_t producer_id, began_ms;
+    int32_t timeout_ms;
+    int16_t producer_epoch, error;
+    struct kafka_array topics;
+};
+
 struct kafka_message {
     int16_t call, version;
     int32_t correlation_id;
@@ -190,7 +219,7 @@ struct kafka_message {
     int16_t error;
     struct bytes error_text;
     struct kafka_array topics, groups, members, protocols, brokers, log_dirs;
-    struct kafka_array names;    /* kafka_name: states of groups, or SASL's mechanisms */
+    struct kafka_array names;    /* kafka_name: states of groups or transactions, or SASL's mechanisms */
     struct kafka_array versions; /* kafka_versions */
     struct kafka_array unused;   /* kafka_topic: what a fetch session is to forget */
 
@@ -203,7 +232,13 @@ struct kafka_message {
     int8_t key_type;
 
     struct bytes transactional_id;
-    int64_t producer_id;
+    int64_t producer_id, duration_ms;
+    int16_t producer_epoch;
+    int32_t transaction_timeout_ms;
+    bool commits, reads_committed, wants_stable_offsets;
+    struct kafka_array transactions;
+    struct kafka_array producer_ids; /* kafka_offset */
+
     int16_t acks;
     int32_t wait_ms, min_bytes, max_bytes, session_id;
 

@@ -33,7 +33,7 @@ static struct bytes act(struct arena *arena, struct bytes stored, uint64_t now_m
     if (request->call == KAFKA_SYNC_GROUP) group_sync(&group, request);
     if (request->call == KAFKA_HEARTBEAT) group_heartbeat(&group, request);
     if (request->call == KAFKA_LEAVE_GROUP) group_leave(&group, request->member_id, request->instance_id);
-    if (request->call == KAFKA_OFFSET_COMMIT) group_commit(&group, request);
+    if (request->call == KAFKA_OFFSET_COMMIT || request->call == KAFKA_TXN_OFFSET_COMMIT) group_commit(&group, request);
     group_subscribes_to(&group, request->group_id);
     ASSERT((group.state <= GROUP_EMPTY) == (group.member_count == 0));
     group_encode(&group, &out);

@@ -1,6 +1,7 @@
 /* kafka_offsets.c - the offsets that consumer groups commit.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "topic/group_offset.h"
+#include "base/mutation.h"
+#include "topic/pending_offset.h"
 #include "wire/kafka/kafka_internal.h"
 
 enum { METADATA_BYTES_MAX = 4096 };
@@ -20,8 +21,9 @@ static struct data_cursor *scan_group(struct data_session *s, uint32_t table, st
 
 struct offset_change {
     struct kafka_request *request;
-    uint64_t *topic_ids; /* in the order of the request */
-    bool *is_subscribed; /* likewise; for OffsetDelete */
+    uint64_t *topic_ids;                 /* in the order of the request */
+    bool *is_subscribed;                 /* likewise; for OffsetDelete */
+    struct transaction_call transaction; /* for TxnOffsetCommit */
 };
 
 static void check_partitions(struct offset_change *change)
@@ -44,20 +46,30 @@ static void check_partitions(struct offset_change *change)
 
 static enum status write_offsets(const struct group_call *call, struct error *err)
 {
-    const struct offset_change *change = call->ctx;
+    struct offset_change *change = call->ctx;
     const struct kafka_message *message = &call->request->message;
     struct data_session *s = call->request->session;
     struct buf key = {0}, value = {0};
     enum status st = ST_OK;
     size_t i = 0;
+    uint64_t deadline_ms = 0;
+    if (message->call == KAFKA_TXN_OFFSET_COMMIT) {
+        st = transaction_admit_offsets(&change->transaction, call->id, &deadline_ms, err);
+        if (st != ST_OK || change->transaction.verdict != VERDICT_DONE) return st;
+    }
     KAFKA_EACH (kafka_topic, asked, message->topics) {
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
             if (st != ST_OK || partition->error != KAFKA_OK || change->is_subscribed[i]) continue;
             group_offset_key(&key, call->id, asked->name, partition->index);
             group_offset_encode(&value, change->topic_ids[i],
                                 (struct group_offset){partition->offset, partition->metadata});
-            st = message->call == KAFKA_OFFSET_COMMIT ? data_put(s, call->table, buf_view(&key), buf_view(&value), err)
-                                                      : data_delete(s, call->table, buf_view(&key), err);
+            struct pending_offset pending = {
+                call->id,    asked->name,     partition->index, message->producer_id, message->transactional_id,
+                deadline_ms, buf_view(&value)};
+            if (message->call == KAFKA_OFFSET_DELETE) st = data_delete(s, call->table, buf_view(&key), err);
+            else if (message->call == KAFKA_OFFSET_COMMIT || MUTATION("offsets_pass_their_transaction"))
+                st = data_put(s, call->table, buf_view(&key), buf_view(&value), err);
+            else st = pending_offset_put(s, call->table, &pending, err);
             if (st == ST_OK) st = data_yield(s, err);
         }
         i++;
@@ -76,7 +88,13 @@ static void change_offsets(struct kafka_request *request, unsigned privileges,
     size_t i = 0;
     check_partitions(&change);
     if (!kafka_go_on(request)) return;
-    message->error = kafka_call_group(&call);
+    if (message->call == KAFKA_TXN_OFFSET_COMMIT) {
+        change.transaction = kafka_transaction_call(request);
+        message->error = kafka_transaction_error(
+            transaction_authorize(request->session, message->transactional_id, &request->err));
+    }
+    if (message->error == KAFKA_OK) message->error = kafka_call_group(&call);
+    if (message->error == KAFKA_OK) message->error = kafka_verdict_error(message, change.transaction.verdict);
     KAFKA_EACH (kafka_topic, asked, message->topics) {
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
             if (message->error != KAFKA_OK) partition->error = message->error;
@@ -201,9 +219,43 @@ static enum status fetch_all(struct kafka_request *request, struct kafka_group *
     return st;
 }
 
+/* The offsets that open transactions are about to change, by their keys. */
+struct unstable_offsets {
+    struct kafka_request *request;
+    struct bytes_map keys;
+    struct buf space;
+};
+
+static bool note_unstable(void *ctx, const struct pending_offset *pending)
+{
+    struct unstable_offsets *unstable = ctx;
+    struct bytes key = group_offset_key(&unstable->space, pending->group_id, pending->topic, pending->partition);
+    if (bytes_map_get(&unstable->keys, key) == NULL)
+        bytes_map_add(&unstable->keys, kafka_copy(unstable->request, key), unstable);
+    return kafka_go_on(unstable->request);
+}
+
+static void withhold_unstable(struct unstable_offsets *unstable, struct kafka_group *group)
+{
+    KAFKA_EACH (kafka_topic, topic, group->topics) {
+        KAFKA_EACH (kafka_partition, partition, topic->partitions) {
+            if (!kafka_go_on(unstable->request)) return;
+            struct bytes key = group_offset_key(&unstable->space, group->id, topic->name, partition->index);
+            if (partition->error == KAFKA_OK && bytes_map_get(&unstable->keys, key) != NULL)
+                *partition = (struct kafka_partition){partition->index, .error = KAFKA_UNSTABLE_OFFSET_COMMIT,
+                                                      .offset = -1};
+        }
+    }
+}
+
+/* Pending offsets are read first, so one that is committed meanwhile is seen in one place or the other. */
 static void fetch_of_group(struct kafka_request *request, struct kafka_group *group)
 {
+    struct unstable_offsets unstable = {request};
     group->error = kafka_authorize_group(request, group->id, MAY_READ);
+    if (group->error == KAFKA_OK && request->message.wants_stable_offsets)
+        group->error = kafka_group_error(
+            pending_offset_each(request->session, group->id, note_unstable, &unstable, &request->err));
     if (group->error == KAFKA_OK && group->topics.is_null) {
         group->error = kafka_group_error(fetch_all(request, group));
     } else {
@@ -213,6 +265,9 @@ static void fetch_of_group(struct kafka_request *request, struct kafka_group *gr
                 group->error = kafka_group_error(fetch_of_topic(request, group->id, asked));
         }
     }
+    if (unstable.keys.count != 0) withhold_unstable(&unstable, group);
+    bytes_map_deinit(&unstable.keys);
+    buf_deinit(&unstable.space);
     /* Not all clients ask again after the other code. */
     if (group->error == KAFKA_COORDINATOR_NOT_AVAILABLE) group->error = KAFKA_NOT_COORDINATOR;
     if (group->error == KAFKA_OK) return;

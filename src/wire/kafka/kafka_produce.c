@@ -1,4 +1,4 @@
-/* kafka_produce.c - Produce and InitProducerId.
+/* kafka_produce.c - Produce.
  * SPDX-License-Identifier: Apache-2.0
  *
  * A request checks its batches and queues each with the appender of its partition. An appender is a fiber that commits all that
@@ -53,6 +53,8 @@ static void answer(const struct queued_batch *queued, enum status st, const stru
         refuse(queued->request, partition, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER, "the batch is not the producer's next");
     } else if (queued->append.outcome == APPEND_OLD_EPOCH) {
         refuse(queued->request, partition, KAFKA_INVALID_PRODUCER_EPOCH, "the producer has a newer epoch");
+    } else if (queued->append.outcome == APPEND_NO_TRANSACTION) {
+        refuse(queued->request, partition, KAFKA_INVALID_TXN_STATE, "the partition is no part of an open transaction");
     } else {
         partition->offset = queued->append.first_offset;
         partition->time_ms = queued->append.append_time_ms;
@@ -163,8 +165,11 @@ static void check_batch(struct queued_batch *queued)
                     : check.status == ST_INVALID   ? KAFKA_INVALID_RECORD
                                                    : KAFKA_CORRUPT_MESSAGE;
         refuse(request, queued->partition, error, check.err.text);
-    } else if (batch->is_transactional) {
-        refuse(request, queued->partition, KAFKA_INVALID_RECORD, KAFKA_NO_TRANSACTIONS);
+    } else if (batch->is_marker) {
+        refuse(request, queued->partition, KAFKA_INVALID_RECORD, "a producer can't write a control batch");
+    } else if (batch->is_transactional && (batch->producer_id < 0 || request->message.transactional_id.p == NULL)) {
+        refuse(request, queued->partition, KAFKA_INVALID_RECORD,
+               "a transactional batch needs a producer's id and a transactional.id");
     } else if (topic_settings_check_times(&queued->topic->settings, batch->min_time_ms, batch->max_time_ms,
                                           data_wall_ms(request->server->data), &check.err) != ST_OK) {
         refuse(request, queued->partition, KAFKA_INVALID_TIMESTAMP, check.err.text);
@@ -179,8 +184,9 @@ static struct queued_batch *prepare(struct kafka_request *request, const struct 
                                     struct kafka_partition *partition)
 {
     const struct kafka_message *message = &request->message;
-    if (message->transactional_id.p != NULL) {
-        refuse(request, partition, KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, KAFKA_NO_TRANSACTIONS);
+    if (message->transactional_id.p != NULL &&
+        transaction_authorize(request->session, message->transactional_id, &request->err) != ST_OK) {
+        refuse(request, partition, KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, request->err.text);
     } else if (message->acks < ALL_ACKS || message->acks > 1) {
         refuse(request, partition, KAFKA_INVALID_REQUIRED_ACKS, "acks must be 0, 1 or -1");
     } else if ((uint32_t)partition->index >= topic->partition_count) {
@@ -195,6 +201,7 @@ static struct queued_batch *prepare(struct kafka_request *request, const struct 
     } else {
         struct queued_batch *queued = ARENA_NEW(&request->arena, struct queued_batch);
         *queued = (struct queued_batch){.request = request, .topic = topic, .partition = partition};
+        queued->append.transactional_id = message->transactional_id;
         check_batch(queued);
         if (partition->error == KAFKA_OK) return queued;
     }
@@ -214,12 +221,4 @@ void kafka_produce(struct kafka_request *request)
             if (queued != NULL) enqueue(queued);
         }
     }
-}
-
-void kafka_init_producer_id(struct kafka_request *request)
-{
-    struct kafka_message *message = &request->message;
-    message->producer_id = -1;
-    if (message->transactional_id.p != NULL) message->error = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    else message->error = kafka_group_error(topic_new_producer(request->session, &message->producer_id, &request->err));
 }

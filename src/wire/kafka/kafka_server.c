@@ -25,6 +25,7 @@ struct kafka_connection {
     struct connection base;
     bool is_running; /* a request has a fiber */
     struct kafka_login login;
+    uint64_t number; /* drawn at its first use */
 };
 
 struct job {
@@ -60,6 +61,10 @@ static const struct {
     [KAFKA_DELETE_TOPICS] = {"DeleteTopics", kafka_delete_topics, true},
     [KAFKA_DELETE_RECORDS] = {"DeleteRecords", kafka_delete_records, true},
     [KAFKA_INIT_PRODUCER_ID] = {"InitProducerId", kafka_init_producer_id},
+    [KAFKA_ADD_PARTITIONS_TO_TXN] = {"AddPartitionsToTxn", kafka_add_partitions_to_txn},
+    [KAFKA_ADD_OFFSETS_TO_TXN] = {"AddOffsetsToTxn", kafka_add_offsets_to_txn, true},
+    [KAFKA_END_TXN] = {"EndTxn", kafka_end_txn, true},
+    [KAFKA_TXN_OFFSET_COMMIT] = {"TxnOffsetCommit", kafka_offset_commit, true},
     [KAFKA_DESCRIBE_CONFIGS] = {"DescribeConfigs", kafka_describe_configs},
     [KAFKA_ALTER_CONFIGS] = {"AlterConfigs", kafka_alter_topics, true},
     [KAFKA_DESCRIBE_LOG_DIRS] = {"DescribeLogDirs", kafka_describe_log_dirs},
@@ -69,6 +74,8 @@ static const struct {
     [KAFKA_INCREMENTAL_ALTER_CONFIGS] = {"IncrementalAlterConfigs", kafka_alter_topics, true},
     [KAFKA_OFFSET_DELETE] = {"OffsetDelete", kafka_offset_delete, true},
     [KAFKA_DESCRIBE_CLUSTER] = {"DescribeCluster", kafka_describe_cluster},
+    [KAFKA_DESCRIBE_TRANSACTIONS] = {"DescribeTransactions", kafka_describe_transactions},
+    [KAFKA_LIST_TRANSACTIONS] = {"ListTransactions", kafka_list_transactions},
 };
 
 static struct kafka_connection *kafka_of(struct connection *base)
@@ -111,6 +118,13 @@ void kafka_release(struct kafka_request *request)
     ASSERT(job_of(request)->holds != 0);
     job_of(request)->holds--;
     connection_advance(request->connection);
+}
+
+uint64_t kafka_connection_number(struct kafka_request *request)
+{
+    struct kafka_connection *connection = kafka_of(request->connection);
+    while (connection->number < FIRST_CONNECTION) connection->number = env_random_u64(request->server->env);
+    return connection->number;
 }
 
 static bool is_logged_in(struct connection *base)
@@ -293,6 +307,8 @@ struct kafka_server *kafka_server_new(struct data *data, bool does_upkeep)
     if (does_upkeep) topic_upkeep_start(data);
     return server;
 }
+
+void kafka_server_set_auto_topics(struct kafka_server *server, bool creates) { server->no_auto_topics = !creates; }
 
 void kafka_server_free(struct kafka_server *server)
 {

@@ -174,7 +174,10 @@ static void list_broker_settings(struct kafka_request *request, struct kafka_top
                     {"log.segment.bytes", TOPIC_SEGMENT_BYTES},
                     {"message.max.bytes", TOPIC_MAX_MESSAGE_BYTES},
                     {"min.insync.replicas", TOPIC_MIN_INSYNC_REPLICAS}};
-    add_config(request, asked, "auto.create.topics.enable", "true", TOPIC_TYPE_BOOLEAN, true);
+    bool creates = !request->server->of_default->no_auto_topics;
+    add_config(request, asked, "auto.create.topics.enable", creates ? "true" : "false", TOPIC_TYPE_BOOLEAN, true);
+    add_config(request, asked, "transaction.max.timeout.ms",
+               arena_printf(&request->arena, "%d", TRANSACTION_TIMEOUT_MAX_MS), TOPIC_TYPE_INT, true);
     add_config(request, asked, "delete.topic.enable", "true", TOPIC_TYPE_BOOLEAN, true);
     add_config(request, asked, "num.partitions", "1", TOPIC_TYPE_INT, true);
     for (size_t i = 0; i < ARRAY_COUNT(defaults); i++) {
