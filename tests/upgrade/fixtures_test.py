@@ -77,6 +77,15 @@ def check_stored_view(node):
     wait_until(lambda: sql("TABLE gauge_hours ORDER BY 1") == sql(f"{query} ORDER BY 1"), "the view has caught up")
 
 
+def check_stored_topic(node):
+    """It takes transactions after its stored records."""
+    topic = f"events{ROUNDS[0]}"
+    for end, number in [("abort", 1), ("commit", 2)]:
+        must_run(node, f"until kafka transaction {topic} upgraded {end} {number}")
+    query = f"SELECT DISTINCT translate(_value, chr(34), '') v FROM read_topic('{topic}') AS t (_value text)"
+    assert set(must_run(node, f'cairn sql --address $address --csv "{query}"').splitlines()) == {"v", "{n: 7}", "2"}
+
+
 def main(binary, name):
     fixture = json.loads((FIXTURES / f"{name}.json").read_text())
     reads = fixture["reads"]
@@ -92,6 +101,8 @@ def main(binary, name):
         check_directories(cluster, reads)
         if fixture["cluster_version"] >= 2 and not in_regions:
             check_stored_view(cluster.nodes[0])
+        if fixture["cluster_version"] >= 3 and not in_regions:
+            check_stored_topic(cluster.nodes[0])
     print(f"{len(reads)} reads answer as they did at cluster version {fixture['cluster_version']}")
 
 

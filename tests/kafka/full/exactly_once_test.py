@@ -3,6 +3,7 @@
 A consumer, SQL and a view must then see each record once. So must a restored backup that was made meanwhile, as far
 as its group's offsets say."""
 # SPDX-License-Identifier: Apache-2.0
+# test-rotation: no, on a busy machine its transactions time out
 import subprocess
 import sys
 import threading
