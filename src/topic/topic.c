@@ -25,10 +25,17 @@ static struct bytes key_of(struct definition_key *key, struct bytes name)
 
 enum status topic_corrupt(struct error *err) { return error_set(err, ST_CORRUPT, "a row of a topic can't be read"); }
 
+enum status topic_require_version(struct data_session *s, uint32_t needed, const char *feature, struct error *err)
+{
+    struct gate *gate = data_gate(data_of(s));
+    if (gate_catalog(gate) == NULL) return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster yet");
+    return gate_require_version(gate, needed, feature, err);
+}
+
 enum status topic_table(struct data_session *s, bool creates, uint32_t *out_table, struct error *err)
 {
     if (!creates) return data_internal_table_open(s, TOPIC_TABLE, out_table, err);
-    enum status st = gate_require_version(data_gate(data_of(s)), CLUSTER_VERSION_3, "Kafka's topics and groups", err);
+    enum status st = topic_require_version(s, CLUSTER_VERSION_3, "Kafka's topics and groups", err);
     return st == ST_OK ? data_internal_table(s, TOPIC_TABLE, out_table, err) : st;
 }
 

@@ -2,6 +2,7 @@
 """A node that can't join its cluster has no catalog. It says so, and never answers that the cluster is empty."""
 # SPDX-License-Identifier: Apache-2.0
 import socket
+import struct
 import sys
 import tempfile
 from pathlib import Path
@@ -36,6 +37,14 @@ def check_transactions(client):
     assert "discarded" in [answer_to(client, command) for command in ("WATCH a", "MULTI", "EXEC")][-1]
 
 
+def check_kafka(node):
+    """A transactional producer gets COORDINATOR_NOT_AVAILABLE, after which it tries again."""
+    init_producer_id = struct.pack(">hhihh1si", 22, 0, 0, 0, 1, b"t", 1000)
+    with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as peer:
+        peer.sendall(struct.pack(">i", len(init_producer_id)) + init_producer_id)
+        assert peer.makefile("rb").read(14)[12:] == struct.pack(">h", 15)
+
+
 def check(node):
     client = redis.Redis(node.host, node.port, socket_timeout=PATIENCE_SECONDS)
     wait_until(lambda: answers_ping(client), "the node answers PING")
@@ -43,6 +52,7 @@ def check(node):
         answer = answer_to(client, command)
         assert answer.startswith("UNAVAILABLE") and "no catalog yet" in answer, (command, answer)
     check_transactions(client)
+    check_kafka(node)
     for route in ROUTES:
         status, body = node.http("GET", route)
         assert status == 503 and b"no catalog yet" in body, (route, status, body)

@@ -73,6 +73,12 @@ static bool search_batch(void *ctx, const struct stored_batch *stored)
     struct search *s = ctx;
     struct error *err = &s->request->err;
     struct topic_record record;
+    if (!stored_batch_counts(stored)) {
+        s->offset = stored->end;
+        s->bytes_read += stored->encoded.n;
+        s->is_full = s->bytes_read > BYTES_READ_MAX;
+        return !s->is_full;
+    }
     s->status = topic_log_open_batch(&s->log, &stored->batch, &s->cursor, err);
     while (s->status == ST_OK && record_cursor_next(&s->cursor, &record)) {
         s->status = data_yield(s->log.session, err);
@@ -94,9 +100,10 @@ static enum status search_partition(struct search *s, int64_t start)
     struct topic_head head;
     enum status st = topic_log_head(&s->log, &head, &s->request->err);
     if (st != ST_OK) return st;
-    if (s->offset < 0) s->offset = start < 0 ? head.end + start : start;
+    if (s->offset < 0) s->offset = start < 0 ? topic_stable_end(&head) + start : start;
     s->offset = MAX(s->offset, head.start);
-    st = topic_log_read(&s->log, s->offset, head.end, search_batch, s, &s->request->err);
+    st = topic_log_read_stable(&s->log, s->offset, topic_stable_end(&head), head.aborts_end, search_batch, s,
+                               &s->request->err);
     return st != ST_OK ? st : s->status;
 }
 

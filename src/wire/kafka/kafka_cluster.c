@@ -235,6 +235,7 @@ static void find_coordinator(struct kafka_request *request, struct kafka_group *
         st = error_set(&request->err, ST_INVALID, "only groups and transactions have coordinators");
     if (st != ST_OK) {
         group->error = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED; /* clients try again after most other codes */
+        if (st == ST_UNAVAILABLE) group->error = KAFKA_COORDINATOR_NOT_AVAILABLE;
         group->error_text = kafka_error_text(request);
         return;
     }

@@ -186,7 +186,9 @@ static struct queued_batch *prepare(struct kafka_request *request, const struct 
     const struct kafka_message *message = &request->message;
     if (message->transactional_id.p != NULL &&
         transaction_authorize(request->session, message->transactional_id, &request->err) != ST_OK) {
-        refuse(request, partition, KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, request->err.text);
+        bool may_pass = request->err.status == ST_UNAVAILABLE;
+        refuse(request, partition, may_pass ? KAFKA_NOT_LEADER : KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+               request->err.text);
     } else if (message->acks < ALL_ACKS || message->acks > 1) {
         refuse(request, partition, KAFKA_INVALID_REQUIRED_ACKS, "acks must be 0, 1 or -1");
     } else if ((uint32_t)partition->index >= topic->partition_count) {
