@@ -49,8 +49,9 @@ static void look_at(struct search *s, const struct catalog_table *other)
         if (relative == NULL || relative->dropped) continue;
         keys += relative->counters.keys;
         s->found.one_is_writing |= s->is_writing(relative);
-        s->found.parent_is_coming |= !catalog_is_branch(other) && relative->applied == 0 &&
-                                     replica_leader_store(relative) != 0;
+        if (catalog_is_branch(other) || relative->applied != 0) continue;
+        s->found.parent_may_come = true;
+        s->found.parent_is_coming |= replica_leader_store(relative) != 0;
     }
     if (keys == 0) return;
     uint32_t family = catalog_family(s->table);

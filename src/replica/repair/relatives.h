@@ -15,6 +15,7 @@ struct relatives {
     bool has_family;       /* in the catalog, whether or not on this store */
     bool gives_way;        /* it is a branch, and not the oldest table that is left of its family */
     bool parent_is_coming; /* its parent's replica has a leader, and no rows yet */
+    bool parent_may_come;  /* its parent's replica has no rows yet, with a leader or without */
     bool one_is_writing;   /* the files of a snapshot */
     struct similar_tables similar;
 };

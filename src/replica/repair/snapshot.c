@@ -61,7 +61,8 @@ enum ack_status { ACK_OK, ACK_FAILED, ACK_INSTALLED, ACK_LOST };
 
 #define PATIENCE_MAX_NS (120 * NS_PER_S)
 #define REFUSED_MAX_NS  (16 * NS_PER_S)
-#define CATCH_UP_FACTOR 4 /* times as long as its copy took, the log is kept for a replica */
+#define ELECTION_NS     (IDLE_NS / 2) /* a clone waits this long for its parent to get a leader */
+#define CATCH_UP_FACTOR 4             /* times as long as its copy took, the log is kept for a replica */
 
 struct chunk {
     struct link link;
@@ -883,7 +884,9 @@ static bool may_begin(struct snapshot_receive *s)
 {
     s->relatives = relatives_of(s->replica, s->counters.keys, is_writing);
     if (s->replica->applied != 0 || MUTATION("branches_rebuilt_first")) return true;
-    if (!s->relatives.parent_is_coming) return !s->relatives.one_is_writing;
+    /* What took this store's rows may also have cost the parent its leader. But a parent without a majority must not hold its clones up. */
+    bool awaits_election = s->relatives.parent_may_come && host_now(s->replica->host) < s->begun_ns + ELECTION_NS;
+    if (!s->relatives.parent_is_coming) return !awaits_election && !s->relatives.one_is_writing;
     receive_abort(s, "the table that it was cloned from comes first");
     return false;
 }
