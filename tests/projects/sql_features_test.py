@@ -40,6 +40,10 @@ def check_roles(nodes, shop, sql):
     for verb in ("ROLE", "SESSION AUTHORIZATION"):
         assert sql.value(f'SET LOCAL {verb} "clerk~shop"; SELECT current_user') == "clerk"
     assert sql.value("SELECT has_database_privilege('clerk~shop', 'cairn', 'create')")
+    long_name = "r" * 60  # its login is longer than an identifier
+    sql.rows(f"""CREATE ROLE {long_name}; ALTER SCHEMA own OWNER TO "{long_name}~shop" """)
+    assert sql.value("SELECT pg_get_userbyid(nspowner) FROM pg_namespace WHERE nspname = 'own'") == long_name
+    sql.rows(f"ALTER SCHEMA own OWNER TO app; DROP ROLE {long_name}")
     assert not sql.connection.notices, sql.connection.notices  # an unknown owner is only a warning
     sql.refuses('GRANT SELECT ON private TO "app~blog"', "42704")
     login = replace(shop, user="clerk~shop", password="a-long-password")
