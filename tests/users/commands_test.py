@@ -94,7 +94,7 @@ def the_console_opens_under_the_names_of_the_certificate(root):
     reads = ["/console/", "/console/main.js", "/logs/people.csv", *re.findall(r"\bget\('(/.*?)'", scripts),
              *(f"/api/console/nodes/2/{page}" for page in pages)]
     posts = {"sql": {"sql": "SELECT 1"}, "keys": {"table": "default"}, "value": {"table": "default", "key": "6b"},
-             "backups": {}, "topics": {"search": ""}}
+             "backups": {}, "topics": {"search": ""}, "project": {}}
     assert set(re.findall(r"\bpost\('(\w+)'", scripts)) == set(posts) and len(reads) > 10
     for path, body in [*((path, None) for path in reads), *((f"/api/console/{name}", posts[name]) for name in posts)]:
         status, answer = browse(root, "Console.Example", path, body)
