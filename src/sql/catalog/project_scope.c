@@ -47,7 +47,8 @@ const char *project_role_name(struct sql_txn *txn, const char *name)
     const char *mark = name != NULL ? strchr(name, PROJECT_MARK) : NULL;
     const char *project = mark != NULL && mark != name ? sql_txn_project_name(txn) : NULL;
     if (project == NULL) return name;
-    bool may_be_cut = strlen(name) == ROLE_NAME_MAX; /* the parser shortens a longer identifier */
-    if ((may_be_cut ? strncmp(mark + 1, project, strlen(mark + 1)) : strcmp(mark + 1, project)) != 0) return name;
+    struct bytes given = bytes_str(mark + 1), own = bytes_str(project);
+    if (strlen(name) == ROLE_NAME_MAX) own.n = MIN(own.n, given.n); /* the parser cuts a longer identifier */
+    if (!bytes_equal(given, own)) return name;
     return arena_string(&txn->arena, bytes_of(name, (size_t)(mark - name)));
 }
