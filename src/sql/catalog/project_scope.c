@@ -46,6 +46,9 @@ const char *project_role_name(struct sql_txn *txn, const char *name)
 {
     const char *mark = name != NULL ? strchr(name, PROJECT_MARK) : NULL;
     const char *project = mark != NULL && mark != name ? sql_txn_project_name(txn) : NULL;
-    if (project == NULL || strcmp(mark + 1, project) != 0) return name;
+    if (project == NULL) return name;
+    struct bytes given = bytes_str(mark + 1), own = bytes_str(project);
+    if (strlen(name) == ROLE_NAME_MAX) own.n = MIN(own.n, given.n); /* the parser cuts a longer identifier */
+    if (!bytes_equal(given, own)) return name;
     return arena_string(&txn->arena, bytes_of(name, (size_t)(mark - name)));
 }
