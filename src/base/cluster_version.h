@@ -72,6 +72,8 @@ enum cluster_feature {
     FEATURE_CLIENT_NETWORKS = CLUSTER_VERSION_5,  /* a node advertises an address to the clients of each network */
     FEATURE_REMOTE_CANCEL = CLUSTER_VERSION_5,    /* a node forwards a cancel request to the session's node */
     FEATURE_TEXT_LANGUAGES = CLUSTER_VERSION_5,   /* a document chooses its language under a text index */
+    FEATURE_MIRRORED_TOPICS = CLUSTER_VERSION_5,  /* batches above 12 MiB, and more values of settings of topics */
+    FEATURE_KNOWN_ENCRYPTION = CLUSTER_VERSION_5, /* nodes announce whether they encrypt their disks */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

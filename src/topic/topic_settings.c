@@ -8,8 +8,6 @@
 #include "base/cluster_version.h"
 #include "topic/codec.h"
 
-enum { FEATURE_MIRRORED_TOPICS = CLUSTER_VERSION_5 };
-
 #define NO_LIMIT "9223372036854775807"
 
 const struct topic_setting_info topic_setting_infos[TOPIC_SETTING_COUNT] = {

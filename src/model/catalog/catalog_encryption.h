@@ -11,8 +11,6 @@
 
 #include "model/catalog/catalog.h"
 
-enum { FEATURE_KNOWN_ENCRYPTION = CLUSTER_VERSION_5 };
-
 enum disk_encryption { DISKS_UNANNOUNCED, DISKS_PLAIN, DISKS_ENCRYPTED };
 
 /* Of all nodes that have not been removed: one plain node decides, and else one that has not announced. *out_node is that node. */
