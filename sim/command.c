@@ -96,11 +96,11 @@ static const char help[] =
     "  --log           print what the nodes report, with virtual times\n"
     "  --history FILE  write what the clients did, one JSON object a line\n"
     "  --matrix        profiles `levels` and `multi`; prints what each checker found in each mode and at each level\n"
-    "  --detect        detectors alone: how soon 3, 30 and 300 nodes know of each kind of fault (docs/internals/failure-detection.md);\n"
+    "  --detect        detectors alone: how soon 3, 30 and 300 nodes know of each kind of fault (src/cluster/watch/README.md);\n"
     "                  of the other options only --seed and --seeds\n"
     "  --raft-trace FILE [--trace-partition P]\n"
     "                  write what the rafts of partition P (default 2) do, from the moment when all nodes have settled, for etcd's\n"
-    "                  TLA+ specification (docs/internals/testing.md)\n"
+    "                  TLA+ specification (tests/README.md)\n"
     "  --scale         another run, without clients and faults: --nodes N (default 30) join, tables of --partitions P (default\n"
     "                  3000) are made, a node is lost and another one joins; prints what each part took\n";
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# raft_trace_check.sh FILE…: is each line of a raft trace (docs/internals/testing.md) a step that raft may take after those before it?
+# raft_trace_check.sh FILE…: is each line of a raft trace (tests/README.md) a step that raft may take after those before it?
 # SPDX-License-Identifier: Apache-2.0
 #
 # A state machine per node, written from the Raft paper (figure 2) and independent of Cairn's: the log's terms, votes, what a

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   for clients that speak RESP, whatever they ask for: its command as it was sent, the reply as JSON (an error in its place), when both were, and the outcome: ok, failed, unknown.
- *            docs/internals/simulator.md has examples.
+ *            sim/README.md has examples.
  * Use:       one struct a client, which has one command under way at a time. `out` NULL: nothing is written.
  * Ownership: the caller's memory; nothing to release. */
 #ifndef CAIRN_SIM_HISTORY_LINE_H

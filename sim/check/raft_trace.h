@@ -1,7 +1,7 @@
 /* raft_trace.h - writes what the rafts of one partition do as JSON lines, in the form that etcd's TLA+ specification of raft reads.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a second judge, written by others, for the same runs (docs/internals/testing.md says how transitions are mapped).
+ * Purpose:   a second judge, written by others, for the same runs (tests/README.md says how transitions are mapped).
  * The end:   the trace ends before the first transition that the specification has no word for; that is no failure.
  * Ownership: the harness's memory; the file is open until sim_raft_trace_free. */
 #ifndef CAIRN_SIM_RAFT_TRACE_H

@@ -1,7 +1,7 @@
 /* home.h - where data lives, and what it must survive.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   the value that tables and key ranges have (docs/internals/regions.md). A field that is zero is inherited: a range
+ * Purpose:   the value that tables and key ranges have (src/cluster/plan/README.md). A field that is zero is inherited: a range
  *            takes it from its table, and the internal table "x.y" from "x".
  * Errors:    ST_INVALID: no such value. The home is then as it was.
  * Threading: pure. */

@@ -44,7 +44,7 @@ static inline bool level_equal(const struct level *a, const struct level *b)
 }
 struct level level_of_quorum(struct quorum q);
 struct quorum level_quorum(const struct level *l); /* of another level: one */
-/* The replicas of a merging table that a read or write at this level needs (docs/internals/multi-master.md).
+/* The replicas of a merging table that a read or write at this level needs (src/router/multi/README.md).
  * unsettled: what the level has to find may be on fewer than a majority. */
 struct quorum level_needs(const struct level *l, bool write, bool unsettled);
 bool level_valid(const struct level *l); /* of bytes that came from elsewhere */

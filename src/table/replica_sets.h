@@ -3,7 +3,7 @@
  *
  * Purpose:   the slots are cut into equal intervals, and the keys of each are held by a *replica set*. Users see a set as one partition.
  *            In the catalog each of its replicas is a partition with a single voter, so that it takes writes without the others
- *            (docs/internals/multi-master.md).
+ *            (src/router/multi/README.md).
  * Layout:    the replicas of a set divide its interval among themselves, and each keeps all rows in its first slot. 2 sets of 3:
  *              keys of slots     0 ........... 8191 | 8192 ........ 16383
  *              rows in slots     0    2730    5461  | 8192  10922   13653

@@ -1,7 +1,7 @@
 /* salt.h - one key of an ordinary table that is salted: its states, its bounds, and the words for them at every door.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   the parts of such a key lie in a table of their own, of a kind whose keys have parts (docs/internals/spread-keys.md).
+ * Purpose:   the parts of such a key lie in a table of their own, of a kind whose keys have parts (src/wire/resp/spread/README.md).
  * Errors:    ST_INVALID; the text says what is allowed.
  * Threading: pure. */
 #ifndef CAIRN_TABLE_SALT_H

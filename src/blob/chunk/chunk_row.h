@@ -1,7 +1,7 @@
 /* chunk_row.h - the rows that say where chunks are, and which blobs are being written or freed.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    keys and values of the chunk store's rows in the table of files (docs/internals/files.md has the formats).
+ * Purpose:    keys and values of the chunk store's rows in the table of files (src/blob/README.md has the formats).
  * Threading:  pure. */
 #ifndef CAIRN_BLOB_CHUNK_CHUNK_ROW_H
 #define CAIRN_BLOB_CHUNK_CHUNK_ROW_H

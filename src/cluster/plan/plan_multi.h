@@ -1,7 +1,7 @@
 /* plan_multi.h - what multi tables need beyond the moves of plan.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a replica on a lost node is replaced where that is safe (docs/internals/multi-master.md); a stranded one is
+ * Purpose:   a replica on a lost node is replaced where that is safe (src/router/multi/README.md); a stranded one is
  *            released when its node has been removed; a table that has outgrown its partitions gets twice as many.
  * Cost:      one pass over the partitions of multi tables; one over all partitions if a replica has to be placed.
  * Threading: pure. */

@@ -301,7 +301,7 @@ static int64_t median(int64_t *v, unsigned n)
     return llabs(v[(n - 1) / 2]) < llabs(v[n / 2]) ? v[(n - 1) / 2] : v[n / 2];
 }
 
-/* Is this node's wall clock outvoted? That fences it (docs/internals/failure-detection.md), so it takes a majority of the cluster, or
+/* Is this node's wall clock outvoted? That fences it (src/cluster/watch/README.md), so it takes a majority of the cluster, or
  * of the sample in a large one, who agree with each other and are not outvoted themselves. The verdict holds until as many live nodes
  * agree with this one as contradict it; a node that hears nobody learns nothing new. */
 static bool clock_is_off(const struct swim *s, bool was_off)

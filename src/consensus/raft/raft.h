@@ -45,7 +45,7 @@ struct raft_member {
     uint8_t roles;
 };
 
-/* Which disks must have a write before its client is answered, beside those of a majority (docs/internals/replication.md).
+/* Which disks must have a write before its client is answered, beside those of a majority (src/replica/README.md).
  * The raft itself minds only IN_SYNC: commits, leases and reads then need every voter that is in sync. Elections never do. */
 enum raft_acks {
     RAFT_ACKS_MAJORITY, /* no others */
@@ -159,7 +159,7 @@ struct raft_limits {
     uint64_t notice_ns;   /* a commit that no append carries is told to followers after this; 0: at once */
 };
 
-/* What a tracer is told, for tests (docs/internals/testing.md). It may look at the raft and change nothing. */
+/* What a tracer is told, for tests (tests/README.md). It may look at the raft and change nothing. */
 enum raft_trace_kind {
     RAFT_TRACE_START,     /* raft_start is done */
     RAFT_TRACE_RECEIVE,   /* a message will be looked at */
@@ -352,8 +352,8 @@ enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64
 #define RAFT_ERA_TERMS (UINT64_C(1) << 30) /* a multiple of what recoveries add to terms */
 enum raft_claim {
     RAFT_CLAIM_NONE,
-    RAFT_CLAIM_PAIR,    /* it is one of two voters (docs/internals/replication.md) */
-    RAFT_CLAIM_IN_SYNC, /* it is in sync, unless a leader was told otherwise since (docs/internals/replication.md) */
+    RAFT_CLAIM_PAIR,    /* it is one of two voters (src/replica/README.md) */
+    RAFT_CLAIM_IN_SYNC, /* it is in sync, unless a leader was told otherwise since (src/replica/README.md) */
 };
 /* Could this replica go on as the only voter, and lose nothing? It can if it is part of every commit and lease, its log is whole, and
  * nobody leads or holds its promise. Others may find the same: an arbiter must choose one of them. */

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   keyspace k is the schema k, with an empty table "$keyspace" whose comment is the keyspace's definition in CQL.
- *            Table t is the table "t$rows", whose comment is likewise, and the view t. docs/internals/cql.md has the rows.
+ *            Table t is the table "t$rows", whose comment is likewise, and the view t. src/cql/README.md has the rows.
  * Threading: pure. */
 #ifndef CAIRN_CQL_SCHEMA_CQL_SCHEMA_H
 #define CAIRN_CQL_SCHEMA_CQL_SCHEMA_H

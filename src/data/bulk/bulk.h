@@ -1,7 +1,7 @@
 /* bulk.h - loads any number of new keys into an internal table, outside transactions.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    sorts keys and values, and sends them to their partitions as bulk runs (docs/internals/bulk.md). They take no locks
+ * Purpose:    sorts keys and values, and sends them to their partitions as bulk runs (src/data/bulk/README.md). They take no locks
  *             and leave no history or change feed, and each run takes effect by itself. So use it only for keys that nobody else
  *             reads or writes until a transaction publishes them, and that are deleted as garbage if none does.
  * Memory:     about options.memory_bytes. Keys that come in order are sent as they come; others are sorted in a temporary file.

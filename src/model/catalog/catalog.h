@@ -185,7 +185,7 @@ struct catalog_recovery {
     uint64_t replica_id;   /* 0: no copy was left, and it began anew, empty */
     uint64_t index, at_ms; /* of the last entry that the copy had */
 };
-/* The latest grant to a voter to go on without the others (docs/internals/replication.md). */
+/* The latest grant to a voter to go on without the others (src/replica/README.md). */
 struct catalog_takeover {
     uint64_t
         epoch; /* at which it was given; 0: none ever was. It is void once the group's configuration has this epoch */

@@ -3,7 +3,7 @@
  *
  * Purpose:   every leader of an asynchronous partition registers its term. Unless it can prove that it has all that its predecessors
  *            acknowledged, that records a loss: open-ended, until the former leader says how far it had acknowledged. Its last report
- *            is a lower bound meanwhile. The three may come in any order (docs/internals/replication.md).
+ *            is a lower bound meanwhile. The three may come in any order (src/replica/README.md).
  * Rows:      settings, described in docs/internals/formats.md.
  * Bounds:    losses are numbered from 1; the latest CATALOG_LOSSES_KEPT are kept, whatever becomes of their partitions. A registered
  *            term goes with its partition.

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   REPLACE starts a replica anew on another store. The former one may have writes that no other has, so it stays in the catalog
- *            as *stranded* until RELEASE: its node has merged them into the set, or was removed (docs/internals/multi-master.md).
+ *            as *stranded* until RELEASE: its node has merged them into the set, or was removed (src/router/multi/README.md).
  * Threading: pure. */
 #ifndef CAIRN_MODEL_CATALOG_SET_H
 #define CAIRN_MODEL_CATALOG_SET_H

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    the encoding of a run, shared by the loader (data/bulk/bulk.h), its temporary files and the op TXN_OP_RUN.
- *             docs/internals/bulk.md explains when rows may be written in this way.
+ *             src/data/bulk/README.md explains when rows may be written in this way.
  * Threading:  pure.
  *
  * The op's body, after struct txn_header:

@@ -234,7 +234,7 @@ static unsigned needed(const json_t *catalog, uint64_t table, size_t replicas)
 
 /* A replica of a multi table that has forgotten something must not go on from what it has: it would give new writes the names of old
  * ones, which others then take for seen, and accept what it had promised to refuse. It begins anew, and gets all from the others, as
- * one does whose disk is lost (docs/internals/multi-master.md). Too few others: it is taken as it is. */
+ * one does whose disk is lost (src/router/multi/README.md). Too few others: it is taken as it is. */
 static void begin_anew(struct recover_plan *p, const json_t *catalog)
 {
     const json_t *partitions = json_object_get(catalog, "partitions");

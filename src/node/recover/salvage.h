@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a replica of a merging table that was replaced while its node was away may have acknowledged writes that no other has
- *            (docs/internals/multi-master.md). Merging is idempotent, so after a restart this begins again.
+ *            (src/router/multi/README.md). Merging is idempotent, so after a restart this begins again.
  * Bounds:    one replica of a shard at a time, and one page of its keys.
  * Threading: the shard's. */
 #ifndef CAIRN_NODE_SALVAGE_H

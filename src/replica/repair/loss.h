@@ -3,7 +3,7 @@
  *
  * Purpose:   a new leader registers its term with the catalog, which records a possible loss; the former leader, whenever it is back, tells how
  *            far it had acknowledged (model/catalog_loss.h). A replica keeps a session waiting whose gate has not heard of its term.
- *            docs/internals/replication.md has the argument.
+ *            src/replica/README.md has the argument.
  * Threading: the replica's shard. */
 #ifndef CAIRN_REPLICA_LOSS_H
 #define CAIRN_REPLICA_LOSS_H

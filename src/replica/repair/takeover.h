@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   one of two voters has every committed entry, and so has a voter that is in sync. It may go on alone, provided the others
- *            do not: the catalog is the arbiter. docs/internals/replication.md has the argument.
+ *            do not: the catalog is the arbiter. src/replica/README.md has the argument.
  *
  *              leaderless --(for a second)--> asks the catalog --(granted)--> sole voter; the others are learners until they have caught up
  *

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A write is applied once it is committed: from then on no change of leaders takes it back. Its answer may have to wait for more disks,
- * by the rule in the group's configuration (enum raft_acks, docs/internals/replication.md). */
+ * by the rule in the group's configuration (enum raft_acks, src/replica/README.md). */
 #include <stdio.h>
 
 #include "base/mutation.h"

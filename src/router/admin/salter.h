@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   the catalog says in which state each salted key is (table/salt.h). Where meta leads, the salter does what that state asks for,
- *            with the ops of model/kv_seal.h, and records the next one. docs/internals/spread-keys.md.
+ *            with the ops of model/kv_seal.h, and records the next one. src/wire/resp/spread/README.md.
  * Pauses:    commands on the key wait while its value moves. Salting is given up if that takes more than a few seconds; unsalting takes as
  *            long as it needs.
  * Failures:  a step that fails is repeated; the next leader of meta begins the state anew. Every op may be repeated or late, so two salters

@@ -133,7 +133,7 @@ uint64_t gate_self(const struct gate *g); /* this node's id */
 const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, const struct point *at);
 bool gate_leads(struct gate *g, uint32_t table, const struct point *at); /* does this node lead it now? */
 /* Does the answer of a multi table's replica count toward a quorum of its set as that was at r->epoch? Not if the replica has been
- * replaced, nor if it knows of a later replacement of any (docs/internals/multi-master.md). */
+ * replaced, nor if it knows of a later replacement of any (src/router/multi/README.md). */
 bool gate_answer_counts(struct gate *g, const struct request *r);
 
 /* How far another node is: by its zone and region, then by what messages to it take. Those that take about the same are equal.

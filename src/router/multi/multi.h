@@ -3,7 +3,7 @@
  *
  * Purpose:   a write begins with what as many replicas have as were asked for, so it replaces what was acknowledged so before. It is made by
  *            one replica, the nearest that answers, and its whole value sent to the others; the caller is answered as soon as as many
- *            have it. A read merges what as many have (docs/internals/multi-master.md). Who asks for one alone is spared the reading.
+ *            have it. A read merges what as many have (src/router/multi/README.md). Who asks for one alone is spared the reading.
  * Settling:  a read whose quorum settles (table/quorum.h) is answered only when a majority has the merged value, so that no later
  *            read of a majority finds less.
  * Repair:    whoever lacks something when a read is over is sent the whole. A key that a replica did not acknowledge is noted

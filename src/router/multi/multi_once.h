@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   attempts with the same id exclude one another: each writes a claim (model/kv_claim.h) to a majority, then reads a majority,
- *            and goes on only if it finds no other claim. Of two attempts at least one sees the other (docs/internals/multi-master.md).
+ *            and goes on only if it finds no other claim. Of two attempts at least one sees the other (src/router/multi/README.md).
  * Outcomes:  ST_OK: the answer's result is the command's, and a majority has the outcome. A ONCE or CLOSE that fails is
  *            ST_OUTCOME_UNKNOWN even if this attempt did nothing, for another one may have.
  * Bounds:    a fixed number of requests to multi.h, one at a time.

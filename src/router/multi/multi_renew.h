@@ -5,7 +5,7 @@
  *            remember it. Its node asks all others for their registers, and has a majority of those others agree anew on what each
  *            holds (agreed.h). After that every majority, also one with the new replica in it, has somebody who knows the newest
  *            value, and nothing that was proposed before can be chosen any more. Then the catalog is told that the replica counts.
- *            docs/internals/multi-master.md has the argument.
+ *            src/router/multi/README.md has the argument.
  * Bounds:    a page of keys, and RENEW_MAX of them at a time.
  * Threading: the gate's shard; one a node. */
 #ifndef CAIRN_ROUTER_MULTI_MULTI_RENEW_H

@@ -3,7 +3,7 @@
  *
  * Purpose:    what coordinators, anti-entropy and the purge of tombstones have in common.
  * Invariants: a set names the table's rows, and its requests go to those partitions even if the table has others by then. So no quorum
- *             ever mixes replicas from before and after a handover (docs/internals/multi-master.md).
+ *             ever mixes replicas from before and after a handover (src/router/multi/README.md).
  * Ownership:  a value; it points at nothing.
  * Threading:  the gate's shard. */
 #ifndef CAIRN_ROUTER_MULTI_MULTI_SET_H

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   nothing below the binder knows collations. The binder replaces a function by its form for Unicode, and
- *            compares sort keys in place of texts (docs/internals/collations.md).
+ *            compares sort keys in place of texts (src/sql/bind/README.md).
  * Threading: any thread. The collators that ICU has opened are shared, and never change. */
 #ifndef CAIRN_SCALAR_FUNC_COLLATOR_H
 #define CAIRN_SCALAR_FUNC_COLLATOR_H

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   there are 8,192 fixed directions, spread as if at random. Two vectors with a small angle between them are likely to
- *            share several of their closest ones, and others are not (docs/internals/inverted-indexes.md).
+ *            share several of their closest ones, and others are not (src/scalar/search/README.md).
  * Threading: pure. */
 #ifndef CAIRN_SCALAR_SEARCH_DIRECTIONS_H
 #define CAIRN_SCALAR_SEARCH_DIRECTIONS_H

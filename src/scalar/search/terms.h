@@ -1,7 +1,7 @@
 /* terms.h - what an inverted index holds of a value, and what it must look for to answer a condition.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    each kind of key is two pure functions (docs/internals/inverted-indexes.md).
+ * Purpose:    each kind of key is two pure functions (src/scalar/search/README.md).
  * Ownership:  results lie in the context's arena, or point into the value.
  * Invariants: if a value satisfies a condition, its terms satisfy the condition's search. Terms are stored, and never change. */
 #ifndef CAIRN_SCALAR_SEARCH_TERMS_H

@@ -57,7 +57,7 @@ struct row_type {
 };
 
 /* Each edition corrects the results of some immutable functions. Those functions can still compute as every earlier edition did,
- * because stored data depends on it (docs/internals/editions.md). These numbers are stored. */
+ * because stored data depends on it (src/sql/catalog/README.md). These numbers are stored. */
 enum edition {
     EDITION_FIRST,
     EDITION_UNICODE_CLASSES, /* the classes of regular expressions are those of PostgreSQL in every script */

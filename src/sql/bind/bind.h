@@ -44,7 +44,7 @@ struct resolve_options {
 };
 
 /* The text to store for a query or an expression. It means in every session what the syntax means in this one
- * (docs/internals/stored-sql.md). The builder must be new. */
+ * (src/sql/bind/README.md). The builder must be new. */
 bool bind_resolve_query(struct builder *builder, const PgQuery__Node *select, const struct resolve_options *options,
                         const char **out);
 bool bind_resolve_expression(struct builder *builder, const PgQuery__Node *node,

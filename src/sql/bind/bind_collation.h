@@ -1,4 +1,4 @@
-/* bind_collation.h - makes expressions follow their collations (docs/internals/collations.md).
+/* bind_collation.h - makes expressions follow their collations (src/sql/bind/README.md).
  * SPDX-License-Identifier: Apache-2.0
  *
  * Errors: as in binder_internal.h. */

@@ -1,4 +1,4 @@
-/* routine_body.h - resolves a routine's body that is written as RETURN or BEGIN ATOMIC (docs/internals/stored-sql.md).
+/* routine_body.h - resolves a routine's body that is written as RETURN or BEGIN ATOMIC (src/sql/bind/README.md).
  * SPDX-License-Identifier: Apache-2.0
  *
  * Ownership: the results lie in the context's arena.

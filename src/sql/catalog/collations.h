@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a collation is an oid, and 0 stands for the default. The default is a stored object. A database without
- *            that object has the locale C. docs/internals/collations.md has the design.
+ *            that object has the locale C. src/sql/bind/README.md has the design.
  * Threading: one shard. */
 #ifndef CAIRN_SQL_CATALOG_COLLATIONS_H
 #define CAIRN_SQL_CATALOG_COLLATIONS_H

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a correction of an immutable function makes a new edition (enum edition). What stores a function's results records
- *            its edition, and goes on being computed in that (docs/internals/editions.md).
+ *            its edition, and goes on being computed in that (src/sql/catalog/README.md).
  * Threading: one shard. Nothing here waits. */
 #ifndef CAIRN_SQL_CATALOG_EDITIONS_H
 #define CAIRN_SQL_CATALOG_EDITIONS_H

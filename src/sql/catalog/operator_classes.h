@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   says which definitions of an index are valid, and how the catalogs show them. What an index really holds
- *            follows from its types (docs/internals/inverted-indexes.md).
+ *            follows from its types (src/scalar/search/README.md).
  * Threading: pure. */
 #ifndef CAIRN_SQL_CATALOG_OPERATOR_CLASSES_H
 #define CAIRN_SQL_CATALOG_OPERATOR_CLASSES_H

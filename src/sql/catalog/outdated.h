@@ -1,7 +1,7 @@
 /* outdated.h - indexes whose sort keys another version of ICU has made.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   this node can neither find nor make an entry of such an index (docs/internals/collations.md).
+ * Purpose:   this node can neither find nor make an entry of such an index (src/sql/bind/README.md).
  * Threading: pure. */
 #ifndef CAIRN_SQL_CATALOG_OUTDATED_H
 #define CAIRN_SQL_CATALOG_OUTDATED_H

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Ownership: a definition lies in the arena of its object.
- * Threading: one shard. See docs/internals/routines.md. */
+ * Threading: one shard. See src/sql/procedure/README.md. */
 #ifndef CAIRN_SQL_CATALOG_ROUTINE_H
 #define CAIRN_SQL_CATALOG_ROUTINE_H
 

@@ -7,7 +7,7 @@
  * Threading:  one shard.
  * Staleness:  a view may be out of date. Storage calls notice that, and the session then prepares the statement again;
  *             the binder and the executor only pass the error up.
- * Expressions and queries are stored as resolved SQL text (docs/internals/stored-sql.md). */
+ * Expressions and queries are stored as resolved SQL text (src/sql/bind/README.md). */
 #ifndef CAIRN_SQL_CATALOG_SCHEMA_H
 #define CAIRN_SQL_CATALOG_SCHEMA_H
 

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   `AT TIME ZONE 'America/Vancouver'` counts as immutable, but governments change the rules. A node with other rules
- *            for an index's zones can neither find nor make its entries (docs/internals/editions.md).
+ *            for an index's zones can neither find nor make its entries (src/sql/catalog/README.md).
  * Threading: one shard. Nothing here waits. */
 #ifndef CAIRN_SQL_CATALOG_ZONE_RULES_H
 #define CAIRN_SQL_CATALOG_ZONE_RULES_H

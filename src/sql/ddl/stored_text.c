@@ -1,7 +1,7 @@
 /* stored_text.c - the SQL text of stored expressions and views, and how it follows a rename.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Stored text is resolved (docs/internals/stored-sql.md): each relation, sequence and enum in it has its schema, and each
+ * Stored text is resolved (src/sql/bind/README.md): each relation, sequence and enum in it has its schema, and each
  * constant its type. So a walk over its syntax finds exactly the places that name an object.
  *
  * A view follows a renamed column by being resolved again. If it joins by USING on that name, or gives a join an alias,

@@ -1,7 +1,7 @@
 /* inverted.h - the entries of inverted indexes, and the rows that a search of them finds.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose: see docs/internals/inverted-indexes.md. */
+ * Purpose: see src/scalar/search/README.md. */
 #ifndef CAIRN_SQL_STORAGE_INVERTED_H
 #define CAIRN_SQL_STORAGE_INVERTED_H
 

@@ -1,7 +1,7 @@
 /* triggers.h - fires a table's triggers, and sets a statement aside while others run inside it.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Threading: the session's fiber. See docs/internals/routines.md. */
+ * Threading: the session's fiber. See src/sql/procedure/README.md. */
 #ifndef CAIRN_SQL_STORAGE_TRIGGERS_H
 #define CAIRN_SQL_STORAGE_TRIGGERS_H
 

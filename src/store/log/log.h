@@ -4,7 +4,7 @@
  * Purpose:    what is appended becomes batches: one write and one fdatasync each, on the log's worker, which takes all
  *             that has come since it took the one before. A crash may cut what came in one turn of the loop between any
  *             two records. log_synced says how far the log is durable.
- * Format:     docs/internals/log-format.md. Segment files `NNNNNNNNNNNNNNNN.seg` in the directory given.
+ * Format:     src/store/log/README.md. Segment files `NNNNNNNNNNNNNNNN.seg` in the directory given.
  * Damage:     a batch's header names the last position known synced before it; unreadable bytes up to there are
  *             damage, beyond it a torn batch. Damage is never cut away silently: the replicas whose records may be
  *             gone come back as `suspect` (and `damaged`), with their entries up to the first one missing (CTRL,

@@ -1,7 +1,7 @@
 /* kv_deal.h - handing streams over to a round-robin table, which deals them to its places, or from one, whose parts are gathered.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   the records of kv_handover.h where one of the two tables is round-robin (docs/internals/spread-keys.md). A
+ * Purpose:   the records of kv_handover.h where one of the two tables is round-robin (src/wire/resp/spread/README.md). A
  *            *source* is a whole stream or one part; so is a *target*, which is made of all its sources: of their entries that are its
  *            own, and of their groups, each at the lowest position that a source has.
  * Record:    key lp, flags u8 (HANDOVER_ITEMS, perhaps with WHOLE or ABSENT), the source's place u16, how many there are u16 (a whole

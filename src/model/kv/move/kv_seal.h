@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a move seals its sources and targets, copies the items of the sources to the targets, and unseals the targets
- *            (docs/internals/spread-keys.md). Every other op that names a sealed key is answered 'S' and not executed.
+ *            (src/wire/resp/spread/README.md). Every other op that names a sealed key is answered 'S' and not executed.
  * Ops:       each body begins with: key lp, rows u32, type u8 (KV_STRING for a counter, KV_TYPE_SET, KV_STREAM), seal u32
  *              SEAL         epoch u64, elements_max u64    the op's timestamp; "DENIED why": the value can't be moved; "STALE …"
  *                           With KV_SEAL_DISCARDS for elements_max the value is discarded, whatever it is: the key is only a target

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    the id is a key with a crdt.h map, one field for each attempt, so it is replicated, repaired and handed over as any key.
- *             The replica that wrote a claim is its *holder*, and the only one that can execute it (docs/internals/multi-master.md).
+ *             The replica that wrote a claim is its *holder*, and the only one that can execute it (src/router/multi/README.md).
  *
  *               HELD ──the holder, with the write──► MADE ──anybody, once a majority has the write──► EXECUTED
  *                ├─────the holder──────────────────► CLOSED
