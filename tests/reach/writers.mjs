@@ -24,7 +24,7 @@ const writers = {
     const { createSentinel } = await import("redis");
     const options = { username, password, pingInterval: 1000, socket: { tls: true, ...tls, connectTimeout: 2000, socketTimeout: 3000 } };
     const client = createSentinel({
-      name: "mymaster", sentinelRootNodes: nodes, scanInterval: 1000, nodeClientOptions: options, sentinelClientOptions: options,
+      name: "mymaster", sentinelRootNodes: nodes, nodeClientOptions: options, sentinelClientOptions: options,
     }).on("error", ignore);
     await client.connect();
     return (number) => client.set(`node-redis${number}`, "1");
