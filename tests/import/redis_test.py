@@ -71,6 +71,7 @@ def by_scan(move):
 
 def from_file(move):
     do(move.source, "SET timed value EX 9000; SELECT 3; RPUSH list a b")
+    move.source("MSET", *range(2600))  # enough for the copy to open its lanes
     file = move.save()
     move.address, whole = str(file), file.read_bytes()
     for damaged, text in (whole[:-12], "cut short"), (whole.replace(b"value", b"valve"), "checksum"), (b"a", "not an"):

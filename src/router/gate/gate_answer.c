@@ -194,6 +194,17 @@ static void void_piece(struct flight *f)
     f->op = encoded;
 }
 
+/* After a split, no partition may have all keys of such an op. */
+static bool spans_slots(const struct flight *f)
+{
+    const struct request *r = f->request;
+    struct op op;
+    if (r->opcode != KV_MULTI || r->op_flags & OP_PLACED) return false;
+    const struct catalog_table *t = catalog_table(f->gate->catalog, r->table);
+    return t != NULL && t->rows == r->table && !is_dealt(t->is.by) && op_decode(buf_view(&f->op), &op) &&
+           gate_aim_at(&op, t->is.by).apart;
+}
+
 void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_t leader, struct bytes result)
 {
     struct gate *g = f->gate;
@@ -245,6 +256,10 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
     }
     if (st == ST_STALE) { /* that store's catalog is on its way here */
         flight_retry_later(f, now);
+        return;
+    }
+    if (st == ST_MOVED && settled && spans_slots(f)) {
+        flight_finish(f, ST_MOVED, (struct bytes){0}, "the keys' partition has just been split or merged");
         return;
     }
     if (st == ST_MOVED) { /* whoever has the point is there now, or in a moment */

@@ -16,7 +16,8 @@ static bool groups_fit(struct redis_import *im, const struct rdb_value *value)
 static const char *refusal_of(struct redis_import *im, const struct rdb_entry *entry)
 {
     if (entry->name.n > KV_KEY_MAX) return "its name is longer than 65,535 bytes";
-    if (bytes_equal(entry->name, BYTES_LIT(RECORD_KEY))) return "the import keeps its own record under that name";
+    if (bytes_equal(entry->name, BYTES_LIT(RECORD_KEY)) || redis_begins(entry->name, PERMIT_PREFIX))
+        return "the import keeps its own record under that name";
     if (*entry->module != 0) return "it has a module's type, ";
     if (entry->outcome == RDB_UNSUPPORTED)
         return "the stream has idempotent producers, or entries that XNACK has returned";

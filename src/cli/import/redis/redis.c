@@ -105,6 +105,7 @@ static void close_servers(struct import_run *run)
     redis_stop_following(im);
     redis_link_close(&im->source);
     redis_link_close(&im->target);
+    redis_close_lanes(im);
     redis_drop_snapshot(im);
     for (size_t i = 0; i < ARRAY_COUNT(im->batches); i++) buf_deinit(&im->batches[i].commands);
     buf_deinit(&im->command);

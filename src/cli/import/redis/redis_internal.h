@@ -12,7 +12,8 @@
 #include "table/definition.h"
 #include "wire/resp/dump/rdb_file.h"
 
-#define RECORD_KEY "cairn:import"
+#define RECORD_KEY    "cairn:import"
+#define PERMIT_PREFIX RECORD_KEY ":permit:"
 enum { ORIGIN_BYTES = 40 };
 
 /* Records hold these numbers. */
@@ -63,11 +64,21 @@ struct redis_import {
     struct redis_record start; /* the origin and offset that the snapshot has */
     bool may_repeat_keys;
     uint64_t key_count; /* by the check */
+
+    struct rdb_place copied;   /* the keys before it are in Cairn, or in `batches` */
+    struct redis_lanes *lanes; /* NULL: the copy goes through `batches` */
+    bool have_lanes_failed;    /* that error does not end the attempt */
 };
 
 static inline bool redis_uses(const struct redis_import *im, uint64_t database)
 {
     return database < TABLE_DATABASES && (im->now.databases >> database & 1);
+}
+
+static inline void redis_copied_to(struct redis_import *im, struct rdb_place place)
+{
+    im->copied = place;
+    im->now.offset = place.offset;
 }
 
 /* ---- target.c ---- */
@@ -123,6 +134,15 @@ struct redis_item redis_take_item(struct reader *items, uint8_t type);
 void redis_stream_payload(const struct rdb_value *last_piece, struct buf *out);
 bool redis_copy_entry(struct redis_import *im, bool replaces);
 bool redis_copy_snapshot(struct redis_import *im);
+
+/* ---- lanes.c ---- */
+
+bool redis_open_lanes(struct redis_import *im, uint64_t database);
+bool redis_queue_in_lane(struct redis_import *im, struct bytes key); /* takes im->command */
+bool redis_drain_lanes(struct redis_import *im); /* the keys before the snapshot's entry are then copied */
+void redis_close_lanes(struct redis_import *im);
+bool redis_revoke_permits(struct redis_import *im,
+                          uint64_t databases); /* a bit for each; no lane writes there any more */
 
 /* ---- replica.c ---- */
 

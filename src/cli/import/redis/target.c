@@ -304,7 +304,8 @@ bool redis_take_over(struct redis_import *im)
     for (uint64_t database = 0; database < TABLE_DATABASES; database++)
         if (redis_uses(im, database) && !take_record(im, database)) return false;
     im->now.owner = last_owner;
-    if (!redis_claim(im, 0)) return false;
+    bool was_copying = im->now.phase == REDIS_COPYING && im->now.databases != 0;
+    if (!redis_claim(im, 0) || (was_copying && !redis_revoke_permits(im, im->now.databases))) return false;
     im->is_owner = has_owned = true;
     return true;
 }
