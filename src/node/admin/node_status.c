@@ -199,6 +199,16 @@ static void put_health_of(struct json *j, const struct report_health *h)
     json_put_u64(j, "phi", (uint64_t)h->is.phi);
 }
 
+/* Left out if there are none, because scripts match a node's object up to its first closing brace. */
+static void put_client_networks(struct json *j, const struct catalog *c, uint64_t node_id)
+{
+    const char *network, *address;
+    if (!catalog_next_network(c, node_id, &(size_t){0}, &network, &address)) return;
+    json_begin_object(j, "client_networks");
+    for (size_t at = 0; catalog_next_network(c, node_id, &at, &network, &address);) json_put_text(j, network, address);
+    json_end_object(j);
+}
+
 static void put_nodes(struct json *j, struct shard *s, const struct node_report *r)
 {
     const struct catalog *c = s->catalog;
@@ -215,11 +225,7 @@ static void put_nodes(struct json *j, struct shard *s, const struct node_report 
         json_begin_object(j, NULL);
         json_put_u64(j, "id", n->id);
         json_put_text(j, "address", catalog_node_address(n, (char[CATALOG_NAME_MAX + 1]){0}));
-        const char *network, *address;
-        json_begin_object(j, "client_networks");
-        for (size_t at = 0; catalog_next_network(c, n->id, &at, &network, &address);)
-            json_put_text(j, network, address);
-        json_end_object(j);
+        put_client_networks(j, c, n->id);
         json_put_text(j, "zone", n->site.zone);
         json_put_text(j, "region", n->site.region);
         json_put_u64(j, "capacity", n->site.capacity);
