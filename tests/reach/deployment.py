@@ -51,7 +51,7 @@ def haproxy(deployment: Deployment, listeners: Sequence[int]) -> Iterator[None]:
         text = text.replace(f"db{index + 1}:7100", f"127.0.0.1:{port}")
     assert "bind :" not in text and ":7100" not in text
     path = deployment.cluster.directory / "haproxy.cfg"
-    path.write_text(text.replace("maxconn 10000", "maxconn 400"))
+    path.write_text(text)
     with path.with_suffix(".log").open("w") as log, \
             subprocess.Popen(["/usr/sbin/haproxy", "-db", "-f", path], stdout=log, stderr=log) as process:
         try:
