@@ -154,6 +154,7 @@ def balanced_connections_end_their_work():
     session = {"lsid": {"id": uuid.uuid4()}, "txnNumber": bson.Int64(1), "autocommit": False}
     with connect(last.port) as other:
         assert "serviceId" not in ask_mongo(other, hello=1)
+        assert "loadBalanced=true" in ask_mongo(other, getMore=bson.Int64(7), collection="items")["errmsg"]
         assert ask_mongo(other, insert="items", documents=[{}])["n"] == 1
         with connect(last.port) as client:
             ask_mongo(client, hello=1, loadBalanced=True)

@@ -410,7 +410,9 @@ void mongo_watch(struct mongo_command *command)
 void mongo_get_more(struct mongo_command *command)
 {
     struct cursor *cursor = cursor_take(command, bson_first(command->message.body).value);
-    if (cursor == NULL) doc_fail(&command->context, DOC_CURSOR_NOT_FOUND, "cursor id not found");
+    if (cursor == NULL)
+        doc_fail(&command->context, DOC_CURSOR_NOT_FOUND, "cursor id not found%s",
+                 command->pinned_to != 0 ? "" : ". Behind a load balancer, connect with loadBalanced=true");
     else if (cursor->stream != NULL)
         reply_changes(command, cursor, batch_begin(command, command_field(command, "batchSize"), false));
     else if (cursor->results != NULL)
