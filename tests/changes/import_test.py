@@ -10,6 +10,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster, free_port, wait_until  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
+from projects import create_project  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
 
 PASSWORD = "tr0ub4dor"
@@ -65,6 +66,9 @@ class Move:
 def check_the_check(move, admin):
     move.command(2, ["one source"], move.url)
     move.command(2, ["invalid connection string"], url=f"postgres://mover:{PASSWORD}/x@127.0.0.1/shop")
+    for url in f"mysql://mover:{PASSWORD}@127.0.0.1/shop?ssl=1", "shop":
+        move.command(2, ["a source begins with"], url=url)
+    move.command(1, ["nothing listens"], url=f"host=127.0.0.1 port={free_port()} user=mover password=a:b")
     move.command(1, ["password authentication failed"], url=move.url.replace("@", "x@"))
     move.command(1, ["nothing listens"], url=f"postgres://mover:{PASSWORD}@127.0.0.1:{free_port()}/shop")
     move.command(1, ["can't run /absent"], "--pg-dump", "/absent")
@@ -124,6 +128,12 @@ def check_a_move(move, admin):
     assert PASSWORD not in move.cluster.nodes[0].log.read_text()
 
 
+def check_an_unlisted_host(move):
+    project = create_project(move.cluster.nodes[0], "team")
+    move.command(1, ["source: a project may not connect", "project-hosts"], "--check",
+                 CAIRN_USER=project.user, CAIRN_PASSWORD=project.password)
+
+
 def main():
     with (tempfile.TemporaryDirectory(prefix="cairn-test-") as secrets,
           Cluster(sys.argv[1], 1, ["--password-dir", secrets]) as cluster,
@@ -138,6 +148,7 @@ def main():
         check_the_check(move, admin)
         check_a_lost_slot(move, admin)
         check_a_move(move, admin)
+        check_an_unlisted_host(move)
 
 
 main()

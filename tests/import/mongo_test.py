@@ -14,9 +14,14 @@ from pymongo import MongoClient
 def check_bad_input(importer, source):
     for wrong, error in (("mongodb://a:secret@b@127.0.0.1:x", "not a valid"), (source + "&tsl=true", '"tsl"')):
         replace(importer, arguments=[wrong]).run("", 2, error)
-    for variable, side in (("MONGODB_PASSWORD", "the source: "), ("CAIRN_PASSWORD", "Cairn: ")):
+    for variable, side in (("MONGODB_PASSWORD", "authSource"), ("CAIRN_PASSWORD", "Cairn: ")):
         replace(importer, variables=importer.variables | {variable: "secret"}).run("", 1, side)
     importer.run("--cutover", 1, "no import")
+    for wrong, error in ((source.replace("/shop", "/shpo"), 'no collection in a database "shpo"'),
+                         (source + "&replicaSet=other", "hosts, replicaSet and tls")):
+        replace(importer, arguments=[wrong, *importer.arguments[1:]]).run("", 1, error)
+    without_tls = {name: value for name, value in importer.variables.items() if name != "CAIRN_TLS"}
+    replace(importer, variables=without_tls).run("", 1, "give --tls")
 
 
 def check_import(importer, by_certificate, old, new):

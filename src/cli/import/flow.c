@@ -32,7 +32,7 @@ static bool begin_or_resume(const struct import_adapter *adapter, struct import_
     }
     say("%s follows the source while this command runs. %s", capital_subject(run), next_step);
     if (!adapter->follow(run)) return false;
-    say("Another run has taken the import over, or has ended it.");
+    say("Another run has taken the import over, or has ended it. If its cutover fails, run this again to go on following.");
     return true;
 }
 

@@ -5,7 +5,7 @@
 
 #include "cli/import/adapter.h"
 
-/* The first that claims a source gets it. PostgreSQL's connection strings have many forms, so it gets the rest. */
+/* The first that claims a source gets it. */
 static const struct import_adapter *const adapters[] = {
     &redis_adapter,
     &mongo_adapter,
@@ -64,7 +64,12 @@ static const struct import_adapter *read_source(int argc, char **argv, struct ar
     options.source = arena_strdup(arena, argv[1]);
     memset(argv[1], '*', strlen(options.source));
     size_t i = 0;
-    while (i + 1 < ARRAY_COUNT(adapters) && !adapters[i]->claims(options.source)) i++;
+    while (i < ARRAY_COUNT(adapters) && !adapters[i]->claims(options.source)) i++;
+    if (i == ARRAY_COUNT(adapters)) {
+        cli_error(
+            "invalid connection string: a source begins with postgres://, redis://, rediss:// or mongodb://, or is an RDB file");
+        return NULL;
+    }
     return takes_given_options(adapters[i], arena) && adapters[i]->prepare(&options, arena) ? adapters[i] : NULL;
 }
 

@@ -69,7 +69,11 @@ def under_writes():
                 node.kill()
                 node.start()
                 wait_until(lambda: ours.shop.report.find_one(), "the new collection has arrived")
-            importer.run("--cutover", 1, "still being written")
+                old.report.insert_one({"_id": "early"})
+                wait_until(lambda: ours.shop.report.find_one("early"), "the import has found its node again")
+                importer.run("--cutover", 1, "still being written")
+                old.report.insert_one({"_id": "late"})
+                wait_until(lambda: ours.shop.report.find_one("late"), "the first run still follows")
         ours.shop.items.delete_one({"_id": "45000"})
         output = importer.run("--cutover", 1, 'DIFFERENT: shop.items: _id "45000" is missing')
         assert output.count("DIFFERENT") == 1

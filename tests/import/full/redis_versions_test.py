@@ -2,6 +2,7 @@
 """Imports from Redis 8 and Valkey, with fields that expire and with what only they have; both load Cairn's file."""
 # SPDX-License-Identifier: Apache-2.0
 # test-rotation: no, it installs programs from conda-forge
+import socket
 import sys
 from pathlib import Path
 
@@ -59,3 +60,6 @@ with Cluster(sys.argv[1]) as cluster:
         current.check_way_out(valkey)
     with move_from(cluster.nodes[0], redis) as current:
         refusals(current)
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            current.address = f"rediss://127.0.0.1:{silent.getsockname()[1]}"
+            assert "write redis://" in current.run(code=1)

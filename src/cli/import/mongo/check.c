@@ -100,6 +100,8 @@ bool mover_check(struct mover *m)
     if (m->has_stream && !mover_try_stream(m)) return false;
     if (!m->has_stream) say("note: the source has no change stream, so its writers must stop before the copy");
     if (!mover_each_collection(m, check_collection)) return false;
+    if (m->checked == 0 && m->run->refused == 0 && m->source.database != NULL)
+        return import_fail(m->run, "the source has no collection in a database \"%s\"", m->source.database);
     say("Checked %zu collection%s. Users and roles are not imported.", m->checked, m->checked == 1 ? "" : "s");
     return true;
 }

@@ -102,6 +102,19 @@ static enum status connect_to_cairn(struct arena *arena, const char *address, st
         login, out, err);
 }
 
+/* The driver's errors do not name their usual causes. */
+static const char *advice_for(enum side side, const char *error)
+{
+    if (strstr(error, "salt length") != NULL) return ". Check the user's name, or set its password again";
+    if (side == IN_CAIRN)
+        return !connection_has_tls() && strstr(error, "calling hello") != NULL && strstr(error, "refused") == NULL
+                   ? ". If the cluster has TLS, give --tls"
+                   : "";
+    if (strstr(error, "No suitable servers") != NULL) return ". Check the address's hosts, replicaSet and tls";
+    if (strstr(error, "Authentication failed") == NULL) return "";
+    return " Check the password, and that authSource names the user's database, such as admin";
+}
+
 bool mover_connect(struct mover *m, enum side side, struct driver_connection **out)
 {
     const struct import_options *options = m->run->options;
@@ -110,7 +123,7 @@ bool mover_connect(struct mover *m, enum side side, struct driver_connection **o
                          ? connect_to_cairn(&m->context.arena, options->address, out, &err)
                          : driver_open(options->source, (struct driver_login){.password = getenv("MONGODB_PASSWORD")},
                                        out, &err);
-    return st == ST_OK || import_retry(m->run, "%s: %s", side_names[side], err.text);
+    return st == ST_OK || import_retry(m->run, "%s: %s%s", side_names[side], err.text, advice_for(side, err.text));
 }
 
 /* ---- errors ---- */
@@ -209,9 +222,7 @@ bool mover_ask(struct mover *m, enum side side, const char *database, struct bso
     m->code = 0;
     if (!doc_ok(&m->context)) return import_fail(m->run, "%s", m->context.message);
     if (driver_call(m->connections[side], database, command.data, &reply.data, &err) != ST_OK)
-        return import_retry(
-            m->run, "%s: %s%s", side_names[side], err.text,
-            strstr(err.text, "salt length") != NULL ? ". Check the user's name, or set its password again" : "");
+        return import_retry(m->run, "%s: %s%s", side_names[side], err.text, advice_for(side, err.text));
     if (!mover_check_reply(m, side, reply, 0)) return false;
     if (out != NULL) *out = doc_copy(&m->context, reply);
     return true;

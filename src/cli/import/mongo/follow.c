@@ -10,7 +10,7 @@
 
 #include "cli/import/mongo/mover_internal.h"
 
-enum { AWAIT_MS = 250 };
+enum { AWAIT_MS = 250, QUIET_MS = 500 };
 
 /* What one batch of events says about one collection. */
 struct changed {
@@ -156,12 +156,16 @@ static bool apply_batch(struct mover *m, struct changes changes, struct bson tok
 
 /* ---- the stream ---- */
 
-static struct batches open_stream(struct mover *m)
+static struct bson stored_position(struct mover *m)
 {
-    struct bson yes = bson_bool(true), start = BSON_EMPTY;
-    if (m->token.n != 0) start = DOC(m, {"startAfter", {BSON_DOCUMENT, buf_view(&m->token)}});
-    else if (m->start_time != 0)
-        start = DOC(m, {"startAtOperationTime", doc_wide(&m->context, BSON_TIMESTAMP, (int64_t)m->start_time)});
+    if (m->token.n != 0) return DOC(m, {"startAfter", {BSON_DOCUMENT, buf_view(&m->token)}});
+    return DOC(m, {"startAtOperationTime", doc_wide(&m->context, BSON_TIMESTAMP, (int64_t)m->start_time)});
+}
+
+/* An empty `start` means now. */
+static struct batches open_stream(struct mover *m, struct bson start)
+{
+    struct bson yes = bson_bool(true);
     struct bson scope = DOC(m, {"allChangesForCluster", m->source.database == NULL ? yes : BSON_NONE},
                             {"showExpandedEvents", m->has_schema_events ? yes : BSON_NONE});
     struct doc_builder stages = doc_begin(&m->context, BSON_ARRAY);
@@ -179,10 +183,30 @@ static struct batches open_stream(struct mover *m)
 
 bool mover_try_stream(struct mover *m)
 {
-    struct batches stream = open_stream(m);
+    struct batches stream = open_stream(m, BSON_EMPTY);
     bool ok = mover_next(&stream);
     mover_stop(&stream);
     return ok || mover_blame(m, "the change stream");
+}
+
+static bool require_only_expiries(struct mover *m, struct changes changes)
+{
+    for (size_t i = 0; i < changes.count; i++)
+        if (!require_expiry(m, &changes.items[i])) return mover_blame(m, changes.items[i].collection.full_name);
+    return true;
+}
+
+bool mover_require_quiet(struct mover *m)
+{
+    if (m->start_time == 0) return true;
+    struct batches stream = open_stream(m, BSON_EMPTY);
+    bool ok = true;
+    for (uint64_t until_ns = 0; ok && (until_ns == 0 || import_now_ns() < until_ns);) {
+        ok = mover_next(&stream) && require_only_expiries(m, read_events(m, stream.documents));
+        if (until_ns == 0) until_ns = import_now_ns() + QUIET_MS * NS_PER_MS;
+    }
+    mover_stop(&stream);
+    return ok || stream.is_complete;
 }
 
 /* Nothing else says how far a stream without events has read. In hexadecimal, MongoDB's token begins with the byte 82 and a cluster
@@ -219,7 +243,7 @@ bool mover_follow(struct mover *m, uint64_t until_time)
 {
     for (bool has_arrived = false; !has_arrived;) { /* the stream of a database ends when that is dropped */
         struct arena_mark mark = arena_mark(&m->context.arena);
-        struct batches stream = open_stream(m);
+        struct batches stream = open_stream(m, stored_position(m));
         while (!has_arrived && mover_next(&stream) && follow_batch(m, &stream, until_time, &has_arrived)) continue;
         mover_stop(&stream);
         if (m->code == DOC_HISTORY_LOST || m->code == DOC_STREAM_FATAL)

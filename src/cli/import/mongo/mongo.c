@@ -1,10 +1,6 @@
 /* mongo.c - the steps of an import from MongoDB.
  * SPDX-License-Identifier: Apache-2.0 */
-#include <unistd.h>
-
 #include "cli/import/mongo/mover_internal.h"
-
-enum { QUIET_US = 500000 }; /* a cutover first watches for writers this long */
 
 static struct driver_address source;
 
@@ -83,12 +79,12 @@ static bool follow(struct import_run *run)
     return mover_follow(run->state, UINT64_MAX) || mover_was_displaced(run->state);
 }
 
+/* A cutover that comes too early must not displace the run that follows. */
 static bool settle(struct import_run *run)
 {
     struct mover *m = run->state;
-    if (!mover_take_over(m) || !mover_catch_up(m)) return false;
+    if (!mover_require_quiet(m) || !mover_take_over(m) || !mover_catch_up(m)) return false;
     m->expects_no_writes = true;
-    usleep(QUIET_US);
     return catch_up(run);
 }
 

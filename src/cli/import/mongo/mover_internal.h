@@ -146,7 +146,8 @@ bool mover_require_storable(struct mover *m, struct doc_list documents); /* for 
 struct doc_list mover_without_skipped(struct mover *m, struct doc_list documents); /* in place */
 struct bson mover_insertion(struct mover *m, const struct moved *collection, struct doc_list documents);
 bool mover_copy(struct mover *m, const struct moved *collection, struct copy_record record);
-bool mover_try_stream(struct mover *m); /* whether the login may read it */
+bool mover_require_quiet(struct mover *m); /* watches the source for a moment, and fails if it has writers */
+bool mover_try_stream(struct mover *m);    /* whether the login may read it */
 bool mover_follow(struct mover *m, uint64_t until_time);
 bool mover_catch_up(struct mover *m);
 bool mover_compare(struct mover *m, const struct moved *collection);

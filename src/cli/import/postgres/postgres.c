@@ -6,6 +6,13 @@
 
 static struct conninfo source;
 
+/* A URI, or pairs such as host=db1. */
+static bool claims(const char *text)
+{
+    return strstr(text, "postgres://") == text || strstr(text, "postgresql://") == text ||
+           text[strcspn(text, ":=")] == '=';
+}
+
 static bool prepare(struct import_options *options, struct arena *arena)
 {
     struct sql_error err;
@@ -83,6 +90,7 @@ const struct import_adapter postgres_adapter = {
     .name = "PostgreSQL",
     .options = "--database --with-grants --accept-schema --pg-dump",
     .state_bytes = sizeof(struct import),
+    .claims = claims,
     .prepare = prepare,
     .open = open_servers,
     .close = close_servers,

@@ -3,6 +3,7 @@
  *
  * The check is the real thing: each object is created under a savepoint, and the transaction commits only if all is well. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/bytes_map.h"
@@ -43,6 +44,7 @@ static bool try_statements(struct import *im, const char *sql, struct sql_error 
     if (!ask(im, TARGET, NULL, "SAVEPOINT entry")) return false;
     if (ask(im, TARGET, NULL, "%s\n; RELEASE entry", sql)) return true;
     *out_refusal = im->err;
+    snprintf(out_refusal->hint, sizeof out_refusal->hint, "%s", sql_client_error_hint(im->target));
     bool passes = import_error_passes(im->err.sqlstate) && strcmp(im->err.sqlstate, CANNOT_CONNECT) != 0;
     return !passes && ask(im, TARGET, NULL, "ROLLBACK TO entry; RELEASE entry");
 }
@@ -181,7 +183,8 @@ static bool create_subscription(struct check *check)
         !try_statements(im, "ALTER SUBSCRIPTION " SUBSCRIPTION " REFRESH PUBLICATION", &refusal))
         return false;
     if (strcmp(refusal.sqlstate, NO_PUBLICATION) == 0) return true;
-    say("source: a node %s", refusal.message);
+    if (strcmp(refusal.sqlstate, CANNOT_CONNECT) == 0) say("source: a node %s", refusal.message);
+    else say("source: %s%s%s", refusal.message, *refusal.hint != 0 ? ". " : "", refusal.hint);
     check->obstacles++;
     return true;
 }

@@ -13,7 +13,8 @@
 #include "env/real.h"
 #include "model/kv/kv_build_types.h"
 
-#define SILENCE_NS (60 * NS_PER_S) /* as long as a replica of Redis waits */
+#define SILENCE_NS   (60 * NS_PER_S) /* as long as a replica of Redis waits */
+#define HANDSHAKE_NS (10 * NS_PER_S)
 enum { AHEAD_BYTES = 1 << 20, LINE_BYTES_MAX = 64 << 10 };
 
 bool redis_temporary_file(struct import_run *run, FILE **out)
@@ -159,7 +160,11 @@ static bool read_overflow(struct redis_link *link)
 
 static bool read_more(struct redis_link *link)
 {
-    if (!await_news(link, SILENCE_NS)) return import_retry(link->run, "%s does not answer", name_of(link));
+    /* A Redis without TLS may take the handshake for the start of a command, and wait for the rest. */
+    bool may_lack_tls = link->heard_ns == 0 && !link->server->is_cairn && link->server->tls != NULL;
+    if (!await_news(link, may_lack_tls ? HANDSHAKE_NS : SILENCE_NS))
+        return import_retry(link->run, "%s does not answer%s", name_of(link),
+                            may_lack_tls ? ". If it has no TLS, write redis://" : "");
     if (link->in_at != 0) buf_consume(&link->in, link->in_at);
     link->in_at = 0;
     link->heard_ns = import_now_ns();
