@@ -15,6 +15,7 @@ const writers = {
     const { Redis } = await import("ioredis");
     const client = new Redis({
       sentinels: nodes, name: "mymaster", failoverDetector: true, sentinelCommandTimeout: 2000, connectTimeout: 2000,
+      socketTimeout: 3000,
       username, password, tls, sentinelUsername: username, sentinelPassword: password, sentinelTLS: tls, enableTLSForSentinelMode: true,
     }).on("error", ignore);
     return (number) => client.set(`ioredis${number}`, 1);
