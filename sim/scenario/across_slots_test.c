@@ -313,12 +313,56 @@ static void test_starting_node(void **state)
 #endif
 }
 
+/* An import's EXEC is a plain op while its keys share a partition. It comes at each moment of a split of that partition. With an
+ * even seed another node dies meanwhile, so that the op may be sent twice. Its outcome may then be unknown, but is all or nothing. */
+static bool load_applies_once(uint64_t seed)
+{
+    enum { KEYS = 40, STEPS = 9 };
+    char command[32];
+    bool good = true;
+    for (unsigned step = 0; step < STEPS && good; step++) {
+        unsigned node = step % NODES;
+        desk_init(&d, seed, 1);
+        desk_expect(&d, node, "CLIENT CAPA unordered", "OK");
+        desk_expect(&d, node, "SET permit 1", "OK");
+        desk_expect(&d, node, "WATCH permit\r\nMULTI", "OK");
+        for (unsigned key = 0; key < KEYS; key++) {
+            snprintf(command, sizeof command, "INCR k%u", key);
+            desk_expect(&d, node, command, "QUEUED");
+        }
+        for (unsigned from = 0; from < NODES; from++) slow_links_from(from, LINK_NS);
+        assert_true(admin_split_at(d.g.c, PARTITION_META + 1, SLOTS / 2));
+        world_run(d.g.w, step * LINK_NS);
+        console_send(&d.at[node], "EXEC", 1);
+        world_run(d.g.w, 5 * LINK_NS / 2);
+        if (seed % 2 == 0) server_crash(&d.g.c->servers[(node + 1) % NODES], SIM_KILL);
+        good = strncmp(console_wait(&d.at[node]), "1 1 1", 5) == 0;
+        bool is_unknown = seed % 2 == 0 && strncmp(d.at[node].replies[0], "UNKNOWN", 7) == 0;
+        bool is_absent = is_unknown && strcmp(console_ask(&d.at[node], "EXISTS k0", 1), "0") == 0;
+        good |= is_unknown;
+        for (unsigned key = 0; key < KEYS; key++) {
+            snprintf(command, sizeof command, "GET k%u", key);
+            good &= strcmp(console_ask(&d.at[node], command, 1), is_absent ? "(nil)" : "1") == 0;
+        }
+        rig_deinit(&d.g);
+    }
+    return good;
+}
+
+static void test_load_beside_a_split(void **state)
+{
+    for (uint64_t seed = 1; seed <= by_tier(2, 10); seed++) assert_true(load_applies_once(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("load_gives_up_at_a_split", load_applies_once, 1));
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_receipt_of_a_read),      cmocka_unit_test(test_repartition),
         cmocka_unit_test(test_watch_across_a_cutover), cmocka_unit_test(test_losing_transactions),
         cmocka_unit_test(test_beside_a_salted_key),    cmocka_unit_test(test_flush),
-        cmocka_unit_test(test_starting_node)};
+        cmocka_unit_test(test_starting_node),          cmocka_unit_test(test_load_beside_a_split)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

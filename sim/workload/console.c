@@ -39,7 +39,7 @@ static void take_sql_message(struct console *c, const struct pg_message *m)
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 {
     struct console *c = ctx;
-    struct token tokens[32];
+    struct token tokens[64];
     size_t used, n;
     buf_put_bytes(&c->in, data);
     for (struct pg_message m; c->database != NULL && pg_message_parse(buf_view(&c->in), true, &m) == PG_FRAME_WHOLE;) {

@@ -4,6 +4,7 @@
 
 #include "base/large.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
@@ -337,7 +338,7 @@ static bool exec_missed(struct resp_job *j, size_t number)
 {
     struct exec *e = (struct exec *)j;
     if (e->is_load) { /* its partition may have been split */
-        e->asks_again = j->moved && !j->across;
+        e->asks_again = j->moved && !j->across && !MUTATION("load_gives_up_at_a_split");
         j->across = true;
         return e->asks_again;
     }
