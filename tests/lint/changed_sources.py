@@ -56,7 +56,7 @@ def base_commit(test: str) -> str | None:
     """A rebase may have replaced the last pass's commit, so an earlier pass serves too. None if no commit is left."""
     if "CAIRN_LINT_BASE" in os.environ:
         return os.environ["CAIRN_LINT_BASE"]
-    return next(filter(exists, recorded_commits(test)), None)
+    return next((commit for commit in recorded_commits(test) if exists(commit)), None)
 
 
 def changed_sources() -> list[str]:
