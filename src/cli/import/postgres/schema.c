@@ -175,7 +175,7 @@ static bool create_subscription(struct check *check)
 {
     struct import *im = check->im;
     const char *slot = arena_printf(&im->arena, SUBSCRIPTION "_%016" PRIx64, env_random_u64(im->env));
-    struct sql_error refusal;
+    struct sql_error refusal = {0};
     if (!ask(im, TARGET, NULL,
              "CREATE SUBSCRIPTION " SUBSCRIPTION " CONNECTION %s PUBLICATION %s, %s_inserts WITH (connect = false, "
              "slot_name = %s)",
