@@ -355,7 +355,8 @@ static void test_a_read_without_a_time_sees_a_commit_that_is_stamped_above_its_p
 /* The news that a router has of leaders may be old. */
 static void name_old_leader(void *ctx)
 {
-    gate_leader(data_gate(now.reader.data), partition_id(), host_of(&now.rig, now.leader)->self, 1000, true);
+    const uint64_t *partition = ctx;
+    gate_leader(data_gate(now.reader.data), *partition, host_of(&now.rig, now.leader)->self, 1000, true);
 }
 
 static bool old_leader_gives_no_proof(const char *planted)
@@ -370,7 +371,8 @@ static bool old_leader_gives_no_proof(const char *planted)
     }
     world_run(now.rig.w, 5 * NS_PER_S);
     write_by(put_new);
-    world_call(world_loop(machine(now.follower), 0), name_old_leader, NULL);
+    uint64_t partition = partition_id(); /* not in the follower's process, which must not touch another node's map */
+    world_call(world_loop(machine(now.follower), 0), name_old_leader, &partition);
     uint64_t proofs = reader_stats().read_proofs;
     read_by(scan_alone);
     assert_true(reader_stats().read_proofs > proofs);
