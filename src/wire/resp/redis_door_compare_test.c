@@ -178,6 +178,9 @@ static void cover(const struct bytes *argv, size_t argc, struct bytes reply)
         if (c == command) covered[at - 1] |= reply.p[0] == '-' ? FAILURE : SUCCESS;
 }
 
+/* A Redis that serves data lacks these commands. tests/reach tries them with Sentinel's clients. */
+static bool is_of_sentinel(const struct command *c) { return strncmp(c->name, "sentinel", 8) == 0; }
+
 static void test_commands_cover_the_door(void **state)
 {
     if (redis.fd < 0) skip();
@@ -209,7 +212,7 @@ static void test_commands_cover_the_door(void **state)
     size_t missing = 0;
     const struct command *c;
     for (size_t at = 0; command_each(&at, &c);) {
-        bool exempt = c->scope != SCOPE_DOOR;
+        bool exempt = c->scope != SCOPE_DOOR || is_of_sentinel(c);
         for (size_t i = 0; i < ARRAY_COUNT(none); i++) exempt = exempt || strcmp(c->name, none[i]) == 0;
         static const char *const always_refused[] = {
             "client|caching", "config|rewrite", "move",
@@ -371,6 +374,7 @@ static void test_wrong_numbers_of_arguments(void **state)
     struct bytes hello[] = {BYTES_LIT("HELLO"), BYTES_LIT("2")};
     ask_both(&b, 0, hello, 2);
     for (size_t at = 0; command_each(&at, &c);) {
+        if (is_of_sentinel(c)) continue;
         if (later_than_redis(c->name) || (c->group == GROUP_HASH && c->flags & COMMAND_VERSION_2)) continue;
         size_t least = (size_t)(c->arity < 0 ? -c->arity : c->arity);
         if (least > 1) differ += compare_count(&b, c, least - 1);
