@@ -74,6 +74,16 @@ enum cluster_feature {
     FEATURE_TEXT_LANGUAGES = CLUSTER_VERSION_5,   /* a document chooses its language under a text index */
     FEATURE_MIRRORED_TOPICS = CLUSTER_VERSION_5,  /* batches above 12 MiB, and more values of settings of topics */
     FEATURE_KNOWN_ENCRYPTION = CLUSTER_VERSION_5, /* nodes announce whether they encrypt their disks */
+    FEATURE_REDIS_GROUPS = CLUSTER_VERSION_5,     /* Redis's tables start as one group, and pipelines go by partition */
+    FEATURE_WOKEN_READERS = CLUSTER_VERSION_5,    /* readers of topics and streams wait at the leader */
+    FEATURE_TOPIC_FILES = CLUSTER_VERSION_5,      /* a topic's row may name a batch that is stored beside it */
+    FEATURE_VECTOR_INDEXES = CLUSTER_VERSION_5,   /* indexes of quantized vectors; halfvec and sparsevec */
+    FEATURE_RANGE_INDEXES = CLUSTER_VERSION_5,    /* indexes of ranges, addresses and shapes that spare rows */
+    FEATURE_TERM_LISTS = CLUSTER_VERSION_5,       /* searches read the entries of GIN indexes as packed lists */
+    FEATURE_TRANSACTION_IDS = CLUSTER_VERSION_5,  /* transactions' ids agree with pg_current_snapshot() */
+    FEATURE_EVENT_TRIGGERS = CLUSTER_VERSION_5,   /* CREATE EVENT TRIGGER */
+    FEATURE_INHERITANCE = CLUSTER_VERSION_5,      /* INHERITS */
+    FEATURE_MORE_SQL_OBJECTS = CLUSTER_VERSION_5, /* users' range types, statistics objects, cube, MAINTAIN */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
