@@ -68,6 +68,18 @@ rises() { # NAME BY
     echo "$1 did not rise by $2" >&2
     return 1
 }
+# Under load the cluster moves and splits partitions by itself, and it makes one change of a partition at a time.
+split() { # PARTITION
+    local said end=$((SECONDS + 120))
+    until said=$("$cairn" partition split "$1" --address "127.0.0.1:$base" 2>&1); do
+        [[ $said == *"is being split already"* ]] && return
+        if [[ $said != *"try again later"* ]] || ((SECONDS >= end)); then
+            echo "$said" >&2
+            return 1
+        fi
+        sleep 0.2
+    done
+}
 # The clients run until they are told to end. Their errors, as when a leader changes, are not what is tested here.
 ask_keys() {
     until [[ -e $work/enough ]]; do
@@ -110,7 +122,7 @@ for node in 0 1; do
     askers+=($!)
 done
 rises cairn_reads_shared_total 200
-for partition in 2 3 4; do "$cairn" partition split $partition --address "127.0.0.1:$base" >/dev/null; done
+for partition in 2 3 4; do split $partition; done
 rises cairn_rows_misses_total 4000 # the new large values among these are more than the caches hold
 rises cairn_reads_shared_total 200
 kill -TERM "${pids[2]}" # its partitions get other leaders, and it takes some back
