@@ -8,6 +8,7 @@
 #include "sql/bind/owned_calls.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/editions.h"
+#include "sql/catalog/extensions.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
@@ -595,15 +596,54 @@ static struct plan *bind_join(struct binder *binder, const PgQuery__JoinExpr *sy
     return plan_join(binder->builder, join.kind, left, right, condition);
 }
 
+static struct plan *bind_sampled_table(struct binder *binder, const PgQuery__RangeTableSample *syntax,
+                                       struct from_item **out)
+{
+    struct plan *plan = bind_item(binder, syntax->relation, out);
+    if (plan == NULL || binder->builder->failed) return NULL;
+    if ((*out)->scan != NULL && (*out)->relation->kind == OBJECT_TABLE) return plan;
+    return bind_fail(binder, syntax->location, "0A000",
+                     "TABLESAMPLE clause can only be applied to tables and materialized views");
+}
+
+/* SYSTEM_ROWS(n) is ORDER BY random() LIMIT n. */
+static struct plan *bind_sample_of_rows(struct binder *binder, const PgQuery__RangeTableSample *syntax,
+                                        struct from_item **out)
+{
+    struct builder *builder = binder->builder;
+    if (syntax->repeatable != NULL)
+        return bind_fail(binder, syntax->location, "0A000",
+                         "tablesample method system_rows does not support REPEATABLE");
+    struct expr *count = bind_require(binder,
+                                      bind_in_clause(binder, syntax->args[0], (struct clause){"functions in FROM"}),
+                                      TYPE_INT8, "TABLESAMPLE");
+    struct plan_mapper mapper = {builder, count != NULL ? bind_sampled_table(binder, syntax, out) : NULL};
+    struct expr *lot = bind_plain_call(binder, "random", &count, 0, syntax->location);
+    if (count == NULL || builder->failed) return NULL;
+    struct sort_key *key = ARENA_NEW(binder->arena, struct sort_key);
+    key->column = plan_mapper_column(&mapper, lot);
+    struct plan *shuffled = plan_make(builder, &(struct plan){.kind = PLAN_SORT, .keys = {key, 1}},
+                                      plan_mapper_finish(&mapper), NULL);
+    /* A NULL must fail as a negative count does, where LIMIT would take it for no limit. */
+    struct expr *choices[] = {count, expr_constant(builder, TYPE_INT8, value_int(-1))};
+    struct plan limit = {.kind = PLAN_LIMIT};
+    expr_list_add(builder, &limit.exprs, expr_node(builder, EXPR_COALESCE, TYPE_INT8, choices, ARRAY_COUNT(choices)));
+    expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_null()));
+    return builder->failed ? NULL : plan_make(builder, &limit, shuffled, NULL);
+}
+
 /* SYSTEM chooses single rows too, as there are no pages. */
 static struct plan *bind_sample(struct binder *binder, const PgQuery__RangeTableSample *syntax, struct from_item **out)
 {
     struct builder *builder = binder->builder;
     const char *method = node_string(syntax->method[syntax->n_method - 1]);
-    if (strcmp(method, "system") != 0 && strcmp(method, "bernoulli") != 0)
+    bool counts_rows = strcmp(method, "system_rows") == 0 &&
+                       (binder->view_depth > 0 || extension_schema(&builder->txn->names, "tsm_system_rows") != NULL);
+    if (!counts_rows && strcmp(method, "system") != 0 && strcmp(method, "bernoulli") != 0)
         return bind_fail(binder, syntax->location, "42704", "tablesample method %s does not exist", method);
     if (syntax->n_args != 1)
         return bind_fail(binder, syntax->location, "2202H", "tablesample method %s requires 1 argument", method);
+    if (counts_rows) return bind_sample_of_rows(binder, syntax, out);
     struct clause clause = {"functions in FROM"};
     struct expr *args[] = {
         NULL, bind_require(binder, bind_in_clause(binder, syntax->args[0], clause), TYPE_FLOAT4, "TABLESAMPLE"),
@@ -612,11 +652,8 @@ static struct plan *bind_sample(struct binder *binder, const PgQuery__RangeTable
             : expr_constant(builder, TYPE_FLOAT8, value_float(0)),
         expr_constant(builder, TYPE_INT4,
                       value_int(syntax->repeatable != NULL ? 0 : 1 + (int64_t)builder->column_count))};
-    struct plan *plan = bind_item(binder, syntax->relation, out);
-    if (plan == NULL || builder->failed) return NULL;
-    if ((*out)->scan == NULL || (*out)->relation->kind != OBJECT_TABLE)
-        return bind_fail(binder, syntax->location, "0A000",
-                         "TABLESAMPLE clause can only be applied to tables and materialized views");
+    struct plan *plan = bind_sampled_table(binder, syntax, out);
+    if (plan == NULL) return NULL;
     if (((args[1]->flags | args[2]->flags) & EXPR_VOLATILE) != 0)
         return bind_unsupported(binder, syntax->location, "a volatile argument of TABLESAMPLE");
     args[0] = expr_column(builder, (*out)->scan->produces.ids[(*out)->scan->produces.count - 1]);

@@ -1,6 +1,7 @@
 /* bind_routine.c - calls of users' functions and procedures, and the variables of a routine's statements.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/bind_collation.h"
+#include "sql/bind/immutable.h"
 #include "sql/bind/owned_calls.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/collations.h"
@@ -204,6 +205,8 @@ static bool describe_routine(struct binder *binder, const struct match *match, s
         bind_failed_at(binder, -1);
         return false;
     }
+    if (routine->volatility != ROUTINE_IMMUTABLE && routine_body_is_immutable(binder, match->object))
+        ((struct function *)call->resolved.function)->flags &= ~(unsigned)(FUNCTION_STABLE | FUNCTION_VOLATILE);
     binder->statement->description.calls_routines = true;
     binder->statement->description.calls_volatile |= (call->resolved.function->flags & FUNCTION_VOLATILE) != 0;
     return true;

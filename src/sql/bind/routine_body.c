@@ -7,6 +7,7 @@
  * one are refused. */
 #include "sql/bind/routine_body.h"
 
+#include "sql/bind/immutable.h"
 #include "sql/bind/print_internal.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/routine.h"
@@ -17,6 +18,7 @@ struct parameters {
     struct variable_source source; /* nothing is computed, so it needs no `read` */
     const struct relation *object;
     struct sql_names *names;
+    size_t *bodies_left; /* while routine_body_is_immutable reads the body; else NULL */
 };
 
 /* The input with this name, which may be "$1"; or NULL. */
@@ -170,4 +172,63 @@ bool routine_body_resolve_again(struct sql_context *context, const struct relati
     for (size_t i = 0; ok && i < parsed->n_stmts; i++) ok = add_statement(&resolver, parsed->stmts[i]->stmt);
     if (!ok) context->error->position = 0;
     return resolver_finish(&resolver, ok, out);
+}
+
+/* ---- immutable bodies ---- */
+
+enum { INSPECTED_BODIES_MAX = 16, INSPECTED_BODY_BYTES_MAX = 16384 };
+
+/* The expression of `SELECT expression`, or NULL if the body is anything else. */
+static const PgQuery__Node *only_expression(const char *body, struct arena *arena, struct sql_error *err)
+{
+    PgQuery__ParseResult *parsed;
+    if (strlen(body) > INSPECTED_BODY_BYTES_MAX || !sql_parse(bytes_str(body), arena, &parsed, err) ||
+        parsed->n_stmts != 1 || !NODE_IS(parsed->stmts[0]->stmt, SELECT_STMT))
+        return NULL;
+    const PgQuery__SelectStmt *select = parsed->stmts[0]->stmt->select_stmt;
+    size_t listed = select->n_from_clause + select->n_group_clause + select->n_sort_clause + select->n_window_clause +
+                    select->n_distinct_clause + select->n_locking_clause;
+    bool has_clauses = listed != 0 || select->where_clause != NULL || select->having_clause != NULL ||
+                       select->with_clause != NULL || select->into_clause != NULL || select->limit_count != NULL ||
+                       select->limit_offset != NULL;
+    return select->n_target_list == 1 && !has_clauses ? select->target_list[0]->res_target->val : NULL;
+}
+
+static bool could_be_inlined(const struct routine *routine)
+{
+    for (size_t i = 0; i < routine->parameter_count; i++)
+        if (type_is_polymorphic(routine->parameters[i].type)) return false;
+    return routine->language == LANGUAGE_SQL && routine->step_oid == 0 && !routine->is_procedure &&
+           !routine->returns_set && !routine->security_definer && routine->setting_count == 0 &&
+           !type_is_row(routine->result) && routine->result != TYPE_VOID;
+}
+
+bool routine_body_is_immutable(struct binder *caller, const struct relation *object)
+{
+    /* Binding the body comes back here for the functions that it calls. They share one budget, which ends recursion. */
+    size_t budget = INSPECTED_BODIES_MAX, *bodies_left = NULL;
+    if (caller->variables != NULL && caller->variables->find == find_parameter)
+        bodies_left = CONTAINER_OF(caller->variables, struct parameters, source)->bodies_left;
+    if (bodies_left == NULL) bodies_left = &budget;
+    const struct routine *routine = object->routine;
+    if (*bodies_left == 0 || !could_be_inlined(routine)) return false;
+    --*bodies_left;
+
+    struct sql_context context = caller->builder->context;
+    context.error = ARENA_NEW(caller->arena, struct sql_error); /* a faulty body fails when it is called */
+    const PgQuery__Node *syntax = only_expression(routine->body, caller->arena, context.error);
+    if (syntax == NULL) return false;
+    struct body_resolver *resolver = ARENA_NEW(caller->arena, struct body_resolver);
+    resolver_init(resolver, &context, object);
+    resolver->parameters.bodies_left = bodies_left;
+    struct scope scope = {.clause = {"immutable functions", .no_subqueries = true}};
+    struct binder binder = {&resolver->builder, caller->arena, &scope, &resolver->bound};
+    binder.variables = &resolver->parameters.source;
+    binder.is_stored = routine->body_resolved;
+    struct buf *called = context.txn->names.called; /* the caller does not depend on what the body calls */
+    context.txn->names.called = NULL;
+    const struct expr *expr = bind_known(&binder, bind_expr(&binder, syntax));
+    context.txn->names.called = called;
+    return expr != NULL && !resolver->builder.failed && bound_expr_is_immutable(expr) &&
+           (expr->type == routine->result || cast_is_immutable(expr->type, routine->result));
 }

@@ -4,6 +4,7 @@
 
 #include "scalar/expr/eval.h"
 #include "sql/bind/bind.h"
+#include "sql/bind/immutable.h"
 #include "sql/catalog/editions.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/plan/planner.h"
@@ -39,6 +40,11 @@ static bool is_stable_in_postgres(const struct expr *expr)
     return false;
 }
 
+bool bound_expr_is_immutable(const struct expr *expr)
+{
+    return (expr->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0 && !is_stable_in_postgres(expr);
+}
+
 static bool needs_session(const struct expr *expr)
 {
     bool needs = expr->function != NULL && (expr->function->flags & (FUNCTION_ROUTINE | FUNCTION_SESSION)) != 0;
@@ -65,7 +71,7 @@ static bool bind_expression(struct sql_txn *txn, const PgQuery__Node *node,
     /* As in PostgreSQL, a part that constants rule out does not keep the whole from being immutable. */
     const struct expr *simple = expr_simplify(&builder, expr);
     result->has_default_style = (simple->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0;
-    bool immutable = result->has_default_style && !is_stable_in_postgres(simple);
+    bool immutable = bound_expr_is_immutable(simple);
     result->description = (struct row_expression_description){expr->type,
                                                               expr->typmod,
                                                               immutable,

@@ -136,6 +136,7 @@ static const struct extension extensions[] = {
     {"pg_stat_statements", "1.10", "statistics of the SQL statements that have run"},
     {"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams", trigram_functions},
     {"pgcrypto", "1.3", "cryptographic functions", pgcrypto_functions},
+    {"tsm_system_rows", "1.0", "TABLESAMPLE method that takes a number of rows"},
     {"unaccent", "1.1", "text search dictionary that removes accents", unaccent_functions},
     {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", uuid_ossp_functions},
 };

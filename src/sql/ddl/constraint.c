@@ -101,8 +101,9 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
 {
     bool primary = node->contype == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY;
     constraint->kind = primary ? CONSTRAINT_PRIMARY : CONSTRAINT_UNIQUE;
-    if (node->deferrable && (node->nulls_not_distinct || *node->indexname != 0))
-        return sql_unsupported(ddl->err, "DEFERRABLE with NULLS NOT DISTINCT or USING INDEX");
+    if (node->deferrable && *node->indexname != 0) return sql_unsupported(ddl->err, "DEFERRABLE with USING INDEX");
+    if (node->deferrable && node->nulls_not_distinct && ddl_cluster_version(ddl) < FEATURE_MORE_SQL_OBJECTS)
+        return sql_fail(ddl->err, "0A000", "DEFERRABLE with NULLS NOT DISTINCT: not until all nodes are upgraded");
     if (primary && relation_primary_constraint(table) != constraint)
         return sql_fail(ddl->err, "42P16", "multiple primary keys for table \"%s\" are not allowed", table->name);
     if (node->deferrable && !ddl_require_version_3(ddl, "a deferrable unique constraint")) return false;

@@ -138,6 +138,20 @@ bool index_keep_option(struct ddl *ddl, struct relation *table, struct index *in
                     : ddl_check_storage_options(ddl, option, 1);
 }
 
+/* ANALYZE takes samples of one size, so the target changes nothing, as for a table's column. */
+static bool check_statistics_target(struct ddl *ddl, const struct index *index, const PgQuery__AlterTableCmd *command)
+{
+    size_t number = (size_t)command->num;
+    if (number == 0) return sql_unsupported(ddl->err, "naming the column of an index instead of giving its number");
+    if (command->def != NULL && command->def->integer->ival < -1)
+        return sql_fail(ddl->err, "22023", "statistics target %d is too low", command->def->integer->ival);
+    if (number > index->key_count + index->included_count)
+        return sql_fail(ddl->err, "42703", "column number %zu of relation \"%s\" does not exist", number, index->name);
+    return (number <= index->key_count && index->keys[number - 1].column < 0) ||
+           sql_fail(ddl->err, "0A000", "cannot alter statistics on a non-expression column of index \"%s\"",
+                    index->name);
+}
+
 bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
 {
     const struct relation *found;
@@ -155,6 +169,10 @@ bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
         if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_SetTableSpace &&
             strcmp(command->name, "pg_default") == 0)
             continue;
+        if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_SetStatistics) {
+            if (!check_statistics_target(ddl, &table->indexes[position], command)) return false;
+            continue;
+        }
         if (!resets && command->subtype != PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions)
             return sql_unsupported(ddl->err, "this form of ALTER INDEX");
         for (size_t k = 0; k < command->def->list->n_items; k++) {

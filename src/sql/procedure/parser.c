@@ -274,8 +274,11 @@ static void parse_declaration(struct body_parser *parser)
     }
     declaration.constant = body_accept(parser, "constant");
     parse_type(parser, &declaration, "; not := = default collate");
-    if (token_among(parser->token, "collate"))
-        body_fail(parser, "0A000", "COLLATE in the declaration of a variable is not supported");
+    if (body_accept(parser, "collate")) declaration.collation = body_name(parser);
+    if (declaration.collation != NULL && body_accept(parser, ".")) {
+        declaration.collation_schema = declaration.collation;
+        declaration.collation = body_name(parser);
+    }
     declaration.not_null = body_accept(parser, "not");
     if (declaration.not_null) body_expect(parser, "null");
     if (body_accept(parser, ":= = default")) declaration.initial = body_expression(parser, ";");

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/bind.h"
 #include "sql/bind/qualified.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/user_types.h"
 #include "sql/procedure/frame_internal.h"
 
@@ -181,7 +182,7 @@ void compiled_follow_view(struct compiled *compiled, const struct sql_txn *txn)
     for (size_t i = 0; i < compiled->program.text_count; i++) formula_forget(compiled->formulas[i]);
 }
 
-bool variable_find_type(struct routine_frame *frame, int number, struct full_type *out)
+static bool find_declared_type(struct routine_frame *frame, int number, struct full_type *out)
 {
     struct compiled *compiled = frame->compiled;
     const struct declaration *declaration = &compiled->program.variables[number];
@@ -198,7 +199,7 @@ bool variable_find_type(struct routine_frame *frame, int number, struct full_typ
     *out = compiled->types[number];
     if (out->type != TYPE_NONE) return true;
     if (!frame->txn->run->fresh)
-        return catalog_refresh(frame->txn, frame->err) && variable_find_type(frame, number, out);
+        return catalog_refresh(frame->txn, frame->err) && find_declared_type(frame, number, out);
     if (!(declaration->source == TYPE_FROM_NAME
               ? find_named_type(frame, declaration->type_text, &compiled->type_arena, out)
               : find_copied_type(frame, declaration, &compiled->type_arena, out)))
@@ -206,6 +207,22 @@ bool variable_find_type(struct routine_frame *frame, int number, struct full_typ
     compiled->types[number] = *out;
     enum { STEPS_PER_LOOKUP = 4096 }; /* it runs the parser of SQL */
     return sql_work(&frame->context, STEPS_PER_LOOKUP);
+}
+
+bool variable_find_type(struct routine_frame *frame, int number, struct full_type *out)
+{
+    const struct declaration *declaration = &frame->compiled->program.variables[number];
+    if (!find_declared_type(frame, number, out)) return false;
+    if (declaration->collation == NULL) return true;
+    uint32_t collation = collation_find(&frame->txn->names, declaration->collation_schema, declaration->collation);
+    if (collation == 0)
+        return sql_fail(frame->err, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist",
+                        declaration->collation);
+    if (!type_is_collatable(out->type))
+        return sql_fail(frame->err, "42804", "collations are not supported by type %s",
+                        type_format(&frame->context, out->type, -1));
+    out->collation = collation != COLLATION_DEFAULT ? collation : 0;
+    return true;
 }
 
 bool variable_declare(struct routine_frame *frame, int number)
@@ -216,7 +233,8 @@ bool variable_declare(struct routine_frame *frame, int number)
                                 declaration->cursor_query != NULL ? value_string(declaration->name) : value_null()};
     variable->value = value_null();
     if (!variable_find_type(frame, number, &variable->is)) return false;
-    if (declaration->source == TYPE_FROM_NAME) variable->is = with_call_collation(frame, variable->is);
+    if (declaration->source == TYPE_FROM_NAME && declaration->collation == NULL)
+        variable->is = with_call_collation(frame, variable->is);
     return (declaration->initial == NULL || frame_evaluate(frame, declaration->initial, &value)) &&
            variable_assign(frame, number, value);
 }

@@ -60,6 +60,7 @@ struct reference {
     const struct constraint *constraint;
     const struct relation *child, *parent;
     size_t count;
+    bool nulls_are_equal; /* UNIQUE NULLS NOT DISTINCT */
     int parent_columns[INDEX_KEYS_MAX];
     uint32_t parent_types[INDEX_KEYS_MAX];
 };
@@ -93,6 +94,9 @@ static bool reference_of(struct sql_txn *txn, const struct relation *child, cons
     bool unique = constraint_is_key(constraint);
     out->parent = constraint->kind != CONSTRAINT_FOREIGN ? child : schema_object(&txn->names, constraint->parent_oid);
     out->count = constraint->column_count;
+    out->nulls_are_equal = false;
+    for (size_t i = 0; unique && i < child->index_count; i++)
+        if (child->indexes[i].oid == constraint->index_oid) out->nulls_are_equal = child->indexes[i].nulls_not_distinct;
     for (size_t i = 0; out->parent != NULL && i < out->count; i++) {
         out->parent_columns[i] = unique ? constraint->columns[i]
                                         : relation_column_by_number(out->parent, constraint->parent_numbers[i]);
@@ -128,7 +132,7 @@ static bool child_key(struct sql_txn *txn, const struct reference *reference, co
     *out_nulls = 0;
     for (size_t i = 0; i < reference->count; i++) {
         int column = reference->constraint->columns[i];
-        *out_nulls += row[column].null;
+        *out_nulls += row[column].null && !reference->nulls_are_equal;
         if (!convert(txn, reference->child->columns[column].type, reference->parent_types[i], row[column], arena,
                      &out[i], err))
             return false;

@@ -297,7 +297,7 @@ static bool test_key(const struct rules *rules, const struct rule *rule, unsigne
                 keys[i] = rows[r].values[index->keys[i].column];
                 has_null |= keys[i].null;
             }
-            if (has_null) continue;
+            if (has_null && !index->nulls_not_distinct) continue;
             buf_clear(&key);
             index_put_keys(table, index, keys, index->key_count, &key);
             if (bytes_equal(buf_view(&key), buf_view(&last_key)) && !bytes_equal(rows[r].key, buf_view(&last_row)))
