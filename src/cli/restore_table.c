@@ -20,7 +20,8 @@ enum { COPY_BYTES = 256 << 10 };
  * get: `t` has the tables among them, `s` the sequences and `i` the indexes. */
 static const char PARTS[] =
     ", tree(oid, parent, level) AS (SELECT oid, 0::oid, 0 FROM asked UNION ALL "
-    "  SELECT inhrelid, inhparent, level + 1 FROM pg_inherits JOIN tree ON inhparent = tree.oid), "
+    "  SELECT inhrelid, inhparent, level + 1 FROM pg_inherits JOIN tree ON inhparent = tree.oid "
+    "  JOIN pg_partitioned_table ON partrelid = inhparent), "
     "owned AS (SELECT objid AS oid, refobjid AS owner, refobjsubid AS attnum, deptype FROM pg_depend "
     "  JOIN pg_sequence ON seqrelid = objid WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_class'::regclass "
     "  AND deptype IN ('a', 'i') AND refobjid IN (SELECT oid FROM tree)), "

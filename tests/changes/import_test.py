@@ -21,6 +21,7 @@ CREATE TABLE orders (id serial PRIMARY KEY, m mood, total price, at timestamptz 
 CREATE TABLE "Odd; name"."a ""line" (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, o int REFERENCES orders);
 CREATE TABLE log (line text); CREATE UNLOGGED TABLE cache (k int PRIMARY KEY); CREATE TABLE nothing ();
 CREATE TABLE pairs (a int, b int, UNIQUE (a, b)); INSERT INTO pairs VALUES (1, 2);
+CREATE TABLE triples (c int PRIMARY KEY) INHERITS (pairs); INSERT INTO triples VALUES (3, 4, 5);
 CREATE TABLE hashed (id int PRIMARY KEY, v int) PARTITION BY HASH (id);
 CREATE TABLE even PARTITION OF hashed FOR VALUES WITH (MODULUS 2, REMAINDER 0);
 CREATE TABLE odd PARTITION OF hashed FOR VALUES WITH (MODULUS 2, REMAINDER 1);
@@ -39,7 +40,8 @@ INSERT INTO hashed SELECT generate_series(1, 20); INSERT INTO ranged SELECT gene
 ALTER TABLE orders ADD CONSTRAINT large CHECK (total > 5) NOT VALID;
 CREATE MATERIALIZED VIEW sums AS SELECT sum(total) FROM orders; CREATE MATERIALIZED VIEW again AS TABLE sums;
 """
-REFUSED = "CREATE TABLE heir () INHERITS (log); CREATE RULE quiet AS ON DELETE TO cache DO NOTHING; SELECT lo_create(0)"
+REFUSED = """CREATE TYPE form AS (n int); CREATE TABLE typed OF form;
+    CREATE RULE quiet AS ON DELETE TO cache DO NOTHING; SELECT lo_create(0)"""
 AFTERWARDS = [
     "SELECT md5(string_agg(o::text, '' ORDER BY id)) FROM orders o", "SELECT nextval('unused'), two() FROM cache",
     "INSERT INTO orders (total) VALUES (6) RETURNING id", "SELECT count(*) FROM log",
@@ -76,7 +78,7 @@ def check_the_check(move, admin):
     move.command(1, ["source: a node could not connect", "not ready"])
     run(admin, "ALTER ROLE mover REPLICATION")
     run(move.source, REFUSED)
-    move.command(1, ["refused: TABLE public.heir", "refused: RULE public.cache quiet", "large objects", "refuses 3"])
+    move.command(1, ["refused: TABLE public.typed", "refused: RULE public.cache quiet", "large objects", "refuses 3"])
     notes = ["public.log has no replica identity", "public.cache is unlogged", "public.pairs has a unique index"]
     move.command(0, notes, "--check", "--skip-refused", url=move.url.replace(":" + PASSWORD, ""), PGPASSWORD=PASSWORD)
     assert run(connect(move.cluster.port), "SELECT 1 FROM pg_database WHERE datname = 'shop'") == []
@@ -85,7 +87,7 @@ def check_the_check(move, admin):
 
 def check_a_lost_slot(move, admin):
     options = ["--database", "trial", "--skip-refused"]
-    move.command(0, ["public.heir is not followed"], *options)
+    move.command(0, ["public.typed is not followed"], *options)
     run(connect(move.cluster.port, "trial"), "ALTER SUBSCRIPTION cairn_import DISABLE")
     drop = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots"
     wait_until(lambda: fails(admin, drop) is None, "the slot is dropped")
@@ -93,7 +95,8 @@ def check_a_lost_slot(move, admin):
     move.command(0, ["has ended"], *options, "--abandon")
     move.command(1, ["has tables already"], *options)
     assert run(move.source, LEFTOVERS) == []
-    run(move.source, "DROP TABLE heir; DROP RULE quiet ON cache; SELECT lo_unlink(oid) FROM pg_largeobject_metadata")
+    run(move.source, "DROP TYPE form CASCADE")
+    run(move.source, "DROP RULE quiet ON cache; SELECT lo_unlink(oid) FROM pg_largeobject_metadata")
 
 
 def check_a_move(move, admin):

@@ -63,6 +63,14 @@ static const char *local_name(struct subscriber *s, struct arena *arena, uint32_
                          : qualified(arena, schema_namespace_name(&s->txn->names, table->namespace_oid), table->name);
 }
 
+/* Its partitions belong to it, but its heirs are followed by themselves. */
+static const char *own_rows_of(struct subscriber *s, struct arena *arena, uint32_t oid)
+{
+    const struct relation *table = schema_object(&s->txn->names, oid);
+    return arena_printf(arena, "%s%s", table != NULL && table->heirs.count != 0 ? "ONLY " : "",
+                        local_name(s, arena, oid));
+}
+
 /* TRUNCATE refuses a table that others refer to, which must keep their rows. DELETE is the slow way. */
 bool empty_tables(struct subscriber *s, const uint32_t *oids, size_t count, bool restarts_identity)
 {
@@ -72,14 +80,14 @@ bool empty_tables(struct subscriber *s, const uint32_t *oids, size_t count, bool
     for (size_t i = 0; i < count; i++)
         if (schema_object(&s->txn->names, oids[i]) == NULL) return sql_txn_stale(s->txn, s->err);
     for (size_t i = 0; i < count; i++)
-        buf_printf(&sql, "%s %s", i == 0 ? "TRUNCATE" : ",", local_name(s, &arena, oids[i]));
+        buf_printf(&sql, "%s %s", i == 0 ? "TRUNCATE" : ",", own_rows_of(s, &arena, oids[i]));
     if (restarts_identity) buf_printf(&sql, " RESTART IDENTITY");
     bool ok = sql_session_query(s->session, buf_view(&sql), s->err);
     if (!ok && strcmp(s->err->sqlstate, "0A000") == 0) {
         ok = true;
         for (size_t i = 0; ok && i < count; i++)
             ok = sql_session_query(
-                s->session, bytes_str(arena_printf(&arena, "DELETE FROM %s", local_name(s, &arena, oids[i]))), s->err);
+                s->session, bytes_str(arena_printf(&arena, "DELETE FROM %s", own_rows_of(s, &arena, oids[i]))), s->err);
     }
     buf_deinit(&sql);
     arena_deinit(&arena);

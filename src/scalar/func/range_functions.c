@@ -19,8 +19,7 @@ static bool make_range(struct call *call, const struct value *args, struct value
         return sql_fail(call->context->error, "42601", "invalid range bound flags");
     struct ranges list = {0};
     struct range range = {{args[0], flags.p[0] == '['}, {args[1], flags.p[1] == ']'}};
-    return ranges_add_given(call->context, call->argument_types[0], &list, range) &&
-           ranges_make(call->context, list, out);
+    return ranges_add_given(call->context, call->result_type, &list, range) && ranges_make(call->context, list, out);
 }
 
 static struct ranges union_of(struct arena *arena, const struct value *values, size_t count)
@@ -139,7 +138,9 @@ static bool test_ranges(struct call *call, const struct value *args, struct valu
     struct range point;
     for (size_t i = 0; i < 2; i++) {
         bool is_element = call->function->parameters[i] == TYPE_ANYELEMENT;
-        if (is_element) point = (struct range){{args[i], true, true}, {args[i], true, false}};
+        struct value at = args[i];
+        if (is_element && !range_point_of(call->context, call->argument_types[i], at, &at)) return false;
+        if (is_element) point = (struct range){{at, true, true}, {at, true, false}};
         sides[i] = is_element ? (struct ranges){&point, 1} : argument(call, args[i]);
     }
     *out = value_bool(holds(arena, (enum test)call->function->variant, sides[0], sides[1]));
@@ -158,8 +159,8 @@ static bool part_of(struct call *call, const struct value *args, struct value *o
     if (part == PART_EMPTY) return give(out, value_bool(list.count == 0));
     if (list.count == 0) return give(out, part == PART_VALUE ? value_null() : value_bool(false));
     struct bound bound = (call->function->variant & OF_UPPER) != 0 ? span_of(list).upper : span_of(list).lower;
-    return give(out, part == PART_VALUE ? bound.value
-                                        : value_bool(part == PART_INCLUSIVE ? bound.inclusive : bound.value.null));
+    if (part == PART_VALUE) return range_element_of(call->context, call->result_type, bound.value, out);
+    return give(out, value_bool(part == PART_INCLUSIVE ? bound.inclusive : bound.value.null));
 }
 
 static bool each_range(struct call *call, const struct value *args, struct set_state *state, struct value *out)
@@ -232,5 +233,28 @@ const struct function range_functions[] = {
     SQL_FUNCTION("range_merge", unite, TYPE_ANYRANGE, (TYPE_ANYRANGE, TYPE_ANYRANGE), .variant = 1),
     SQL_FUNCTION("range_merge", unite, TYPE_ANYRANGE, (TYPE_ANYMULTIRANGE), .variant = 1),
     SQL_SET("unnest", each_range, TYPE_ANYRANGE, (TYPE_ANYMULTIRANGE)),
+    {0},
+};
+
+/* The constructors of users' range types call these. The first argument only gives the type. */
+static bool make_user_range(struct call *call, const struct value *args, struct value *out)
+{
+    return make_range(call, args + 1, out);
+}
+
+static bool make_user_multirange(struct call *call, const struct value *args, struct value *out)
+{
+    if (array_element_type(args[1]) != range_kind_of(call->result_type)->range)
+        return sql_fail(call->context->error, "42804", "the members are not of the multirange's range type");
+    struct call spread = *call;
+    spread.argument_count = array_count(args[1]);
+    return make_multirange(&spread, array_elements(call->context->arena, args[1], 0), out);
+}
+
+const struct function user_range_functions[] = {
+    SQL_FUNCTION("pg_range_of", make_user_range, TYPE_ANYRANGE,
+                 (TYPE_ANYRANGE, TYPE_ANYELEMENT, TYPE_ANYELEMENT, TYPE_TEXT), .flags = FUNCTION_TAKES_NULL),
+    SQL_FUNCTION("pg_multirange_of", make_user_multirange, TYPE_ANYMULTIRANGE,
+                 (TYPE_ANYMULTIRANGE, TYPE_ANYCOMPATIBLEARRAY)),
     {0},
 };

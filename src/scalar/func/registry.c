@@ -69,8 +69,11 @@ void functions_index(const struct function *last_older)
         ASSERT(next < table_count);
         add_table(tables[next], NULL, false);
     } while (tables[next++] != last_older);
-    for (size_t i = 0; extension_at(i) != NULL; i++) add_table(extension_at(i)->functions, extension_at(i), false);
+    for (size_t i = 0; extension_at(i) != NULL; i++)
+        if (extension_at(i)->cluster_version == 0) add_table(extension_at(i)->functions, extension_at(i), false);
     while (next < table_count) add_table(tables[next++], NULL, true);
+    for (size_t i = 0; extension_at(i) != NULL; i++)
+        if (extension_at(i)->cluster_version != 0) add_table(extension_at(i)->functions, extension_at(i), true);
 }
 
 const struct function *function_add(struct function model, const struct extension *extension)

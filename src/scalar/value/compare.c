@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "scalar/value/array.h"
 #include "scalar/value/citext.h"
+#include "scalar/value/cube.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
@@ -61,6 +62,7 @@ int value_compare_as(enum representation representation, struct value a, struct 
     case REPR_ARRAY: return compare_arrays(a, b);
     case REPR_RECORD: return compare_records(a, b);
     case REPR_CASELESS: return citext_compare(value_view(a), value_view(b));
+    case REPR_CUBE: return cube_compare(a, b);
     case REPR_RANGE: return ranges_compare(a, b);
     case REPR_VECTOR: return vector_compare(a, b);
     }
@@ -110,6 +112,10 @@ uint64_t value_hash_as(enum representation representation, struct value value, u
         break;
     case REPR_CASELESS:
         for (size_t at = 0; at < value.n;) seed = hash_word(citext_next(value_view(value), &at), seed);
+        break;
+    case REPR_CUBE:
+        for (size_t i = 0; i < cube_dimensions(value); i++)
+            seed = hash_float(cube_high(value, i), hash_float(cube_low(value, i), seed));
         break;
     case REPR_RANGE: seed = ranges_hash(value, seed); break;
     case REPR_VECTOR:

@@ -4,6 +4,7 @@
 
 #include "scalar/value/array.h"
 #include "scalar/value/citext.h"
+#include "scalar/value/cube.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
@@ -155,6 +156,7 @@ void value_encode_key(uint32_t type, struct value value, unsigned flags, struct 
         put_key_fields(value, out);
         break;
     case REPR_CASELESS: put_key_wrapped(citext_put_lower, value, out); break;
+    case REPR_CUBE: put_key_wrapped(cube_put_key, value, out); break;
     case REPR_RANGE: put_key_wrapped(ranges_put_key, value, out); break;
     case REPR_VECTOR: put_key_wrapped(put_key_floats, value, out); break;
     }

@@ -2,20 +2,80 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The elements of all six built-in range types are integers or numerics in memory, which compare with each other. So a
- * range needs no tag for its element type.
+ * range needs no tag for its element type. Users' ranges of other types keep to that: a float becomes the shortest decimal that
+ * gives it back, and a string of bytes a number with three digits for each byte.
  *
  * A range is a multirange with at most one member, so one implementation serves both. */
 #include "scalar/value/range.h"
 
 #include <stdlib.h>
 
+#include "scalar/value/added_types.h"
 #include "scalar/value/datetime.h"
+#include "scalar/value/numeric.h"
 #include "scalar/value/scalar.h"
 
 enum { LOWER_INCLUSIVE = 1, UPPER_INCLUSIVE = 2 };
 
-const struct range_kind *range_kind_of(uint32_t type)
+/* A position in this list is part of the oid of a user's range type, and so never changes. */
+enum { ELEMENT_TYPES_MAX = 32, OIDS_PER_RANGE = 4 };
+static const uint32_t element_types[ELEMENT_TYPES_MAX] = {
+    TYPE_INT2, TYPE_INT4, TYPE_INT8,    TYPE_NUMERIC,   TYPE_FLOAT4,      TYPE_FLOAT8,
+    TYPE_DATE, TYPE_TIME, TYPE_TIMETZ,  TYPE_TIMESTAMP, TYPE_TIMESTAMPTZ, TYPE_UUID,
+    TYPE_INET, TYPE_CIDR, TYPE_MACADDR, TYPE_MACADDR8,  TYPE_OID};
+
+uint32_t range_type_for(uint32_t element_type, uint32_t number)
 {
+    for (uint32_t i = 0; i < ELEMENT_TYPES_MAX; i++)
+        if (element_types[i] == element_type)
+            return TYPE_FIRST_RANGE +
+                   (number * ELEMENT_TYPES_MAX + i) * OIDS_PER_RANGE % (TYPE_AFTER_RANGES - TYPE_FIRST_RANGE);
+    return TYPE_NONE;
+}
+
+/* So many bytes lie before the decimal point. Each is written as its value plus one, so that the end sorts first. */
+enum { WHOLE_BYTES = 5 };
+
+bool range_point_of(struct sql_context *context, uint32_t element_type, struct value element, struct value *out)
+{
+    enum representation representation = type_representation(element_type);
+    *out = element;
+    if (element.null || representation == REPR_INTEGER || representation == REPR_NUMERIC) return true;
+    struct buf digits = {0};
+    if (representation == REPR_FLOAT) float_format(element_type, element.f, 1, &digits);
+    for (size_t i = 0; representation == REPR_BYTES && i < element.n; i++)
+        buf_printf(&digits, "%s%03d", i == WHOLE_BYTES ? "." : "", element.p[i] + 1);
+    bool ok = numeric_parse(context, buf_view(&digits), out);
+    buf_deinit(&digits);
+    return ok;
+}
+
+bool range_element_of(struct sql_context *context, uint32_t element_type, struct value point, struct value *out)
+{
+    enum representation representation = type_representation(element_type);
+    struct buf bytes = {0};
+    *out = point;
+    if (point.null || representation == REPR_INTEGER || representation == REPR_NUMERIC) return true;
+    if (representation == REPR_FLOAT) {
+        numeric_format(point, &bytes);
+        bool ok = float_parse(context, element_type, buf_view(&bytes), out);
+        buf_deinit(&bytes);
+        return ok;
+    }
+    for (int power = 3 * WHOLE_BYTES - 1, last = numeric_last_power(point); power >= last; power -= 3)
+        buf_put_u8(&bytes, (uint8_t)(numeric_digit(point, power) * 100 + numeric_digit(point, power - 1) * 10 +
+                                     numeric_digit(point, power - 2) - 1));
+    return value_from_buf(context, true, &bytes, out);
+}
+
+const struct range_kind *range_kind_find(uint32_t type, struct range_kind *space)
+{
+    if (type_is_user_range(type)) { /* a client may name any oid, so each has an element type */
+        uint32_t range = type - type % OIDS_PER_RANGE,
+                 element = element_types[type / OIDS_PER_RANGE % ELEMENT_TYPES_MAX];
+        *space = (struct range_kind){range, range + 2, element != TYPE_NONE ? element : TYPE_NUMERIC};
+        return space;
+    }
     static const struct range_kind kinds[] = {
         {TYPE_INT4RANGE, TYPE_INT4MULTIRANGE, TYPE_INT4},  {TYPE_INT8RANGE, TYPE_INT8MULTIRANGE, TYPE_INT8},
         {TYPE_NUMRANGE, TYPE_NUMMULTIRANGE, TYPE_NUMERIC}, {TYPE_DATERANGE, TYPE_DATEMULTIRANGE, TYPE_DATE},
@@ -79,8 +139,13 @@ static bool make_canonical(struct sql_context *context, uint32_t type, struct bo
     return integer_result(context, type, bound->value.i + 1, &bound->value);
 }
 
-bool ranges_add_given(struct sql_context *context, uint32_t element_type, struct ranges *list, struct range range)
+bool ranges_add_given(struct sql_context *context, uint32_t range_type, struct ranges *list, struct range range)
 {
+    uint32_t element_type = range_kind_of(range_type)->element;
+    if (!range_point_of(context, element_type, range.lower.value, &range.lower.value) ||
+        !range_point_of(context, element_type, range.upper.value, &range.upper.value))
+        return false;
+    if (type_is_user_range(range_type)) element_type = TYPE_NUMERIC; /* it has no canonical form */
     range.lower.is_lower = true;
     if (!range.lower.value.null && value_compare_as(REPR_NUMERIC, range.lower.value, range.upper.value) > 0)
         return sql_fail(context->error, "22000", "range lower bound must be less than or equal to range upper bound");

@@ -50,7 +50,7 @@ static bool take_range(struct parser *parser)
     struct row_field field = {"", element, -1};
     return field_from_text(context, &field, range.lower.value, &range.lower.value) &&
            field_from_text(context, &field, range.upper.value, &range.upper.value) &&
-           ranges_add_given(context, element, &parser->ranges, range);
+           ranges_add_given(context, parser->type, &parser->ranges, range);
 }
 
 static bool take_list(struct parser *parser)
@@ -75,7 +75,8 @@ static bool ranges_parse(struct sql_context *context, uint32_t type, struct byte
 static bool put_bound(struct sql_context *context, uint32_t element, struct value value, struct buf *out)
 {
     struct buf text = {0};
-    bool ok = value.null || value_to_text(context, element, value, &text);
+    bool ok = value.null ||
+              (range_element_of(context, element, value, &value) && value_to_text(context, element, value, &text));
     const char *quote = text.n != 0 && memchr(text.p, ' ', text.n) != NULL ? "\"" : "";
     if (text.n != 0) buf_printf(out, "%s%.*s%s", quote, (int)text.n, (const char *)text.p, quote);
     buf_deinit(&text);
@@ -130,7 +131,7 @@ static bool receive_range(struct sql_context *context, uint32_t type, struct rea
     if ((flags & WIRE_EMPTY) != 0) return true;
     return ((flags & WIRE_NO_LOWER) != 0 || receive_bound(context, element, in, &range.lower.value)) &&
            ((flags & WIRE_NO_UPPER) != 0 || receive_bound(context, element, in, &range.upper.value)) &&
-           ranges_add_given(context, element, list, range);
+           ranges_add_given(context, type, list, range);
 }
 
 static bool range_receive(struct sql_context *context, uint32_t type, struct reader *in, struct value *out)
@@ -164,11 +165,14 @@ static bool send_range(struct sql_context *context, uint32_t type, struct range 
     buf_put_u8(out, (range.lower.inclusive ? WIRE_LOWER_INCLUSIVE : 0) |
                         (range.upper.inclusive ? WIRE_UPPER_INCLUSIVE : 0) |
                         (range.lower.value.null ? WIRE_NO_LOWER : 0) | (range.upper.value.null ? WIRE_NO_UPPER : 0));
-    const struct value bounds[] = {range.lower.value, range.upper.value};
+    uint32_t element = range_kind_of(type)->element;
+    struct value bounds[] = {range.lower.value, range.upper.value};
     for (size_t i = 0; i < 2; i++) {
         if (bounds[i].null) continue;
         size_t start = begin_sized(out);
-        if (!value_to_binary(context, range_kind_of(type)->element, bounds[i], out)) return false;
+        if (!range_element_of(context, element, bounds[i], &bounds[i]) ||
+            !value_to_binary(context, element, bounds[i], out))
+            return false;
         end_sized(out, start);
     }
     return true;

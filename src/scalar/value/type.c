@@ -4,6 +4,7 @@
 
 #include "base/status.h"
 #include "scalar/value/added_types.h"
+#include "scalar/value/cube.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/id_snapshot.h"
 #include "scalar/value/lsn.h"
@@ -117,6 +118,7 @@ static const struct type_info types[] = {
     {TYPE_PATH, 1019, "path", "path", -1, 'G', false, REPR_BYTES, &shape_io},
     {TYPE_POLYGON, 1027, "polygon", "polygon", -1, 'G', false, REPR_BYTES, &shape_io},
     {TYPE_CIRCLE, 719, "circle", "circle", 24, 'G', false, REPR_BYTES, &shape_io},
+    {TYPE_CUBE, TYPE_CUBE + 1, "cube", "cube", -1, 'U', false, REPR_CUBE, &cube_io, "cube"},
 };
 enum { TYPE_COUNT = sizeof types / sizeof *types, CHARACTERS_MAX = 10485760 };
 
@@ -190,6 +192,7 @@ uint32_t type_array_of(uint32_t type)
 enum representation type_representation(uint32_t type)
 {
     if (type_is_enum(type)) return REPR_FLOAT;
+    if (type_is_user_range(type)) return REPR_RANGE;
     if (type_is_composite(type)) return REPR_RECORD;
     const struct type_info *info = type_info(type);
     return info != NULL ? info->representation : REPR_ARRAY;
@@ -198,6 +201,7 @@ enum representation type_representation(uint32_t type)
 char type_category(uint32_t type)
 {
     if (type_is_enum(type)) return 'E';
+    if (type_is_user_range(type)) return 'R';
     if (type_is_composite(type)) return 'C';
     const struct type_info *info = type_info(type);
     if (info == NULL) return 'A';

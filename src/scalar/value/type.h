@@ -98,6 +98,7 @@ enum {
     TYPE_VECTOR = 16004,
     TYPE_LTREE = 16006,
     TYPE_LQUERY = 16008,
+    TYPE_CUBE = 16030,
 
     /* Only in the signatures of functions. */
     TYPE_ANY = 2276,
@@ -125,6 +126,8 @@ enum {
     TYPE_RECORD_ARRAY = 2287,
 
     TYPE_FIRST_USER = 16384,
+    TYPE_FIRST_RANGE = 1 << 29, /* users' range types (range.h); the oids of all other objects are lower */
+    TYPE_AFTER_RANGES = TYPE_FIRST_RANGE + (1 << 28),
     TYPE_FIRST_ROW = 1 << 30, /* plus twice the oid of the table, view or composite type; objects have lower oids */
 };
 
@@ -142,6 +145,7 @@ enum representation {
     REPR_CASELESS, /* text that is ordered as its lower case is: citext */
     REPR_RANGE,    /* range.h; also multiranges */
     REPR_VECTOR,   /* .p and .n: 4-byte floats */
+    REPR_CUBE,     /* cube.h */
 };
 
 struct type_io; /* type_io.h */
@@ -170,7 +174,11 @@ bool type_name_is_unsupported(const char *name);
 
 static inline bool type_is_enum(uint32_t type)
 {
-    return type >= TYPE_FIRST_USER && type < TYPE_FIRST_ROW && type % 2 == 0;
+    return type >= TYPE_FIRST_USER && type < TYPE_FIRST_RANGE && type % 2 == 0;
+}
+static inline bool type_is_user_range(uint32_t type) /* or such a multirange */
+{
+    return type >= TYPE_FIRST_RANGE && type < TYPE_AFTER_RANGES && type % 2 == 0;
 }
 static inline bool type_is_composite(uint32_t type) { return type >= TYPE_FIRST_ROW && type % 2 == 0; }
 static inline bool type_is_row(uint32_t type) { return type == TYPE_RECORD || type_is_composite(type); }

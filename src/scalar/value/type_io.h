@@ -33,6 +33,7 @@ void type_io_register(uint32_t type, const struct type_io *io);
 
 static inline const struct type_io *type_io_of(uint32_t type)
 {
+    if (type_is_user_range(type)) return type % 4 == 0 ? &range_io : &multirange_io;
     const struct type_info *info = type_info(type);
     if (info == NULL || info->io == NULL) return NULL;
     ASSERT(info->io->parse != NULL && "sql_register_built_ins was not called");

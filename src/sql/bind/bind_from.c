@@ -3,6 +3,7 @@
 #include "scalar/func/row_functions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_declared.h"
+#include "sql/bind/bind_heirs.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/owned_calls.h"
@@ -119,7 +120,9 @@ struct plan *bind_scan(struct binder *binder, struct from_item *item)
     bind_note_access(binder, relation, item->owning_view, false);
     struct plan *scan = plan_make(binder->builder, &model, NULL, NULL);
     item->scan = scan;
-    return scan;
+    /* DDL resolves the text of views while some heirs are altered and others are not, and runs no such plan. */
+    return item->with_heirs && relation->heirs.count != 0 && binder->enforces_policies ? bind_heirs(binder, item)
+                                                                                       : scan;
 }
 
 bool bind_rename(struct binder *binder, struct named_columns *columns, PgQuery__Node **names, size_t count,
@@ -263,6 +266,7 @@ static struct plan *bind_named_item(struct binder *binder, const PgQuery__RangeV
             plan = bind_view(binder, item, bind_lock_of(binder->scope, alias));
         } else {
             item = *out = bind_relation_item(binder, item->relation, alias);
+            item->with_heirs = syntax->inh;
             plan = bind_scan(binder, item);
             if (plan != NULL) bind_hide_rows(binder, item, POLICY_SELECT);
             if (binder->builder->failed) return NULL;

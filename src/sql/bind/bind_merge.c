@@ -3,6 +3,7 @@
  *
  * It is bound as an UPDATE of the join of source and target, in which each row also has the number of the first WHEN clause that
  * applies (enum merge_expr). */
+#include "sql/bind/bind_heirs.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/grammar.h"
@@ -143,6 +144,7 @@ static bool bind_merge_in_scope(struct binder *binder, const PgQuery__MergeStmt 
         if (binder->scope->items[i]->name != NULL && strcmp(binder->scope->items[i]->name, merge.table->name) == 0)
             return bind_false(binder, -1, "42712", "name \"%s\" specified more than once", merge.table->name);
     scope_add_item(binder, merge.table);
+    bind_note_heirs_written(binder, merge.table);
     bind_hide_rows(binder, merge.table, POLICY_SELECT);
     merge.key = expr_column(builder, scan->produces.ids[scan->produces.count - 1]);
     merge.assigned = ARENA_ARRAY(binder->arena, bool, merge.table->relation->column_count + 1);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "sql/bind/bind_composite.h"
+#include "sql/bind/bind_heirs.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/owned_calls.h"
@@ -32,7 +33,10 @@ struct from_item *bind_written_table(struct binder *binder, const PgQuery__Range
         return bind_fail(binder, -1, "42501", "permission denied: \"%s\" is a system catalog", relation->name);
     bind_note_access(binder, relation, binder->owning_view, true);
     binder->statement->description.writers++;
-    return bind_relation_item(binder, relation, name->alias != NULL ? name->alias->aliasname : relation->name);
+    struct from_item *item = bind_relation_item(binder, relation,
+                                                name->alias != NULL ? name->alias->aliasname : relation->name);
+    item->with_heirs = name->inh;
+    return item;
 }
 
 static void add_written_item(struct binder *binder, const PgQuery__RangeVar *name, struct from_item *table)
@@ -658,8 +662,11 @@ static void secure_change(struct binder *binder, const PgQuery__UpdateStmt *synt
 {
     if (table->scan != NULL) { /* it is no view with triggers */
         reads = reads || returning_reads(binder, table, syntax->returning_list, syntax->n_returning_list);
-        for (size_t i = 0; i < table->view_barriers.count; i++)
+        for (size_t i = 0; i < table->view_barriers.count; i++) {
             bind_add_barrier(binder, table, table->view_barriers.items[i]);
+            bind_pass_barrier_on(binder, table, table->view_barriers.items[i]);
+        }
+        bind_note_heirs_written(binder, table);
         bind_hide_rows(binder, table, change->kind == PLAN_UPDATE ? POLICY_UPDATE : POLICY_DELETE);
         if (reads) bind_hide_rows(binder, table, POLICY_SELECT);
         change->filter = bind_recheck(binder, table, change->filter);

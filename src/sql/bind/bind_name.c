@@ -206,13 +206,16 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
             strcmp(binder->scope->clause.name, "RETURNING") != 0) {
             binder->names_ctid = binder->statement->needs_snapshot = true;
             binder->statement->description.ctid_uses++;
+            if (item->member_count != 0) /* an heir's key may be of columns that the user must not see */
+                return bind_unsupported(binder, location, "ctid of a table that others inherit from, without ONLY,");
             const struct index *primary = relation_primary(item->relation); /* whose values it shows */
             for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
                 use_column(binder, &item->columns.items[primary->keys[i].column], location);
             return expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
         }
-        if (strcmp(name, "tableoid") == 0 && relation_is_partitioned(item->relation)) {
-            if (item->scan == NULL || strcmp(binder->scope->clause.name, "RETURNING") == 0)
+        bool of_heirs = item->scan != NULL && item->relation->heirs.count != 0;
+        if (strcmp(name, "tableoid") == 0 && (relation_is_partitioned(item->relation) || of_heirs)) {
+            if (!of_heirs && (item->scan == NULL || strcmp(binder->scope->clause.name, "RETURNING") == 0))
                 return bind_unsupported(binder, location, "tableoid of a changed row of a table with PARTITION BY");
             struct expr *key = expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
             return bind_plain_call(binder, "pg_table_of_key", &key, 1, location);

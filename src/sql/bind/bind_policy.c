@@ -115,6 +115,7 @@ void bind_hide_rows(struct binder *binder, const struct from_item *table, enum p
 {
     if (bind_under_policies(binder, table))
         bind_add_barrier(binder, table, bind_allowed(binder, table, command, POLICY_USING));
+    for (size_t i = 0; i < table->member_count; i++) bind_hide_rows(binder, &table->members[i], command);
 }
 
 struct expr *bind_in_order(struct binder *binder, struct expr_list first, struct expr *then)

@@ -1,6 +1,7 @@
 /* bind_select.c - SELECT, VALUES and set operations, with ORDER BY, DISTINCT, LIMIT and FOR UPDATE.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/bind_collation.h"
+#include "sql/bind/bind_heirs.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
 
@@ -415,6 +416,7 @@ static bool bind_locks(struct binder *binder, const PgQuery__SelectStmt *syntax,
         bind_note_access(binder, item->relation, NULL, true);
         if (lock->target_count == 1 && scope->join_conditions.count != 0)
             lock->filter = expr_combine(binder->builder, EXPR_AND, scope->join_conditions);
+        bind_note_heirs_written(binder, item);
         bind_hide_rows(binder, item, POLICY_UPDATE);
         lock->filter = bind_recheck(binder, item, lock->filter);
     }

@@ -50,6 +50,11 @@ struct from_item {
     struct expr_list view_checks;   /* what CHECK OPTION requires of a new row */
     const char *alias;              /* its name, also after the alias of a join has hidden that */
 
+    /* Of a table that is read with its heirs (bind_heirs.h). */
+    bool with_heirs;
+    struct from_item *members;
+    size_t member_count;
+
     /* Set by the printer: its name and those of its columns, of which the first listed_count follow the alias. */
     const char *printed_name, **printed_columns;
     size_t listed_count;

@@ -126,9 +126,12 @@ static const char *syntax_of_16(const PgQuery__Node *node)
 #if GRAMMAR < 17
 
 bool grammar_when_matched(const PgQuery__MergeWhenClause *clause) { return clause->matched; }
+int32_t grammar_statistics_target(const PgQuery__AlterStatsStmt *alter) { return alter->stxstattarget; }
 static const char *syntax_of_17(const PgQuery__Node *node, struct bytes text) { return NULL; }
 
 #else
+
+int32_t grammar_statistics_target(const PgQuery__AlterStatsStmt *alter) { return alter->stxstattarget->integer->ival; }
 
 bool grammar_when_matched(const PgQuery__MergeWhenClause *clause)
 {

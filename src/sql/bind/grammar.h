@@ -13,6 +13,7 @@
 /* Fields that have another form in each version. */
 bool grammar_when_matched(const PgQuery__MergeWhenClause *clause);
 bool grammar_admin_option(const PgQuery__GrantRoleStmt *grant);
+int32_t grammar_statistics_target(const PgQuery__AlterStatsStmt *alter);
 const char *grammar_partition_strategy(const PgQuery__PartitionSpec *spec);
 
 /* The rest is for parse.c. */

@@ -19,6 +19,10 @@
 static const char *const DEFINITIONS[] = {
     ("SELECT format('schema %I', nspname), '' FROM pg_namespace WHERE " OF_USERS("nspname")),
     "SELECT format('extension %I', extname), extversion FROM pg_extension",
+    (RELATIONS "SELECT 'parents of ' || name, string_agg(inhparent::regclass::text, ', ' ORDER BY inhseqno) "
+               "FROM r JOIN pg_inherits ON inhrelid = r.oid WHERE NOT relispartition GROUP BY name"),
+    "SELECT format('statistics %s.%I', stxnamespace::regnamespace, stxname), pg_get_statisticsobjdef(oid) FROM pg_statistic_ext",
+    "SELECT 'type ' || rngtypid::regtype, 'RANGE OF ' || rngsubtype::regtype FROM pg_range",
     (RELATIONS
      "SELECT CASE WHEN relkind IN ('r', 'p') THEN 'table ' ELSE 'view ' END || name, concat_ws(' ', "
      "CASE WHEN relkind IN ('v', 'm') THEN pg_get_viewdef(oid) END, 'PARTITION BY ' || pg_get_partkeydef(oid), pg_get_expr(relpartbound, oid), "

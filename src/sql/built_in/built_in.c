@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/built_in/built_in.h"
 
+#include "base/cluster_version.h"
 #include "scalar/derived/derived.h"
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
@@ -27,6 +28,8 @@ extern const struct function comparison_functions[], arithmetic_functions[], agg
     part_functions[], unicode_text_functions[], citext_functions[], hstore_functions[], vector_functions[],
     ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
 extern const struct function log_functions[];
+extern const struct function user_range_functions[], cube_functions[], earth_functions[];
+extern const char earth_script[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
 
 /* Of sql/system, sql/session and sql/models. */
@@ -123,6 +126,7 @@ static const struct function *tables[] = {
     built_in_queries,
     key_read_functions,
     topic_functions,
+    user_range_functions,
 };
 
 static const struct extension extensions[] = {
@@ -139,6 +143,10 @@ static const struct extension extensions[] = {
     {"tsm_system_rows", "1.0", "TABLESAMPLE method that takes a number of rows"},
     {"unaccent", "1.1", "text search dictionary that removes accents", unaccent_functions},
     {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", uuid_ossp_functions},
+    {"cube", "1.5", "data type for multidimensional cubes", cube_functions,
+     .cluster_version = FEATURE_MORE_SQL_OBJECTS},
+    {"earthdistance", "1.1", "distances on the surface of the Earth", earth_functions,
+     .cluster_version = FEATURE_MORE_SQL_OBJECTS, .required = "cube", .script = earth_script},
 };
 
 static void register_functions(const struct function *front_end_functions)

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
 #include "scalar/value/added_types.h"
+#include "scalar/value/range.h"
 #include "scalar/value/value.h"
 #include "sql/built_in/built_in.h"
 
@@ -43,6 +44,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         uint32_t type = i % 2 == 0 ? info->oid : info->array_oid;
         struct value value;
         if (type == TYPE_NONE || info->category == 'P' || (info->category == 'A' && i % 2 == 1)) continue;
+        if (value_from_text(&context, type, -1, bytes_of(data, size), &value)) check(&context, type, value);
+        if (value_from_binary(&context, type, -1, bytes_of(data, size), &value)) check(&context, type, value);
+        arena_reset(&arena);
+    }
+    for (size_t i = 0; (info = type_info_at(i)) != NULL; i++) {
+        uint32_t type = range_type_for(info->oid, 0);
+        struct value value;
+        if (type == TYPE_NONE) continue;
         if (value_from_text(&context, type, -1, bytes_of(data, size), &value)) check(&context, type, value);
         if (value_from_binary(&context, type, -1, bytes_of(data, size), &value)) check(&context, type, value);
         arena_reset(&arena);

@@ -11,6 +11,7 @@
 #include "scalar/value/type.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/object.h"
+#include "sql/catalog/statistics_objects.h"
 
 typedef const struct relation *object_pointer;
 
@@ -84,6 +85,13 @@ static void add_parts(struct buf *out, const struct relation *object)
         add_words(out, index->predicate_sql);
         for (size_t k = 0; k < index->key_count; k++) add_words(out, index->keys[k].expression_sql);
     }
+    for (size_t i = 0; i < object->statistics_count; i++) {
+        const struct statistics_object *statistics = &object->statistics[i];
+        add(out, link_of_name(LINK_CONSTRAINT_NAME, statistics->namespace_oid, statistics->name));
+        add_id(out, LINK_PART, statistics->oid);
+        add_id(out, LINK_USES, statistics->namespace_oid);
+        for (size_t k = 0; k < statistics->expression_count; k++) add_words(out, statistics->expressions[k]);
+    }
     for (size_t i = 0; i < partition_expression_count(object); i++)
         add_words(out, object->partitioning->expressions[i].sql);
     for (size_t i = 0; i < object->constraint_count; i++) {
@@ -129,6 +137,7 @@ void links_of_object(const struct relation *object, struct buf *out)
     add(out, link_of_name(object->routine != NULL ? LINK_ROUTINE : LINK_NAME, object->namespace_oid, object->name));
     add(out, link_of_id(LINK_NAMESPACE, object->namespace_oid));
     add_id(out, LINK_STORAGE, object->storage_id);
+    add_id(out, LINK_USES, object->part_of);
     add_id(out, LINK_OWNER, object->sequence.owner_oid);
     if (object->kind == OBJECT_NAMESPACE && object->temporary) add(out, link_of_id(LINK_SHARD, object->owner_shard));
     if (object->placement.kind != PLACED_IN_DATABASE) add(out, link_of_id(LINK_PLACED, 0));

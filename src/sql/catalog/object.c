@@ -20,10 +20,12 @@
 #include "data/data.h"
 #include "data/txn/compatible.h"
 #include "sql/catalog/extensions.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
+#include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/table_group.h"
 
 /* The first two formats have the same fields. The second says that the object's SQL is resolved. The third adds the fields
@@ -698,6 +700,53 @@ static void transfer_sql_extension(struct transfer *transfer, struct relation *o
     }
 }
 
+static bool has_inheritance(const struct relation *table)
+{
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (table->constraints[i].no_inherit) return true;
+    return table_has_inheritance(table);
+}
+
+static void transfer_oid_list(struct transfer *transfer, struct oid_list *list)
+{
+    ARRAY(list->items, list->count);
+    for (size_t i = 0; i < list->count; i++) NUMBER(list->items[i]);
+}
+
+static void transfer_inheritance(struct transfer *transfer, struct relation *table)
+{
+    transfer_oid_list(transfer, &table->inherits);
+    transfer_oid_list(transfer, &table->heirs);
+    for (size_t i = 0; i < table->column_count; i++) NUMBER(table->columns[i].only_inherited);
+    for (size_t i = 0; i < table->constraint_count; i++) {
+        NUMBER(table->constraints[i].only_inherited);
+        NUMBER(table->constraints[i].no_inherit);
+    }
+}
+
+static bool has_statistics(const struct relation *table) { return table->statistics_count != 0; }
+
+static void transfer_statistics(struct transfer *transfer, struct relation *table)
+{
+    ARRAY(table->statistics, table->statistics_count);
+    for (size_t i = 0; i < table->statistics_count; i++) {
+        struct statistics_object *object = &table->statistics[i];
+        NUMBER(object->oid);
+        NUMBER(object->namespace_oid);
+        TEXT(object->name);
+        TEXT(object->comment);
+        NUMBER(object->kinds);
+        NUMBER(object->target);
+        ARRAY(object->numbers, object->column_count);
+        for (size_t k = 0; k < object->column_count; k++) NUMBER(object->numbers[k]);
+        ARRAY(object->expressions, object->expression_count);
+        for (size_t k = 0; k < object->expression_count; k++) TEXT(object->expressions[k]);
+    }
+}
+
+static bool is_part_of_type(const struct relation *object) { return object->part_of != 0; }
+static void transfer_part_of(struct transfer *transfer, struct relation *object) { NUMBER(object->part_of); }
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -732,6 +781,9 @@ static const struct section {
     {'d', has_editions, transfer_editions},
     {'z', has_zone_rules, transfer_zone_rules},
     {'M', is_in_table_group, transfer_table_group},
+    {'I', has_inheritance, transfer_inheritance},
+    {'Y', has_statistics, transfer_statistics},
+    {'W', is_part_of_type, transfer_part_of},
     {'e', is_extension_member, transfer_membership},
     {'E', is_sql_extension, transfer_sql_extension},
 };

@@ -3,6 +3,7 @@
 #include "sql/catalog/operator_classes.h"
 
 #include "scalar/value/added_types.h"
+#include "scalar/value/range.h"
 #include "scalar/value/type_io.h"
 
 enum { OID_FIRST_CLASS = 10000, TYPES_MAX = 256 };
@@ -47,6 +48,7 @@ static uint32_t class_type(uint32_t type)
     if (type == TYPE_CIDR) return TYPE_INET;
     if (type_is_array(type)) return TYPE_ANYARRAY;
     if (type_is_enum(type)) return TYPE_ANYENUM;
+    if (type_is_user_range(type)) return type_is_range(type) ? TYPE_NUMRANGE : TYPE_NUMMULTIRANGE;
     return type_is_composite(type) ? TYPE_RECORD : type_is_object_name(type) ? TYPE_OID : type;
 }
 

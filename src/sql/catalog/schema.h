@@ -43,6 +43,7 @@ enum object_kind {
     OBJECT_MATERIALIZED_VIEW = 'm', /* only from relation_shown_kind: it is stored as a table that has view_sql */
     OBJECT_SEQUENCE = 'S',
     OBJECT_ENUM = 'e',
+    OBJECT_RANGE = 'R',   /* or a multirange type; its oid tells which, and of what (value/range.h) */
     OBJECT_ROUTINE = 'f', /* a function or a procedure */
     OBJECT_POLICY = 'P',  /* row_security.h */
     OBJECT_COLLATION = 'L',
@@ -66,6 +67,7 @@ struct column {
     const char *comment;       /* or NULL */
     struct bytes missing;      /* the stored value of rows older than the column; p == NULL: they have NULL */
     uint32_t collation;        /* oid (collations.h); 0: the database's */
+    bool only_inherited;       /* its table has it from a parent, and has not declared it too (inheritance.h) */
 };
 
 struct index_key {
@@ -167,7 +169,9 @@ struct constraint {
     uint32_t set_columns; /* ON DELETE SET NULL (…) and SET DEFAULT (…): a bit for each of columns; 0: all */
     bool match_full, deferrable, initially_deferred, validated;
     const char *comment;
-    uint8_t edition; /* in which a check was made (editions.h) */
+    uint8_t edition;     /* in which a check was made (editions.h) */
+    bool only_inherited; /* as of a column */
+    bool no_inherit;
 };
 
 struct sequence {
@@ -261,6 +265,11 @@ struct stored_grant {
     int16_t column;      /* its column.number; 0: the whole object */
 };
 
+struct oid_list {
+    uint32_t *items;
+    size_t count;
+};
+
 /* Where a virtual relation puts its rows. The values are copied. */
 struct virtual_rows;
 void virtual_rows_add(struct virtual_rows *rows, const struct value *values);
@@ -307,6 +316,11 @@ struct relation {
     const char *owner;                      /* see privileges.h; NULL: the administrators of the database */
     unsigned view_options;                  /* enum view_option */
     struct partitioning *partitioning;      /* or NULL: it is neither PARTITION BY nor PARTITION OF */
+
+    struct oid_list inherits, heirs;      /* inheritance.h */
+    struct statistics_object *statistics; /* statistics_objects.h */
+    size_t statistics_count;
+    uint32_t part_of; /* of a multirange type or a constructor: the range type that it comes and goes with */
 
     /* What tunes PostgreSQL's storage and replication is only shown. */
     const char *options; /* as those of an index */

@@ -38,7 +38,8 @@ static inline bool object_has_row_type(const struct relation *object)
 /* The oid in pg_type of the type that the object defines, or TYPE_NONE. */
 static inline uint32_t object_type_oid(const struct relation *object)
 {
-    if (object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN) return object->oid;
+    if (object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_RANGE)
+        return object->oid;
     return object_has_row_type(object) ? type_of_rows(object->oid) : TYPE_NONE;
 }
 

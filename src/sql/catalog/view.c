@@ -313,7 +313,9 @@ static const struct relation *find(struct sql_names *names, const char *namespac
     for (size_t i = 0; i < count && path[i] != 0; i++) {
         const struct relation *object = find_in(names, path[i], name);
         if (object != NULL && object->kind == OBJECT_COLLATION) object = NULL;
-        if (object != NULL && (object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN) == type) return object;
+        if (object != NULL &&
+            (object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_RANGE) == type)
+            return object;
         if (!is_system_namespace(path[i]) && path[i] != names->temporary_namespace) names->shadowable = true;
     }
     return NULL;

@@ -277,6 +277,8 @@ static struct flow_operator *compile_scan(struct compiler *c, const struct plan 
     struct column_list positions = {0};
     if (table->kind != OBJECT_TABLE || table->unpopulated)
         return refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
+    if (table->heirs.count != 0)
+        return refuse(c, arena_printf(c->arena, "\"%s\" as a source: other tables inherit from it", table->name), NULL);
     if (table->placement.kind != PLACED_IN_DATABASE || relation_is_partitioned(table)) c->needs_version_3 = true;
     note_number(c, table->oid);
     for (size_t i = 0; i < wanted.count; i++) {

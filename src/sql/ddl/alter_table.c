@@ -6,6 +6,7 @@
 #include "sql/ddl/grant_warnings.h"
 #include "sql/ddl/index_functions.h"
 #include "sql/ddl/index_method.h"
+#include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/policy.h"
@@ -259,6 +260,16 @@ static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTable
            (!places || repartition_table(ddl, ddl_object(ddl, oid), options, resets, is_only));
 }
 
+static bool change_parents(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command)
+{
+    const struct relation *parent;
+    if (command->subtype == COMMAND(AddInherit))
+        return ddl_find(ddl, command->def->range_var, OBJECT_TABLE, false, &parent) &&
+               inheritance_attach(ddl, oid, parent->oid);
+    return ddl_find_relation(ddl->txn, command->def->range_var, false, &parent, ddl->err) &&
+           inheritance_detach(ddl, oid, parent->oid);
+}
+
 static bool fail_kind(struct ddl *ddl, const struct relation *found)
 {
     return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported",
@@ -329,6 +340,8 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
         return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table) &&
                policy_touch_table(ddl, table->oid);
     case COMMAND(ReplicaIdentity): return set_replica_identity(ddl, table, command->def->replica_identity_stmt);
+    case COMMAND(AddInherit):
+    case COMMAND(DropInherit): return change_parents(ddl, table->oid, command);
     case COMMAND(AttachPartition): return partition_attach(ddl, table->oid, command->def->partition_cmd);
     case COMMAND(DetachPartition): return partition_detach(ddl, table->oid, command->def->partition_cmd);
     default: break;
@@ -424,7 +437,8 @@ static bool add_column_constraints(struct ddl *ddl, const struct alteration *it,
         if (!action->added_column) continue;
         const PgQuery__ColumnDef *definition = action->command->def->column_def;
         if (!column_add_constraints(ddl, it->oid, definition, first) ||
-            !column_add_constraints(ddl, it->oid, definition, first + 1) || !partitions_follow(ddl, it->oid, true))
+            !column_add_constraints(ddl, it->oid, definition, first + 1) || !partitions_follow(ddl, it->oid, true) ||
+            !heirs_follow_checks(ddl, it->oid))
             return false;
     }
     return true;

@@ -40,12 +40,27 @@ static bool add_check(struct ddl *ddl, struct relation *table, struct constraint
     const struct row_expression_description *description;
     struct row_expression_options options = {table, "check constraints", TYPE_BOOL, -1, NULL};
     constraint->kind = CONSTRAINT_CHECK;
+    constraint->no_inherit = node->is_no_inherit && ddl_cluster_version(ddl) >= FEATURE_INHERITANCE;
     constraint->edition = (uint8_t)ddl->txn->context.edition;
     if (!expression_store(ddl, table, node->raw_expr, options, &constraint->check_sql, &description)) return false;
     for (size_t i = 0; i < table->column_count; i++)
         if (description->used_columns[i]) add_column(table, constraint, (int)i);
     name_if_unnamed(ddl, table, constraint,
                     constraint->column_count == 1 ? table->columns[constraint->columns[0]].name : NULL, "check");
+    return ddl_store(ddl, table);
+}
+
+/* A table may declare a check that it has from a parent, and then keeps it if the parent drops it. */
+static bool declare_inherited(struct ddl *ddl, struct relation *table, struct constraint *check,
+                              const PgQuery__Constraint *node)
+{
+    struct row_expression_options options = {table, "check constraints", TYPE_BOOL, -1, NULL};
+    const char *text;
+    if (!expression_store(ddl, table, node->raw_expr, options, &text, NULL)) return false;
+    if (strcmp(text, check->check_sql) != 0 || (!check->validated && !node->skip_validation))
+        return sql_fail(ddl->err, "42710", "constraint \"%s\" for relation \"%s\" already exists", check->name,
+                        table->name);
+    check->only_inherited = false;
     return ddl_store(ddl, table);
 }
 
@@ -306,7 +321,11 @@ bool constraint_add(struct ddl *ddl, uint32_t table_oid, const PgQuery__Constrai
 {
     struct relation *table = ddl_edit(ddl, table_oid);
     if (table == NULL) return false;
-    if (*node->conname != 0 && constraint_find(table, node->conname) != NULL) {
+    struct constraint *existing = *node->conname != 0 ? constraint_find(table, node->conname) : NULL;
+    if (existing != NULL && existing->only_inherited && node->contype == PG_QUERY__CONSTR_TYPE__CONSTR_CHECK &&
+        !node->is_no_inherit)
+        return declare_inherited(ddl, table, existing, node);
+    if (existing != NULL) {
         bool has_index = node->contype == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY ||
                          node->contype == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;
         if (has_index && schema_view_find(ddl->txn->names.view, table->namespace_oid, node->conname) != NULL)

@@ -7,9 +7,11 @@
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/exclusion.h"
+#include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/regional_ddl.h"
+#include "sql/ddl/statistics_ddl.h"
 #include "sql/ddl/tuning.h"
 #include "sql/ddl/types.h"
 #include "sql/storage/row_change.h"
@@ -23,15 +25,22 @@ enum {
     LIKE_DEFAULTS = 8,
     LIKE_GENERATED = 16,
     LIKE_IDENTITY = 32,
-    LIKE_INDEXES = 64
+    LIKE_INDEXES = 64,
+    LIKE_STATISTICS = 128
 };
 
 /* ---- columns ---- */
 
 struct column *column_append(struct ddl *ddl, struct relation *table, const char *name, uint32_t type, int32_t typmod)
 {
-    if (relation_find_column(table, name) >= 0)
-        sql_error_set(ddl->err, "42701", "column \"%s\" specified more than once", name);
+    int position = relation_find_column(table, name);
+    if (position >= 0 && table->oid == ddl->empty_table && table->columns[position].only_inherited) {
+        struct column *column = &table->columns[position]; /* inheritance_finish_create compares it with the parents' */
+        sql_txn_notice(ddl->txn, "NOTICE", "00000", "merging column \"%s\" with inherited definition", name);
+        *column = (struct column){column->name, column->number, type, typmod};
+        return column;
+    }
+    if (position >= 0) sql_error_set(ddl->err, "42701", "column \"%s\" specified more than once", name);
     else if (table->last_number >= RELATION_COLUMNS_MAX)
         sql_error_set(ddl->err, "54011", "tables can have at most %d columns", RELATION_COLUMNS_MAX);
     else if (ddl_use_type(ddl, table, name, (struct type_use){type, typmod})) {
@@ -230,26 +239,27 @@ static bool copy_columns(struct ddl *ddl, struct relation *table, const struct r
     return true;
 }
 
-static int *shifted_columns(const struct relation *table, const int *columns, size_t count, int first)
+static int *mapped_columns(const struct relation *table, const int *columns, size_t count, const int *positions)
 {
     int *copy = ARENA_ARRAY(object_arena(table), int, count);
-    for (size_t i = 0; i < count; i++) copy[i] = columns[i] + first;
+    for (size_t i = 0; i < count; i++) copy[i] = positions[columns[i]];
     return copy;
 }
 
 static bool copy_constraint(struct ddl *ddl, struct relation *table, const struct constraint *from,
-                            const struct index *index, int first, uint32_t options)
+                            const struct index *index, const int *positions, uint32_t options)
 {
     struct constraint *constraint = OBJECT_APPEND(table, table->constraints, table->constraint_count);
     *constraint = (struct constraint){.name = object_text(table, index != NULL ? index->name : from->name),
                                       .kind = from->kind,
-                                      .columns = shifted_columns(table, from->columns, from->column_count, first),
+                                      .columns = mapped_columns(table, from->columns, from->column_count, positions),
                                       .column_count = from->column_count,
                                       .index_oid = index != NULL ? index->oid : 0,
                                       .check_sql = object_text(table, from->check_sql),
                                       .deferrable = from->deferrable,
                                       .initially_deferred = from->initially_deferred,
                                       .edition = from->edition,
+                                      .no_inherit = from->no_inherit,
                                       .validated = true};
     if ((options & LIKE_COMMENTS) != 0 && index == NULL) constraint->comment = object_text(table, from->comment);
     if (from->kind == CONSTRAINT_EXCLUSION) exclusion_copy(table, constraint, from);
@@ -257,7 +267,7 @@ static bool copy_constraint(struct ddl *ddl, struct relation *table, const struc
 }
 
 static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relation *source, const struct index *from,
-                       int first, uint32_t options)
+                       const int *positions, uint32_t options)
 {
     struct relation *table = ddl_edit(ddl, table_oid);
     struct index *index = table != NULL ? index_append(ddl, table) : NULL;
@@ -271,13 +281,13 @@ static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relatio
     index->nulls_not_distinct = from->nulls_not_distinct;
     index->predicate_sql = object_text(table, from->predicate_sql);
     index->options = object_text(table, from->options);
-    index->included = shifted_columns(table, from->included, from->included_count, first);
+    index->included = mapped_columns(table, from->included, from->included_count, positions);
     index->included_count = from->included_count;
     index->stores_included = from->stores_included;
     for (size_t i = 0; i < from->key_count; i++) {
         struct index_key *key = OBJECT_APPEND(table, index->keys, index->key_count);
         *key = from->keys[i];
-        key->column += key->column >= 0 ? first : 0;
+        if (key->column >= 0) key->column = positions[key->column];
         key->expression_sql = object_text(table, key->expression_sql);
         key->operator_class = object_text(table, key->operator_class);
     }
@@ -297,7 +307,7 @@ static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relatio
         written.keys[i] = index->keys[exclusion != NULL ? exclusion_key_of(exclusion, i) : i];
     index->name = object_text(table, ddl_choose_name(ddl, table->namespace_oid, table->name,
                                                      primary ? NULL : index_key_names(ddl, table, &written), label));
-    return (constraint == NULL || copy_constraint(ddl, table, constraint, index, first, options)) &&
+    return (constraint == NULL || copy_constraint(ddl, table, constraint, index, positions, options)) &&
            index_finish(ddl, table);
 }
 
@@ -308,15 +318,18 @@ static bool copy_constraints(struct ddl *ddl, uint32_t table_oid, const PgQuery_
     if (source->column_count == 0) return true;
     struct relation *table = ddl_edit(ddl, table_oid);
     if (table == NULL) return false;
-    int first = relation_find_column(table, source->columns[0].name);
+    int *positions = ARENA_ARRAY(ddl->arena, int, source->column_count);
+    for (size_t i = 0; i < source->column_count; i++)
+        positions[i] = relation_find_column(table, source->columns[i].name);
     for (size_t i = 0; (like->options & LIKE_CONSTRAINTS) != 0 && i < source->constraint_count; i++)
         if (source->constraints[i].kind == CONSTRAINT_CHECK &&
-            !copy_constraint(ddl, table, &source->constraints[i], NULL, first, like->options))
+            !copy_constraint(ddl, table, &source->constraints[i], NULL, positions, like->options))
             return false;
     if (!ddl_store(ddl, table)) return false;
     for (size_t i = 0; (like->options & LIKE_INDEXES) != 0 && i < source->index_count; i++)
-        if (!copy_index(ddl, table_oid, source, &source->indexes[i], first, like->options)) return false;
-    return true;
+        if (!copy_index(ddl, table_oid, source, &source->indexes[i], positions, like->options)) return false;
+    return (like->options & LIKE_STATISTICS) == 0 ||
+           statistics_copy(ddl, table_oid, source, (like->options & LIKE_COMMENTS) != 0);
 }
 
 /* ---- tables ---- */
@@ -364,7 +377,6 @@ static bool check_refined_once(struct ddl *ddl, const struct relation *table, co
 
 bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
 {
-    if (node->n_inh_relations > 0 && node->partbound == NULL) return sql_unsupported(ddl->err, "table inheritance");
     if (node->of_typename != NULL) return sql_unsupported(ddl->err, "a typed table");
     struct relation *table;
     if (!table_check_placement(ddl, node->tablespacename, node->access_method) ||
@@ -373,6 +385,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         return false;
     if (table == NULL) return true;
     if (!tuning_set_options(ddl, table, node->options, node->n_options, false)) return false;
+    if (!inheritance_begin_create(ddl, table, node)) return false;
     if (node->partbound != NULL && !(partition_copy_columns(ddl, table, node) && check_refined_once(ddl, table, node)))
         return false;
     for (size_t i = 0; i < node->n_table_elts; i++) {
@@ -385,6 +398,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
              !copy_columns(ddl, table, source, element->table_like_clause->options)))
             return false;
     }
+    if (!inheritance_merge_columns(ddl, table, node)) return false;
     for (size_t i = 0; i < node->n_table_elts; i++)
         if (NODE_IS(node->table_elts[i], COLUMN_DEF) &&
             !column_set_generated(ddl, table, node->table_elts[i]->column_def))
@@ -400,7 +414,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
             !copy_constraints(ddl, table->oid, node->table_elts[i]->table_like_clause))
             return false;
     if (!constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts) ||
-        !partition_finish_create(ddl, table->oid, node))
+        !inheritance_finish_create(ddl, table->oid) || !partition_finish_create(ddl, table->oid, node))
         return false;
     if (by_region) return regions_finish_table(ddl, table->oid, node);
     if (!placement_is_asked(node->options, node->n_options)) return placement_check(ddl, ddl_object(ddl, table->oid));

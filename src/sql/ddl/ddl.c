@@ -19,6 +19,7 @@
 #include "sql/ddl/publication_ddl.h"
 #include "sql/ddl/regional_ddl.h"
 #include "sql/ddl/routine.h"
+#include "sql/ddl/statistics_ddl.h"
 #include "sql/ddl/subscription_ddl.h"
 #include "sql/ddl/tuning.h"
 #include "sql/ddl/types.h"
@@ -118,6 +119,7 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_MATERIALIZED_VIEW: return "materialized view";
     case OBJECT_SEQUENCE: return "sequence";
     case OBJECT_ENUM:
+    case OBJECT_RANGE:
     case OBJECT_DOMAIN:
     case OBJECT_COMPOSITE: return "type";
     case OBJECT_POLICY: return "policy";
@@ -455,9 +457,7 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         PgQuery__Node__NodeCase node;
         const char *name;
     } names[] = {
-        {PG_QUERY__NODE__NODE_CREATE_RANGE_STMT, "CREATE TYPE ... AS RANGE"},
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
-        {PG_QUERY__NODE__NODE_CREATE_STATS_STMT, "CREATE STATISTICS"},
         {PG_QUERY__NODE__NODE_CREATE_EVENT_TRIG_STMT, "CREATE EVENT TRIGGER"},
         {PG_QUERY__NODE__NODE_CREATE_OP_CLASS_STMT, "CREATE OPERATOR CLASS"},
         {PG_QUERY__NODE__NODE_SEC_LABEL_STMT, "SECURITY LABEL"},
@@ -492,7 +492,6 @@ static const char *tag_of_idle_drop(const PgQuery__Node *node)
     case OBJECT_TYPE(FDW): return "DROP FOREIGN DATA WRAPPER";
     case OBJECT_TYPE(FOREIGN_SERVER): return "DROP SERVER";
     case OBJECT_TYPE(FOREIGN_TABLE): return "DROP FOREIGN TABLE";
-    case OBJECT_TYPE(STATISTIC_EXT): return "DROP STATISTICS";
     case OBJECT_TYPE(CAST): return "DROP CAST";
     case OBJECT_TYPE(OPERATOR): return "DROP OPERATOR";
     case OBJECT_TYPE(OPCLASS): return "DROP OPERATOR CLASS";
@@ -515,6 +514,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     if (subscription_statement_tag(node) != NULL) return subscription_statement_tag(node);
     if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
+    if (statistics_statement_tag(node) != NULL) return statistics_statement_tag(node);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CALL_STMT: return "CALL";
     case PG_QUERY__NODE__NODE_CREATE_STMT: return "CREATE TABLE";
@@ -532,6 +532,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_DOMAIN_STMT: return "CREATE DOMAIN";
     case PG_QUERY__NODE__NODE_ALTER_DOMAIN_STMT: return "ALTER DOMAIN";
     case PG_QUERY__NODE__NODE_COMPOSITE_TYPE_STMT:
+    case PG_QUERY__NODE__NODE_CREATE_RANGE_STMT:
     case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return "CREATE TYPE";
     case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return "ALTER TYPE";
     case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return "CREATE EXTENSION";
@@ -575,6 +576,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     if (subscription_statement_tag(node) != NULL) return subscription_statement_run(ddl, node);
     if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
+    if (statistics_statement_tag(node) != NULL) return statistics_statement_run(ddl, node);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_STMT: return create_table(ddl, node->create_stmt);
     case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:
@@ -589,6 +591,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_DOMAIN_STMT: return create_domain(ddl, node->create_domain_stmt);
     case PG_QUERY__NODE__NODE_ALTER_DOMAIN_STMT: return alter_domain(ddl, node->alter_domain_stmt);
     case PG_QUERY__NODE__NODE_COMPOSITE_TYPE_STMT: return create_composite(ddl, node->composite_type_stmt);
+    case PG_QUERY__NODE__NODE_CREATE_RANGE_STMT: return create_range_type(ddl, node->create_range_stmt);
     case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return create_enum(ddl, node->create_enum_stmt);
     case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return alter_enum(ddl, node->alter_enum_stmt);
     case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return create_extension(ddl, node->create_extension_stmt);

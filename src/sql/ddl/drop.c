@@ -8,11 +8,13 @@
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/index_method.h"
+#include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/policy.h"
 #include "sql/ddl/publication_ddl.h"
 #include "sql/ddl/routine.h"
+#include "sql/ddl/statistics_ddl.h"
 #include "sql/ddl/types.h"
 #include "sql/storage/journaling.h"
 #include "sql/storage/triggers.h"
@@ -33,11 +35,17 @@ static const char *describe(struct ddl *ddl, const struct relation *object)
 
 const char *ddl_describe(struct ddl *ddl, const struct relation *object) { return describe(ddl, object); }
 
+static bool goes_with_its_type(struct ddl *ddl, const struct relation *object)
+{
+    return object != NULL && object->part_of != 0 && is_listed(&ddl->dropping, object->part_of);
+}
+
 bool may_cascade(struct ddl *ddl, const char *target, const char *dependent, uint32_t owner_oid)
 {
     const struct relation *extension = extension_of(&ddl->txn->names, ddl_object(ddl, owner_oid));
     if (is_listed(&ddl->dropping, owner_oid) || (extension != NULL && is_listed(&ddl->dropping, extension->oid)))
         return true;
+    if (goes_with_its_type(ddl, ddl_object(ddl, owner_oid))) return true;
     if (ddl->cascade) {
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "drop cascades to %s", dependent);
         return true;
@@ -240,6 +248,7 @@ static bool drop_column_dependents(struct ddl *ddl, const struct relation *table
         for (size_t k = 0; !has_index && k < constraint->column_count; k++)
             if (constraint->columns[k] == column && !drop_constraint(ddl, table->oid, constraint->oid)) return false;
     }
+    if (!statistics_drop_with_column(ddl, table, column)) return false;
     bool used;
     for (size_t i = table->index_count; i-- > 0;)
         if (!index_uses_column(ddl, table, &table->indexes[i], column, &used) ||
@@ -302,7 +311,7 @@ static bool drop_dependent_column(struct ddl *ddl, const struct relation *object
     bool has_type = column_has_type_of(column, object);
     ddl->examined = user;
     bool in_default = false;
-    has_type = has_type || column->collation == object->oid;
+    has_type = has_type || (object->kind == OBJECT_COLLATION && column->collation == object->oid);
     if ((!has_type && !text_names_object(ddl, column->generated_sql, object, &has_type)) ||
         (!has_type && !text_names_object(ddl, column->default_sql, object, &in_default)))
         return false;
@@ -330,6 +339,7 @@ static bool drop_dependent_parts(struct ddl *ddl, const struct relation *object,
 {
     const struct relation *user = ddl->examined = ddl_object(ddl, user_oid);
     if (user == NULL || is_listed(&ddl->dropping, user_oid)) return true;
+    if (!statistics_drop_dependents(ddl, user, object)) return false;
     bool named;
     for (size_t i = 0; i < partition_expression_count(user); i++) {
         if (!text_names_object(ddl, user->partitioning->expressions[i].sql, object, &named)) return false;
@@ -349,7 +359,8 @@ static bool drop_dependent_parts(struct ddl *ddl, const struct relation *object,
         const struct index *index = &user->indexes[i];
         if (!text_names_object(ddl, index->predicate_sql, object, &named)) return false;
         named = named || (object->kind == OBJECT_EXTENSION && index_needs_extension(ddl, index, object->name));
-        for (size_t k = 0; k < index->key_count; k++) named = named || index->keys[k].collation == object->oid;
+        for (size_t k = 0; k < index->key_count; k++)
+            named = named || (object->kind == OBJECT_COLLATION && index->keys[k].collation == object->oid);
         for (size_t k = 0; !named && k < index->key_count; k++)
             if (!text_names_object(ddl, index->keys[k].expression_sql, object, &named)) return false;
         if (named &&
@@ -371,7 +382,7 @@ static bool drop_dependents(struct ddl *ddl, const struct relation *object)
     }
     for (size_t i = 0; i < count; i++) {
         const struct relation *other = objects[i];
-        bool named = view_names(other, object->oid);
+        bool named = view_names(other, object->oid) || other->part_of == object->oid;
         if (other->oid == object->oid) continue;
         ddl->examined = other;
         if (!named && !text_names_object(ddl, object_statements(other), object, &named)) return false;
@@ -417,11 +428,16 @@ bool drop_object(struct ddl *ddl, uint32_t oid)
         if (!ddl->cascade) return false;
         buf_put(&ddl->dropping, &object->extension_oid, sizeof oid); /* for drop_incomplete_extensions */
     }
+    const struct relation *whole = object->part_of != 0 ? ddl_object(ddl, object->part_of) : NULL;
+    if (whole != NULL && !goes_with_its_type(ddl, object))
+        return sql_fail(ddl->err, "2BP01", "cannot drop %s because type %s requires it", describe(ddl, object),
+                        whole->name);
     if (!ddl_check_nothing_pending(ddl, object, "DROP TABLE")) return false;
     if (object->kind == OBJECT_SEQUENCE) sequence_settle(ddl->txn, object);
     buf_put(&ddl->dropping, &oid, sizeof oid);
     return lock_for_drop(ddl, object) && policies_before_drop(ddl, object) && partitions_before_drop(ddl, object) &&
-           drop_dependents(ddl, object) && (object->sql_extension == NULL || drop_members(ddl, object)) &&
+           inheritance_before_drop(ddl, object) && drop_dependents(ddl, object) &&
+           (object->kind != OBJECT_EXTENSION || drop_members(ddl, object)) &&
            catalog_remove(ddl->txn, object, ddl->err) &&
            (object->kind != OBJECT_TABLE || drop_owned_sequences(ddl, oid, 0));
 }
@@ -550,6 +566,10 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
         if (!node->relations[i]->range_var->inh && relation_is_partitioned(table))
             return sql_fail(ddl->err, "42809", "cannot truncate only a partitioned table");
         buf_put(&ddl->dropping, &table->oid, sizeof table->oid);
+        struct oid_list family = table_family(&ddl->txn->names, ddl->arena, table);
+        for (size_t k = 1; node->relations[i]->range_var->inh && k < family.count; k++)
+            if (!is_listed(&ddl->dropping, family.items[k]))
+                buf_put(&ddl->dropping, &family.items[k], sizeof(uint32_t));
     }
     add_partitions(ddl, 0);
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {

@@ -51,6 +51,9 @@ bool install_extension(struct ddl *ddl, const struct extension_request *request)
     if (!check_version(ddl, extension, request->version) || !ddl_require_version_3(ddl, "CREATE EXTENSION") ||
         !ddl_check_in_database(ddl, MAY_CREATE))
         return false;
+    if (ddl_cluster_version(ddl) < extension->cluster_version)
+        return sql_fail(ddl->err, "0A000", "extension \"%s\": not until all nodes are upgraded", extension->name);
+    if (extension->script != NULL) return install_with_script(ddl, request, extension);
     struct relation *object = ddl_new(ddl, OBJECT_EXTENSION, OID_NAMESPACE_EXTENSIONS, request->name);
     if (object != NULL) object->comment = object_text(object, extension->comment);
     return object != NULL && extension_store_in(ddl, object, request->schema);
@@ -107,8 +110,8 @@ bool move_extension(struct ddl *ddl, const char *name, const char *schema)
     const char *from = extension_schema(&ddl->txn->names, name);
     struct relation *object = ddl_edit(ddl, found->oid);
     return object != NULL && catalog_refresh(ddl->txn, ddl->err) && extension_store_in(ddl, object, schema) &&
-           (found->sql_extension != NULL ? move_extension_members(ddl, found, schema)
-                                         : texts_move_extension(ddl, name, from, schema));
+           (found->sql_extension != NULL || texts_move_extension(ddl, name, from, schema)) &&
+           move_extension_members(ddl, found, schema);
 }
 
 bool ddl_lock_extension(struct ddl *ddl, const char *name)

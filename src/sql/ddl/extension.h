@@ -27,6 +27,8 @@ bool extension_store_in(struct ddl *ddl, struct relation *object, const char *sc
 /* ---- extension_script.c ---- */
 
 bool install_sql_extension(struct ddl *ddl, const struct extension_request *request);
+struct extension;
+bool install_with_script(struct ddl *ddl, const struct extension_request *request, const struct extension *built_in);
 bool update_sql_extension(struct ddl *ddl, const struct relation *extension, const char *version, bool *out_changed);
 
 /* ---- extension_members.c ---- */

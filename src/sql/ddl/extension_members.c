@@ -50,7 +50,7 @@ bool drop_incomplete_extensions(struct ddl *ddl)
 {
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
         const struct relation *object = ddl_object(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
-        if (object == NULL || object->sql_extension == NULL) continue;
+        if (object == NULL || object->kind != OBJECT_EXTENSION) continue;
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "drop cascades to extension %s", object->name);
         ddl->cascade = true;
         if (!drop_object(ddl, object->oid)) return false;
@@ -63,7 +63,9 @@ bool move_extension_members(struct ddl *ddl, const struct relation *extension, c
     size_t count;
     const uint32_t *oids = extension_members(ddl, extension->oid, &count);
     uint32_t from = extension_schema_oid(extension), to = schema_find_namespace(&ddl->txn->names, schema);
-    bool is_movable = extension->sql_extension->is_relocatable && to != OID_NAMESPACE_CATALOG;
+    if (extension->sql_extension == NULL && count == 0) return true;
+    bool is_movable = (extension->sql_extension == NULL || extension->sql_extension->is_relocatable) &&
+                      to != OID_NAMESPACE_CATALOG;
     if (from == to) return true;
     for (size_t i = 0; i < count; i++) is_movable &= ddl_object(ddl, oids[i])->namespace_oid == from;
     if (!is_movable)

@@ -74,17 +74,15 @@ static const char *search_path_of(struct ddl *ddl, const struct relation *extens
     return text;
 }
 
-static bool run_script(struct installer *in, const struct relation *extension, const struct extension_script *script)
+static bool run_script(struct installer *in, const struct relation *extension, const char *text)
 {
     struct sql_txn *txn = in->ddl->txn;
     struct sql_error *err = in->ddl->err;
     struct sql_settings *settings = txn->settings;
     size_t undo_count = settings->undo_count;
-    const char *text;
     struct buf statements = {0};
     txn->creating_extension = extension->oid;
-    bool ok = extension_files_read(&in->files, script, &text) &&
-              substitute(in, text, extension_schema(&txn->names, extension->name), &statements) &&
+    bool ok = substitute(in, text, extension_schema(&txn->names, extension->name), &statements) &&
               sql_settings_set(settings, "search_path", search_path_of(in->ddl, extension), SETTING_LOCAL, err) &&
               sql_settings_set(settings, "check_function_bodies", "off", SETTING_LOCAL, err) &&
               (!settings->notices ||
@@ -93,7 +91,6 @@ static bool run_script(struct installer *in, const struct relation *extension, c
     txn->creating_extension = 0;
     sql_settings_roll_back(settings, undo_count);
     buf_deinit(&statements);
-    if (!ok) sql_error_context(err, "extension script file \"%s\"", script->file);
     return ok;
 }
 
@@ -161,7 +158,11 @@ static bool run_path(struct installer *in, uint32_t oid)
             uint32_t *added = OBJECT_APPEND(object, object->depends_on, object->depends_on_count);
             *added = required->oid;
         }
-        if (!ddl_store(ddl, object) || !run_script(in, object, script)) return false;
+        const char *text;
+        if (!ddl_store(ddl, object)) return false;
+        if (extension_files_read(&in->files, script, &text) && run_script(in, object, text)) continue;
+        sql_error_context(ddl->err, "extension script file \"%s\"", script->file);
+        return false;
     }
     return true;
 }
@@ -223,6 +224,24 @@ bool install_sql_extension(struct ddl *ddl, const struct extension_request *requ
     object->comment = object_text(object, in.control.comment);
     object->sql_extension = ARENA_NEW(object_arena(object), struct sql_extension);
     return extension_store_in(ddl, object, schema) && run_path(&in, object->oid);
+}
+
+bool install_with_script(struct ddl *ddl, const struct extension_request *request, const struct extension *built_in)
+{
+    struct installer in = {ddl, request};
+    const char *schema, *required = built_in->required;
+    if (!choose_schema(&in, &schema) ||
+        (required != NULL && !extension_is_installed(ddl, required) && !install_required(&in, required)) ||
+        !ddl_lock_extension(ddl, required))
+        return false;
+    struct relation *object = ddl_new(ddl, OBJECT_EXTENSION, OID_NAMESPACE_EXTENSIONS, request->name);
+    if (object == NULL) return false;
+    object->comment = object_text(object, built_in->comment);
+    object->depends_on = ARENA_ARRAY(object_arena(object), uint32_t, 2);
+    object->depends_on_count = 1; /* its schema */
+    if (required != NULL)
+        object->depends_on[object->depends_on_count++] = schema_find_extension(&ddl->txn->names, required)->oid;
+    return extension_store_in(ddl, object, schema) && run_script(&in, object, built_in->script);
 }
 
 bool update_sql_extension(struct ddl *ddl, const struct relation *extension, const char *version, bool *out_changed)

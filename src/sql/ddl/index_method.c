@@ -93,7 +93,7 @@ void index_choose_layout(struct ddl *ddl, struct index *index)
                         key->type == TYPE_INET || key->type == TYPE_CIDR;
         enum term_kind kind = term_kind_of(key->type, key->operator_class);
         index->inverted |= !is_short || kind != TERMS_SCALAR;
-        bool has_more = representation == REPR_RANGE ||
+        bool has_more = representation == REPR_RANGE || representation == REPR_CUBE ||
                         (index->method != INDEX_GIN && (key->type == TYPE_INET || key->type == TYPE_CIDR));
         if (kind == TERMS_NONE || (has_more && index->method != INDEX_HASH))
             sql_txn_notice(ddl->txn, "NOTICE", "00000",

@@ -5,6 +5,7 @@
  * between the indexes or constraints of the two: see partition_index. */
 #include "sql/ddl/partition_ddl.h"
 
+#include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/prove.h"
 #include "sql/ddl/regional_ddl.h"
@@ -26,7 +27,7 @@ static void *copy_for(const struct relation *table, const void *items, size_t by
 }
 
 /* An identity stays the parent's, as in PostgreSQL. */
-static struct column *copy_column(struct ddl *ddl, struct relation *table, const struct column *from)
+struct column *column_copy_from_parent(struct ddl *ddl, struct relation *table, const struct column *from)
 {
     struct column *column = column_append(ddl, table, from->name, from->type, from->typmod);
     if (column == NULL) return NULL;
@@ -37,8 +38,8 @@ static struct column *copy_column(struct ddl *ddl, struct relation *table, const
     return column;
 }
 
-static struct constraint *copy_constraint(struct ddl *ddl, struct relation *table, const struct constraint *from,
-                                          const char *name)
+struct constraint *constraint_copy_from_parent(struct ddl *ddl, struct relation *table, const struct constraint *from,
+                                               const char *name)
 {
     struct constraint *constraint = OBJECT_APPEND(table, table->constraints, table->constraint_count);
     *constraint = *from;
@@ -78,7 +79,7 @@ static bool follow_index(struct ddl *ddl, uint32_t oid, const struct relation *p
                                                      index->primary ? "pkey"
                                                      : key != NULL  ? "key"
                                                                     : "idx"));
-    struct constraint *constraint = key != NULL ? copy_constraint(ddl, table, key, index->name) : NULL;
+    struct constraint *constraint = key != NULL ? constraint_copy_from_parent(ddl, table, key, index->name) : NULL;
     if (constraint != NULL) constraint->index_oid = index->oid;
     return (key == NULL || constraint != NULL) && (index->primary || placement_check(ddl, table)) &&
            index_finish(ddl, table);
@@ -96,7 +97,7 @@ static bool follow_constraint(struct ddl *ddl, uint32_t oid, const struct constr
     for (size_t i = 0; taken && i < from->column_count; i++)
         columns = arena_printf(ddl->arena, "%s%s%s", i > 0 ? columns : "", i > 0 ? "_" : "",
                                table->columns[from->columns[i]].name);
-    struct constraint *constraint = copy_constraint(
+    struct constraint *constraint = constraint_copy_from_parent(
         ddl, table, from,
         taken ? ddl_choose_name(ddl, table->namespace_oid, table->name, columns, "fkey") : from->name);
     if (constraint == NULL) return false;
@@ -155,10 +156,21 @@ static bool check_parent(struct ddl *ddl, const struct relation *parent)
     return true;
 }
 
+/* Whether the partition has lacked the index before this statement, as after CREATE INDEX ON ONLY. */
+static bool was_left_out(struct ddl *ddl, const struct relation *parent, const struct index *index, uint32_t oid)
+{
+    const struct relation *old_parent = prove_original(ddl, parent->oid), *old = prove_original(ddl, oid);
+    if (old_parent == NULL || old == NULL || partition_parent_oid(old) != parent->oid) return false;
+    for (size_t i = 0; i < old_parent->index_count; i++)
+        if (old_parent->indexes[i].oid == index->oid) return partition_index(old, &old_parent->indexes[i]) == NULL;
+    return false;
+}
+
 static bool follow_parent(struct ddl *ddl, const struct relation *parent, uint32_t oid)
 {
     for (size_t i = 0; i < parent->index_count; i++)
         if (partition_index(ddl_object(ddl, oid), &parent->indexes[i]) == NULL &&
+            !was_left_out(ddl, parent, &parent->indexes[i], oid) &&
             !follow_index(ddl, oid, parent, &parent->indexes[i]))
             return false;
     for (size_t i = 0; i < parent->constraint_count; i++) {
@@ -201,6 +213,8 @@ static bool check_can_attach(struct ddl *ddl, const struct relation *parent, con
         return sql_fail(ddl->err, "42P17", "table \"%s\" is not partitioned", parent->name);
     if (partition_parent_oid(table) != 0)
         return sql_fail(ddl->err, "42809", "\"%s\" is already a partition", table->name);
+    if (table_has_inheritance(table))
+        return sql_fail(ddl->err, "42809", "cannot attach an inheritance parent or child as partition");
     if (parent->temporary != table->temporary)
         return sql_fail(ddl->err, "42809", "a temporary and a permanent table can't be parent and partition");
     for (const struct relation *above = parent; above != NULL;
@@ -307,7 +321,7 @@ bool partition_copy_columns(struct ddl *ddl, struct relation *table, const PgQue
     const struct relation *parent;
     if (!ddl_find(ddl, node->inh_relations[0]->range_var, OBJECT_TABLE, false, &parent)) return false;
     for (size_t i = 0; i < parent->column_count; i++)
-        if (copy_column(ddl, table, &parent->columns[i]) == NULL) return false;
+        if (column_copy_from_parent(ddl, table, &parent->columns[i]) == NULL) return false;
     return true;
 }
 
@@ -379,7 +393,7 @@ static bool follow_new_column(struct ddl *ddl, const struct relation *parent)
     for (size_t i = 0; i < partition_count(parent); i++) {
         struct relation *table = ddl_edit(ddl, parent->partitioning->partitions[i]);
         struct column *column = table != NULL && views_follow_column(ddl, table, table->column_count, from->name)
-                                    ? copy_column(ddl, table, from)
+                                    ? column_copy_from_parent(ddl, table, from)
                                     : NULL;
         if (column == NULL || !fill_new_column(ddl, table, column) ||
             !follow_new_column(ddl, ddl_object(ddl, table->oid)))
@@ -477,7 +491,12 @@ bool partitions_retype(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableC
         if (!check_not_inherited(ddl, table, commands[i])) return false;
     if (!recurse && partition_count(table) != 0)
         return sql_fail(ddl->err, "42P16", "this change must be made to the partitions too");
-    return retype_all(ddl, oid, commands, count);
+    struct oid_list family = {0};
+    for (size_t i = 0; i < count; i++)
+        if (!heirs_sharing(ddl, table, INHERITED_COLUMN, commands[i]->name, recurse, &family)) return false;
+    for (size_t i = 0; i < family.count; i++)
+        if (!retype_all(ddl, family.items[i], commands, count)) return false;
+    return true;
 }
 
 bool partitions_check_nothing_pending(struct ddl *ddl, const struct relation *table, const char *verb)
@@ -493,6 +512,7 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
     const struct relation *table = ddl_object(ddl, oid);
     if (locality_handles(table, command)) return locality_alter(ddl, oid, command, is_only_command);
     if (partition_parent_oid(table) != 0 && !check_not_inherited(ddl, table, command)) return false;
+    if (table_has_inheritance(table)) return heirs_alter(ddl, oid, command, recurse, is_only_command);
     if (!relation_is_partitioned(table)) return alter_table_command(ddl, table, command, is_only_command);
     if (recurse && command_sets_trigger_state(command)) return set_all_trigger_states(ddl, table, command);
     switch (command->subtype) {

@@ -17,6 +17,10 @@ bool partition_read_bound(struct ddl *ddl, const struct relation *parent, struct
 
 /* ---- partition_ddl.c ---- */
 
+/* For a partition or an heir that is being edited. NULL: failed. */
+struct column *column_copy_from_parent(struct ddl *ddl, struct relation *table, const struct column *from);
+struct constraint *constraint_copy_from_parent(struct ddl *ddl, struct relation *table, const struct constraint *from,
+                                               const char *name);
 bool partition_copy_columns(struct ddl *ddl, struct relation *table,
                             const PgQuery__CreateStmt *node); /* for PARTITION OF */
 bool partition_finish_create(struct ddl *ddl, uint32_t oid, const PgQuery__CreateStmt *node);
@@ -33,7 +37,7 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
 bool partitions_retype(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *const *commands, size_t count,
                        bool recurse);
 bool partitions_check_nothing_pending(struct ddl *ddl, const struct relation *table, const char *verb);
-/* After a table has got indexes or constraints: checks them, and with `recurse` gives its partitions those that they lack. */
+/* After a table has got indexes or constraints: checks them, and with `recurse` gives its partitions the new ones. */
 bool partitions_follow(struct ddl *ddl, uint32_t oid, bool recurse);
 bool partitions_drop_index(struct ddl *ddl, uint32_t index_oid);
 bool partitions_before_drop(struct ddl *ddl, const struct relation *object);

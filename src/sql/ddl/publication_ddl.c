@@ -7,6 +7,7 @@
 #include "base/cluster_version.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
+#include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/stored_text.h"
 
 #define MEMBER_TYPE(kind) PG_QUERY__PUBLICATION_OBJ_SPEC_TYPE__PUBLICATIONOBJ_##kind
@@ -155,6 +156,28 @@ static bool remove_member(struct published *published, uint32_t target_oid)
     return true;
 }
 
+/* Without ONLY, a table stands for its present heirs too. */
+static bool change_heirs(struct ddl *ddl, struct relation *object, const PgQuery__PublicationTable *node, bool drops)
+{
+    struct published *published = object->published;
+    const struct relation *table;
+    if (!find_table(ddl, node, &table)) return false;
+    struct oid_list family = table_family(&ddl->txn->names, ddl->arena, table);
+    for (size_t i = 1; node->relation->inh && i < family.count; i++) {
+        if (drops) remove_member(published, family.items[i]);
+        if (drops || publication_member(published, family.items[i]) != NULL) continue;
+        if (!table_is_publishable(ddl_object(ddl, family.items[i])))
+            return sql_fail(ddl->err, "22023", "cannot add relation \"%s\" to publication",
+                            ddl_object(ddl, family.items[i])->name);
+        struct published_member *member = OBJECT_APPEND(object, published->members, published->member_count);
+        *member = (struct published_member){.target_oid = family.items[i]};
+        if (!catalog_new_oid(ddl->txn, &member->oid, ddl->err) ||
+            ((node->where_clause != NULL || node->n_columns != 0) && !set_limits(ddl, object, node, member)))
+            return false;
+    }
+    return true;
+}
+
 static bool change_members(struct ddl *ddl, struct relation *object, PgQuery__Node *const *nodes, size_t count,
                            PgQuery__AlterPublicationAction action)
 {
@@ -184,6 +207,12 @@ static bool change_members(struct ddl *ddl, struct relation *object, PgQuery__No
             return sql_fail(ddl->err, "42710", "%s \"%s\" is already member of publication \"%s\"", kind, target->name,
                             object->name);
         }
+    }
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__PublicationObjSpec *node = nodes[i]->publication_obj_spec;
+        if (node->pubobjtype == MEMBER_TYPE(TABLE) &&
+            !change_heirs(ddl, object, node->pubtable, action == ACTION(Drop)))
+            return false;
     }
     return check_limits(ddl, object);
 }

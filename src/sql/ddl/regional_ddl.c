@@ -12,6 +12,7 @@
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/regional.h"
+#include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/storage/across.h"
@@ -264,6 +265,7 @@ static bool keep_row(void *ctx, const struct value *old_values, struct value *ne
 
 static bool check_convertible(struct ddl *ddl, const struct relation *table)
 {
+    if (table_has_inheritance(table)) return sql_unsupported(ddl->err, "REGIONAL BY ROW with inheritance");
     if (table->temporary || partition_parent_oid(table) != 0 || relation_has_exclusion(table) ||
         table_published_actions(&ddl->txn->names, table) != 0)
         return sql_unsupported(ddl->err, "changing REGIONAL BY ROW for a partition, a temporary or published table, or "

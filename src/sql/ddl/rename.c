@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
+#include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/publication_ddl.h"
@@ -79,6 +80,19 @@ static bool rename_part(struct ddl *ddl, const struct relation *found, const cha
     return ddl_store(ddl, table) && (!(shared || is_index) || texts_rename_object(ddl, schema, from, schema, to));
 }
 
+static bool rename_in_family(struct ddl *ddl, const struct relation *table, const PgQuery__RenameStmt *node)
+{
+    enum inherited_part part = node->rename_type == OBJECT_TYPE(TABCONSTRAINT) ? INHERITED_CHECK : INHERITED_COLUMN;
+    struct oid_list family;
+    bool ok = heirs_sharing(ddl, table, part, node->subname, node->relation->inh, &family);
+    for (size_t i = 0; ok && i < family.count; i++) {
+        table = ddl_object(ddl, family.items[i]);
+        ok = part == INHERITED_COLUMN ? rename_column(ddl, table, node->subname, node->newname)
+                                      : rename_part(ddl, table, node->subname, node->newname, false);
+    }
+    return ok;
+}
+
 /* ALTER TABLE takes any relation, as in PostgreSQL. */
 static bool find_target(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__RangeVar *relation,
                         const PgQuery__Node *object, bool missing_ok, const struct relation **out)
@@ -114,6 +128,9 @@ bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node)
     if (renamed != NULL && renamed->kind == CONSTRAINT_CHECK &&
         (partition_count(found) > 0 || partition_parent_constraint(&ddl->txn->names, found, renamed) != NULL))
         return sql_unsupported(ddl->err, "renaming a check constraint that partitions share");
+    if (table_has_inheritance(found) &&
+        (type == OBJECT_TYPE(COLUMN) || type == OBJECT_TYPE(ATTRIBUTE) || type == OBJECT_TYPE(TABCONSTRAINT)))
+        return rename_in_family(ddl, found, node);
     if (type == OBJECT_TYPE(COLUMN) || type == OBJECT_TYPE(ATTRIBUTE))
         return rename_column(ddl, found, node->subname, node->newname);
     if (type == OBJECT_TYPE(TABCONSTRAINT) || type == OBJECT_TYPE(DOMCONSTRAINT))

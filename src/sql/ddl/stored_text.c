@@ -16,6 +16,7 @@
 #include "sql/bind/stored_calls.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/statistics_objects.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/routine.h"
@@ -308,6 +309,11 @@ bool texts_retype(struct ddl *ddl, struct relation *table)
     const struct row_expression_options condition = {table, "check constraints", TYPE_BOOL, -1, NULL};
     for (size_t i = 0; i < table->constraint_count; i++)
         if (!retype_text(ddl, table, &table->constraints[i].check_sql, condition, NULL)) return false;
+    for (size_t i = 0; i < table->statistics_count; i++)
+        for (size_t k = 0; k < table->statistics[i].expression_count; k++)
+            if (!retype_text(ddl, table, &table->statistics[i].expressions[k],
+                             (struct row_expression_options){table, "statistics expressions"}, NULL))
+                return false;
     for (size_t i = 0; i < table->index_count; i++) {
         struct index *index = &table->indexes[i];
         if (!retype_text(ddl, table, &index->predicate_sql, condition, "predicate")) return false;
@@ -363,6 +369,9 @@ static const char ***texts_of(struct ddl *ddl, const struct relation *object, si
         for (size_t k = 0; k < index->key_count; k++)
             buf_put(&texts, (const char **[]){&index->keys[k].expression_sql}, sizeof(const char **));
     }
+    for (size_t i = 0; i < object->statistics_count; i++)
+        for (size_t k = 0; k < object->statistics[i].expression_count; k++)
+            buf_put(&texts, (const char **[]){&object->statistics[i].expressions[k]}, sizeof(const char **));
     for (size_t i = 0; i < partition_expression_count(object); i++)
         buf_put(&texts, (const char **[]){&object->partitioning->expressions[i].sql}, sizeof(const char **));
     for (size_t i = 0; i < object->trigger_count; i++)

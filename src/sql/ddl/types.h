@@ -10,6 +10,8 @@ bool create_domain(struct ddl *ddl, const PgQuery__CreateDomainStmt *node);
 bool alter_domain(struct ddl *ddl, const PgQuery__AlterDomainStmt *node);
 bool ddl_find_domain(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, const struct relation **out);
 
+bool create_range_type(struct ddl *ddl, const PgQuery__CreateRangeStmt *node);
+
 bool create_composite(struct ddl *ddl, const PgQuery__CompositeTypeStmt *node);
 bool alter_composite(struct ddl *ddl, const PgQuery__AlterTableStmt *node);
 /* Stored values carry their fields, so those of a composite type can change only while no column has that type. */

@@ -13,9 +13,11 @@
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
+#include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/index_method.h"
+#include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/prove.h"
 #include "sql/storage/cached_table.h"
@@ -28,9 +30,10 @@ struct undo {
     uint32_t oid;     /* 0: no loss was found */
     bool dropped;
     hlc_t at;
-    struct sql_txn *past; /* just before */
-    struct map visited;   /* by oid */
-    struct buf queries;   /* of oids: the policies and routines that have come back */
+    struct sql_txn *past;  /* just before */
+    struct oid_list heirs; /* those that were lost with the table */
+    struct map visited;    /* by oid */
+    struct buf queries;    /* of oids: the policies and routines that have come back */
     struct later_grants later;
 };
 
@@ -107,6 +110,9 @@ static bool texts_name(struct ddl *ddl, const struct relation *user, const struc
     }
     for (size_t i = 0; i < partition_expression_count(user); i++)
         buf_put(&texts, &user->partitioning->expressions[i].sql, sizeof(char *));
+    for (size_t i = 0; i < user->statistics_count; i++)
+        for (size_t k = 0; k < user->statistics[i].expression_count; k++)
+            buf_put(&texts, &user->statistics[i].expressions[k], sizeof(char *));
     bool ok = true;
     ddl->examined = user;
     for (size_t i = 0; ok && !*out && i < BUF_COUNT(texts, const char *); i++)
@@ -132,6 +138,7 @@ static bool needs(struct undo *undo, const struct relation *user, const struct r
            (object->kind == OBJECT_SEQUENCE && object->sequence.owner_oid == user->oid);
     for (size_t i = 0; i < user->column_count; i++)
         *out |= column_has_type_of(&user->columns[i], object) || user->columns[i].collation == object->oid;
+    for (size_t i = 0; i < user->statistics_count; i++) *out |= user->statistics[i].namespace_oid == object->oid;
     for (size_t i = 0; i < user->trigger_count; i++) *out |= user->triggers[i].routine_oid == object->oid;
     for (size_t i = 0; i < user->index_count; i++) {
         for (size_t k = 0; k < user->indexes[i].key_count; k++)
@@ -195,7 +202,8 @@ static bool bring_back(struct undo *undo, const struct relation *then)
                         ddl_kind_name(then->kind), then->name);
     if (now != NULL)
         return catalog_lock(ddl->txn, now, DATA_SHARE, ddl->err) && (!is_type || bring_back_needs(undo, then));
-    if (then->kind == OBJECT_TABLE || (then->view_sql != NULL && then->kind != OBJECT_POLICY))
+    if (then->kind == OBJECT_TABLE || then->kind == OBJECT_RANGE ||
+        (then->view_sql != NULL && then->kind != OBJECT_POLICY))
         return sql_fail(ddl->err, "55000", "the table needs %s \"%s\", which has been dropped",
                         ddl_kind_name(then->kind), then->name);
     if (object_statements(then) != NULL) buf_put(&undo->queries, &then->oid, sizeof then->oid);
@@ -297,13 +305,15 @@ static bool link_to_parents(struct ddl *ddl, struct relation *table)
 
 /* ---- tables with partitions ---- */
 
-/* Runs a step for a table of the past, and then for its partitions of that time. */
+/* Runs a step for a table of the past, and then for its partitions or heirs of that time. */
 static bool each_table(struct undo *undo, const struct relation *then,
                        bool (*step)(struct undo *undo, const struct relation *then))
 {
     bool ok = step(undo, then);
     for (size_t i = 0; ok && i < partition_count(then); i++)
         ok = each_table(undo, partition_at(&undo->past->names, then, i), step);
+    for (size_t i = 0; ok && then->oid == undo->oid && i < undo->heirs.count; i++)
+        ok = step(undo, schema_object(&undo->past->names, undo->heirs.items[i]));
     return ok;
 }
 
@@ -344,6 +354,14 @@ static bool define_again(struct undo *undo, const struct relation *then)
     struct relation *table = copy_of(undo, then);
     table->cache_id = 0;
     table->followed = false;
+    table->inherits = table->heirs = (struct oid_list){0};
+    for (size_t i = table->statistics_count; i-- > 0;) {
+        const struct statistics_object *object = &table->statistics[i];
+        if (statistics_named(&ddl->txn->names, object->namespace_oid, object->name).object == NULL) continue;
+        sql_txn_notice(ddl->txn, "WARNING", "42710", "statistics object \"%s\" is left out: its name is taken",
+                       object->name);
+        OBJECT_REMOVE(table->statistics, table->statistics_count, i);
+    }
     table->truncations++; /* for subscribers, which are not told of a drop: see replication/row_changes.c */
     object_forget_move(table);
     if (then->oid == undo->oid && table->partitioning != NULL) {
@@ -371,6 +389,25 @@ static bool cache_again(struct undo *undo, const struct relation *then)
            cached_table_mark(ddl->txn, table, ddl->err);
 }
 
+static bool inherit_again(struct undo *undo, const struct relation *then)
+{
+    struct ddl *ddl = undo->ddl;
+    if (then->inherits.count == 0) return true;
+    for (size_t i = 0; i < then->inherits.count; i++)
+        if (ddl_object(ddl, then->inherits.items[i]) != NULL &&
+            !inheritance_attach(ddl, then->oid, then->inherits.items[i]))
+            return false;
+    struct relation *table = ddl_edit(ddl, then->oid);
+    if (table == NULL) return false;
+    if (table->inherits.count < then->inherits.count) return true; /* all that it has stays its own */
+    for (size_t i = 0; i < table->column_count; i++) table->columns[i].only_inherited = then->columns[i].only_inherited;
+    for (size_t i = 0; i < table->constraint_count; i++) {
+        const struct constraint *had = constraint_find(then, table->constraints[i].name);
+        table->constraints[i].only_inherited = had != NULL && had->only_inherited;
+    }
+    return ddl_store(ddl, table);
+}
+
 static bool undo_drop(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
@@ -379,7 +416,7 @@ static bool undo_drop(struct undo *undo, const struct relation *then)
         return sql_fail(ddl->err, "55000", "table \"%s\" was a partition of \"%s\": bring that back first", then->name,
                         parent->name);
     return each_table(undo, then, define_again) && check_meanings(undo) && each_table(undo, then, copy_rows) &&
-           each_table(undo, then, cache_again) &&
+           each_table(undo, then, cache_again) && each_table(undo, then, inherit_again) &&
            (parent == NULL || partition_attach_again(ddl, then->oid, then->partitioning));
 }
 
@@ -446,6 +483,26 @@ static bool undo_truncation(struct undo *undo, const struct relation *then)
            each_table(undo, then, undo_restarts);
 }
 
+/* They are those that the same commit has dropped or emptied: TRUNCATE ONLY spares them. */
+static bool find_lost_heirs(struct undo *undo, const struct relation *then)
+{
+    struct ddl *ddl = undo->ddl;
+    if (then->heirs.count == 0) return true;
+    struct sql_txn *after = past_open(ddl->txn, undo->at, ddl->err);
+    if (after == NULL) return false;
+    struct oid_list family = table_family(&undo->past->names, ddl->arena, then);
+    undo->heirs.items = family.items;
+    for (size_t i = 1; i < family.count; i++) {
+        uint32_t oid = family.items[i];
+        const struct relation *left = schema_object(&after->names, oid), *now = ddl_object(ddl, oid);
+        bool was_emptied = left != NULL && left->truncations != schema_object(&undo->past->names, oid)->truncations;
+        if (undo->dropped ? left == NULL && now == NULL : was_emptied && now != NULL)
+            undo->heirs.items[undo->heirs.count++] = oid;
+    }
+    past_close(after);
+    return true;
+}
+
 bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)
 {
     const PgQuery__AConst *name = call->n_args == 1 && NODE_IS(call->args[0], A_CONST) ? call->args[0]->a_const : NULL;
@@ -461,7 +518,8 @@ bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)
     }
     if ((undo.past = past_open(ddl->txn, undo.at - 1, ddl->err)) == NULL) return false;
     const struct relation *then = schema_object(&undo.past->names, undo.oid);
-    bool ok = read_later_grants(&undo) && (undo.dropped ? undo_drop(&undo, then) : undo_truncation(&undo, then));
+    bool ok = read_later_grants(&undo) && find_lost_heirs(&undo, then) &&
+              (undo.dropped ? undo_drop(&undo, then) : undo_truncation(&undo, then));
     later_grants_deinit(&undo.later);
     past_close(undo.past);
     map_deinit(&undo.visited);

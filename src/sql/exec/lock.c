@@ -12,6 +12,7 @@
 #include "scalar/value/array.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/following.h"
+#include "sql/storage/routing.h"
 
 enum { SPARE_CANDIDATES = 4 };
 
@@ -130,8 +131,13 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
     }
     keep_locked(op, locked, (size_t)target->first_slot, kept, kept_count);
     struct value *values = batch_allocate(&op->scratch, batch->columns + target->first_slot, column_count, kept_count);
-    for (size_t r = 0; r < kept_count; r++)
-        for (size_t c = 0; c < column_count; c++) values[c * kept_count + r] = locked->rows[r].values[c];
+    for (size_t r = 0; r < kept_count; r++) {
+        struct value *row;
+        if (!row_as_seen_in(exec_evaluator(op)->txn, target->relation, &locked->rows[r], &op->scratch, &row,
+                            exec_error(op)))
+            return false;
+        for (size_t c = 0; c < column_count; c++) values[c * kept_count + r] = row[c];
+    }
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "sql/exec/lock.h"
 #include "sql/exec/reach.h"
 #include "sql/storage/across.h"
+#include "sql/storage/routing.h"
 #include "sql/storage/row_change.h"
 
 /* One of the target's requirements, as storage calls it. */
@@ -97,12 +98,16 @@ static const struct expr *merge_expr(const struct plan *plan, enum merge_expr wh
 
 static unsigned event_in(struct value event) { return event.null ? 0 : (unsigned)event.i; }
 
-static void show_locked_row(const struct plan *plan, struct merged_rows *merged, size_t r)
+static bool show_locked_row(struct exec_operator *op, struct merged_rows *merged, size_t r)
 {
     const struct table_row *row = &merged->rows[r];
+    const struct relation *table = op->plan->targets[0].relation;
+    struct value *values;
+    if (!row_as_seen_in(exec_evaluator(op)->txn, table, row, &op->scratch, &values, exec_error(op))) return false;
     merged->keys[r] = row->values != NULL ? value_bytes(row->key) : value_null();
-    for (size_t c = 0; c < plan->targets[0].relation->column_count; c++)
-        merged->own[c * merged->batch.count + r] = row->values != NULL ? row->values[c] : value_null();
+    for (size_t c = 0; c < table->column_count; c++)
+        merged->own[c * merged->batch.count + r] = values != NULL ? values[c] : value_null();
+    return true;
 }
 
 /* Locks the rows that have this event. */
@@ -122,7 +127,7 @@ static bool lock_merged(struct exec_operator *op, struct merged_rows *merged, co
         if (event_in(events[r]) != event) continue;
         merged->rows[r] = rows[at];
         merged->outcomes[r] = outcomes[at++];
-        show_locked_row(op->plan, merged, r);
+        if (!show_locked_row(op, merged, r)) return false;
     }
     return true;
 }
@@ -145,7 +150,7 @@ static bool choose_again(struct exec_operator *op, struct merged_rows *merged, s
         merged->keys[r] = *lock_ctid_after_update(&op->scratch, merged->keys[r]);
         if (!expr_eval(exec_evaluator(op), plan->filter, &one, &op->scratch, &result)) return false;
         if (!value_is_true(*result)) row->values = NULL;
-        show_locked_row(plan, merged, r);
+        if (!show_locked_row(op, merged, r)) return false;
     }
     if (!expr_eval(exec_evaluator(op), merge_expr(plan, MERGE_CHOICE), &one, &op->scratch, &result)) return false;
     merged->chosen[r] = *result;

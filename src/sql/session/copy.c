@@ -621,7 +621,9 @@ static bool copy_visible_rows(struct copy *copy, const struct portal *portal, st
     bool ok = sql_parse(buf_view(&text), &txn->arena, &parsed, err);
     buf_deinit(&text);
     if (!ok) return false;
-    parsed->stmts[0]->stmt->select_stmt->from_clause[0]->range_var = copy->node->relation;
+    PgQuery__RangeVar *name = parsed->stmts[0]->stmt->select_stmt->from_clause[0]->range_var;
+    *name = *copy->node->relation;
+    name->inh = copy->table->heirs.count == 0; /* COPY leaves them out */
     return copy_query(copy, portal, parsed->stmts[0]->stmt, err);
 }
 

@@ -7,6 +7,7 @@
 #include "sql/catalog/authorization.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/effective_role.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/routine.h"
@@ -441,6 +442,11 @@ static bool lock_table(struct sql_txn *txn, const struct relation *table, const 
     for (size_t i = 0; with_partitions && i < partition_count(table); i++) {
         const struct relation *partition = partition_at(&txn->names, table, i);
         if (partition != NULL && !lock_table(txn, partition, node, true, locked, err)) return false;
+    }
+    struct oid_list family = with_partitions ? table_family(&txn->names, &txn->arena, table) : (struct oid_list){0};
+    for (size_t i = 1; i < family.count; i++) {
+        const struct relation *heir = schema_object(&txn->names, family.items[i]);
+        if (heir != NULL && !lock_table(txn, heir, node, false, locked, err)) return false;
     }
     return true;
 }

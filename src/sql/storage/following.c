@@ -363,15 +363,15 @@ bool table_follow_rows(struct sql_txn *txn, const struct relation *relation, str
 {
     /* At the higher levels the lock has reported the conflict, and SKIP LOCKED may miss rows anyway. */
     if (txn->settings->isolation != SQL_READ_COMMITTED || how.wait == ROW_SKIP_LOCKED) return true;
-    bool is_partitioned = relation_is_partitioned(relation);
+    bool spans_tables = relation_spans_tables(relation);
     /* A statement that asks for one key has no snapshot, and the row may have taken that key to another region. */
-    if (is_partitioned && txn->run->read_latest && count == 1 && outcomes[0] == ROW_DELETED &&
+    if (spans_tables && txn->run->read_latest && count == 1 && outcomes[0] == ROW_DELETED &&
         index_crosses_regions(relation, relation_primary(relation)))
         outcomes[0] = ROW_LOST;
     struct history history = {txn, relation, how, arena, err, locking_scan_time(txn)};
-    for (size_t first = 0, end = is_partitioned ? 0 : count; first < count && history.scanned_at != 0; first = end) {
+    for (size_t first = 0, end = spans_tables ? 0 : count; first < count && history.scanned_at != 0; first = end) {
         while (end < count && get_be32(rows[end].key.p) == get_be32(rows[first].key.p)) end++;
-        if (is_partitioned && (history.table = table_of_key(txn, rows[first].key)) == NULL)
+        if (spans_tables && (history.table = table_of_key(txn, rows[first].key)) == NULL)
             return sql_txn_stale(txn, err);
         if (!follow_changed(history, rows + first, end - first, outcomes + first)) return false;
     }

@@ -109,10 +109,10 @@ bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struc
                      enum row_lock_outcome *outcomes, struct sql_error *err)
 {
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
-    bool is_partitioned = relation_is_partitioned(relation);
-    for (size_t first = 0, end = is_partitioned ? 0 : count; first < count; first = end) {
+    bool spans_tables = relation_spans_tables(relation);
+    for (size_t first = 0, end = spans_tables ? 0 : count; first < count; first = end) {
         while (end < count && get_be32(rows[end].key.p) == get_be32(rows[first].key.p)) end++;
-        const struct relation *table = is_partitioned ? table_of_key(txn, rows[first].key) : relation;
+        const struct relation *table = spans_tables ? table_of_key(txn, rows[first].key) : relation;
         if (table == NULL) return sql_txn_stale(txn, err);
         if (!lock_in_table(txn, table, rows + first, end - first, mode, wait, arena, outcomes + first, err))
             return false;
@@ -132,7 +132,7 @@ bool table_lock_free_rows(struct sql_txn *txn, const struct relation *relation, 
         choice->examined = MIN(count, choice->wanted);
         return table_lock_rows(txn, relation, rows, choice->examined, mode, ROW_SKIP_LOCKED, arena, outcomes, err);
     }
-    const struct relation *table = relation_is_partitioned(relation) ? table_of_key(txn, rows[0].key) : relation;
+    const struct relation *table = relation_spans_tables(relation) ? table_of_key(txn, rows[0].key) : relation;
     uint32_t rows_table;
     if (table == NULL) return sql_txn_stale(txn, err);
     if (table->placement.kind != PLACED_IN_DATABASE && !table_attach(txn, table, &rows_table, err)) return false;
@@ -154,12 +154,12 @@ bool locking_start_again(struct sql_txn *txn, struct sql_error *err)
 bool table_row_differs(struct sql_txn *txn, const struct relation *relation, const struct table_row *row,
                        const bool *columns, struct arena *arena, bool *out, struct sql_error *err)
 {
-    const struct relation *table = relation_is_partitioned(relation) ? table_of_key(txn, row->key) : relation;
+    const struct relation *table = relation_spans_tables(relation) ? table_of_key(txn, row->key) : relation;
     struct data_value stored;
     struct value *before;
     if (table == NULL) return sql_txn_stale(txn, err);
     if (!storage_get(txn, &row->key, 1, DATA_NO_LOCK, 0, &stored, err)) return false;
-    *out = !stored.found;
+    *out = !stored.found || relation->heirs.count != 0; /* `columns` does not describe the rows of heirs */
     if (*out) return true;
     if (!row_decode(table, arena_bytes(arena, stored.value), columns, arena, &before, err)) return false;
     struct buf old = {0}, new = {0};

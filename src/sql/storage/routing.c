@@ -19,6 +19,19 @@ const struct relation *table_of_key(struct sql_txn *txn, struct bytes key)
     return NULL;
 }
 
+bool row_as_seen_in(struct sql_txn *txn, const struct relation *named, const struct table_row *row, struct arena *arena,
+                    struct value **out, struct sql_error *err)
+{
+    *out = row->values;
+    if (named->heirs.count == 0 || row->values == NULL) return true;
+    const struct relation *holder = table_of_key(txn, row->key);
+    const int *positions = holder != NULL ? heir_positions(arena, named, holder) : NULL;
+    if (positions == NULL) return sql_txn_stale(txn, err);
+    *out = ARENA_ARRAY(arena, struct value, named->column_count + 1);
+    for (size_t i = 0; i < named->column_count; i++) (*out)[i] = row->values[positions[i]];
+    return true;
+}
+
 /* Gives the row, followed by the values of the parent's key expressions if it has any. */
 static bool with_key_values(struct sql_txn *txn, const struct relation *parent, const struct value *row,
                             struct arena *arena, const struct value **out, struct sql_error *err)

@@ -7,10 +7,14 @@
 #ifndef CAIRN_SQL_STORAGE_ROUTING_H
 #define CAIRN_SQL_STORAGE_ROUTING_H
 
-#include "sql/catalog/partitions.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/storage/table.h"
 
 const struct relation *table_of_key(struct sql_txn *txn, struct bytes key); /* or NULL */
+
+/* A locked row has the columns of the table that holds it. This gives those of `named`, which may be an ancestor of that table. */
+bool row_as_seen_in(struct sql_txn *txn, const struct relation *named, const struct table_row *row, struct arena *arena,
+                    struct value **out, struct sql_error *err);
 
 struct routed_scan;
 bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *options, struct routed_scan **out,

@@ -14,7 +14,7 @@
  * Only step 1 and step 2 change the new row, so every rule judges the values that are stored.
  *
  * In this file `writer` is the one that the caller has opened. `holder` is that of the table that stores the row: the same
- * one, unless the caller's table has PARTITION BY. */
+ * one, unless the caller's table has PARTITION BY or heirs. */
 #include "sql/storage/locking.h"
 #include "sql/storage/rules.h"
 #include "sql/storage/triggers.h"
@@ -231,10 +231,10 @@ static bool run_steps(struct table_writer *writer, struct table_writer *holder, 
            pending_make_room(holder->txn, err);
 }
 
-/* A table with PARTITION BY fires no row triggers, but its statement triggers may want the rows. */
+/* A table fires no row triggers for the rows of others, but its statement triggers may want the rows. */
 static bool keep_for_parent(struct table_writer *writer, struct trigger_call call, struct sql_error *err)
 {
-    return !has_row_triggers(writer) || triggers_note_row(writer->txn, call, err);
+    return !has_row_triggers(writer) || triggers_keep_row(writer->txn, call, err);
 }
 
 /* If a trigger skips the delete, the row stays as it was. If one skips the insert, the row is gone. The tables above both partitions
@@ -262,12 +262,60 @@ static bool move_row(struct table_writer *writer, struct table_writer *from, con
     return note_foreign_keys(from, &removal, move, err) && keep_for_parent(writer, call, err);
 }
 
+/* A condition of the statement, which knows only the columns of the table that it names. */
+struct inherited_condition {
+    struct row_condition base;
+    const struct row_condition *original;
+    const struct row_change *change; /* the caller's */
+    const int *positions;
+    size_t count;
+};
+
+static bool require_of_heir(const struct row_condition *base, const struct value *row, struct sql_error *err)
+{
+    const struct inherited_condition *condition = (const struct inherited_condition *)base;
+    for (size_t i = 0; i < condition->count; i++) condition->change->values[i] = row[condition->positions[i]];
+    return require(condition->original, condition->change, err);
+}
+
+/* The old row has the heir's columns, and the new one those of the caller's table. The heir's other columns keep their values. */
+static bool change_in_heir(struct table_writer *writer, struct table_writer *holder, struct row_change *change,
+                           struct sql_error *err)
+{
+    size_t count = writer->table->column_count, width = holder->table->column_count;
+    const int *positions = heir_positions(change->arena, writer->table, holder->table);
+    if (positions == NULL) return sql_txn_stale(writer->txn, err);
+    struct inherited_condition policy = {{require_of_heir}, change->policy, change, positions, count}, check = policy;
+    check.original = change->check_option; /* as the last step, it also leaves the stored values with the caller */
+    struct value *values = ARENA_ARRAY(change->arena, struct value, width + 1),
+                 *old = ARENA_ARRAY(change->arena, struct value, count + 1);
+    bool *assigned = ARENA_ARRAY(change->arena, bool, width + 1);
+    for (size_t i = 0; i < width; i++) values[i] = change->old->values[i];
+    for (size_t i = 0; i < count; i++) {
+        old[i] = values[positions[i]];
+        if (change->values != NULL) values[positions[i]] = change->values[i];
+        if (change->assigned != NULL) assigned[positions[i]] = change->assigned[i];
+    }
+    struct row_change own = {change->old,   change->values != NULL ? values : NULL,
+                             change->arena, change->assigned != NULL ? assigned : NULL,
+                             &policy.base,  &check.base};
+    const struct relation *moves_to;
+    if (!run_steps(holder, holder, &own, false, &moves_to, err)) return false;
+    ASSERT(moves_to == NULL);
+    change->outcome = own.outcome;
+    struct trigger_call call = call_for(writer, change);
+    call.old_row = old;
+    return own.outcome != ROW_WRITTEN || keep_for_parent(writer, call, err);
+}
+
 static bool find_holder(struct table_writer *writer, const struct row_change *change, struct table_writer **out,
                         struct sql_error *err)
 {
     const struct relation *partition;
     *out = writer;
-    if (!relation_is_partitioned(writer->table)) return true;
+    bool in_heir = writer->table->heirs.count != 0 && change->old != NULL &&
+                   get_be32(change->old->key.p) != writer->table->storage_id;
+    if (!in_heir && !relation_is_partitioned(writer->table)) return true;
     if (change->old != NULL) partition = table_of_key(writer->txn, change->old->key);
     else if (!partition_route(writer->txn, writer->table, change->values, &writer->row, &partition, err)) return false;
     return writer_of_partition(writer, partition, out, err);
@@ -292,8 +340,10 @@ bool table_change_row(struct table_writer *writer, struct row_change *change, st
     unsigned event = event_of(change);
     if (++writer->changes % CHANGES_PER_POLL == 0 && !sql_txn_poll(writer->txn, err)) return false;
     if ((writer->begun_events & event) == 0 && !table_writer_begin(writer, event, change->assigned, err)) return false;
-    if (!find_holder(writer, change, &holder, err) || !run_steps(writer, holder, change, false, &moves_to, err))
-        return false;
+    if (!find_holder(writer, change, &holder, err)) return false;
+    if (holder != writer && change->old != NULL && writer->table->heirs.count != 0)
+        return change_in_heir(writer, holder, change, err);
+    if (!run_steps(writer, holder, change, false, &moves_to, err)) return false;
     if (moves_to != NULL) return move_row(writer, holder, moves_to, change, err);
     return holder == writer || change->outcome != ROW_WRITTEN || keep_for_parent(writer, call_for(writer, change), err);
 }

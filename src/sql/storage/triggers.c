@@ -283,7 +283,7 @@ static void put_row(struct buf *out, const struct relation *table, const struct 
     for (size_t i = 0; row != NULL && i < table->column_count; i++) value_encode(table->columns[i].type, row[i], out);
 }
 
-bool triggers_note_row(struct sql_txn *txn, struct trigger_call call, struct sql_error *err)
+static bool note_row(struct sql_txn *txn, struct trigger_call call, bool is_own, struct sql_error *err)
 {
     const struct relation *table = call.table;
     const struct value *old_row = call.old_row, *new_row = call.new_row;
@@ -294,6 +294,7 @@ bool triggers_note_row(struct sql_txn *txn, struct trigger_call call, struct sql
         bool due;
         const struct trigger *trigger = call.trigger = &table->triggers[i];
         keeps_rows |= (trigger->type & call.event) != 0 && (trigger->old_table != NULL || trigger->new_table != NULL);
+        if (!is_own) continue;
         if (!fires(txn, &call, TRIGGER_ROW, &due, err)) return false;
         if (!due) continue;
         size_t start = state->events.n;
@@ -310,6 +311,16 @@ bool triggers_note_row(struct sql_txn *txn, struct trigger_call call, struct sql
     if (state->bytes + state->events.n + txn->storage->deferred_triggers.n <= txn->settings->query.memory_bytes_max)
         return true;
     return sql_fail(err, "53200", "the rows that wait for their triggers do not fit into cairn.statement_memory");
+}
+
+bool triggers_note_row(struct sql_txn *txn, struct trigger_call call, struct sql_error *err)
+{
+    return note_row(txn, call, true, err);
+}
+
+bool triggers_keep_row(struct sql_txn *txn, struct trigger_call call, struct sql_error *err)
+{
+    return note_row(txn, call, false, err);
 }
 
 static struct event event_at(const struct buf *events, size_t at)

@@ -32,6 +32,8 @@ bool triggers_before_row(struct sql_txn *txn, struct trigger_call call, struct v
                          bool *out_kept, struct sql_error *err);
 /* Notes a change for the AFTER triggers and their transition tables. */
 bool triggers_note_row(struct sql_txn *txn, struct trigger_call call, struct sql_error *err);
+/* For the transition tables alone: the row lies in a partition or an heir of the table. */
+bool triggers_keep_row(struct sql_txn *txn, struct trigger_call call, struct sql_error *err);
 bool triggers_finish_statement(struct sql_txn *txn, struct sql_error *err); /* fires those, or defers them */
 void triggers_discard_statement(struct storage_session *storage);
 bool triggers_fire_deferred(struct sql_txn *txn, bool committing, struct sql_error *err); /* those that are due */

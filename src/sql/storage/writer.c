@@ -54,7 +54,7 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
     if (relation->followed) txn_feed_changes(txn->data);
     struct table_writer *writer = mem_zalloc(sizeof *writer);
     *writer = (struct table_writer){.txn = txn, .table = relation, .expressions = expressions, .oid = relation->oid};
-    if (!relation_is_partitioned(relation)) /* whose partitions skip all that it skips */
+    if (!relation_spans_tables(relation)) /* whose partitions and heirs skip all that it skips */
         table_writer_skip(writer, needless_steps(txn, relation));
     partition_guard_ancestors(txn, relation);
     *out = writer;

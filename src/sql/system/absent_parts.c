@@ -4,6 +4,7 @@
  * Each answers as a PostgreSQL would in which that part has never done anything. A function that would put the part to work
  * is not here, and so is refused. */
 #include "scalar/func/support.h"
+#include "sql/system/statistics_catalogs.h"
 
 /* Also false, 0.0, and the result of a function that returns nothing. */
 static bool zero(struct call *call, const struct value *args, struct value *out)
@@ -125,6 +126,7 @@ const struct function absent_part_functions[] = {
     /* Counts that wait to be published, a queue of notifications that can fill up, and extended statistics. */
     ANSWER("pg_stat_force_next_flush", zero, TYPE_VOID, TYPE_NONE),
     ANSWER("pg_notification_queue_usage", zero, TYPE_FLOAT8, TYPE_NONE),
-    ANSWER("pg_get_statisticsobjdef_expressions", unknown, TYPE_TEXT_ARRAY, TYPE_OID),
+    SQL_FUNCTION("pg_get_statisticsobjdef_expressions", get_statistics_expressions, TYPE_TEXT_ARRAY, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     {0},
 };

@@ -12,7 +12,8 @@ struct address {
 
 static inline struct address address_of(const struct relation *object)
 {
-    bool is_type = object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_COMPOSITE;
+    bool is_type = object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_RANGE ||
+                   object->kind == OBJECT_COMPOSITE;
     return is_type ? (struct address){OID_PG_TYPE, object_type_oid(object)}
                    : (struct address){OID_PG_CLASS, object->oid};
 }

@@ -231,6 +231,7 @@ const char *constraint_definition(struct sql_context *context, const struct rela
     if (constraint->kind == CONSTRAINT_CHECK) {
         const char *shown = sql_show_expression(context, constraint->check_sql, pretty);
         buf_printf(&text, "CHECK (%s)", table->kind == OBJECT_DOMAIN ? domain_check_definition(context, shown) : shown);
+        if (constraint->no_inherit) buf_put_text(&text, " NO INHERIT");
     } else if (constraint->kind == CONSTRAINT_FOREIGN) {
         put_foreign_key(context, table, constraint, &text);
     } else if (constraint->kind == CONSTRAINT_EXCLUSION) {

@@ -6,6 +6,7 @@
 #include "sql/bind/stored_calls.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
+#include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/addresses.h"
 #include "sql/system/collation_catalogs.h"
@@ -207,6 +208,9 @@ bool pg_depend_rows(struct system_scan *scan)
         if (object->kind == OBJECT_COLLATION || object->kind == OBJECT_PUBLICATION || object->kind == OBJECT_POLICY)
             continue;
         add_routine_dependencies(scan, object);
+        if (object->part_of != 0)
+            add_dependency(scan, (struct address){object->routine != NULL ? OID_PG_PROC : OID_PG_TYPE, object->oid, 0},
+                           (struct address){OID_PG_TYPE, object->part_of, 0}, 'i');
         if (object->kind == OBJECT_ROUTINE) {
             add_query_dependencies(scan, (struct address){OID_PG_PROC, object->oid, 0}, object);
             add_constant_dependencies(scan, (struct address){OID_PG_PROC, object->oid, 0}, object_statements(object));
@@ -225,6 +229,10 @@ bool pg_depend_rows(struct system_scan *scan)
             add_dependency(scan, own, (struct address){OID_PG_CLASS, object->depends_on[i], 0}, 'n');
         if (partition_parent_oid(object) != 0)
             add_dependency(scan, own, (struct address){OID_PG_CLASS, partition_parent_oid(object), 0}, 'a');
+        for (size_t i = 0; i < object->inherits.count; i++)
+            add_dependency(scan, own, (struct address){OID_PG_CLASS, object->inherits.items[i], 0}, 'n');
+        for (size_t i = 0; i < object->statistics_count; i++)
+            add_dependency(scan, (struct address){OID_PG_STATISTIC_EXT, object->statistics[i].oid, 0}, own, 'a');
         if (has_rule(object)) add_rule_dependencies(scan, object);
         for (size_t i = 0; object_has_columns(object) && i < object->column_count; i++)
             add_column_dependencies(scan, object, &object->columns[i], &next_default);

@@ -163,6 +163,8 @@ bool pg_available_extension_versions_rows(struct system_scan *scan)
         row_int(scan, "installed", is_installed(scan, extension));
         row_int(scan, "superuser", true);
         row_int(scan, "trusted", true);
+        if (extension->required != NULL)
+            row_array(scan, "requires", (struct value[]){value_string(extension->required)}, 1);
         row_int(scan, "relocatable", extension != &plpgsql);
         if (extension == &plpgsql) row_text(scan, "schema", "pg_catalog");
         row_text(scan, "comment", extension->comment);
@@ -185,7 +187,7 @@ static void add_dependent(struct system_scan *scan, uint32_t extension_oid, uint
 static void add_stored_dependent(struct system_scan *scan, const struct relation *object)
 {
     uint32_t of = object->extension_oid;
-    for (size_t i = 1; object->sql_extension != NULL && i < object->depends_on_count; i++)
+    for (size_t i = 1; object->kind == OBJECT_EXTENSION && i < object->depends_on_count; i++)
         add_dependent(scan, object->depends_on[i], OID_PG_EXTENSION, object->oid);
     if (extension_of(&scan->txn->names, object) == NULL) return;
     switch (object->kind) {
@@ -193,6 +195,7 @@ static void add_stored_dependent(struct system_scan *scan, const struct relation
     case OBJECT_ROUTINE: add_dependent(scan, of, OID_PG_PROC, object->oid); break;
     case OBJECT_COLLATION: add_dependent(scan, of, OID_PG_COLLATION, object->oid); break;
     case OBJECT_ENUM:
+    case OBJECT_RANGE:
     case OBJECT_DOMAIN:
     case OBJECT_COMPOSITE: add_dependent(scan, of, OID_PG_TYPE, object_type_oid(object)); break;
     default: add_dependent(scan, of, OID_PG_CLASS, object->oid);

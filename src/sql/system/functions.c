@@ -7,6 +7,7 @@
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/table.h"
 #include "sql/system/bucket_functions.h"
@@ -21,6 +22,7 @@
 #include "sql/system/past_functions.h"
 #include "sql/system/replication_catalogs.h"
 #include "sql/system/routine_catalogs.h"
+#include "sql/system/statistics_catalogs.h"
 #include "sql/system/system_internal.h"
 #include "sql/system/undo_functions.h"
 
@@ -270,6 +272,8 @@ static bool object_description(struct call *call, const struct value *args, stru
          (object = schema_next_linked(&txn->names, link_of_id(LINK_PART, oid_of(args[0])), &after)) != NULL;)
         for (size_t i = 0; i < object->trigger_count; i++)
             if (object->triggers[i].oid == oid_of(args[0])) return give_text(out, object->triggers[i].comment);
+    const struct statistics_object *statistics = statistics_with_oid(&txn->names, oid_of(args[0])).object;
+    if (statistics != NULL) return give_text(out, statistics->comment);
     const struct constraint *constraint = find_constraint(txn, oid_of(args[0]), &object);
     return give_text(out, constraint != NULL ? constraint->comment : NULL);
 }
@@ -492,7 +496,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_opclass_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_opfamily_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_conversion_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_statistics_obj_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_statistics_obj_is_visible", statistics_are_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_collation_is_visible", collation_is_visible, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regclass", to_object, TYPE_REGCLASS, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
@@ -518,8 +523,10 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_get_ruledef", get_rule, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_ruledef", get_rule, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
-    SQL_FUNCTION("pg_get_statisticsobjdef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_get_statisticsobjdef_columns", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_statisticsobjdef", get_statistics_definition, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_statisticsobjdef_columns", get_statistics_keys, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_tablespace_location", empty_text, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_encoding_to_char", encoding_name, TYPE_NAME, (TYPE_INT4), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_char_to_encoding", encoding_number, TYPE_INT4, (TYPE_NAME), .flags = FUNCTION_STABLE),

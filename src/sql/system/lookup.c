@@ -44,6 +44,8 @@ static bool add_by_oid(struct system_scan *scan, const struct system_key *key, u
         schema_index(names, oid, &parent);
         for (size_t i = 0; parent != NULL && i < partition_count(parent); i++)
             add_object(scan, partition_at(names, parent, i));
+        for (size_t i = 0; parent != NULL && i < parent->heirs.count; i++)
+            add_object(scan, schema_object(names, parent->heirs.items[i]));
     } else {
         add_linked(scan, link_of_id(kind == SYSTEM_KEY_REFERENCED ? LINK_PARENT : LINK_NAMESPACE, oid));
     }

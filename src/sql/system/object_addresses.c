@@ -86,6 +86,7 @@ static const struct kind {
     OF_TABLE(2618, "pg_rewrite", "rule", "ev_class", "rulename"),
     OF_TABLE(2620, "pg_trigger", "trigger", "tgrelid", "tgname"),
     OF_TABLE(3256, "pg_policy", "policy", "polrelid", "polname"),
+    OF_SCHEMA(3381, "pg_statistic_ext", "statistics object", "stxnamespace", "stxname", "pg_statistics_obj_is_visible"),
     OF_SCHEMA(3456, "pg_collation", "collation", "collnamespace", "collname", "pg_collation_is_visible"),
     OF_SCHEMA(3602, "pg_ts_config", "text search configuration", "cfgnamespace", "cfgname", "pg_ts_config_is_visible"),
     UNQUALIFIED(2615, "pg_namespace", "schema", "nspname"),

@@ -10,12 +10,12 @@
 #include "sql/system/partition_conditions.h"
 #include "sql/system/system_internal.h"
 
-static void add_inheritance(struct system_scan *scan, uint32_t oid, uint32_t parent_oid)
+static void add_inheritance(struct system_scan *scan, uint32_t oid, uint32_t parent_oid, size_t position)
 {
     row_begin(scan);
     row_int(scan, "inhrelid", oid);
     row_int(scan, "inhparent", parent_oid);
-    row_int(scan, "inhseqno", 1);
+    row_int(scan, "inhseqno", (int64_t)position + 1);
     row_end(scan);
 }
 
@@ -23,11 +23,13 @@ bool pg_inherits_rows(struct system_scan *scan)
 {
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *table = scan->objects[o];
+        for (size_t i = 0; i < table->inherits.count; i++)
+            add_inheritance(scan, table->oid, table->inherits.items[i], i);
         if (partition_parent_oid(table) == 0) continue;
-        add_inheritance(scan, table->oid, partition_parent_oid(table));
+        add_inheritance(scan, table->oid, partition_parent_oid(table), 0);
         for (size_t i = 0; i < table->index_count; i++) {
             const struct index *above = partition_parent_index(&scan->txn->names, table, &table->indexes[i]);
-            if (above != NULL) add_inheritance(scan, table->indexes[i].oid, above->oid);
+            if (above != NULL) add_inheritance(scan, table->indexes[i].oid, above->oid, 0);
         }
     }
     return !scan->failed;

@@ -4,11 +4,13 @@
 #include "sql/bind/stored_calls.h"
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/exclusions.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/links.h"
 #include "sql/catalog/operator_classes.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
+#include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/addresses.h"
 #include "sql/system/built_in_catalogs.h"
@@ -142,7 +144,7 @@ bool pg_class_rows(struct system_scan *scan)
         row_int(scan, "relhasindex", object->index_count > 0);
         row_char(scan, "relkind", relation_is_partitioned(object) ? 'p' : kind);
         if (relation_is_partitioned(object)) row_int(scan, "relam", 0);
-        row_int(scan, "relhassubclass", partition_count(object) > 0);
+        row_int(scan, "relhassubclass", partition_count(object) + object->heirs.count > 0);
         row_int(scan, "relispartition", partition_parent_oid(object) != 0);
         if (partition_parent_oid(object) != 0) row_text(scan, "relpartbound", object->partitioning->bound.shown);
         row_int(scan, "relrowsecurity", object->row_security);
@@ -215,8 +217,9 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     const struct relation *table = dropped ? NULL : schema_view_object(scan->txn->names.view, relation_oid);
     bool is_inherited = table != NULL && partition_parent_oid(table) != 0;
     if (table != NULL) row_column_grants(scan, table, number);
-    row_int(scan, "attislocal", !is_inherited);
-    row_int(scan, "attinhcount", is_inherited);
+    int parents = table != NULL ? inheritance_count(&scan->txn->names, table, INHERITED_COLUMN, column->name) : 0;
+    row_int(scan, "attislocal", !is_inherited && (parents == 0 || !column->only_inherited));
+    row_int(scan, "attinhcount", is_inherited + parents);
     if (column->missing.p != NULL) row_missing_value(scan, column);
     row_int(scan, "attcollation", column_collation(column));
     row_end(scan);
@@ -404,10 +407,11 @@ static void add_constraint(struct system_scan *scan, const struct relation *tabl
     row_char(scan, "confdeltype", foreign ? (int)constraint->on_delete : ' ');
     row_char(scan, "confmatchtype", !foreign ? ' ' : constraint->match_full ? 'f' : 's');
     const struct constraint *above = partition_parent_constraint(&scan->txn->names, table, constraint);
-    row_int(scan, "conislocal", above == NULL);
-    row_int(scan, "coninhcount", above != NULL);
+    int parents = inheritance_count(&scan->txn->names, table, INHERITED_CHECK, constraint->name);
+    row_int(scan, "conislocal", above == NULL && (parents == 0 || !constraint->only_inherited));
+    row_int(scan, "coninhcount", above != NULL ? 1 : parents);
     row_int(scan, "conparentid", above != NULL && !check ? above->oid : 0);
-    row_int(scan, "connoinherit", !check && above == NULL);
+    row_int(scan, "connoinherit", check ? constraint->no_inherit : above == NULL);
     for (size_t i = 0; i < count; i++) numbers[i].i = table->columns[constraint->columns[i]].number;
     if (count > 0) row_array(scan, "conkey", numbers, count);
     for (size_t i = 0; i < count && foreign; i++) numbers[i].i = constraint->parent_numbers[i];
@@ -530,6 +534,9 @@ bool pg_description_rows(struct system_scan *scan)
                            : object->kind == OBJECT_ROUTINE   ? OID_PG_PROC
                                                               : address_of(object).catalog;
         add_description(scan, (struct address){catalog, address_of(object).oid, 0}, object_comment(object));
+        for (size_t i = 0; i < object->statistics_count; i++)
+            add_description(scan, (struct address){OID_PG_STATISTIC_EXT, object->statistics[i].oid, 0},
+                            object->statistics[i].comment);
         for (size_t i = 0; i < object->trigger_count; i++)
             add_description(scan, (struct address){OID_PG_TRIGGER, object->triggers[i].oid, 0},
                             object->triggers[i].comment);

@@ -170,7 +170,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(2600, pg_aggregate) X(6243, pg_parameter_acl) \
     X(6104, pg_publication) X(6237, pg_publication_namespace) X(6106, pg_publication_rel) \
     X(6100, pg_subscription) X(6102, pg_subscription_rel) X(12241, pg_stat_subscription) \
-    X(12242, pg_stat_subscription_stats) X(2995, pg_largeobject_metadata) \
+    X(12242, pg_stat_subscription_stats) X(2995, pg_largeobject_metadata) X(3381, pg_statistic_ext) \
     X(2602, pg_amop) X(2753, pg_opfamily) X(12269, pg_timezone_abbrevs) \
     X(2612, pg_language) X(2620, pg_trigger) X(3256, pg_policy) X(2616, pg_opclass) X(3602, pg_ts_config) \
     X(826, pg_default_acl) X(2964, pg_db_role_setting) X(2611, pg_inherits) X(3350, pg_partitioned_table) \
@@ -188,7 +188,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(3466, pg_event_trigger) X(2328, pg_foreign_data_wrapper) \
     X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(3394, pg_init_privs) \
     X(3596, pg_seclabel) X(12010, pg_seclabels) X(2396, pg_shdescription) X(3592, pg_shseclabel) \
-    X(3381, pg_statistic_ext) X(3576, pg_transform) \
+    X(3576, pg_transform) \
     X(3600, pg_ts_dict) X(3601, pg_ts_parser) X(3764, pg_ts_template)
 #define STANDARD_VIEWS(X) \
     X(12011, schemata) X(12012, tables) X(12013, columns) X(12014, views) X(12015, sequences) \

@@ -5,24 +5,29 @@
 #include "sql/system/class_catalogs.h"
 #include "sql/system/system_internal.h"
 
+static void add_range(struct system_scan *scan, uint32_t type)
+{
+    const struct range_kind *kind = range_kind_of(type);
+    if (kind == NULL || kind->range != type) return;
+    row_begin(scan);
+    row_int(scan, "rngtypid", type);
+    row_int(scan, "rngsubtype", kind->element);
+    row_int(scan, "rngsubopc", default_class_oid(scan, INDEX_BTREE, kind->element));
+    row_int(scan, "rngmultitypid", kind->multirange);
+    row_end(scan);
+}
+
 bool pg_range_rows(struct system_scan *scan)
 {
-    const struct type_info *info;
-    for (size_t i = 0; (info = type_info_at(i)) != NULL; i++) {
-        if (!type_is_range(info->oid)) continue;
-        row_begin(scan);
-        row_int(scan, "rngtypid", info->oid);
-        row_int(scan, "rngsubtype", range_kind_of(info->oid)->element);
-        row_int(scan, "rngsubopc", default_class_oid(scan, INDEX_BTREE, range_kind_of(info->oid)->element));
-        row_int(scan, "rngmultitypid", range_kind_of(info->oid)->multirange);
-        row_end(scan);
-    }
+    for (size_t i = 0; type_info_at(i) != NULL; i++) add_range(scan, type_info_at(i)->oid);
+    for (size_t i = 0; i < scan->object_count; i++)
+        if (scan->objects[i]->kind == OBJECT_RANGE) add_range(scan, scan->objects[i]->oid);
     return !scan->failed;
 }
 
 void row_user_type(struct system_scan *scan, const struct relation *object)
 {
-    if (object->kind == OBJECT_ENUM) return;
+    if (object->kind == OBJECT_ENUM || object->kind == OBJECT_RANGE) return;
     if (object->kind != OBJECT_DOMAIN) {
         row_char(scan, "typtype", 'c');
         row_int(scan, "typrelid", object->oid);

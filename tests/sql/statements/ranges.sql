@@ -37,4 +37,4 @@ SELECT id, during::text, days::text, to_json(during)::text FROM stays WHERE duri
 SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'stays'::regclass;
 SELECT t.typname, t.typtype, t.typcategory, rngsubtype::regtype::text, rngmultitypid::regtype::text FROM pg_type t JOIN pg_range ON rngtypid = t.oid ORDER BY 1;
 -- refused
-CREATE TYPE floatrange AS RANGE (subtype = float8);
+CREATE TYPE wordrange AS RANGE (subtype = text);

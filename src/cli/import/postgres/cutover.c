@@ -77,7 +77,8 @@ static bool compare_table(struct import *im, const struct source_table *table, b
 static bool copy_again(struct import *im, const struct source_table *table)
 {
     const char *list = *table->stored_columns != 0 ? arena_printf(&im->arena, "(%s)", table->stored_columns) : "";
-    return ask(im, TARGET, NULL, "BEGIN; SET LOCAL session_replication_role = replica; DELETE FROM %s", table->name) &&
+    return ask(im, TARGET, NULL, "BEGIN; SET LOCAL session_replication_role = replica; DELETE FROM %s%s", table->only,
+               table->name) &&
            copy_between(im,
                         arena_printf(&im->arena, "COPY (SELECT %s FROM %s%s) TO STDOUT", table->stored_columns,
                                      table->only, table->name),

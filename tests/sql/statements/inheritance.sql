@@ -1,0 +1,163 @@
+-- one session
+-- INHERITS: what an heir takes over, and which statements reach it.
+CREATE TABLE tool (id serial PRIMARY KEY, name text NOT NULL DEFAULT 'none', price int CONSTRAINT cheap CHECK (price < 100), CONSTRAINT few CHECK (id < 50) NO INHERIT);
+CREATE TABLE saw (teeth int, PRIMARY KEY (id)) INHERITS (tool);
+CREATE TABLE powered (volts int DEFAULT 230, name text);
+CREATE TABLE jigsaw (price int DEFAULT 7, twice int GENERATED ALWAYS AS (price * 2) STORED) INHERITS (powered, saw, tool);
+CREATE INDEX ON tool (price);
+CREATE TABLE rented (days int, LIKE tool INCLUDING ALL, CHECK (id > 0)) INHERITS (powered, tool);
+CREATE VIEW parts AS SELECT attrelid::regclass::text t, attname::text n, attnum::int, attislocal, attinhcount::int, attnotnull, pg_get_expr(adbin, adrelid)
+    FROM pg_attribute JOIN pg_class c ON c.oid = attrelid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
+    WHERE relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = 'inheritance') AND relkind = 'r' AND attnum > 0 AND NOT attisdropped
+    UNION ALL SELECT conrelid::regclass::text, conname, conkey[1], conislocal, coninhcount, connoinherit, pg_get_constraintdef(oid) FROM pg_constraint
+    WHERE connamespace = (SELECT oid FROM pg_namespace WHERE nspname = 'inheritance') ORDER BY 1, 2;
+TABLE parts;
+SELECT inhrelid::regclass::text, inhseqno, relhassubclass, relispartition FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid WHERE inhparent = 'tool'::regclass ORDER BY 1;
+SELECT indexdef FROM pg_indexes WHERE schemaname = 'inheritance' ORDER BY 1;
+CREATE TABLE bad (price text) INHERITS (tool);
+CREATE TABLE bad (price int, price int) INHERITS (tool);
+CREATE TABLE bad (name text COLLATE "C") INHERITS (tool);
+CREATE TABLE bad () INHERITS (tool, tool);
+CREATE TABLE bad () INHERITS (parts);
+CREATE TABLE bad () INHERITS (tool) PARTITION BY LIST (id);
+CREATE TABLE bad (CONSTRAINT cheap CHECK (price < 5)) INHERITS (tool);
+CREATE TABLE named (name text DEFAULT 'other');
+CREATE TABLE bad () INHERITS (tool, named);
+CREATE TABLE settled (name text DEFAULT NULL) INHERITS (tool, named);
+INSERT INTO settled (id) VALUES (0);
+DROP TABLE named, settled;
+-- Rows.
+INSERT INTO tool (name, price) VALUES ('hammer', 10) RETURNING tableoid::regclass::text;
+INSERT INTO saw VALUES (1, 'tenon', 20, 30), (60, 'bow', 21, 31);
+INSERT INTO jigsaw (teeth) VALUES (12);
+INSERT INTO rented (name, price, days) VALUES ('drill', 40, 2);
+INSERT INTO jigsaw (id, price) VALUES (0, 100);
+INSERT INTO tool VALUES (2, 'file', 1) ON CONFLICT (id) DO UPDATE SET price = 0 RETURNING *;
+CREATE VIEW tools AS SELECT * FROM tool WHERE price < 90 WITH CHECK OPTION;
+SELECT tableoid::regclass::text, *, t::text FROM tool t ORDER BY id, name;
+SELECT * FROM ONLY tool ORDER BY id;
+SELECT * FROM tool WHERE id = 1 ORDER BY name;
+SELECT DISTINCT id FROM tool ORDER BY id DESC LIMIT 3;
+SELECT count(*), min(id), max(id) FROM tool;
+SELECT g, t::text, (SELECT count(*) FROM tool WHERE id = g) FROM generate_series(0, 2) g LEFT JOIN tool t ON id = g ORDER BY 1, 2;
+SELECT * FROM tool ORDER BY name FOR UPDATE;
+SELECT * FROM powered ORDER BY name LIMIT 2 FOR UPDATE SKIP LOCKED;
+UPDATE tool SET price = price + 1 WHERE id = 2 RETURNING tableoid::regclass::text, *;
+UPDATE ONLY tool SET price = price + 1;
+UPDATE tool SET id = 60 WHERE name = 'tenon';
+UPDATE tool SET id = -1 WHERE name = 'drill';
+UPDATE tools SET price = 95 WHERE name = 'drill';
+UPDATE tools t SET price = t.price + s.teeth FROM saw s WHERE s.name = t.name;
+MERGE INTO tool USING (VALUES (2), (60), (9)) v (n) ON id = n WHEN MATCHED AND name = 'bow' THEN DELETE
+    WHEN MATCHED THEN UPDATE SET name = name || price WHEN NOT MATCHED THEN INSERT VALUES (n, 'new', 9);
+TABLE jigsaw;
+INSERT INTO saw SELECT row_number() OVER (ORDER BY name) + 100, name, price FROM tool;
+WITH gone AS (DELETE FROM tool WHERE id > 100 RETURNING *) SELECT * FROM gone ORDER BY id;
+WITH moved AS (DELETE FROM ONLY tool WHERE id = 9 RETURNING *) INSERT INTO saw SELECT * FROM moved;
+-- Foreign keys belong to one table.
+CREATE TABLE loan (tool int REFERENCES tool ON DELETE CASCADE, saw int REFERENCES saw ON UPDATE CASCADE);
+INSERT INTO loan VALUES (9, NULL);
+INSERT INTO loan VALUES (1, 9);
+DELETE FROM tool WHERE id = 9;
+UPDATE tool SET id = 10 WHERE id = 9;
+DELETE FROM tool WHERE name = 'tenon';
+TABLE loan;
+DROP TABLE loan;
+-- Row triggers are the holder's, and statement triggers those of the table that is named.
+CREATE TABLE log (line text);
+CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    IF tg_level = 'ROW' THEN new.name = upper(new.name); INSERT INTO log VALUES (tg_table_name || old::text);
+    ELSE INSERT INTO log SELECT 'old' || o::text FROM o UNION ALL SELECT 'new' || n::text FROM n; END IF; RETURN new; END $$;
+CREATE TRIGGER a AFTER UPDATE ON tool FOR EACH ROW EXECUTE FUNCTION note();
+CREATE TRIGGER b AFTER UPDATE ON tool REFERENCING OLD TABLE o NEW TABLE n EXECUTE FUNCTION note();
+CREATE TRIGGER c BEFORE UPDATE OF price ON jigsaw FOR EACH ROW EXECUTE FUNCTION note();
+CREATE TRIGGER d AFTER UPDATE ON jigsaw REFERENCING OLD TABLE o NEW TABLE n EXECUTE FUNCTION note();
+UPDATE tool SET price = 3 WHERE id = 2 RETURNING *;
+TABLE log ORDER BY 1;
+DROP FUNCTION note CASCADE;
+-- Grants and policies are those of the table that is named.
+CREATE ROLE joiner;
+GRANT USAGE ON SCHEMA inheritance TO joiner;
+GRANT SELECT, UPDATE ON tool TO joiner;
+ALTER TABLE tool ENABLE ROW LEVEL SECURITY;
+ALTER TABLE jigsaw ENABLE ROW LEVEL SECURITY;
+CREATE POLICY low ON tool USING (EXISTS (SELECT FROM generate_series(1, 10) g WHERE g = price));
+BEGIN;
+SET LOCAL ROLE joiner;
+SELECT * FROM tool WHERE 1 / (price - 40) < 9 ORDER BY name;
+UPDATE tool SET price = 4;
+SAVEPOINT s;
+UPDATE tool SET price = 11 WHERE id = 10;
+ROLLBACK TO s;
+TABLE saw;
+ROLLBACK;
+DROP POLICY low ON tool;
+CREATE VIEW dear WITH (security_barrier) AS SELECT * FROM tool WHERE price > 30;
+UPDATE dear SET price = 41 WHERE 1 / (price - 3) < 9 RETURNING *;
+DROP VIEW dear;
+-- Changes of definitions.
+ALTER TABLE ONLY tool ADD weight int;
+ALTER TABLE tool ADD teeth text;
+ALTER TABLE tool ADD weight int NOT NULL DEFAULT 5 CHECK (weight > 0), ADD days int;
+ALTER TABLE tool RENAME price TO cost;
+ALTER TABLE tool RENAME name TO title;
+ALTER TABLE saw RENAME weight TO mass;
+ALTER TABLE tool RENAME CONSTRAINT cheap TO modest;
+ALTER TABLE tool ALTER weight TYPE numeric USING weight / 2.0;
+ALTER TABLE saw ALTER weight TYPE int;
+ALTER TABLE saw DROP weight;
+ALTER TABLE saw DROP CONSTRAINT modest;
+ALTER TABLE saw ADD CONSTRAINT modest CHECK (cost < 100);
+ALTER TABLE tool ADD CONSTRAINT small CHECK (cost < 30);
+ALTER TABLE ONLY tool ADD CONSTRAINT small CHECK (cost < 30);
+ALTER TABLE tool ADD CONSTRAINT small CHECK (cost < 30) NOT VALID;
+ALTER TABLE tool VALIDATE CONSTRAINT small;
+ALTER TABLE tool ALTER days SET DEFAULT 1, ALTER cost SET NOT NULL;
+ALTER TABLE ONLY saw ALTER days DROP DEFAULT;
+ALTER TABLE powered ADD PRIMARY KEY (volts);
+TABLE parts;
+TABLE tool ORDER BY name;
+ALTER TABLE tool DROP days, DROP CONSTRAINT modest, DROP CONSTRAINT small;
+ALTER TABLE ONLY powered DROP volts;
+ALTER TABLE saw ALTER cost DROP NOT NULL;
+INSERT INTO saw (id) VALUES (70);
+SELECT count(cost), count(*), (SELECT id FROM tool WHERE cost IS NULL) FROM tool;
+ALTER TABLE tool DROP CONSTRAINT few;
+ALTER TABLE rented NO INHERIT tool;
+ALTER TABLE rented NO INHERIT tool;
+TABLE tools ORDER BY name;
+ALTER TABLE tool INHERIT jigsaw;
+ALTER TABLE log INHERIT tool;
+ALTER TABLE rented INHERIT tool;
+TABLE parts;
+CREATE PUBLICATION of_tools FOR TABLE saw, ONLY powered;
+SELECT tablename FROM pg_publication_tables WHERE pubname = 'of_tools' ORDER BY 1;
+DROP PUBLICATION of_tools;
+BEGIN;
+LOCK tool;
+TRUNCATE ONLY tool, saw;
+TABLE tools;
+ROLLBACK;
+DROP TABLE rented;
+DROP TABLE saw;
+DROP TABLE saw CASCADE;
+TABLE tools ORDER BY name;
+TABLE powered;
+DROP OWNED BY joiner;
+DROP ROLE joiner;
+-- An index ON ONLY a partitioned table stays off the partitions that it has, whatever is added later.
+CREATE TABLE p (a int, b int) PARTITION BY LIST (a);
+CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1);
+CREATE INDEX ON ONLY p (b);
+ALTER TABLE p ADD c int;
+ALTER TABLE p ADD CHECK (c > 0);
+CREATE INDEX ON p (c);
+CREATE TABLE p2 PARTITION OF p FOR VALUES IN (2);
+SELECT indexrelid::regclass::text, indisvalid FROM pg_index WHERE indrelid IN (SELECT relid FROM pg_partition_tree('p')) ORDER BY 1;
+CREATE TABLE bad () INHERITS (p);
+CREATE TABLE bad () INHERITS (p1);
+CREATE TABLE lamp () INHERITS (powered);
+-- refused
+CREATE TEMP TABLE bad () INHERITS (tool);
+SELECT ctid FROM powered;
+CREATE MATERIALIZED VIEW bad WITH (continuous) AS SELECT count(*) FROM powered;

@@ -1,0 +1,36 @@
+-- CREATE STATISTICS.
+CREATE TABLE votes (a int, b int, c text, d json);
+CREATE VIEW shown AS SELECT stxname, stxkeys::text, stxkind::text, stxstattarget, pg_get_statisticsobjdef(oid), pg_get_statisticsobjdef_columns(oid),
+    pg_get_statisticsobjdef_expressions(oid), pg_statistics_obj_is_visible(oid), obj_description(oid, 'pg_statistic_ext') FROM pg_statistic_ext ORDER BY 1;
+CREATE STATISTICS votes (mcv, ndistinct) ON b, a FROM votes;
+CREATE STATISTICS nulls ON (a IS NULL), (c IS NULL), b FROM votes;
+CREATE STATISTICS one ON lower(c) FROM votes;
+CREATE STATISTICS one ON a, b FROM votes;
+CREATE STATISTICS IF NOT EXISTS one ON a, b FROM votes;
+CREATE STATISTICS bad ON a FROM votes;
+CREATE STATISTICS bad ON a, a FROM votes;
+CREATE STATISTICS bad ON a, d FROM votes;
+CREATE STATISTICS bad ON a, z FROM votes;
+CREATE STATISTICS bad (mean) ON a, b FROM votes;
+CREATE STATISTICS bad ON stxname, stxkeys FROM shown;
+COMMENT ON STATISTICS one IS 'of words';
+ALTER STATISTICS nulls SET STATISTICS 50;
+ALTER STATISTICS nulls OWNER TO CURRENT_USER;
+ALTER STATISTICS nulls RENAME TO one;
+ALTER STATISTICS nulls RENAME TO gaps;
+ALTER TABLE votes RENAME c TO word;
+ALTER TABLE votes ALTER word TYPE int USING 1;
+CREATE TABLE more (z int, LIKE votes INCLUDING ALL);
+CREATE SCHEMA other_statistics;
+ALTER STATISTICS votes SET SCHEMA other_statistics;
+ANALYZE votes;
+SELECT pg_describe_object(tableoid, oid, 0) FROM pg_statistic_ext ORDER BY 1;
+TABLE shown;
+DROP SCHEMA other_statistics;
+DROP SCHEMA other_statistics CASCADE;
+ALTER TABLE more DROP word;
+DROP STATISTICS IF EXISTS absent, one;
+DROP STATISTICS one;
+TABLE shown;
+DROP TABLE votes, more;
+TABLE shown;

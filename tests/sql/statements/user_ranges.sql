@@ -1,0 +1,46 @@
+-- CREATE TYPE ... AS RANGE.
+CREATE TYPE idrange AS RANGE (subtype = uuid);
+CREATE TYPE span AS RANGE (subtype = float8, subtype_diff = float8mi);
+CREATE TYPE hours AS RANGE (subtype = time, multirange_type_name = timetable);
+CREATE TYPE steps AS RANGE (subtype = int);
+CREATE TYPE hosts AS RANGE (subtype = inet);
+CREATE TYPE span AS RANGE (subtype = int);
+CREATE TYPE bad AS RANGE (subtype_diff = float8mi);
+CREATE TYPE bad AS RANGE (subtype = int, colour = red);
+SELECT typname, typtype, typcategory, typlen, typinput::text, rngsubtype::regtype::text, rngmultitypid::regtype::text FROM pg_type t LEFT JOIN pg_range ON rngtypid = t.oid
+    WHERE typnamespace = 'user_ranges'::regnamespace ORDER BY 1;
+SELECT span(0.1, 1e300)::text, span('-inf', 'nan', '[]')::text, span(NULL, 5e-324)::text, lower(span(1 / 3::float8, 1)), span(1, 1)::text, upper(span(1, NULL));
+SELECT span(2, 1);
+SELECT span(1, 2, NULL);
+SELECT span(1, 2) @> 1.5::float8, 2::float8 <@ span(1, 2), (span(1, 3) * span(2, 4))::text, (span(1, 2) + '[2,3]')::text, span(1, 2) -|- span(2, 3);
+SELECT steps(1, 3, '(]')::text, isempty('(1,2)'::steps), pg_typeof(steps(1, 2))::text, ARRAY[steps(1, 2)]::text, to_json(steps(1, 2))::text;
+SELECT steps(1, 2) && int4range(1, 2);
+SELECT timetable()::text, timetable(hours('9:00', '12:00'), hours('11:00', '13:00'), '[14:00,)')::text, hours('1:00', '2:00')::timetable::text;
+SELECT hosts('10.0.0.0', '10.0.0.255', '[]')::text, '[10.0.0.0/8,::1)'::hosts @> '11.0.0.9'::inet, upper('[10.0.0.0/8,::1)'::hosts)::text;
+CREATE TABLE blocks (ids idrange PRIMARY KEY, size span DEFAULT span(0, 1), EXCLUDE USING gist (ids WITH &&));
+CREATE INDEX ON blocks USING gist (size);
+INSERT INTO blocks SELECT idrange(id, lead(id) OVER (ORDER BY id)), span(g / 4.0, g / 4.0 + 1) FROM generate_series(1, 300) g, CAST(md5(g::text) AS uuid) id;
+INSERT INTO blocks VALUES ('[00000000-0000-0000-0000-000000000000,00000000-0000-0000-0000-000000000063]');
+INSERT INTO blocks VALUES ('[00000000-0000-0000-0000-000000000063,00000000-0000-0000-0000-0000000000ff]');
+SELECT ids::text, size::text FROM blocks ORDER BY blocks.ids LIMIT 3;
+BEGIN;
+SET LOCAL enable_seqscan = off;
+SELECT lower(ids)::text FROM blocks WHERE ids @> md5('x')::uuid;
+SELECT count(*) FROM blocks WHERE size @> 7.3::float8;
+SELECT count(*) FROM blocks WHERE size && span(3, 4.5);
+COMMIT;
+SELECT range_agg(ids)::text, count(DISTINCT size) FROM blocks;
+CREATE VIEW wide AS SELECT span(1, 2) @> '[1,1.5]'::span AS holds;
+ALTER TYPE span RENAME TO width;
+COMMENT ON TYPE width IS 'in metres';
+SELECT holds, pg_typeof(span(1, 2))::text, obj_description('width'::regtype, 'pg_type') FROM wide;
+DROP TYPE timetable;
+DROP FUNCTION hours(time, time);
+DROP TYPE width;
+DROP TYPE hours, steps;
+DROP TYPE width CASCADE;
+SELECT DISTINCT proname FROM pg_proc WHERE pronamespace = 'user_ranges'::regnamespace ORDER BY 1;
+DROP SCHEMA user_ranges CASCADE;
+-- refused
+CREATE TYPE public.bad AS RANGE (subtype = int, canonical = f);
+CREATE TYPE public.bad AS RANGE (subtype = interval);
