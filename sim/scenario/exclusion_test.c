@@ -9,7 +9,10 @@ static const char schema[] = "CREATE EXTENSION IF NOT EXISTS btree_gist; COMMIT;
                              "CREATE TABLE IF NOT EXISTS booking (id int PRIMARY KEY, room int, during int4range,"
                              "  EXCLUDE USING gist (during WITH &&, room WITH =)) WITH (partitions = 2)";
 static const char audit[] = "SELECT 'two bookings overlap' FROM booking a, booking b "
-                            "WHERE a.id < b.id AND a.room + 0 = b.room + 0 AND a.during && b.during";
+                            "WHERE a.id < b.id AND a.room + 0 = b.room + 0 AND NOT isempty(a.during * b.during);"
+                            "SET enable_seqscan = off; SELECT 'a search differs from a scan' "
+                            "WHERE (SELECT count(*) FROM booking WHERE during && '[8,14)') <> "
+                            "(SELECT count(*) FROM booking WHERE NOT isempty(during * '[8,14)'))";
 
 /* The first client makes the table, and then audits it. */
 static struct workload {
@@ -34,7 +37,7 @@ static void choose(struct pg_client *pg)
         snprintf(text, size, "%s", workload.schema_made ? audit : schema);
         return;
     }
-    switch (rng_below(rng, 4)) {
+    switch (rng_below(rng, 5)) {
     case 0: snprintf(text, size, "DELETE FROM booking WHERE id %% 5 = %d", id % 5); break;
     case 1:
         snprintf(text, size, "UPDATE booking SET room = %d, during = '[%d,%d)' WHERE id = %d", room, from, to, id);
@@ -42,6 +45,10 @@ static void choose(struct pg_client *pg)
     case 2:
         snprintf(text, size, "INSERT INTO booking VALUES (%d, %d, '[%d,%d)') ON CONFLICT DO NOTHING", id, room, from,
                  to);
+        break;
+    case 3:
+        snprintf(text, size, "INSERT INTO booking VALUES (%d, 0, '[%d,%d)'), (%d, 1, '[%d,%d)')", id, from, to, id + 20,
+                 from, to);
         break;
     default:
         snprintf(text, size, "BEGIN; INSERT INTO booking VALUES (%d, %d, '[%d,%d)'); SELECT pg_sleep(0.1); COMMIT", id,
@@ -123,13 +130,22 @@ static void test_no_bookings_overlap(void **state)
 }
 
 #ifdef CAIRN_MUTATIONS
-static void test_the_planted_bug_is_found(void **state)
+static void hunt(void)
 {
-    mutation_set("sql_exclusion_not_locked");
     workload.finding[0] = 0;
     for (uint64_t seed = 1; seed <= HUNT_SEEDS && workload.finding[0] == 0; seed++) run_seed(seed);
     mutation_set(NULL);
+}
+
+static void test_the_planted_bug_is_found(void **state)
+{
+    mutation_set("sql_exclusion_not_locked");
+    hunt();
     assert_string_equal(workload.finding, "two bookings overlap");
+    mutation_set("sql_extent_windows_skipped");
+    hunt();
+    assert_true(strcmp(workload.finding, "two bookings overlap") == 0 ||
+                strcmp(workload.finding, "a search differs from a scan") == 0);
 }
 #endif
 

@@ -49,6 +49,7 @@ struct data_cursor {
     uint64_t sequence; /* of the last write that it sees */
     hlc_t snapshot;
     size_t page_rows;
+    size_t own_rows;   /* of the transaction's own, for the next data_next */
     struct buf lo, hi; /* what no page has been asked for yet */
     bool exhausted;    /* nothing is */
 
@@ -84,6 +85,7 @@ struct data_cursor *data_scan(struct data_session *s, uint32_t table, struct dat
     c->sequence = flags & DATA_BEFORE_MARK ? t->mark : t->sequence;
     c->snapshot = t->snapshot;
     c->page_rows = expected_rows != 0 ? MIN(expected_rows, PAGE_ROWS_MAX) : FIRST_PAGE_ROWS;
+    c->own_rows = expected_rows != 0 ? MIN(expected_rows, OWN_ROWS_MAX) : OWN_ROWS_MAX;
     c->expects_few = expected_rows != 0 && expected_rows < PAGE_ROWS_MAX;
     buf_put_bytes(&c->lo, range.lo);
     buf_put_bytes(&c->hi, range.hi);
@@ -579,9 +581,10 @@ static enum status merge_own_writes(struct data_cursor *c, struct error *err)
     enum status st;
     for (size_t seen = 0; (st = write_set_next(it, &own, err)) == ST_OK; seen++) {
         struct bytes key = bytes_of(own.key.p + TXN_KEY_PREFIX, own.key.n - TXN_KEY_PREFIX);
-        if (seen == OWN_ROWS_MAX || c->own_text.n >= OWN_BYTES_MAX) { /* the next call goes on with this key */
+        if (seen == c->own_rows || c->own_text.n >= OWN_BYTES_MAX) { /* the next call goes on with this key */
             set_key(c->reverse ? &c->page_hi : &c->page_lo, key);
             if (c->reverse) buf_put_u8(&c->page_hi, 0);
+            c->own_rows = MIN(PAGE_GROWTH * c->own_rows, OWN_ROWS_MAX);
             break;
         }
         if (own.write.kind == 0) continue;

@@ -9,6 +9,8 @@
 #define WRITE_BYTES        (1u << 20)
 #define BLOOM_BITS_PER_KEY 16u
 #define BLOOM_PROBES       8u
+#define KEPT_BLOCKS        32u
+#define SEEKS_UNKEPT       256u
 #define CEILINGS           256u
 #define CLASS_BYTES        10u /* of a key of the write set: its table, its slot, and in SQL its storage id */
 
@@ -22,6 +24,11 @@ struct indexed_run {
     struct buf keys, last_key;
     uint8_t *bloom;
     uint64_t bloom_bits;
+};
+
+struct kept_block {
+    struct spill_cursor copy;
+    uint64_t used_at; /* spill.first_seeks; 0: it is empty */
 };
 
 static size_t block_count(const struct indexed_run *run) { return spill_run_block_count(&run->stored); }
@@ -59,6 +66,8 @@ void spill_deinit(struct spill *s)
     mem_free(s->runs);
     for (size_t i = 0; s->ceilings != NULL && i < CEILINGS; i++) buf_deinit(&s->ceilings[i]);
     mem_free(s->ceilings);
+    for (size_t i = 0; s->kept != NULL && i < KEPT_BLOCKS; i++) spill_cursor_deinit(&s->kept[i].copy);
+    mem_free(s->kept);
 }
 
 /* ---- writing ---- */
@@ -173,6 +182,37 @@ static enum status load_block(struct spill_cursor *c, size_t number, struct erro
     return ST_OK;
 }
 
+static void copy_block(struct spill_cursor *to, const struct spill_cursor *from)
+{
+    to->run = from->run;
+    to->block = from->block;
+    buf_clear(&to->text);
+    buf_clear(&to->offsets);
+    buf_put_bytes(&to->text, buf_view(&from->text));
+    buf_put_bytes(&to->offsets, buf_view(&from->offsets));
+}
+
+/* A transaction that makes many short scans, each with new cursors, tends to come back to the same blocks. */
+static enum status load_kept_block(struct spill_cursor *c, size_t number, struct error *err)
+{
+    struct spill *s = c->spill;
+    if (c->text.p != NULL || ++s->first_seeks < SEEKS_UNKEPT) return load_block(c, number, err);
+    if (s->kept == NULL) s->kept = mem_zalloc(KEPT_BLOCKS * sizeof *s->kept);
+    struct kept_block *oldest = s->kept;
+    for (struct kept_block *kept = s->kept; kept < s->kept + KEPT_BLOCKS; kept++) {
+        if (kept->used_at < oldest->used_at) oldest = kept;
+        if (kept->used_at == 0 || kept->copy.run != c->run || kept->copy.block != number) continue;
+        kept->used_at = s->first_seeks;
+        copy_block(c, &kept->copy);
+        return ST_OK;
+    }
+    enum status st = load_block(c, number, err);
+    if (st != ST_OK || c->text.n / 2 > BLOCK_BYTES) return st;
+    oldest->used_at = s->first_seeks;
+    copy_block(&oldest->copy, c);
+    return ST_OK;
+}
+
 enum status spill_step(struct spill_cursor *c, bool reverse, struct error *err)
 {
     ASSERT(c->valid);
@@ -197,7 +237,7 @@ enum status spill_seek(struct spill_cursor *c, struct bytes key, bool reverse, s
         if (to_end || bytes_compare(first_key(run, middle), key) <= 0) block = middle;
         else end = middle;
     }
-    enum status st = c->valid && c->block == block ? ST_OK : load_block(c, block, err);
+    enum status st = c->valid && c->block == block ? ST_OK : load_kept_block(c, block, err);
     if (st != ST_OK) return st;
     size_t below = 0; /* how many of its records are below the key */
     for (size_t end = record_count(c); below < end;) {

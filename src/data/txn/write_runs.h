@@ -16,7 +16,9 @@ struct spill {
     struct spill_file file;
     struct indexed_run *runs; /* oldest first */
     size_t run_count;
-    struct buf *ceilings; /* the highest key of any run, for each class of keys that begin alike */
+    struct buf *ceilings;    /* the highest key of any run, for each class of keys that begin alike */
+    uint64_t first_seeks;    /* of new cursors */
+    struct kept_block *kept; /* the blocks that those have needed last; NULL while there have been few */
 };
 void spill_deinit(struct spill *s); /* blocks if it is called in a fiber */
 

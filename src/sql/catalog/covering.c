@@ -3,11 +3,12 @@
 #include "sql/catalog/covering.h"
 
 #include "scalar/value/type.h"
+#include "sql/catalog/key_forms.h"
 
 bool index_key_gives_column(const struct index_key *key)
 {
     enum representation representation = type_representation(key->type);
-    return key->column >= 0 && key->sort_locale == NULL &&
+    return key->column >= 0 && key->sort_locale == NULL && key->form == FORM_PLAIN &&
            (representation == REPR_INTEGER || representation == REPR_BYTES);
 }
 

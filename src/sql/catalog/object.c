@@ -21,6 +21,7 @@
 #include "data/txn/compatible.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/routine.h"
@@ -484,6 +485,19 @@ static void transfer_included_values(struct transfer *transfer, struct relation 
     for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].stores_included);
 }
 
+static bool has_key_forms(const struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++)
+        if (index_has_extents(&object->indexes[i])) return true;
+    return false;
+}
+
+static void transfer_key_forms(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++)
+        for (size_t k = 0; k < table->indexes[i].key_count; k++) NUMBER(table->indexes[i].keys[k].form);
+}
+
 static bool has_owner(const struct relation *object) { return object->owner != NULL; }
 static void transfer_owner(struct transfer *transfer, struct relation *object) { TEXT(object->owner); }
 
@@ -768,6 +782,7 @@ static const struct section {
     {'r', has_revision, transfer_revision},
     {'w', has_index_options, transfer_index_options},
     {'i', has_included_values, transfer_included_values},
+    {'X', has_key_forms, transfer_key_forms},
     {'o', has_owner, transfer_owner},
     {'G', has_grantors, transfer_grantors},
     {'C', has_column_grants, transfer_granted_columns},

@@ -1,6 +1,7 @@
 /* partition_order.c - which scans of a table with PARTITION BY can keep the order of an index.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/partition_order.h"
+#include "sql/catalog/key_forms.h"
 
 enum { MERGED_SCANS_MAX = 256 }; /* each holds a page */
 
@@ -17,7 +18,8 @@ bool partitions_follow_order(struct partitioned_index scan)
 bool partition_has_order(const struct relation *parent, const struct index *index, const struct relation *partition)
 {
     const struct index *own = partition_index(partition, index), *primary = relation_primary(parent);
-    return own != NULL && own->buckets == 0 && own->local_id == 0 && partition->placement.kind != PLACED_BY_HASH &&
+    return own != NULL && index_layouts_agree(own, index) && own->buckets == 0 && own->local_id == 0 &&
+           partition->placement.kind != PLACED_BY_HASH &&
            (primary == NULL || partition_index(partition, primary) != NULL);
 }
 

@@ -75,6 +75,7 @@ struct index_key {
     const char *expression_sql; /* if column is -1 */
     uint32_t type;
     bool descending, nulls_first;
+    uint8_t form;               /* enum key_form (key_forms.h) */
     const char *operator_class; /* as the user named it, or NULL. In a B-tree it changes nothing */
     uint32_t collation;         /* as COLLATE named it, or 0 */
     /* Not NULL: a collation calls different values equal, so the entries hold sort keys. For text this is their ICU locale, and

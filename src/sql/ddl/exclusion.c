@@ -3,7 +3,9 @@
 #include "sql/ddl/exclusion.h"
 
 #include "sql/catalog/exclusions.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/partitions.h"
+#include "sql/ddl/index_method.h"
 
 /* These are all the commutative operators that PostgreSQL's operator classes have for our types. */
 static bool add_operator(struct ddl *ddl, struct relation *table, struct constraint *constraint,
@@ -11,8 +13,8 @@ static bool add_operator(struct ddl *ddl, struct relation *table, struct constra
 {
     const char *sign = string_of(name->items[name->n_items - 1]);
     bool is_spatial = method == INDEX_GIST || method == INDEX_SPGIST;
-    if (strcmp(sign, "=") != 0 &&
-        !(is_spatial && (strcmp(sign, "<>") == 0 || strcmp(sign, "&&") == 0 || strcmp(sign, "-|-") == 0)))
+    if (strcmp(sign, "=") != 0 && !(is_spatial && (strcmp(sign, "<>") == 0 || strcmp(sign, "&&") == 0 ||
+                                                   strcmp(sign, "-|-") == 0 || strcmp(sign, "~=") == 0)))
         return sql_fail(ddl->err, "42809", "operator %s is not commutative, or does not belong to the index method",
                         sign);
     constraint->operators = object_grow(table, (const void *)constraint->operators, constraint->operator_count,
@@ -50,6 +52,17 @@ static bool define(struct ddl *ddl, struct relation *table, struct constraint *c
     return true;
 }
 
+static void report_limits(struct ddl *ddl, const struct index *index, const struct constraint *exclusion)
+{
+    for (size_t i = 0; i < index->key_count; i++) {
+        if (index->keys[exclusion_key_of(exclusion, i)].form == FORM_EXTENT || exclusion_is_equality(exclusion, i) ||
+            strcmp(exclusion->operators[i], "<>") == 0)
+            continue;
+        sql_txn_notice(ddl->txn, "NOTICE", "00000", "key %zu of index \"%s\" does not speed up queries with %s", i + 1,
+                       index->name, exclusion->operators[i]);
+    }
+}
+
 bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *constraint,
                    const PgQuery__Constraint *node)
 {
@@ -70,6 +83,8 @@ bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *c
     constraint->initially_deferred = node->initdeferred;
     const struct index_key *written = arena_copy(ddl->arena, index->keys, index->key_count * sizeof *written);
     for (size_t i = 0; i < index->key_count; i++) index->keys[exclusion_key_of(constraint, i)] = written[i];
+    index_choose_layout(ddl, index, constraint);
+    report_limits(ddl, index, constraint);
     return index_finish(ddl, table);
 }
 

@@ -1,6 +1,7 @@
 /* index.c - CREATE INDEX, and the indexes of constraints.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/txn/retake.h"
+#include "sql/catalog/operator_classes.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/exclusion.h"
 #include "sql/ddl/index_method.h"
@@ -154,7 +155,9 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct index *index
     if (element->n_opclassopts != 0) return sql_fail(ddl->err, "22023", "the operator class has no options");
     if (element->n_opclass == 0) return true;
     const char *name = string_of(element->opclass[element->n_opclass - 1]), *suffix = strchr(name, '_');
-    if (suffix == NULL || (strcmp(suffix, "_ops") != 0 && strcmp(suffix, "_pattern_ops") != 0))
+    struct index_class class;
+    if ((suffix == NULL || (strcmp(suffix, "_ops") != 0 && strcmp(suffix, "_pattern_ops") != 0)) &&
+        !index_class_find(ddl->arena, INDEX_BTREE, key->type, name, &class))
         return sql_fail(ddl->err, "42704", "operator class \"%s\" does not exist for access method \"btree\"", name);
     key->operator_class = object_text(table, name);
     return true;
@@ -191,7 +194,10 @@ bool index_define(struct ddl *ddl, struct relation *table, struct index *index, 
                                            : ddl_choose_name(ddl, table->namespace_oid, table->name,
                                                              index_key_names(ddl, table, index), "idx");
     index->name = object_text(table, name);
-    if (!node->isconstraint) index_choose_layout(ddl, index);
+    if (!node->isconstraint) {
+        index_choose_layout(ddl, index, NULL);
+        index_report_limits(ddl, index);
+    }
     return index_apply_options(ddl, table, index, node->options, node->n_options) && placement_check(ddl, table);
 }
 

@@ -2,8 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/index_method.h"
 
+#include "scalar/search/extents.h"
 #include "scalar/search/terms.h"
+#include "sql/catalog/exclusions.h"
 #include "sql/catalog/extensions.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/operator_classes.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/owners.h"
@@ -82,23 +85,94 @@ bool index_set_class(struct ddl *ddl, struct relation *table, const struct index
     return sql_fail(ddl->err, "42704", "operator class \"%s\" does not exist for access method \"%s\"", name, method);
 }
 
-/* A B-tree also serves ranges, order and joins, but the size of its keys is bounded, and that of these methods' is not. */
-void index_choose_layout(struct ddl *ddl, struct index *index)
+static bool is_short(uint32_t type)
 {
+    enum representation representation = type_representation(type);
+    return type_length(type) > 0 || representation == REPR_NUMERIC || representation == REPR_RANGE ||
+           type == TYPE_INET || type == TYPE_CIDR;
+}
+
+static bool may_have_extents(const struct ddl *ddl, const struct index *index)
+{
+    return (index->method == INDEX_GIST || index->method == INDEX_SPGIST || index->method == INDEX_BRIN) &&
+           ddl_cluster_version(ddl) >= FEATURE_RANGE_INDEXES;
+}
+
+/* A B-tree also serves ranges, order and joins, but the size of its keys is bounded, and that of these methods' is not. */
+static void choose_plain_layout(const struct ddl *ddl, struct index *index)
+{
+    bool has_extent = false, has_terms = false;
     index->inverted = index->method == INDEX_GIN || index->method == INDEX_BLOOM;
-    for (size_t i = 0; index->method != INDEX_BTREE && i < index->key_count; i++) {
-        const struct index_key *key = &index->keys[i];
-        enum representation representation = type_representation(key->type);
-        bool is_short = type_length(key->type) > 0 || representation == REPR_NUMERIC || representation == REPR_RANGE ||
-                        key->type == TYPE_INET || key->type == TYPE_CIDR;
-        enum term_kind kind = term_kind_of(key->type, key->operator_class);
-        index->inverted |= !is_short || kind != TERMS_SCALAR;
-        bool has_more = representation == REPR_RANGE || representation == REPR_CUBE ||
-                        (index->method != INDEX_GIN && (key->type == TYPE_INET || key->type == TYPE_CIDR));
-        if (kind == TERMS_NONE || (has_more && index->method != INDEX_HASH))
+    for (struct index_key *key = index->keys; key < index->keys + index->key_count; key++) {
+        bool is_scalar = term_kind_of(key->type, key->operator_class) == TERMS_SCALAR;
+        key->form = FORM_PLAIN;
+        index->inverted |= !is_short(key->type) || !is_scalar;
+        has_extent |= type_has_extent(key->type);
+        has_terms |= !is_scalar && !type_has_extent(key->type);
+    }
+    if (!has_extent || has_terms || !may_have_extents(ddl, index)) return;
+    index->inverted = false;
+    for (struct index_key *key = index->keys; key < index->keys + index->key_count; key++)
+        key->form = type_has_extent(key->type) ? FORM_EXTENT : is_short(key->type) ? FORM_PLAIN : FORM_HASH;
+}
+
+static void choose_exclusion_layout(const struct ddl *ddl, struct index *index, const struct constraint *exclusion)
+{
+    bool is_searched = false;
+    for (size_t i = 0; i < index->key_count; i++) {
+        struct index_key *key = &index->keys[exclusion_key_of(exclusion, i)];
+        bool is_extent = may_have_extents(ddl, index) && type_has_extent(key->type) &&
+                         strcmp(exclusion->operators[i], "<>") != 0;
+        key->form = is_extent ? FORM_EXTENT : FORM_PLAIN;
+        is_searched |= is_extent && !exclusion_is_equality(exclusion, i);
+    }
+    for (size_t i = 0; is_searched && i < index->key_count; i++) {
+        struct index_key *key = &index->keys[exclusion_key_of(exclusion, i)];
+        if (key->form == FORM_PLAIN && !exclusion_is_equality(exclusion, i)) key->form = FORM_OMITTED;
+    }
+}
+
+void index_choose_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion)
+{
+    if (exclusion != NULL) choose_exclusion_layout(ddl, index, exclusion);
+    else if (index->method != INDEX_BTREE) choose_plain_layout(ddl, index);
+    index_choose_included(ddl, index);
+}
+
+void index_renew_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion)
+{
+    if (may_have_extents(ddl, index)) index_choose_layout(ddl, index, exclusion);
+    else index_choose_included(ddl, index);
+}
+
+/* What a key speeds up, if that is less than PostgreSQL's operator class does; else NULL. */
+static const char *limit_of_key(const struct index *index, size_t position)
+{
+    const struct index_key *key = &index->keys[position];
+    enum term_kind kind = term_kind_of(key->type, key->operator_class);
+    bool only_equality = index->method == INDEX_HASH || index->method == INDEX_BLOOM ||
+                         (key->operator_class != NULL && strstr(key->operator_class, "_bloom_ops") != NULL);
+    bool is_sorted = !index->inverted && key->form == FORM_PLAIN;
+    bool has_more = type_has_extent(key->type) || type_representation(key->type) == REPR_RANGE;
+    bool is_first = position == 0 || key->form == FORM_EXTENT; /* a search jumps over the keys before an extent */
+    for (size_t k = 0; k < position; k++) is_first &= index->keys[k].form != FORM_EXTENT;
+    if (key->form != FORM_EXTENT && (kind == TERMS_NONE || (kind == TERMS_LEXEMES && only_equality)))
+        return "no condition";
+    if (key->form != FORM_EXTENT && kind == TERMS_SCALAR && !only_equality && (has_more || !is_sorted))
+        return "only equality";
+    if (kind == TERMS_LTREE && !only_equality) return "only =, @> and <@";
+    return index->inverted || is_first ? NULL : "only searches that also limit the keys before it";
+}
+
+void index_report_limits(struct ddl *ddl, const struct index *index)
+{
+    if (index->method == INDEX_BTREE || index->method == INDEX_HNSW || index->method == INDEX_IVFFLAT) return;
+    for (size_t i = 0; i < index->key_count; i++) {
+        const char *limit = limit_of_key(index, i);
+        if (limit != NULL)
             sql_txn_notice(ddl->txn, "NOTICE", "00000",
                            "key %zu of index \"%s\" speeds up %s; other conditions read the table", i + 1, index->name,
-                           kind == TERMS_NONE ? "no condition" : "only equality");
+                           limit);
     }
 }
 

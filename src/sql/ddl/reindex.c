@@ -15,12 +15,15 @@
  * is the primary key, the table is rewritten. */
 #include "base/mutation.h"
 #include "sql/catalog/editions.h"
+#include "sql/catalog/exclusions.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/zone_rules.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/index_functions.h"
+#include "sql/ddl/index_method.h"
 #include "sql/ddl/owners.h"
 
 struct reindex {
@@ -53,7 +56,7 @@ static bool rebuild_locked(struct ddl *ddl, void *ctx)
         if (!catalog_new_oid(ddl->txn, &index->storage_id, ddl->err)) return false;
         if (relation_is_partitioned(table)) index_keep_sort_keys(table, index);
         else if (!index_prepare_sort_keys(ddl, table, index)) return false;
-        index_choose_included(ddl, index);
+        index_renew_layout(ddl, index, exclusion_of_index(table, index));
         index->valid = true;
     }
     if (!ddl_store(ddl, table)) return false;
@@ -102,16 +105,30 @@ static bool lags_behind_partitions(struct ddl *ddl, const struct relation *paren
     return true;
 }
 
-/* The index of a table with PARTITION BY has no entries, and gets the new version once all its partitions have it. */
+static bool lacks_extents_of_partitions(struct ddl *ddl, const struct relation *parent, const struct index *index)
+{
+    if (!relation_is_partitioned(parent) || index->method == INDEX_BTREE || index_has_extents(index)) return false;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = partition_at(&ddl->txn->names, parent, i);
+        const struct index *own = partition != NULL ? partition_index(partition, index) : NULL;
+        if (own != NULL && !index_has_extents(own)) return false;
+    }
+    return true;
+}
+
+/* The index of a table with PARTITION BY has no entries, and gets the new version or layout once all its partitions have it. */
 static bool renew_parents(struct ddl *ddl, void *ctx)
 {
     const struct relation *table = ddl_object(ddl, ((const struct rebuild *)ctx)->table_oid);
     for (; table != NULL; table = partition_parent(&ddl->txn->names, table)) {
         for (size_t i = 0; i < table->index_count; i++) {
-            if (!lags_behind_partitions(ddl, table, &table->indexes[i])) continue;
+            bool has_old_keys = lags_behind_partitions(ddl, table, &table->indexes[i]);
+            bool has_old_layout = lacks_extents_of_partitions(ddl, table, &table->indexes[i]);
+            if (!has_old_keys && !has_old_layout) continue;
             struct relation *edited = ddl_edit(ddl, table->oid);
             if (edited == NULL) return false;
-            index_keep_sort_keys(edited, &edited->indexes[i]);
+            if (has_old_keys) index_keep_sort_keys(edited, &edited->indexes[i]);
+            if (has_old_layout) index_renew_layout(ddl, &edited->indexes[i], NULL);
             if (!ddl_store(ddl, edited)) return false;
         }
     }
@@ -153,7 +170,7 @@ static bool add_replacement(struct ddl *ddl, void *ctx)
     replacement->keys = arena_copy(object_arena(table), replacement->keys, index->key_count * sizeof *index->keys);
     index_keep_sort_keys(table, replacement);
     if (!index_choose_functions(ddl, table, replacement)) return false;
-    index_choose_included(ddl, replacement);
+    index_renew_layout(ddl, replacement, exclusion_of_index(current, index));
     return ddl_store(ddl, table);
 }
 
@@ -168,7 +185,7 @@ static bool swap_in_replacement(struct ddl *ddl, void *ctx)
     struct relation *table = ddl_edit(ddl, current->oid);
     if (table == NULL) return false;
     table->indexes[index - current->indexes].storage_id = replacement->storage_id;
-    table->indexes[index - current->indexes].stores_included = replacement->stores_included;
+    index_copy_layout(&table->indexes[index - current->indexes], replacement);
     table->indexes[index - current->indexes].edition = replacement->edition;
     table->indexes[index - current->indexes].zone_rules = table->indexes[replacement - current->indexes].zone_rules;
     table->indexes[index - current->indexes].valid = true;

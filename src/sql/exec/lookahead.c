@@ -34,6 +34,10 @@ static bool can_look_ahead(const struct scan *scan, const struct outer_rows *row
     for (size_t i = 0; i < scan->column_test_count; i++)
         if (must_wait(scan->column_tests[i].value)) return false;
     bool varies = false;
+    for (size_t i = 0; i < scan->term_count; i++) {
+        if (must_wait(scan->terms[i].value)) return false;
+        varies |= column_set_overlaps(scan->terms[i].value->columns, rows->columns);
+    }
     for (size_t k = 0; k < scan->key_count + 2; k++) {
         if (k < scan->key_count && (scan->keys[k].kind == SCAN_KEY_ANY || scan->keys[k].kind == SCAN_KEY_JOIN))
             return false;

@@ -5,6 +5,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/distribution.h"
+#include "sql/exec/extents.h"
 #include "sql/exec/inverted.h"
 #include "sql/exec/lookahead.h"
 #include "sql/exec/reach.h"
@@ -196,7 +197,10 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
         options.share = &share;
     }
     *out = NULL;
-    if (scan->term_count != 0 && !scan_search(op, &options.search)) return false;
+    struct extent_search extents = {0};
+    if (scan->term_count != 0 &&
+        !(scan->index != NULL ? scan_extent_search(op, &extents) : scan_search(op, &options.search)))
+        return false;
     if (scan->column_test_count != 0 && !compute_limits(op, &options)) return false;
     if (scan_is_cached(scan))
         return segment_scan_open(exec_evaluator(op)->txn, &options, scan->caching == CACHED_AT_ONCE, &state->cached,
@@ -224,6 +228,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
         options.range_count = count;
     }
     if (!table_scan_open(exec_evaluator(op)->txn, &options, out, exec_error(op))) return false;
+    if (extents.keys != NULL) table_scan_narrow(*out, &extents);
     if (op->execution->task == NULL && op->execution->plan->one_scan) table_scan_set_only_read(*out);
     return true;
 }

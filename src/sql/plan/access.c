@@ -6,11 +6,13 @@
 
 #include "data/txn/written.h"
 #include "scalar/value/array.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/partition_order.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/system_keys.h"
 #include "sql/catalog/txn.h"
+#include "sql/plan/extents.h"
 #include "sql/plan/inverted.h"
 #include "sql/plan/planner_internal.h"
 
@@ -247,7 +249,8 @@ static size_t count_ordered_keys(const struct request *request, struct path *pat
             return scan->index->primary || index_of_row_key(scan->relation, scan->index) != NULL ? order.count : g;
         bool backward = wanted.descending != key->descending;
         bool has_nulls = may_be_null(request, key) && !(k == scan->key_count && is_bounded);
-        if (!is_key(request, wanted.column, expr) || (has_direction && backward != scan->backward) ||
+        if (key->form != FORM_PLAIN || !is_key(request, wanted.column, expr) ||
+            (has_direction && backward != scan->backward) ||
             (has_nulls && (wanted.nulls_first != key->nulls_first) != backward))
             return g;
         path->scan.backward = backward;
@@ -314,15 +317,18 @@ static bool match_index(const struct request *request, size_t position, struct p
         return false;
     *path = (struct path){.scan = *logical, .single_values = true};
     path->scan.index = index;
-    while (path->scan.key_count < index->key_count && match_equal_key(request, exprs->keys[path->scan.key_count], path))
+    while (path->scan.key_count < index->key_count && index->keys[path->scan.key_count].form != FORM_OMITTED &&
+           match_equal_key(request, exprs->keys[path->scan.key_count], path))
         path->scan.key_count++;
     if (path->scan.key_count < placement_leading_keys(logical->relation, index)) return false;
-    if (path->scan.key_count < index->key_count) match_range(request, exprs->keys[path->scan.key_count], path);
     size_t next = path->scan.key_count;
-    if (next < index->key_count && path->scan.low == NULL && path->scan.high == NULL &&
-        may_be_null(request, &index->keys[next]))
+    bool next_is_sorted = next < index->key_count && index->keys[next].form == FORM_PLAIN;
+    if (next_is_sorted) match_range(request, exprs->keys[next], path);
+    if (next_is_sorted && path->scan.low == NULL && path->scan.high == NULL && may_be_null(request, &index->keys[next]))
         match_not_null(request, exprs->keys[next], path);
-    path->ordered = count_ordered_keys(request, path);
+    if (index_has_extents(index))
+        match_extents(request->planner->builder, request->logical, request->conditions, &path->scan);
+    path->ordered = path->scan.term_count == 0 ? count_ordered_keys(request, path) : 0;
     if (path->ordered < request->goal.order.count && request->goal.rows == 0) path->ordered = 0;
     if (path->ordered != 0 && relation_is_partitioned(logical->relation)) merge_partitions(request, path);
     path->scan.backward &= path->ordered != 0;
@@ -331,7 +337,8 @@ static bool match_index(const struct request *request, size_t position, struct p
         entry_key(&path->scan, next, &row_key) != NULL)
         match_range(request, row_key, path);
     expr_split(request->planner->builder, EXPR_AND, exprs->predicate, &path->used);
-    return request->join_keys.count != 0 ? path->uses_join : path->used.count != 0 || path->ordered != 0;
+    return request->join_keys.count != 0 ? path->uses_join
+                                         : path->used.count != 0 || path->scan.term_count != 0 || path->ordered != 0;
 }
 
 /* A hashed table without a primary key is still read in one place if its whole partition key is given. */
@@ -451,14 +458,20 @@ static void estimate_path(const struct request *request, struct path *path, doub
     for (size_t k = 0; k < path->scan.key_count; k++)
         if (path->keys[k].kind == SCAN_KEY_JOIN)
             rows /= estimate_distinct(planner, request->join_keys.items[path->keys[k].join_key], table_rows);
-    bool inverted = path->scan.term_count != 0;
+    bool inverted = path->scan.term_count != 0 && index == NULL;
+    struct extent_estimate search = {0};
+    if (path->scan.term_count != 0 && index != NULL) {
+        search = estimate_extents(planner, &path->scan, rows);
+        rows = search.rows;
+        result_rows = fmin(result_rows, estimate_clamp(rows));
+    }
     if (inverted) rows = fmin(rows, table_rows * TERMS_SELECTIVITY_MAX);
     path->rows_read = reads_one_row(path) ? 1 : estimate_clamp(rows);
     double row_cost = !inverted && (index == NULL || index->primary) ? 1 : COST_INDEXED_ROW;
     if (row_cost == COST_INDEXED_ROW && !inverted && path->rows_read > 1 &&
         index_may_cover(planner, request->logical, index))
         row_cost = COST_COVERED_ROW;
-    path->cost = path->rows_read * row_cost;
+    path->cost = path->rows_read * row_cost + search.cost;
     if (path->uses_join && reads_one_row(path)) path->cost = COST_KEY_FETCH + row_cost - 1;
     else path->cost += path->uses_join ? COST_RANGE_LOOKUP : COST_ROUND_TRIP;
     if (index != NULL) /* each bucket is asked in turn */
@@ -591,7 +604,8 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
                       fmin(rows, estimate_clamp(estimate_table_rows(planner, relation) * TERMS_SELECTIVITY_MAX)));
         if (is_cheaper(&path, &best)) return plan_of_path(&request, &path, fmin(rows, path.rows_read));
     }
-    if (join_keys.count == 0) note_parameters(&request, &best);
+    if (best.scan.term_count != 0) rows = fmin(rows, best.rows_read);
+    else if (join_keys.count == 0) note_parameters(&request, &best);
     if (join_keys.count == 0) return plan_of_path(&request, &best, rows);
     return best.uses_join ? plan_of_path(&request, &best, fmin(rows, best.rows_read)) : NULL;
 }

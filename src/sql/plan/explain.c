@@ -88,6 +88,15 @@ static void add_index_condition(struct printer *printer, const struct plan *plan
     buf_printf(&printer->text, "%s", end);
 }
 
+static void add_extent_condition(struct printer *printer, const struct scan *scan, const struct term_condition *term)
+{
+    const struct expr *key = scan->index_exprs[scan->index - scan->relation->indexes].keys[term->key];
+    add_item(printer, " AND ", term->commuted ? term->value : key);
+    buf_printf(&printer->text, " %s %s", term->function->name, term->kind == TERMS_OF_ANY ? "ANY (" : "");
+    add_expression(printer, term->commuted ? key : term->value);
+    if (term->kind == TERMS_OF_ANY) buf_printf(&printer->text, ")");
+}
+
 static void print_inverted_indexes(const struct scan *scan, struct buf *out)
 {
     const char *before = " using ";
@@ -119,6 +128,7 @@ static void print_index_conditions(struct printer *printer, const struct plan *p
     if (scan->high != NULL)
         add_index_condition(printer, plan, scan->key_count, scan->high_inclusive ? "<= " : "< ", scan->high, "");
     if (scan->not_null) add_index_condition(printer, plan, scan->key_count, "IS NOT NULL", NULL, "");
+    for (size_t i = 0; i < scan->term_count; i++) add_extent_condition(printer, scan, &scan->terms[i]);
     end_property(printer, "Index Cond");
 }
 
@@ -204,7 +214,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     case PLAN_SCAN:
         if (scan_is_cached(plan->scan)) return "Cached Scan";
         if (plan->scan->system_key != NULL) return "Catalog Scan";
-        if (plan->scan->term_count != 0) return "Inverted Index Scan";
+        if (plan->scan->term_count != 0 && plan->scan->index == NULL) return "Inverted Index Scan";
         if (index_covers(plan->scan->relation, plan->scan->index, plan->scan->wanted))
             return plan->scan->backward ? "Index Only Scan Backward" : "Index Only Scan";
         return plan->scan->index == NULL ? "Seq Scan" : plan->scan->backward ? "Index Scan Backward" : "Index Scan";
@@ -243,7 +253,7 @@ static void print_text_title(struct printer *printer, const struct plan *plan)
     const char *source = source_name(plan);
     buf_printf(out, "%s", operator_name(printer, plan));
     if (plan->scan != NULL && plan->scan->index != NULL) buf_printf(out, " using %s", plan->scan->index->name);
-    if (plan->scan != NULL) print_inverted_indexes(plan->scan, out);
+    if (plan->scan != NULL && plan->scan->index == NULL) print_inverted_indexes(plan->scan, out);
     if (source != NULL) buf_printf(out, " on %s", source);
     if (plan->scan != NULL && strcmp(plan->scan->alias, plan->scan->relation->name) != 0)
         buf_printf(out, " %s", plan->scan->alias);

@@ -157,7 +157,7 @@ struct scan {
     bool exact;                  /* the filter says no more than the keys do */
     bool will_lock, will_delete; /* see table_scan_options */
     const bool *wanted;
-    struct term_condition *terms; /* without `index`: only the rows that may pass these are read */
+    struct term_condition *terms; /* only rows that may pass these are read. With `index`, a plain list (extents.h) */
     size_t term_count;
     struct column_test *column_tests;
     size_t column_test_count;

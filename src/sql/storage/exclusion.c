@@ -5,7 +5,10 @@
  * has been written, and whoever checks it locks its group until the commit. So of two transactions that add to a group, the one
  * that checks second sees the other's rows. A transaction that loses a lock does not commit.
  *
- * In general the check reads the whole group. If the only other key is a range WITH &&, it reads just the row's two neighbours:
+ * If another key is an extent, the check searches the group for the extents that its operator may accept. If the only other key is
+ * WITH <>, it reads the entries before and after the row's value. Failing these it reads the whole group, with one exception.
+ *
+ * If the only other key is a range WITH && that is stored in its plain form, the check reads just the row's two neighbours:
  * the index sorts ranges by their lower bounds, so if any two overlap, then two neighbours do. One of those is new, since the old
  * rows were checked, and its check finds the other. That needs all new rows to be checked together, so a statement that runs
  * inside one with unchecked rows reads the whole group. */
@@ -17,9 +20,18 @@
 #include "scalar/func/func.h"
 #include "scalar/value/range.h"
 #include "sql/catalog/exclusions.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/privileges.h"
+#include "sql/storage/entry_cache.h"
+#include "sql/storage/extent_scan.h"
 #include "sql/storage/locking.h"
 #include "sql/storage/storage_internal.h"
+
+enum {
+    BATCH_ROWS = 64, /* that are checked together */
+    BATCH_BYTES = 1 << 20,
+    ROWS_WORTH_CACHING = 1000,
+};
 
 struct check {
     struct sql_txn *txn;
@@ -31,7 +43,11 @@ struct check {
     struct arena arena;
     unsigned flags; /* DATA_LATEST, or 0 to read at the snapshot, without locks */
     size_t group_keys;
-    bool by_neighbours;
+    enum { BY_GROUP, BY_EXTENTS, BY_OTHER_VALUES, BY_NEIGHBOURS } method;
+    struct entry_cache
+        *cache; /* or NULL. It may have entries that were deleted since, but lacks none of a locked group */
+    bool has_lock;
+    uint64_t locked_group;                          /* with has_lock: the hash of the group that it has locked last */
     struct resolved_call operators[INDEX_KEYS_MAX]; /* by key */
     struct value keys[INDEX_KEYS_MAX];              /* of the row that is checked */
     struct bytes row_key;
@@ -39,6 +55,26 @@ struct check {
     struct bytes other_key;
     bool found; /* `other` conflicts */
 };
+
+static struct extent_test test_of_key(const struct check *check, size_t key)
+{
+    uint32_t type = check->index->keys[key].type;
+    return (struct extent_test){type, type, check->operators[key].function};
+}
+
+static void choose_method(struct check *check)
+{
+    const struct index *index = check->index;
+    size_t last = index->key_count - 1;
+    for (size_t k = check->group_keys; k <= last; k++)
+        if (index->keys[k].form == FORM_EXTENT) check->method = BY_EXTENTS;
+    if (check->method == BY_EXTENTS || check->group_keys != last) return;
+    const struct function *function = check->operators[last].function;
+    if (function->comparison == COMPARE_NE) check->method = BY_OTHER_VALUES;
+    if (type_is_range(index->keys[last].type) && strcmp(function->name, "&&") == 0 &&
+        !check->txn->storage->outer_checks)
+        check->method = BY_NEIGHBOURS;
+}
 
 /* The caller frees check->arena, also after a failure. */
 static bool check_init(struct check *check, struct sql_txn *txn, const struct relation *table,
@@ -56,17 +92,18 @@ static bool check_init(struct check *check, struct sql_txn *txn, const struct re
         uint32_t type = check->index->keys[key].type;
         struct resolved_call *resolved = &check->operators[key];
         if (!operator_resolve(&check->context, exclusion->operators[i], type, type, resolved)) return false;
-        if (!type_is_ordered(type) || type_representation(resolved->argument_types[0]) != type_representation(type))
+        struct extent_test test = test_of_key(check, key);
+        bool is_served = check->index->keys[key].form == FORM_EXTENT ? extent_test_reach(&test) != REACHES_ALL
+                                                                     : type_is_ordered(type);
+        if (!is_served || type_representation(resolved->argument_types[0]) != type_representation(type))
             return sql_fail(err, "0A000", "an exclusion constraint on type %s is not supported",
                             type_format(&check->context, type, -1));
         enum comparison comparison = resolved->function->comparison;
         if (check->index->keys[key].sort_locale != NULL && comparison != COMPARE_EQ && comparison != COMPARE_NE)
             return sql_unsupported(err, "this operator with a nondeterministic collation in an exclusion constraint");
         if (exclusion_is_equality(exclusion, i)) check->group_keys++;
-        else check->by_neighbours = type_is_range(type) && strcmp(exclusion->operators[i], "&&") == 0;
     }
-    check->by_neighbours = check->by_neighbours && check->group_keys + 1 == exclusion->operator_count &&
-                           !txn->storage->outer_checks;
+    choose_method(check);
     return true;
 }
 
@@ -92,7 +129,9 @@ static bool keys_of(struct check *check, const struct value *row, struct value *
 static struct value sort_key_of(struct check *check, size_t key, struct value value)
 {
     struct buf encoded = {0};
-    index_put_key(&check->index->keys[key], value, &encoded);
+    struct index_key plain = check->index->keys[key];
+    plain.form = FORM_PLAIN;
+    index_put_key(&plain, value, &encoded);
     value = value_bytes(arena_bytes(&check->arena, buf_view(&encoded)));
     buf_deinit(&encoded);
     return value;
@@ -108,6 +147,9 @@ static bool lock_group(struct check *check)
         hash = check->index->keys[i].sort_locale != NULL
                    ? value_hash(TYPE_BYTEA, sort_key_of(check, i, check->keys[i]), hash)
                    : value_hash(check->index->keys[i].type, check->keys[i], hash);
+    if (check->has_lock && check->locked_group == hash) return true;
+    check->has_lock = true;
+    check->locked_group = hash;
     uint8_t key[13];
     put_be32(key, PREFIX_ADVISORY);
     key[4] = 3;
@@ -145,13 +187,35 @@ static bool compare_with(struct check *check, const struct table_row *row, bool 
     return true;
 }
 
-static bool search(struct check *check, struct table_range range, bool backward)
+static void narrow_to_extents(struct check *check, struct table_scan *scan)
+{
+    struct key_search *keys = ARENA_ARRAY(&check->arena, struct key_search, check->index->key_count);
+    struct buf own = {0}; /* begins with the class of the first extent, as the keys before that are omitted */
+    for (size_t k = check->group_keys; k < check->index->key_count; k++) {
+        index_put_key(&check->index->keys[k], check->keys[k], &own);
+        struct extent_test test = test_of_key(check, k);
+        keys[k].is_limited = check->index->keys[k].form == FORM_EXTENT;
+        if (keys[k].is_limited) extent_regions_add(&check->arena, &keys[k].regions, &test, check->keys[k]);
+    }
+    ASSERT(own.p != NULL);
+    table_scan_narrow(scan, &(struct extent_search){keys, check->row_key, check->cache, own.p[0]});
+    buf_deinit(&own);
+}
+
+static struct table_scan *open_search(struct check *check, struct table_range range, bool backward)
 {
     struct table_scan_options options = {
-        check->table, check->index, &range, 1, .backward = backward, .rows_hint = check->by_neighbours ? 2 : 0};
+        check->table, check->index, &range, 1, .backward = backward, .rows_hint = check->method != BY_GROUP ? 2 : 0};
     range.equal = check->keys;
     range.equal_count = check->group_keys;
     struct table_scan *scan = scan_open(check->txn, &options, check->flags);
+    if (check->method == BY_EXTENTS) narrow_to_extents(check, scan);
+    return scan;
+}
+
+/* Closes the scan. */
+static bool search(struct check *check, struct table_scan *scan)
+{
     bool ok = true, done = false;
     for (size_t count = 1; ok && !done && count > 0;) {
         const struct table_row *rows;
@@ -161,7 +225,7 @@ static bool search(struct check *check, struct table_range range, bool backward)
         for (size_t i = 0; ok && !done && i < count; i++) {
             bool in_group;
             ok = compare_with(check, &rows[i], &in_group);
-            done = check->found || (in_group && check->by_neighbours);
+            done = check->found || (in_group && check->method == BY_NEIGHBOURS);
         }
         if (!check->found) arena_release(&check->arena, mark);
     }
@@ -169,12 +233,18 @@ static bool search(struct check *check, struct table_range range, bool backward)
     return ok;
 }
 
+static bool takes_one_scan(const struct check *check)
+{
+    return check->method == BY_GROUP || check->method == BY_EXTENTS;
+}
+
 static bool search_group(struct check *check)
 {
-    if (!check->by_neighbours) return search(check, (struct table_range){0}, false);
+    if (takes_one_scan(check)) return search(check, open_search(check, (struct table_range){0}, false));
     const struct value *own = &check->keys[check->group_keys];
-    return search(check, (struct table_range){.low = own, .low_inclusive = true}, false) &&
-           (check->found || search(check, (struct table_range){.high = own}, true));
+    struct table_range after = {.low = own, .low_inclusive = check->method == BY_NEIGHBOURS}, before = {.high = own};
+    return search(check, open_search(check, after, false)) &&
+           (check->found || search(check, open_search(check, before, true)));
 }
 
 /* Another transaction may be deleting or changing the row that is found. */
@@ -232,37 +302,117 @@ static bool require_no_conflict(struct check *check, struct table_row row, bool 
     return blame_constraint(check->txn, check->table, check->exclusion->name, err);
 }
 
+/* The entry would not do, as different values may have one extent. It puts nothing for a row that the predicate leaves out. */
+static bool put_checked_values(struct sql_txn *txn, const struct relation *table, const struct index *index,
+                               const struct table_row *row, struct buf *out, struct sql_error *err)
+{
+    struct arena arena = {0};
+    struct value keys[INDEX_KEYS_MAX];
+    bool included, ok = index_key_values(txn, table, index, row->values, &arena, keys, &included, err);
+    for (size_t k = 0; ok && included && k < index->key_count; k++) {
+        if (index->keys[k].form == FORM_PLAIN) index_put_key(&index->keys[k], keys[k], out);
+        else value_encode(index->keys[k].type, keys[k], out);
+    }
+    if (ok && included) buf_put_bytes(out, row->key);
+    arena_deinit(&arena);
+    return ok;
+}
+
 bool exclusion_needs_check(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
                            const struct table_row *old, const struct table_row *row, bool *out, struct sql_error *err)
 {
     const struct index *index = table->indexes;
     while (index->oid != exclusion->index_oid) index++;
-    struct arena arena = {0};
-    struct buf entry = {0}, old_entry = {0};
-    enum entry_kind kind;
-    bool ok = index_entry(txn, table, index, row->values, row->key, &arena, &entry, &kind, err) &&
-              (old == NULL || index_entry(txn, table, index, old->values, old->key, &arena, &old_entry, &kind, err));
-    *out = entry.n != 0 && !bytes_equal(buf_view(&entry), buf_view(&old_entry));
-    buf_deinit(&entry);
-    buf_deinit(&old_entry);
-    arena_deinit(&arena);
+    struct buf values = {0}, old_values = {0};
+    bool ok = put_checked_values(txn, table, index, row, &values, err) &&
+              (old == NULL || put_checked_values(txn, table, index, old, &old_values, err));
+    *out = values.n != 0 && !bytes_equal(buf_view(&values), buf_view(&old_values));
+    buf_deinit(&values);
+    buf_deinit(&old_values);
     return ok;
 }
 
-bool exclusion_check_row(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
-                         struct bytes row_key, struct sql_error *err)
+/* The searches share their round trips, and begin once all groups are locked. A row that seems to conflict is checked again by
+ * itself, which waits for the other row's writer. */
+static bool check_together(struct check *check, const struct table_row *rows, size_t count)
+{
+    struct table_scan *scans[BATCH_ROWS] = {0};
+    const struct value *keys[BATCH_ROWS];
+    size_t keys_size = check->index->key_count * sizeof *check->keys;
+    bool ok = true;
+    for (size_t i = 0; ok && i < count; i++) {
+        bool takes_part;
+        check->row_key = rows[i].key;
+        ok = keys_of(check, rows[i].values, check->keys, &takes_part) && (!takes_part || lock_group(check));
+        if (!ok || !takes_part) continue;
+        keys[i] = arena_copy(&check->arena, check->keys, keys_size);
+        scans[i] = open_search(check, (struct table_range){0}, false);
+    }
+    ok = ok && table_scans_start(scans, count, check->context.error);
+    for (size_t i = 0; i < count; i++) {
+        if (!ok) table_scan_close(scans[i]);
+        if (!ok || scans[i] == NULL) continue;
+        check->row_key = rows[i].key;
+        memcpy(check->keys, keys[i], keys_size);
+        ok = search(check, scans[i]);
+        if (!ok || !check->found) continue;
+        check->found = false;
+        ok = require_no_conflict(check, rows[i], false);
+    }
+    return ok;
+}
+
+static bool check_batch(struct check *check, const struct table_row *rows, size_t count)
+{
+    if (count > 1 && takes_one_scan(check)) return check_together(check, rows, count);
+    for (size_t i = 0; i < count; i++)
+        if (!require_no_conflict(check, rows[i], false)) return false;
+    return true;
+}
+
+/* Adds the row, unless it has gone. Adds its size to *bytes. */
+static bool read_row(struct check *check, struct bytes key, struct table_row *rows, size_t *count, size_t *bytes)
+{
+    struct sql_error *err = check->context.error;
+    struct data_value stored;
+    /* SET CONSTRAINTS has checked the row, or the table could not have got new storage. */
+    if (get_be32(key.p) != check->table->storage_id) return true;
+    if (!storage_get(check->txn, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, err)) return false;
+    if (!stored.found) return true;
+    struct table_row *row = &rows[(*count)++];
+    *row = (struct table_row){key};
+    *bytes += stored.value.n;
+    return row_decode(check->table, arena_bytes(&check->arena, stored.value), NULL, &check->arena, &row->values, err);
+}
+
+/* Groups whose keys have the same extent lie among each other, and one lock does not cover them. */
+static bool should_cache(const struct check *check, struct reader row_keys)
+{
+    for (size_t k = 0; k < check->group_keys; k++)
+        if (check->index->keys[k].form != FORM_PLAIN) return false;
+    for (size_t i = 0; i < ROWS_WORTH_CACHING && !row_keys.failed; i++) reader_lp(&row_keys);
+    return !row_keys.failed;
+}
+
+bool exclusion_check_rows(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
+                          struct bytes row_keys, struct sql_error *err)
 {
     struct check check;
-    struct data_value stored;
-    struct table_row row = {row_key};
+    struct entry_cache cache = {0};
+    struct table_row rows[BATCH_ROWS];
+    struct reader in = reader_of(row_keys);
     uint32_t rows_table;
-    /* SET CONSTRAINTS has checked the row, or the table could not have got new storage. */
-    if (get_be32(row_key.p) != table->storage_id) return true;
-    bool ok = check_init(&check, txn, table, exclusion, err) && table_attach(txn, table, &rows_table, err) &&
-              storage_get(txn, &row_key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, err);
-    if (ok && stored.found)
-        ok = row_decode(table, arena_bytes(&check.arena, stored.value), NULL, &check.arena, &row.values, err) &&
-             require_no_conflict(&check, row, false);
+    bool ok = check_init(&check, txn, table, exclusion, err) && table_attach(txn, table, &rows_table, err);
+    if (ok && should_cache(&check, in)) check.cache = &cache;
+    while (ok && reader_left(&in) != 0) {
+        struct arena_mark mark = arena_mark(&check.arena);
+        size_t count = 0, bytes = 0;
+        while (ok && reader_left(&in) != 0 && count < BATCH_ROWS && bytes < BATCH_BYTES)
+            ok = read_row(&check, reader_lp(&in), rows, &count, &bytes);
+        ok = ok && check_batch(&check, rows, count);
+        arena_release(&check.arena, mark);
+    }
+    entry_cache_clear(&cache);
     arena_deinit(&check.arena);
     return ok;
 }

@@ -23,6 +23,7 @@
 #include "router/gate/gate.h"
 #include "scalar/func/collator.h"
 #include "sql/catalog/effective_role.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
@@ -562,7 +563,7 @@ static const struct index *child_index(struct batch *batch, const struct referen
         uint64_t used = 0;
         for (size_t k = 0; k < MIN(index->key_count, reference->count); k++) {
             for (size_t i = 0; i < reference->count; i++) {
-                if (index->inverted) break;
+                if (index->inverted || index->keys[k].form != FORM_PLAIN) break;
                 if (index->keys[k].column != reference->constraint->columns[i] || (used >> i & 1) != 0) continue;
                 if (!has_parents_equality(reference, parent_index, i, &index->keys[k])) continue;
                 uint32_t type = index->keys[k].type, parent_type = reference->parent_types[i];
@@ -888,11 +889,11 @@ static bool run_first_group(struct sql_txn *txn, struct bytes notes, bool valida
     batch.key = (struct buf){0};
     bool exists = reference_of_note(txn, &first, &batch.reference), ok = true;
     struct reader in = reader_of(notes);
+    struct buf row_keys = {0};
     size_t added = 0;
     for (struct bytes values; ok && next_note(&in, &note, &values);) {
         if (note.constraint_oid != first.constraint_oid || note.kind != first.kind) copy_note(rest, &note, values);
-        else if (exists && batch.reference.constraint->kind == CONSTRAINT_EXCLUSION)
-            ok = exclusion_check_row(txn, batch.reference.child, batch.reference.constraint, values, err);
+        else if (exists && batch.reference.constraint->kind == CONSTRAINT_EXCLUSION) buf_put_lp(&row_keys, values);
         else if (exists) batch_add(&batch, values);
         if (batch.count == 0 || (batch.count < FOREIGN_BATCH_KEYS && ++added % 65536 != 0 && reader_left(&in) > 0))
             continue;
@@ -900,6 +901,9 @@ static bool run_first_group(struct sql_txn *txn, struct bytes notes, bool valida
         batch_forget_keys(&batch);
         arena_reset(&batch.arena);
     }
+    if (ok && row_keys.n != 0)
+        ok = exclusion_check_rows(txn, batch.reference.child, batch.reference.constraint, buf_view(&row_keys), err);
+    buf_deinit(&row_keys);
     arena_deinit(&batch.arena);
     buf_deinit(&batch.key);
     return ok && pending_flush(txn, err);

@@ -9,10 +9,12 @@
 #include "base/mem.h"
 #include "data/txn/regional.h"
 #include "scalar/expr/builder.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partition_order.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
+#include "sql/storage/extent_scan.h"
 #include "sql/storage/inverted.h"
 #include "sql/storage/pruning.h"
 #include "sql/storage/routing.h"
@@ -67,7 +69,7 @@ static struct term_search *search_of_partition(struct arena *arena, const struct
     for (size_t i = 0; i < parent->index_count; i++)
         if (parent->indexes[i].storage_id == search->storage_id)
             index = partition_index(partition, &parent->indexes[i]);
-    if (index == NULL) return NULL;
+    if (index == NULL || !index->inverted) return NULL;
     struct term_search *own = arena_copy(arena, search, sizeof *search);
     own->storage_id = index->storage_id;
     return own;
@@ -95,7 +97,9 @@ static bool open_part(struct routed_scan *scan, struct table_scan_options own, c
     own.relation = table;
     own.authorized = true;
     bool uses_sort_keys = own.index != NULL && !index_has_other_icu(own.index);
-    if (own.index != NULL) own.index = partition_index(table, own.index);
+    const struct index *of_parent = own.index;
+    if (own.index != NULL) own.index = partition_index(table, of_parent);
+    if (own.index != NULL && !index_layouts_agree(own.index, of_parent)) own.index = NULL;
     if (own.index != NULL && uses_sort_keys && !index_check_icu(own.index, err)) return false;
     /* After CREATE INDEX ON ONLY a partition may lack the index. The scan's filter then does its work. */
     if (own.index != NULL &&
@@ -187,6 +191,12 @@ bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *opti
     arena_deinit(&scan->scratch);
     scan->scratch = (struct arena){0};
     return true;
+}
+
+void routed_scan_narrow(struct routed_scan *scan, const struct extent_search *search)
+{
+    for (size_t i = 0; i < scan->part_count; i++)
+        if (scan->parts[i].index != NULL) table_scan_narrow(scan->parts[i].scan, search);
 }
 
 void routed_scan_close(struct routed_scan *scan)

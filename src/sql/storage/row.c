@@ -2,13 +2,16 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "scalar/expr/expr.h"
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
+#include "scalar/search/extents.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/print.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/covering.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
@@ -135,7 +138,7 @@ static void put_by_recipe(const struct index_key *key, struct value value, struc
     arena_deinit(&arena);
 }
 
-void index_put_key(const struct index_key *key, struct value value, struct buf *out)
+static void put_plain_key(const struct index_key *key, struct value value, struct buf *out)
 {
     struct buf sort_key = {0};
     if (key->sort_locale != NULL && index_key_has_recipe(key)) {
@@ -150,6 +153,18 @@ void index_put_key(const struct index_key *key, struct value value, struct buf *
     }
     value_encode_key(key->type, value, index_key_flags(key), out);
     if (sort_key.p != NULL) buf_deinit(&sort_key);
+}
+
+void index_put_key(const struct index_key *key, struct value value, struct buf *out)
+{
+    size_t start = out->n;
+    if (key->form == FORM_EXTENT) extent_put_key(key->type, value, out);
+    else if (key->form != FORM_OMITTED) put_plain_key(key, value, out);
+    if (key->form != FORM_HASH) return;
+    uint64_t hash = hash64(bytes_of(out->p + start, out->n - start), 0);
+    out->n = start;
+    buf_put_u8(out, 1);
+    buf_put_be64(out, hash);
 }
 
 void index_put_keys(const struct relation *table, const struct index *index, const struct value *keys, size_t count,

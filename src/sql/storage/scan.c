@@ -7,6 +7,7 @@
 #include "scalar/expr/builder.h"
 #include "sql/catalog/covering.h"
 #include "sql/catalog/grant_changes.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/privileges.h"
@@ -15,6 +16,7 @@
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/buckets.h"
+#include "sql/storage/extent_scan.h"
 #include "sql/storage/inverted.h"
 #include "sql/storage/pruning.h"
 #include "sql/storage/routing.h"
@@ -76,7 +78,9 @@ struct table_scan {
     struct term_cursor *terms;  /* not NULL: it names the rows, and stands for the first span */
     struct bucket_scan buckets; /* for a hashed or local index; otherwise its index is NULL */
     struct bucket_cursor *bucket_cursor;
-    const struct data_row *page; /* the rest of the cursor's last page */
+    struct extent_cursor *extents; /* not NULL: it reads the spans */
+    size_t searched_spans;         /* `extents` has been given those from next_span up to here */
+    const struct data_row *page;   /* the rest of the cursor's last page */
     size_t page_left;
     struct txn_follow follow;
     uint8_t row_prefix[PREFIX_BYTES];
@@ -203,6 +207,14 @@ static void add_span(struct table_scan *scan, struct span span)
     scan->spans[scan->span_count++] = span;
 }
 
+/* Different values may have the same extent or hash, and their entries must be read only once. */
+static bool is_repeated(struct bytes_map *seen, struct table_scan *scan, struct span span)
+{
+    if (bytes_map_get(seen, span.range.lo) != NULL) return true;
+    bytes_map_add(seen, span.range.lo, scan);
+    return false;
+}
+
 static void add_share_of_span(struct table_scan *scan, struct span span, const struct table_share *share)
 {
     bool placed = scan->placed || (scan->buckets.index != NULL && scan->buckets.index->local_id != 0);
@@ -298,10 +310,13 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
         scan->skipping = skipping_of(options, &scan->arena);
     if (scan->placed && count == 0 && add_span_of_each_bucket(scan, options->share)) return scan;
     if (count > 1) reserve_spans(scan, count);
+    bool may_repeat = count > 1 && index_has_extents(options->index);
+    struct bytes_map seen = {0};
     for (size_t i = 0; i < MAX(count, (size_t)1); i++) {
         if (i % 1024 == 1023) fiber_yield(); /* an IN list can have millions of keys */
         struct span span = span_of(scan, options->index, count > 0 ? &options->ranges[i] : &whole, &key);
         if (!span.single && bytes_compare(span.range.lo, span.range.hi) >= 0) continue;
+        if (may_repeat && is_repeated(&seen, scan, span)) continue;
         if (!span.single && scan->placed)
             span.range = count == 0 ? (struct data_range){BYTES_LIT(""), BYTES_LIT("")}
                                     : (struct data_range){key_without_prefix(span.range.lo),
@@ -313,8 +328,16 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
         else add_span(scan, span);
     }
     if (options->share != NULL) scan->uncounted_scans = MIN(scan->uncounted_scans, MAX(scan->span_count, (size_t)1));
+    bytes_map_deinit(&seen);
     buf_deinit(&key);
     return scan;
+}
+
+void table_scan_narrow(struct table_scan *scan, const struct extent_search *search)
+{
+    ASSERT(scan->extents == NULL && scan->table == 0);
+    if (scan->routed != NULL) routed_scan_narrow(scan->routed, search);
+    else scan->extents = extent_cursor_open(scan->txn, scan->through, search, scan->flags, &scan->arena);
 }
 
 static void list_searched_indexes(struct table_scan *scan, const struct term_search *search)
@@ -392,6 +415,7 @@ void table_scan_close(struct table_scan *scan)
     data_cursor_close(scan->cursor);
     for (size_t i = scan->next_span; i < scan->opened_spans; i++) data_cursor_close(scan->spans[i].cursor);
     bucket_cursor_close(scan->bucket_cursor);
+    extent_cursor_close(scan->extents);
     buf_deinit(&scan->computed.rows);
     arena_deinit(&scan->arena);
     arena_deinit(&scan->batch_arena);
@@ -520,6 +544,29 @@ static bool next_found_rows(struct table_scan *scan, struct entries *out, struct
     return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags, err);
 }
 
+static void search_next_spans(struct table_scan *scan)
+{
+    uint32_t table = table_has_home(scan->relation) ? scan->table : scan->txn->database->table;
+    scan->searched_spans = MIN(scan->span_count, scan->next_span + STARTED_SPANS_MAX);
+    for (size_t i = scan->searched_spans; i-- > scan->next_span;)
+        extent_cursor_add(scan->extents, table, range_without_marker(scan->relation, scan->spans[i].range));
+}
+
+static void take_searched_entries(struct table_scan *scan, size_t room, struct entries *out)
+{
+    out->count = extent_cursor_take(scan->extents, room, &scan->batch_arena, &out->items);
+    if (extent_cursor_is_drained(scan->extents)) scan->next_span = scan->searched_spans;
+}
+
+static bool next_searched_entries(struct table_scan *scan, size_t room, struct entries *out, struct sql_error *err)
+{
+    if (scan->next_span == scan->searched_spans) search_next_spans(scan);
+    if (!extent_cursors_read(&scan->extents, 1, scan->rows_hint != 0 ? MIN(scan->rows_hint, room) : room, err))
+        return false;
+    take_searched_entries(scan, room, out);
+    return true;
+}
+
 static struct data_cursor *open_next_span(struct table_scan *scan, size_t expected_rows)
 {
     struct sql_txn *txn = scan->txn;
@@ -549,6 +596,7 @@ static bool next_entries(struct table_scan *scan, size_t room, struct entries *o
     struct sql_txn *txn = scan->txn;
     if (scan->table == 0 && !table_attach(txn, scan->relation, &scan->table, err)) return false;
     if (scan->terms != NULL) return next_found_rows(scan, out, err);
+    if (scan->extents != NULL) return next_searched_entries(scan, room, out, err);
     if (scan->cursor == NULL && scan->spans[scan->next_span].single) return next_single_keys(scan, out, err);
     if (scan->buckets.index != NULL) return next_in_buckets(scan, out, err);
     if (scan->cursor == NULL) {
@@ -735,16 +783,32 @@ static bool start_single_keys(struct table_scan *const *scans, size_t count, str
     return fetch_started(scans, count, scans[0]->flags & ~(unsigned)DATA_VALIDATE, &bytes, err);
 }
 
+static bool start_searches(struct table_scan *const *scans, size_t count, size_t rows, struct sql_error *err)
+{
+    struct extent_cursor *cursors[STARTED_SPANS_MAX] = {0};
+    for (size_t s = 0; s < count; s++) {
+        search_next_spans(scans[s]);
+        cursors[s] = scans[s]->extents;
+    }
+    return extent_cursors_read(cursors, count, MIN(rows, (size_t)STARTED_PAGE_ROWS), err);
+}
+
+static bool start_cursors(struct table_scan *const *scans, size_t count, size_t rows, struct sql_error *err)
+{
+    struct data_cursor *cursors[STARTED_SPANS_MAX] = {0};
+    for (size_t s = 0; s < count; s++) cursors[s] = open_next_span(scans[s], rows);
+    return sql_txn_ok(scans[0]->txn, data_cursors_start(cursors, count, &scans[0]->txn->data_error), err);
+}
+
 static bool start_ranges(struct table_scan *const *scans, size_t count, struct sql_error *err)
 {
-    struct data_cursor *cursors[STARTED_SPANS_MAX];
-    size_t hint = scans[0]->rows_hint, bytes = 0;
-    for (size_t s = 0; s < count; s++) cursors[s] = open_next_span(scans[s], hint != 0 ? hint : STARTED_PAGE_ROWS);
-    if (!sql_txn_ok(scans[0]->txn, data_cursors_start(cursors, count, &scans[0]->txn->data_error), err)) return false;
+    size_t rows = scans[0]->rows_hint != 0 ? scans[0]->rows_hint : STARTED_PAGE_ROWS, bytes = 0;
+    if (!(scans[0]->extents != NULL ? start_searches : start_cursors)(scans, count, rows, err)) return false;
     for (size_t first = 0, end = 0; follows_entries(scans[0]) && first < count && bytes < STARTED_BYTES_MAX;
          first = end) {
         for (size_t total = 0; end < count && total < TABLE_BATCH_ROWS; end++) {
             struct table_scan *scan = scans[end];
+            if (scan->extents != NULL) take_searched_entries(scan, MIN(rows, (size_t)TABLE_BATCH_ROWS), &scan->started);
             if (has_entries_at_hand(scan) && !next_entries(scan, TABLE_BATCH_ROWS, &scan->started, err)) return false;
             name_rows(scan, &scan->started);
             total += scan->started.count;
@@ -759,6 +823,7 @@ static bool start_ranges(struct table_scan *const *scans, size_t count, struct s
 static bool start_alike(const struct table_scan *a, const struct table_scan *b)
 {
     return a->spans[0].single == b->spans[0].single && follows_entries(a) == follows_entries(b) &&
+           (a->extents == NULL) == (b->extents == NULL) &&
            (a->relation == b->relation ||
             (a->relation->placement.kind == PLACED_IN_DATABASE && b->relation->placement.kind == PLACED_IN_DATABASE));
 }

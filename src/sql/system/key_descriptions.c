@@ -16,6 +16,7 @@
 #include "data/access/access.h"
 #include "data/access/project.h"
 #include "document/collection.h"
+#include "sql/catalog/key_forms.h"
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/buckets.h"
@@ -118,7 +119,7 @@ static void describe_columns(struct description *d, const struct relation *table
     for (size_t i = 0; index != NULL && !index->inverted && i < index->key_count && reader_left(&d->in) != 0; i++) {
         const struct index_key *part = &index->keys[i];
         begin_part(d, part->column >= 0 ? quoted_name(d->context, table->columns[part->column].name) : "(expression)");
-        if (put_column_value(d, part)) continue;
+        if (part->form == FORM_PLAIN && put_column_value(d, part)) continue;
         buf_put_text(&d->key, ELLIPSIS);
         return;
     }
