@@ -107,7 +107,8 @@ static void run_seed(uint64_t seed)
     for (int i = 0; i < 20 && workload.finding[0] == 0; i++) world_run(world, NS_PER_S);
     sim_cluster_heal(workload.cluster);
     uint64_t audits = workload.audits;
-    for (int i = 0; i < 90 && (workload.audits < audits + 10 || workload.refusals == 0); i++)
+    for (int i = 0; i < 90 && workload.finding[0] == 0 && (workload.audits < audits + 10 || workload.refusals == 0);
+         i++)
         world_run(world, NS_PER_S);
     const char *other = workload.audits < audits + 10 ? "no answer after the faults"
                                                       : sim_cluster_finding(workload.cluster);

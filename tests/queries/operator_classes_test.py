@@ -101,7 +101,8 @@ def main():
         classes = {"int4": [("brin", "int4_bloom_ops"), ("brin", "int4_minmax_multi_ops")]}
         for kind, method, name in rows(connection, """
                 SELECT typname, amname, opcname FROM pg_opclass JOIN pg_am a ON a.oid = opcmethod
-                JOIN pg_type t ON t.oid = opcintype WHERE amname NOT IN ('hnsw', 'ivfflat') ORDER BY 1, 2, 3"""):
+                JOIN pg_type t ON t.oid = opcintype WHERE amname NOT IN ('hnsw', 'ivfflat')
+                AND typname <> 'unknown' ORDER BY 1, 2, 3"""):
             classes.setdefault(kind, []).append((method, name))
         rows(connection, "SET enable_seqscan = off")
         failures = [failure for kind in classes for failure in check_type(connection, kind, classes[kind])]

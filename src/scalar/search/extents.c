@@ -7,9 +7,11 @@
  * | class         | extents                                          | the key after the class     |
  * | 0             | the empty range                                  | nothing                     |
  * | 1             | a single point                                   | that corner                 |
- * | 2 to 65       | the longest side is below 4 ^ (class - 1)        | the low and the high corner |
- * | 66            | a range that has no lower bound, or -infinity    | the high corner             |
+ * | 2 to 33       | the longest side is below base ^ (class - 1)     | the low and the high corner |
+ * | 34            | a range that has no lower bound, or -infinity    | the high corner             |
  * | 254           | NULL                                             | nothing                     |
+ *
+ * The base is 16 on a line and 4 in the plane. A smaller one would spare entries, but each class costs a search a seek.
  *
  * A corner is big-endian: 9 bytes for a range, 16 for an address, and for a shape 16 in which the bits of x and y alternate
  * (Z-order). The first corner is the key's anchor. A class bounds the distance from the anchor to the other corner, which
@@ -28,10 +30,10 @@ typedef unsigned __int128 coordinate __attribute__((aligned(8))); /* as an arena
 #define COORDINATE_MAX (~(coordinate)0)
 #define RANGE_MAX      (((coordinate)1 << 66) - 1)
 
-enum { CLASS_EMPTY, CLASS_POINT, CLASS_LAST_OF_PLANE = 33, CLASS_OPEN_BELOW = 66, CLASS_NULL = 254 };
+enum { CLASS_EMPTY, CLASS_POINT, CLASS_LAST_OF_PLANE = 33, CLASS_OPEN_BELOW = 34, CLASS_NULL = 254 };
 enum {
     REGIONS_MAX = 256, /* the last one grows to enclose any further ones */
-    PIECES_MAX = 8,    /* into which a rectangle is cut at one time */
+    PIECES_MAX = 4,    /* into which a rectangle is cut at one time */
 };
 
 enum space { SPACE_NONE, SPACE_INTEGERS, SPACE_DATES, SPACE_NUMERICS, SPACE_ADDRESSES, SPACE_PLANE };
@@ -209,16 +211,18 @@ static unsigned bit_count(coordinate number)
     return number != 0 ? 64 - (unsigned)__builtin_clzll((uint64_t)number) : 0;
 }
 
+static unsigned bits_of_base(enum space space) { return space == SPACE_PLANE ? 2 : 4; }
+
 static uint8_t class_of(enum space space, const struct extent *extent)
 {
     if (has_ranges(space) && extent->low[0] == 0) return CLASS_OPEN_BELOW;
     coordinate side = greater(extent->high[0] - extent->low[0], extent->high[1] - extent->low[1]);
-    return (uint8_t)(CLASS_POINT + (bit_count(side) + 1) / 2);
+    return (uint8_t)(CLASS_POINT + (bit_count(side) + bits_of_base(space) - 1) / bits_of_base(space));
 }
 
-static coordinate longest_side(unsigned size_class)
+static coordinate longest_side(enum space space, unsigned size_class)
 {
-    unsigned bits = 2 * (size_class - CLASS_POINT);
+    unsigned bits = bits_of_base(space) * (size_class - CLASS_POINT);
     return bits >= 128 ? COORDINATE_MAX : ((coordinate)1 << bits) - 1;
 }
 
@@ -482,9 +486,10 @@ static bool anchors_of(enum space space, const struct extent_region *region, uin
         *out = region->high;
         return region->low.low[0] == 0;
     }
-    coordinate shortest = size_class == CLASS_POINT || space == SPACE_PLANE ? 0 : longest_side(size_class - 1u) + 1;
+    coordinate shortest = size_class == CLASS_POINT || space == SPACE_PLANE ? 0
+                                                                            : longest_side(space, size_class - 1u) + 1;
     for (size_t axis = 0; axis < 2; axis++) {
-        out->low[axis] = minus_or_zero(region->high.low[axis], longest_side(size_class));
+        out->low[axis] = minus_or_zero(region->high.low[axis], longest_side(space, size_class));
         out->high[axis] = minus_or_zero(region->high.high[axis], shortest);
     }
     return clip(out, &region->low);

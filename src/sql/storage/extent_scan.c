@@ -7,7 +7,7 @@
  *
  * It keeps a stack of stretches that are still to be read, and reads one page from each of several in a round trip. If a page does
  * not finish its stretch, then its last entry names a group and a class. The rest of the stretch is replaced by the windows of that
- * class and the next few, and by a probe: a stretch for all that lies beyond them, with a short page.
+ * class and the next few, and by a probe: a stretch for all that lies beyond them.
  *
  * Stretches never overlap, so no entry is found twice. What they leave out cannot hold an entry that passes, whatever is written
  * later, so SERIALIZABLE needs to validate only the pages. */
@@ -22,8 +22,8 @@
 #include "sql/storage/storage_internal.h"
 
 enum {
-    PROBE_ENTRIES = 2,
-    WINDOW_ENTRIES = 64,
+    FIRST_ENTRIES = 1,
+    WINDOW_ENTRIES = 48, /* also of later probes, as pages of one size share a request */
     PAGE_ENTRIES_MAX = 1024,
     CLASSES_AT_ONCE = 4,
     ROUND_STRETCHES_MAX = 128,
@@ -222,8 +222,7 @@ static struct bytes key_after_group(const struct page *page, struct bytes key)
 static size_t next_probe_entries(const struct stretch *stretch, const struct page *page)
 {
     if (page->groups > 1) return 4 * stretch->page_entries;
-    bool has_more_groups = key_after_group(page, stretch->range.hi).n == 0;
-    return MAX(stretch->page_entries / 2, (size_t)(has_more_groups ? WINDOW_ENTRIES / 2 : PROBE_ENTRIES));
+    return MAX(stretch->page_entries / 2, (size_t)WINDOW_ENTRIES);
 }
 
 static struct stretch **insert_rest(struct stretch **link, const struct stretch *stretch, struct page *page)
@@ -259,7 +258,7 @@ static struct stretch **insert_rest(struct stretch **link, const struct stretch 
 
 void extent_cursor_add(struct extent_cursor *cursor, uint32_t table, struct data_range range)
 {
-    struct stretch whole = {NULL, cursor, range, PROBE_ENTRIES, true}, below = whole;
+    struct stretch whole = {NULL, cursor, range, FIRST_ENTRIES, true}, below = whole;
     ASSERT(range.lo.n >= PREFIX_BYTES && range.hi.n >= PREFIX_BYTES);
     cursor->table = table;
     cursor->added = range;
@@ -270,6 +269,7 @@ void extent_cursor_add(struct extent_cursor *cursor, uint32_t table, struct data
     struct page page = {.group_bytes = range.lo.n}; /* as if one had ended just before the class below the likely one */
     buf_put_bytes(&page.last, range.lo);
     buf_put_u8(&page.last, (uint8_t)MAX(cursor->likely_class - 1, 1));
+    below.page_entries = WINDOW_ENTRIES;
     below.range.hi = buf_view(&page.last);
     insert_rest(insert(&cursor->unread, below), &whole, &page);
     page_deinit(&page);
