@@ -1,6 +1,7 @@
 """Every operator class of pg_opclass spares rows for each of its operators, or CREATE INDEX says that it does not.
 
-A new type needs a line in VALUES, unless its indexes all give a notice. nearest_test.py covers hnsw and ivfflat.
+Further arguments choose types. A new type needs a line in VALUES, unless its indexes all give a notice.
+nearest_test.py covers hnsw and ivfflat.
 """
 # SPDX-License-Identifier: Apache-2.0
 import re
@@ -14,14 +15,15 @@ ROWS = 60
 TEXT, DAY = "lpad(g::text, 3, '0')", "date '2020-01-01' + g"
 # The value of row g. It is cast to the type through its text.
 VALUES = {name: value for names, value in {
-    "int2 int4 int8 oid float4 float8 numeric money xid xid8 cid interval cube": "g",
-    "text bpchar name bytea citext ltree lquery tsvector tsquery refcursor": f"'w' || {TEXT} || md5(g::text)",
+    "int2 int4 int8 oid float4 float8 numeric money xid xid8 cid interval cube regconfig regdictionary": "g",
+    "text bpchar name bytea citext ltree lquery tsvector tsquery pg_node_tree": f"'w' || {TEXT} || md5(g::text)",
     "bool": "g > 3", "char": "chr(32 + g)", "bit varbit": "g::bit(8)", "uuid": "lpad(g::text, 32, '0')",
     "date timestamp timestamptz": DAY, "time timetz": "time '00:00' + g * interval '1 minute'",
     "inet": "'10.0.' || g || '.0/24'", "macaddr macaddr8": "lpad(g::text, 12, '0')", "pg_lsn": "'0/' || g",
     "jsonb": "jsonb_build_object('k' || g, g)", "hstore": "'k' || g || '=>1'", "anyarray": "ARRAY[g]",
     "anyenum": "'e' || g", "record tid point": "ROW(g, g)", "vector halfvec": "'[' || g || ']'",
-    "sparsevec": "'{1:' || g || '}/1'", "int2vector oidvector": "g",
+    "sparsevec": "'{1:' || g || '}/1'", "int2vector oidvector": "g", "aclitem": "'u' || g || '=r/cairn'",
+    "refcursor": TEXT,
     "int4range int8range numrange anyrange": "int4range(g, g + 1)",
     "daterange tsrange tstzrange": f"daterange({DAY}, {DAY} + 1)",
     "int4multirange int8multirange nummultirange anymultirange": "int4multirange(int4range(g, g + 1))",
@@ -83,7 +85,7 @@ def check_type(connection, kind, classes):
         for condition in promised(connection, conditions(method, name, kind)):
             query = "SELECT g FROM t WHERE v " + condition.replace("$1", literals[2]).replace("$2", literals[-3])
             read = count_reads(connection, query)
-            if read is None and ask(connection, query).sqlstate == "42883" and condition in ORDER:
+            if read is None and ask(connection, query).sqlstate in ("42883", "0A000") and condition in ORDER:
                 continue  # the type has no such operator
             if kind not in VALUES or read is None or read > ROWS // 6:
                 yield f"{method} {name} of {kind}: {query} reads {read} rows"
@@ -105,7 +107,8 @@ def main():
                 AND typname <> 'unknown' ORDER BY 1, 2, 3"""):
             classes.setdefault(kind, []).append((method, name))
         rows(connection, "SET enable_seqscan = off")
-        failures = [failure for kind in classes for failure in check_type(connection, kind, classes[kind])]
+        failures = [failure for kind in sys.argv[2:] or classes
+                    for failure in check_type(connection, kind, classes[kind])]
         assert not failures, "\n".join(failures)
         count = sum(map(len, classes.values()))
         print(count, "operator classes")

@@ -149,6 +149,9 @@ void index_renew_layout(struct ddl *ddl, struct index *index, const struct const
 static const char *limit_of_key(const struct index *index, size_t position)
 {
     const struct index_key *key = &index->keys[position];
+    if (key->type == TYPE_PG_NODE_TREE) return "no condition"; /* it is converted to be compared */
+    if (index->method == INDEX_BTREE) /* these two are not stored in the order of their operators */
+        return key->type == TYPE_TSVECTOR || key->type == TYPE_TSQUERY ? "only equality" : NULL;
     enum term_kind kind = term_kind_of(key->type, key->operator_class);
     bool only_equality = index->method == INDEX_HASH || index->method == INDEX_BLOOM ||
                          (key->operator_class != NULL && strstr(key->operator_class, "_bloom_ops") != NULL);
@@ -166,7 +169,7 @@ static const char *limit_of_key(const struct index *index, size_t position)
 
 void index_report_limits(struct ddl *ddl, const struct index *index)
 {
-    if (index->method == INDEX_BTREE || index->method == INDEX_HNSW || index->method == INDEX_IVFFLAT) return;
+    if (index->method == INDEX_HNSW || index->method == INDEX_IVFFLAT) return;
     for (size_t i = 0; i < index->key_count; i++) {
         const char *limit = limit_of_key(index, i);
         if (limit != NULL)
