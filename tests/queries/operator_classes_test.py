@@ -4,6 +4,7 @@ Further arguments choose types. A new type needs a line in VALUES, unless its in
 nearest_test.py covers hnsw and ivfflat.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-sanitizer: no, as its subject is plans, and it builds hundreds of indexes
 import re
 import sys
 

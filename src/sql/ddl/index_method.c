@@ -149,7 +149,7 @@ void index_renew_layout(struct ddl *ddl, struct index *index, const struct const
 static const char *limit_of_key(const struct index *index, size_t position)
 {
     const struct index_key *key = &index->keys[position];
-    if (key->type == TYPE_PG_NODE_TREE) return "no condition"; /* it is converted to be compared */
+    if (key->type == TYPE_PG_NODE_TREE || key->type == TYPE_ACLITEM) return "no condition"; /* not compared as stored */
     if (index->method == INDEX_BTREE) /* these two are not stored in the order of their operators */
         return key->type == TYPE_TSVECTOR || key->type == TYPE_TSQUERY ? "only equality" : NULL;
     enum term_kind kind = term_kind_of(key->type, key->operator_class);
