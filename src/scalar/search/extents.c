@@ -5,7 +5,7 @@
  * coordinates if it holds of the values, and a region says nothing stricter than `<=`.
  *
  * | class         | extents                                          | the key after the class     |
- * | 0             | the empty range                                  | nothing                     |
+ * | 0             | the empty range, or a cube that has no place     | nothing                     |
  * | 1             | a single point                                   | that corner                 |
  * | 2 to 33       | the longest side is below base ^ (class - 1)     | the low and the high corner |
  * | 34            | a range that has no lower bound, or -infinity    | the high corner             |
@@ -20,6 +20,7 @@
 
 #include <stdlib.h>
 
+#include "scalar/value/cube.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/range.h"
@@ -68,8 +69,9 @@ static enum space space_of(uint32_t type)
     case TYPE_POINT:
     case TYPE_BOX:
     case TYPE_POLYGON:
+    case TYPE_CUBE: /* by its first two dimensions */
     case TYPE_CIRCLE: return SPACE_PLANE;
-    default: return SPACE_NONE;
+    default: return type_is_user_range(type) ? SPACE_NUMERICS : SPACE_NONE;
     }
 }
 
@@ -127,6 +129,8 @@ static struct extent extent_of_address(struct inet inet)
 
 static struct bounds bounds_of_shape(uint32_t type, struct value value)
 {
+    if (type == TYPE_CUBE)
+        return (struct bounds){{cube_high(value, 0), cube_high(value, 1)}, {cube_low(value, 0), cube_low(value, 1)}};
     struct arena arena = {0};
     struct bounds bounds = shape_bounds(shape_of(&arena, type, value));
     arena_deinit(&arena);
@@ -142,9 +146,16 @@ static struct extent extent_of_bounds(struct bounds bounds, double shift)
     return extent;
 }
 
+/* Without dimensions, or with a NaN, a cube may pass any test. */
+static bool cube_has_place(struct value cube)
+{
+    return cube_dimensions(cube) != 0 && !isnan(cube_low(cube, 0)) && !isnan(cube_low(cube, 1));
+}
+
 /* False for an empty range. A type that has no extents is that of a range's elements. */
 static bool extent_of(enum space space, uint32_t type, struct value value, struct extent *out)
 {
+    if (type == TYPE_CUBE && !cube_has_place(value)) return false;
     if (!has_ranges(space)) {
         *out = space == SPACE_PLANE ? extent_of_bounds(bounds_of_shape(type, value), 0)
                                     : extent_of_address(inet_of(value));
@@ -306,9 +317,10 @@ static bool meaning_of(const struct extent_test *test, struct meaning *out)
         return false;
     bool is_element = has_ranges(space) && function->parameters[!test->commuted] == TYPE_ANYELEMENT;
     if (!is_element && space_of(test->value_type) != space) return false;
+    bool has_order = space != SPACE_PLANE || (test->key_type == TYPE_CUBE && function->comparison == COMPARE_EQ);
     if (!(space == SPACE_ADDRESSES && find_meaning(meanings_of_addresses, function->name, out)) &&
         !find_meaning(meanings, function->name, out) &&
-        !(space != SPACE_PLANE && find_meaning(meanings_of_order, function->name, out)))
+        !(has_order && find_meaning(meanings_of_order, function->name, out)))
         return false;
     if (!test->commuted) return true;
     *out = (struct meaning){out->sign, out->kind, out->right, out->left, out->axis};
@@ -395,6 +407,22 @@ static struct extent_region region_of_shape(const struct meaning *meaning, struc
     return region_of(SPACE_PLANE, meaning, extent_of_bounds(bounds, -slack), extent_of_bounds(bounds, slack));
 }
 
+/* Whether a cube is inside another does not depend on the dimensions that it lacks. */
+static void add_cubes(struct arena *arena, struct extent_regions *regions, const struct meaning *meaning,
+                      struct value cube)
+{
+    struct bounds bounds = bounds_of_shape(TYPE_CUBE, cube);
+    struct extent_region region = region_of_shape(meaning, bounds);
+    for (size_t axis = cube_dimensions(cube); meaning->kind == CONTAINS && axis < 2; axis++) {
+        region.low.high[axis] = UINT64_MAX;
+        region.high.low[axis] = 0;
+    }
+    regions->has_empty = true;
+    add_region(arena, regions, region);
+    bounds.low.y = bounds.high.y = 0;
+    if (meaning->kind == INSIDE) add_region(arena, regions, region_of_shape(meaning, bounds));
+}
+
 static void add_neighbours(struct arena *arena, struct extent_regions *regions, enum space space, struct extent own)
 {
     struct extent_region before = whole_space(space), after = before;
@@ -412,6 +440,17 @@ void extent_regions_add(struct arena *arena, struct extent_regions *regions, con
     struct extent own;
     ASSERT(meaning_of(test, &meaning));
     if (value.null) return;
+    if (test->key_type == TYPE_CUBE) {
+        add_cubes(arena, regions, &meaning, value);
+        return;
+    }
+    struct sql_error error;
+    struct sql_context context = {.arena = arena, .error = &error};
+    bool is_element = has_ranges(space) && test->function->parameters[!test->commuted] == TYPE_ANYELEMENT;
+    if (is_element && !range_point_of(&context, test->value_type, value, &value)) {
+        add_region(arena, regions, whole_space(space));
+        return;
+    }
     if (space == SPACE_PLANE) {
         add_region(arena, regions, region_of_shape(&meaning, bounds_of_shape(test->value_type, value)));
         return;
@@ -419,7 +458,7 @@ void extent_regions_add(struct arena *arena, struct extent_regions *regions, con
     /* The empty range is inside all others, and sorts before them. It has no position. */
     bool by_order = test->function->comparison != COMPARE_NONE;
     regions->has_empty |= meaning.kind == INSIDE || (by_order && meaning.kind == AT_MOST);
-    if (!extent_of(space, test->value_type, value, &own)) {
+    if (!extent_of(space, is_element ? TYPE_NUMERIC : test->value_type, value, &own)) {
         regions->has_empty |= by_order || meaning.kind == CONTAINS;
         if (meaning.kind == CONTAINS || (by_order && meaning.kind == AT_LEAST))
             add_region(arena, regions, whole_space(space));

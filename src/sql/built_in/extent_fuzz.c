@@ -4,9 +4,12 @@
  * The input's first line is the indexed value, and the rest is the other operand. */
 #include "scalar/search/extents.h"
 #include "scalar/value/added_types.h"
+#include "scalar/value/range.h"
 #include "sql/built_in/built_in.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static bool has_extension(struct sql_context *context, const char *name) { return true; }
 
 static bool is_in_a_window(struct extent_regions regions, uint32_t type, struct bytes key, struct extent_limits within)
 {
@@ -51,8 +54,15 @@ static void try_condition(struct sql_context *context, uint32_t type, const char
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const uint32_t types[] = {TYPE_INT8RANGE, TYPE_NUMRANGE, TYPE_NUMMULTIRANGE,
-                                     TYPE_INET,      TYPE_POINT,    TYPE_BOX};
+    const uint32_t types[] = {TYPE_INT8RANGE,
+                              TYPE_NUMRANGE,
+                              TYPE_NUMMULTIRANGE,
+                              TYPE_INET,
+                              TYPE_POINT,
+                              TYPE_BOX,
+                              TYPE_CUBE,
+                              range_type_for(TYPE_FLOAT8, 0),
+                              range_type_for(TYPE_INET, 0)};
     static const char *const signs[] = {"&&", "@>", "<<", "<<=", "&<", "&>", "-|-", "~=", "<<|", "|&>", "=", "<", ">="};
     sql_register_built_ins(NULL);
     const uint8_t *newline = size != 0 ? memchr(data, '\n', size) : NULL;
@@ -60,7 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes lines[] = {{data, (size_t)(newline - data)}, {newline + 1, size - (size_t)(newline - data) - 1}};
     struct arena arena = {0};
     struct sql_error error;
-    struct sql_hooks hooks = {0};
+    struct sql_hooks hooks = {.has_extension = has_extension};
     struct sql_context context = {.arena = &arena, .error = &error, .hooks = &hooks, .edition = EDITION_NEWEST};
     for (size_t t = 0; t < ARRAY_COUNT(types); t++) {
         struct value args[2];

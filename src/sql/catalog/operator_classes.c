@@ -69,6 +69,7 @@ static bool default_class(struct arena *arena, enum index_method method, const s
     if (method == INDEX_BLOOM && (type->oid == TYPE_INT4 || type->oid == TYPE_TEXT)) extension = "bloom";
     else if (index_methods[method].extension != NULL || (type->oid == TYPE_VECTOR && method != INDEX_BTREE))
         return false;
+    if (type->oid == TYPE_CUBE && method != INDEX_BTREE && method != INDEX_GIST) return false;
     if (method == INDEX_GIN) exists = is_simple || is_array || is_search || type->oid == TYPE_JSONB;
     if (method == INDEX_GIST)
         exists = is_simple || is_range || is_search || type->oid == TYPE_TSQUERY || is_shape ||
