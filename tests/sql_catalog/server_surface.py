@@ -242,6 +242,7 @@ SPECIAL_ARGUMENTS: dict[str, dict[str, str]] = {
     "tablespace": {"oid": "1663", "name": "'pg_default'"}, "encoding": {"int4": "6", "name": "'LATIN1'"},
     "^_pg_char|format_type|type_is": {"oid": "1043", "int4": "44"}, "^_pg_num": {"oid": "1700", "int4": "524294"},
     "^_pg_(date|interval)": {"oid": "1186", "int4": "470286338"}, "obj_description": {"name": "'pg_class'"},
+    "(xact|txid)_status": {"int8": "2", "xid8": "'2'"},
     "(describe|identify)_object": {"0": "1259"},
     "object_address": {"0": "'table'", "1": "'{sample,book}'", "2": "'{}'"},
     "setting|set_config": {"0": "'work_mem'", "text": "'5MB'"}, "size_bytes": {"text": "'3 MB'"},

@@ -17,7 +17,7 @@ NOT_CALLABLE = {
 REFUSED = {
     "types that only PostgreSQL's own statistics, indexes and plug-ins have":
         r"\b_?(pg_ndistinct|pg_dependencies|pg_mcv_list|pg_brin_\w+|gtsvector|pg_ddl_command|\w+_handler"
-        r"|event_trigger)\b",
+        r"|event_trigger_(in|out))\b",
     "parts of PostgreSQL's indexes, constraints, languages and window frames":
         r"^(RI_FKey_|unique_key_recheck|gin_|spg_|bt\w*equalimage|\w+_validator|in_range|\w+range_(canonical|subdiff))",
     "hashes of PostgreSQL's layout of a value; those of integers and text exist":

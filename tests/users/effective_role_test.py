@@ -106,11 +106,10 @@ STAGES = [
     ("SELECT {s}.f(), {s}.fs(), {s}.fp()", {"function", "set_function", "parameter_default"}),
     ("SELECT {s}.agg(1) FROM input", {"aggregate"}),
 ]
-# There is no such place yet. Whoever adds one must give it a row above.
+# There is no such place yet. Whoever adds one must give it a row above. delegation_test.py has event triggers.
 REFUSED = ["CREATE CAST (int AS bool) WITH FUNCTION {s}.who(int)",
            "CREATE OPERATOR {s}.### (function = {s}.who, leftarg = text, rightarg = int)",
            "CREATE RULE r AS ON INSERT TO {s}.t DO ALSO SELECT {s}.f()",
-           "CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION {s}.fire()",
            "CREATE PUBLICATION filtered FOR TABLE {s}.t WHERE ({s}.who('check', id))"]
 
 

@@ -91,6 +91,7 @@ static const struct type_info types[] = {
     {TYPE_PG_NODE_TREE, 0, "pg_node_tree", "pg_node_tree", -1, 'Z', false, REPR_BYTES},
     {TYPE_REFCURSOR, 2201, "refcursor", "refcursor", -1, 'U', false, REPR_BYTES},
     {TYPE_TRIGGER, 0, "trigger", "trigger", 4, 'P', false, REPR_BYTES},
+    {TYPE_EVENT_TRIGGER, 0, "event_trigger", "event_trigger", 4, 'P', false, REPR_BYTES},
     {TYPE_CSTRING, 1263, "cstring", "cstring", -2, 'P', false, REPR_BYTES},
     {TYPE_VOID, 0, "void", "void", 4, 'P', false, REPR_BYTES},
     {TYPE_INTERNAL, 0, "internal", "internal", 8, 'P', false, REPR_BYTES},
@@ -163,7 +164,7 @@ bool type_name_is_unsupported(const char *name)
                                           "pg_ddl_command",   "fdw_handler",           "index_am_handler",
                                           "language_handler", "table_am_handler",      "tsm_handler",
 
-                                          "ltxtquery",        "event_trigger"};
+                                          "ltxtquery"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
         if (strcmp(missing[i], name + (name[0] == '_')) == 0) return true;
     return false;

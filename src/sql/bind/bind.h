@@ -18,6 +18,7 @@ struct bound_statement {
     uint32_t *grouped_tables; /* see bind_groups_by_key; an oid may repeat */
     size_t grouped_table_count;
     bool needs_snapshot; /* even for one key: it must know whether a row that it locks has changed */
+    bool compares_xmin;  /* bind_xmin.h */
 
     /* The arrays behind the description. */
     uint32_t *parameter_types;

@@ -24,15 +24,23 @@ static bool require_feature(struct binder *binder, enum cluster_feature feature,
 bool bind_check_added_function(struct binder *binder, const struct function *function, int location)
 {
     if (binder->notes == NULL || !function_is_addition(function)) return true;
-    bool gets_key = strncmp(function->name, "cairn.get_key", strlen("cairn.get_key")) == 0;
-    return require_feature(binder, gets_key ? FEATURE_ONE_SNAPSHOT : FEATURE_CATALOG_FUNCTIONS, function->name,
-                           location);
+    static const struct {
+        const char *beginning;
+        enum cluster_feature feature;
+    } later[] = {{"cairn.get_key", FEATURE_ONE_SNAPSHOT},          {"pg_event_trigger_", FEATURE_EVENT_TRIGGERS},
+                 {"pg_current_snapshot", FEATURE_TRANSACTION_IDS}, {"txid_current_snapshot", FEATURE_TRANSACTION_IDS},
+                 {"pg_xact_status", FEATURE_TRANSACTION_IDS},      {"txid_status", FEATURE_TRANSACTION_IDS}};
+    enum cluster_feature feature = FEATURE_CATALOG_FUNCTIONS;
+    for (size_t i = 0; i < ARRAY_COUNT(later); i++)
+        if (strncmp(function->name, later[i].beginning, strlen(later[i].beginning)) == 0) feature = later[i].feature;
+    return require_feature(binder, feature, function->name, location);
 }
 
 bool bind_check_added_type(struct binder *binder, uint32_t type, int location)
 {
     return !type_is_addition(type) ||
-           require_feature(binder, FEATURE_CATALOG_FUNCTIONS, bind_type_name(binder, type), location);
+           require_feature(binder, type == TYPE_EVENT_TRIGGER ? FEATURE_EVENT_TRIGGERS : FEATURE_CATALOG_FUNCTIONS,
+                           bind_type_name(binder, type), location);
 }
 
 static bool append_keys(struct binder *binder, struct plan_call *call, int location)

@@ -4,6 +4,7 @@
 #include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
+#include "sql/bind/bind_xmin.h"
 #include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_types.h"
@@ -395,7 +396,9 @@ static struct expr *bind_any_form(struct binder *binder, const PgQuery__AExpr *s
     if (syntax->lexpr == NULL) return bind_prefix(binder, name, bind_expr(binder, syntax->rexpr), syntax->location);
     if (syntax->kind == PG_QUERY__A__EXPR__KIND__AEXPR_OP && NODE_IS(syntax->lexpr, ROW_EXPR))
         return bind_row_operator(binder, name, syntax);
-    struct expr *left = bind_expr(binder, syntax->lexpr);
+    struct expr *left;
+    if (bind_xmin_comparison(binder, name, syntax, &left)) return left;
+    left = bind_expr(binder, syntax->lexpr);
     struct expr *right = bind_expr(binder, syntax->rexpr);
     if (syntax->kind == PG_QUERY__A__EXPR__KIND__AEXPR_OP_ANY)
         return compare_with_array(binder, name, EXPR_ANY, left, right, syntax->location);

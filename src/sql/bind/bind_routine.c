@@ -1,5 +1,6 @@
 /* bind_routine.c - calls of users' functions and procedures, and the variables of a routine's statements.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/value/added_types.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/immutable.h"
 #include "sql/bind/owned_calls.h"
@@ -278,7 +279,7 @@ bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, b
         return sql_hint(binder->builder->error,
                         is_call ? "To call a function, use SELECT." : "To call a procedure, use CALL.");
     }
-    if (routine->result == TYPE_TRIGGER)
+    if (routine->result == TYPE_TRIGGER || routine->result == TYPE_EVENT_TRIGGER)
         return bind_false(binder, syntax->location, "0A000", "trigger functions can only be called as triggers");
     struct note *note = bind_note(binder, syntax);
     if (note != NULL) note->routine = match.object;

@@ -206,7 +206,8 @@ struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, 
     while (source->kind == EXPR_CAST) source = source->args[0];
     if (source->kind == EXPR_CALL && type_category(type) == 'N' &&
         strcmp(source->function->name, "pg_row_version") == 0)
-        return bind_unsupported(binder, location, "xmin as a number, which would have no order,");
+        return bind_unsupported(binder, location,
+                                "xmin as a number, unless a statement compares it with a transaction's id,");
     if (!can_coerce(expr, type, CAST_EXPLICIT))
         return bind_fail(binder, location, "42846", "cannot cast type %s to %s", bind_type_name(binder, expr->type),
                          bind_type_name(binder, type));

@@ -152,6 +152,7 @@ static bool are_defaults_copied(const struct database_copy *copy, uint32_t kind)
     switch (kind) {
     case DEFAULT_PRIVILEGES: return !copy->branching->is_of_the_past;
     case DEFAULT_DATABASE_GRANTS: return is_of_whole_project(copy) && !copy->branching->is_of_the_past;
+    case DEFAULT_COMMENT: return is_of_whole_project(copy) || !branch_is_template(copy->branching->branch);
     case DEFAULT_SETTINGS:
     case DEFAULT_BRANCH_NAMES: return is_of_whole_project(copy);
     default: return false;

@@ -38,6 +38,7 @@ extern const struct function added_system_functions[], server_functions[], absen
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
     extension_script_functions[], key_read_functions[], topic_functions[];
+extern const struct function id_functions[], event_trigger_functions[];
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -127,6 +128,8 @@ static const struct function *tables[] = {
     key_read_functions,
     topic_functions,
     user_range_functions,
+    id_functions,
+    event_trigger_functions,
 };
 
 static const struct extension extensions[] = {

@@ -30,6 +30,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/dropped_databases.h"
+#include "sql/catalog/event_trigger.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/links.h"
 #include "sql/catalog/old_snapshot.h"
@@ -585,6 +586,7 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
         buf_deinit(&stored);
         return false;
     }
+    touched_objects_add(txn, oid, false);
     struct catalog_change entry = {oid, object != NULL ? object_ref(object) : NULL, stored};
     buf_put(&catalog->changes, &entry, sizeof entry);
     change_view(txn, oid, object);

@@ -20,7 +20,7 @@ enum key_prefix {
     PREFIX_VERSION = 1,      /* one key, written by every transaction with DDL: see schema_log.c */
     PREFIX_OBJECT,           /* + oid: object_encode */
     PREFIX_NAME,             /* + namespace oid, name: empty; makes two creators of one name conflict */
-    PREFIX_OID_COUNTER,      /* one key */
+    PREFIX_OID_COUNTER,      /* + 0 or 1: a counter. For the other keys see id_records.c */
     PREFIX_SEQUENCE,         /* + storage id: a counter */
     PREFIX_STATISTICS,       /* + storage id: see statistics.c */
     PREFIX_GARBAGE,          /* + storage id: its keys are to be deleted. Empty, or placement_garbage */
@@ -102,6 +102,10 @@ struct sql_database {
     struct buf branch_names; /* branch_names.c's copy of its row */
     uint64_t branch_names_version;
     struct counter_call *counter_calls; /* of nextval (sequence.c), oldest first; each lies on its fiber's stack */
+    struct {
+        bool is_started, is_summarizing, is_probing;
+        hlc_t watched_at;
+    } ids; /* transaction_ids.c's */
 };
 
 struct database_entry {

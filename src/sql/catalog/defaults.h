@@ -9,14 +9,16 @@
 
 #include "sql/catalog/schema.h"
 
-/* These numbers are stored. The last three are no such lists: see files/outside.c, branch_names.c and past_grants.c. */
+/* These numbers are stored. The last four are no such lists: see files/outside.c, branch_names.c, past_grants.c and
+ * database_comment.c. */
 enum default_kind {
     DEFAULT_PRIVILEGES,
     DEFAULT_SETTINGS,
     DEFAULT_DATABASE_GRANTS,
     DEFAULT_OUTSIDE_BUCKETS,
     DEFAULT_BRANCH_NAMES,
-    DEFAULT_REVOCATIONS
+    DEFAULT_REVOCATIONS,
+    DEFAULT_COMMENT
 };
 
 /* PUBLIC may call a new routine by default, so there an entry for all roles says that it may not. */

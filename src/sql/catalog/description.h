@@ -48,6 +48,7 @@ struct model_reads {
     unsigned kinds;         /* a bit for each enum branch_kind that is read at the statement's snapshot */
     const char *of_present; /* a function that can't read the past; or NULL */
     const char *undeclared; /* a function that has not said which moment it reads; or NULL */
+    bool transaction_ids;   /* it asks which have ended, so it reads all rows at one snapshot */
 };
 
 struct query_description {

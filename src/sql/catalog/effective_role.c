@@ -151,6 +151,19 @@ static bool choose_owner(struct sql_txn *txn, enum scope_kind kind, const struct
     return true;
 }
 
+/* The function of an event trigger runs as whoever changes the schema, so nobody who can replace it may gain by that. If it belongs
+ * to an ordinary user, it runs as that user. And the caller's rights are confined if an administrator of the database lacks them. */
+static bool choose_for_event(struct sql_txn *txn, const struct relation *function, struct target *out,
+                             struct sql_error *err)
+{
+    struct principal caller = data_principal(txn->data);
+    if (privileges_owner_grant(function) != NULL) return choose_owner(txn, SCOPE_EVENT, function, out, err);
+    if (caller.only_database == NULL && is_limited(txn, caller.role_id))
+        *out = caller.role_id != 0 ? lend(txn, sql_txn_user(txn), caller.role_id, false)
+                                   : administrators(txn, sql_txn_user(txn), 0);
+    return true;
+}
+
 /* The object whose owner the code runs as; NULL: it runs as its caller. All that a view computes is the view's. */
 static const struct relation *holder_of_code(struct sql_txn *txn, enum scope_kind kind, const struct relation *object)
 {
@@ -160,7 +173,9 @@ static const struct relation *holder_of_code(struct sql_txn *txn, enum scope_kin
     if (!rules->maintains || kind == SCOPE_TRIGGER) return NULL;
     if (view != NULL) return view;
     /* A call that no object holds is the statement's own. And nobody gains rights by using another's domain. */
-    return kind == SCOPE_EXPRESSION && object != NULL && (privileges_held(txn, object) & MAY_OWN) != 0 ? object : NULL;
+    return kind == SCOPE_EXPRESSION && object != NULL && (privileges_held(txn, object) & (MAY_OWN | MAY_MAINTAIN)) != 0
+               ? object
+               : NULL;
 }
 
 /* Whoever has the privilege TRIGGER can put a function on a table, which must not give it an administrator's rights. And an
@@ -234,9 +249,10 @@ bool role_scope_enter(struct role_scope *scope, struct sql_txn *txn, enum scope_
         target = reader_of_view(txn, object);
         return target.name == NULL || change_role(scope, txn, kind, target, err);
     }
-    if (kind != SCOPE_DEFINER && kind != SCOPE_FOREIGN_KEY && kind != SCOPE_REFRESH)
+    if (kind != SCOPE_DEFINER && kind != SCOPE_FOREIGN_KEY && kind != SCOPE_REFRESH && kind != SCOPE_EVENT)
         object = holder_of_code(txn, kind, object);
     bool ok = object == NULL || (kind == SCOPE_DEFINER ? choose_definer(txn, object->routine, &target, err)
+                                 : kind == SCOPE_EVENT ? choose_for_event(txn, object, &target, err)
                                                        : choose_owner(txn, kind, object, &target, err));
     /* The statements that the code runs are its own, and no part of the maintenance. */
     rules->maintains = kind == SCOPE_REFRESH;

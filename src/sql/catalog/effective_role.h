@@ -19,6 +19,7 @@ enum scope_kind {
     SCOPE_FOREIGN_KEY, /* an action that changes the referring table. What its triggers set or defer stays */
     /* The others are restricted: settings are rolled back, and role_check_unrestricted fails. */
     SCOPE_REFRESH, /* the query of a materialized view */
+    SCOPE_EVENT,   /* the function of an event trigger */
     /* Those below surround code that an object holds. Only the node and maintenance change to its owner; a client's own
      * statement runs it as the client, as in PostgreSQL. */
     SCOPE_EXPRESSION, /* a default, a check, an index's key, a call in a view. The object may be NULL if none holds it */

@@ -69,6 +69,8 @@ bool model_function_only_reads(const struct function *function)
 
 bool model_reads_add_call(struct model_reads *reads, const struct function *function)
 {
+    if (strcmp(function->name, "pg_current_snapshot") == 0 || strcmp(function->name, "txid_current_snapshot") == 0)
+        return reads->transaction_ids = true;
     if (!needs_rule(function)) return false;
     for (const struct reader_rule *rule = rules; rule < rules + ARRAY_COUNT(rules); rule++) {
         if (strcmp(rule->name, function->name + strlen(OWN_SCHEMA)) != 0) continue;

@@ -27,7 +27,7 @@ static inline bool model_reads_have(const struct model_reads *reads, enum branch
 }
 static inline bool model_reads_are_none(const struct model_reads *reads)
 {
-    return reads->kinds == 0 && reads->of_present == NULL && reads->undeclared == NULL;
+    return reads->kinds == 0 && !reads->transaction_ids && reads->of_present == NULL && reads->undeclared == NULL;
 }
 
 /* ---- when it starts ---- */

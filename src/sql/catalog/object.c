@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "data/data.h"
 #include "data/txn/compatible.h"
+#include "sql/catalog/event_trigger.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/key_forms.h"
@@ -517,6 +518,21 @@ static void transfer_publication(struct transfer *transfer, struct relation *obj
     }
 }
 
+static bool is_event_trigger(const struct relation *object) { return object->kind == OBJECT_EVENT_TRIGGER; }
+
+static void transfer_event_trigger(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->event_trigger = ARENA_NEW(transfer->arena, struct event_trigger);
+    struct event_trigger *trigger = object->event_trigger;
+    NUMBER(trigger->event);
+    NUMBER(trigger->state);
+    trigger->tags = transfer_array(transfer, (void *)trigger->tags, &trigger->tag_count, sizeof(const char *));
+    for (size_t i = 0; i < trigger->tag_count; i++) {
+        TEXT(trigger->tags[i]);
+        transfer->in.failed |= trigger->tags[i] == NULL;
+    }
+}
+
 static bool has_limited_members(const struct relation *object)
 {
     for (size_t i = 0; object->published != NULL && i < object->published->member_count; i++)
@@ -778,6 +794,7 @@ static const struct section {
     {'P', is_policy, transfer_policy},
     {'U', is_publication, transfer_publication},
     {'u', has_limited_members, transfer_member_limits},
+    {'V', is_event_trigger, transfer_event_trigger},
     {'R', has_replication_fields, transfer_replication_fields},
     {'r', has_revision, transfer_revision},
     {'w', has_index_options, transfer_index_options},
@@ -927,6 +944,7 @@ void object_unmark_resolved(struct buf *encoded)
 /* Has it the sections that its other fields call for? */
 static bool is_whole(const struct relation *object)
 {
+    if (is_event_trigger(object) && (object->event_trigger == NULL || object->depends_on_count != 1)) return false;
     return object->name != NULL && (!is_routine(object) || object->routine != NULL) &&
            (!is_policy(object) || object->policy != NULL) && (!is_publication(object) || object->published != NULL);
 }

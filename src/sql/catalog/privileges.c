@@ -9,6 +9,7 @@
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/past_grants.h"
+#include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/txn.h"
@@ -43,13 +44,16 @@ uint64_t privileges_role_id(const struct sql_txn *txn, const char *name)
 
 bool privileges_role_exists(const struct sql_txn *txn, const struct stored_grant *grant)
 {
-    return grant->role_id == 0 || privileges_role_id(txn, grant->role_name) == grant->role_id;
+    return grant->role_id == 0 || grant->role_id > PREDEFINED_ROLE_IDS ||
+           privileges_role_id(txn, grant->role_name) == grant->role_id;
 }
 
 /* A role is a member of itself. */
 static bool is_member(const struct sql_txn *txn, uint64_t member, uint64_t role, bool inheriting)
 {
-    return member != 0 && policy_is_member(access_policy(access_of(txn)), member, role, inheriting);
+    if (role > PREDEFINED_ROLE_IDS) return predefined_role_has_member(txn, role, member);
+    return member != 0 && member < PREDEFINED_ROLE_IDS &&
+           policy_is_member(access_policy(access_of(txn)), member, role, inheriting);
 }
 
 static bool administers_cluster(const struct sql_txn *txn, uint64_t role_id)
@@ -60,14 +64,12 @@ static bool administers_cluster(const struct sql_txn *txn, uint64_t role_id)
 
 bool privileges_user_inherits(const struct sql_txn *txn, const char *user, const char *role)
 {
-    return strcmp(user, role) == 0 ||
-           is_member(txn, privileges_role_id(txn, user), privileges_role_id(txn, role), true);
+    return strcmp(user, role) == 0 || is_member(txn, privileges_role_id(txn, user), grantee_id(txn, role), true);
 }
 
 bool privileges_user_is_member(const struct sql_txn *txn, const char *user, const char *role)
 {
-    return strcmp(user, role) == 0 ||
-           is_member(txn, privileges_role_id(txn, user), privileges_role_id(txn, role), false);
+    return strcmp(user, role) == 0 || is_member(txn, privileges_role_id(txn, user), grantee_id(txn, role), false);
 }
 
 static const char *session_user(const struct sql_txn *txn)
@@ -198,7 +200,9 @@ bool privileges_grant_applies(const struct sql_txn *txn, const struct stored_gra
 static unsigned held_by_role(const struct sql_txn *txn, uint64_t role_id, struct access_object object,
                              const struct relation *relation)
 {
-    return (role_id != 0 ? widened(policy_privileges(access_policy(access_of(txn)), role_id, object)) : 0) |
+    return (role_id != 0 && role_id < PREDEFINED_ROLE_IDS
+                ? widened(policy_privileges(access_policy(access_of(txn)), role_id, object))
+                : 0) |
            stored_for(txn, relation, role_id);
 }
 
@@ -217,10 +221,10 @@ unsigned privileges_of_user(struct sql_txn *txn, const char *user, struct access
     const struct relation *relation = object.type == ON_RELATION ? schema_object(&txn->names, (uint32_t)object.id)
                                                                  : NULL;
     if (strcmp(user, txn->names.user) == 0) return held_on(txn, object, relation);
-    if (access_is_locked(access_of(txn))) return held_by_role(txn, privileges_role_id(txn, user), object, relation);
+    if (access_is_locked(access_of(txn))) return held_by_role(txn, grantee_id(txn, user), object, relation);
     return strcmp(user, session_user(txn)) == 0
                ? widened(MAY_ALL)
-               : held_by_role(txn, privileges_role_id(txn, user), object, relation) | MAY_CONNECT;
+               : held_by_role(txn, grantee_id(txn, user), object, relation) | MAY_CONNECT;
 }
 
 bool privileges_in_database(struct sql_txn *txn, const char *user, struct database_entry database, unsigned *out,
@@ -379,6 +383,8 @@ static const struct relation *granted_relation(struct sql_txn *txn, const struct
 bool privileges_check_open(struct sql_txn *txn, const struct relation *relation, bool writes, struct sql_error *err)
 {
     if (!access_is_locked(access_of(txn))) return true;
+    if (txn->identity.rules.maintains && (privileges_held(txn, relation) & MAY_MAINTAIN) != 0)
+        return privileges_check_database(txn, MAY_CONNECT, err);
     if (privileges_under_policies(txn, relation) && (privileges_held(txn, relation) & MAY_OWN) == 0)
         return fail_row_security(relation, err);
     unsigned any = (writes ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;

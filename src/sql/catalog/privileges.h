@@ -24,6 +24,7 @@ enum {
     MAY_TRIGGER = 1 << 10,
     MAY_CREATE = 1 << 11,           /* in a schema: objects. In a database: schemas and extensions */
     MAY_CREATE_TEMPORARY = 1 << 12, /* in a database */
+    MAY_MAINTAIN = 1 << 12,         /* a relation. As in PostgreSQL 15, GRANT ALL does not give it */
     MAY_USE_SCHEMA = 1 << 13,       /* name its relations and routines */
     TEMPORARY_REVOKED = 1 << 14,    /* from PUBLIC, which otherwise has it in a cluster without users */
     USAGE_REVOKED = 1 << 15,        /* from PUBLIC, which otherwise may use the schema `public` */
@@ -31,6 +32,10 @@ enum {
 };
 static inline unsigned grant_options_for(unsigned privileges) { return privileges << GRANT_OPTION_SHIFT; }
 unsigned privileges_all_on(enum object_kind kind); /* what GRANT ALL means */
+static inline unsigned privileges_possible_on(enum object_kind kind)
+{
+    return privileges_all_on(kind) | (kind == OBJECT_TABLE || kind == OBJECT_VIEW ? (unsigned)MAY_MAINTAIN : 0);
+}
 
 /* What the current user may do with an object of this database. */
 unsigned privileges_held(const struct sql_txn *txn, const struct relation *object);

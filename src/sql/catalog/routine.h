@@ -149,6 +149,8 @@ struct routine_runner {
     /* *out_row is what a BEFORE ROW trigger has returned, in the arena; NULL if the row is to be left alone. */
     bool (*fire)(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena, struct value **out_row,
                  struct sql_error *err);
+    bool (*fire_event)(struct sql_txn *txn, uint32_t routine_oid, const char *event, const char *tag,
+                       struct sql_error *err);
     /* The trigger functions that are written in C. They have PostgreSQL's oids. */
     uint32_t (*built_in_trigger_named)(const char *name); /* or 0 */
     const char *(*built_in_trigger_name)(uint32_t oid);   /* or NULL */

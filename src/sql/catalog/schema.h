@@ -50,9 +50,10 @@ enum object_kind {
     OBJECT_DOMAIN = 'd',    /* has one column, `value`, with its base type, default and NOT NULL, and checks on that */
     OBJECT_COMPOSITE = 'c', /* has columns alone */
     OBJECT_EXTENSION = 'E', /* extensions.h */
-    OBJECT_PUBLICATION = 'U', /* publication.h */
-    OBJECT_LARGE = 'B',       /* storage/large_objects.h; it is in no view */
-    OBJECT_VIRTUAL = 'x',     /* a relation whose rows a function computes: pg_catalog and the like */
+    OBJECT_PUBLICATION = 'U',   /* publication.h */
+    OBJECT_LARGE = 'B',         /* storage/large_objects.h; it is in no view */
+    OBJECT_EVENT_TRIGGER = 'V', /* event_trigger.h */
+    OBJECT_VIRTUAL = 'x',       /* a relation whose rows a function computes: pg_catalog and the like */
 };
 
 struct column {
@@ -349,6 +350,7 @@ struct relation {
     struct routine *routine;  /* of OBJECT_ROUTINE; see routine.h */
     struct trigger *triggers; /* ordered by name */
     size_t trigger_count;
+    struct event_trigger *event_trigger; /* of OBJECT_EVENT_TRIGGER */
 
     /* Of a virtual relation: adds all its rows. The arena lives until the scan ends.
      * NULL if it has view_sql, or can't be read. */

@@ -54,6 +54,14 @@ struct sql_identity {
     struct role_rules rules;
 };
 
+/* See transaction_ids.h. */
+struct txn_ids {
+    uint64_t own; /* 0: it has not asked for one */
+    struct id_keeper *keeper;
+    struct buf snapshot; /* the last that it has asked for */
+    hlc_t snapshot_time;
+};
+
 struct sql_txn {
     struct sql_engine *engine;
     struct sql_session *session; /* opaque below session/; NULL on a worker of a distributed query */
@@ -81,6 +89,8 @@ struct sql_txn {
     uint32_t creating_extension;          /* the oid of the one whose script is running, or 0 */
     unsigned open_handlers;               /* blocks of any running routine that would catch an error */
     const struct relation *computed_view; /* the continuous view that may call functions now; or NULL */
+    struct touched_objects *touched;      /* by the running DDL, if event triggers want to know; or NULL */
+    struct txn_ids ids;
 
     struct sql_run *run; /* the top of the stack */
     struct sql_run bottom;

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/mutation.h"
+#include "scalar/value/added_types.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/routine_body.h"
 #include "sql/catalog/links.h"
@@ -117,6 +118,10 @@ static bool set_result(struct ddl *ddl, struct routine *routine, const PgQuery__
     if (outputs > 0 && (routine->result != required || routine->result_relation != 0))
         return sql_fail(ddl->err, "42P13", "function result type must be %s because of OUT parameters",
                         type_format(&ddl->txn->context, required, -1));
+    if (routine->result == TYPE_EVENT_TRIGGER && routine->language == LANGUAGE_SQL)
+        return invalid(ddl, "SQL functions cannot return type event_trigger");
+    if (routine->result == TYPE_EVENT_TRIGGER && (routine->parameter_count > 0 || routine->returns_set))
+        return invalid(ddl, "event trigger functions cannot have declared arguments");
     if (routine->result == TYPE_TRIGGER && routine->language == LANGUAGE_SQL)
         return invalid(ddl, "SQL functions cannot return type trigger");
     if (routine->result == TYPE_TRIGGER && (routine->parameter_count > 0 || routine->returns_set))

@@ -10,6 +10,7 @@
 #include "sql/ddl/collation.h"
 #include "sql/ddl/database_home.h"
 #include "sql/ddl/ddl_internal.h"
+#include "sql/ddl/event_trigger_ddl.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/grants.h"
 #include "sql/ddl/large_object_ddl.h"
@@ -126,6 +127,7 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_COLLATION: return "collation";
     case OBJECT_ROUTINE: return "function";
     case OBJECT_EXTENSION: return "extension";
+    case OBJECT_EVENT_TRIGGER: return "event trigger";
     case OBJECT_LARGE: return "large object";
     default: return "table";
     }
@@ -195,6 +197,12 @@ bool ddl_find_granted(struct ddl *ddl, const PgQuery__RangeVar *name, enum objec
                       const struct relation **out)
 {
     return find_of_kind(ddl, name, kind, false, out) && *out != NULL && ddl_check_privilege(ddl, *out, privilege);
+}
+
+bool ddl_find_maintained(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind,
+                         const struct relation **out)
+{
+    return find_of_kind(ddl, name, kind, false, out) && *out != NULL && ddl_check_maintainer(ddl, *out);
 }
 
 bool ddl_find_enum(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, const struct relation **out)
@@ -458,7 +466,6 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         const char *name;
     } names[] = {
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
-        {PG_QUERY__NODE__NODE_CREATE_EVENT_TRIG_STMT, "CREATE EVENT TRIGGER"},
         {PG_QUERY__NODE__NODE_CREATE_OP_CLASS_STMT, "CREATE OPERATOR CLASS"},
         {PG_QUERY__NODE__NODE_SEC_LABEL_STMT, "SECURITY LABEL"},
         {PG_QUERY__NODE__NODE_DEFINE_STMT, "creating an operator, a base type or an object of text search"},
@@ -488,7 +495,6 @@ static const char *tag_of_idle_drop(const PgQuery__Node *node)
     switch (NODE_IS(node, DROP_STMT) && node->drop_stmt->missing_ok ? node->drop_stmt->remove_type
                                                                     : OBJECT_TYPE(TABLE)) {
     case OBJECT_TYPE(RULE): return "DROP RULE";
-    case OBJECT_TYPE(EVENT_TRIGGER): return "DROP EVENT TRIGGER";
     case OBJECT_TYPE(FDW): return "DROP FOREIGN DATA WRAPPER";
     case OBJECT_TYPE(FOREIGN_SERVER): return "DROP SERVER";
     case OBJECT_TYPE(FOREIGN_TABLE): return "DROP FOREIGN TABLE";
@@ -512,6 +518,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     if (large_object_statement_tag(node) != NULL) return large_object_statement_tag(node);
     if (publication_statement_tag(node) != NULL) return publication_statement_tag(node);
     if (subscription_statement_tag(node) != NULL) return subscription_statement_tag(node);
+    if (event_trigger_statement_tag(node) != NULL) return event_trigger_statement_tag(node);
     if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
     if (statistics_statement_tag(node) != NULL) return statistics_statement_tag(node);
@@ -559,6 +566,13 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     }
 }
 
+const char *ddl_statement_tag(struct sql_txn *txn, const PgQuery__Node *node)
+{
+    struct sql_error ignored;
+    struct ddl ddl = ddl_begin(txn, &ignored);
+    return tag_of(&ddl, node);
+}
+
 static bool run_alter_sequence(struct ddl *ddl, const PgQuery__AlterSeqStmt *node)
 {
     const struct relation *sequence;
@@ -574,6 +588,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     if (publication_statement_tag(node) != NULL)
         return ddl_check_administrator(ddl) && publication_statement_run(ddl, node);
     if (subscription_statement_tag(node) != NULL) return subscription_statement_run(ddl, node);
+    if (event_trigger_statement_tag(node) != NULL) return event_trigger_statement_run(ddl, node);
     if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
     if (statistics_statement_tag(node) != NULL) return statistics_statement_run(ddl, node);

@@ -15,6 +15,7 @@ struct sql_txn;
 
 /* Writes the command tag, of at most COMMAND_TAG_BYTES. A statement that Cairn lacks is error 0A000. */
 bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql_error *err);
+const char *ddl_statement_tag(struct sql_txn *txn, const PgQuery__Node *node); /* NULL for such a statement */
 
 bool ddl_before_commit(struct sql_txn *txn, struct sql_error *err); /* ON COMMIT of temporary tables */
 bool ddl_drop_temporary(struct sql_txn *txn, struct sql_error *err);

@@ -7,6 +7,7 @@
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/past_grants.h"
+#include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl_internal.h"
@@ -91,7 +92,7 @@ static void choose_grantor(struct sql_txn *txn, const struct relation *object, s
 bool grants_begin_change(struct sql_txn *txn, const struct relation *object, const PgQuery__GrantStmt *node,
                          unsigned privileges, int16_t column, struct grant_change *out, struct sql_error *err)
 {
-    unsigned held = privileges_held(txn, object), all = privileges_all_on(object->kind);
+    unsigned held = privileges_held(txn, object), all = privileges_possible_on(object->kind);
     *out = (struct grant_change){node->is_grant,
                                  node->grant_option,
                                  node->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE,
@@ -189,7 +190,7 @@ bool grants_apply(struct sql_txn *txn, struct relation *object, struct stored_gr
 static void remove_grants_of_dropped_roles(struct sql_txn *txn, struct relation *object)
 {
     const struct policy *policy = grants_policy(txn);
-    unsigned kept = MAY_OWN | grant_options_for(privileges_all_on(object->kind));
+    unsigned kept = MAY_OWN | grant_options_for(privileges_possible_on(object->kind));
     for (size_t i = data_is_being_restored(data_of(txn->data)) ? 0 : object->grant_count; i-- > 0;) {
         const struct stored_grant *grant = &object->grants[i];
         if (grant->role_id != 0 && grant->role_id <= policy->last_role_id && (grant->privileges & kept) == 0 &&
@@ -215,11 +216,13 @@ static bool store_change(struct sql_txn *txn, const struct relation *object, str
 static bool grant_for(struct sql_txn *txn, const char *grantee, struct grant_change change, struct stored_grant *out,
                       struct sql_error *err)
 {
-    *out = (struct stored_grant){privileges_role_id(txn, grantee), grantee, grant_change_bits(change), change.grantor,
+    *out = (struct stored_grant){grantee_id(txn, grantee), grantee, grant_change_bits(change), change.grantor,
                                  change.column};
     if (change.is_listed) out->privileges |= LISTED_MARKS;
     if (*grantee == 0 && change.add && change.option)
         return sql_fail(err, "0LP01", "grant options can only be granted to roles");
+    if (out->role_id > PREDEFINED_ROLE_IDS && change.add && change.option)
+        return sql_unsupported(err, "a grant option for a predefined role");
     if (*grantee == 0 || out->role_id != 0) return true;
     out->privileges = 0; /* without users, the one that logged in is no role, and may do everything */
     return strcmp(grantee, sql_settings_get(txn->settings, "cairn.login", NULL)) == 0 ||
@@ -271,7 +274,7 @@ bool grants_note_bulk(struct sql_txn *txn, const PgQuery__GrantStmt *node, uint3
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
         bool is_public = grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC;
         const char *role = is_public ? "" : ddl_role_name(txn, grantee);
-        if (is_public || privileges_role_id(txn, role) != 0)
+        if (is_public || grantee_id(txn, role) != 0)
             ok = past_grants_note(txn, (struct bulk_revocation){namespace_oid, (char)kind, revoked, role}, err);
     }
     return ok;

@@ -106,7 +106,7 @@ static bool fill_again(struct ddl *ddl, const struct relation *view)
 bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStmt *node)
 {
     const struct relation *found;
-    if (!ddl_find(ddl, node->relation, OBJECT_MATERIALIZED_VIEW, false, &found)) return false;
+    if (!ddl_find_maintained(ddl, node->relation, OBJECT_MATERIALIZED_VIEW, &found)) return false;
     if (node->concurrent && node->skip_data)
         return sql_fail(ddl->err, "42601", "CONCURRENTLY and WITH NO DATA options cannot be used together");
     if (node->concurrent && found->unpopulated)

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "sql/branch/branch.h"
+#include "sql/catalog/database_comment.h"
 #include "sql/catalog/privileges.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/database_home.h"
@@ -372,6 +373,8 @@ bool comment_on(struct ddl *ddl, const PgQuery__CommentStmt *node)
     const char *part = "";
     if (node->objtype == OBJECT_TYPE(EXTENSION) && strcmp(string_of(node->object), "plpgsql") == 0)
         return true; /* dumps of old servers set the comment that it has anyway */
+    if (node->objtype == OBJECT_TYPE(DATABASE))
+        return database_comment_write(ddl->txn, string_of(node->object), node->comment, ddl->err);
     if (!find_commented(ddl, node, &found, &part) || !ddl_check_owner(ddl, found)) return false;
     struct relation *object = ddl_edit(ddl, found->oid);
     if (object == NULL) return false;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/owners.h"
 
+#include "sql/catalog/event_trigger.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/routine.h"
@@ -26,6 +27,7 @@ static bool owns(struct ddl *ddl, const struct relation *object)
 bool ddl_check_owner(struct ddl *ddl, const struct relation *object)
 {
     if (object == NULL) return true;
+    touched_objects_add(ddl->txn, object->oid, true);
     if (owns(ddl, object) || (ddl->drops && owns(ddl, ddl_object(ddl, object->namespace_oid)))) return passed(ddl);
     return sql_fail(ddl->err, "42501", "permission denied: must be owner of %s %s",
                     ddl_kind_name(relation_shown_kind(object)), object->name);
@@ -38,6 +40,11 @@ bool ddl_check_privilege(struct ddl *ddl, const struct relation *object, unsigne
         return passed(ddl);
     return sql_fail(ddl->err, "42501", "permission denied for %s %s", ddl_kind_name(relation_shown_kind(object)),
                     object->name);
+}
+
+bool ddl_check_maintainer(struct ddl *ddl, const struct relation *table)
+{
+    return (privileges_held(ddl->txn, table) & MAY_MAINTAIN) != 0 ? passed(ddl) : ddl_check_owner(ddl, table);
 }
 
 bool ddl_check_in_database(struct ddl *ddl, unsigned privilege)

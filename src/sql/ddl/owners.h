@@ -9,6 +9,10 @@
 /* These fail with 42501. */
 bool ddl_check_owner(struct ddl *ddl, const struct relation *object);                         /* NULL passes */
 bool ddl_check_privilege(struct ddl *ddl, const struct relation *object, unsigned privilege); /* or on any column */
+bool ddl_check_maintainer(struct ddl *ddl, const struct relation *table);                     /* or its owner */
+/* As ddl_find, with that check. */
+bool ddl_find_maintained(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind,
+                         const struct relation **out);
 bool ddl_check_in_database(struct ddl *ddl, unsigned privilege);
 bool ddl_check_administrator(struct ddl *ddl);
 /* Whoever decides what a SECURITY DEFINER routine does must have its owner's rights, which reach beyond the database. */

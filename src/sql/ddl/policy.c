@@ -6,6 +6,7 @@
 
 #include "sql/bind/updatable.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/project_scope.h"
 
@@ -68,7 +69,7 @@ static bool set_roles(struct ddl *ddl, struct relation *object, PgQuery__Node *c
             break;
         }
         const char *name = *role->rolename != 0 ? project_role_name(ddl->txn, role->rolename) : ddl->txn->names.user;
-        if (privileges_role_id(ddl->txn, name) == 0 && strcmp(name, ddl->txn->names.user) != 0)
+        if (grantee_id(ddl->txn, name) == 0 && strcmp(name, ddl->txn->names.user) != 0)
             return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", name);
         *OBJECT_APPEND(object, policy->roles, policy->role_count) = object_text(object, name);
     }

@@ -315,10 +315,19 @@ static bool rename_publication(struct ddl *ddl, const PgQuery__RenameStmt *node)
     return ddl_store(ddl, object);
 }
 
+static bool comment_on_publication(struct ddl *ddl, const PgQuery__CommentStmt *node)
+{
+    struct relation *object = edit_publication(ddl, string_of(node->object));
+    if (object == NULL) return false;
+    object->comment = *node->comment != 0 ? object_text(object, node->comment) : NULL;
+    return ddl_store(ddl, object);
+}
+
 const char *publication_statement_tag(const PgQuery__Node *node)
 {
     if (NODE_IS(node, CREATE_PUBLICATION_STMT)) return "CREATE PUBLICATION";
     if (NODE_IS(node, DROP_STMT) && node->drop_stmt->remove_type == OBJECT_TYPE(PUBLICATION)) return "DROP PUBLICATION";
+    if (NODE_IS(node, COMMENT_STMT) && node->comment_stmt->objtype == OBJECT_TYPE(PUBLICATION)) return "COMMENT";
     bool alters = NODE_IS(node, ALTER_PUBLICATION_STMT) ||
                   (NODE_IS(node, RENAME_STMT) && node->rename_stmt->rename_type == OBJECT_TYPE(PUBLICATION)) ||
                   (NODE_IS(node, ALTER_OWNER_STMT) && node->alter_owner_stmt->object_type == OBJECT_TYPE(PUBLICATION));
@@ -332,6 +341,7 @@ bool publication_statement_run(struct ddl *ddl, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_ALTER_PUBLICATION_STMT: return alter_publication(ddl, node->alter_publication_stmt);
     case PG_QUERY__NODE__NODE_DROP_STMT: return drop_publications(ddl, node->drop_stmt);
     case PG_QUERY__NODE__NODE_RENAME_STMT: return rename_publication(ddl, node->rename_stmt);
+    case PG_QUERY__NODE__NODE_COMMENT_STMT: return comment_on_publication(ddl, node->comment_stmt);
     default: return edit_publication(ddl, string_of(node->alter_owner_stmt->object)) != NULL; /* it has no owner */
     }
 }

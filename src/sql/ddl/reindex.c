@@ -306,7 +306,7 @@ static bool find_target(struct ddl *ddl, const PgQuery__ReindexStmt *node, struc
     if (table->kind != OBJECT_TABLE && table->kind != OBJECT_VIRTUAL)
         return sql_fail(ddl->err, "42809", "\"%s\" is not a table or materialized view", name->relname);
     *out = (struct rebuild){table->oid, index != NULL ? index->oid : 0};
-    return ddl_check_owner(ddl, table);
+    return ddl_check_maintainer(ddl, table);
 }
 
 bool reindex(struct ddl *ddl, const PgQuery__ReindexStmt *node)

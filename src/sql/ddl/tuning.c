@@ -3,6 +3,7 @@
 #include "sql/ddl/tuning.h"
 
 #include "sql/catalog/partitions.h"
+#include "sql/ddl/owners.h"
 
 #define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
 
@@ -114,7 +115,7 @@ bool tuning_cluster(struct ddl *ddl, const PgQuery__ClusterStmt *node)
 {
     const struct relation *found;
     if (node->relation == NULL) return sql_txn_check_alone(ddl->txn, "CLUSTER", ddl->err);
-    if (!ddl_find(ddl, node->relation, 0, false, &found)) return false;
+    if (!ddl_find_maintained(ddl, node->relation, 0, &found)) return false;
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);
     for (size_t i = 0; i < found->index_count; i++)
         if (found->indexes[i].clustered &&

@@ -6,6 +6,7 @@
 #include "env/fiber.h"
 #include "env/fiber_times.h"
 #include "sql/bind/bind.h"
+#include "sql/bind/bind_xmin.h"
 #include "sql/bind/tokens.h"
 #include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
@@ -148,7 +149,7 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
     if (explains) node = node->explain_stmt->query;
     if (explains && node->node_case == PG_QUERY__NODE__NODE_SELECT_STMT && node->select_stmt->into_clause != NULL)
         return sql_unsupported(builder->error, "EXPLAIN of SELECT INTO");
-    if (!bind_statement(builder, node, options, statement)) return false;
+    if (!bind_statement(builder, node, options, statement) || !bind_check_xmin(statement, builder->error)) return false;
     if (values != NULL && !take_values(builder, &statement->description, values)) return false;
     if (!options->describe_only && !plan_finish(builder, statement->plan, statement->results, statement->modifying_ctes,
                                                 statement->modifying_cte_count, &query->plan))

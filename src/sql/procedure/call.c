@@ -546,6 +546,22 @@ static bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, s
     return true;
 }
 
+static bool routine_fire_event(struct sql_txn *txn, uint32_t routine_oid, const char *event, const char *tag,
+                               struct sql_error *err)
+{
+    struct compiled *compiled = find_compiled(txn, routine_oid, NULL, err);
+    if (compiled == NULL) return false;
+    struct routine_frame *frame = frame_push(txn, compiled, err);
+    struct variable *special = &frame->variables[compiled->program.first_special];
+    special[0] = (struct variable){{TYPE_TEXT, -1}, value_string(event)};
+    special[1] = (struct variable){{TYPE_TEXT, -1}, value_string(tag)};
+    struct role_scope scope;
+    bool ok = role_scope_enter(&scope, txn, SCOPE_EVENT, compiled->object, err) && frame_run_body(frame);
+    ok = role_scope_leave(&scope, txn, ok, err);
+    frame_pop(frame, NULL, NULL);
+    return ok;
+}
+
 static int routine_trigger_depth(const struct sql_txn *txn)
 {
     int depth = (int)txn->storage->actions;
@@ -651,6 +667,7 @@ const struct routine_runner procedure_runner = {
     .call = routine_call,
     .next = routine_next,
     .fire = routine_fire,
+    .fire_event = routine_fire_event,
     .built_in_trigger_named = built_in_trigger_named,
     .built_in_trigger_name = built_in_trigger_name,
     .validate = routine_validate,

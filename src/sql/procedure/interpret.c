@@ -1,5 +1,6 @@
 /* interpret.c - runs the statements of a PL/pgSQL body.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/value/added_types.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/procedure/frame_internal.h"
 
@@ -305,7 +306,7 @@ bool frame_interpret(struct routine_frame *frame)
     enum flow flow = run_steps(frame, frame->compiled->program.body);
     if (flow != FLOW_NEXT || routine->returns_set) return flow != FLOW_ERROR;
     frame->step = NULL;
-    bool needs_return = routine->result != TYPE_VOID;
+    bool needs_return = routine->result != TYPE_VOID && routine->result != TYPE_EVENT_TRIGGER;
     for (size_t i = 0; i < routine->parameter_count; i++) needs_return &= !parameter_is_output(&routine->parameters[i]);
     return needs_return ? sql_fail(frame->err, "2F005", "control reached end of function without RETURN")
                         : frame_add_outputs(frame);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "env/fiber.h"
+#include "scalar/value/added_types.h"
 #include "sql/procedure/parser_internal.h"
 
 enum { NESTING_MAX = 500, PARSER_STACK_BYTES = 32 << 10 };
@@ -312,7 +313,7 @@ static void parse_return(struct body_parser *parser, struct step *step)
     else if (body_accept(parser, "query")) step->kind = STEP_RETURN_QUERY;
     if (step->kind != STEP_RETURN && !routine->returns_set)
         body_fail(parser, "42804", "cannot use RETURN NEXT or RETURN QUERY in a non-SETOF function");
-    bool takes_value = !has_outputs && routine->result != TYPE_VOID &&
+    bool takes_value = !has_outputs && routine->result != TYPE_VOID && routine->result != TYPE_EVENT_TRIGGER &&
                        routine->returns_set == (step->kind == STEP_RETURN_NEXT);
     if (step->kind == STEP_RETURN_QUERY) parse_query(parser, &step->query, ";");
     else if (takes_value) step->value = body_expression(parser, ";");

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "scalar/value/added_types.h"
 #include "sql/procedure/parser_internal.h"
 
 enum { SHORT_BODY_ITEMS = 64 };
@@ -317,6 +318,9 @@ static void declare_parameters(struct body_parser *parser)
         "tg_relid", "tg_relname", "tg_table_name", "tg_table_schema", "tg_nargs", "tg_argv"};
     for (size_t i = 0; routine->result == TYPE_TRIGGER && i < SPECIAL_COUNT; i++)
         body_declare(parser, (struct declaration){specials[i]});
+    if (routine->result != TYPE_EVENT_TRIGGER) return;
+    body_declare(parser, (struct declaration){"tg_event"});
+    body_declare(parser, (struct declaration){"tg_tag"});
 }
 
 static void parse_options(struct body_parser *parser)

@@ -11,7 +11,7 @@
 
 #include "sql/catalog/slots.h"
 
-enum { BLOCK_BYTES = 1 << 20, LSNS_PER_STEP = STREAMED_COMMIT_STEP - 2, LOGICAL_MESSAGE_LSN_AT = 2 };
+enum { BLOCK_BYTES = 1 << 20, LSNS_PER_STEP = STREAMED_COMMIT_STEP - 2, LOGICAL_MESSAGE_LSN_AT = 2, BEGIN_ID_AT = 17 };
 
 static bool gets_lsn(struct bytes message) { return message.p[0] != 'R' && message.p[0] != 'Y'; }
 
@@ -49,6 +49,7 @@ static bool send_block(struct outgoing *o, hlc_t ts, uint64_t following, struct 
         struct bytes message = reader_lp(&o->run.unread);
         uint64_t lsn = gets_lsn(message) ? lsn_of(ts, --o->count + following) : 0;
         if (message.p[0] == 'M') put_be64((uint8_t *)message.p + LOGICAL_MESSAGE_LSN_AT, lsn);
+        if (message.p[0] == 'B') put_be32((uint8_t *)message.p + BEGIN_ID_AT, o->transaction_id);
         if (!o->client.send(o->client.ctx, lsn, message, err) || !sql_txn_poll(o->txn, err)) return false;
     }
     return true;

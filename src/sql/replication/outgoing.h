@@ -12,7 +12,8 @@
 struct outgoing {
     struct sql_txn *txn;
     struct pgoutput_client client;
-    uint64_t count; /* of the messages that get an LSN: descriptions of tables and types do not */
+    uint64_t count;          /* of the messages that get an LSN: descriptions of tables and types do not */
+    uint32_t transaction_id; /* for BEGIN; set it before outgoing_send */
     struct spill_run run;
     struct spill_file file;
 };

@@ -29,7 +29,7 @@ struct pgoutput {
     struct arena schema_arena, row_arena;
     struct buf message;
     struct unique_updates held;
-    bool began;
+    bool began, sends_if_empty;
 };
 
 /* ---- options ---- */
@@ -128,13 +128,12 @@ static bool send_message(struct pgoutput *p, struct sql_error *err) { return que
 
 static bool begin(struct pgoutput *p, hlc_t ts, struct sql_error *err)
 {
-    enum { FIRST_XID = 3 };
     if (p->began) return true;
     p->began = true;
     buf_put_u8(&p->message, 'B');
     buf_put_be64(&p->message, ts);
     put_time(&p->message, ts);
-    buf_put_be32(&p->message, (uint32_t)(ts % (UINT32_MAX - FIRST_XID - 1)) + FIRST_XID);
+    buf_put_be32(&p->message, 0); /* outgoing_send puts the id here */
     return send_message(p, err);
 }
 
@@ -311,9 +310,17 @@ static bool row(void *ctx, hlc_t ts, const struct changed_row *change, struct sq
     return held || send_row(p, ts, &sent, err);
 }
 
+static void identified(void *ctx, struct stream_id id)
+{
+    struct pgoutput *p = ctx;
+    p->transaction.transaction_id = id.number;
+    p->sends_if_empty = id.begins_watch;
+}
+
 static bool committed(void *ctx, hlc_t ts, struct sql_error *err)
 {
     struct pgoutput *p = ctx;
+    if (p->sends_if_empty && !begin(p, ts, err)) return false;
     return send_held(p, ts, err) && commit(p, ts, err) && outgoing_send(&p->loose, ts, p->transaction.count, err) &&
            outgoing_send(&p->transaction, ts, 0, err);
 }
@@ -359,7 +366,7 @@ static bool truncated(void *ctx, hlc_t ts, struct truncation truncation, struct 
 
 struct row_change_sink pgoutput_sink(struct pgoutput *p)
 {
-    return (struct row_change_sink){p, wants, row, truncated, committed, schema_changed, logical_message};
+    return (struct row_change_sink){p, wants, row, truncated, committed, schema_changed, logical_message, identified};
 }
 
 bool pgoutput_new(struct sql_txn *txn, const struct pgoutput_option *options, size_t count,

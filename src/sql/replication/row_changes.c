@@ -45,6 +45,7 @@ struct row_changes {
     hlc_t reported;            /* `done` before that transaction began: its changes get the LSNs in between */
     hlc_t surveyed_to;         /* `schema_changes` has all up to here */
     struct buf schema_changes; /* hlc_t: those still to come, the latest first */
+    struct stream_ids ids;
 };
 
 hlc_t row_changes_done(const struct row_changes *c) { return c->open_ts != 0 ? c->reported : c->done; }
@@ -255,6 +256,7 @@ static bool take_message(struct row_changes *c, struct reader in, struct sql_err
 
 static bool pass_on(struct row_changes *c, const struct data_version *v, struct sql_error *err)
 {
+    if (v->table == c->txn->database->table) stream_ids_note(&c->ids, v);
     if (v->origin == ORIGIN_JOURNALED) return true;
     if (v->origin == ORIGIN_NET_EFFECT || v->origin == ORIGIN_WRITE) {
         const struct relation *table = map_get(&c->tables,
@@ -290,6 +292,7 @@ static bool begin_transaction(struct row_changes *c, hlc_t ts, bool *out_reopene
 static bool end_transaction(struct row_changes *c, bool *out_reopened, struct sql_error *err)
 {
     struct schema_view *before = c->before;
+    if (c->sink.identified != NULL) c->sink.identified(c->sink.ctx, stream_ids_finish(&c->ids, c->open_ts));
     if ((before != NULL && !give_new_storage(c, err)) || !c->sink.committed(c->sink.ctx, c->open_ts, err)) return false;
     c->done = c->open_ts;
     c->open_ts = 0;
@@ -346,7 +349,10 @@ bool row_changes_open(struct sql_txn *txn, hlc_t after, struct row_change_sink s
                               .past = data_session_fork(txn->side),
                               .done = after,
                               .surveyed_to = after};
-    if (!adopt_schema(c, &reopened, err)) {
+    enum status st = sink.identified != NULL
+                         ? stream_ids_start(&c->ids, c->past, txn->database->table, after, &txn->data_error)
+                         : ST_OK;
+    if (!sql_txn_ok(txn, st, err) || !adopt_schema(c, &reopened, err)) {
         row_changes_close(c);
         return false;
     }

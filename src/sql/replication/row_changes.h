@@ -8,6 +8,7 @@
 #define CAIRN_SQL_REPLICATION_ROW_CHANGES_H
 
 #include "data/changes/versions.h"
+#include "sql/replication/stream_ids.h"
 #include "sql/storage/journaling.h"
 
 /* The rows are stored ones, for row_decode; p == NULL: there is none. */
@@ -35,6 +36,7 @@ struct row_change_sink {
     bool (*committed)(void *ctx, hlc_t ts, struct sql_error *err); /* also after a transaction that gave nothing */
     void (*schema_changed)(void *ctx);                             /* the tables that were given so far may be gone */
     bool (*message)(void *ctx, hlc_t ts, const struct logical_message *message, struct sql_error *err); /* or NULL */
+    void (*identified)(void *ctx, struct stream_id id); /* just before `committed`; or NULL */
 };
 
 struct row_changes;

@@ -101,7 +101,7 @@ static void put_whole_session(const struct sql_session *session, struct buf *out
 {
     put_session(session, out);
     answer_put_number(out, session->state_changed_us);
-    answer_put_number_if(out, session->transaction.id != 0, (uint32_t)session->transaction.id);
+    answer_put_number_if(out, session->txn->ids.own != 0, (uint32_t)session->txn->ids.own);
 }
 
 /* ---- the clients of other protocols ---- */

@@ -311,8 +311,9 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
     }
     /* A lock compares a row with the snapshot, so a statement that takes locks does not read at a weaker level. */
     if (session->settings.level.kind != LEVEL_STRONG)
-        data_set_level(session->txn->data,
-                       description->writes ? (struct level){.kind = LEVEL_STRONG} : session->settings.level);
+        data_set_level(session->txn->data, description->writes || description->models.transaction_ids
+                                               ? (struct level){.kind = LEVEL_STRONG}
+                                               : session->settings.level);
     if (session->txn->storage->streaming) offer_load(session->txn, description);
     session->txn->run->read_at = 0;
     session->txn->run->read_latest = description->point && !description->calls_routines &&
@@ -320,8 +321,10 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
                                      session->settings.isolation == SQL_READ_COMMITTED && !session->txn->historic;
     return (!description->writes || !writes_lasting ||
             sql_txn_check_writable(session->txn, command_of(description), err)) &&
-           model_reads_begin(session->txn, description, err) && snapshot_placed_tables(session, run, err) &&
-           note_ctids(session->txn, description, err);
+           model_reads_begin(session->txn, description, err) &&
+           (!description->models.transaction_ids || txn_snapshot_time(session->txn->data) != 0 ||
+            storage_snapshot_all(session->txn, err)) &&
+           snapshot_placed_tables(session, run, err) && note_ctids(session->txn, description, err);
 }
 
 static bool next_batch(struct sql_session *session, struct portal *portal, struct sql_error *err)

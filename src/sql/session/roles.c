@@ -10,6 +10,7 @@
 #include "scalar/value/datetime.h"
 #include "sql/bind/grammar.h"
 #include "sql/catalog/past_grants.h"
+#include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/setting_rights.h"
@@ -248,6 +249,7 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
         {"truncate", OBJECT_TYPE(TABLE), MAY_TRUNCATE},
         {"references", OBJECT_TYPE(TABLE), MAY_REFERENCE},
         {"trigger", OBJECT_TYPE(TABLE), MAY_TRIGGER},
+        {"maintain", OBJECT_TYPE(TABLE), MAY_MAINTAIN},
         {"usage", OBJECT_TYPE(TABLE), MAY_USE_SCHEMA}, /* see grant_on */
         {"", OBJECT_TYPE(SEQUENCE), MAY_READ | MAY_INSERT | MAY_UPDATE},
         {"select", OBJECT_TYPE(SEQUENCE), MAY_READ},
@@ -280,6 +282,10 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
                        : sql_fail(statement->err, "0LP01", "invalid privilege type %s for this kind of object", name);
         *out |= rows[row].privileges;
     }
+    if (node->objtype == OBJECT_TYPE(TABLE) && !node->is_grant && node->n_privileges == 0) *out |= MAY_MAINTAIN;
+    if (node->objtype == OBJECT_TYPE(TABLE) && node->is_grant && (*out & MAY_MAINTAIN) != 0 &&
+        !gate_has_feature(data_gate(statement->session->engine->options.data), FEATURE_MORE_SQL_OBJECTS))
+        return sql_fail(statement->err, "0A000", "MAINTAIN: not until all nodes are upgraded");
     /* In a project ALL gives what it does in PostgreSQL. REVOKE ALL still takes whatever was granted in other ways. */
     if (node->objtype == OBJECT_TYPE(DATABASE) && node->is_grant && sql_txn_is_in_project(statement->session->txn))
         *out &= MAY_CONNECT | MAY_CREATE | MAY_CREATE_TEMPORARY;
@@ -356,6 +362,7 @@ static bool let_connect(struct role_statement *statement, const char *role, cons
 {
     struct access_object object = {ON_DATABASE, database};
     return (in_policy(statement, role, object) & MAY_CONNECT) != 0 || is_unlisted_user(statement, role) ||
+           grantee_is_predefined(statement->session->txn, role) ||
            add(statement,
                (struct policy_change){.verb = POLICY_GRANT, .role = role, .object = object, .privileges = MAY_CONNECT});
 }
@@ -421,7 +428,7 @@ static bool grant_to(struct role_statement *statement, const PgQuery__GrantStmt 
 {
     struct sql_txn *txn = statement->session->txn;
     const struct relation *object = schema_object(&txn->names, oid);
-    bool gives_connect = change.add && administers_cluster(statement);
+    bool gives_connect = change.add && administers_cluster(statement) && !grantee_is_predefined(txn, role);
     struct policy_change listed = {.verb = change.add ? POLICY_GRANT : POLICY_REVOKE,
                                    .role = role,
                                    .object = privileges_object(txn, object),
@@ -561,7 +568,7 @@ static bool store_on_database(struct role_statement *statement, const char *name
     if (!database_open(txn, name, &database, statement->err)) /* the policy's grants go by name, and need none */
         return set == 0 && strcmp(statement->err->sqlstate, "3D000") == 0;
     if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &list, statement->err)) return false;
-    struct default_entry like = {database->oid, {privileges_role_id(txn, grantee), grantee}, .name = ""};
+    struct default_entry like = {database->oid, {grantee_id(txn, grantee), grantee}, .name = ""};
     if (*grantee != 0 && like.grant.role_id == 0)
         return sql_fail(statement->err, "42704", "role \"%s\" does not exist", grantee);
     unsigned *held = &defaults_entry(txn, &list, like)->grant.privileges;
@@ -584,6 +591,8 @@ static bool grant_on_database(struct role_statement *statement, const PgQuery__G
         return sql_unsupported(statement->err, "WITH GRANT OPTION on a database");
     if (*role == 0 && node->is_grant && listed.privileges != 0 && access_is_locked(statement->access))
         return sql_unsupported(statement->err, "a grant of CONNECT or ALL on a database to PUBLIC");
+    if (listed.privileges != 0 && grantee_is_predefined(statement->session->txn, role))
+        return sql_unsupported(statement->err, "CONNECT or ALL on a database for a predefined role");
     if (*role != 0 && listed.privileges != 0 && !add(statement, listed)) return false;
     if (statement->is_transactional && !node->is_grant && (privileges & MAY_CONNECT) != 0 &&
         !listed_end_connect(statement->session->txn, role, name, statement->err))
@@ -910,13 +919,13 @@ static bool change_defaults(struct role_statement *statement, const PgQuery__Gra
     unsigned asked = MAY_EXECUTE;
     bool of_routines = is_on_routines(node);
     if (!of_routines && !read_privileges(statement, node, &asked)) return false;
-    if ((asked & ~privileges_all_on((enum object_kind)target.object_kind)) != 0)
+    if ((asked & ~privileges_possible_on((enum object_kind)target.object_kind)) != 0)
         return sql_fail(statement->err, "0LP01", "invalid privilege type for this kind of object");
     for (size_t i = 0; i < node->n_grantees; i++) {
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
         const char *role = is_public(grantee) ? "" : role_name(statement, grantee);
         if (is_unlisted_user(statement, role)) continue;
-        target.grant = (struct stored_grant){privileges_role_id(txn, role), role};
+        target.grant = (struct stored_grant){grantee_id(txn, role), role};
         if (*role != 0 && target.grant.role_id == 0)
             return sql_fail(statement->err, "42704", "role \"%s\" does not exist", role);
         bool inverted = of_routines && *role == 0; /* see struct default_entry */
@@ -928,7 +937,9 @@ static bool change_defaults(struct role_statement *statement, const PgQuery__Gra
         if (*role == 0 && node->grant_option) continue;
         inverted |= default_is_of_owner(&target);
         if (inverted && node->grant_option && !node->is_grant) continue; /* an owner always has the options */
-        unsigned privileges = inverted ? asked
+        if (node->grant_option && node->is_grant && grantee_is_predefined(txn, role))
+            return sql_unsupported(statement->err, "a grant option for a predefined role");
+        unsigned privileges = inverted ? asked & ~(unsigned)MAY_MAINTAIN
                                        : grant_change_bits((struct grant_change){node->is_grant, node->grant_option,
                                                                                  .privileges = asked});
         unsigned *held = &defaults_entry(txn, list, target)->grant.privileges;

@@ -10,6 +10,7 @@
 #include "scalar/value/xid8.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/setting_rights.h"
+#include "sql/catalog/transaction_ids.h"
 #include "sql/session/activity.h"
 #include "sql/session/background_reader.h"
 #include "sql/session/blocking.h"
@@ -229,18 +230,13 @@ static bool sleep_seconds(struct call *call, const struct value *arguments, stru
                       call->context->error);
 }
 
-/* From a counter of the database, so that ids rise and are never given twice. */
 static bool transaction_id(struct call *call, const struct value *arguments, struct value *out)
 {
-    struct sql_session *session = session_of(call);
-    struct catalog_key key;
-    enum status st = ST_OK;
-    if (session->transaction.id == 0)
-        st = data_sequence(session->txn->side, session->txn->database->table, catalog_key(&key, PREFIX_OID_COUNTER, 2),
-                           1, &session->transaction.id, &session->txn->data_error);
-    *out = call->function->result == TYPE_XID8 ? xid8_value(call->context->arena, (uint64_t)session->transaction.id)
-                                               : value_int(session->transaction.id);
-    return sql_txn_ok(session->txn, st, call->context->error);
+    struct sql_txn *txn = session_of(call)->txn;
+    if (!transaction_id_assign(txn, call->context->error)) return false;
+    *out = call->function->result == TYPE_XID8 ? xid8_value(call->context->arena, txn->ids.own)
+                                               : value_int((int64_t)txn->ids.own);
+    return true;
 }
 
 /* In PostgreSQL the first write assigns the id. */
@@ -248,8 +244,7 @@ static bool assigned_id(struct call *call, const struct value *arguments, struct
 {
     const struct sql_session *session = session_of(call);
     *out = value_null();
-    return (session->transaction.id == 0 && !txn_has_written(session->txn->data)) ||
-           transaction_id(call, arguments, out);
+    return (session->txn->ids.own == 0 && !txn_has_written(session->txn->data)) || transaction_id(call, arguments, out);
 }
 
 /* ---- advisory locks ---- */

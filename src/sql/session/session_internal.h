@@ -150,7 +150,6 @@ struct sql_transaction {
     bool used;    /* a statement has run in it */
     bool limited; /* the timer of transaction_timeout runs */
     bool several; /* it is that of a simple query with several statements */
-    int64_t id;   /* txid_current; 0: not asked for */
     struct buf savepoints;
     struct descriptors *descriptors; /* of large objects; NULL until one is opened */
     hlc_t imported_snapshot;         /* by SET TRANSACTION SNAPSHOT; or 0 */
@@ -184,6 +183,7 @@ struct sql_session {
     struct buf audited_statements, audited_texts; /* audit_ddl.c */
     char client[64];                              /* HOST:PORT; or empty */
     struct wait_graph *wait_graph;                /* blocking.c; or NULL */
+    const struct firing_event *firing_event;      /* event_triggers.c; or NULL */
 
     struct map prepared; /* by a hash of the name */
     struct list portals;

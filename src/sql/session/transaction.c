@@ -9,6 +9,7 @@
 #include "data/txn/snapshot.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
+#include "sql/catalog/transaction_ids.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
 #include "sql/session/large_object_functions.h"
@@ -105,11 +106,12 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
         sql_txn_set_frees_space(session->txn, freed);
         changed_schema = session->txn->catalog.changes.n > 0;
         advisory_before_commit(session);
-        enum status st = ok ? txn_commit(session->txn->data, &session->txn->data_error) : ST_CANCELLED;
+        enum status st = ok ? transaction_id_commit(session->txn) : ST_CANCELLED;
         audit_ddl_commit(session, st);
         ok = ok && sql_txn_ok(session->txn, st, err);
         txn_abort(session->txn->data);
     }
+    transaction_id_release(session->txn);
     bool has_granted = ok && roles_after_commit(session, err);
     if (ok) catalog_announce_grants(session->txn);
     storage_end_transaction(session->txn, ok);
@@ -156,6 +158,7 @@ bool transaction_commit(struct sql_session *session, struct sql_error *err)
 static void abort_data(struct sql_session *session)
 {
     txn_abort(session->txn->data);
+    transaction_id_release(session->txn);
     if (session->txn->catalog.changes.n > 0)
         database_collect_garbage(session->txn->database); /* a placed table that it made */
     storage_end_transaction(session->txn, false);
@@ -183,6 +186,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     ASSERT(session->txn->bottom.alone);
     session->txn->run->irrevocable = true;
     if (!locking_cursors_store(session, err)) return false;
+    if (!commit) transaction_id_abort(session->txn);
     if (!commit) abort_data(session);
     else if (!commit_data(session, err)) return false;
     usage_add_to_database(session->txn, commit ? USAGE_COMMITS : USAGE_ROLLBACKS);
@@ -191,7 +195,6 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     advisory_end_transaction(session);
     descriptors_close_all(session);
     session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
-    session->transaction.id = 0;
     for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
     if (!transaction_enter_without_snapshot(session, err)) return false;
     txn_accept_compatible(session->txn->data, COMPATIBLE_ALL); /* the routine's next statement refreshes the view */
@@ -310,6 +313,7 @@ static bool end_block(struct sql_session *session, bool commit, bool chain, char
     }
     commit = commit && session->transaction.block != BLOCK_FAILED;
     snprintf(tag, COMMAND_TAG_BYTES, "%s", commit ? "COMMIT" : "ROLLBACK");
+    if (!commit) transaction_id_abort(session->txn);
     if (!commit) transaction_abort(session);
     else if (!transaction_commit(session, err)) return false;
     if (!chain) return true;

@@ -15,6 +15,7 @@
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/connection_limits.h"
+#include "sql/session/event_triggers.h"
 #include "sql/session/listen.h"
 #include "sql/session/locking_cursor.h"
 #include "sql/session/node_settings.h"
@@ -402,6 +403,7 @@ static bool run_discard(struct sql_session *session, struct portal *portal, PgQu
 static bool may_lock(struct sql_txn *txn, const struct relation *table, int mode, struct sql_error *err)
 {
     struct sql_error ignored;
+    if (privileges_check_grants(txn, table, MAY_MAINTAIN, &ignored)) return true;
     if (mode == LOCK_MODE_ACCESS_SHARE) return privileges_check_grants(txn, table, MAY_READ, err);
     return (mode < LOCK_MODE_SHARE && privileges_check_grants(txn, table, MAY_INSERT, &ignored)) ||
            privileges_check_grants(txn, table, MAY_DELETE, &ignored) ||
@@ -523,7 +525,7 @@ static bool run_vacuum(struct sql_session *session, struct portal *portal, const
                 if (strcmp(node->rels[i]->vacuum_relation->va_cols[earlier]->string->sval, name) == 0)
                     return sql_fail(err, "42701", "column \"%s\" appears more than once", name);
         }
-        if ((privileges_held(session->txn, table) & MAY_OWN) == 0) {
+        if ((privileges_held(session->txn, table) & (MAY_OWN | MAY_MAINTAIN)) == 0) {
             if (all == NULL)
                 sql_txn_notice(session->txn, "WARNING", "01000", "skipping \"%s\", which only its owner can %s",
                                table->name, node->is_vacuumcmd ? "vacuum" : "analyze");
@@ -704,7 +706,7 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
 {
     const PgQuery__Node *node = portal->statement->node;
     if (!privileges_check_utility(session, node, err) || !check_unrestricted(session->txn, node, err)) return false;
-    if (roles_handles(node)) return roles_run(session, portal, err);
+    if (roles_handles(node)) return event_triggers_surround(session, portal, roles_run, err);
     if (connection_limit_is_altered(node))
         return connection_limit_alter_database(session->txn, node->alter_database_stmt, err) &&
                set_tag(portal, "ALTER DATABASE");
@@ -752,6 +754,6 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
                set_tag(portal, "ALTER SYSTEM");
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT:
         return set_tag(portal, "CHECKPOINT"); /* every commit is durable already */
-    default: return run_ddl(session, portal, err);
+    default: return event_triggers_surround(session, portal, run_ddl, err);
     }
 }

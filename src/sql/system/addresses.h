@@ -3,6 +3,7 @@
 #ifndef CAIRN_SQL_SYSTEM_ADDRESSES_H
 #define CAIRN_SQL_SYSTEM_ADDRESSES_H
 
+#include "sql/catalog/event_trigger.h"
 #include "sql/system/system_internal.h"
 
 struct address {
@@ -12,6 +13,8 @@ struct address {
 
 static inline struct address address_of(const struct relation *object)
 {
+    if (object->kind == OBJECT_EVENT_TRIGGER) return (struct address){OID_PG_EVENT_TRIGGER, object->oid};
+    if (object->kind == OBJECT_PUBLICATION) return (struct address){OID_PG_PUBLICATION, object->oid};
     bool is_type = object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_RANGE ||
                    object->kind == OBJECT_COMPOSITE;
     return is_type ? (struct address){OID_PG_TYPE, object_type_oid(object)}

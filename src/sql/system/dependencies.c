@@ -207,6 +207,10 @@ bool pg_depend_rows(struct system_scan *scan)
             add_query_dependencies(scan, (struct address){OID_PG_POLICY, object->oid, 0}, object);
         if (object->kind == OBJECT_COLLATION || object->kind == OBJECT_PUBLICATION || object->kind == OBJECT_POLICY)
             continue;
+        if (object->kind == OBJECT_EVENT_TRIGGER) {
+            add_dependency(scan, address_of(object), (struct address){OID_PG_PROC, object->depends_on[0], 0}, 'n');
+            continue;
+        }
         add_routine_dependencies(scan, object);
         if (object->part_of != 0)
             add_dependency(scan, (struct address){object->routine != NULL ? OID_PG_PROC : OID_PG_TYPE, object->oid, 0},

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/release.h"
 #include "scalar/func/extension.h"
+#include "sql/catalog/event_trigger.h"
 #include "sql/catalog/extension_files.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/txn.h"
@@ -192,6 +193,7 @@ static void add_stored_dependent(struct system_scan *scan, const struct relation
     if (extension_of(&scan->txn->names, object) == NULL) return;
     switch (object->kind) {
     case OBJECT_NAMESPACE: add_dependent(scan, of, OID_PG_NAMESPACE, object->oid); break;
+    case OBJECT_EVENT_TRIGGER: add_dependent(scan, of, OID_PG_EVENT_TRIGGER, object->oid); break;
     case OBJECT_ROUTINE: add_dependent(scan, of, OID_PG_PROC, object->oid); break;
     case OBJECT_COLLATION: add_dependent(scan, of, OID_PG_COLLATION, object->oid); break;
     case OBJECT_ENUM:

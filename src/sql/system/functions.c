@@ -6,6 +6,7 @@
 #include "sql/bind/print.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/database_comment.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
@@ -278,6 +279,14 @@ static bool object_description(struct call *call, const struct value *args, stru
     return give_text(out, constraint != NULL ? constraint->comment : NULL);
 }
 
+static bool shared_description(struct call *call, const struct value *args, struct value *out)
+{
+    const char *comment = NULL;
+    return (!bytes_equal(value_view(args[1]), BYTES_LIT("pg_database")) ||
+            database_comment_read(call->context, oid_of(args[0]), &comment)) &&
+           give_text(out, comment);
+}
+
 static bool column_description(struct call *call, const struct value *args, struct value *out)
 {
     const struct relation *table = schema_object(&call->context->txn->names, oid_of(args[0]));
@@ -516,7 +525,8 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("col_description", column_description, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
-    SQL_FUNCTION("shobj_description", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_NAME), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("shobj_description", shared_description, TYPE_TEXT, (TYPE_OID, TYPE_NAME),
+                 .flags = FUNCTION_SESSION | FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_triggerdef", get_trigger_definition, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_triggerdef", get_trigger_definition, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
                  .flags = FUNCTION_STABLE),

@@ -96,6 +96,7 @@ static const struct kind {
     UNQUALIFIED(2601, "pg_am", "access method", "amname"),
     UNQUALIFIED(2612, "pg_language", "language", "lanname"),
     UNQUALIFIED(3079, "pg_extension", "extension", "extname"),
+    UNQUALIFIED(3466, "pg_event_trigger", "event trigger", "evtname"),
     UNQUALIFIED(6100, "pg_subscription", "subscription", "subname"),
     UNQUALIFIED(6104, "pg_publication", "publication", "pubname"),
 };

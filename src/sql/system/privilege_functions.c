@@ -43,6 +43,7 @@ static const struct {
              {"delete", OF_TABLE, MAY_DELETE},
              {"truncate", OF_TABLE, MAY_TRUNCATE},
              {"trigger", OF_TABLE, MAY_TRIGGER},
+             {"maintain", OF_TABLE, MAY_MAINTAIN | MAY_OWN},
              {"usage", OF_SEQUENCE, MAY_INSERT},
              {"usage", OF_SCHEMA | OF_TYPE | OF_LANGUAGE | OF_SERVER | OF_ROLE, MAY_CONNECT},
              {"set", OF_SETTING, MAY_UPDATE},
@@ -204,7 +205,9 @@ static bool holds(const struct question *question, unsigned privilege, bool to_g
     if (!to_grant && (question->subject & (OF_FUNCTION | OF_TYPE | OF_LANGUAGE)) != 0) return true; /* PUBLIC's */
     if (!to_grant && question->subject == OF_SCHEMA && privilege == MAY_CONNECT) return question->may_use;
     if (question->subject == OF_DATABASE) return (question->granted & privilege) != 0;
-    if (to_grant) privilege = MAY_OWN | grant_options_for(privilege == MAY_CONNECT ? MAY_USE_SCHEMA : privilege);
+    if (to_grant)
+        privilege = MAY_OWN |
+                    grant_options_for(privilege == MAY_CONNECT ? MAY_USE_SCHEMA : privilege & ~(unsigned)MAY_OWN);
     return ((privileges_of_user(txn, question->user, question->target) | question->granted) & privilege) != 0;
 }
 
@@ -254,10 +257,10 @@ static bool has_privilege(struct call *call, const struct value *args, struct va
 
 /* ---- aclitem, which is kept as its text: grantee=letters/grantor ---- */
 
-static const char acl_letters[] = "arwdDxtXUCTcsA";
-static const char *const acl_names[] = {"INSERT",     "SELECT",  "UPDATE",  "DELETE",      "TRUNCATE",
-                                        "REFERENCES", "TRIGGER", "EXECUTE", "USAGE",       "CREATE",
-                                        "TEMPORARY",  "CONNECT", "SET",     "ALTER SYSTEM"};
+static const char acl_letters[] = "arwdDxtXUCTcsAm";
+static const char *const acl_names[] = {"INSERT",     "SELECT",  "UPDATE",  "DELETE",       "TRUNCATE",
+                                        "REFERENCES", "TRIGGER", "EXECUTE", "USAGE",        "CREATE",
+                                        "TEMPORARY",  "CONNECT", "SET",     "ALTER SYSTEM", "MAINTAIN"};
 
 static bool default_privileges(struct call *call, const struct value *args, struct value *out)
 {

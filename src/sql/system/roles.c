@@ -8,6 +8,7 @@
 #include "data/access/role_options.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/listed_grants.h"
+#include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/large_object_catalogs.h"
@@ -92,13 +93,13 @@ uint32_t role_oid(struct sql_context *context, const char *name)
     struct shown_roles roles = shown_roles(context->txn, context->arena);
     for (size_t i = 0; i < roles.count; i++)
         if (strcmp(roles.items[i].name, name) == 0) return roles.items[i].oid;
-    return 0;
+    return predefined_role_oid(name);
 }
 
 const char *role_name(struct sql_context *context, uint32_t oid)
 {
     if (oid == OID_USER) return sql_txn_user(context->txn);
-    if (oid == OID_DATABASE_OWNER) return "pg_database_owner";
+    if (predefined_role_name(oid) != NULL) return predefined_role_name(oid);
     struct shown_roles roles = shown_roles(context->txn, context->arena);
     for (size_t i = 0; i < roles.count; i++)
         if (roles.items[i].oid == oid) return roles.items[i].name;
@@ -179,10 +180,11 @@ static struct value acl_item(struct arena *arena, const char *role, unsigned may
                    {MAY_TRIGGER, 't'},
                    {MAY_EXECUTE, 'X'},
                    {kind == OBJECT_SEQUENCE ? (unsigned)MAY_INSERT : MAY_USE_SCHEMA, 'U'},
-                   {MAY_CREATE, 'C'}};
+                   {MAY_CREATE, 'C'},
+                   {MAY_MAINTAIN, 'm'}};
     char text[2 * ARRAY_COUNT(letters) + 1] = {0};
     for (size_t i = 0, length = 0; i < ARRAY_COUNT(letters); i++) {
-        if ((may & letters[i].privilege & privileges_all_on(kind)) == 0) continue;
+        if ((may & letters[i].privilege & privileges_possible_on(kind)) == 0) continue;
         text[length++] = letters[i].letter;
         if ((may & grant_options_for(letters[i].privilege)) != 0) text[length++] = '*';
     }
@@ -342,7 +344,7 @@ static void row_grants(struct system_scan *scan, const char *column, const struc
     struct value *items = ARENA_ARRAY(arena, struct value, acl.count);
     size_t count = 0;
     for (const struct stored_grant *item = acl.items; item < acl.items + acl.count; item++)
-        if ((item->privileges & all) != 0)
+        if ((item->privileges & privileges_possible_on(object->kind)) != 0)
             items[count++] = acl_item(arena, item->role_name, item->privileges, object->kind, item->grantor);
     row_array(scan, column, items, count);
 }

@@ -7,6 +7,7 @@
 
 #include "scalar/func/extension.h"
 #include "sql/bind/stored_calls.h"
+#include "sql/catalog/event_trigger.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/built_in_catalogs.h"
 
@@ -246,6 +247,27 @@ void add_routine_dependencies(struct system_scan *scan, const struct relation *o
         depend(scan, OID_PG_PROC, object->oid, OID_PG_TYPE, type_declared(parameter->type, parameter->domain), 'n');
         add_call_dependencies(scan, OID_PG_PROC, object->oid, object, parameter->default_sql);
     }
+}
+
+bool pg_event_trigger_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        const struct event_trigger *trigger = object->event_trigger;
+        if (object->kind != OBJECT_EVENT_TRIGGER) continue;
+        struct value *tags = ARENA_ARRAY(scan->context.arena, struct value, trigger->tag_count);
+        for (size_t i = 0; i < trigger->tag_count; i++) tags[i] = value_string(trigger->tags[i]);
+        row_begin(scan);
+        row_int(scan, "oid", object->oid);
+        row_text(scan, "evtname", object->name);
+        row_text(scan, "evtevent", ddl_event_name(trigger->event));
+        row_int(scan, "evtowner", relation_owner_oid(scan, object));
+        row_int(scan, "evtfoid", object->depends_on[0]);
+        row_char(scan, "evtenabled", (int)trigger->state);
+        if (trigger->tag_count != 0) row_array(scan, "evttags", tags, trigger->tag_count);
+        row_end(scan);
+    }
+    return !scan->failed;
 }
 
 /* ---- information_schema ---- */

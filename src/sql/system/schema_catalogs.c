@@ -3,6 +3,7 @@
 #include "scalar/func/support.h"
 #include "sql/bind/stored_calls.h"
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/database_comment.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/links.h"
@@ -548,6 +549,25 @@ bool pg_description_rows(struct system_scan *scan)
         for (size_t i = 0; i < object->constraint_count; i++)
             add_description(scan, (struct address){OID_PG_CONSTRAINT, object->constraints[i].oid, 0},
                             object->constraints[i].comment);
+    }
+    return !scan->failed;
+}
+
+bool pg_shdescription_rows(struct system_scan *scan)
+{
+    enum { OID_PG_DATABASE = 1262 };
+    struct database_entry *databases;
+    size_t count;
+    if (!database_list(scan->txn, scan->context.arena, &databases, &count, scan->context.error)) return false;
+    for (size_t i = 0; i < count; i++) {
+        const char *comment;
+        if (!database_comment_read(&scan->context, databases[i].oid, &comment)) return false;
+        if (comment == NULL) continue;
+        row_begin(scan);
+        row_int(scan, "objoid", databases[i].oid);
+        row_int(scan, "classoid", OID_PG_DATABASE);
+        row_text(scan, "description", comment);
+        row_end(scan);
     }
     return !scan->failed;
 }

@@ -30,6 +30,7 @@ enum {
     OID_PG_CONSTRAINT = 2606,
     OID_PG_NAMESPACE = 2615,
     OID_PG_EXTENSION = 3079,
+    OID_PG_PUBLICATION = 6104,
     OID_CAIRN_EXTENSION = 13002, /* the schema cairn is shown as a built-in extension, so that pg_dump leaves it out */
     OID_ARRAY_IN = 750,
     OID_ENUM_IN = 3506,
@@ -168,6 +169,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
 /* clang-format off */
 #define FILLED_CATALOGS(X) \
     X(2600, pg_aggregate) X(6243, pg_parameter_acl) \
+    X(3466, pg_event_trigger) X(2396, pg_shdescription) \
     X(6104, pg_publication) X(6237, pg_publication_namespace) X(6106, pg_publication_rel) \
     X(6100, pg_subscription) X(6102, pg_subscription_rel) X(12241, pg_stat_subscription) \
     X(12242, pg_stat_subscription_stats) X(2995, pg_largeobject_metadata) X(3381, pg_statistic_ext) \
@@ -185,9 +187,9 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
 /* The catalogs of what Cairn does not have. */
 #define EMPTY_CATALOGS(X) \
     X(2603, pg_amproc) X(2607, pg_conversion) \
-    X(3466, pg_event_trigger) X(2328, pg_foreign_data_wrapper) \
+    X(2328, pg_foreign_data_wrapper) \
     X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(3394, pg_init_privs) \
-    X(3596, pg_seclabel) X(12010, pg_seclabels) X(2396, pg_shdescription) X(3592, pg_shseclabel) \
+    X(3596, pg_seclabel) X(12010, pg_seclabels) X(3592, pg_shseclabel) \
     X(3576, pg_transform) \
     X(3600, pg_ts_dict) X(3601, pg_ts_parser) X(3764, pg_ts_template)
 #define STANDARD_VIEWS(X) \

@@ -1,0 +1,91 @@
+/* bind_xmin.c - `xmin::text::bigint < id`, and the other comparisons.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/bind/bind_xmin.h"
+
+#include "sql/bind/binder_internal.h"
+
+enum { NAME_PARTS_MAX = 4 };
+
+static bool is_comparison(const char *name)
+{
+    static const char *const names[] = {"<", "<=", "=", "<>", ">=", ">"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
+        if (strcmp(name, names[i]) == 0) return true;
+    return false;
+}
+
+/* The reference to the system column, if the node casts that to a number. */
+static const PgQuery__Node *xmin_as_number(struct binder *binder, const PgQuery__Node *node)
+{
+    if (!NODE_IS(node, TYPE_CAST) || !NODE_IS(node->type_cast->arg, TYPE_CAST)) return NULL;
+    const PgQuery__Node *column = node->type_cast->arg->type_cast->arg;
+    if (!NODE_IS(column, COLUMN_REF) || column->column_ref->n_fields > NAME_PARTS_MAX) return NULL;
+    const PgQuery__Node *last = column->column_ref->fields[column->column_ref->n_fields - 1];
+    if (!NODE_IS(last, STRING) || strcmp(last->string->sval, "xmin") != 0) return NULL;
+    const struct expr *bound = bind_expr(binder, node->type_cast->arg);
+    uint32_t type;
+    int32_t typmod;
+    if (bound == NULL || !bind_type(binder, node->type_cast->type_name, &type, &typmod)) return NULL;
+    while (bound->kind == EXPR_CAST) bound = bound->args[0];
+    bool is_system_column = bound->kind == EXPR_CALL && strcmp(bound->function->name, "pg_row_version") == 0;
+    return is_system_column && type_category(type) == 'N' ? column : NULL;
+}
+
+/* The key of the same row. NULL, with an error, if a variable or a column has taken the name ctid. */
+static struct expr *bind_key_beside(struct binder *binder, const PgQuery__Node *xmin)
+{
+    PgQuery__ColumnRef reference = *xmin->column_ref;
+    PgQuery__Node *fields[NAME_PARTS_MAX], last = *reference.fields[reference.n_fields - 1], node = *xmin;
+    PgQuery__String name = *last.string;
+    name.sval = (char[]){"ctid"};
+    last.string = &name;
+    for (size_t i = 0; i < reference.n_fields; i++)
+        fields[i] = i + 1 < reference.n_fields ? reference.fields[i] : &last;
+    reference.fields = fields;
+    node.column_ref = &reference;
+    unsigned *uses = &binder->statement->description.ctid_uses, before = *uses;
+    struct expr *key = bind_expr(binder, &node);
+    bool is_key = key != NULL && key->kind == EXPR_COLUMN && *uses != before;
+    *uses = before;
+    return key == NULL || is_key ? key : bind_unsupported(binder, reference.location, "xmin as a number here");
+}
+
+static const struct function *comparing_function(void)
+{
+    size_t number = 0;
+    while (strcmp(function_at(number)->name, XMIN_COMPARISON) != 0) number++;
+    return function_at(number);
+}
+
+bool bind_xmin_comparison(struct binder *binder, const char *name, const PgQuery__AExpr *syntax, struct expr **out)
+{
+    if (binder->notes != NULL || syntax->kind != PG_QUERY__A__EXPR__KIND__AEXPR_OP || !is_comparison(name))
+        return false;
+    const PgQuery__Node *left = xmin_as_number(binder, syntax->lexpr);
+    const PgQuery__Node *xmin = left != NULL ? left : xmin_as_number(binder, syntax->rexpr);
+    if (xmin == NULL) return false;
+    struct expr *key = bind_key_beside(binder, xmin);
+    struct expr *id = bind_require(binder, bind_expr(binder, left != NULL ? syntax->rexpr : syntax->lexpr), TYPE_INT8,
+                                   "a comparison with xmin");
+    *out = NULL;
+    if (key == NULL || id == NULL) return true;
+    uint32_t *types = ARENA_ARRAY(binder->arena, uint32_t, 2);
+    types[0] = key->type;
+    types[1] = TYPE_INT8;
+    struct resolved_call call = {.function = comparing_function(), .result_type = TYPE_INT4, .argument_types = types};
+    struct expr *sign = expr_call(binder->builder, EXPR_CALL, &call, (struct expr *[]){key, id}, 2);
+    struct expr *zero = expr_constant(binder->builder, TYPE_INT4, value_int(0));
+    binder->statement->compares_xmin = binder->statement->description.models.transaction_ids = true;
+    *out = bind_operator(binder, name, left != NULL ? sign : zero, left != NULL ? zero : sign, syntax->location);
+    return true;
+}
+
+bool bind_check_xmin(const struct bound_statement *statement, struct sql_error *err)
+{
+    for (size_t i = 0; statement->compares_xmin && i < statement->description.dependency_count; i++) {
+        const struct query_dependency *used = &statement->description.dependencies[i];
+        if (used->updated || used->deleted || (used->written && !used->inserted))
+            return sql_unsupported(err, "xmin as a number in a statement that changes or locks rows");
+    }
+    return true;
+}

@@ -1,0 +1,138 @@
+-- After each statement, the test also compares what the triggers have logged.
+CREATE TABLE log (n serial, event text, line text);
+CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql AS $$
+DECLARE c record;
+BEGIN
+    INSERT INTO public.log (event, line) VALUES (tg_event, tg_tag);
+    IF tg_event = 'sql_drop' THEN
+        INSERT INTO public.log (event, line)
+        SELECT tg_event, (classid::regclass, objsubid, original, normal AND NOT original, is_temporary, object_type,
+                          schema_name, object_name, object_identity, address_names, address_args)::text
+        FROM pg_event_trigger_dropped_objects() WHERE object_identity !~ 'pg_toast|RI_Constraint'
+        ORDER BY object_type COLLATE "C", object_identity COLLATE "C";
+        RETURN;
+    END IF;
+    FOR c IN SELECT * FROM pg_event_trigger_ddl_commands() LOOP
+        INSERT INTO public.log (event, line)
+        VALUES (tg_event, (c.classid::regclass, c.objsubid, c.command_tag, c.object_type, c.schema_name, c.object_identity,
+                           c.in_extension, pg_describe_object(c.classid, c.objid, c.objsubid)));
+    END LOOP;
+END $$;
+CREATE FUNCTION forbid() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no %', tg_tag; END $$;
+CREATE FUNCTION bad() RETURNS event_trigger LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION bad(int) RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END';
+CREATE FUNCTION bad() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN RETURN 1; END';
+CREATE FUNCTION one() RETURNS int RETURN 1;
+CREATE TABLE bad (e event_trigger);
+SELECT note();
+SELECT objid FROM pg_event_trigger_ddl_commands();
+SELECT * FROM pg_event_trigger_dropped_objects();
+CREATE EVENT TRIGGER bad ON never EXECUTE FUNCTION note();
+CREATE EVENT TRIGGER bad ON sql_drop EXECUTE FUNCTION one();
+CREATE EVENT TRIGGER bad ON sql_drop EXECUTE FUNCTION absent();
+CREATE EVENT TRIGGER bad ON sql_drop WHEN colour IN ('red') EXECUTE FUNCTION note();
+CREATE EVENT TRIGGER bad ON sql_drop WHEN TAG IN ('DROP IT') EXECUTE FUNCTION note();
+CREATE EVENT TRIGGER bad ON sql_drop WHEN TAG IN ('DROP ROLE') EXECUTE FUNCTION note();
+CREATE EVENT TRIGGER bad ON sql_drop WHEN TAG IN ('DROP VIEW') AND TAG IN ('DROP TABLE') EXECUTE FUNCTION note();
+CREATE EVENT TRIGGER starts ON ddl_command_start EXECUTE FUNCTION note();
+CREATE EVENT TRIGGER ends ON ddl_command_end EXECUTE PROCEDURE public.note();
+CREATE EVENT TRIGGER drops ON sql_drop EXECUTE FUNCTION note();
+CREATE EVENT TRIGGER drops ON sql_drop EXECUTE FUNCTION note();
+COMMENT ON EVENT TRIGGER drops IS 'of drops';
+CREATE SCHEMA s CREATE TABLE inside (a int) CREATE VIEW seen AS TABLE inside;
+CREATE TABLE s.t (id serial PRIMARY KEY, "Odd" text UNIQUE, n int DEFAULT 1 CHECK (n > 0));
+CREATE TABLE IF NOT EXISTS s.t ();
+CREATE TABLE child (t int REFERENCES s.t, u int);
+CREATE INDEX by_n ON s.t (n);
+CREATE INDEX CONCURRENTLY by_u ON child (u);
+ALTER INDEX by_u RENAME TO on_u;
+ALTER TABLE on_u RENAME TO of_u;
+ALTER INDEX of_u SET (fillfactor = 50);
+COMMENT ON INDEX of_u IS 'x';
+DROP INDEX of_u;
+ALTER TABLE child ADD v serial, ADD UNIQUE (u);
+ALTER TABLE child RENAME v TO w;
+ALTER TABLE child RENAME CONSTRAINT child_u_key TO once;
+ALTER TABLE child DROP CONSTRAINT once;
+ALTER TABLE child ALTER u TYPE bigint;
+ALTER TABLE child DROP w;
+ALTER TABLE child OWNER TO CURRENT_USER;
+ALTER TABLE IF EXISTS absent ADD a int;
+ALTER TABLE s.t ALTER n DROP DEFAULT;
+COMMENT ON COLUMN s.t."Odd" IS 'x';
+COMMENT ON SCHEMA s IS 'x';
+CREATE TABLE copied AS SELECT 1 a;
+SELECT 1 a INTO selected;
+ALTER TABLE selected SET SCHEMA s;
+CREATE VIEW v AS TABLE copied;
+CREATE OR REPLACE VIEW v2 AS SELECT 1;
+CREATE MATERIALIZED VIEW m AS TABLE copied;
+REFRESH MATERIALIZED VIEW m;
+TRUNCATE copied;
+DROP TABLE copied;
+DROP TABLE copied CASCADE;
+CREATE SEQUENCE q;
+ALTER SEQUENCE q RESTART 5;
+CREATE TYPE mood AS ENUM ('a');
+ALTER TYPE mood ADD VALUE 'b';
+CREATE TYPE pair AS (a int, b int);
+ALTER TYPE pair DROP ATTRIBUTE b;
+DROP TYPE pair;
+CREATE DOMAIN small AS int CHECK (VALUE < 9);
+ALTER DOMAIN small SET NOT NULL;
+CREATE FUNCTION f(a int, b text[], c mood, d small, e varchar) RETURNS int RETURN 1;
+CREATE OR REPLACE FUNCTION f(a int, b text[], c mood, d small, e varchar) RETURNS int RETURN 2;
+ALTER FUNCTION f STRICT;
+ALTER FUNCTION f RENAME TO g;
+COMMENT ON FUNCTION g IS 'x';
+DROP TYPE mood CASCADE;
+DROP DOMAIN small;
+CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
+CREATE TRIGGER pass BEFORE INSERT ON child EXECUTE FUNCTION pass();
+CREATE TRIGGER again BEFORE INSERT ON child EXECUTE FUNCTION pass();
+DROP TRIGGER again ON child;
+DROP FUNCTION pass CASCADE;
+CREATE POLICY p ON child USING (true);
+ALTER POLICY p ON child USING (false);
+DROP POLICY p ON child;
+CREATE PUBLICATION pub;
+ALTER PUBLICATION pub ADD TABLE child;
+ALTER PUBLICATION pub ADD TABLES IN SCHEMA s;
+ALTER PUBLICATION pub SET (publish = 'insert');
+ALTER PUBLICATION pub SET TABLE child WHERE (u > 0);
+ALTER PUBLICATION pub DROP TABLE child;
+COMMENT ON PUBLICATION pub IS 'x';
+DROP PUBLICATION pub;
+CREATE TABLE parted (a int PRIMARY KEY) PARTITION BY LIST (a);
+CREATE TABLE part PARTITION OF parted DEFAULT;
+CREATE INDEX ON parted (a);
+DROP TABLE parted;
+GRANT SELECT ON child TO pg_monitor;
+REVOKE ALL ON FUNCTION one FROM PUBLIC;
+ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON SEQUENCES TO pg_monitor;
+COMMENT ON DATABASE cairn IS 'the first';
+COMMENT ON DATABASE absent IS 'only a warning';
+SELECT shobj_description(oid, 'pg_database'), description FROM pg_database JOIN pg_shdescription ON objoid = oid WHERE datname = 'cairn';
+DO $$ BEGIN CREATE TEMP TABLE brief (a int); DROP TABLE brief; END $$;
+ALTER SCHEMA s RENAME TO z;
+DROP SCHEMA z CASCADE;
+DROP TABLE IF EXISTS absent;
+CREATE EVENT TRIGGER guard ON ddl_command_end WHEN TAG IN ('drop table', 'CREATE RULE') EXECUTE FUNCTION forbid();
+DROP TABLE child;
+TABLE child;
+ALTER EVENT TRIGGER guard ENABLE REPLICA;
+DROP TABLE IF EXISTS absent;
+DO $$ BEGIN SET LOCAL session_replication_role = replica; DROP TABLE child; END $$;
+ALTER EVENT TRIGGER guard DISABLE;
+ALTER EVENT TRIGGER guard RENAME TO ends;
+ALTER EVENT TRIGGER guard RENAME TO idle;
+ALTER EVENT TRIGGER idle OWNER TO CURRENT_USER;
+DROP FUNCTION forbid;
+DROP EVENT TRIGGER absent;
+DROP EVENT TRIGGER IF EXISTS absent, starts;
+CREATE FUNCTION protect() RETURNS event_trigger LANGUAGE plpgsql AS $$
+BEGIN EXECUTE (SELECT format('ALTER TABLE %s ENABLE ROW LEVEL SECURITY', object_identity) FROM pg_event_trigger_ddl_commands()); END $$;
+CREATE EVENT TRIGGER ahead ON ddl_command_end WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION protect();
+CREATE TABLE protected ();
+DROP FUNCTION protect CASCADE;
+SELECT evtname, evtevent, evtfoid::regproc, evtenabled, evttags, obj_description(oid, 'pg_event_trigger') FROM pg_event_trigger ORDER BY 1;
