@@ -1,52 +1,167 @@
-"""The speed and recall of the approximate index of vectors, beside Cairn's exact search.
+"""Searches for the ten nearest vectors, on one node beside PostgreSQL with pgvector's HNSW.
 
-The vectors are random, and lie in clusters of 20. A search asks for the ten nearest.
+`centred` and `shifted` are generated: 384 dimensions, in clusters of 20, with a mean cosine of 0 and of 0.75.
+`images` are the real 784 pixels of Fashion-MNIST, which has 60,000. Each system gets the lowest `hnsw.ef_search` at
+which its recall is 0.95, or else the highest. Meanwhile a writer inserts and deletes a row 50 times a second.
+Building includes the first search, in which Cairn does the work.
 """
 # SPDX-License-Identifier: Apache-2.0
-# bench-packages: postgresql-15
-import random
+# bench-packages: postgresql-15 python3-numpy python3-psycopg dataset-fashion-mnist
+import gzip
+import struct
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from typing import Any, Iterator
 
-from databases import sql, tool
-from figures import Pair, Sample, Work
-from rounds import Run, Stopwatch, System, arguments
-from servers import cairn
+import numpy
+import psycopg
+from figures import SECONDS, Sample, Work
+from postgres import Postgres
+from rounds import Failed, Run, Stopwatch, System, arguments
+from servers import cairn, conda_programs
 
-DIMENSIONS, QUERIES = 384, 50
-EXACT = "exact"
-SETTINGS = {EXACT: "enable_seqscan = on",
-            **{f"`ef_search` {effort}": f"enable_seqscan = off; SET hnsw.ef_search = {effort}"
-               for effort in (10, 40, 200)}}
+DIMENSIONS, QUERIES, EXACT_QUERIES, INSERTS, RECALL = 384, 100, 20, 500, 0.95
+EFFORTS = (10, 20, 40, 80, 160, 320, 640, 1000)
+IMAGES = "/usr/share/datasets/fashion-mnist/train-images-idx3-ubyte.gz"
+THEIR_SETTINGS = ("shared_buffers=3GB", "maintenance_work_mem=2GB", "max_wal_size=8GB")
+
+
+def vectors_of(kind: str, count: int) -> Any:
+    if kind == "images":
+        with gzip.open(IMAGES) as file:
+            return numpy.frombuffer(file.read(16 + count * 784), "u1", offset=16).reshape(count, 784).astype("f4")
+    chance = numpy.random.default_rng(1)
+    centres = chance.standard_normal((count // 20, DIMENSIONS), dtype=numpy.float32)
+    if kind == "shifted":
+        centres += 2.07 * chance.standard_normal(DIMENSIONS, dtype=numpy.float32)
+    noise = chance.standard_normal((count, DIMENSIONS), dtype=numpy.float32)
+    return centres[chance.integers(len(centres), size=count)] + 0.65 * noise
+
+
+def connect(system: System) -> Any:
+    return psycopg.connect(host="127.0.0.1", port=system.port, user="cairn", dbname="cairn", autocommit=True)
+
+
+def literal(vector: Any) -> str:
+    return "[" + ",".join(f"{x:.7g}" for x in vector) + "]"
+
+
+class Comparison:
+    def __init__(self, run: Run, systems: list[System], kind: str, count: int) -> None:
+        self.run, self.systems, self.title = run, systems, f"{count:,} {kind}"
+        self.sessions = {system.name: connect(system) for system in systems}
+        self.rows, queries, self.spare = numpy.split(vectors_of(kind, count + QUERIES + INSERTS),
+                                                     [count, count + QUERIES])
+        self.queries = [literal(query) for query in queries]
+        self.distances = -(queries @ self.rows.T) / numpy.linalg.norm(self.rows, axis=1)
+        self.next_id = dict.fromkeys(self.sessions, 0)
+
+    def copy(self, system: System, vectors: Any) -> None:
+        with self.sessions[system.name].cursor().copy("COPY items FROM STDIN (FORMAT binary)") as copy:
+            for n, vector in enumerate(vectors, self.next_id[system.name]):
+                copy.write_row([struct.pack(">i", n), struct.pack(">i", n % 100),
+                                struct.pack(">hh", len(vector), 0) + vector.astype(">f4").tobytes()])
+        self.next_id[system.name] += len(vectors)
+
+    def load(self, system: System) -> None:
+        session = self.sessions[system.name]
+        session.execute("CREATE EXTENSION vector")
+        session.execute(f"CREATE TABLE items (id int PRIMARY KEY, part int, v vector({self.rows.shape[1]}))")
+        self.copy(system, self.rows)
+        session.execute("VACUUM ANALYZE items")
+
+    def search(self, system: System, percent: int, count: int) -> list[set[int]]:
+        where = f"WHERE part < {percent}" if percent < 100 else ""
+        statement = f"SELECT id FROM items {where} ORDER BY v <=> %s::vector LIMIT 10"
+        return [{row[0] for row in self.sessions[system.name].execute(statement, [query])}
+                for query in self.queries[:count]]
+
+    def build(self, system: System) -> Sample:
+        with Stopwatch(system) as watch:
+            self.sessions[system.name].execute("CREATE INDEX ON items USING hnsw (v vector_cosine_ops)")
+            self.search(system, 100, 1)
+        return watch.duration(len(self.rows))
+
+    def insert(self, system: System) -> Sample:
+        with Stopwatch(system) as watch:
+            for some in numpy.split(self.spare, INSERTS // 50):
+                self.copy(system, some)
+        self.spare = numpy.roll(self.spare, 1, axis=1)  # a graph takes a repeated vector more cheaply
+        return watch.rate(INSERTS)
+
+    @contextmanager
+    def writer(self, system: System) -> Iterator[None]:
+        done, vectors = threading.Event(), [literal(-vector) for vector in self.spare[:50]]
+
+        def write() -> None:
+            with connect(system) as session:
+                while not done.is_set():
+                    n = self.next_id[system.name] = self.next_id[system.name] + 1
+                    session.execute("INSERT INTO items VALUES (%s, 0, %s::vector)", [n, vectors[n % len(vectors)]])
+                    session.execute("DELETE FROM items WHERE id = %s", [n])
+                    done.wait(0.02)
+
+        with ThreadPoolExecutor(1) as pool:
+            writing = pool.submit(write)
+            try:
+                yield
+            finally:
+                done.set()
+                writing.result()
+
+    def compare_searches(self, name: str, percent: int, target: float, exact: bool = False) -> None:
+        count, efforts = EXACT_QUERIES if exact else QUERIES, {}
+        kept = numpy.flatnonzero(numpy.arange(len(self.rows)) % 100 < percent)
+        nearest = [set(kept[numpy.argpartition(line[kept], 10)[:10]]) for line in self.distances[:count]]
+
+        def recall(system: System) -> float:
+            return sum(len(a & b) for a, b in zip(self.search(system, percent, count), nearest)) / (10 * count)
+
+        def measure(system: System) -> Sample:
+            with self.writer(system), Stopwatch(system, rests=False) as watch:
+                found = recall(system)
+            if exact and found < 0.99:  # the reference has single precision
+                raise Failed(f"an exact search of {system.name} has a recall of {found}")
+            sample = watch.rate(count)
+            sample.medians = {"recall": found} | ({} if exact else {"`ef_search`": efforts[system.name]})
+            return sample
+
+        for system in self.systems:
+            session = self.sessions[system.name]
+            session.execute(f"SET enable_indexscan = {not exact}")
+            session.execute(f"SET hnsw.iterative_scan = {'relaxed_order' if percent < 100 else 'off'}")
+            for effort in EFFORTS:
+                session.execute(f"SET hnsw.ef_search = {effort}")
+                session.execute("DISCARD PLANS")
+                efforts[system.name] = float(effort)
+                if recall(system) >= RECALL:
+                    break
+        self.run.compare(Work(f"{self.title}: {name}", target=target), self.systems, measure)
 
 
 def main() -> None:
-    options = arguments(__doc__, vectors=50_000).parse_args()
-    chance = random.Random(1)
-    centres = [[chance.gauss(0, 1) for _ in range(DIMENSIONS)] for _ in range(options.vectors // 20)]
-
-    def vector() -> str:  # the cosine of two in one cluster is about 0.7
-        return "[" + ",".join(f"{x + chance.gauss(0, 0.65):.2f}" for x in chance.choice(centres)) + "]"
-
-    rows = "".join(f"{n}\t{vector()}\n" for n in range(options.vectors))
-    queries = "".join(f"SELECT {n}, id FROM {{0}} ORDER BY v <=> '{vector()}' LIMIT 10;" for n in range(QUERIES))
-
-    def search(system: System) -> Sample:
-        statements = queries.format("plain" if system.name == EXACT else "points")
-        with Stopwatch(system) as watch:
-            found = set(sql(system.port, f"SET {SETTINGS[system.name]}; {statements}").split())
-        sample = watch.rate(QUERIES)
-        sample.medians["recall"] = len(found & nearest) / len(nearest)
-        return sample
-
-    with Run(options) as run, cairn() as ours:
-        sql(ours.port, "CREATE EXTENSION vector")
-        for table in ("plain", "points"):
-            sql(ours.port, f"CREATE TABLE {table} (id int, v vector({DIMENSIONS}))")
-            tool("psql", ours.port, "-Xc", f"COPY {table} FROM STDIN", text=rows)
-        nearest = set(sql(ours.port, queries.format("plain")).split())
-        sql(ours.port, "CREATE INDEX ON points USING hnsw (v vector_cosine_ops)")
-        pairs = tuple(Pair(name, EXACT) for name in SETTINGS if name != EXACT)
-        run.compare(Work(f"Searches among {options.vectors:,} vectors", pairs=pairs),
-                    [ours.named(name) for name in SETTINGS], search)
+    parser = arguments(__doc__, vectors=50_000)
+    parser.add_argument("--data", choices=("centred", "shifted", "images"), default="centred", help="[centred]")
+    parser.add_argument("--alone", action="store_true", help="leaves PostgreSQL out")
+    options = parser.parse_args()
+    with Run(options, f"{options.vectors} {options.data}" + ", alone" * options.alone) as run, ExitStack() as stack:
+        systems: list[System] = [stack.enter_context(cairn(1))]
+        if not options.alone:
+            programs = conda_programs("pgvector", "pgvector=0.8", "postgresql")
+            peer = stack.enter_context(Postgres(THEIR_SETTINGS, programs=programs))
+            systems.append(System("pgvector", [peer.port], lambda: [peer.process.pid] if peer.process else []))
+        comparison = Comparison(run, systems, options.data, options.vectors)
+        for system in systems:
+            comparison.load(system)
+        run.take_turns(Work(f"{comparison.title}: building", SECONDS, target=3), systems, comparison.build)
+        comparison.compare_searches("searches", 100, 0.5)
+        for percent in 50, 1:
+            comparison.compare_searches(f"a filter keeps {percent} %", percent, 0.5)
+        comparison.compare_searches("exact searches", 100, 3, exact=True)
+        run.compare(Work(f"{comparison.title}: inserts, 50 at a time", target=2), systems, comparison.insert)
+        for session in comparison.sessions.values():
+            session.close()
 
 
 if __name__ == "__main__":

@@ -10,6 +10,14 @@ static const char schema[] =
     "CREATE TABLE IF NOT EXISTS hashed (id int PRIMARY KEY, n int, note text) WITH (partitions = 2); COMMIT;"
     "INSERT INTO plain SELECT g, g % 3, g FROM generate_series(0, 149) g ON CONFLICT DO NOTHING;"
     "INSERT INTO hashed SELECT g, g % 3, g FROM generate_series(0, 149) g ON CONFLICT DO NOTHING";
+/* The large element makes the codes of the others coarse. */
+#define ADD_VECTORS(table)                                                                           \
+    "ALTER TABLE " table                                                                             \
+    " ADD IF NOT EXISTS v vector GENERATED ALWAYS AS (ARRAY[2000, id % 13 + n, id % 17, 0]) STORED;" \
+    "CREATE INDEX IF NOT EXISTS near_" table " ON " table " USING hnsw (v vector_l2_ops); COMMIT;"
+static const char vector_schema[] = "; CREATE EXTENSION IF NOT EXISTS vector; COMMIT;" ADD_VECTORS("plain")
+    ADD_VECTORS("hashed");
+static bool searches_vectors; /* the readers do, in place of their sums */
 static const char difference[] = "the segments differ from the rows";
 
 /* The first clients read, and the first of all makes the tables. */
@@ -35,6 +43,11 @@ static void choose_read(struct pg_client *pg, const char *table)
         digest, sizeof digest,
         "SELECT '=' || count(*) || ' ' || coalesce(sum(id * 1000003::bigint * (n + 1) + length(note)), 0) FROM %s %s",
         table, rng_chance(rng, 2) ? "WHERE n <> 1" : "");
+    if (searches_vectors)
+        snprintf(digest, sizeof digest,
+                 "SET enable_seqscan = off; SELECT '=' || ARRAY(SELECT id FROM %s WHERE (n + id) %% 3 <> 1 "
+                 "ORDER BY v <-> '[2000,%d,7,0]', id LIMIT 8)::text",
+                 table, (int)rng_below(rng, 16));
     snprintf(pg->request, sizeof pg->request,
              "SET cairn.distribute = %s; COMMIT; BEGIN ISOLATION LEVEL REPEATABLE READ;"
              "SET cairn.cache_tables = always; %s; SELECT '' FROM pg_sleep(%s); %s; SET cairn.cache_tables = never; %s;"
@@ -66,7 +79,8 @@ static void choose_write(struct pg_client *pg, const char *table)
 static void choose(struct pg_client *pg)
 {
     const char *table = rng_chance(&workload.rng, 2) ? "plain" : "hashed";
-    if (!workload.schema_made) snprintf(pg->request, sizeof pg->request, "%s", schema);
+    if (!workload.schema_made)
+        snprintf(pg->request, sizeof pg->request, "%s%s", schema, searches_vectors ? vector_schema : "");
     else (is_reader(pg) ? choose_read : choose_write)(pg, table);
 }
 
@@ -154,7 +168,27 @@ static void test_segments_equal_rows(void **state)
     }
 }
 
+static void test_nearest_vectors_equal_sorted_rows(void **state)
+{
+    searches_vectors = true;
+    test_segments_equal_rows(state);
+    searches_vectors = false;
+}
+
 #ifdef CAIRN_MUTATIONS
+static void test_the_planted_bugs_of_searches_are_found(void **state)
+{
+    static const char *const bugs[] = {"vector_code_believed", "nearest_cut_before_filter"};
+    searches_vectors = true;
+    for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
+        mutation_set(bugs[i]);
+        run_seed(1);
+        mutation_set(NULL);
+        assert_string_equal(workload.finding, difference);
+    }
+    searches_vectors = false;
+}
+
 static void test_the_planted_bugs_are_found(void **state)
 {
     static const char *const bugs[] = {"changed_key_not_masked",   "segment_newer_than_snapshot",
@@ -178,7 +212,9 @@ int main(int argc, char **argv)
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_segments_equal_rows),
+        cmocka_unit_test(test_nearest_vectors_equal_sorted_rows),
 #ifdef CAIRN_MUTATIONS
+        cmocka_unit_test(test_the_planted_bugs_of_searches_are_found),
         cmocka_unit_test(test_the_planted_bugs_are_found),
 #endif
     };

@@ -53,7 +53,7 @@ LARGE = {
     "lquery": ["repeat('*.a|b%.', 10000) || 'c'"],
     "citext": [f"repeat('{unit}', {size // 2})" for size in SIZES for unit in ("É", "%A")],
     "hstore": [f"(SELECT hstore(v::text[], v::text[]) FROM (SELECT {numbers(size)}) t(v))" for size in SIZES],
-    "vector": ["array_fill(1.1::real / 3, ARRAY[16000])"],
+    **dict.fromkeys(["vector", "halfvec", "sparsevec"], ["array_fill(1.1::real / 3, ARRAY[16000])"]),
     **dict.fromkeys(["polygon", "path"], [
         f"(SELECT string_agg(point(i + {shift}, i % 2 + {shift})::text, ',') FROM generate_series(1, {size // 16}) i)"
         for size in SIZES for shift in (0, 5)]),
@@ -76,6 +76,7 @@ SMALL = {
 }
 SMALL |= {"bit": ["1"], "int4range": ["[5,)"], "int4multirange": ["{[1,3),[7,)}"]}
 SMALL |= {"citext": ["a", r"\w+\s"], "hstore": ["1=>1"], "vector": ["[1]"], "real[]": ["{1}"]}
+SMALL |= {"halfvec": ["[1]"], "sparsevec": ["{1:1}/1000000000"]}
 SMALL |= dict.fromkeys(["lseg", "line", "box", "path", "polygon"], ["0,0,9,1"])
 SMALL |= {"point": ["1,2"], "circle": ["1,2,3"], "xml": ["<a/>"], "money": ["1"], "macaddr": ["08002b010203"]}
 ELEMENTS = {"anyelement", "anycompatible", "anynonarray", '"any"'}

@@ -4,6 +4,7 @@
  * Cairn's aggregates keep states of their own. Those of these functions that func/transitions.c or an operator does not
  * supply are therefore only named, and refuse a call. */
 #include "scalar/derived/derived_internal.h"
+#include "scalar/value/vector.h"
 
 /* An empty name stands for no function. */
 struct recipe {
@@ -36,7 +37,7 @@ static struct recipe of_sum_or_average(const char *name, uint32_t type)
     if (strcmp(name, "sum") == 0)
         return type_is_integer(type)
                    ? (struct recipe){name_from("%_sum", stem), .combine = plain("int8pl"), .state_type = TYPE_INT8}
-                   : folded(name_for_type(type, type == TYPE_VECTOR ? "add" : "pl"), type);
+                   : folded(name_for_type(type, type_is_vector(type) ? "add" : "pl"), type);
     if (type_is_float(type)) return of_floats(type, name);
     if (type_is_integer(type))
         return (struct recipe){name_from("%_avg_accum", stem), plain("int8_avg"), plain("int4_avg_combine"),

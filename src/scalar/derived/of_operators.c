@@ -7,13 +7,14 @@
 
 #include "scalar/derived/derived_internal.h"
 #include "scalar/func/type_functions.h"
+#include "scalar/value/vector.h"
 
 enum { LTREE_ARRAY = TYPE_LTREE + 1, LQUERY_ARRAY = TYPE_LQUERY + 1 };
 
 static const char usual_words[] =
     "= eq <> ne < lt <= le > gt >= ge + pl - mi * mul / div % mod & and | or # xor << shl >> shr || cat ~~ like !~~ nlike "
     "~~* iclike !~~* icnlike ~ regexeq !~ regexne ~* icregexeq !~* icregexne ~<~ _pattern_lt ~<=~ _pattern_le "
-    "~>~ _pattern_gt ~>=~ _pattern_ge @> contains <@ contained && overlap";
+    "~>~ _pattern_gt ~>=~ _pattern_ge @> contains <@ contained && overlap <~> :hamming_distance <%> :jaccard_distance";
 static const char prefix_words[] = "- um + up @ abs ~ not !! not |/ :dsqrt ||/ :dcbrt @@ center @-@ length # npoints "
                                    "?- horizontal ?| vertical %% to_array %# to_matrix";
 static const char range_words[] =
@@ -22,6 +23,8 @@ static const char range_words[] =
 static const char shape_words[] =
     "+ add - sub << left >> right <<| below |>> above &< overleft &> overright &<| overbelow |&> overabove @> contain "
     "~= same <-> distance # interpt ?# intersect ?|| parallel ?-| perp";
+static const char vector_words[] =
+    "+ add - sub <-> :l2_distance <=> :cosine_distance <#> negative_inner_product <+> :l1_distance";
 static const char json_words[] = "#> extract_path #>> extract_path_text - delete #- delete_path ? exists ?& exists_all "
                                  "?| exists_any || concat @? path_exists_opr @@ path_match_opr -> object_field "
                                  "->> object_field_text";
@@ -117,8 +120,9 @@ static const struct naming {
     {TYPE_HSTORE, TYPE_TEXT, "%", "-> fetchval ? exist - delete"},
     {TYPE_HSTORE, TYPE_TEXT_ARRAY, "%", "-> slice_array ?& exists_all ?| exists_any - delete"},
     {TYPE_ANYELEMENT, TYPE_HSTORE, "populate_record"},
-    {TYPE_VECTOR, TYPE_VECTOR, NULL,
-     "+ add - sub <-> :l2_distance <=> :cosine_distance <#> negative_inner_product <+> :l1_distance"},
+    {TYPE_VECTOR, TYPE_VECTOR, NULL, vector_words},
+    {TYPE_HALFVEC, TYPE_HALFVEC, NULL, vector_words},
+    {TYPE_SPARSEVEC, TYPE_SPARSEVEC, NULL, vector_words},
     {TYPE_LTREE, TYPE_LTREE, NULL, "@> isparent <@ risparent || addltree"},
     {TYPE_LTREE, TYPE_LQUERY, "ltq_regex"},
     {TYPE_LQUERY, TYPE_LTREE, "ltq_rregex"},

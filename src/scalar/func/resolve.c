@@ -3,6 +3,7 @@
 #include "scalar/func/func_internal.h"
 #include "scalar/func/registry.h"
 #include "scalar/value/range.h"
+#include "scalar/value/vector.h"
 
 enum { CANDIDATES_MAX = 96 };
 
@@ -327,6 +328,7 @@ bool operator_resolve(struct sql_context *context, const char *name, uint32_t le
     uint32_t types[] = {left, right};
     bool prefix = left == TYPE_NONE;
     struct search search = {.types = types + prefix, .count = prefix ? 1 : 2};
+    search.with_additions = type_is_added_vector(left) || type_is_added_vector(right); /* or || would be that of text */
     const char *sign = strcmp(name, "!=") == 0 ? "<>" : name;
     find_candidates(context, &search, sign, true);
     search.with_additions = true;

@@ -45,10 +45,3 @@ void vector_directions(struct arena *arena, struct value vector, size_t count, u
     }
     arena_release(arena, mark);
 }
-
-bool vector_has_direction(struct value vector)
-{
-    for (size_t i = 0; i < vector_count(vector); i++)
-        if (vector_at(vector, i) != 0) return true;
-    return false;
-}

@@ -1,4 +1,4 @@
-/* directions.h - the terms by which an index finds vectors that point about the same way.
+/* directions.h - the terms of an index of vectors that was made below cluster version 5.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   there are 8,192 fixed directions, spread as if at random. Two vectors with a small angle between them are likely to
@@ -11,12 +11,10 @@
 
 enum {
     DIRECTIONS_STORED = 16, /* for each row */
-    DIRECTIONS_SHARED = 2,  /* that a row must have in common with the query */
     DIRECTIONS_MAX = 1000,
 };
 
 /* Gives the `count` directions that the vector is closest to, best first. It is the same on every machine, and never changes. */
 void vector_directions(struct arena *arena, struct value vector, size_t count, uint16_t *out);
-bool vector_has_direction(struct value vector); /* the zero vector has none */
 
 #endif

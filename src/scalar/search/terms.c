@@ -294,7 +294,7 @@ bool terms_serve(const struct term_test *test)
     switch (test->kind) {
     case TERMS_NONE: return false;
     case TERMS_SCALAR: return function->comparison == COMPARE_EQ;
-    case TERMS_DIRECTIONS: return (function->flags & FUNCTION_HIDDEN) != 0;
+    case TERMS_DIRECTIONS: return false; /* only nodes of earlier releases read these entries */
     case TERMS_LTREE: return is_among(function->name, " @> <@ = ") && test->type == TYPE_LTREE;
     case TERMS_ARRAY: return is_among(function->name, " @> <@ && = ") && type_is_array(test->type);
     case TERMS_LEXEMES: return is_among(function->name, " @@ @@@ ") && test->type == TYPE_TSQUERY;
@@ -369,18 +369,7 @@ bool terms_of_condition(struct sql_context *context, const struct term_test *tes
         *out = search_of_query(arena, test, tsquery_read(arena, value));
         return true;
     }
-    if (!value.null && test->kind == TERMS_DIRECTIONS && !vector_has_direction(value)) {
-        *out = NULL;
-        return true;
-    }
-    if (!value.null && test->kind == TERMS_DIRECTIONS) {
-        needed = DIRECTIONS_SHARED;
-        if (!add_directions(context, &terms, value,
-                            (size_t)fmin(fmax(test->threshold, DIRECTIONS_STORED), DIRECTIONS_MAX)))
-            return false;
-    } else if (!value.null && !list_terms(context, test, value, &terms, &needed)) {
-        return false;
-    }
+    if (!value.null && !list_terms(context, test, value, &terms, &needed)) return false;
     for (size_t i = 0; i < terms.count; i++)
         search_add(arena, &builder, search_of_term(arena, test, terms.items[i], false));
     *out = search_of_some(arena, &builder, needed == SIZE_MAX ? terms.count : needed);

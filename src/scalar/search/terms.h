@@ -21,7 +21,7 @@ enum term_kind {
     TERMS_TRIGRAMS,
     TERMS_LTREE,
     TERMS_HSTORE,
-    TERMS_DIRECTIONS /* of a vector; its search is approximate, and so an exception to the invariant */
+    TERMS_DIRECTIONS /* of a vector; they are only written */
 };
 enum term_kind term_kind_of(uint32_t type, const char *operator_class); /* the class may be NULL */
 
@@ -61,7 +61,7 @@ struct term_test {
     const struct function *function;
     bool commuted;
     uint32_t type;    /* of the value */
-    double threshold; /* of an operator of pg_trgm; of a vector, how many directions are read */
+    double threshold; /* of an operator of pg_trgm */
     uint32_t storage_id;
     uint8_t key;
 };

@@ -11,6 +11,7 @@
 #include "scalar/value/range.h"
 #include "scalar/value/type_io.h"
 #include "scalar/value/value_internal.h"
+#include "scalar/value/vector.h"
 
 enum { NO_CAST = CAST_EXPLICIT + 1 };
 
@@ -126,7 +127,10 @@ static int weakest_context(uint32_t from, uint32_t to)
         return CAST_IMPLICIT;
     if (is_oid(from) && (to == TYPE_INT4 || to == TYPE_INT8)) return CAST_ASSIGNMENT;
     if (from == TYPE_JSONB && number_rank(to) != 0) return CAST_EXPLICIT;
-    if (to == TYPE_VECTOR) return number_rank(type_element(from)) != 0 ? CAST_ASSIGNMENT : NO_CAST;
+    if (type_is_vector(from) && type_is_vector(to))
+        return from == TYPE_VECTOR || to == TYPE_SPARSEVEC ? CAST_IMPLICIT : CAST_ASSIGNMENT;
+    if (from == TYPE_HALFVEC) return type_element(to) == TYPE_FLOAT4 ? CAST_ASSIGNMENT : NO_CAST;
+    if (type_is_vector(to)) return number_rank(type_element(from)) != 0 ? CAST_ASSIGNMENT : NO_CAST;
     if (from == TYPE_VECTOR) return type_element(to) == TYPE_FLOAT4 ? CAST_IMPLICIT : NO_CAST;
     if (type_is_range(from) && to == range_kind_of(from)->multirange) return CAST_EXPLICIT;
     if (type_is_array(from) && type_array_of(type_element(to)) == to && to != TYPE_NONE)

@@ -11,6 +11,7 @@
 #include "scalar/value/ltree.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/range.h"
+#include "scalar/value/sparse_vector.h"
 #include "scalar/value/type_io.h"
 #include "scalar/value/xid8.h"
 
@@ -120,6 +121,9 @@ static const struct type_info types[] = {
     {TYPE_POLYGON, 1027, "polygon", "polygon", -1, 'G', false, REPR_BYTES, &shape_io},
     {TYPE_CIRCLE, 719, "circle", "circle", 24, 'G', false, REPR_BYTES, &shape_io},
     {TYPE_CUBE, TYPE_CUBE + 1, "cube", "cube", -1, 'U', false, REPR_CUBE, &cube_io, "cube"},
+    {TYPE_HALFVEC, TYPE_HALFVEC + 1, "halfvec", "halfvec", -1, 'U', false, REPR_BYTES, &vector_io, "vector"},
+    {TYPE_SPARSEVEC, TYPE_SPARSEVEC + 1, "sparsevec", "sparsevec", -1, 'U', false, REPR_BYTES, &sparse_vector_io,
+     "vector"},
 };
 enum { TYPE_COUNT = sizeof types / sizeof *types, CHARACTERS_MAX = 10485760 };
 
@@ -337,6 +341,8 @@ const char *type_format(struct sql_context *context, uint32_t type, int32_t modi
     }
     case TYPE_BIT:
     case TYPE_VARBIT:
+    case TYPE_HALFVEC:
+    case TYPE_SPARSEVEC:
     case TYPE_VECTOR: return arena_printf(arena, "%s(%d)", info->sql_name, modifier);
     case TYPE_INTERVAL: return format_interval_type(arena, modifier);
     default: return info->sql_name;

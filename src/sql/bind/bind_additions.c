@@ -7,7 +7,9 @@
 #include "scalar/func/collator.h"
 #include "scalar/func/encodings.h"
 #include "scalar/func/registry.h"
+#include "scalar/func/vector_functions.h"
 #include "scalar/value/added_types.h"
+#include "scalar/value/vector.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/catalog/txn.h"
 
@@ -23,6 +25,8 @@ static bool require_feature(struct binder *binder, enum cluster_feature feature,
 /* A query may use it at once, because plans go only to nodes of the same build. */
 bool bind_check_added_function(struct binder *binder, const struct function *function, int location)
 {
+    if (binder->notes != NULL && vector_function_is_added(function))
+        return require_feature(binder, FEATURE_VECTOR_INDEXES, function->name, location);
     if (binder->notes == NULL || !function_is_addition(function)) return true;
     static const struct {
         const char *beginning;
@@ -38,6 +42,8 @@ bool bind_check_added_function(struct binder *binder, const struct function *fun
 
 bool bind_check_added_type(struct binder *binder, uint32_t type, int location)
 {
+    if (type_is_added_vector(type))
+        return require_feature(binder, FEATURE_VECTOR_INDEXES, bind_type_name(binder, type), location);
     return !type_is_addition(type) ||
            require_feature(binder, type == TYPE_EVENT_TRIGGER ? FEATURE_EVENT_TRIGGERS : FEATURE_CATALOG_FUNCTIONS,
                            bind_type_name(binder, type), location);

@@ -539,13 +539,8 @@ static bool bind_in_scope(struct binder *binder, const PgQuery__SelectStmt *synt
     if (!bind_order(binder, syntax, &select, &order) ||
         (syntax->n_distinct_clause != 0 && !bind_distinct(binder, syntax, &select, &order, &distinct)))
         return false;
-    const struct scope *scope = binder->scope;
-    bool is_plain = select.plan->kind == PLAN_SCAN && syntax->n_distinct_clause + syntax->n_group_clause +
-                                                              scope->aggregates.count + scope->windows.count ==
-                                                          0;
-    if (is_plain && syntax->limit_count != NULL && order.keys.count != 0 && !order.keys.items[0].descending &&
-        !order.keys.items[0].nulls_first)
-        select.plan = bind_nearest(binder, select.plan, select.targets.items[order.targets.ids[0]].value);
+    if (select.plan->kind == PLAN_SCAN && syntax->limit_count != NULL && binder->enforces_policies)
+        select.plan->scan->nearest.is_unfiltered = true;
     /* Grouping and sorting replace the targets by columns, which two targets of different collations may share. */
     uint32_t *collations = ARENA_ARRAY(binder->arena, uint32_t, select.targets.count);
     for (size_t i = 0; i < select.targets.count; i++) collations[i] = select.targets.items[i].value->collation;

@@ -385,9 +385,6 @@ bool bind_cte_reference(struct binder *binder, const PgQuery__RangeVar *name, st
 /* Makes a query that locks rows or is volatile run once, however often its plan is used. */
 void bind_run_once(struct binder *binder, struct bound_query *query);
 
-/* bind_nearest.c. Lets an approximate index narrow a scan whose first rows by this distance are wanted. */
-struct plan *bind_nearest(struct binder *binder, struct plan *scan, const struct expr *distance);
-
 void bind_find_reads_below(struct binder *binder, const struct plan *input,
                            struct plan_target *target); /* sets read_below */
 bool bind_select(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_options options,

@@ -12,6 +12,7 @@
 #include "scalar/func/row_functions.h"
 #include "scalar/func/time_windows.h"
 #include "scalar/func/variadic.h"
+#include "scalar/func/vector_functions.h"
 #include "scalar/geometry/shape_functions.h"
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
@@ -135,7 +136,7 @@ static const struct function *tables[] = {
 static const struct extension extensions[] = {
     {"citext", "1.6", "data type for case-insensitive character strings", citext_functions},
     {"hstore", "1.8", "data type for storing sets of (key, value) pairs", hstore_functions},
-    {"vector", "0.5.1", "vector data type, with exact search", vector_functions},
+    {"vector", "0.8.1", "vector data types, and searches for the nearest vectors", vector_functions},
     {"bloom", "1.0", "bloom access method - signature file based index"},
     {"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
     {"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
@@ -185,6 +186,7 @@ void sql_register_built_ins(const struct function *front_end_functions)
     register_functions(front_end_functions);
     register_types();
     functions_index(model_functions);
+    vector_functions_add();
     functions_derive();
     system_relations_register(system_defined_relation);
     routine_runner_register(&procedure_runner);

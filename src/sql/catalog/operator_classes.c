@@ -5,6 +5,7 @@
 #include "scalar/value/added_types.h"
 #include "scalar/value/range.h"
 #include "scalar/value/type_io.h"
+#include "scalar/value/vector.h"
 
 enum { OID_FIRST_CLASS = 10000, TYPES_MAX = 256 };
 
@@ -39,6 +40,20 @@ static const struct index_class named[] = {
     {"vector_l2_ops", INDEX_IVFFLAT, TYPE_VECTOR, "vector"},
     {"vector_ip_ops", INDEX_IVFFLAT, TYPE_VECTOR, "vector"},
     {"vector_cosine_ops", INDEX_IVFFLAT, TYPE_VECTOR, "vector"},
+    {"halfvec_l2_ops", INDEX_HNSW, TYPE_HALFVEC, "vector"},
+    {"halfvec_ip_ops", INDEX_HNSW, TYPE_HALFVEC, "vector"},
+    {"halfvec_cosine_ops", INDEX_HNSW, TYPE_HALFVEC, "vector"},
+    {"halfvec_l1_ops", INDEX_HNSW, TYPE_HALFVEC, "vector"},
+    {"sparsevec_l2_ops", INDEX_HNSW, TYPE_SPARSEVEC, "vector"},
+    {"sparsevec_ip_ops", INDEX_HNSW, TYPE_SPARSEVEC, "vector"},
+    {"sparsevec_cosine_ops", INDEX_HNSW, TYPE_SPARSEVEC, "vector"},
+    {"sparsevec_l1_ops", INDEX_HNSW, TYPE_SPARSEVEC, "vector"},
+    {"bit_hamming_ops", INDEX_HNSW, TYPE_BIT, "vector"},
+    {"bit_jaccard_ops", INDEX_HNSW, TYPE_BIT, "vector"},
+    {"halfvec_l2_ops", INDEX_IVFFLAT, TYPE_HALFVEC, "vector"},
+    {"halfvec_ip_ops", INDEX_IVFFLAT, TYPE_HALFVEC, "vector"},
+    {"halfvec_cosine_ops", INDEX_IVFFLAT, TYPE_HALFVEC, "vector"},
+    {"bit_hamming_ops", INDEX_IVFFLAT, TYPE_BIT, "vector"},
 };
 
 /* The type whose classes a type uses. */
@@ -67,7 +82,7 @@ static bool default_class(struct arena *arena, enum index_method method, const s
     const char *prefix = "", *middle = "", *extension = type->extension;
     bool exists = type_is_ordered(type->oid);
     if (method == INDEX_BLOOM && (type->oid == TYPE_INT4 || type->oid == TYPE_TEXT)) extension = "bloom";
-    else if (index_methods[method].extension != NULL || (type->oid == TYPE_VECTOR && method != INDEX_BTREE))
+    else if (index_methods[method].extension != NULL || (type_is_vector(type->oid) && method != INDEX_BTREE))
         return false;
     if (type->oid == TYPE_CUBE && method != INDEX_BTREE && method != INDEX_GIST) return false;
     if (method == INDEX_GIN) exists = is_simple || is_array || is_search || type->oid == TYPE_JSONB;

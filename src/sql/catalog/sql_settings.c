@@ -240,6 +240,10 @@ static void derive(struct sql_settings *settings)
                           settings->style.xml_is_document};
     settings->plan_hash = hash64(bytes_str(settings->search_path),
                                  hash64(bytes_str(zone), hash64(bytes_of(switches, sizeof switches), 0)));
+    static const char *const of_searches[] = {"hnsw.ef_search", "hnsw.iterative_scan", "ivfflat.probes",
+                                              "ivfflat.iterative_scan"};
+    for (size_t i = 0; i < ARRAY_COUNT(of_searches); i++)
+        settings->plan_hash = hash64(bytes_str(sql_settings_get(settings, of_searches[i], NULL)), settings->plan_hash);
     settings->reports_due = true;
 }
 

@@ -3,6 +3,7 @@
 #include "base/cluster_version.h"
 #include "scalar/value/added_types.h"
 #include "scalar/value/type_io.h"
+#include "scalar/value/vector.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
 #include "sql/ddl/extension.h"
@@ -31,6 +32,8 @@ bool ddl_use_type(struct ddl *ddl, const struct relation *owner, const char *col
                                             ddl->err))
         return false;
     if (type_is_addition(element) && ddl_cluster_version(ddl) < FEATURE_CATALOG_FUNCTIONS)
+        return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", type_info(element)->name);
+    if (type_is_added_vector(element) && ddl_cluster_version(ddl) < FEATURE_VECTOR_INDEXES)
         return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", type_info(element)->name);
     if ((type_io_of(element) != NULL || type_is_composite(element)) &&
         !ddl_require_version_3(ddl, "a column of this type"))

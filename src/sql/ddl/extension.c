@@ -13,6 +13,7 @@ static bool is_plpgsql(const char *name) { return strcmp(name, "plpgsql") == 0; 
 static bool check_version(struct ddl *ddl, const struct extension *extension, const char *version)
 {
     if (version == NULL || strcmp(version, extension->version) == 0) return true;
+    if (strcmp(extension->name, "vector") == 0 && strcmp(version, "0.5.1") == 0) return true; /* of earlier releases */
     sql_error_set(ddl->err, "0A000", "version \"%s\" of extension \"%s\" is not supported", version, extension->name);
     return sql_hint(ddl->err, "The version that is built in is \"%s\".", extension->version);
 }

@@ -1,7 +1,9 @@
 /* index.c - CREATE INDEX, and the indexes of constraints.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/txn/retake.h"
+#include "sql/catalog/editions.h"
 #include "sql/catalog/operator_classes.h"
+#include "sql/catalog/vector_index.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/exclusion.h"
 #include "sql/ddl/index_method.h"
@@ -94,6 +96,7 @@ struct index_build {
 
 static bool run_build(struct ddl *ddl, struct index_build build)
 {
+    if (build.way == BUILD_LOCKED && index_has_no_entries(build.index) && !index_computes(build.index)) return true;
     if (build.way == BUILD_BESIDE)
         return storage_build_index_beside(ddl->txn, build.table, build.index, build.beside, ddl->err);
     return (build.way == BUILD_LOCKED ? storage_build_index : storage_build_index_online)(ddl->txn, build.table,

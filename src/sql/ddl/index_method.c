@@ -8,6 +8,7 @@
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/operator_classes.h"
+#include "sql/catalog/vector_index.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/tuning.h"
@@ -69,6 +70,8 @@ bool index_set_class(struct ddl *ddl, struct relation *table, const struct index
     struct index_class class;
     if (index_class_find(ddl->arena, index->method, key->type, name, &class) &&
         (class.extension == NULL || extension_schema(&ddl->txn->names, class.extension) != NULL)) {
+        if (index_is_of_vectors(index) && key->type != TYPE_VECTOR && ddl_cluster_version(ddl) < FEATURE_VECTOR_INDEXES)
+            return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", class.name);
         key->operator_class = class.is_default ? NULL : object_text(table, name);
         return ddl_lock_extension(ddl, class.extension);
     }
@@ -135,13 +138,14 @@ static void choose_exclusion_layout(const struct ddl *ddl, struct index *index, 
 void index_choose_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion)
 {
     if (exclusion != NULL) choose_exclusion_layout(ddl, index, exclusion);
+    else if (index_is_of_vectors(index)) index->inverted = ddl_cluster_version(ddl) < FEATURE_VECTOR_INDEXES;
     else if (index->method != INDEX_BTREE) choose_plain_layout(ddl, index);
     index_choose_included(ddl, index);
 }
 
 void index_renew_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion)
 {
-    if (may_have_extents(ddl, index)) index_choose_layout(ddl, index, exclusion);
+    if (may_have_extents(ddl, index) || index_is_of_vectors(index)) index_choose_layout(ddl, index, exclusion);
     else index_choose_included(ddl, index);
 }
 
@@ -169,7 +173,7 @@ static const char *limit_of_key(const struct index *index, size_t position)
 
 void index_report_limits(struct ddl *ddl, const struct index *index)
 {
-    if (index->method == INDEX_HNSW || index->method == INDEX_IVFFLAT) return;
+    if (index_is_of_vectors(index)) return;
     for (size_t i = 0; i < index->key_count; i++) {
         const char *limit = limit_of_key(index, i);
         if (limit != NULL)

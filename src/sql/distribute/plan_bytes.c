@@ -9,7 +9,7 @@
 #include "sql/exec/spill.h"
 #include "sql/plan/split_source.h"
 
-enum { PLAN_FORMAT = 10, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 11, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 
@@ -165,6 +165,22 @@ static bool transfer_relation(struct transfer *transfer, const struct relation *
     return *relation != NULL;
 }
 
+static void transfer_nearest(struct transfer *transfer, const struct relation *table, struct nearest_search *search)
+{
+    transfer_expr(transfer, &search->query);
+    if (search->query == NULL) return;
+    transfer_expr(transfer, &search->limit);
+    transfer_expr(transfer, &search->offset);
+    uint64_t index = transfer_number(transfer,
+                                     search->index != NULL ? (uint64_t)(search->index - table->indexes) : UINT64_MAX);
+    search->index = index < table->index_count ? &table->indexes[index] : NULL;
+    NUMBER(search->column);
+    NUMBER(search->metric);
+    NUMBER(search->effort);
+    transfer->in.failed |= search->limit == NULL || search->offset == NULL ||
+                           (size_t)search->column >= table->column_count;
+}
+
 static void transfer_scan(struct transfer *transfer, struct plan *plan)
 {
     struct scan *scan = transfer_optional(transfer, plan->scan, sizeof *scan);
@@ -185,6 +201,7 @@ static void transfer_scan(struct transfer *transfer, struct plan *plan)
     NUMBER(scan->high_inclusive);
     NUMBER(scan->backward);
     NUMBER(scan->caching);
+    transfer_nearest(transfer, scan->relation, &scan->nearest);
     ARRAY(scan->column_tests, scan->column_test_count, struct column_test);
     for (size_t i = 0; i < scan->column_test_count; i++) {
         struct column_test *test = &scan->column_tests[i];

@@ -51,13 +51,6 @@ static bool take_condition(struct exec_operator *op, const struct term_condition
         leaf.test.threshold = strtod(sql_settings_get(sql_txn_settings(evaluator->txn),
                                                       trigram_threshold_name(condition->function->variant), NULL),
                                      NULL);
-    if (leaf.test.kind == TERMS_DIRECTIONS) { /* either setting's default reads 64 directions */
-        bool is_hnsw = condition->index->method == INDEX_HNSW;
-        double effort = strtod(
-            sql_settings_get(sql_txn_settings(evaluator->txn), is_hnsw ? "hnsw.ef_search" : "ivfflat.probes", NULL),
-            NULL);
-        leaf.test.threshold = is_hnsw ? 24 + effort : 56 + 8 * effort;
-    }
     struct sql_context context = evaluator->context;
     context.arena = &op->scratch;
     if (!expr_eval_once(evaluator, condition->value, &op->scratch, &leaf.value) ||

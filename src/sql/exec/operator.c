@@ -68,6 +68,7 @@ struct exec_operator *exec_operator_of(struct execution *execution, const struct
     const struct operator_class *class = plan->kind == PLAN_EXCHANGE ? exec_distribution(execution)->exchange
                                                                      : classes[plan->kind];
     if (plan->kind == PLAN_APPEND && plan->keys.count != 0) class = &merge_operator;
+    if (scan_is_nearest(plan->scan)) class = &nearest_operator;
     op = execution->operators[plan->number] = arena_zalloc(execution->arena, class->size);
     op->class = class;
     op->execution = execution;

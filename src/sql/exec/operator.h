@@ -18,6 +18,8 @@
 struct env_worker;
 struct exec_operator;
 struct row_table;
+struct table_row;
+struct table_scan_options;
 struct task;
 
 struct execution {
@@ -67,7 +69,7 @@ struct exec_operator {
 extern const struct operator_class scan_operator, values_operator, filter_operator, map_operator, expand_operator,
     limit_operator, append_operator, unique_operator, compare_sets_operator, join_operator, aggregate_operator,
     window_operator, sort_operator, recurse_operator, work_scan_operator, cte_scan_operator, lock_operator,
-    change_operator, insert_operator, source_operator, merge_operator;
+    change_operator, insert_operator, source_operator, merge_operator, nearest_operator;
 
 /* ---- operator.c ---- */
 
@@ -184,6 +186,9 @@ bool row_table_sort(struct row_table *table, const struct row_order *order, size
 
 /* Restarts a lookup join's scan for these values of the join's keys: keys[key][row]. */
 void scan_set_join_keys(struct execution *execution, const struct plan *scan, const struct value **keys, size_t count);
+/* Sets the options' limits from the scan's column tests. They lie in its scratch arena. */
+bool scan_compute_limits(struct exec_operator *op, struct table_scan_options *options);
+void scan_give_rows(struct exec_operator *op, const struct table_row *rows, size_t count, struct batch *out);
 bool exec_run_subquery(struct evaluator *evaluator, const struct subquery *subquery, const struct value *arguments,
                        struct value *out);
 bool exec_finish_cte(struct execution *execution, const struct cte *cte); /* runs it to its end */

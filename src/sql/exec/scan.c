@@ -151,7 +151,7 @@ bool scan_limit_of(struct arena *arena, const struct column_test *test, struct v
     return true;
 }
 
-static bool compute_limits(struct exec_operator *op, struct table_scan_options *options)
+bool scan_compute_limits(struct exec_operator *op, struct table_scan_options *options)
 {
     const struct scan *scan = op->plan->scan;
     struct column_limit *limits = ARENA_ARRAY(&op->scratch, struct column_limit, scan->column_test_count);
@@ -201,7 +201,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
     if (scan->term_count != 0 &&
         !(scan->index != NULL ? scan_extent_search(op, &extents) : scan_search(op, &options.search)))
         return false;
-    if (scan->column_test_count != 0 && !compute_limits(op, &options)) return false;
+    if (scan->column_test_count != 0 && !scan_compute_limits(op, &options)) return false;
     if (scan_is_cached(scan))
         return segment_scan_open(exec_evaluator(op)->txn, &options, scan->caching == CACHED_AT_ONCE, &state->cached,
                                  exec_error(op));
@@ -233,17 +233,22 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
     return true;
 }
 
-static void take_rows(struct scan_state *state, size_t count, struct batch *out)
+void scan_give_rows(struct exec_operator *op, const struct table_row *rows, size_t count, struct batch *out)
 {
-    const struct plan *plan = state->base.plan;
+    const struct plan *plan = op->plan;
     size_t key_slot = plan->width - 1;
     for (size_t c = 0; c < plan->width; c++) {
-        struct value *column = plan->scan->wanted[c] ? arena_alloc(&state->base.scratch, count * sizeof *column) : NULL;
+        struct value *column = plan->scan->wanted[c] ? arena_alloc(&op->scratch, count * sizeof *column) : NULL;
         for (size_t r = 0; column != NULL && r < count; r++)
-            column[r] = c == key_slot ? value_bytes(state->rows[r].key) : state->rows[r].values[c];
+            column[r] = c == key_slot ? value_bytes(rows[r].key) : rows[r].values[c];
         out->columns[c] = column;
     }
     out->count = count;
+}
+
+static void take_rows(struct scan_state *state, size_t count, struct batch *out)
+{
+    scan_give_rows(&state->base, state->rows, count, out);
     state->rows += count;
     state->row_count -= count;
 }

@@ -277,8 +277,8 @@ void scan_add_key_filter(struct execution *execution, const struct key_filter *f
     if (test_of_keys(state, filter, &test)) apply_test(state, &test);
 }
 
-bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, struct segment_view view,
-                        size_t *out_read)
+bool segment_rows_narrow(struct exec_operator *op, struct segment_rows *state, struct segment_view view,
+                         size_t *out_read)
 {
     if (state->conditions == NULL && !find_conditions(op, state)) return false;
     arena_reset(&state->arena);
@@ -289,10 +289,19 @@ bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, st
     for (size_t i = 0; i < state->condition_count; i++) state->conditions[i].is_done = false;
     for (size_t i = 0; i < state->step_count && rows_left(state) != 0; i++)
         if (!take_step(op, state, &state->steps[i])) return false;
-    end_marks(state);
     if (state->step_count > 1) order_steps(state);
     return evaluator_work(exec_evaluator(op), *out_read / 16);
 }
+
+bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, struct segment_view view,
+                        size_t *out_read)
+{
+    if (!segment_rows_narrow(op, state, view, out_read)) return false;
+    end_marks(state);
+    return true;
+}
+
+void segment_rows_list(struct segment_rows *state) { end_marks(state); }
 
 /* ---- on batches ---- */
 
@@ -329,6 +338,15 @@ static bool apply_to_batch(struct exec_operator *op, struct segment_rows *state,
     return true;
 }
 
+bool segment_rows_check(struct exec_operator *op, struct segment_rows *state, uint32_t *rows, struct batch *batch)
+{
+    forget_columns(op, batch);
+    for (size_t i = 0; i < state->condition_count && batch->count != 0; i++)
+        if (!state->conditions[i].is_done && !apply_to_batch(op, state, &state->conditions[i], rows, batch))
+            return false;
+    return true;
+}
+
 /* Takes up to `wanted` rows, and leaves the numbers of those that pass at `rows`, which is not above state->rows. */
 static bool take_passing(struct exec_operator *op, struct segment_rows *state, size_t wanted, uint32_t *rows,
                          struct batch *out)
@@ -337,10 +355,7 @@ static bool take_passing(struct exec_operator *op, struct segment_rows *state, s
     if (rows != state->rows) memmove(rows, state->rows, out->count * sizeof *rows);
     state->rows += out->count;
     state->count -= out->count;
-    forget_columns(op, out);
-    for (size_t i = 0; i < state->condition_count && out->count != 0; i++)
-        if (!state->conditions[i].is_done && !apply_to_batch(op, state, &state->conditions[i], rows, out)) return false;
-    return true;
+    return segment_rows_check(op, state, rows, out);
 }
 
 bool segment_rows_next(struct exec_operator *op, struct segment_rows *state, size_t wanted, struct batch *out)

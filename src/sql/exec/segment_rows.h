@@ -36,4 +36,13 @@ bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, st
 bool segment_rows_next(struct exec_operator *op, struct segment_rows *state, size_t wanted, struct batch *out);
 void segment_rows_clear(struct segment_rows *state);
 
+/* ---- the same in steps, for a caller that rules out rows itself ---- */
+
+/* Applies what can be tested on packed columns. It may leave marks. */
+bool segment_rows_narrow(struct exec_operator *op, struct segment_rows *state, struct segment_view view,
+                         size_t *out_read);
+void segment_rows_list(struct segment_rows *state); /* turns the marks into rows */
+/* Applies the rest of the filter to batch->count rows, and keeps those that pass in their order. */
+bool segment_rows_check(struct exec_operator *op, struct segment_rows *state, uint32_t *rows, struct batch *batch);
+
 #endif

@@ -12,8 +12,10 @@
 #include "sql/catalog/placement.h"
 #include "sql/catalog/system_keys.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/vector_index.h"
 #include "sql/plan/extents.h"
 #include "sql/plan/inverted.h"
+#include "sql/plan/nearest.h"
 #include "sql/plan/planner_internal.h"
 
 #define COST_INDEXED_ROW      3.0    /* an entry of a secondary index, and then its row */
@@ -307,12 +309,21 @@ static bool is_readable(const struct request *request, const struct index *index
            snapshot_can_use_index(request->planner->builder->txn, scan->relation, index);
 }
 
+bool index_has_rows_of(struct planner *planner, const struct plan *scan, size_t position)
+{
+    struct request request = {planner, scan};
+    split_condition(planner->builder, scan->filter, &request.filter);
+    request.conditions = conditions_for_indexes(planner->builder, request.filter, scan->outputs);
+    return is_readable(&request, &scan->scan->relation->indexes[position]) &&
+           predicate_holds(&request, scan->scan->index_exprs[position].predicate);
+}
+
 static bool match_index(const struct request *request, size_t position, struct path *path)
 {
     const struct scan *logical = request->logical->scan;
     const struct index *index = &logical->relation->indexes[position];
     const struct index_exprs *exprs = &logical->index_exprs[position];
-    if (!is_readable(request, index) || index->inverted || index_is_of_elements(index) ||
+    if (!is_readable(request, index) || index->inverted || index_is_of_vectors(index) || index_is_of_elements(index) ||
         !predicate_holds(request, exprs->predicate))
         return false;
     *path = (struct path){.scan = *logical, .single_values = true};

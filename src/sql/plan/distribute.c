@@ -458,7 +458,8 @@ static struct subtree distribute(struct planner *planner, struct plan *plan, boo
     if (!builder_step(builder)) return (struct subtree){plan};
     repeated |= plan->outer.count != 0;
     bool movable = !repeated && !plan->in_order;
-    bool has_conditions = plan->kind == PLAN_SCAN || (plan->kind == PLAN_JOIN && plan->join == JOIN_INNER);
+    bool has_conditions = (plan->kind == PLAN_SCAN && !scan_is_nearest(plan->scan)) ||
+                          (plan->kind == PLAN_JOIN && plan->join == JOIN_INNER);
     if (movable && has_conditions && plan->filter != NULL && !expr_is_shippable(builder, plan->filter))
         return (struct subtree){spread_part_of_filter(planner, plan)};
     if (plan->input_count == 0) {

@@ -161,6 +161,9 @@ static void print_properties(struct printer *printer, const struct plan *plan)
         printer->options->put_partitions(printer->builder->txn, printer->options->run, plan->scan, &printer->text);
     end_property(printer, "Partitions");
     if (plan->kind == PLAN_SCAN) print_index_conditions(printer, plan);
+    if (scan_is_nearest(plan->scan))
+        buf_printf(&printer->text, "%s", plan->scan->nearest.effort != 0 ? "approximate" : "exact");
+    end_property(printer, "Search");
     for (size_t i = 0; plan->kind == PLAN_JOIN && i < plan->exprs.count; i++)
         add_item(printer, i % 2 == 0 ? " AND " : " = ", plan->exprs.items[i]);
     end_property(printer, "Join Keys");
@@ -212,6 +215,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     if (plan->kind == PLAN_UPDATE && plan->targets[0].of_merge) return "Merge";
     switch (plan->kind) {
     case PLAN_SCAN:
+        if (scan_is_nearest(plan->scan)) return plan->scan->nearest.index != NULL ? "Vector Index Scan" : "Vector Scan";
         if (scan_is_cached(plan->scan)) return "Cached Scan";
         if (plan->scan->system_key != NULL) return "Catalog Scan";
         if (plan->scan->term_count != 0 && plan->scan->index == NULL) return "Inverted Index Scan";
@@ -253,6 +257,8 @@ static void print_text_title(struct printer *printer, const struct plan *plan)
     const char *source = source_name(plan);
     buf_printf(out, "%s", operator_name(printer, plan));
     if (plan->scan != NULL && plan->scan->index != NULL) buf_printf(out, " using %s", plan->scan->index->name);
+    if (plan->scan != NULL && plan->scan->nearest.index != NULL)
+        buf_printf(out, " using %s", plan->scan->nearest.index->name);
     if (plan->scan != NULL && plan->scan->index == NULL) print_inverted_indexes(plan->scan, out);
     if (source != NULL) buf_printf(out, " on %s", source);
     if (plan->scan != NULL && strcmp(plan->scan->alias, plan->scan->relation->name) != 0)

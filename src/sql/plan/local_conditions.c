@@ -22,6 +22,7 @@ static struct plan *without_subqueries(struct planner *planner, const struct pla
     if ((plan->kind != PLAN_SCAN && plan->kind != PLAN_FILTER) || plan->filter == NULL || plan->once ||
         (plan->filter->flags & EXPR_HAS_SUBQUERY) == 0 || (plan->kind == PLAN_SCAN && plan->scan->barrier != NULL))
         return NULL;
+    if (scan_is_nearest(plan->scan)) return NULL;
     bool is_correlated = false;
     expr_rewrite(builder, plan->filter, find_correlated, &is_correlated);
     if (is_correlated) return NULL;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
 
+#include "sql/plan/nearest.h"
 #include "sql/plan/planner_internal.h"
 #include "sql/plan/source_condition.h"
 
@@ -276,6 +277,7 @@ static struct plan *optimize_limit(struct planner *planner, const struct plan *l
         ((count->flags | offset->flags) & EXPR_VOLATILE) == 0) {
         expr_list_add(planner->builder, &below->exprs, count);
         expr_list_add(planner->builder, &below->exprs, offset);
+        plan_nearest_search(planner, plan, below);
     }
     return plan;
 }

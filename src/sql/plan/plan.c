@@ -71,6 +71,10 @@ void plan_each_expr(struct plan *plan, void (*visit)(void *context, struct expr 
     for (size_t i = 0; i < plan->scan->column_test_count; i++) visit(context, &plan->scan->column_tests[i].value);
     if (plan->scan->low != NULL) visit(context, &plan->scan->low);
     if (plan->scan->high != NULL) visit(context, &plan->scan->high);
+    if (!scan_is_nearest(plan->scan)) return;
+    visit(context, &plan->scan->nearest.query);
+    visit(context, &plan->scan->nearest.limit);
+    visit(context, &plan->scan->nearest.offset);
 }
 
 struct derivation {

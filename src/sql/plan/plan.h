@@ -139,6 +139,17 @@ struct column_test {
 /* Whether a scan of a whole table reads column segments, and when it makes those that are missing. */
 enum scan_caching { NOT_CACHED, CACHED_WHEN_REPEATED, CACHED_AT_ONCE };
 
+/* Of the rows that pass a scan's filter, only the first ones by a distance are needed. A sort above the scan orders them. */
+struct nearest_search {
+    struct expr *query; /* the vector to measure from; NULL: there is no such search */
+    struct expr *limit, *offset;
+    const struct index *index; /* or NULL */
+    int column;                /* the position of the vectors; -1: they are the index's expression */
+    unsigned metric;           /* enum vector_metric */
+    unsigned effort;           /* as hnsw.ef_search; 0: the search is exact */
+    bool is_unfiltered;        /* from the binder: the scan's own SELECT has a LIMIT and no WHERE */
+};
+
 struct scan {
     const struct relation *relation;
     const char *alias;
@@ -164,7 +175,10 @@ struct scan {
     bool merges;          /* its partitions are read in the order of the index */
     size_t constant_keys; /* with `merges`: how many leading keys have one value */
     struct expr *barrier; /* or NULL. Rows must pass it before any condition that could reveal them sees them */
+    struct nearest_search nearest;
 };
+
+static inline bool scan_is_nearest(const struct scan *scan) { return scan != NULL && scan->nearest.query != NULL; }
 
 /* Whether the bounds are those of the primary key's first column, which follows the keys of a secondary index. */
 static inline bool scan_bounds_row_key(const struct scan *scan)

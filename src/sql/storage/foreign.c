@@ -30,6 +30,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/usage.h"
 #include "sql/catalog/user_types.h"
+#include "sql/catalog/vector_index.h"
 #include "sql/storage/across.h"
 #include "sql/storage/exclusion.h"
 #include "sql/storage/following.h"
@@ -563,7 +564,7 @@ static const struct index *child_index(struct batch *batch, const struct referen
         uint64_t used = 0;
         for (size_t k = 0; k < MIN(index->key_count, reference->count); k++) {
             for (size_t i = 0; i < reference->count; i++) {
-                if (index->inverted || index->keys[k].form != FORM_PLAIN) break;
+                if (index->inverted || index_is_of_vectors(index) || index->keys[k].form != FORM_PLAIN) break;
                 if (index->keys[k].column != reference->constraint->columns[i] || (used >> i & 1) != 0) continue;
                 if (!has_parents_equality(reference, parent_index, i, &index->keys[k])) continue;
                 uint32_t type = index->keys[k].type, parent_type = reference->parent_types[i];

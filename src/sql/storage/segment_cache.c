@@ -3,6 +3,7 @@
 #include "sql/storage/segment_cache.h"
 
 #include "base/buf_array.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "sql/catalog/catalog.h"
@@ -24,11 +25,13 @@ static void free_table(struct cache_item *item)
 static const struct cache_item_class table_class = {.free = free_table};
 
 /* All that decides how stored rows become values. */
-static void put_table_key(uint32_t rows_table, const struct relation *relation, struct buf *out)
+static void put_table_key(uint32_t rows_table, const struct relation *relation, struct bytes derived, struct buf *out)
 {
+    /* Files replace those with the same oid, so each derived column takes one that no object has. */
+    uint32_t oid = derived.n != 0 ? (uint32_t)hash64(derived, relation->oid) | 1u << 31 : relation->oid;
     struct catalog_key key;
     buf_put_u8(out, 't');
-    table_key_front_put(&(struct table_key_front){rows_table, relation->oid, catalog_rows_range(&key, relation)}, out);
+    table_key_front_put(&(struct table_key_front){rows_table, oid, catalog_rows_range(&key, relation)}, out);
     buf_put_u32(out, relation->storage_id);
     for (const struct column *column = relation->columns; column < relation->columns + relation->column_count;
          column++) {
@@ -37,15 +40,19 @@ static void put_table_key(uint32_t rows_table, const struct relation *relation, 
         buf_put_lp(out, column->missing);
     }
     buf_put_bytes(out, bytes_str(relation->name));
+    if (derived.n != 0) buf_put_lp(out, derived);
 }
 
-static struct segment_table *new_table(struct column_cache *cache, struct bytes key, const struct relation *relation)
+static struct segment_table *new_table(struct column_cache *cache, struct bytes key, const struct relation *relation,
+                                       bool derives)
 {
     struct segment_table *table = mem_zalloc(sizeof *table);
     table->item = (struct cache_item){&table_class, cache, bytes_of(arena_copy(&table->arena, key.p, key.n), key.n), 1};
     table->name = arena_strdup(&table->arena, relation->name);
     table->types = ARENA_ARRAY(&table->arena, uint32_t, relation->column_count + 1);
     table->needed = ARENA_ARRAY(&table->arena, bool, relation->column_count + 1);
+    table->column_count = relation->column_count + derives;
+    table->types[relation->column_count] = TYPE_BYTEA;
     table->builds_from = 2;
     list_init(&table->builds);
     for (size_t c = 0; c < relation->column_count; c++) table->types[c] = relation->columns[c].type;
@@ -53,14 +60,15 @@ static struct segment_table *new_table(struct column_cache *cache, struct bytes 
     return table;
 }
 
-struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation)
+struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation,
+                                       struct bytes derived)
 {
     struct column_cache *cache = txn->engine->column_cache;
     struct buf key = {0};
-    put_table_key(rows_table, relation, &key);
+    put_table_key(rows_table, relation, derived, &key);
     struct cache_item *item = cache_item_find(cache, buf_view(&key));
     struct segment_table *table = item != NULL ? CONTAINER_OF(item, struct segment_table, item)
-                                               : new_table(cache, buf_view(&key), relation);
+                                               : new_table(cache, buf_view(&key), relation, derived.n != 0);
     if (item == NULL) table->project = sql_txn_project(txn);
     buf_deinit(&key);
     return table;
@@ -130,6 +138,7 @@ static void free_segment(struct cache_item *item)
     if (segment->stored != NULL) leave_proof(segment);
     stored_segment_release(segment->stored);
     mem_free(segment->is_unread);
+    buf_deinit(&segment->summary);
     buf_deinit(&segment->stale_keys);
     cache_item_release(&segment->table->item);
     column_segment_deinit(&segment->columns);
@@ -202,7 +211,7 @@ bool cached_segment_read(struct cached_segment *segment, const bool *wanted, boo
 bool cached_segment_recount(struct cached_segment *segment, uint64_t used_before)
 {
     size_t bytes = sizeof *segment + segment->lo.cap + segment->hi.cap + segment->columns.bytes + segment->changes.cap +
-                   segment->stale_keys.cap + segment->arena.bytes;
+                   segment->stale_keys.cap + segment->arena.bytes + segment->summary.cap;
     if (cache_item_resize(&segment->item, bytes, used_before)) return true;
     cache_item_unlist(&segment->item);
     return false;

@@ -20,6 +20,7 @@ struct segment_table {
     struct arena arena;
     uint32_t project;
     const char *name;
+    size_t column_count; /* with the derived one */
     uint32_t *types;
     bool *needed;         /* some scan has wanted the column */
     uint64_t scans;       /* so far */
@@ -45,9 +46,13 @@ struct cached_segment {
     size_t change_total;   /* in the arena */
     uint64_t hits;
     bool is_being_compared; /* with its table, by some scan */
+    struct buf summary;     /* of its derived column: see segment_scan_summary */
+    bool has_summary, is_being_summarized;
 };
 
-struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation);
+/* `derived` is the name of a derived column (segment_scan.h), or empty. */
+struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation,
+                                       struct bytes derived);
 static inline struct bytes segment_table_key(const struct segment_table *table) /* for segment_store.h */
 {
     return bytes_of(table->item.key.p + 1, table->item.key.n - 1);

@@ -13,6 +13,7 @@
 #include "data/txn/written.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/grant_changes.h"
+#include "sql/catalog/partitions.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/pruning.h"
@@ -40,6 +41,8 @@ struct segment_scan {
     struct sql_txn *txn;
     const bool *wanted;
     bool at_once;
+    const bool *wanted_of_rows;
+    const struct derived_column *derived; /* or NULL */
     struct arena arena, scratch;
     struct buf relations; /* relation_pointer, each with a reference: the tables that have the rows */
     size_t next_relation;
@@ -121,7 +124,8 @@ bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *opt
 {
     ASSERT(options->authorized && options->range_count == 0 && !options->backward);
     struct segment_scan *scan = mem_alloc(sizeof *scan);
-    *scan = (struct segment_scan){txn, options->wanted, at_once, .by_primary_key = options->index != NULL};
+    *scan = (struct segment_scan){txn, options->wanted, at_once, options->wanted,
+                                  .by_primary_key = options->index != NULL};
     size_t count = options->share != NULL ? options->share->count : 1;
     struct data_range *ranges = ARENA_ARRAY(&scan->arena, struct data_range, count);
     for (size_t i = 0; options->share != NULL && i < count; i++)
@@ -170,10 +174,18 @@ void segment_scan_close(struct segment_scan *scan)
     mem_free(scan);
 }
 
-static void count_reading(struct segment_scan *scan, uint64_t scans, uint64_t rows)
+static bool counts_for_index(const struct segment_scan *scan)
 {
-    usage_add_reading(scan->txn, scan->relation, scan->by_primary_key ? relation_primary(scan->relation) : NULL,
-                      (struct usage_reading){scans, rows, rows});
+    return scan->derived != NULL && scan->derived->index != NULL;
+}
+
+static void count_reading(struct segment_scan *scan, const struct relation *relation, uint64_t scans, uint64_t rows)
+{
+    const struct index *index = scan->by_primary_key ? relation_primary(relation) : NULL;
+    if (counts_for_index(scan))
+        index = partition_parent_oid(relation) != 0 ? partition_index(relation, scan->derived->index)
+                                                    : scan->derived->index;
+    usage_add_reading(scan->txn, relation, index, (struct usage_reading){scans, rows, rows});
 }
 
 static size_t rows_in_view(const struct segment_view *view)
@@ -195,16 +207,17 @@ static bool begin_table(struct segment_scan *scan, struct sql_error *err)
     scan->all = catalog_rows_range(&scan->all_key, relation);
     scan->next_range = 0;
     if (!table_attach(txn, relation, &scan->rows_table, err)) return false;
-    if (!scan->only_prepares) count_reading(scan, 1, 0);
+    if (!scan->only_prepares) count_reading(scan, relation, 1, 0);
     if (txn->historic || txn->run->read_latest) return true;
     if (table_is_global(relation)) return true; /* only its leader could say that a segment is current */
     uint64_t now = column_cache_clock(txn->engine->column_cache);
-    struct segment_table *table = scan->table = segment_table_of(txn, scan->rows_table, relation);
+    struct segment_table *table = scan->table = segment_table_of(
+        txn, scan->rows_table, relation, scan->derived != NULL ? scan->derived->name : (struct bytes){0});
     if (scan->only_prepares) return true;
     scan->used_before = table->scanned_at != 0 ? table->scanned_at : now;
     scan->may_build = ++table->scans >= table->builds_from || scan->at_once;
     table->scanned_at = now;
-    for (size_t c = 0; c < relation->column_count; c++) table->needed[c] |= scan->wanted[c];
+    for (size_t c = 0; c < table->column_count; c++) table->needed[c] |= scan->wanted[c];
     return true;
 }
 
@@ -217,7 +230,7 @@ bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, st
         table_is_global(relation))
         return true;
     if (!table_attach(txn, relation, &rows_table, err)) return false;
-    struct segment_table *table = segment_table_of(txn, rows_table, relation);
+    struct segment_table *table = segment_table_of(txn, rows_table, relation, (struct bytes){0});
     uint64_t now_ns = sql_txn_clock_ns(txn);
     bool is_due = table->watched_ns == 0 || now_ns > table->watched_ns + WATCH_AGAIN_NS;
     if (is_due) table->watched_ns = now_ns;
@@ -279,7 +292,7 @@ static bool begin_build(struct segment_scan *scan, struct bytes lo, const bool *
         end_build(build);
         return false;
     }
-    segment_draft_init(&build->draft, scan->table->types, scan->relation->column_count, has, scan->table->needed);
+    segment_draft_init(&build->draft, scan->table->types, scan->table->column_count, has, scan->table->needed);
     return true;
 }
 
@@ -324,6 +337,16 @@ static struct bytes stored_key(struct segment_scan *scan, struct bytes key)
     return is_placed(scan) ? placed_key_to_stored(&scan->scratch, key) : key;
 }
 
+/* Replaces the row by a copy that ends with the derived column, if there is one. */
+static bool add_derived(struct segment_scan *scan, struct value **row, struct sql_error *err)
+{
+    if (scan->derived == NULL) return true;
+    size_t count = scan->relation->column_count;
+    struct value *wider = arena_alloc(&scan->scratch, (count + 1) * sizeof *wider);
+    *row = memcpy(wider, *row, count * sizeof *wider);
+    return scan->derived->compute(scan->derived, scan->txn, wider, &scan->scratch, &wider[count], err);
+}
+
 /* Ends with the first row that does not fit, or with the stretch. */
 static bool fill_from_rows(struct segment_scan *scan, struct build *build, struct sql_error *err)
 {
@@ -342,7 +365,9 @@ static bool fill_from_rows(struct segment_scan *scan, struct build *build, struc
             set_key(&scan->rows_lo, key);
             return finish_build(scan, build, key, err);
         }
-        segment_draft_add(&build->draft, key, scan->page->version, scan->page->values);
+        struct value *values = scan->page->values;
+        if (!add_derived(scan, &values, err)) return false;
+        segment_draft_add(&build->draft, key, scan->page->version, values);
     }
 }
 
@@ -413,7 +438,7 @@ static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, s
     scan->rows_use = builds ? ROWS_BUILD : ROWS_GIVEN;
     pass_keys(scan, range.hi);
     struct table_scan_options options = {scan->relation, .share = &(struct table_share){&range, 1},
-                                         .wanted = builds ? NULL : scan->wanted, .authorized = true,
+                                         .wanted = builds ? NULL : scan->wanted_of_rows, .authorized = true,
                                          .counting = NOT_COUNTED};
     if (!scan->only_prepares) return table_scan_open(scan->txn, &options, &scan->rows, err);
     scan->rows = scan_open(scan->txn, &options, DATA_BACKGROUND);
@@ -537,14 +562,23 @@ static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, s
     const struct column_segment *columns = &scan->segment->columns;
     arena_reset(&scan->scratch);
     struct data_value *found = ARENA_ARRAY(&scan->scratch, struct data_value, count);
+    struct table_row *rows = ARENA_ARRAY(&scan->scratch, struct table_row, count);
     enum status st = data_get(txn->data, scan->rows_table, keys, count, DATA_NO_LOCK, 0, found, &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     for (size_t i = 0; i < count; i++) {
         struct value *values = NULL;
         ASSERT(found[i].version != DATA_OWN_VERSION);
-        if (found[i].found && !row_decode(scan->relation, found[i].value, columns->has, &scan->scratch, &values, err))
+        if (found[i].found && !row_decode(scan->relation, found[i].value, scan->derived != NULL ? NULL : columns->has,
+                                          &scan->scratch, &values, err))
             return false;
-        change_pointer change = segment_change_new(&scan->change_arena, columns, keys[i], found[i].version, values);
+        rows[i] = (struct table_row){keys[i], values, found[i].version};
+        /* Computing may use the session, which owns the values. */
+        for (size_t c = 0; values != NULL && scan->derived != NULL && c < scan->relation->column_count; c++)
+            values[c] = value_copy(&scan->scratch, values[c]);
+    }
+    for (struct table_row *row = rows; row < rows + count; row++) {
+        if (row->values != NULL && !add_derived(scan, &row->values, err)) return false;
+        change_pointer change = segment_change_new(&scan->change_arena, columns, row->key, row->version, row->values);
         buf_put(out, (const void *)&change, sizeof(change_pointer));
     }
     return sql_txn_poll(txn, err);
@@ -731,8 +765,77 @@ bool segment_scan_next(struct segment_scan *scan, struct scan_stretch *out, stru
         else if (scan->next_relation < BUF_COUNT(scan->relations, relation_pointer)) ok = begin_table(scan, err);
         else return true;
     }
-    if (ok) count_reading(scan, 0, out->view.segment != NULL ? rows_in_view(&out->view) : out->row_count);
+    if (ok)
+        count_reading(scan, scan->relation, 0,
+                      out->view.segment != NULL && !counts_for_index(scan) ? rows_in_view(&out->view) : out->row_count);
     return ok;
+}
+
+/* ---- with a derived column ---- */
+
+void segment_scan_derive(struct segment_scan *scan, const struct derived_column *column)
+{
+    ASSERT(scan->relation == NULL && column->name.n != 0);
+    scan->derived = column;
+    scan->wanted = column->wanted;
+}
+
+const struct relation *segment_scan_relation(const struct segment_scan *scan) { return scan->relation; }
+
+struct summary_job {
+    const struct derived_column *derived;
+    const struct column_segment *segment;
+    struct buf summary;
+};
+
+static void summarize(void *ctx)
+{
+    struct summary_job *job = ctx;
+    const struct column_segment *segment = job->segment;
+    job->derived->summarize(job->derived, &segment->columns[segment->column_count - 1], segment->row_count,
+                            &job->summary);
+}
+
+/* Only a segment that stays in memory is worth a summary. */
+bool segment_scan_summary(struct segment_scan *scan, struct bytes *out, struct sql_error *err)
+{
+    struct cached_segment *segment = scan->segment;
+    struct sql_txn *txn = scan->txn;
+    enum status st = ST_OK;
+    if (!segment->has_summary && !segment->is_being_summarized && cache_item_is_listed(&segment->item)) {
+        struct summary_job job = {scan->derived, &segment->columns};
+        segment->is_being_summarized = true;
+        st = data_offload(txn->data, summarize, &job, &txn->data_error);
+        segment->is_being_summarized = false;
+        segment->has_summary = st == ST_OK || job.summary.n != 0;
+        segment->summary = job.summary;
+        cached_segment_recount(segment, scan->used_before);
+    }
+    *out = buf_view(&segment->summary);
+    return sql_txn_ok(txn, st, err);
+}
+
+bool segment_scan_fetch(struct segment_scan *scan, const struct relation *relation, const struct bytes *keys,
+                        size_t count, struct arena *arena, struct scan_stretch *out, struct sql_error *err)
+{
+    struct bytes *row_keys = ARENA_ARRAY(arena, struct bytes, count);
+    struct data_value *found = ARENA_ARRAY(arena, struct data_value, count);
+    struct table_row *rows = ARENA_ARRAY(arena, struct table_row, count), *row = rows;
+    for (size_t i = 0; i < count; i++)
+        row_keys[i] = placement_rotates_keys(&relation->placement) ? placed_key_from_stored(arena, keys[i])
+                                                                   : arena_bytes(arena, keys[i]);
+    if (!storage_get(scan->txn, row_keys, count, DATA_NO_LOCK, storage_read_flags(scan->txn, 0), found, err))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        if (!found[i].found) continue; /* a routine of this statement has deleted it */
+        *row = (struct table_row){row_keys[i], .version = found[i].version};
+        if (!row_decode(relation, arena_bytes(arena, found[i].value), scan->wanted_of_rows, arena, &row->values, err))
+            return false;
+        row++;
+    }
+    *out = (struct scan_stretch){.rows = rows, .row_count = (size_t)(row - rows)};
+    if (counts_for_index(scan)) count_reading(scan, relation, 0, out->row_count);
+    return true;
 }
 
 /* ---- preparing for later scans ---- */

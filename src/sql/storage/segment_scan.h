@@ -31,6 +31,31 @@ bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, st
 bool segment_scan_next(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err);
 void segment_scan_close(struct segment_scan *scan); /* NULL is fine */
 
+/* ---- with a derived column ---- */
+
+/* A column of bytes that is computed from each row. Such a scan has segments of its own, with this column after the table's. */
+struct derived_column {
+    struct bytes name;         /* all that decides its values */
+    const bool *wanted;        /* of the segments' columns. The options' `wanted` then applies only to rows */
+    const struct index *index; /* the scan counts as one of this; or NULL */
+    bool (*compute)(const struct derived_column *column, struct sql_txn *txn, const struct value *row,
+                    struct arena *arena, struct value *out, struct sql_error *err);
+    /* Pure, and run by a worker. It may leave `out` empty. */
+    void (*summarize)(const struct derived_column *column, const struct packed_column *values, size_t count,
+                      struct buf *out);
+};
+
+/* Call it before the first stretch. The column must outlive the scan. */
+void segment_scan_derive(struct segment_scan *scan, const struct derived_column *column);
+/* The summary of the current view's segment, without its changes. It is empty if there is none now. */
+bool segment_scan_summary(struct segment_scan *scan, struct bytes *out, struct sql_error *err);
+const struct relation *segment_scan_relation(const struct segment_scan *scan); /* of the current stretch */
+/* Reads rows into the arena, by the keys that views of this relation have shown. */
+bool segment_scan_fetch(struct segment_scan *scan, const struct relation *relation, const struct bytes *keys,
+                        size_t count, struct arena *arena, struct scan_stretch *out, struct sql_error *err);
+
+/* ---- for later scans ---- */
+
 struct segment_preparation {
     const struct relation *relation; /* without PARTITION BY, and not global */
     struct data_range range;         /* of stored keys */

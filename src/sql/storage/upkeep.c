@@ -7,9 +7,11 @@
 #include "base/mutation.h"
 #include "scalar/value/array.h"
 #include "sql/catalog/outdated.h"
+#include "sql/catalog/vector_index.h"
 #include "sql/catalog/zone_rules.h"
 #include "sql/storage/inverted.h"
 #include "sql/storage/storage_internal.h"
+#include "sql/storage/vector_column.h"
 
 /* ---- from a row to its entries ---- */
 
@@ -53,6 +55,8 @@ bool row_entries(struct sql_txn *txn, const struct relation *table, const struct
     *out = (struct entry_list){0};
     if (row == NULL) return true;
     ASSERT(get_be32(row->key.p) == table->storage_id); /* invariant 1: the entries name a row of this table */
+    if (index_has_no_entries(index)) /* a row for which its expression fails would fail every search */
+        return vector_index_key(txn, table, index, row->values, &scratch->arena, &(struct value){0}, err);
     if (index->inverted) return inverted_entries(txn, table, index, row, &scratch->arena, out, err);
     if (index_is_of_elements(index)) return element_entries(txn, table, index, row, scratch, out, err);
     enum entry_kind kind;

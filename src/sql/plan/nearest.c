@@ -1,0 +1,126 @@
+/* nearest.c - plans ORDER BY a distance of vectors with a LIMIT.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The scan may leave out far rows only if every row that it gives reaches the sort. So this looks at the physical plan, in which
+ * all conditions have found their places, and no later pass may move one out of such a scan. */
+#include "sql/plan/nearest.h"
+
+#include <stdlib.h>
+
+#include "scalar/func/vector_functions.h"
+#include "sql/catalog/old_snapshot.h"
+#include "sql/catalog/partitions.h"
+#include "sql/catalog/txn.h"
+#include "sql/catalog/vector_index.h"
+
+#define EXACT_ROWS_MAX 20000.0 /* a table of this size is searched exactly */
+#define COST_SEARCH    200.0   /* asking for the changes, and fetching the best rows */
+#define COST_CODE      0.005
+
+enum { EFFORT_OF_A_PROBE = 40 };
+
+/* The scan whose rows all reach the sort, and the first sort key in terms of its columns; or NULL. */
+static struct plan *find_scan(struct builder *builder, const struct plan *sort, struct expr **key)
+{
+    struct plan *plan = sort->inputs[0];
+    *key = sort->keys.items[0].column;
+    for (; *key != NULL && (plan->kind == PLAN_MAP || (plan->kind == PLAN_FILTER && plan->once));
+         plan = plan->inputs[0]) {
+        int at = (*key)->kind == EXPR_COLUMN ? column_list_find(plan->produces, (*key)->number) : -1;
+        *key = at >= 0 ? plan->exprs.items[at] : substitute_columns(builder, *key, plan->produces, plan->exprs.items);
+    }
+    return *key != NULL && plan->kind == PLAN_SCAN ? plan : NULL;
+}
+
+static bool measures(const struct index *index, enum vector_metric metric)
+{
+    static const char *const endings[METRIC_COUNT] = {
+        [METRIC_L2] = "_l2_ops",           [METRIC_L1] = "_l1_ops",
+        [METRIC_COSINE] = "_cosine_ops",   [METRIC_NEGATIVE_PRODUCT] = "_ip_ops",
+        [METRIC_HAMMING] = "_hamming_ops", [METRIC_JACCARD] = "_jaccard_ops"};
+    const char *class = index->keys[0].operator_class;
+    return class != NULL ? strstr(class, endings[metric]) != NULL : metric == METRIC_L2;
+}
+
+static const struct index *find_index(struct planner *planner, const struct plan *plan, struct expr *key,
+                                      enum vector_metric metric)
+{
+    const struct scan *scan = plan->scan;
+    for (size_t i = 0; i < scan->relation->index_count && !planner->settings->index_scan_disabled; i++) {
+        const struct index *index = &scan->relation->indexes[i];
+        if (index_is_of_vectors(index) && measures(index, metric) &&
+            expr_equal(planner->builder, key, expr_strip_casts(scan->index_exprs[i].keys[0])) &&
+            index_has_rows_of(planner, plan, i))
+            return index;
+    }
+    return NULL;
+}
+
+static unsigned choose_effort(struct planner *planner, const struct plan *plan, const struct index *index,
+                              double table_rows)
+{
+    const struct sql_settings *settings = planner->builder->txn->settings;
+    bool is_hnsw = index->method == INDEX_HNSW;
+    const char *iterative = sql_settings_get(settings, is_hnsw ? "hnsw.iterative_scan" : "ivfflat.iterative_scan",
+                                             NULL);
+    if (table_rows <= EXACT_ROWS_MAX && !planner->settings->table_scan_disabled) return 0;
+    if ((!plan->scan->nearest.is_unfiltered || plan->scan->barrier != NULL) && strcmp(iterative, "off") == 0) return 0;
+    unsigned long effort = strtoul(sql_settings_get(settings, is_hnsw ? "hnsw.ef_search" : "ivfflat.probes", NULL),
+                                   NULL, 10);
+    return (unsigned)(is_hnsw ? effort : effort * EFFORT_OF_A_PROBE);
+}
+
+static bool may_read_segments(struct planner *planner, const struct plan *plan)
+{
+    const struct relation *table = plan->scan->relation;
+    return table->kind == OBJECT_TABLE && planner->settings->cache_tables != CACHE_NEVER &&
+           (plan->filter == NULL || !column_set_has(plan->filter->columns, plan->produces.ids[table->column_count])) &&
+           !snapshot_predates_table(planner->builder->txn, table);
+}
+
+/* The scan may now read outer columns, and gives few rows. */
+static void derive_again(struct builder *builder, struct plan *plan, double rows, double scan_cost)
+{
+    if (!builder_step(builder)) return;
+    if (plan->kind != PLAN_SCAN) derive_again(builder, plan->inputs[0], rows, scan_cost);
+    plan->rows = MIN(plan->rows, rows);
+    plan->cost = plan->kind != PLAN_SCAN ? plan->inputs[0]->cost + plan->rows * COST_OPERATOR : scan_cost;
+    plan_derive(builder, plan);
+}
+
+void plan_nearest_search(struct planner *planner, struct plan *limit, const struct plan *sort)
+{
+    const struct sort_key *first = sort->keys.items;
+    struct expr *distance;
+    enum vector_metric metric;
+    if (sort->keys.count == 0 || sort->presorted.count != 0 || first->descending || first->nulls_first ||
+        first->column->type != TYPE_FLOAT8)
+        return;
+    struct plan *plan = find_scan(planner->builder, sort, &distance);
+    if (plan == NULL || distance->kind != EXPR_CALL || !vector_metric_of(distance->function, &metric) ||
+        (distance->flags & EXPR_VOLATILE) != 0 || !may_read_segments(planner, plan))
+        return;
+    size_t side = !column_set_overlaps(distance->args[0]->columns, plan->outputs);
+    struct expr *key = expr_strip_casts(expr_simplify(planner->builder, distance->args[side]));
+    struct nearest_search search = {distance->args[1 - side],
+                                    sort->exprs.items[0],
+                                    sort->exprs.items[1],
+                                    find_index(planner, plan, key, metric),
+                                    key->kind == EXPR_COLUMN ? column_list_find(plan->produces, key->number) : -1,
+                                    metric};
+    struct scan *scan = plan->scan;
+    double table_rows = estimate_table_rows(planner, scan->relation), cost = COST_SEARCH + table_rows * COST_CODE;
+    bool pays = search.index != NULL ? cost < plan->cost : search.column >= 0 && scan->caching != NOT_CACHED;
+    if (!pays || column_set_overlaps(search.query->columns, plan->outputs)) return;
+    if (search.index != NULL && distance->function->kind == FUNCTION_OPERATOR)
+        search.effort = choose_effort(planner, plan, search.index, table_rows);
+    *scan = (struct scan){scan->relation,
+                          scan->alias,
+                          scan->index_exprs,
+                          .caching = search.index != NULL ? CACHED_AT_ONCE : scan->caching,
+                          .column_tests = scan->column_tests,
+                          .column_test_count = relation_is_partitioned(scan->relation) ? scan->column_test_count : 0,
+                          .barrier = scan->barrier,
+                          .nearest = search};
+    derive_again(planner->builder, limit, 2 * limit->rows, cost);
+}
