@@ -344,7 +344,8 @@ static bool add_derived(struct segment_scan *scan, struct value **row, struct sq
     size_t count = scan->relation->column_count;
     struct value *wider = arena_alloc(&scan->scratch, (count + 1) * sizeof *wider);
     *row = memcpy(wider, *row, count * sizeof *wider);
-    return scan->derived->compute(scan->derived, scan->txn, wider, &scan->scratch, &wider[count], err);
+    return scan->derived->compute(scan->derived, scan->txn, wider, &scan->scratch, &wider[count], err) &&
+           sql_txn_poll(scan->txn, err);
 }
 
 /* Ends with the first row that does not fit, or with the stretch. */
@@ -366,8 +367,10 @@ static bool fill_from_rows(struct segment_scan *scan, struct build *build, struc
             return finish_build(scan, build, key, err);
         }
         struct value *values = scan->page->values;
+        struct arena_mark mark = arena_mark(&scan->scratch);
         if (!add_derived(scan, &values, err)) return false;
         segment_draft_add(&build->draft, key, scan->page->version, values);
+        if (scan->derived != NULL) arena_release(&scan->scratch, mark);
     }
 }
 
