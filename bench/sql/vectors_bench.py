@@ -111,7 +111,8 @@ class Comparison:
                 writing.result()
 
     def compare_searches(self, name: str, percent: int, target: float, exact: bool = False) -> None:
-        count, efforts = EXACT_QUERIES if exact else QUERIES, {}
+        count = EXACT_QUERIES if exact else QUERIES
+        efforts: dict[str, float] = {}
         kept = numpy.flatnonzero(numpy.arange(len(self.rows)) % 100 < percent)
         nearest = [set(kept[numpy.argpartition(line[kept], 10)[:10]]) for line in self.distances[:count]]
 

@@ -45,9 +45,9 @@ static void choose_read(struct pg_client *pg, const char *table)
         table, rng_chance(rng, 2) ? "WHERE n <> 1" : "");
     if (searches_vectors)
         snprintf(digest, sizeof digest,
-                 "SET enable_seqscan = off; SELECT '=' || ARRAY(SELECT id FROM %s WHERE (n + id) %% 3 <> 1 "
+                 "SET enable_seqscan = off; SELECT '=' || ARRAY(SELECT id FROM %s WHERE (n + id) %% %d = 0 "
                  "ORDER BY v <-> '[2000,%d,7,0]', id LIMIT 8)::text",
-                 table, (int)rng_below(rng, 16));
+                 table, 1 + (int)(workload.writes % 16), (int)rng_below(rng, 16));
     snprintf(pg->request, sizeof pg->request,
              "SET cairn.distribute = %s; COMMIT; BEGIN ISOLATION LEVEL REPEATABLE READ;"
              "SET cairn.cache_tables = always; %s; SELECT '' FROM pg_sleep(%s); %s; SET cairn.cache_tables = never; %s;"
