@@ -19,6 +19,7 @@
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/vector_index.h"
 #include "sql/catalog/zone_rules.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
@@ -105,13 +106,15 @@ static bool lags_behind_partitions(struct ddl *ddl, const struct relation *paren
     return true;
 }
 
-static bool lacks_extents_of_partitions(struct ddl *ddl, const struct relation *parent, const struct index *index)
+static bool lacks_layout_of_partitions(struct ddl *ddl, const struct relation *parent, const struct index *index)
 {
-    if (!relation_is_partitioned(parent) || index->method == INDEX_BTREE || index_has_extents(index)) return false;
+    if (!relation_is_partitioned(parent) || index->method == INDEX_BTREE || index_has_extents(index) ||
+        index_has_no_entries(index))
+        return false;
     for (size_t i = 0; i < partition_count(parent); i++) {
         const struct relation *partition = partition_at(&ddl->txn->names, parent, i);
         const struct index *own = partition != NULL ? partition_index(partition, index) : NULL;
-        if (own != NULL && !index_has_extents(own)) return false;
+        if (own != NULL && !index_has_extents(own) && !index_has_no_entries(own)) return false;
     }
     return true;
 }
@@ -123,7 +126,7 @@ static bool renew_parents(struct ddl *ddl, void *ctx)
     for (; table != NULL; table = partition_parent(&ddl->txn->names, table)) {
         for (size_t i = 0; i < table->index_count; i++) {
             bool has_old_keys = lags_behind_partitions(ddl, table, &table->indexes[i]);
-            bool has_old_layout = lacks_extents_of_partitions(ddl, table, &table->indexes[i]);
+            bool has_old_layout = lacks_layout_of_partitions(ddl, table, &table->indexes[i]);
             if (!has_old_keys && !has_old_layout) continue;
             struct relation *edited = ddl_edit(ddl, table->oid);
             if (edited == NULL) return false;
