@@ -127,7 +127,7 @@ void data_free(struct data *d)
     backends_free(d->backends);
     if (d->project == PROJECT_DEFAULT) free_shard(d->shard);
     shares_deinit(d);
-    map_deinit(&d->lanes);
+    bytes_map_deinit(&d->lanes);
     bytes_map_deinit(&d->shared_reads);
     mem_free(d->habits);
     mem_free(d);

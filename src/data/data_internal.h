@@ -72,13 +72,9 @@ struct data {
     struct backends *backends;
     struct deferred_front_ends front_ends;
     struct bytes_map shared_reads;   /* under way, by name */
-    struct map lanes;                /* group_commit.c's */
+    struct bytes_map lanes;          /* batcher.c's */
     struct map shares, users_shares; /* shares.c: by the id of the role that has it; by the ids of its users */
-    struct {
-        struct mset_batch *gathering; /* NULL: none waits for its turn */
-        bool committing;
-        uint64_t alone_until_ns;
-    } msets;
+    uint64_t msets_alone_until_ns;
     struct unchanged_batch *unchanged; /* the questions that have yet to be sent; NULL: none */
     struct key_habits *habits;         /* guess.h; NULL: no program has read a key */
     bool stopping;

@@ -12,6 +12,7 @@
  * The members get one timestamp. Readers of changes would take them for one transaction, so what they follow joins no group. */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/batcher.h"
 #include "data/changes/journal.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
@@ -40,22 +41,11 @@ struct member {
 };
 
 struct group {
-    struct buf members; /* struct member * */
-    size_t weight;
+    void **members;
+    size_t count;
 };
 
-/* The transactions that need the same partitions, so that a partition that is slow or down delays and fails no others. */
-struct lane {
-    size_t group_count;
-    struct group *gathering; /* or NULL */
-    struct turn {
-        const struct group *group; /* NULL: it has ended */
-        uint64_t until_ns;
-    } turns[2]; /* the commits that have begun last, the newest first */
-};
-
-static size_t member_count(const struct group *g) { return BUF_COUNT(g->members, struct member *); }
-static struct member *member_at(const struct group *g, size_t i) { return BUF_ITEMS(g->members, struct member *)[i]; }
+static struct member *member_at(const struct group *g, size_t i) { return g->members[i]; }
 
 /* Calls `each` for the keys of a write set that has not spilled, until it returns false. Returns whether it never did. */
 static bool all_keys(struct txn *t,
@@ -77,12 +67,36 @@ static bool all_keys(struct txn *t,
 
 /* ---- who may join ---- */
 
+/* The fields that a member's transaction may have set. With any other, also one that is added later, it commits alone. */
+/* clang-format off */
+#define FIELD(name) {offsetof(struct txn, name), sizeof(__typeof__(((struct txn *)NULL)->name))}
+static const struct { size_t offset, size; } shareable_fields[] = {
+    /* What merge() carries over. */
+    FIELD(writes), FIELD(guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(adds_data), FIELD(note_bytes),
+    FIELD(holds_locks), FIELD(sites),
+    /* What stays with the member, or is made anew by the group's commit. */
+    FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables),
+    FIELD(sequence), FIELD(mark), FIELD(last_put), FIELD(last_write), FIELD(wrote), FIELD(added_bytes),
+    FIELD(freed_keys), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(unresolved), FIELD(locked_values),
+    FIELD(patch_bases), FIELD(watch), FIELD(waiter), FIELD(waits), FIELD(queued), FIELD(in_beating), FIELD(failure),
+    /* What has served its statements. */
+    FIELD(snapshot), FIELD(snapshot_read_from), FIELD(only_table), FIELD(suspended_snapshot), FIELD(pinning),
+    FIELD(pinned_ranges), FIELD(names_its_reads), FIELD(doubts), FIELD(expected), FIELD(proofs), FIELD(followed),
+    FIELD(may_repeat), FIELD(validates_reads), FIELD(read_guards), FIELD(accepts_until), FIELD(guards_advanced),
+    FIELD(read_sequence), FIELD(cursors), FIELD(parked), FIELD(table_watch), FIELD(written_ranges), FIELD(named_ranges),
+    FIELD(savepoint), FIELD(key_reads), FIELD(reads_for),
+};
+/* clang-format on */
+
 /* Whether its commit consists of keys, guards and deferred writes alone. */
 static bool is_plain(const struct txn *t)
 {
-    return t->options.isolation != TXN_SERIALIZABLE && t->ranges.n == 0 && t->range_locks.n == 0 && t->lenders.n == 0 &&
-           t->retake.since == 0 && t->awaited.n == 0 && t->announces == 0 && !t->guards_ranges && !t->outwaits_leases &&
-           !t->resolves_first && !t->feeds_changes && !t->keeps_own_timestamp && t->views == NULL &&
+    static const uint8_t unset[sizeof *t];
+    uint8_t rest[sizeof *t];
+    memcpy(rest, t, sizeof rest); /* txn_begin has zeroed its padding */
+    for (size_t i = 0; i < ARRAY_COUNT(shareable_fields); i++)
+        memset(rest + shareable_fields[i].offset, 0, shareable_fields[i].size);
+    return memcmp(rest, unset, sizeof rest) == 0 && t->options.isolation != TXN_SERIALIZABLE &&
            t->journal.entries == NULL && (t->writes == NULL || write_set_spilled_bytes(t->writes) == 0);
 }
 
@@ -189,17 +203,17 @@ static bool merge_all(struct data_session *s, struct group *g, struct arena *are
 {
     size_t kept = 0;
     bool ok = true;
-    for (size_t i = 0; i < member_count(g); i++) {
+    for (size_t i = 0; i < g->count; i++) {
         struct member *m = member_at(g, i);
         if (i == 0 || (ok && all_keys(m->session->txn, key_fits, s->txn))) {
-            BUF_ITEMS(g->members, struct member *)[kept++] = m;
+            g->members[kept++] = m;
             ok = merge(s, m->session, arena);
         } else {
             m->state = MEMBER_ALONE;
             fiber_wake(m->fiber);
         }
     }
-    g->members.n = kept * sizeof(struct member *);
+    g->count = kept;
     return ok;
 }
 
@@ -217,8 +231,8 @@ static void commit_merged(struct data *d, struct group *g)
     s->txn->lent_for_writes.seed = s->txn->owner;
     enum status st = merge_all(s, g, &arena) ? txn_commit(s, &err) : ST_CONFLICT;
     bool is_settled = st == ST_OK || (st == ST_OUTCOME_UNKNOWN && !MUTATION("group_repeats_unknown_commit"));
-    if (st == ST_OK) d->shard->stats.commits_grouped += member_count(g);
-    for (size_t i = 0; i < member_count(g); i++) {
+    if (st == ST_OK) d->shard->stats.commits_grouped += g->count;
+    for (size_t i = 0; i < g->count; i++) {
         struct member *m = member_at(g, i);
         ASSERT(m->state == MEMBER_WAITS);
         m->state = is_settled ? MEMBER_DONE : MEMBER_ALONE;
@@ -233,67 +247,27 @@ static void commit_merged(struct data *d, struct group *g)
     arena_deinit(&arena);
 }
 
-/* A few clients should not wait for each other. But once groups have several members, larger ones save more than waiting costs. */
-static uint64_t next_start_ns(const struct lane *lane)
+/* On the fiber of the first member. */
+static void commit_members(struct data *d, void **members, size_t count, bool is_overdue)
 {
-    const struct turn *last = &lane->turns[0], *before = &lane->turns[1];
-    bool is_busy = last->group != NULL && member_count(last->group) >= BUSY_MEMBERS;
-    return is_busy ? last->until_ns : MIN(last->until_ns, before->until_ns);
-}
-
-/* A group that is full has been replaced as the one that gathers, and goes at once. */
-static void await_turn(struct data *d, struct lane *lane, const struct group *g)
-{
-    uint64_t now_ns = env_now_ns(d->env);
-    for (; lane->gathering == g && now_ns < next_start_ns(lane); now_ns = env_now_ns(d->env))
-        fiber_suspend_for(next_start_ns(lane) - now_ns);
-    if (lane->turns[0].group != NULL) lane->turns[1] = lane->turns[0];
-    lane->turns[0] = (struct turn){g, now_ns + TURN_NS};
-}
-
-static void wake_gathering(const struct lane *lane)
-{
-    if (lane->gathering != NULL) fiber_wake(member_at(lane->gathering, 0)->fiber);
-}
-
-static void join(struct group *g, struct member *m)
-{
-    buf_put(&g->members, &m, sizeof(struct member *));
-    g->weight += m->weight;
-}
-
-static void lead(struct data *d, struct lane *lane, struct member *m)
-{
-    struct group g = {0};
-    join(&g, m);
-    wake_gathering(lane);
-    lane->gathering = &g;
-    lane->group_count++;
-    await_turn(d, lane, &g);
-    if (lane->gathering == &g) lane->gathering = NULL;
-    if (member_count(&g) > 1) {
-        commit_merged(d, &g);
+    struct member *first = members[0];
+    if (count > 1) {
+        commit_merged(d, &(struct group){members, count});
     } else {
-        m->status = commit_alone(m->session, m->err);
-        m->state = MEMBER_DONE;
+        first->status = commit_alone(first->session, first->err);
+        first->state = MEMBER_DONE;
     }
-    for (size_t i = 0; i < ARRAY_COUNT(lane->turns); i++)
-        if (lane->turns[i].group == &g) lane->turns[i] = (struct turn){0};
-    wake_gathering(lane);
-    if (--lane->group_count == 0) mem_free(map_remove(&d->lanes, m->lane_id));
-    buf_deinit(&g.members);
 }
+
+static uint64_t turn_ns(struct data *d, const void *first_waiting) { return TURN_NS; }
 
 enum status commit_in_group(struct data_session *s, struct error *err)
 {
-    struct data *d = s->data;
+    static const struct batch_rules rules = {commit_members, turn_ns, .overlap_below = BUSY_MEMBERS};
     struct member m = {s, fiber_current(), err};
     if (s->txn->is_group || !may_join(&m)) return commit_alone(s, err);
-    m.lane_id |= 1;
-    struct lane *lane = map_get(&d->lanes, m.lane_id);
-    if (lane == NULL) map_set(&d->lanes, m.lane_id, lane = mem_zalloc(sizeof *lane));
-    if (lane->gathering != NULL && lane->gathering->weight + m.weight <= GROUP_WEIGHT_MAX) join(lane->gathering, &m);
-    else lead(d, lane, &m);
+    struct batch *begun = batch_join(s->data, (struct batch_lane){&rules, {m.lane_id}}, &m, m.weight, GROUP_WEIGHT_MAX);
+    if (begun != NULL) batch_run(begun);
     while (m.state == MEMBER_WAITS) fiber_suspend();
     return m.state == MEMBER_DONE ? m.status : commit_alone(s, err);
 }

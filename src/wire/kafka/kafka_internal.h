@@ -13,7 +13,6 @@
 struct kafka_server {
     struct data *data;
     struct env *env;
-    struct bytes_map appenders;      /* by topic and partition: those that have batches to append */
     struct list fetches;             /* the requests that wait for records */
     struct kafka_server *of_default; /* that of the default project */
     bool no_auto_topics;             /* the node's setting; only that of `of_default` counts */

@@ -1,12 +1,13 @@
 /* kafka_produce.c - Produce.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A request checks its batches and queues each with the appender of its partition. An appender is a fiber that commits all that
- * has gathered during its last commit, from any connection of the shard. So load makes commits larger, not more frequent.
+ * A request checks its batches and queues each in the ordered lane of its partition (data/batcher.h), which all
+ * connections of the shard share.
  *
  * The event loop copies a commit's bytes several times, and large commits that are under way together are applied in one iteration.
  * So while the shard has clients of other protocols, large commits are kept small and take turns. */
 #include "base/mem.h"
+#include "data/batcher.h"
 #include "data/clock.h"
 #include "data/shares.h"
 #include "topic/message_set.h"
@@ -21,17 +22,10 @@ enum { COMMIT_BATCHES_MAX = 512, COMMIT_BYTES_MAX = 2 << 20, ALL_ACKS = -1 };
 
 /* It lives in its request's arena, and holds that request. */
 struct queued_batch {
-    struct link link;
     struct kafka_request *request;
     const struct topic *topic;
     struct kafka_partition *partition;
     struct topic_append append;
-};
-
-struct appender {
-    struct kafka_server *server;
-    uint64_t key[2]; /* the topic's id and the partition */
-    struct list queue;
 };
 
 /* A producer that gets no responses learns of an error by losing its connection. */
@@ -42,7 +36,7 @@ static void refuse(struct kafka_request *request, struct kafka_partition *partit
     if (request->message.acks == 0) request->reply = REPLY_CLOSE;
 }
 
-/* ---- appenders ---- */
+/* ---- appending ---- */
 
 static void answer(const struct queued_batch *queued, enum status st, const struct error *err)
 {
@@ -71,7 +65,7 @@ static bool has_other_clients(struct kafka_server *server)
     return now < server->others_stay_until_ns;
 }
 
-/* The first pause lets an appender that is waiting go before the one that has just had its turn. */
+/* The first pause lets a partition that is waiting go before the one that has just had its turn. */
 static void wait_for_turn(struct kafka_server *server)
 {
     uint64_t deadline_ns = env_now_ns(server->env) + TURN_WAIT_NS_MAX;
@@ -79,54 +73,40 @@ static void wait_for_turn(struct kafka_server *server)
     while (server->large_commits != 0 && env_now_ns(server->env) < deadline_ns);
 }
 
-static void commit_some(struct appender *appender, struct data_session *session)
+/* Each request has checked its own grant. */
+static void commit_some(struct data *data, void **members, size_t count, bool is_overdue)
 {
-    struct kafka_server *server = appender->server;
+    const struct queued_batch *last = members[count - 1];
+    struct kafka_server *server = last->request->server;
     bool takes_turns = has_other_clients(server->of_default);
     struct topic_append *appends[COMMIT_BATCHES_MAX];
-    struct topic_log log = {session, NULL, (uint32_t)appender->key[1]};
+    struct data_session *session = data_session_open(data, PRINCIPAL_NODE);
+    struct topic_log log = {session, last->topic, (uint32_t)last->partition->index};
     struct error err;
-    size_t count = 0, bytes = 0;
-    do {
-        struct queued_batch *queued = CONTAINER_OF(list_pop_front(&appender->queue), struct queued_batch, link);
-        appends[count++] = &queued->append;
-        bytes += queued->append.batch.records.n;
-        log.topic = queued->topic;
-    } while (!list_empty(&appender->queue) && count < COMMIT_BATCHES_MAX &&
-             bytes < (takes_turns ? LARGE_BYTES : COMMIT_BYTES_MAX));
+    size_t bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        appends[i] = &((struct queued_batch *)members[i])->append;
+        bytes += appends[i]->batch.records.n;
+    }
     bool is_large = bytes >= LARGE_BYTES;
     if (is_large && takes_turns) wait_for_turn(server->of_default);
     server->of_default->large_commits += is_large;
     enum status st = topic_log_append(&log, appends, count, &err);
     server->of_default->large_commits -= is_large;
     if (st == ST_OK) kafka_wake_fetches(server, log.topic->name);
-    for (size_t i = 0; i < count; i++) answer(CONTAINER_OF(appends[i], struct queued_batch, append), st, &err);
-}
-
-/* Each request has checked its own grant. */
-static void run_appender(void *ctx)
-{
-    struct appender *appender = ctx;
-    struct data_session *session = data_session_open(appender->server->data, PRINCIPAL_NODE);
-    while (!list_empty(&appender->queue)) commit_some(appender, session);
+    for (size_t i = 0; i < count; i++) answer(members[i], st, &err);
     data_session_close(session);
-    bytes_map_remove(&appender->server->appenders, bytes_of(appender->key, sizeof appender->key));
-    mem_free(appender);
 }
 
 static void enqueue(struct queued_batch *queued)
 {
+    static const struct batch_rules rules = {commit_some, .members_max = COMMIT_BATCHES_MAX};
     struct kafka_server *server = queued->request->server;
-    const uint64_t key[2] = {queued->topic->id, (uint64_t)queued->partition->index};
-    struct appender *appender = bytes_map_get(&server->appenders, bytes_of(key, sizeof key));
-    if (appender == NULL) {
-        appender = mem_copy(&(struct appender){server, {key[0], key[1]}}, sizeof *appender);
-        list_init(&appender->queue);
-        bytes_map_add(&server->appenders, bytes_of(appender->key, sizeof key), appender);
-        data_spawn(server->data, run_appender, appender);
-    }
+    struct batch_lane lane = {&rules, {queued->topic->id, (uint64_t)queued->partition->index}};
+    size_t weight_max = has_other_clients(server->of_default) ? LARGE_BYTES : COMMIT_BYTES_MAX;
     kafka_hold(queued->request);
-    list_push_back(&appender->queue, &queued->link);
+    struct batch *begun = batch_join(server->data, lane, queued, queued->append.batch.records.n, weight_max);
+    if (begun != NULL) data_spawn(server->data, batch_run, begun);
 }
 
 /* ---- checking batches ---- */

@@ -313,7 +313,5 @@ void kafka_server_set_auto_topics(struct kafka_server *server, bool creates) { s
 void kafka_server_free(struct kafka_server *server)
 {
     if (server == NULL) return;
-    ASSERT(server->appenders.count == 0);
-    bytes_map_deinit(&server->appenders);
     mem_free(server);
 }
