@@ -3,7 +3,7 @@
 Valkey runs with `appendfsync always`. For the last row its clients send `WAIT 1` after each batch of 16;
 redis-benchmark and BullMQ can't, so in their rows Valkey does not wait for a replica. The clients of the last row are
 spread over Cairn's three nodes; the other tools take one address. Each round starts new systems, as one family works
-on what the earlier ones left.
+on what the earlier ones left. `MGET` reads ten random keys, and `EVAL` copies one random key to another.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: redis-tools:redis-benchmark nodejs:node npm:npm
@@ -19,11 +19,15 @@ from stores import valkey
 # In redis-benchmark's own order.
 FAMILIES = ("SET", "GET", "INCR", "LPUSH", "RPUSH", "LPOP", "RPOP", "SADD", "HSET", "SPOP", "ZADD", "ZPOPMIN",
             "LRANGE_100", "MSET")
+KEY = "key:__rand_int__"
+SCRIPT = "return redis.call('SET', KEYS[2], redis.call('GET', KEYS[1]) or 'none')"
+COMMANDS = {"SETEX": ["SETEX", KEY, "3600", "value"], "MGET": ["MGET", *[KEY] * 10],
+            "EVAL": ["EVAL", SCRIPT, "2", KEY, KEY]}
 
 
 def family(system: System, name: str, depth: int, requests: int) -> Sample:
     command = ["redis-benchmark", "-p", system.port, "-c", 64, "-P", depth, "-n", requests, "-r", 100_000, "--csv"]
-    test = ["-t", name]
+    test = COMMANDS.get(name, ["-t", name])
     if name == "LRANGE_100":  # the two steps of that test, so that the first one's CPU time is left out
         output(*command, "-t", "LPUSH")
         test = ["LRANGE", "mylist", "0", "99"]
@@ -47,6 +51,7 @@ def main() -> None:
     parser = arguments(__doc__, requests=20_000, jobs=3000, seconds=4)
     parser.add_argument("--valkey", type=Path, help="the program; by default it comes from conda-forge")
     parser.add_argument("--without-families", action="store_true")
+    parser.add_argument("--only", default="", help="the families to run")
     parser.add_argument("--serve", default="", help="options of Cairn's nodes")
     options = parser.parse_args()
     with Run(options) as run:
@@ -56,10 +61,10 @@ def main() -> None:
                 run.note(f"Version: {theirs.version}.")
                 systems = [ours, theirs.system]
                 for depth in () if options.without_families else (1, 16):
-                    for name in FAMILIES:
+                    for name in options.only.split() or (*FAMILIES, *COMMANDS):
                         run.take_turns(Work(f"`{name}`" + f", {depth} deep" * (depth > 1)), systems,
                                        lambda system: family(system, name, depth, options.requests))
-                run.take_turns(Work("BullMQ's jobs", target=0.4), systems, lambda system: bullmq(system, options.jobs))
+                run.take_turns(Work("BullMQ's jobs", target=0.6), systems, lambda system: bullmq(system, options.jobs))
                 run.take_turns(Work("`SET` by 64 clients, 16 deep, over all nodes", target=1), systems,
                                lambda system: replicated_sets(system, options.seconds))
 

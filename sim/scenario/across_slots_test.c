@@ -313,8 +313,8 @@ static void test_starting_node(void **state)
 #endif
 }
 
-/* An import's EXEC is a plain op while its keys share a partition. It comes at each moment of a split of that partition. With an
- * even seed another node dies meanwhile, so that the op may be sent twice. Its outcome may then be unknown, but is all or nothing. */
+/* An EXEC is a plain op while its keys share a partition. It comes at each moment of a split of that partition. With an
+ * even seed another node dies meanwhile, so that the op may be sent twice. */
 static bool load_applies_once(uint64_t seed)
 {
     enum { KEYS = 40, STEPS = 9 };
@@ -323,7 +323,6 @@ static bool load_applies_once(uint64_t seed)
     for (unsigned step = 0; step < STEPS && good; step++) {
         unsigned node = step % NODES;
         desk_init(&d, seed, 1);
-        desk_expect(&d, node, "CLIENT CAPA unordered", "OK");
         desk_expect(&d, node, "SET permit 1", "OK");
         desk_expect(&d, node, "WATCH permit\r\nMULTI", "OK");
         for (unsigned key = 0; key < KEYS; key++) {
@@ -337,12 +336,9 @@ static bool load_applies_once(uint64_t seed)
         world_run(d.g.w, 5 * LINK_NS / 2);
         if (seed % 2 == 0) server_crash(&d.g.c->servers[(node + 1) % NODES], SIM_KILL);
         good = strncmp(console_wait(&d.at[node]), "1 1 1", 5) == 0;
-        bool is_unknown = seed % 2 == 0 && strncmp(d.at[node].replies[0], "UNKNOWN", 7) == 0;
-        bool is_absent = is_unknown && strcmp(console_ask(&d.at[node], "EXISTS k0", 1), "0") == 0;
-        good |= is_unknown;
         for (unsigned key = 0; key < KEYS; key++) {
             snprintf(command, sizeof command, "GET k%u", key);
-            good &= strcmp(console_ask(&d.at[node], command, 1), is_absent ? "(nil)" : "1") == 0;
+            good &= strcmp(console_ask(&d.at[node], command, 1), "1") == 0;
         }
         rig_deinit(&d.g);
     }
@@ -353,7 +349,7 @@ static void test_load_beside_a_split(void **state)
 {
     for (uint64_t seed = 1; seed <= by_tier(2, 10); seed++) assert_true(load_applies_once(seed));
 #ifdef CAIRN_MUTATIONS
-    assert_true(caught("load_gives_up_at_a_split", load_applies_once, 1));
+    assert_true(caught("parted_op_gives_up", load_applies_once, 1));
 #endif
 }
 

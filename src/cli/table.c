@@ -141,6 +141,7 @@ static void print_table(const json_t *t)
                done ? "" : ", ", done ? "" : text(salted, "state"));
         free(key);
     }
+    if (text(t, "automatic")[0] != 0) printf("%-13s %s\n", "automatic", text(t, "automatic"));
     if (text(t, "refused")[0] != 0) printf("%-13s %s\n", "refused", text(t, "refused"));
     if (text(t, "waits")[0] != 0) printf("%-13s %s\n", "waits", text(t, "waits"));
 }

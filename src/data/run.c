@@ -195,12 +195,14 @@ bool data_has_transactions(struct data *d, uint32_t table)
     return table_ref_of(d, table, &ref, NULL) == ST_OK;
 }
 
+uint64_t submitted_timeout_ns(const struct request *r) { return r->timeout_ns != 0 ? r->timeout_ns : TIMEOUT_NS; }
+
 void submitted_begin(struct submitted *submitted, struct data_session *s, unsigned use)
 {
     const struct request *r = submitted->request;
     backend_request_use(&submitted->listed, s, NULL, use);
     data_see(s, r->consistency.after);
-    data_set_deadline(s, (r->timeout_ns != 0 ? r->timeout_ns : TIMEOUT_NS) + r->body.n * NS_PER_US);
+    data_set_deadline(s, submitted_timeout_ns(r) + r->body.n * NS_PER_US);
 }
 
 void submitted_end(struct submitted *submitted, const struct data_session *s, enum status st, const struct error *err,
@@ -235,13 +237,19 @@ static void run_submitted(void *ctx)
     buf_deinit(&result);
 }
 
+void submit_as_transaction(struct submitted *submitted)
+{
+    if (submitted->request->opcode == KV_MSET) mset_submit(submitted);
+    else data_spawn(submitted->data, run_submitted, submitted);
+}
+
 /* A request with watched keys names in of_rows the partitions that gave their versions. */
 void data_submit_for(struct data *d, struct request *r, struct backend *backend, unsigned use)
 {
     struct submitted *submitted = mem_copy(&(struct submitted){d, r, use}, sizeof *submitted);
     backend_request_join(&submitted->listed, backend);
-    if (r->opcode == KV_MSET) mset_submit(submitted);
-    else data_spawn(d, run_submitted, submitted);
+    r->sequence = 0; /* for gate_writer: the router never has this request */
+    if (!submit_as_spanning_op(submitted)) submit_as_transaction(submitted);
 }
 
 void data_submit(struct data *d, struct request *r) { data_submit_for(d, r, NULL, 0); }

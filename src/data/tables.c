@@ -158,7 +158,8 @@ enum status data_catch_up(struct data_session *s, struct error *err)
 /* A project's table `default`, which is Redis's database 0, costs no partition until it is first looked up. */
 static enum status create_default_table(struct data_session *s, struct error *err)
 {
-    struct table_definition definition = {.name = "default", .database = 0, .partitions = 1};
+    struct table_definition definition = {.name = "default", .database = 0};
+    definition_make_automatic(&definition);
     const struct catalog_table *of_cluster = gate_table(s->data->gate, TABLE_DEFAULT);
     if (of_cluster != NULL) definition.retention_ms = of_cluster->is.retention_ms;
     enum status st = change_table(s, TABLE_CREATE, &definition, err);

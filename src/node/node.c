@@ -29,7 +29,6 @@ void node_options_default(struct node_options *o)
         .listen = "127.0.0.1:7000",
         .redis_sentinel_name = RESP_SENTINEL_NAME,
         .stores = 1,
-        .partitions = 16,
         .replicas = 3,
         .split_keys = 4000000,
         .split_load = 60000,

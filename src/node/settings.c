@@ -60,7 +60,7 @@ static const struct setting rows[] = {
     {"stores", NULL, "N", "the number of shards, at most 16",
      "number of logs and storage engines; applies only to a new data directory", SETTING_NUMBER, false, NODE(stores), 1,
      256},
-    {"partitions", NULL, "N", NULL, "partitions of the default table; applies only to a new cluster", SETTING_NUMBER,
+    {"partitions", NULL, "N", "auto", "partitions of the default table; applies only to a new cluster", SETTING_NUMBER,
      false, NODE(partitions), 1, 16384},
     {"replication-factor", NULL, "N", NULL,
      "replicas of each partition of the default table; applies only to a new cluster", SETTING_NUMBER, false,
@@ -262,8 +262,15 @@ static bool parse_word(const char *text, uint8_t type, uint64_t *out)
     return false;
 }
 
+/* Its value is 0 then. */
+static bool may_be_auto(const struct setting *row) { return row->offset == offsetof(struct node_options, partitions); }
+
 void setting_format(const struct setting *row, uint64_t value, char *out, size_t max)
 {
+    if (value == 0 && may_be_auto(row)) {
+        snprintf(out, max, "auto");
+        return;
+    }
     switch (row->type) {
     case SETTING_SIZE: format_size(value, out, max); break;
     case SETTING_DURATION: format_duration(value, out, max); break;
@@ -280,6 +287,10 @@ static enum status parse(const struct setting *row, const char *text, const stru
     uint64_t v = 0;
     bool good;
     const char *like = "";
+    if (may_be_auto(row) && strcmp(text, "auto") == 0) {
+        *out = 0;
+        return ST_OK;
+    }
     switch (row->type) {
     case SETTING_NUMBER: good = parse_number(text, &v), like = "a number"; break;
     case SETTING_SIZE: good = parse_units(text, sizes, &v), like = "a size such as 64MiB"; break;

@@ -82,7 +82,8 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
         news.report.load = load_total(&load.rates);
         news.report.demand = replica_demand(r);
         if (load.cut.kind == LOAD_CUT_AT) news.report.cut = load.cut.at;
-        if (s->catalog != NULL && catalog_is_database(s->catalog, catalog_table_of_rows(s->catalog, info->table))) {
+        if (s->catalog != NULL &&
+            catalog_prefers_one_group(s->catalog, catalog_table_of_rows(s->catalog, info->table))) {
             report_database(s, r, &news.report);
         } else {
             news.report.middle = replica_middle(r, s->options.split_keys);

@@ -1,9 +1,11 @@
 /* replica_demand.c - counts a replica's requests as load, and says where a split would halve it.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_database.h"
 #include "model/kv/kv_build.h"
+#include "model/kv/kv_span.h"
 #include "replica/eviction.h"
 #include "replica/replica_lead_internal.h"
 #include "replica/reshape/cuts.h"
@@ -14,11 +16,16 @@ bool replica_is_of_database(const struct replica *r)
     return r->by.kind == ORDERED && c != NULL && catalog_is_database(c, catalog_table_of_rows(c, r->table));
 }
 
-static struct demand *demand_of(struct replica *r, uint64_t now)
+static bool follows_clients(const struct replica *r)
 {
     const struct catalog *c = r->host->catalog;
-    if (r->demand == NULL && replica_leads(r) && r->by.kind == ORDERED && c != NULL &&
-        catalog_has_sql_rows(c, catalog_table_of_rows(c, r->table))) {
+    const struct catalog_table *t = c != NULL ? catalog_table_of_rows(c, r->table) : NULL;
+    return catalog_has_sql_rows(c, t) || catalog_prefers_one_group(c, t);
+}
+
+static struct demand *demand_of(struct replica *r, uint64_t now)
+{
+    if (r->demand == NULL && replica_leads(r) && follows_clients(r)) {
         r->demand = mem_alloc(sizeof *r->demand);
         demand_init(r->demand, store_addr_node(r->host->self), now);
     }
@@ -48,6 +55,14 @@ static void begin_count(struct replica *r, const struct op *op, uint64_t now)
     if (!link_linked(&r->loaded)) list_push_back(&r->host->loaded, &r->loaded);
 }
 
+static void sample(struct replica *r, const struct op *op, uint64_t now)
+{
+    hot_sample(&r->host->hot, now, r->table, r->by, op);
+    if (r->demand == NULL || place_ordered(r->by)) return;
+    r->demand->sampled += (uint32_t)kv_commands(op);
+    if (kv_spans_slots(op, r->by)) r->demand->spanning += (uint32_t)kv_commands(op);
+}
+
 void load_count_read(struct replica *r, const struct op *op, uint64_t now, uint64_t busy_ns)
 {
     begin_count(r, op, now);
@@ -56,7 +71,7 @@ void load_count_read(struct replica *r, const struct op *op, uint64_t now, uint6
     r->load.counts.busy_ns += busy_ns;
     if (now > r->told.at_ns + NS_PER_S) host_wake(r); /* reads alone give it no turn in which to tell of them */
     if (r->host->eviction != NULL) eviction_note_read(r, op);
-    if (hot_due(&r->host->hot)) hot_sample(&r->host->hot, now, r->table, r->by, op);
+    if (hot_due(&r->host->hot)) sample(r, op, now);
 }
 
 void load_count_request(struct replica *r, const struct replica_request *q)
@@ -71,12 +86,13 @@ void load_count_request(struct replica *r, const struct replica_request *q)
     if (write) {
         r->load.counts.writes += kv_commands(&op); /* pipelined ones come as one op */
         r->load.counts.write_bytes += q->op.n;
+        /* A plain write of Redis's is a commit without other participants. */
+        if (r->demand != NULL && !place_ordered(r->by) && (op.opcode & 0xff00) == OPCODE_KV) r->demand->commits++;
     } else {
         r->load.counts.reads += kv_commands(&op);
         if (r->host->eviction != NULL) eviction_note_read(r, &op);
     }
-    if (!hot_due(&r->host->hot)) return;
-    hot_sample(&r->host->hot, r->asked_ns, r->table, r->by, &op);
+    if (hot_due(&r->host->hot)) sample(r, &op, r->asked_ns);
 }
 
 void replica_load(const struct replica *r, struct replica_load *out)
@@ -93,8 +109,20 @@ void replica_load(const struct replica *r, struct replica_load *out)
     out->heaviest_count = load_heaviest(slots, r->lo.slot, r->hi.slot, out->heaviest, ARRAY_COUNT(out->heaviest));
 }
 
+/* Hashing scatters the keys of an op, so any cut would part most of the ops that name several slots. */
+static struct point uncrossed_slot(const struct replica *r)
+{
+    enum { SPANNING_ONE_IN = 10 };
+    struct replica_load load;
+    replica_load(r, &load);
+    bool is_crossed = r->demand == NULL || (uint64_t)r->demand->spanning * SPANNING_ONE_IN > r->demand->sampled;
+    if (is_crossed && !MUTATION("split_parts_pipelines")) return (struct point){0};
+    return load.cut.kind == LOAD_CUT_AT ? load.cut.at : (struct point){0};
+}
+
 struct point replica_uncrossed_cut(const struct replica *r)
 {
+    if (!place_ordered(r->by)) return uncrossed_slot(r);
     const struct load_units *units = &r->host->hot.units;
     return load_cut_uncrossed(units, host_now(r->host), r->table, &r->lo, &r->hi).at;
 }

@@ -42,7 +42,10 @@ static const struct {
     [TABLE_OPTION_TENANT] =
         {"tenant",
          "directory tables: the part of the key that names the tenant, until:C or first:N (up to 93) [until::]", false},
-    [TABLE_OPTION_PARTITIONS] = {"partitions", "initial number of partitions, 1 to 1024", false},
+    [TABLE_OPTION_PARTITIONS] =
+        {"partitions",
+         "initial number of partitions, 1 to 1024; auto: one, which follows its clients and splits when it must",
+         false},
     [TABLE_OPTION_DATABASE] = {"db", "the number 1 to 15 for Redis's SELECT, or none", false},
     [TABLE_OPTION_COLOCATE_WITH] =
         {"colocate-with", "table whose equal keys are kept on the same nodes; altering this to none detaches the table",
@@ -273,8 +276,13 @@ static enum status set_tenant(struct table_definition *d, const char *v, uint32_
 static enum status set_partitions(struct table_definition *d, const char *v, struct error *err)
 {
     uint64_t n;
+    if (strcmp(v, "auto") == 0) {
+        definition_make_automatic(d);
+        return ST_OK;
+    }
     if (!parse_number(v, &n) || n == 0 || n > TABLE_PARTITIONS_MAX)
-        return error_set(err, ST_INVALID, "partitions '%.40s': use a number from 1 to %u", v, TABLE_PARTITIONS_MAX);
+        return error_set(err, ST_INVALID, "partitions '%.40s': use a number from 1 to %u, or auto", v,
+                         TABLE_PARTITIONS_MAX);
     d->partitions = (uint32_t)n;
     return ST_OK;
 }
@@ -551,6 +559,9 @@ enum status definition_check(struct table_definition *d, struct error *err)
     enum status st = definition_replicas_fit(d, err);
     if (st == ST_OK) st = definition_home_fits(d, err);
     if (st != ST_OK) return st;
+    if (definition_is_automatic(d) && d->by.kind > HASH_FIRST)
+        return error_set(err, ST_INVALID,
+                         "partitions auto is for hash tables with a leader: omit it, or give a number");
     if (d->by.kind == EVERYWHERE) {
         if (d->consistency.kind == LEVEL_STRONG && definition_merges(d))
             d->consistency = level_of_quorum((struct quorum){QUORUM_MAJORITY, 0});
@@ -592,6 +603,15 @@ enum status definition_may_create(struct table_definition *d, uint32_t given, st
     if (st == ST_OK && given & 1u << TABLE_OPTION_CONSISTENCY)
         st = level_given(definition_replication(d), &d->consistency, err);
     return st == ST_OK ? definition_check(d, err) : st;
+}
+
+void definition_inherit_partitions(struct table_definition *d, const struct table_definition *from)
+{
+    bool is_automatic = from != NULL && definition_is_automatic(from);
+    d->partitions = from == NULL ? 1 : is_automatic ? TABLE_PARTITIONS_USUAL : from->partitions;
+    d->extra[TABLE_EXTRA_AUTOMATIC] = 0;
+    if (is_automatic && d->by.kind <= HASH_FIRST && definition_replication(d) == REPLICATION_RAFT)
+        definition_make_automatic(d);
 }
 
 void definition_lay_out(struct table_definition *d, unsigned sets)
@@ -838,6 +858,7 @@ static size_t count_extras(const struct table_definition *d)
 uint32_t definition_cluster_version(const struct table_definition *d)
 {
     if (definition_project(d) != PROJECT_DEFAULT) return FEATURE_PROJECTS;
+    if (definition_is_automatic(d)) return FEATURE_REDIS_GROUPS;
     if (d->extra[TABLE_EXTRA_FAMILY] != 0) return FEATURE_STORE_MOVES;
     for (size_t i = TABLE_EXTRA_BRANCH; i <= TABLE_EXTRA_BESIDE; i++)
         if (d->extra[i] != 0) return FEATURE_BRANCHES;

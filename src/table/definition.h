@@ -21,6 +21,7 @@
 #define TABLE_REPLICAS_MAX     7u
 #define TABLE_ON_ALL_NODES     255u /* replicas: a copy on each node, new ones included */
 #define TABLE_PARTITIONS_MAX   1024u
+#define TABLE_PARTITIONS_USUAL 16u /* of a table that names no number, and can't be automatic */
 #define TABLE_DATABASES        16u /* numbers for Redis's SELECT */
 #define TABLE_NO_DATABASE      255u
 #define TABLE_VALUE_MAX        (512ull << 20)
@@ -53,6 +54,7 @@ enum table_extra {
     TABLE_EXTRA_BESIDE,    /* only in the op that creates it: the table on whose stores its partitions begin */
     TABLE_EXTRA_FAMILY,    /* of a copy: with which tables it may share files (clone_family.h). FEATURE_STORE_MOVES */
     TABLE_EXTRA_PROJECT,   /* the project in which it has its name and its number. FEATURE_PROJECTS */
+    TABLE_EXTRA_AUTOMATIC, /* 1: `partitions auto`. It begins with one, and splits as a database does. FEATURE_REDIS_GROUPS */
     TABLE_EXTRA_COUNT
 };
 
@@ -135,6 +137,18 @@ static inline enum replication definition_replication(const struct table_definit
     if (d->by.kind == EVERYWHERE) return definition_agrees(d) ? REPLICATION_PAXOS : REPLICATION_MULTI;
     return d->acks == RAFT_ACKS_MAJORITY ? REPLICATION_RAFT : REPLICATION_PRIMARY;
 }
+
+static inline bool definition_is_automatic(const struct table_definition *d)
+{
+    return d->extra[TABLE_EXTRA_AUTOMATIC] != 0;
+}
+static inline void definition_make_automatic(struct table_definition *d)
+{
+    d->partitions = 1;
+    d->extra[TABLE_EXTRA_AUTOMATIC] = 1;
+}
+/* For a table that names no number of partitions. `from` may be NULL, or d itself. */
+void definition_inherit_partitions(struct table_definition *d, const struct table_definition *from);
 
 /* Where the partitions of a new ordered table begin, but the first. */
 struct table_borders {

@@ -44,6 +44,7 @@ AGED = {
     "CAIRN_ENGINE_WRITE_BUFFER": "1MiB",
     "CAIRN_ENGINE_FLUSH_INTERVAL": "500ms",
     "CAIRN_SNAPSHOT_HISTORY": "5s",
+    "CAIRN_PARTITIONS": "16",  # as if Redis's tables had grown
     "CAIRN_SPLIT_KEYS": "2000",
     "CAIRN_MERGE_AFTER": "10m",  # given, so that a database's parts stay apart and are balanced like any others
     "CAIRN_IDLE_POLL": "0s",  # the tests beside this one need the cores

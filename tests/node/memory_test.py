@@ -68,7 +68,7 @@ def one_database_fills_the_cache():
 
 
 def stores_do_not_multiply_memory():
-    with Cluster(sys.argv[1], 1, [*SIXTEEN_STORES, "--memory", "64MiB"], aged=False) as cluster:
+    with Cluster(sys.argv[1], 1, [*SIXTEEN_STORES, "--partitions", "16", "--memory", "64MiB"], aged=False) as cluster:
         node = cluster.nodes[0]
         idle = node.resident_mib()
         write_and_read_keys(node, 160)

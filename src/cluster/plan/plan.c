@@ -221,7 +221,7 @@ void step_put_replica(struct step *s, struct use_node *n, uint8_t role)
     uint16_t store = q->id == PARTITION_META ? 0 : (uint16_t)(q->id % n->stores);
     const struct catalog *c = s->p->in->catalog;
     ASSERT(q->count < RAFT_MEMBERS_MAX);
-    bool of_database = catalog_is_database(c, catalog_table_of_rows(c, q->table));
+    bool of_database = catalog_prefers_one_group(c, catalog_table_of_rows(c, q->table));
     if (!clone_store_on(s, n->id, &store))
         store = store_plan_place(s, n, of_database ? use_idlest_store(n, store) : store);
     if (of_database) n->store_us[store] += use_store_us(s->w, false);

@@ -40,7 +40,7 @@ static void count_clients(struct planning *p, uint32_t table)
 static bool would_be_crowded(struct planning *p, const struct catalog_partition *q, const struct use_node *n)
 {
     const struct catalog *c = p->in->catalog;
-    if (catalog_is_database(c, catalog_table_of_rows(c, q->table))) return leads_another_part(c, q, n->id);
+    if (catalog_prefers_one_group(c, catalog_table_of_rows(c, q->table))) return leads_another_part(c, q, n->id);
     if (p->clients_table != q->table) count_clients(p, q->table);
     return n->named >= CLIENTS_USE_MAX * p->clients_named / MAX(p->up_nodes, 1) + 1;
 }

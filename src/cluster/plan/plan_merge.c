@@ -190,7 +190,7 @@ static bool has_size_bound(const struct plan_bounds *split)
 bool plan_merges_soon(const struct plan_input *in, const struct catalog_table *t)
 {
     return in->databases != NULL && in->databases->merge_soon && has_size_bound(&in->databases->split) &&
-           catalog_is_database(in->catalog, t) && catalog_setting(in->catalog, CATALOG_RESTORE_SETTING)[0] == 0;
+           catalog_prefers_one_group(in->catalog, t) && catalog_setting(in->catalog, CATALOG_RESTORE_SETTING)[0] == 0;
 }
 
 bool plan_will_join_next(const struct plan_input *in, const struct catalog_table *t, const struct catalog_partition *p)

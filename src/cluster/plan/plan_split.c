@@ -96,7 +96,7 @@ static void split_for_colocated(const struct plan_input *in, const struct plan_f
 const struct plan_bounds *plan_bounds_of(const struct plan_input *in, const struct catalog_table *t,
                                          const struct plan_bounds *usual)
 {
-    return in->databases != NULL && catalog_is_database(in->catalog, t) ? &in->databases->split : usual;
+    return in->databases != NULL && catalog_prefers_one_group(in->catalog, t) ? &in->databases->split : usual;
 }
 
 size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual, struct plan_step *out, size_t max)

@@ -284,7 +284,7 @@ void use_count(struct use *u, const struct plan_input *in)
         if (q.table != table) {
             const struct catalog_table *t = catalog_table_of_rows(c, q.table);
             multi = t != NULL && t->is.by.kind == EVERYWHERE;
-            database = catalog_is_database(c, t);
+            database = catalog_prefers_one_group(c, t);
             is_branch = catalog_is_branch(t);
             base = plan_base(c, q.table);
         }

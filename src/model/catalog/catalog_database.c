@@ -16,3 +16,8 @@ bool catalog_is_database(const struct catalog *c, const struct catalog_table *ta
 {
     return catalog_has_sql_rows(c, table) && strchr(table->is.name + strlen(SQL_PREFIX), '.') == NULL;
 }
+
+bool catalog_prefers_one_group(const struct catalog *c, const struct catalog_table *table)
+{
+    return (table != NULL && definition_is_automatic(&table->is)) || catalog_is_database(c, table);
+}

@@ -18,5 +18,7 @@ struct catalog_table;
 bool catalog_is_database(const struct catalog *c, const struct catalog_table *table);
 /* Likewise, but tables with partitions of their own count too. */
 bool catalog_has_sql_rows(const struct catalog *c, const struct catalog_table *table);
+/* A database, or a key-value table with `partitions auto`. To the planner both are "databases". */
+bool catalog_prefers_one_group(const struct catalog *c, const struct catalog_table *table);
 
 #endif

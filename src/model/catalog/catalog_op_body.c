@@ -90,6 +90,7 @@
  *                              (as in a table; 0: the parts are dropped; the same: its repairs are done), with 5: why
  *                              Result: the new epoch, STALE
  *   0x021c FOUND               cluster version u32, then as INIT, which founds at version 1
+ *                              From version 5, 0 partitions make the default table automatic.
  *                              Result: 1
  *   0x021d RAISE_VERSION       cluster version u32
  *                              Result: the cluster version afterwards, or STALE: some node does not support it

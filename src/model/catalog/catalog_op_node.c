@@ -33,6 +33,8 @@ enum status change_run_init(struct change *c, struct reader *r)
     node.stores = reader_u16(r);
     bool known = lineage_get(r, &lineage) && catalog_get_site(r, &node.site);
     uint32_t partitions = reader_u32(r);
+    bool is_automatic = partitions == 0 && c->head.cluster_version >= FEATURE_REDIS_GROUPS;
+    if (is_automatic) partitions = 1;
     uint8_t replicas = reader_u8(r);
     uint64_t retention_ms = reader_left(r) != 0 ? reader_u64(r) : 0;
     if (!text || !known || !reader_done(r) || retention_ms > TABLE_RETENTION_MAX_MS || node.stores == 0 ||
@@ -47,6 +49,7 @@ enum status change_run_init(struct change *c, struct reader *r)
     struct catalog_table table = {.epoch = 1, .id = TABLE_DEFAULT, .rows = TABLE_DEFAULT};
     table.is = (struct table_definition){
         .name = "default", .partitions = partitions, .replicas = replicas, .retention_ms = retention_ms};
+    if (is_automatic) definition_make_automatic(&table.is);
     change_write_table(c, &table);
     for (uint32_t i = 0; i <= partitions; i++) { /* 0 is the meta partition, the others divide the slots evenly */
         struct catalog_partition p = {.id = PARTITION_META + i, .epoch = 1, .count = 1};

@@ -132,6 +132,7 @@ enum status change_replication(struct change *c, const struct catalog *maps, con
     bool multi = to->by.kind == EVERYWHERE;
     d.by = (struct partitioner){.kind = multi ? EVERYWHERE : HASH_TAG};
     d.partitions = d.conflicts = 0;
+    d.extra[TABLE_EXTRA_AUTOMATIC] = 0;
     d.consistency = (struct level){0};
     definition_alter(&d, to, given);
     if (t->is.conflicts >= CONFLICTS_PAXOS || d.conflicts >= CONFLICTS_PAXOS) {
@@ -156,7 +157,7 @@ enum status change_replication(struct change *c, const struct catalog *maps, con
                      d.name);
         return ST_OK;
     }
-    d.partitions = usual != NULL ? usual->is.partitions : 1;
+    definition_inherit_partitions(&d, usual != NULL ? &usual->is : NULL);
     if (multi) return change_replica_sets(c, maps, t, d, MIN(d.partitions, SETS_MAX));
     add_successor(c, maps, t, &d, (struct reader){0});
     return ST_OK;
@@ -175,7 +176,9 @@ enum status change_run_repartition(struct change *c, struct reader *r)
     enum status st = change_read_maps_and_tenants(c, &maps);
     if (st != ST_OK) return st;
     const struct catalog_table *t = change_find_table(c, maps, name, epoch);
-    if (t != NULL && t->is.by.kind == EVERYWHERE && d.by.kind == HASH_TAG) {
+    if (t != NULL && definition_is_automatic(&d) && (only_count ? is_dealt(t->is.by) : t->is.by.kind == EVERYWHERE)) {
+        result_error(c->out, "DENIED partitions auto is for hash tables with a leader, and '%s' is none", t->is.name);
+    } else if (t != NULL && t->is.by.kind == EVERYWHERE && d.by.kind == HASH_TAG) {
         st = change_replica_sets(c, maps, t, t->is, d.partitions != 0 ? d.partitions : sets_count(t->is.by));
     } else if (t != NULL && (t->is.by.kind == EVERYWHERE || d.by.kind == EVERYWHERE)) {
         result_error(
@@ -189,7 +192,9 @@ enum status change_run_repartition(struct change *c, struct reader *r)
     } else if (t != NULL) {
         struct table_definition next = t->is;
         if (!only_count) next.by = d.by;
-        if (d.partitions != 0) next.partitions = d.partitions;
+        next.partitions = d.partitions;
+        next.extra[TABLE_EXTRA_AUTOMATIC] = definition_is_automatic(&d);
+        if (d.partitions == 0) definition_inherit_partitions(&next, &t->is);
         if (keys_have_parts(next.by)) definition_deal(&next);
         add_successor(c, maps, t, &next, borders);
     }
@@ -213,6 +218,7 @@ static void change_places(struct change *c, const struct catalog *maps, struct c
     for (const struct catalog_table *is = NULL; (is = catalog_colocated(maps, t, is)) != NULL;) {
         struct catalog_table other = *is;
         other.is.partitions = t->is.partitions;
+        other.is.extra[TABLE_EXTRA_AUTOMATIC] = definition_is_automatic(&t->is);
         other.epoch = t->epoch;
         change_write_table(c, &other);
     }

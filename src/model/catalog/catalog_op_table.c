@@ -96,6 +96,7 @@ static bool refuse_colocated(struct change *c, const struct catalog *maps, struc
     else if (catalog_successor(maps, base) != NULL)
         result_error(c->out, "DENIED table '%s' is being repartitioned: try again later", base->is.name);
     t->is.partitions = base->is.partitions;
+    t->is.extra[TABLE_EXTRA_AUTOMATIC] = definition_is_automatic(&base->is);
     t->is.replicas = base->is.replicas;
     return !same || c->out->n != c->out_before;
 }
@@ -237,7 +238,7 @@ enum status change_run_table_create(struct change *c, struct reader *r, struct b
     if (st != ST_OK) return st;
     if (!refuse_colocated(c, maps, &table)) {
         const struct catalog_table *usual = catalog_table(maps, TABLE_DEFAULT);
-        if (table.is.partitions == 0) table.is.partitions = usual != NULL ? usual->is.partitions : 1;
+        if (table.is.partitions == 0) definition_inherit_partitions(&table.is, usual != NULL ? &usual->is : NULL);
         if (table.is.replicas == 0) table.is.replicas = usual != NULL ? usual->is.replicas : 1;
         bool refused = false;
         st = change_check_multi(c, &table.is, &refused);

@@ -309,7 +309,8 @@ static enum status dispatch(struct kv_run *run)
     if (row == NULL) return ST_VERSION;
     enum status (*handler)(struct kv_run *) = handlers[run->op->opcode - OPCODE_KV];
     bool read = row->effect == EFFECT_READS;
-    if (handler == NULL || (!read && !run->writing)) return kv_malformed(run);
+    bool may_only_read = read || run->op->opcode == KV_MULTI; /* whose ops are checked here in turn */
+    if (handler == NULL || (!may_only_read && !run->writing)) return kv_malformed(run);
     if (!read && row->keys < KEYS_MULTI) {
         struct keys_ctx keys = {.each = key_fits};
         keys_of(&keys, run->op);

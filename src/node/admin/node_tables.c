@@ -69,6 +69,7 @@ static void put_members(struct json *j, const struct catalog *c, const struct ca
         else json_put_text(j, definition_option(o), value);
     }
     json_put_u64(j, "began-with", t->is.partitions / each);
+    if (definition_is_automatic(&t->is)) json_put_text(j, "automatic", "yes");
     if (t->full != 0) /* it takes no more: the limit that it has reached */
         json_put_text(j, "full",
                       definition_option(t->full & FULL_KEYS ? TABLE_OPTION_KEYS_MAX : TABLE_OPTION_BYTES_MAX));

@@ -9,7 +9,9 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "env/yielding.h"
+#include "model/kv/kv_build.h"
 #include "model/kv/kv_build_types.h"
+#include "model/kv/kv_span.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
 #include "replica/apply/clone.h"
@@ -96,6 +98,13 @@ enum window_answer replica_outcome(const struct replica *r, const struct op *op,
     return answer;
 }
 
+/* The commands of a spanning op would each have kept their result, had they come one by one. */
+static bool keeps_long_result(const struct replica *r, const struct op *op)
+{
+    if (kv_has_type_op(op)) return !MUTATION("popped_value_not_kept");
+    return op->opcode == KV_MULTI && kv_spans_slots(op, r->by) && !MUTATION("long_span_result_not_kept");
+}
+
 /* Runs one op, or finds its outcome in the window. On ST_OK exactly one result has been appended. */
 static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
 {
@@ -152,7 +161,7 @@ static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
     /* 'V' (conflict) changed nothing and is evaluated again under the same id: not an outcome. */
     if (op->flags & OP_HAS_ID) {
         if (results->p[at] == 'V' || MUTATION("window_ignored")) op->flags &= (uint8_t)~OP_HAS_ID;
-        else if (results->n - at > WINDOW_RESULT_MAX && kv_has_type_op(op) && !MUTATION("popped_value_not_kept"))
+        else if (results->n - at > WINDOW_RESULT_MAX && keeps_long_result(r, op))
             windows_add_whole(&r->windows, op->session, op->sequence, bytes_of(results->p + at, results->n - at));
         else windows_add(&r->windows, op->session, op->sequence, bytes_of(results->p + at, results->n - at));
     }

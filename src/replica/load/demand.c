@@ -41,6 +41,8 @@ static void end_second(struct demand *d)
     memset(d->remote, 0, sizeof d->remote);
     d->commits /= 2;
     d->prepares /= 2;
+    d->sampled /= 2;
+    d->spanning /= 2;
     d->second_ns += NS_PER_S;
 }
 

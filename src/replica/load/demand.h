@@ -1,4 +1,4 @@
-/* demand.h - what the leader of a partition with SQL rows learns from its requests: which node sends most of them, how many commits
+/* demand.h - what the leader of a partition with SQL rows, or of an automatic table, learns from its requests: which node sends most of them, how many commits
  * cross into other partitions, and whether a bulk load is under way.
  * SPDX-License-Identifier: Apache-2.0
  *
@@ -41,6 +41,8 @@ struct demand {
         uint32_t its, all;
     } recent[DEMAND_SECONDS]; /* the requests of these seconds, by their number */
     uint32_t commits, prepares;
+    uint32_t sampled,
+        spanning;    /* commands on a hashed table; those of them whose op named several slots. They halve too */
     uint64_t run_ns; /* when the last bulk run came; 0: a summary has said that the load has ended */
 };
 
@@ -52,7 +54,7 @@ void demand_note_sender(struct demand *d,
 struct demand_summary demand_summarize(struct demand *d, uint64_t now_ns);
 
 struct replica;
-/* All zero, unless the replica leads a partition with SQL rows. Counting begins with the first call. */
+/* All zero, unless the replica leads such a partition. Counting begins with the first call. */
 struct demand_summary replica_demand(struct replica *r);
 
 #endif

@@ -37,6 +37,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/kv/kv_span.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
 #include "model/txn/txn_directory.h"
@@ -280,7 +281,7 @@ static bool admit_plain(struct txn_ticket *t, bool expired)
     struct plain_keys keys = {.ticket = t, .granted = true};
     op_keys(&t->op, lock_plain_key, &keys);
     if (keys.granted) return true;
-    if (expired) ticket_answer(t, ST_LOCKED);
+    if (expired || kv_spans_slots(&t->op, t->leader->replica->by)) ticket_answer(t, ST_LOCKED);
     else ticket_wait(t);
     return false;
 }

@@ -12,6 +12,8 @@
 #include "base/mutation.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv.h"
+#include "model/kv/kv_build.h"
+#include "model/kv/kv_span.h"
 #include "model/kv/kv_written.h"
 #include "model/op.h"
 #include "replica/host/host.h"
@@ -157,8 +159,10 @@ static enum fit aim(const struct gate *g, struct request *r)
     r->consistency.inherited = r->rows != r->table;
     if (r->of_rows != 0 || r->rows == r->table || r->kind == REQUEST_WAIT) return FITS;
     if (r->op_flags & OP_PLACED) return is_dealt(t->is.by) ? FITS : OTHER_KIND;
-    struct aim a = gate_aim_at(&(struct op){.opcode = r->opcode, .body = buf_view(&r->body)}, t->is.by);
+    const struct op op = {.opcode = r->opcode, .body = buf_view(&r->body)};
+    struct aim a = gate_aim_at(&op, t->is.by);
     if (t->is.by.kind == EVERYWHERE || (t->is.by.kind == DEALT && a.found)) return OTHER_KIND;
+    if (r->spans && kv_first_point(&op, t->is.by, &r->at)) return FITS;
     if (a.found) r->at = a.at;
     return a.apart ? KEYS_APART : FITS;
 }
@@ -204,6 +208,7 @@ void flight_encode_op(struct flight *f)
                     .slot = r->at.slot,
                     .body = buf_view(&r->body)};
     if (r->kind == REQUEST_WAIT) return;
+    if (r->kind == REQUEST_READ && r->opcode == KV_MULTI) kv_limit_answer(&op, KV_SPAN_BYTES_MAX);
     if (r->kind == REQUEST_WRITE) {
         op.flags |= OP_HAS_ID | (p->since != 0 ? OP_SINCE : 0);
         op.since = p->since;

@@ -44,6 +44,7 @@ enum request_kind {
 struct request {
     /* set by the caller */
     uint8_t kind;
+    bool spans; /* its result may be "parted", and `at` is the point of its first key: see model/kv/kv_span.h */
     uint32_t table;
     struct point at; /* which partition: the one that has this point of the table's space */
     uint16_t opcode;

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "mesh/mesh.h"
 #include "model/kv/kv_build.h"
+#include "model/kv/kv_span.h"
 #include "model/op_table.h"
 #include "model/result.h"
 #include "model/txn/txn_op.h"
@@ -93,6 +94,10 @@ static void on_handed_over(struct flight *f, struct bytes result)
         on_other_kind(f, rows);
         return;
     }
+    if (r->spans) {
+        flight_answer_anew(f, kv_put_parted);
+        return;
+    }
     bool ok = op_decode(buf_view(&f->op), &op);
     ASSERT(ok);
     struct aim a = gate_aim_at(&op, by);
@@ -176,15 +181,19 @@ static void put_expired_commit(const struct point *at, struct buf *out)
 
 /* A PREPARE or COMMIT has met a lock, but another copy of it may have been applied, or still be on its way. It must not wait for
  * the lock, whose holder may wait for what the transaction has prepared elsewhere. So an op that is always refused takes its place,
- * under the same id. Whichever of the two is logged first gives the outcome of both. */
-static void void_piece(struct flight *f)
+ * under the same id. Whichever of the two is logged first gives the outcome of both.
+ *
+ * The same settles a spanning op whose keys have been parted. Both ops run only in the partition of the first key, which has
+ * inherited the outcomes of those that had the key before. */
+static void void_op(struct flight *f)
 {
     struct buf body = {0}, encoded = {0};
     struct op op;
     bool ok = op_decode(buf_view(&f->op), &op);
     ASSERT(ok);
-    put_expired_commit(&f->request->at, &body);
-    op.opcode = TXN_OP_COMMIT;
+    if (f->request->spans) kv_build_parted(&body, &op);
+    else put_expired_commit(&f->request->at, &body);
+    op.opcode = f->request->spans ? KV_EFFECT : TXN_OP_COMMIT;
     op.body = buf_view(&body);
     op_encode(&op, &encoded);
     buf_deinit(&body);
@@ -192,17 +201,6 @@ static void void_piece(struct flight *f)
     buf_clear(&f->copy);
     buf_deinit(&f->op);
     f->op = encoded;
-}
-
-/* After a split, no partition may have all keys of such an op. */
-static bool spans_slots(const struct flight *f)
-{
-    const struct request *r = f->request;
-    struct op op;
-    if (r->opcode != KV_MULTI || r->op_flags & OP_PLACED) return false;
-    const struct catalog_table *t = catalog_table(f->gate->catalog, r->table);
-    return t != NULL && t->rows == r->table && !is_dealt(t->is.by) && op_decode(buf_view(&f->op), &op) &&
-           gate_aim_at(&op, t->is.by).apart;
 }
 
 void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_t leader, struct bytes result)
@@ -240,7 +238,14 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         return;
     }
     bool is_piece = op_has(f->request->opcode, OP_HAS_ITEMS);
-    if (f->locked && is_piece && !MUTATION("txn_resent_piece_waits_for_lock")) void_piece(f);
+    if (f->locked && is_piece && !MUTATION("txn_resent_piece_waits_for_lock")) void_op(f);
+    if (f->request->spans && (st == ST_MOVED || st == ST_LOCKED || st == ST_DISK_FULL)) {
+        if (settled || MUTATION("resent_span_is_parted")) {
+            flight_answer_anew(f, kv_put_parted);
+            return;
+        }
+        void_op(f);
+    }
     if (st == ST_OVERLOADED && !f->unknown) {
         flight_finish(f, ST_OVERLOADED, (struct bytes){0}, "the partition's queue is full: try again later");
         return;
@@ -256,10 +261,6 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
     }
     if (st == ST_STALE) { /* that store's catalog is on its way here */
         flight_retry_later(f, now);
-        return;
-    }
-    if (st == ST_MOVED && settled && spans_slots(f)) {
-        flight_finish(f, ST_MOVED, (struct bytes){0}, "the keys' partition has just been split or merged");
         return;
     }
     if (st == ST_MOVED) { /* whoever has the point is there now, or in a moment */

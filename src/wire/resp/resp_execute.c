@@ -12,6 +12,7 @@
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_notify.h"
+#include "wire/resp/resp_order.h"
 #include "wire/resp/resp_txn.h"
 #include "wire/resp/spread/resp_dealt.h"
 #include "wire/resp/spread/resp_multi.h"
@@ -353,6 +354,8 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
             resp_put_errorf(resp_conn_out(c), "%s", command_cross_slot(c->by));
             return true;
         }
+        if (wants_transaction(c, command, level) && resp_pipeline_takes_keys(c, command, argv, first, last, step))
+            return resp_execute_slot(c, command, argv, argc, &at);
     }
     if (command->scope == SCOPE_SLOT)
         return resp_execute_slot(c, command, argv, argc, &at); /* building it says what is wrong */

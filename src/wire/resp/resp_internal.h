@@ -30,7 +30,7 @@
 #define INPUT_AHEAD         (64u * 1024u) /* bytes read while a connection can't go on */
 #define OUTPUT_AHEAD        (256u * 1024u) /* bytes with the stream that the kernel has not taken: more follow when it has */
 #define OUTPUT_TURN         (4u << 20) /* bytes that one connection sends in a turn */
-#define GROUP_MAX           128u       /* waiting writes of one slot that are sent as one op */
+#define GROUP_MAX           128u       /* waiting commands of one partition that are sent as one op */
 #define GROUP_BYTES_MAX     (256u * 1024u)
 #define CLIENT_NAME_MAX     1024u
 #define JOB_PARTS_UNDER_WAY 64u
@@ -69,6 +69,8 @@ struct resp_cmd {
     bool alone;             /* it is not to be sent with others */
     bool by_itself;         /* it is not to run together with commands on other slots (resp_order.c) */
     bool on_parts;          /* of a salted key */
+    bool apart;             /* its own keys lie in several slots */
+    bool was_parted;        /* a spanning op that carried it was refused, so it joins no other */
     struct demands demands; /* of the first of a group: its own, while its request has those of all */
     struct resp_receipt receipt;
     struct command_trace trace;

@@ -3,6 +3,8 @@
  *
  * Consecutive writes, or consecutive reads, may all take effect at one instant: that is one of the orders that the connection allows.
  *
+ * Those of one partition go as one op (resp_pipeline.c). This file is for pipelines that change their partition too often for that.
+ *
  * Writes do so as one transaction. None fails for another's sake, as each runs by itself after a failure. Only an unknown outcome
  * is shared.
  *
@@ -18,6 +20,7 @@
 #include "base/buf_array.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/spanning.h"
 #include "data/unchanged.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
@@ -47,6 +50,26 @@ static bool may_join(const struct resp_cmd *cmd, const struct resp_cmd *first)
     return cmd->write == first->write && !cmd->by_itself && !cmd->on_parts && r->table == first->request.table &&
            r->consistency.level.kind <= LEVEL_NEAR && !(r->op_flags & OP_PLACED) && r->opcode != KV_OUTCOME &&
            cmd->command->group != GROUP_LOCK;
+}
+
+bool resp_order_may_span(const struct resp_cmd *cmd)
+{
+    return cmd->conn->slots->ordered && !cmd->was_parted && may_join(cmd, cmd) &&
+           cmd->request.consistency.level.kind == LEVEL_STRONG && cmd->door->config.data != NULL;
+}
+
+const struct gate_partition *resp_order_partition(const struct resp_cmd *cmd)
+{
+    return resp_order_may_span(cmd) ? spanning_partition(cmd->door->gate, cmd->request.table, &cmd->request.at) : NULL;
+}
+
+/* *partition is that of the command before, or NULL, and becomes this one's. */
+static bool stays_in_partition(const struct resp_cmd *cmd, const struct gate_partition **partition)
+{
+    const struct gate_partition *p = *partition;
+    bool stays = p != NULL && resp_order_may_span(cmd) && point_in(&cmd->request.at, &p->lo, &p->hi);
+    if (!stays) *partition = resp_order_partition(cmd);
+    return stays;
 }
 
 /* Chains `count` commands by `group`. */
@@ -119,18 +142,21 @@ static size_t batch_size(const struct resp_conn *c, const struct resp_cmd *first
 {
     size_t count = 0, bytes = 0, rounds = 0;
     struct bytes key, value;
+    const struct gate_partition *partition = NULL;
     *out_sets = true;
     for (const struct resp_cmd *cmd = first, *last = NULL; cmd != NULL; last = cmd, cmd = behind(c, first, cmd)) {
         const struct request *r = &cmd->request;
         bytes += r->body.n;
         if (count == TOGETHER_MAX || bytes > GROUP_BYTES_MAX || !may_join(cmd, first) || !resp_cmd_may_group(cmd) ||
-            cmd->receipt.number != 0 || !gate_knows_leader(c->door->gate, r->table, &r->at))
+            cmd->receipt.number != 0)
             break;
+        bool stays = stays_in_partition(cmd, &partition);
+        if (!stays && !gate_knows_leader(c->door->gate, r->table, &r->at)) break;
         *out_sets = *out_sets && is_plain_set(r, &key, &value);
-        rounds += last == NULL || !point_equal(&last->request.at, &r->at);
+        rounds += !stays && (last == NULL || !point_equal(&last->request.at, &r->at));
         count++;
     }
-    /* Writes of one slot go as one op, which is cheaper for each of them than a transaction. */
+    /* Writes of one partition go as one op, which is cheaper for each of them than a transaction. */
     return rounds >= (*out_sets ? SETS_MIN : WRITES_MIN) && rounds * 16 >= count ? count : 0;
 }
 
@@ -258,10 +284,14 @@ static void on_read_done(struct request *r)
 static bool wave_start(struct resp_conn *c, struct resp_cmd *first)
 {
     struct resp_door *d = c->door;
-    size_t count = 0, bytes = 0;
-    for (const struct resp_cmd *cmd = first; cmd != NULL && count < TOGETHER_MAX; cmd = behind(c, first, cmd), count++)
-        if (!may_join(cmd, first) || (bytes += cmd->request.body.n) >= WAVE_BYTES_MAX) break;
-    if (count < READS_MIN || gate_cluster_version(d->gate) < CLUSTER_VERSION_3) return false;
+    const struct gate_partition *partition = NULL;
+    size_t count = 0, bytes = 0, rounds = 0;
+    for (const struct resp_cmd *cmd = first; cmd != NULL && count < TOGETHER_MAX;
+         cmd = behind(c, first, cmd), count++) {
+        if (!may_join(cmd, first) || cmd->apart || (bytes += cmd->request.body.n) >= WAVE_BYTES_MAX) break;
+        rounds += !stays_in_partition(cmd, &partition);
+    }
+    if (rounds < READS_MIN || gate_cluster_version(d->gate) < CLUSTER_VERSION_3) return false;
     struct wave *w = mem_alloc(sizeof *w);
     *w = (struct wave){.first = first};
     take_from_bucket(c, first, count);

@@ -12,8 +12,15 @@ bool resp_order_start(struct resp_conn *c, struct resp_cmd *first);
  * all others for as long again. */
 void resp_order_refuse_waiting(struct resp_conn *c, const struct request *failed);
 
-/* ---- what resp_pipeline.c lends to it ---- */
+/* May it be in a spanning op (model/kv/kv_span.h) with others? And if so, of which partition; else NULL. */
+bool resp_order_may_span(const struct resp_cmd *cmd);
+const struct gate_partition *resp_order_partition(const struct resp_cmd *cmd);
 
+/* ---- what resp_pipeline.c lends to it, and to resp_execute.c ---- */
+
+/* Can a command like MGET, whose keys lie in several slots, wait in the pipeline like one of a single slot? */
+bool resp_pipeline_takes_keys(const struct resp_conn *c, const struct command *command, const struct bytes *argv,
+                              size_t first, size_t last, size_t step);
 struct resp_cmd *resp_bucket_pop(struct slot_bucket *b);
 bool resp_cmd_may_group(const struct resp_cmd *cmd);
 /* Makes the reply of a command, or of one of a group: `results` then stands at its result, else it is NULL. */

@@ -3,7 +3,9 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/spanning.h"
 #include "model/kv/kv_build.h"
+#include "model/kv/kv_span.h"
 #include "model/kv/stream/kv_build_stream.h"
 #include "model/op_version.h"
 #include "model/result.h"
@@ -21,7 +23,9 @@
 #include "wire/resp/spread/resp_salt.h"
 #include "wire/resp/tracking/tracking.h"
 
-#define MALFORMED "ERR internal error: malformed result"
+#define APART_KEYS_MAX       256u        /* a command with more keys in several slots is a barrier */
+#define READ_GROUP_BYTES_MAX (32u << 10) /* the router would take the body of a large op away */
+#define MALFORMED            "ERR internal error: malformed result"
 
 static void on_done(struct request *r);
 
@@ -48,7 +52,7 @@ static struct resp_cmd *cmd_take(struct resp_conn *c, const struct command *comm
     cmd->command = command;
     cmd->bytes = 0;
     cmd->proto = c->proto;
-    cmd->write = cmd->in_slot = cmd->alone = cmd->by_itself = cmd->trimming = false;
+    cmd->write = cmd->in_slot = cmd->alone = cmd->by_itself = cmd->trimming = cmd->apart = cmd->was_parted = false;
     cmd->on_parts = c->salt.table != 0;
     cmd->receipt.number = 0;
     cmd->trace.began_ns = c->active_ns;
@@ -149,7 +153,9 @@ struct buf *resp_conn_out(struct resp_conn *c)
 static void submit(struct resp_cmd *cmd)
 {
     cmd->state = CMD_RUNNING;
-    gate_submit(cmd->door->gate, &cmd->request);
+    if (cmd->apart && cmd->group == NULL)
+        data_submit_for(cmd->door->config.data, &cmd->request, &cmd->conn->backend, USE_LOCKS | USE_CANCELS);
+    else gate_submit(cmd->door->gate, &cmd->request);
 }
 
 void resp_pending_read_again(struct resp_conn *c)
@@ -199,6 +205,20 @@ static bool wants_order(const struct resp_conn *c, const struct command *command
     return command->flags & COMMAND_WRITE ? resp_level(c).kind != LEVEL_WEAK : resp_level(c).kind <= LEVEL_NEAR;
 }
 
+bool resp_pipeline_takes_keys(const struct resp_conn *c, const struct command *command, const struct bytes *argv,
+                              size_t first, size_t last, size_t step)
+{
+    struct point at;
+    if (!wants_order(c, command) || (last - first) / step >= APART_KEYS_MAX || !resp_crosses_slots(c)) return false;
+    place_of(c->by, argv[first], &at);
+    const struct gate_partition *p = spanning_partition(c->door->gate, c->table, &at);
+    for (size_t i = first + step; p != NULL && i <= last; i += step) {
+        place_of(c->by, argv[i], &at);
+        if (!point_in(&at, &p->lo, &p->hi)) return false;
+    }
+    return p != NULL;
+}
+
 static void slot_enter(struct resp_conn *c, struct resp_cmd *cmd)
 {
     struct resp_door *d = c->door;
@@ -238,25 +258,39 @@ struct resp_cmd *resp_bucket_pop(struct slot_bucket *b)
 bool resp_cmd_may_group(const struct resp_cmd *cmd)
 {
     const struct request *r = &cmd->request;
-    return cmd->write && !cmd->alone && !(r->op_flags & OP_EVALUATE) && kv_may_share(r->opcode, buf_view(&r->body)) &&
+    return !cmd->alone && !(r->op_flags & OP_EVALUATE) && kv_may_share(r->opcode, buf_view(&r->body)) &&
            op_fits_version(r->opcode, buf_view(&r->body), gate_cluster_version(cmd->door->gate));
 }
 
-/* Writes of one slot that wait behind one another go as one MULTI op: executing a connection's consecutive commands at
- * one place of the log is one of the orders it allows, and a pipeline on one key costs two rounds, not one a command.
- */
+static bool share_a_slot(const struct resp_cmd *a, const struct resp_cmd *b)
+{
+    return !a->apart && !b->apart && point_equal(&a->request.at, &b->request.at);
+}
+
+static bool fits_partition(const struct resp_cmd *cmd, const struct gate_partition *partition)
+{
+    return resp_order_may_span(cmd) && spanning_fits(partition, cmd->conn->by, &cmd->request);
+}
+
+/* Commands that wait behind one another go as one MULTI op: executing a connection's consecutive commands at one instant is one of
+ * the orders it allows. Writes of one slot always do. In an ordered pipeline, so do the writes, or the reads, of one partition. */
 static void group_gather(struct slot_bucket *b, struct resp_cmd *first)
 {
     struct resp_cmd **end = &first->group;
     size_t count = 1, bytes = first->request.body.n;
-    if (!resp_cmd_may_group(first)) return;
+    if (b->head == NULL || !resp_cmd_may_group(first)) return;
+    const struct gate_partition *partition = resp_order_partition(first);
+    bool all_fit = fits_partition(first, partition), spans = false;
     uint8_t placed = first->request.op_flags & OP_PLACED; /* all, or none */
-    for (struct resp_cmd *c;
-         (c = b->head) != NULL && resp_cmd_may_group(c) && point_equal(&c->request.at, &first->request.at); count++) {
+    for (struct resp_cmd *c; (c = b->head) != NULL && c->write == first->write && resp_cmd_may_group(c); count++) {
         if ((c->request.op_flags & OP_PLACED) != placed || c->request.table != first->request.table) break;
         if (c->request.consistency.level.kind != first->request.consistency.level.kind) break;
         bytes += c->request.body.n;
-        if (count >= GROUP_MAX || bytes > GROUP_BYTES_MAX) break;
+        if (count >= GROUP_MAX || bytes > (first->write ? GROUP_BYTES_MAX : READ_GROUP_BYTES_MAX)) break;
+        bool would_span = spans || !first->write || !share_a_slot(first, c);
+        all_fit = all_fit && fits_partition(c, partition);
+        if (would_span && !all_fit) break;
+        spans = would_span;
         *end = resp_bucket_pop(b);
         end = &c->group;
         c->state = CMD_RUNNING;
@@ -275,7 +309,8 @@ static void group_gather(struct slot_bucket *b, struct resp_cmd *first)
     buf_deinit(&first->request.body);
     first->request.body = body;
     first->request.opcode = KV_MULTI;
-    first->request.op_flags = placed;
+    first->request.op_flags = placed | (first->write ? 0 : OP_READ);
+    first->request.spans = spans;
 }
 
 static void start_waiting(struct resp_conn *c, struct slot_bucket *b)
@@ -284,7 +319,7 @@ static void start_waiting(struct resp_conn *c, struct slot_bucket *b)
         struct resp_cmd *next = resp_bucket_pop(b);
         *(next->exclusive ? &b->writes : &b->reads) += 1;
         if (c->slots->ordered && resp_order_start(c, next)) return;
-        if (next->write) group_gather(b, next);
+        group_gather(b, next);
         resp_level_expose(c, &next->request);
         submit(next);
     }
@@ -385,23 +420,32 @@ static bool no_room(const struct resp_conn *c, const struct resp_cmd *cmd, const
     return bytes > cfg->output_max || (bytes > cfg->output_pause && bytes > budget_limit(cfg->budget) / 4);
 }
 
-/* A group may be refused for the sake of some of its commands: a repartition is about to part their keys, a newer definition of the
- * table does not allow them, or a key is sealed. Nothing was executed, and nobody asked for one op: they go one after another. False: that is not what
- * happened. */
-static bool part_group(struct resp_conn *c, struct resp_cmd *first, const struct result *refused)
+/* The reads of a group share KV_SPAN_BYTES_MAX, and the room for the connection's replies. */
+static bool reads_lack_room(const struct resp_conn *c, struct reader results)
 {
-    static const char reason[] = "CROSSSLOT";
-    struct reader body = reader_of(buf_view(&first->request.body));
-    bool parted = refused->tag == 'e' && refused->bytes.n >= sizeof reason - 1 &&
-                  memcmp(refused->bytes.p, reason, sizeof reason - 1) == 0;
+    return reader_left(&results) + resp_conn_unsent(c) > c->door->config.output_pause || kv_any_lacked_room(results);
+}
+
+/* A group may be refused for the sake of some of its commands: their keys are parted, a newer definition of the table does not allow
+ * them, or a key is sealed. `results` is NULL unless each command has one. */
+static bool must_part(const struct resp_conn *c, const struct resp_cmd *first, const struct reader *results)
+{
     enum status st = first->request.status;
-    bool disallowed = st == ST_NO_MEMORY || st == ST_DENIED || st == ST_MOVED;
-    if (first->group == NULL || !(parted || disallowed) || reader_left(&body) == 0 || reader_varint(&body) != 0)
-        return false;
+    if (results != NULL) return !first->write && reads_lack_room(c, *results);
+    return st == ST_OK ? kv_is_parted(first->request.result) : st == ST_NO_MEMORY || st == ST_DENIED || st == ST_MOVED;
+}
+
+/* The group had no effect, and nobody asked for one op: its commands wait again. False: their bodies are gone. */
+static bool part_group(struct resp_conn *c, struct resp_cmd *first)
+{
+    struct reader body = reader_of(buf_view(&first->request.body));
+    if (reader_left(&body) == 0 || reader_varint(&body) != 0) return false;
     struct slot_bucket *b = &c->slots->buckets[first->bucket];
     struct resp_cmd *waiting = b->head, **end = &b->head, *next;
     struct buf bodies = first->request.body;
-    uint8_t placed = first->request.op_flags;
+    uint8_t placed = first->request.op_flags & OP_PLACED;
+    bool spanned = first->request.spans;
+    first->request.spans = false;
     first->request.body = (struct buf){0};
     first->request.demands = first->demands;
     reader_varint(&body);
@@ -411,7 +455,8 @@ static bool part_group(struct resp_conn *c, struct resp_cmd *first, const struct
         ASSERT(ok);
         next = cmd->group;
         cmd->group = NULL;
-        cmd->alone = true;
+        cmd->alone = !spanned;
+        cmd->was_parted = true;
         cmd->request.opcode = op.opcode;
         cmd->request.op_flags = op.flags | placed;
         buf_clear(&cmd->request.body);
@@ -495,7 +540,7 @@ static void on_done(struct request *r)
     struct reader results = reader_of(r->result);
     /* Anything but an array answers the whole group. */
     bool each = cmd->group != NULL && r->status == ST_OK && result_next(&results, &head) && head.tag == 'a';
-    if (!each && part_group(c, cmd, &head)) return;
+    if (cmd->group != NULL && must_part(c, cmd, each ? &results : NULL) && part_group(c, cmd)) return;
     if (r->status == ST_MOVED && redirect(c, cmd)) return;
     for (struct resp_cmd *member = cmd; member != NULL; member = next) {
         next = member->group;
@@ -629,6 +674,8 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
     cmd->write = !(op.flags & OP_READ);
     cmd->by_itself = cmd->write && c->tracker != NULL && tracking_hides_own_writes(c); /* so that its op is its own */
     r->kind = cmd->write ? REQUEST_WRITE : REQUEST_READ;
+    cmd->apart = r->spans = command->scope == SCOPE_FANOUT &&
+                            kv_spans_slots(&(struct op){.opcode = op.opcode, .body = buf_view(&r->body)}, c->by);
     r->table = c->table;
     r->at = *at;
     r->opcode = op.opcode;
@@ -661,7 +708,8 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
         }
     }
     if (c->session.receipts) cmd->receipt = resp_receipt_begin(c);
-    if (cmd->write) resp_conn_wrote(c, at);
+    if (cmd->write && cmd->apart) resp_conn_wrote_table(c, c->table);
+    else if (cmd->write) resp_conn_wrote(c, at);
     pending_push(c, cmd, sizeof *cmd + r->body.n);
     slot_enter(c, cmd);
     return true;

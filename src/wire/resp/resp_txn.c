@@ -16,8 +16,7 @@
 #include "wire/resp/resp_notify.h"
 #include "wire/resp/tracking/tracking.h"
 
-#define WATCHES_MAX  4096u
-#define LOAD_OPS_MIN 32u
+#define WATCHES_MAX 4096u
 
 /* One queued command. */
 struct queued {
@@ -44,7 +43,6 @@ struct resp_txn {
     struct buf key;  /* of the last data command; not its point, for the table may be repartitioned before the next */
     bool cross_slot; /* they lie in several places */
     bool programs;   /* its data commands run one by one, as a program (resp_program.h) */
-    bool is_no_load; /* a data command reads, has several keys, or is about locks */
     bool spoiled;
     bool too_early;   /* a command came before the catalog or its table, and is not queued */
     uint64_t once_ms; /* not 0: the first command is ONCE, and its bytes are the id */
@@ -134,7 +132,6 @@ static bool join_slot(struct resp_conn *c, const struct command *command, const 
     struct resp_txn *t = c->txn;
     size_t first, last, step;
     if (!resp_command_keys(command, argv, argc, &first, &last, &step)) return true;
-    t->is_no_load = t->is_no_load || first + step <= last;
     for (size_t i = first + step; i <= last; i += step) {
         if (place_together(c->by, argv[first], argv[i])) continue;
         if (command->flags & COMMAND_VERSION_2 && t->once_ms == 0 && t->ifs == 0) break; /* it will be a program */
@@ -249,7 +246,6 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
             return;
         } else {
             t->cross_slot = t->cross_slot || op.apart;
-            t->is_no_load = t->is_no_load || op.apart || op.flags & OP_READ || command->group == GROUP_LOCK;
             t->ifs += op.opcode == KV_IF;
             t->elsed = t->elsed || op.opcode == KV_ELSE;
             q.opcode = op.opcode;
@@ -303,7 +299,6 @@ struct exec {
     uint32_t watch_rows; /* as the connection's; 0: nothing is watched */
     bool evaluate, aborted;
     bool may_ask_again, asks_again; /* see watches_absent_key */
-    bool is_load;                   /* see loads_one_partition */
     struct buf results;
 };
 
@@ -324,7 +319,7 @@ static bool exec_part(struct resp_job *j, struct request *r)
         buf_deinit(&e->body);
         return true;
     }
-    if (e->may_ask_again || e->is_load) {
+    if (e->may_ask_again) {
         buf_put_bytes(&r->body, buf_view(&e->body));
         return true;
     }
@@ -337,11 +332,6 @@ static bool exec_part(struct resp_job *j, struct request *r)
 static bool exec_missed(struct resp_job *j, size_t number)
 {
     struct exec *e = (struct exec *)j;
-    if (e->is_load) { /* its partition may have been split */
-        e->asks_again = j->moved && !j->across && !MUTATION("load_gives_up_at_a_split");
-        j->across = true;
-        return e->asks_again;
-    }
     e->aborted = number != 0 && j->no_transactions;
     return e->aborted;
 }
@@ -475,37 +465,6 @@ static bool crosses_slots(const struct resp_conn *c)
     return c->txn->cross_slot || (c->watch_count != 0 && (c->watch_apart || !point_equal(&c->watch_at, &at)));
 }
 
-struct partition_keys {
-    struct partitioner by;
-    const struct gate_partition *partition;
-    bool inside;
-};
-
-static bool check_inside(void *ctx, struct bytes key, bool read)
-{
-    struct partition_keys *keys = ctx;
-    struct point at;
-    place_of(keys->by, key, &at);
-    keys->inside = point_in(&at, &keys->partition->lo, &keys->partition->hi);
-    return keys->inside;
-}
-
-/* A load is many writes of one key each. If it stays in one partition, it is atomic as a plain op there, which costs about half as
- * much as a transaction. The router takes keys of several slots only in a table that was never repartitioned. */
-static bool loads_one_partition(const struct resp_conn *c, const struct exec *e)
-{
-    const struct resp_txn *t = &e->txn;
-    if (!c->capa_unordered || t->ops < LOAD_OPS_MIN || t->is_no_load || t->programs || t->once_ms != 0 || e->evaluate)
-        return false;
-    if (c->watch_count == 0) return false; /* it might be acknowledged before a split refuses it (kv_answer_known) */
-    const struct catalog_table *table = gate_table(c->door->gate, c->table);
-    if (table == NULL || table->rows != c->table || table->is.retention_ms != 0) return false;
-    struct partition_keys keys = {c->by, gate_partition_of(c->door->gate, c->table, &e->at)};
-    if (keys.partition != NULL)
-        op_keys(&(struct op){.opcode = KV_MULTI, .body = buf_view(&e->body)}, check_inside, &keys);
-    return keys.inside;
-}
-
 /* The operation of the data commands; takes over what the connection has queued and watched. */
 static struct exec *exec_new(struct resp_conn *c)
 {
@@ -519,8 +478,6 @@ static struct exec *exec_new(struct resp_conn *c)
     bool doubtful = t->ifs == 0 && e->job.table == c->table && watches_absent_key(c) && resp_has_transactions(c);
     e->job.across = crosses_slots(c) || (doubtful && t->once_ms != 0); /* an id keeps the first outcome */
     e->may_ask_again = doubtful && !e->job.across;
-    e->is_load = e->job.across && !doubtful && loads_one_partition(c, e);
-    if (e->is_load) e->job.across = false;
     if (t->ops != 0 && crosses_slots(c)) resp_conn_wrote_table(c, c->table);
     else if (t->ops != 0) resp_conn_wrote(c, &e->at);
     mem_free(t);

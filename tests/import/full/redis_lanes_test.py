@@ -139,10 +139,11 @@ def counts_under_splits(node):
             assert split.returncode == 0
 
 
-with Cluster(CAIRN) as one:
+SIXTEEN = ["--partitions", "16"]  # one for each lane, to be split under it
+with Cluster(CAIRN, 1, SIXTEEN) as one:
     for case in lane_breaks, file_resumes, abandoned:
         with move_from(one.nodes[0]) as current:
             case(current)
-with Cluster(CAIRN, 3) as three:
+with Cluster(CAIRN, 3, SIXTEEN) as three:
     under_splits(three.nodes[-1])
     counts_under_splits(three.nodes[-1])

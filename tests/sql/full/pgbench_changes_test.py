@@ -10,7 +10,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from cluster import PATIENT, Cluster, wait_until  # noqa: E402
 from pgbench import check_balances, command, history, run  # noqa: E402
 
-DATABASE_PARTITION = "6"  # after the metadata partition and the four of the default table
+DATABASE_PARTITION = "3"  # after the metadata partition and that of the default table
 
 
 def reshape(cluster, verb, event):

@@ -100,13 +100,12 @@ bool redis_open_lanes(struct redis_import *im, uint64_t database)
     if (!redis_commit(im)) return false;
     for (struct lane *lane = lanes->all; lane < lanes->all + LANES; lane++) {
         if (!redis_link_open(&lane->link, im->run, im->loop, &im->target_server)) return fail_lanes(im);
-        redis_send(&lane->link, "CLIENT CAPA unordered");
         redis_send(&lane->link, "SELECT %u", database);
         redis_send(&lane->link, "CONSISTENCY strong");
         ask_for_multi(lane);
     }
     for (size_t i = 0; i < LANES; i++)
-        if (!read_accepted(&lanes->all[i], 3, &reply)) return fail_lanes(im);
+        if (!read_accepted(&lanes->all[i], 2, &reply)) return fail_lanes(im);
     return true;
 }
 

@@ -187,7 +187,7 @@ void cmd_select(struct resp_conn *c, const struct bytes *argv, size_t argc)
     } else {
         definition_init(&j.change.definition);
         snprintf(j.change.definition.name, sizeof j.change.definition.name, "db%d", (int)db);
-        if (c->door->project != PROJECT_DEFAULT) j.change.definition.partitions = 1;
+        if (c->door->project != PROJECT_DEFAULT) definition_make_automatic(&j.change.definition);
         j.database = j.change.definition.database = (uint8_t)db;
         if (!begin(c, &j, TABLE_LOOK, select_first)) hang_up_if_branch(c, &j.change.definition);
     }
