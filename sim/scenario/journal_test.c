@@ -11,6 +11,7 @@
 #include "data/bulk/bulk.h"
 #include "data/changes/holds.h"
 #include "data/changes/journal.h"
+#include "data/changes/wakeup.h"
 #include "sim/scenario/task_test_util.h"
 
 enum { TABLES = 2, KEYS = 40, STEPS_MAX = 60, LONG_BYTES = 3000, ROUNDS = 6, SEEDS = 6 };
@@ -187,7 +188,8 @@ static enum status check_stream(struct data_session *s, uint32_t scope, struct e
         st = versions_next(reader, &v, err);
         if (v != NULL && v->ts <= until && v->origin != ORIGIN_JOURNALED) replay_write(&r, v);
         if (st == ST_CORRUPT || st == ST_TOO_OLD) FIND("%.150s", err->text);
-        if (v == NULL && (st == ST_OK || st == ST_UNAVAILABLE)) st = data_sleep(s, versions_pause_ns(reader), err);
+        if (v == NULL && (st == ST_OK || st == ST_UNAVAILABLE))
+            st = wakeup_sleep(versions_wakeup(reader), s, UINT64_MAX, err);
     }
     versions_close(reader);
     if (st == ST_OK && r.next_step != r.plan.count) FIND("a transaction's last writes are missing");

@@ -16,10 +16,9 @@
 #include "document/collection_internal.h"
 #include "document/replacements.h"
 
-#define HOLD_NAME            "change-streams"
-#define WINDOW_MS            (UINT64_C(3600) * 1000)
-#define ALL_READ             UINT32_MAX
-#define UNAVAILABLE_PAUSE_NS (200 * NS_PER_MS)
+#define HOLD_NAME "change-streams"
+#define WINDOW_MS (UINT64_C(3600) * 1000)
+#define ALL_READ  UINT32_MAX
 
 enum { VERSIONS_PER_CALL = 1024, OWNERS_MAX = 100000, TOKEN_DIGITS = 16 + 8 + 1 };
 enum { DESCRIPTOR = 'c', DROPPED_DATABASE = 'd', INDEX = 'i' }; /* what keys begin with */
@@ -486,26 +485,26 @@ static void note_caught_up(struct change_stream *stream)
     stream->start.ts = 0;
 }
 
-/* Gives no version, and a pause, until it is known whether a changed document was replaced. */
+/* Gives no version, and something to wait for, until it is known whether a changed document was replaced. */
 static enum status next_version(struct doc_context *context, struct change_stream *stream,
-                                const struct data_version **out, uint64_t *out_pause_ns, struct error *err)
+                                const struct data_version **out, struct wakeup **out_wait, struct error *err)
 {
     enum status st = stream->waiting == NULL ? versions_next(stream->reader, &stream->waiting, err) : ST_OK;
     const struct data_version *v = stream->waiting;
-    if (v == NULL) *out_pause_ns = versions_pause_ns(stream->reader);
+    if (v == NULL) *out_wait = versions_wakeup(stream->reader);
     else if (v->origin == ORIGIN_NET_EFFECT && v->existed && v->exists && is_index_entry(v->key) &&
              *owner_of(context, stream, get_be64(v->key.p + 1), v->ts)->name != 0)
-        st = replacements_read(&stream->replacements, stream->session, stream->table, v->ts, out_pause_ns, err);
-    *out = st == ST_OK && *out_pause_ns == 0 ? v : NULL;
+        st = replacements_read(&stream->replacements, stream->session, stream->table, v->ts, out_wait, err);
+    *out = st == ST_OK && *out_wait == NULL ? v : NULL;
     if (*out != NULL) stream->waiting = NULL;
     return st;
 }
 
-struct bson change_stream_next(struct doc_context *context, struct change_stream *stream, uint64_t *out_pause_ns)
+struct bson change_stream_next(struct doc_context *context, struct change_stream *stream, struct wakeup **out_wait)
 {
     struct bson event = BSON_NONE;
     struct error err;
-    *out_pause_ns = 0;
+    *out_wait = NULL;
     if (stream->start.ts != 0 && stream->start.ending == INVALIDATION_DUE) {
         stream->place = stream->start;
         stream->start.ts = 0;
@@ -519,7 +518,7 @@ struct bson change_stream_next(struct doc_context *context, struct change_stream
     for (int i = 0; i < VERSIONS_PER_CALL && event.type == BSON_MISSING && doc_ok(context); i++) {
         const struct data_version *v;
         arena_release(&context->arena, mark);
-        enum status st = next_version(context, stream, &v, out_pause_ns, &err);
+        enum status st = next_version(context, stream, &v, out_wait, &err);
         if (v != NULL) {
             event = event_of(context, stream, v);
             stream->follows_remark = v->origin == ORIGIN_REMARK;
@@ -528,11 +527,12 @@ struct bson change_stream_next(struct doc_context *context, struct change_stream
         if (st == ST_TOO_OLD) doc_fail(context, DOC_HISTORY_LOST, "the changes since that time are no longer kept");
         if (st != ST_UNAVAILABLE && st != ST_OVERLOADED) doc_check_status(context, st, &err);
         if (stream->waiting == NULL) note_caught_up(stream);
-        if (st != ST_OK) *out_pause_ns = UNAVAILABLE_PAUSE_NS;
         break;
     }
     return doc_ok(context) ? event : BSON_NONE;
 }
+
+void change_stream_end_wait(struct change_stream *stream) { versions_end_wait(stream->reader); }
 
 bool change_stream_has_ended(const struct change_stream *stream) { return stream->place.ending == INVALIDATED; }
 

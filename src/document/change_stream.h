@@ -10,6 +10,7 @@
 #include "document/document.h"
 
 struct change_stream;
+struct wakeup;
 
 /* `collection` is "" for a whole database, and so is `database` for all of them. The caller has checked the grant.
  * `options` are those of the stage $changeStream. NULL after an error. */
@@ -17,8 +18,10 @@ struct change_stream *change_stream_open(struct doc_context *context, uint32_t t
                                          const char *collection, struct bson options);
 void change_stream_close(struct change_stream *stream); /* does not block; NULL is fine */
 
-/* A missing value if there is no event for now. *out_pause_ns is then how long to wait, and 0 if there may be one at once. */
-struct bson change_stream_next(struct doc_context *context, struct change_stream *stream, uint64_t *out_pause_ns);
+/* A missing value if there is no event for now. *out_wait is then what to wait for, and NULL if there may be one at once. */
+struct bson change_stream_next(struct doc_context *context, struct change_stream *stream, struct wakeup **out_wait);
+/* The next call asks the partitions, even if none has announced a change. */
+void change_stream_end_wait(struct change_stream *stream);
 bool change_stream_has_ended(const struct change_stream *stream); /* it has given `invalidate` */
 struct bson change_stream_token(struct doc_context *context,
                                 const struct change_stream *stream); /* of where it stands */

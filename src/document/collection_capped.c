@@ -4,6 +4,7 @@
  * The documents are stored by _id, as in any collection. Beside them lie a number for each, and one key with the totals. Every
  * writer locks that key until it commits. So the numbers rise in the order of the commits, and a reader that has seen one number
  * will never find a new document below it. The lock also lets a writer read the newest numbers, whatever its snapshot is. */
+#include "document/collection_capped.h"
 #include "document/collection_internal.h"
 
 enum { PAGE_DOCUMENTS = 64 };
@@ -132,6 +133,14 @@ void capped_note_write(struct collection *collection, struct bson before, struct
 }
 
 /* ---- reading ---- */
+
+void capped_wake_on_write(struct collection *collection, struct wakeup *wakeup)
+{
+    struct data_session *session = collection->context->session;
+    hlc_t snapshot = txn_active(session) ? txn_snapshot_time(session) : 0;
+    if (doc_ok(collection->context) && collection->exists && snapshot != 0)
+        wakeup_on_key(wakeup, collection->table, key_in(collection, INDEX_CAPPED_TOTALS, BYTES_LIT("")), snapshot);
+}
 
 /* Returns false if `visit` did, or after an error. */
 static bool visit_page(struct collection *collection, const struct data_row *numbers, size_t count, uint64_t *place,

@@ -34,9 +34,9 @@ void replacement_mark(struct collection *collection, struct bson document)
 }
 
 enum status replacements_read(struct replacements *r, struct data_session *session, uint32_t table, hlc_t ts,
-                              uint64_t *out_pause_ns, struct error *err)
+                              struct wakeup **out_wait, struct error *err)
 {
-    *out_pause_ns = 0;
+    *out_wait = NULL;
     if (ts != r->ts) {
         map_deinit(&r->marked);
         /* One that has fallen behind skips ahead, as the versions between may be gone. */
@@ -51,6 +51,7 @@ enum status replacements_read(struct replacements *r, struct data_session *sessi
         enum status st = r->next == NULL && versions_resolved(r->reader) < ts ? versions_next(r->reader, &r->next, err)
                                                                               : ST_OK;
         const struct data_version *mark = r->next;
+        if (st != ST_OK) *out_wait = versions_wakeup(r->reader);
         if (st != ST_OK || (mark != NULL && mark->ts > ts)) return st;
         if (mark == NULL) break;
         if (mark->ts == ts && mark->exists && mark->key.n == MARK_BYTES)
@@ -58,7 +59,7 @@ enum status replacements_read(struct replacements *r, struct data_session *sessi
     }
     if (versions_resolved(r->reader) >= ts) return ST_OK;
     versions_hurry(r->reader, ts);
-    *out_pause_ns = MAX(versions_pause_ns(r->reader), NS_PER_MS);
+    *out_wait = versions_wakeup(r->reader);
     return ST_OK;
 }
 

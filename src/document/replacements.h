@@ -21,9 +21,9 @@ struct replacements {
     struct map marked; /* at that time: the hashes of the documents' keys */
 };
 
-/* Reads the marks of a commit; times must not go back. If *out_pause_ns is not 0, pause and call again. Errors as versions_next. */
+/* Reads the marks of a commit; times must not go back. If *out_wait is not NULL, wait for it and call again. Errors as versions_next. */
 enum status replacements_read(struct replacements *r, struct data_session *session, uint32_t table, hlc_t ts,
-                              uint64_t *out_pause_ns, struct error *err);
+                              struct wakeup **out_wait, struct error *err);
 bool replacements_have(const struct replacements *r, struct bytes document_key);
 void replacements_deinit(struct replacements *r);
 

@@ -340,11 +340,11 @@ static bool fill_page(struct page *page)
     struct dynamo_request *request = page->request;
     struct row_change_sink sink = {page, wants, add_change, note_truncated, note_commit, note_schema};
     struct row_changes *changes = NULL;
-    uint64_t pause_ns = 0;
+    struct version_reader *idle = NULL;
     hlc_t after = read_after(page->start);
     bool ok = row_changes_open(request->txn, after, sink, &changes, request->err);
-    for (int step = 0; ok && pause_ns == 0 && (step < STEPS_MAX || row_changes_done(changes) <= page->start.ts); step++)
-        ok = row_changes_step(changes, &pause_ns, request->err);
+    for (int step = 0; ok && idle == NULL && (step < STEPS_MAX || row_changes_done(changes) <= page->start.ts); step++)
+        ok = row_changes_step(changes, &idle, request->err);
     if (page->place.ts == 0 || (page->place.ts == page->start.ts && page->place.read < page->start.read))
         page->place = page->start;
     if (ok && row_changes_done(changes) >= page->place.ts)

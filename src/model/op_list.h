@@ -225,6 +225,7 @@
     X(TXN_OP_CHANGED,       txn_op_changed,       READS,   ONE,   SERVED,   3, OP_AFTER_DROP) \
     X(TXN_OP_WRITTEN,       txn_op_written,       READS,   ONE,   SERVED,   3, 0) \
     X(TXN_OP_READ_AT,       txn_op_read_at,       READS,   ONE,   SERVED,   5, 0) \
+    X(TXN_OP_AWAIT,         txn_op_await,         READS,   ONE,   SERVED,   5, 0) \
     X(TXN_OP_DRAW,          txn_op_draw,          READS,   ONE,   SERVED,   4, 0) \
     X(TXN_OP_LOCK_FREE,     NULL,                 READS,   ONE,   SERVED,   4, OP_USES_LOCKS)
 

@@ -125,15 +125,6 @@ static enum status append_under_locks(struct data_session *s, struct deferred_wr
     return st;
 }
 
-static void wake_fetches(struct data_session *s, const struct deferred_writes *writes)
-{
-    const struct deferred_front_ends *front_ends = data_front_ends(data_of(s));
-    for (size_t i = 0; i < writes->target_count; i++) {
-        const struct used_topic *used = (const void *)writes->targets[i]->first->note;
-        if (!is_partition(writes->targets[i])) front_ends->wake_fetches(front_ends->ctx, used->topic.name);
-    }
-}
-
 static uint32_t locate_head(const struct deferred_target *target, struct buf *out_key)
 {
     if (!is_partition(target)) return 0;
@@ -143,8 +134,8 @@ static uint32_t locate_head(const struct deferred_target *target, struct buf *ou
     return log.topic->table;
 }
 
-static const struct deferred_type deferred_records = {DEFERRED_RECORDS, append_by_commit, append_under_locks,
-                                                      wake_fetches, locate_head};
+static const struct deferred_type deferred_records = {DEFERRED_RECORDS, append_by_commit, append_under_locks, NULL,
+                                                      locate_head};
 
 /* ---- noting a record ---- */
 

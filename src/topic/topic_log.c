@@ -11,6 +11,7 @@
  * gap reads the head again, and looks at its start. */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/changes/wakeup.h"
 #include "data/txn/snapshot.h"
 #include "router/gate/gate.h"
 #include "topic/topic_internal.h"
@@ -59,7 +60,7 @@ static bool decode_head(const struct data_value *value, struct topic_head *out)
 {
     struct reader in = reader_of(value->value);
     uint8_t format = reader_u8(&in);
-    *out = (struct topic_head){value->found};
+    *out = (struct topic_head){value->found, .version = value->version};
     out->start = (int64_t)reader_u64(&in);
     out->end = (int64_t)reader_u64(&in);
     out->max_time_ms = (int64_t)reader_u64(&in);
@@ -117,6 +118,12 @@ enum status topic_log_heads(const struct topic_log *logs, size_t count, struct t
 enum status topic_log_head(const struct topic_log *log, struct topic_head *out, struct error *err)
 {
     return read_head(log, DATA_NO_LOCK, out, err);
+}
+
+void topic_log_await(const struct topic_log *log, hlc_t head_version, struct wakeup *wakeup)
+{
+    struct log_key key;
+    wakeup_on_key(wakeup, log->topic->table, log_key_of(&key, log, LOG_HEAD, 0), head_version);
 }
 
 enum status log_lock_head(const struct topic_log *log, struct topic_head *out, struct error *err)

@@ -11,6 +11,7 @@
 #include "topic/topic.h"
 
 struct gate_partition;
+struct wakeup;
 
 struct topic_log {
     struct data_session *session;
@@ -48,6 +49,8 @@ struct topic_head {
     uint64_t open_count;
     struct open_transaction oldest_open; /* if there is any */
     int64_t aborts_end;                  /* nothing has been aborted from this offset on */
+
+    hlc_t version; /* of its row, when that was read */
 };
 
 /* Kafka's last stable offset: each record below it is either committed or aborted. */
@@ -75,6 +78,9 @@ static inline bool stored_batch_counts(const struct stored_batch *stored)
 /* Reads several heads at once. All logs have the same session. */
 enum status topic_log_heads(const struct topic_log *logs, size_t count, struct topic_head *out, struct error *err);
 enum status topic_log_head(const struct topic_log *log, struct topic_head *out, struct error *err);
+
+/* Makes the wake-up due when the head of that version changes. Does not block. */
+void topic_log_await(const struct topic_log *log, hlc_t head_version, struct wakeup *wakeup);
 
 /* The Raft group that takes the appends, or NULL. Does not block; borrowed until the fiber does. */
 const struct gate_partition *topic_log_place(const struct topic_log *log);

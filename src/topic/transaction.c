@@ -44,7 +44,6 @@ struct change {
     uint64_t now_ms;
     struct transaction_row row; /* without a producer if there is none */
     struct buf stored, merged_parts;
-    struct bytes ended_parts;
 };
 
 static struct bytes key_of(struct id_key *key, enum topic_row_kind kind, struct bytes id)
@@ -93,7 +92,6 @@ static enum status end_parts(struct change *change, enum transaction_ending endi
                  : log_end_transaction(&log, row->producer.id, is_torn ? ENDING_COMMIT : ending, err);
         if (st == ST_OK) st = data_yield(s, err);
     }
-    change->ended_parts = row->parts;
     row->parts = BYTES_LIT("");
     row->state = ending == ENDING_COMMIT ? TRANSACTION_COMMITTED : TRANSACTION_ABORTED;
     row->since_ms = change->now_ms;
@@ -132,7 +130,6 @@ static enum status try_change(struct data_session *s, void *ctx, struct error *e
     *row = (struct transaction_row){.producer = {-1}, .previous = {-1}, .parts = BYTES_LIT("")};
     if (value.found && !transaction_row_decode(buf_view(&change->stored), row)) return topic_corrupt(err);
     change->now_ms = data_wall_ms(data_of(s));
-    change->ended_parts = BYTES_LIT("");
     change->call->verdict = VERDICT_DONE;
     if (row->state == TRANSACTION_OPEN && change->now_ms >= deadline_ms(row) && !MUTATION("transaction_never_expires"))
         st = fence(change, err);
@@ -146,19 +143,6 @@ static enum status try_change(struct data_session *s, void *ctx, struct error *e
     return st;
 }
 
-static void wake_readers(const struct change *change)
-{
-    const struct deferred_front_ends *front_ends = data_front_ends(data_of(change->call->session));
-    struct transaction_part part;
-    uint64_t woken_id = 0;
-    for (struct reader in = reader_of(change->ended_parts); transaction_part_next(&in, &part);) {
-        if (part.topic_id == woken_id) continue;
-        struct topic topic = topic_of(change, &part);
-        front_ends->wake_fetches(front_ends->ctx, topic.name);
-        woken_id = part.topic_id;
-    }
-}
-
 /* It is a part of the session's transaction, if that has one. */
 static enum status run_change(struct change *change, struct error *err)
 {
@@ -167,7 +151,6 @@ static enum status run_change(struct change *change, struct error *err)
     if (st == ST_OK) st = topic_table(s, true, &change->table, err);
     if (st == ST_OK)
         st = txn_active(s) ? try_change(s, change, err) : txn_run(s, TXN_READ_COMMITTED, try_change, change, err);
-    if (st == ST_OK && !txn_active(s)) wake_readers(change);
     buf_deinit(&change->stored);
     buf_deinit(&change->merged_parts);
     return st;

@@ -5,6 +5,7 @@
 #include "base/mutation.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/versions.h"
+#include "data/changes/wakeup.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_changed.h"
@@ -51,7 +52,7 @@ static enum status list_page(struct data_session *s, const struct data_change_re
         if (st != ST_OK) return st;
         bool resolved = versions_resolved(reader) >= request->until || MUTATION("archive_does_not_wait");
         if (v != NULL ? v->ts > request->until : resolved) break;
-        if (v == NULL && (st = data_sleep(s, versions_pause_ns(reader), err)) != ST_OK) return st;
+        if (v == NULL && (st = wakeup_sleep(versions_wakeup(reader), s, UINT64_MAX, err)) != ST_OK) return st;
         if (v == NULL) continue;
         if (!bytes_equal(versions_place(reader), buf_view(resume))) {
             if (listed->n >= request->bytes_max) return ST_OK;

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/changes/journal_internal.h"
+#include "data/changes/wakeup.h"
 #include "model/kv/kv.h"
 #include "model/kv/kv_build.h"
 #include "model/txn/txn_versions.h"
@@ -18,8 +19,7 @@
 #define PAGE_BYTES_MIN       (16u << 10)
 #define PAGE_BYTES_MAX       (1u << 20)
 #define SIMULATED_PAGE_BYTES 1024u
-#define PAUSE_MIN_NS         (10 * NS_PER_MS)
-#define PAUSE_MAX_NS         (250 * NS_PER_MS)
+#define SPACING_NS           (5 * NS_PER_MS)
 #define NONE                 SIZE_MAX
 
 struct source {
@@ -41,8 +41,10 @@ struct version_reader {
     struct version_mark place; /* of the row at hand; before the first, where the reader begins */
     bool only_measures, for_archive, for_stream;
     uint64_t measured;
-    bool asked_all; /* since the caller last paused */
-    uint64_t pause_ns;
+    bool asked_all;  /* since the caller last paused */
+    bool has_failed; /* the last call of versions_next */
+    bool waits;      /* the wake-up has the present positions */
+    struct wakeup *wakeup;
     struct reader versions; /* the rest of the row at hand */
     struct data_version version;
     struct buf long_before, long_after;
@@ -74,7 +76,8 @@ struct version_reader *versions_open(struct data_session *s, const uint32_t *tab
 {
     ASSERT(count != 0 && after != 0);
     struct version_reader *r = mem_zalloc(sizeof *r);
-    *r = (struct version_reader){.session = s, .own = data_session_fork(s), .after = after, .pause_ns = PAUSE_MIN_NS};
+    *r = (struct version_reader){
+        .session = s, .own = data_session_fork(s), .after = after, .wakeup = wakeup_new(s->data)};
     r->place = version_mark_after(after);
     buf_put(&r->tables, tables, count * sizeof *tables);
     buf_put_bytes(&r->lo, keys.lo);
@@ -86,6 +89,7 @@ void versions_close(struct version_reader *r)
 {
     if (r == NULL) return;
     data_session_close(r->own);
+    wakeup_free(r->wakeup);
     sources_deinit(&r->sources);
     buf_deinit(&r->tables);
     buf_deinit(&r->lo);
@@ -109,7 +113,11 @@ hlc_t versions_resolved(const struct version_reader *r)
     return source_count(r) != 0 ? resolved : r->after;
 }
 
-void versions_hurry(struct version_reader *r, hlc_t time) { r->hurry = MAX(r->hurry, time); }
+void versions_hurry(struct version_reader *r, hlc_t time)
+{
+    if (time > r->hurry) versions_end_wait(r);
+    r->hurry = MAX(r->hurry, time);
+}
 
 void versions_for_stream(struct version_reader *r) { r->for_stream = true; }
 
@@ -122,7 +130,39 @@ bool versions_for_archive(struct version_reader *r, struct bytes place)
 
 struct bytes versions_place(const struct version_reader *r) { return bytes_of(r->place.bytes, sizeof r->place.bytes); }
 
-uint64_t versions_pause_ns(const struct version_reader *r) { return r->pause_ns; }
+/* ---- waiting ---- */
+
+/* Quiet partitions have to pass the time of the one that has news, or its rows could not be given. */
+void versions_end_wait(struct version_reader *r)
+{
+    r->hurry = MAX(r->hurry, wakeup_time(r->wakeup));
+    r->waits = r->asked_all = false;
+    wakeup_reset(r->wakeup, SPACING_NS);
+}
+
+struct wakeup *versions_wakeup(struct version_reader *r)
+{
+    if (r->waits) return r->wakeup;
+    r->waits = true;
+    if (r->has_failed) return r->wakeup; /* which polls */
+    /* A source may have nothing to give, and yet hold back the end of the last transaction, or the rows of others. */
+    hlc_t resolved = versions_resolved(r), wanted = r->version.ts > resolved ? r->version.ts : UINT64_MAX;
+    if (r->hurry > resolved) wanted = MIN(wanted, r->hurry);
+    for (size_t i = 0; i < source_count(r); i++) {
+        if (!has_rows(source_at(r, i))) continue;
+        struct version_mark first = first_mark(source_at(r, i));
+        wanted = MIN(wanted, version_mark_ts(&first));
+    }
+    if (wanted == UINT64_MAX || MUTATION("wakeup_lost_in_resolve")) wanted = 0;
+    r->hurry = MAX(r->hurry, wanted);
+    for (size_t i = 0; i < source_count(r); i++) {
+        const struct source *source = source_at(r, i);
+        if (!has_rows(source))
+            wakeup_on_versions(r->wakeup, source->table.id, &source->lo, &source->hi, &source->closed,
+                               version_mark_covers(&source->closed) < wanted ? wanted : 0);
+    }
+    return r->wakeup;
+}
 
 /* ---- fetching ---- */
 
@@ -273,7 +313,6 @@ static enum status next_row(struct version_reader *r, struct error *err)
         bool all = !knows_of_more(r);
         if (all && r->asked_all) {
             r->asked_all = false;
-            r->pause_ns = MIN(r->pause_ns + r->pause_ns / 4, PAUSE_MAX_NS);
             return ST_OK;
         }
         enum status st = fetch(r, all, err);
@@ -284,7 +323,6 @@ static enum status next_row(struct version_reader *r, struct error *err)
     r->place = version_mark_get(&source->rows);
     r->versions = reader_of(reader_lp(&source->rows));
     r->version = (struct data_version){.ts = version_mark_ts(&r->place), .table = source->table.id};
-    r->pause_ns = PAUSE_MIN_NS;
     return source->rows.failed ? error_set(err, ST_CORRUPT, "a partition's versions can't be read") : ST_OK;
 }
 
@@ -350,9 +388,13 @@ static enum status next_version_or_note(struct version_reader *r, const struct d
 enum status versions_next(struct version_reader *r, const struct data_version **out, struct error *err)
 {
     enum status st;
+    *out = NULL;
+    if (r->waits && wakeup_is_pending(r->wakeup)) return session_check(r->session, err);
+    if (r->waits) versions_end_wait(r);
     do st = next_version_or_note(r, out, err);
     while (*out != NULL && (*out)->origin == ORIGIN_NET_EFFECT && !(*out)->existed && !(*out)->exists &&
            !r->for_archive);
+    r->has_failed = st != ST_OK;
     return st;
 }
 

@@ -13,6 +13,8 @@
 
 #include "data/data.h"
 
+struct wakeup;
+
 /* These numbers are stored. */
 enum version_origin {
     ORIGIN_NET_EFFECT, /* of a transaction that has no journal */
@@ -44,14 +46,17 @@ struct version_reader *versions_open(struct data_session *s, const uint32_t *tab
                                      struct data_range keys, hlc_t after);
 void versions_close(struct version_reader *r); /* does not block; NULL is fine */
 
-/* *out is valid until the next call. It is NULL if there is no version for now: pause, and call again. It never waits for a commit. */
+/* *out is valid until the next call. It is NULL if there is no version for now: wait for versions_wakeup. It never waits for a commit. */
 enum status versions_next(struct version_reader *r, const struct data_version **out, struct error *err);
 /* All versions up to this time have been given, and there will be no others. Does not block. */
 hlc_t versions_resolved(const struct version_reader *r);
 /* Makes partitions whose clocks are behind pass this time, which is that of a snapshot. Does not block. */
 void versions_hurry(struct version_reader *r, hlc_t time);
-/* How long to pause when there was no version: briefly at first, and longer while there is none. Does not block. */
-uint64_t versions_pause_ns(const struct version_reader *r);
+/* What to wait for when there was no version, or an error (wakeup.h). While it is pending, versions_next asks no partition. It
+ * belongs to the reader. Does not block. */
+struct wakeup *versions_wakeup(struct version_reader *r);
+/* Ends that wait, for a caller that wants to know the present. Does not block. */
+void versions_end_wait(struct version_reader *r);
 
 /* Call it before the first version, to get the journals too. Does not block. */
 void versions_for_stream(struct version_reader *r);

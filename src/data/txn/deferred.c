@@ -264,7 +264,7 @@ void deferred_announce(struct data_session *s)
 {
     for (size_t kind = 0; kind < DEFERRED_KINDS; kind++) {
         const struct deferred_set *set = s->txn->deferred[kind];
-        if (has_writes_after(set, 0)) set->type->committed(s, &set->all);
+        if (has_writes_after(set, 0) && set->type->committed != NULL) set->type->committed(s, &set->all);
     }
 }
 

@@ -47,7 +47,7 @@ struct deferred_type {
      * partition refuses them. */
     bool (*append)(struct data_session *s, const struct deferred_writes *writes);
     enum status (*write)(struct data_session *s, struct deferred_writes *writes, struct error *err);
-    void (*committed)(struct data_session *s, const struct deferred_writes *writes);
+    void (*committed)(struct data_session *s, const struct deferred_writes *writes); /* or NULL */
     /* Appends the key that the target's writes change, and returns its table; 0 if they change none. Does not block. */
     uint32_t (*locate)(const struct deferred_target *target, struct buf *out_key);
 };
@@ -83,7 +83,6 @@ struct deferred_front_ends {
     enum status (*run_command)(void *ctx, struct data_session *s, const struct key_command *command,
                                struct buf *out_result, struct buf *events, struct error *err);
     void (*publish)(void *ctx, struct bytes events);
-    void (*wake_fetches)(void *ctx, const char *topic);
     void *ctx;
     size_t argument_bytes_max; /* of a Redis command */
 };

@@ -108,10 +108,10 @@ void standing_log_missed(struct standing_run *run, uint64_t entries)
 static bool run_view_epoch(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err)
 {
     struct view_progress progress;
-    if (!job_session_view_epoch(run->session, run->task.oid, run->task.job, &progress, err)) return false;
+    if (!job_session_view_epoch(run->session, run->task.oid, run->task.job, run->wakeup, &progress, err)) return false;
     const struct checkpoint *checkpoint = &progress.checkpoint;
     uint64_t now_ms = env_wall_ms(env_loop_env(data_loop(run->options->data)));
-    *out = (struct standing_step){progress.pause_ns, progress.gone};
+    *out = (struct standing_step){progress.pause_ns, progress.gone, progress.is_idle};
     if (progress.gone) return true;
     standing_log_missed(run, progress.missed_entries);
     run->counters.count = 0;

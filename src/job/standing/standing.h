@@ -61,6 +61,7 @@ struct standing_run {
     struct standing_task task;
     uint32_t jobs_table;
     struct sql_session *session;
+    struct wakeup *wakeup;
     atomic_bool stop;
 
     struct job_counters counters;
@@ -77,6 +78,7 @@ void standing_log_missed(struct standing_run *run, uint64_t entries);
 struct standing_step {
     uint64_t pause_ns;
     bool finished; /* the job has nothing to do any more, and is to be cancelled */
+    bool is_idle;  /* the run's wake-up ends the pause */
 };
 struct standing_work {
     bool (*step)(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err);

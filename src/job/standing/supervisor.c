@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "blob/rows.h"
 #include "data/bulk/transfer.h"
+#include "data/changes/wakeup.h"
 #include "data/shares.h"
 #include "job/polling.h"
 #include "job/scheduler.h"
@@ -77,6 +78,7 @@ static void do_work(void *ctx)
     struct env *env = job->supervisor->env;
     uint64_t retry_ns = RETRY_MIN_NS, worked_ns = env_now_ns(env);
     void *state = NULL;
+    run->wakeup = wakeup_new(run->options->data);
     while (!job->finished && !atomic_load(&run->stop) && !data_stopping(run->options->data)) {
         struct standing_step step = {0};
         struct sql_error err = {0};
@@ -96,9 +98,12 @@ static void do_work(void *ctx)
             state = NULL;
             step.pause_ns = retry_ns = MIN(2 * retry_ns, RETRY_MAX_NS);
         }
-        if (step.pause_ns != 0 && !job->finished)
-            (void)data_sleep(sql_txn_data(sql_session_txn(run->session)), step.pause_ns, &ignored);
+        if (step.pause_ns == 0 || job->finished) continue;
+        struct data_session *data = sql_txn_data(sql_session_txn(run->session));
+        if (ok && step.is_idle) (void)wakeup_sleep(run->wakeup, data, step.pause_ns, &ignored);
+        else (void)data_sleep(data, step.pause_ns, &ignored);
     }
+    wakeup_free(run->wakeup);
     if (state != NULL) work->end(state);
     sql_session_end(run->session);
     sql_session_free(run->session);

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/changes/wakeup.h"
 #include "job/standing/progress.h"
 #include "job/topology/topology_internal.h"
 #include "sql/catalog/object.h"
@@ -15,10 +16,10 @@
 #include "sql/continuous/record.h"
 #include "sql/continuous/table_feed.h"
 
-#define READING_NS    (250 * NS_PER_MS) /* for so long an epoch goes on reading one stream */
-#define IDLE_PAUSE_NS (100 * NS_PER_MS)
+#define READING_NS (250 * NS_PER_MS) /* for so long an epoch goes on reading one stream */
+#define SPACING_NS (100 * NS_PER_MS) /* between epochs, unless there is a backlog */
 
-enum { IDLE_CHECKPOINT_MS = 1000, BATCH_BYTES = 4 << 20 };
+enum { BATCH_BYTES = 4 << 20 };
 
 static bool pass_on(struct topology *topology, size_t from, struct records records);
 
@@ -384,13 +385,15 @@ static bool step_topology(struct standing_run *run, void **state, struct standin
     topology->err = err;
     topology->checkpoint = (struct checkpoint){0};
     topology->state = (struct state){sql_session_txn(run->session), run->jobs_table,
-                                     bytes_of(topology->prefix.bytes, topology->prefix.length), err};
+                                     bytes_of(topology->prefix.bytes, topology->prefix.length), err, run->wakeup};
+    wakeup_reset(run->wakeup, SPACING_NS);
     bool ok = (!is_new || load_topology(topology)) && run_epoch(topology, &arena);
     job_session_abort(run->session);
     if (!ok && MUTATION("topology_failed_epoch_acknowledged") && topology->checkpoint.positions != NULL)
         checkpoint_write(&topology->state, &topology->checkpoint);
     arena_deinit(&arena);
-    out->pause_ns = topology->has_backlog ? 0 : IDLE_PAUSE_NS;
+    out->is_idle = !topology->has_backlog;
+    out->pause_ns = out->is_idle ? checkpoint_idle_pause_ns(&topology->checkpoint, env_wall_ms(topology->env)) : 0;
     return ok;
 }
 

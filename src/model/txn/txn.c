@@ -6,6 +6,7 @@
 #include "model/kv/move/kv_handover.h"
 #include "model/op_list.h"
 #include "model/op_table.h"
+#include "model/txn/txn_await.h"
 #include "model/txn/txn_changed.h"
 #include "model/txn/txn_follow.h"
 #include "model/txn/txn_internal.h"

@@ -6,11 +6,14 @@
 #include "base/mem.h"
 #include "model/op_table.h"
 #include "model/result.h"
+#include "model/txn/txn_await.h"
 #include "model/txn/txn_changed.h"
 #include "model/txn/txn_written.h"
 #include "model/view/memory_view.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_prefix(void *body, struct bytes prefix) { ASSERT(prefix.n < ((struct buf *)body)->n); }
 
 static struct op next_op(struct reader *in, const struct point *at, struct buf *body)
 {
@@ -22,6 +25,7 @@ static struct op next_op(struct reader *in, const struct point *at, struct buf *
     if (opcode == TXN_OP_TIME && header.flags & 1u << 15) opcode = TXN_OP_WRITTEN;
     if (opcode == TXN_OP_READ && header.flags & 1u << 15) opcode = TXN_OP_DRAW;
     if (opcode == TXN_OP_ELEMENTS && header.flags & 1u << 15) opcode = TXN_OP_READ_AT;
+    if (opcode == TXN_OP_RECORDS && header.flags & 1u << 15) opcode = TXN_OP_AWAIT;
     size_t length = reader_u8(in);
     buf_clear(body);
     if (header.attempt != 0) txn_header_put(&header, body); /* otherwise the header is arbitrary too */
@@ -40,6 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int count = 0; count < 64 && reader_left(&in) >= 4; count++) {
         struct op op = next_op(&in, &replicas[0].lo, &body);
         enum status statuses[2];
+        txn_await_prefixes(&op, check_prefix, &body);
         memory_view_inject(&replicas[1], 3, ts);
         for (int i = 0; i < 2; i++) {
             buf_clear(&results[i]);

@@ -65,6 +65,7 @@ enum txn_opcode {
     TXN_OP_CLONE,                       /* txn_clone.h */
     TXN_OP_UNLOCK = OPCODE_TXN + 0x48,  /* with FEATURE_RELEASED_LOCKS */
     TXN_OP_READ_AT = OPCODE_TXN + 0x50, /* txn_read_at.h */
+    TXN_OP_AWAIT = OPCODE_TXN + 0x58,   /* txn_await.h */
 };
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
 

@@ -156,12 +156,6 @@ static void publish_events(void *ctx, struct bytes events)
     resp_deferred_publish(data_servers(p->data)->redis, events);
 }
 
-static void wake_fetches(void *ctx, const char *topic)
-{
-    struct served_project *p = ctx;
-    kafka_wake_fetches(data_servers(p->data)->kafka, topic);
-}
-
 /* ---- jobs ---- */
 
 static struct served_project *project_of_engine(const struct sql_engine *engine) { return engine->options.ctx; }
@@ -224,8 +218,7 @@ void project_servers_open(struct served_project *p, size_t value_bytes_max)
         &(struct cql_engine_options){p->data, servers->sql, s->index == 0, cql_send_event, &s->connections});
     servers->kafka = kafka_server_new(p->data, s->index == 0);
     kafka_server_set_auto_topics(servers->kafka, s->options.auto_topics);
-    *data_front_ends(p->data) = (struct deferred_front_ends){run_deferred_command, publish_events, wake_fetches, p,
-                                                             value_bytes_max};
+    *data_front_ends(p->data) = (struct deferred_front_ends){run_deferred_command, publish_events, p, value_bytes_max};
     servers->dynamo = dynamo_engine_new(&(struct dynamo_options){p->data, servers->sql, s->index == 0});
     open_mongo(p);
     servers->redis = p->data == s->data ? s->resp : resp_door_new_project(s->resp, p->data);

@@ -252,7 +252,7 @@ static void commit_ops(struct applying *a, const struct entry *e)
     stage_commit(a->stage);
     bool handed_over = r->counters.handover.state != a->counters.handover.state;
     r->counters = a->counters;
-    if (handed_over) await_handed_over(r);
+    if (handed_over) await_look_again(r);
     if (handed_over) hold_forget_all(r, true); /* others have heard the holders meanwhile */
     settle(a, e);
     r->last_ts = MAX(r->last_ts, a->last_ts);
@@ -432,6 +432,7 @@ static void long_end(struct long_run *o)
     }
     if (st == ST_OK && o->clone != NULL) clone_commit(o->clone, r);
     if (st == ST_OK && long_ingests(o)) written_keys_lose(r);
+    if (st == ST_OK && long_ingests(o)) await_look_again(r); /* those rows are not in the stage */
     if (st == ST_OK) commit_ops(&o->a, e);
     else undo(&o->a);
     long_free(o);

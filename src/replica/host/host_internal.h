@@ -684,8 +684,8 @@ enum status await_begin(struct replica *r, struct replica_request *q);
 void await_changed(struct replica *r, const struct stage *stage); /* an entry is about to be committed */
 void await_run(struct replica *r);
 void await_end_all(struct replica *r);
-void await_split(struct replica *r);       /* its last slots are another partition's now */
-void await_handed_over(struct replica *r); /* its keys are, or will be in a moment (model/kv_handover.h) */
+void await_split(struct replica *r);      /* its last slots are another partition's now */
+void await_look_again(struct replica *r); /* its keys are being handed over, or rows came past the stage */
 /* hold.c */
 void hold_watch(struct replica *r,
                 struct op_view *view);                  /* what runs on it tells of who holds locks. On the loop only */

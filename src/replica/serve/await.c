@@ -10,6 +10,8 @@
  *
  * Who follows a table (model/kv_changes.h) waits for all keys that begin in some way, and is run again when one of them is written.
  *
+ * A TXN_OP_AWAIT says VERDICT_BLOCKED in place of nil. When its time is over it gets that answer, and its reader sends a newer position.
+ *
  * An await ends after its wait_ms, with nil: the gate asks again, so that nothing is kept here for a gate that is gone. Who follows a
  * table is told up to when there was nothing, so that whoever asks next need not look there again. */
 #include "base/hash.h"
@@ -18,6 +20,7 @@
 #include "model/kv/kv_build.h"
 #include "model/kv/kv_changes.h"
 #include "model/kv/kv_written.h"
+#include "model/txn/txn_await.h"
 #include "replica/host/host_internal.h"
 #include "table/place.h"
 
@@ -55,6 +58,8 @@ struct await {
     uint64_t since_ns, until_ns;
     bool reading, changed, over;
     bool follows; /* changes */
+    bool was_woken;
+    enum await_subject subject; /* of a TXN_OP_AWAIT */
     struct buf op;
     struct await_key *keys;
     size_t key_count, key_cap;
@@ -64,6 +69,8 @@ static uint64_t row_hash(struct bytes row) { return hash64(row, 0); }
 
 /* Of a prefix only so much counts here. */
 #define PREFIX_MAX 63u
+/* In place of a hash: the place of those that every entry wakes. */
+#define ANY_ENTRY  1u
 
 static uint64_t prefix_hash(struct bytes key, size_t n) { return hash64(bytes_of(key.p, n), 1 + n); }
 
@@ -115,12 +122,12 @@ static void add_key(void *ctx, struct bytes lo, struct bytes hi, bool more)
     if (hi.n == 0 && row_parse(lo, &p) && p.space == SPACE_HEAD) add_hash(ctx, row_hash(lo));
 }
 
-static void add_prefix(struct await *a, struct bytes prefix)
+static void add_prefix(void *ctx, struct bytes prefix)
 {
+    struct await *a = ctx;
     struct replica *r = a->replica;
     size_t n = MIN(prefix.n, PREFIX_MAX);
     add_hash(a, prefix_hash(prefix, n));
-    if (queues(r)->awaited.count == 0) queues(r)->await_lengths = 0; /* of those that have gone */
     queues(r)->await_lengths |= 1ull << n;
 }
 
@@ -174,6 +181,7 @@ enum status await_begin(struct replica *r, struct replica_request *q)
     buf_put_bytes(&a->op, q->op);
     struct op_view view = {.table = r->table, .by = r->by, .get = nothing_here};
     struct bytes prefix;
+    if (queues(r)->awaited.count == 0) queues(r)->await_lengths = 0; /* of those that have gone */
     op_reads(&op, &view, add_key, a);
     a->follows = kv_changes_awaits(&op, &prefix);
     if (a->follows && a->key_count == 0) add_prefix(a, prefix);
@@ -182,12 +190,19 @@ enum status await_begin(struct replica *r, struct replica_request *q)
         a->until_ns = now + WRITTEN_NS;
         add_prefix(a, BYTES_LIT(""));
     }
+    a->subject = txn_await_prefixes(&op, add_prefix, a);
+    if (a->subject == AWAIT_VERSIONS) add_hash(a, ANY_ENTRY);
+    if (a->subject != AWAIT_NOTHING) {
+        a->follows = !MUTATION("wakeup_lost_in_split");
+        a->until_ns = now + TXN_AWAIT_MS * NS_PER_MS;
+    }
     enter_places(a);
     enter_line(a, q->wait_count);
     list_push_back(&queues(r)->awaits, &a->all);
     q->await = a;
     h->awaits++;
     r->await_check_ns = MIN(r->await_check_ns, now + CHECK_NS);
+    if (a->subject != AWAIT_NOTHING && MUTATION("wakeup_lost_on_its_way")) return ST_OK;
     /* Who comes anew may find something that nobody was told of; the others of a line are looked at in their turn. */
     if (a->line == NULL || a->line->told_ns == 0) want_look(a);
     return ST_OK;
@@ -266,22 +281,29 @@ void await_split(struct replica *r)
     }
 }
 
-void await_handed_over(struct replica *r)
+void await_look_again(struct replica *r)
 {
     struct queues *qs = r->queues;
     if (qs == NULL) return;
     for (struct link *k = list_first(&qs->awaits); k != NULL; k = list_next(&qs->awaits, k))
-        want_look(CONTAINER_OF(k, struct await, all)); /* which finds out where its keys are */
+        want_look(CONTAINER_OF(k, struct await, all));
 }
 
 /* ---- looking ---- */
 
-static bool is_nothing(struct bytes result) { return result.n == 1 && (result.p[0] == 'n' || result.p[0] == 'N'); }
+/* Each look at a feed goes through all of it since the reader's position, so that reader is answered after the first write. */
+static bool waits_on(const struct await *a, struct bytes result)
+{
+    struct txn_answer answer;
+    if (a->subject == AWAIT_NOTHING) return result.n == 1 && (result.p[0] == 'n' || result.p[0] == 'N');
+    if (a->over || (a->subject == AWAIT_FEED && a->was_woken)) return false;
+    return txn_answer_get(result, &answer) && answer.verdict == VERDICT_BLOCKED;
+}
 
 static void judge(struct await *a, enum status st, struct bytes result)
 {
     struct await_line *line = a->line;
-    if (st == ST_OK && is_nothing(result)) {
+    if (st == ST_OK && waits_on(a, result)) {
         if (a->changed || a->over) queue(a);
         return;
     }
@@ -322,7 +344,7 @@ static void look(struct await *a)
     ASSERT(ok && !a->reading);
     a->changed = false;
     if (a->over && op.opcode == KV_WRITTEN) written_question_end_wait(&op);
-    if (a->over && op.opcode != KV_WRITTEN && !(a->follows && changed)) {
+    if (a->over && op.opcode != KV_WRITTEN && a->subject == AWAIT_NOTHING && !(a->follows && changed)) {
         end_with_nothing(a, &op);
     } else if (replica_read_now(r, &op, &strong, &result)) {
         judge(a, ST_OK, buf_view(&result));
@@ -382,6 +404,7 @@ static void wake(struct replica *r, uint64_t hash)
     if (place == NULL) return;
     for (struct link *k = list_first(&place->keys); k != NULL; k = list_next(&place->keys, k)) {
         struct await *a = CONTAINER_OF(k, struct await_key, link)->await;
+        a->was_woken = true;
         if (a->line == NULL) want_look(a);
         else line_look(a->line);
     }
@@ -393,6 +416,7 @@ void await_changed(struct replica *r, const struct stage *stage)
     if (qs == NULL) return;
     struct buf scratch = {0};
     if (qs->awaited.count == 0) return;
+    wake(r, ANY_ENTRY);
     for (size_t i = 0; i < stage->count; i++) {
         struct bytes row = stage_key(stage, i);
         struct row_parts p;

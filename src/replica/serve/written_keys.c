@@ -51,7 +51,7 @@ void written_keys_lose(struct replica *r)
 {
     if (!written_keys_are_listed(r)) return;
     written_keys_end(r);
-    await_handed_over(r); /* which runs all waiting reads again */
+    await_look_again(r);
 }
 
 static void on_timer(struct env_timer *timer)

@@ -138,6 +138,12 @@ static enum status read_up_to(struct reading *reading, hlc_t snapshot)
     return st == ST_OK ? give_rows(reading) : st;
 }
 
+static void advance(struct notification_reader *reader, hlc_t snapshot)
+{
+    reader->snapshot = MAX(reader->snapshot, snapshot);
+    if (MUTATION("notification_reader_skips_ahead")) reader->snapshot = hlc_from_ms(hlc_ms(snapshot) + 10);
+}
+
 enum status notification_log_read(struct data_session *s, struct notification_reader *reader, struct error *err)
 {
     struct reading reading = {s, reader, .err = err};
@@ -145,12 +151,67 @@ enum status notification_log_read(struct data_session *s, struct notification_re
     enum status st = txn_snapshot(s, &reader->table, 1, err);
     hlc_t snapshot = txn_snapshot_time(s);
     if (st == ST_OK) st = read_up_to(&reading, snapshot);
-    if (st == ST_OK) reader->snapshot = MAX(reader->snapshot, snapshot);
-    if (st == ST_OK && MUTATION("notification_reader_skips_ahead"))
-        reader->snapshot = hlc_from_ms(hlc_ms(snapshot) + 10);
+    if (st == ST_OK) advance(reader, snapshot);
     txn_abort(s);
     buf_deinit(&reading.rows);
     return st;
+}
+
+/* ---- waiting ---- */
+
+void notification_log_await(const struct notification_reader *reader, struct wakeup *wakeup)
+{
+    struct catalog_key key;
+    if (reader->snapshot != 0)
+        wakeup_on_feed(wakeup, reader->table, catalog_range(&key, PREFIX_NOTIFICATION), reader->snapshot);
+}
+
+struct listed_row {
+    struct notification_row row; /* first, for compare_rows */
+    struct bytes value;
+};
+
+/* Gives nothing if a row has been swept. */
+static bool give_listed(struct data_session *s, struct notification_reader *reader, const struct bytes *keys,
+                        size_t count)
+{
+    struct data_value values[ROWS_AT_ONCE];
+    struct listed_row rows[ROWS_AT_ONCE];
+    struct error ignored;
+    if (data_get(s, reader->table, keys, count, DATA_NO_LOCK, 0, values, &ignored) != ST_OK) return false;
+    for (size_t i = 0; i < count; i++) {
+        if (!values[i].found || keys[i].n != NOTIFICATION_KEY_BYTES) return false;
+        rows[i] = (struct listed_row){{values[i].version}, values[i].value};
+        memcpy(rows[i].row.key, keys[i].p, keys[i].n);
+    }
+    qsort(rows, count, sizeof *rows, compare_rows);
+    for (size_t i = 0; i < count; i++) {
+        if (rows[i].row.version <= reader->snapshot || compare_rows(&rows[i].row, &reader->last) <= 0) continue;
+        reader->last = rows[i].row;
+        reader->each(reader->ctx, rows[i].value);
+    }
+    return true;
+}
+
+bool notification_log_read_listed(struct data_session *s, struct notification_reader *reader,
+                                  const struct wakeup *wakeup)
+{
+    struct bytes listed, keys[ROWS_AT_ONCE];
+    size_t count = 0;
+    hlc_t snapshot = wakeup_time(wakeup);
+    if (reader->snapshot == 0 || !wakeup_feed_keys(wakeup, &listed)) return false;
+    if (snapshot <= reader->snapshot) return true;
+    struct reader in = reader_of(listed);
+    while (count < ROWS_AT_ONCE && reader_left(&in) != 0) keys[count++] = reader_lp(&in);
+    bool ok = reader_done(&in);
+    if (ok && count != 0) {
+        txn_begin(s, (struct txn_options){.as_of = snapshot});
+        data_see(s, snapshot);
+        ok = give_listed(s, reader, keys, count);
+        txn_abort(s);
+    }
+    if (ok) advance(reader, snapshot);
+    return ok;
 }
 
 /* ---- sweeping ---- */

@@ -7,7 +7,7 @@
 #ifndef CAIRN_SQL_CATALOG_NOTIFICATION_LOG_H
 #define CAIRN_SQL_CATALOG_NOTIFICATION_LOG_H
 
-#include "data/data.h"
+#include "data/changes/wakeup.h"
 
 enum { NOTIFICATION_KEY_BYTES = 24 };
 
@@ -31,6 +31,11 @@ enum status notification_log_append(struct data_session *s, uint32_t table, cons
 /* Gives the rows that have committed since the last read, each once. A transaction that begins to commit after ST_OK is
  * given by a later read. ST_SESSION_LOST: rows were swept before the reader had them. Other errors lose nothing. */
 enum status notification_log_read(struct data_session *s, struct notification_reader *reader, struct error *err);
+/* Names the rows that the reader has yet to give. Does not block. */
+void notification_log_await(const struct notification_reader *reader, struct wakeup *wakeup);
+/* Gives the rows that the leader has listed with that wake-up, which takes at most one request. False: use notification_log_read. */
+bool notification_log_read_listed(struct data_session *s, struct notification_reader *reader,
+                                  const struct wakeup *wakeup);
 /* Deletes a batch of old rows. Returns whether there may be more. */
 bool notification_log_sweep(struct data_session *s, uint32_t table, uint64_t now_ms);
 

@@ -35,4 +35,12 @@ bool checkpoint_decode(struct bytes stored, struct arena *arena, struct checkpoi
 bool checkpoint_read(const struct state *state, enum data_lock lock, struct arena *arena, struct checkpoint *out);
 bool checkpoint_write(const struct state *state, const struct checkpoint *checkpoint);
 
+enum { IDLE_CHECKPOINT_MS = 1000 }; /* without input, a checkpoint is written only this often */
+
+/* Until that is due. */
+static inline uint64_t checkpoint_idle_pause_ns(const struct checkpoint *checkpoint, uint64_t now_ms)
+{
+    return (IDLE_CHECKPOINT_MS + 1 - MIN(now_ms - checkpoint->written_ms, (uint64_t)IDLE_CHECKPOINT_MS)) * NS_PER_MS;
+}
+
 #endif

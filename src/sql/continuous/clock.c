@@ -133,6 +133,7 @@ struct flow_operator *flow_clock(struct flow_operator *input, struct flow_expr t
     struct clock_operator *clock = flow_add_operator(input->flow, &class, sizeof *clock, &input, 1);
     clock->base.row_columns = kept;
     clock->time = time;
+    input->flow->follows_clock = true;
     clock->passes_overtaken = comparison == COMPARE_LT || comparison == COMPARE_LE;
     clock->base.append_only = input->append_only && clock->passes_overtaken;
     clock->bound = MIN(MAX(bound, INT64_MIN + 1), INT64_MAX - 1) -

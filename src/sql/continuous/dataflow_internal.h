@@ -130,7 +130,8 @@ struct dataflow {
     uint64_t fingerprint; /* of all that gives the stored state its meaning */
     uint64_t hash_seed;
     bool calls_routines;
-    bool has_stamps; /* see stamp.h; the first task decides it for each epoch */
+    bool follows_clock; /* its rows may change without input */
+    bool has_stamps;    /* see stamp.h; the first task decides it for each epoch */
 
     struct checkpoint checkpoint;
     bool is_first;          /* no epoch has been committed */

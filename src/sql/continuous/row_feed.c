@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "data/changes/changes.h"
+#include "data/changes/wakeup.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/team.h"
 
@@ -345,8 +346,13 @@ static uint64_t hash_of_parts(const struct row_feed *feed)
 static bool make_plans(struct comparison_pass *pass, struct arena *arena)
 {
     struct row_feed *feed = pass->feed;
-    for (struct feed_part *part = feed->parts; part < feed->parts + feed->part_count; part++)
+    for (struct feed_part *part = feed->parts; part < feed->parts + feed->part_count; part++) {
         if (part->reading == PART_CHANGED && !read_changes(pass, part, arena)) return false;
+        if (part->reading != PART_GONE)
+            wakeup_on_feed(feed->state->wakeup, part->table, feed_part_range(part, arena),
+                           txn_snapshot_time(pass->txn->data));
+    }
+    if (feed->images_expire) wakeup_poll(feed->state->wakeup);
     if (feed->images_expire && !read_reminders(pass, arena)) return false;
     for (size_t rank = 0; rank < pass->team_size; rank++) {
         if (!flush_keys(pass, rank)) return false;

@@ -19,6 +19,7 @@ struct state {
     uint32_t table;
     struct bytes prefix;
     struct sql_error *err;
+    struct wakeup *wakeup; /* sources name here what they have read; or NULL */
 };
 
 /* How far a source has been read, or what else an operator carries from one checkpoint to the next. Zero is the start. */

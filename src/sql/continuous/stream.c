@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "data/changes/wakeup.h"
 #include "data/txn/key_reads.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/stream/kv_build_stream.h"
@@ -186,12 +187,26 @@ static bool load_passed(struct stream_reader *reader, const struct state *state,
     return ok;
 }
 
+/* A stream that has parts in several places is polled. */
+static bool await_entries(const struct stream_reader *reader, const struct state *state)
+{
+    uint32_t table = 0;
+    struct error ignored;
+    if (state->wakeup == NULL) return true;
+    if (!find_table(reader->txn, reader->name, &table, state->err)) return false;
+    if (wakeup_on_next_write(state->wakeup, reader->txn->side, table, reader->name.key, &ignored) != ST_OK)
+        wakeup_poll(state->wakeup);
+    return true;
+}
+
 /* The stream tells how many entries lie behind the reader only if that has taken all that it holds, or none of them. */
 bool stream_resume(struct stream_reader *reader, const struct state *state, uint16_t space, uint64_t *out_missed)
 {
     struct stream_summary stream;
     *out_missed = 0;
-    if (!load_passed(reader, state, space) || !read_summary(reader, &stream, state->err)) return false;
+    if (!load_passed(reader, state, space) || !await_entries(reader, state) ||
+        !read_summary(reader, &stream, state->err))
+        return false;
     int end_order = compare_ids(stream.last, reader->position);
     if (end_order < 0 && stream.length != 0 && reader->knows_passed)
         return sql_fail(state->err, "55000",

@@ -317,6 +317,7 @@ struct flow_operator *flow_timed(struct flow_operator *input, const struct flow_
     static const struct flow_class class = {push_timed, finish_timed, deinit_timed};
     struct dataflow *flow = input->flow;
     struct timed_operator *timed = flow_add_operator(flow, &class, sizeof *timed, &input, 1);
+    flow->follows_clock = true;
     timed->plan = *plan;
     timed->input_is_append_only = input->append_only;
     timed->rows.seed = flow->hash_seed;

@@ -56,6 +56,7 @@ static enum status read_heads(struct topic_reader *reader, struct data_session *
         topic_log_end_overdue(&(struct topic_log){reader->txn->side, &reader->topic, i}, &newer);
         if (s == reader->txn->side) heads[i] = newer;
         reader->places[i] = place_of_head(&heads[i]);
+        reader->places[i].head_version = heads[i].version;
         if (heads[i].open_count != 0) reader->stable_ms = MIN(reader->stable_ms, heads[i].oldest_open.appended_ms - 1);
         if (!heads[i].exists && !reader->at_snapshot) st = error_set(err, ST_NOT_FOUND, "the topic has been deleted");
     }

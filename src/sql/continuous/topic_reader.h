@@ -18,6 +18,7 @@ struct topic_place {
     int64_t next, end;
     uint64_t next_ms;   /* the batch at `next` did not arrive earlier */
     int64_t aborts_end; /* of its head */
+    hlc_t head_version;
 };
 
 struct topic_reader {

@@ -150,6 +150,9 @@ static bool read_topic(struct flow_operator *op)
     if (!topic_reader_open(reader, flow->state.txn, source->rows.description.name.key, flow->state.err) ||
         !resume_topic(source) || !choose_end(source))
         return false;
+    for (uint32_t i = 0; i < reader->topic.partition_count; i++)
+        topic_log_await(&(struct topic_log){reader->session, &reader->topic, i}, reader->places[i].head_version,
+                        flow->state.wakeup);
     do {
         arena_reset(&op->scratch);
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);

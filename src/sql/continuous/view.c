@@ -4,6 +4,7 @@
 
 #include "base/mutation.h"
 #include "data/changes/changes.h"
+#include "data/changes/wakeup.h"
 #include "data/txn/handover.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/object.h"
@@ -14,7 +15,6 @@
 #include "sql/distribute/team.h"
 #include "sql/storage/storage.h"
 
-enum { IDLE_CHECKPOINT_MS = 1000 }; /* without input, a checkpoint is written only this often */
 enum {
     SPREAD_ROWS = 1000,
     LARGE_TABLE_ROWS = 100000,
@@ -127,11 +127,12 @@ struct epoch {
     struct sql_txn *txn;
     const struct relation *view;
     struct sql_error *err;
-    uint64_t reading_ns;  /* for all its streams; 0: each is read to its end */
-    bool may_spread;      /* over several tasks */
-    bool is_known_busy;   /* an attempt in one task has found too many rows */
-    struct dataflow flow; /* of the last attempt */
-    bool is_worth_committing;
+    uint64_t reading_ns;   /* for all its streams; 0: each is read to its end */
+    bool may_spread;       /* over several tasks */
+    bool is_known_busy;    /* an attempt in one task has found too many rows */
+    struct dataflow flow;  /* of the last attempt */
+    struct wakeup *wakeup; /* or NULL */
+    bool is_idle, is_worth_committing;
     struct feed_keeper *keeper;
     hlc_t snapshot;
 };
@@ -210,6 +211,7 @@ static bool attempt_epoch(struct epoch *epoch)
     uint64_t input_before = checkpoint->input_rows, skipped_before = checkpoint->skipped_rows;
     uint64_t began_ms = checkpoint->complete_ms = env_wall_ms(txn->engine->env), began_ns = sql_txn_clock_ns(txn);
     checkpoint->has_watermark = false;
+    flow->state.wakeup = epoch->wakeup;
     flow->has_stamps = needs_stamps(flow);
     flow->reading_ns = epoch->reading_ns / MAX(flow->stream_count, (size_t)1);
     flow->pace_rows = work.pace_rows != 0 ? work.pace_rows : PACE_ROWS_FIRST;
@@ -222,8 +224,8 @@ static bool attempt_epoch(struct epoch *epoch)
         statistics_note_changes(txn, flow->view, flow->net_rows, flow->changed_rows);
     bool had_input = checkpoint->input_rows != input_before || checkpoint->skipped_rows != skipped_before;
     bool work_has_changed = had_input || work.had_backlog != flow->has_backlog;
-    epoch->is_worth_committing = flow->is_first || flow->has_clock_changes || work_has_changed ||
-                                 began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS;
+    epoch->is_idle = !flow->is_first && !flow->has_clock_changes && !work_has_changed;
+    epoch->is_worth_committing = !epoch->is_idle || began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS;
     if (!epoch->is_worth_committing) return true;
     work.had_backlog = flow->has_backlog;
     work.pace_rows = next_pace(epoch, sql_txn_clock_ns(txn) - began_ns);
@@ -311,13 +313,18 @@ static bool has_unfollowed_source(const struct dataflow *flow)
     return false;
 }
 
-static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct view_progress *out,
-                      struct sql_error *err)
+static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct wakeup *wakeup,
+                      struct view_progress *out, struct sql_error *err)
 {
     uint64_t interval_ns = (uint64_t)view->continuous.interval_us * NS_PER_US, began_ns = sql_txn_clock_ns(txn);
     uint64_t savepoint = txn_savepoint(txn->data);
     struct epoch epoch = {txn, view, err, interval_ns, .may_spread = true};
     struct dataflow *flow = &epoch.flow;
+    /* A longer interval is a schedule that the user has chosen, and no commit brings it forward. */
+    if (wakeup != NULL && interval_ns <= IDLE_CHECKPOINT_MS * NS_PER_MS) {
+        wakeup_reset(wakeup, interval_ns);
+        epoch.wakeup = wakeup;
+    }
     bool ok = work_epoch(&epoch);
     if (!ok && has_unfollowed_source(flow)) { /* such as a new partition; the next epoch will read it */
         struct sql_error cause = *err;
@@ -330,6 +337,9 @@ static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct v
     uint64_t taken_ns = sql_txn_clock_ns(txn) - began_ns;
     release_feeds(&epoch, ok, taken_ns);
     out->pause_ns = flow->has_backlog ? 0 : interval_ns - MIN(taken_ns, interval_ns);
+    out->is_idle = ok && epoch.wakeup != NULL && epoch.is_idle && !flow->has_backlog;
+    if (out->is_idle && !flow->follows_clock && view->continuous.sinks.state_id == 0)
+        out->pause_ns = checkpoint_idle_pause_ns(&flow->checkpoint, env_wall_ms(txn->engine->env));
     out->missed_entries = flow->missed_entries;
     out->checkpoint = flow->checkpoint;
     out->checkpoint.positions = NULL;
@@ -338,12 +348,12 @@ static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct v
     return ok;
 }
 
-bool continuous_view_epoch(struct sql_txn *txn, uint32_t oid, uint64_t job, struct view_progress *out,
-                           struct sql_error *err)
+bool continuous_view_epoch(struct sql_txn *txn, uint32_t oid, uint64_t job, struct wakeup *wakeup,
+                           struct view_progress *out, struct sql_error *err)
 {
     const struct relation *view = schema_object(&txn->names, oid);
     *out = (struct view_progress){.gone = view == NULL || view->continuous.job != job};
-    return out->gone || run_epoch(txn, view, out, err);
+    return out->gone || run_epoch(txn, view, wakeup, out, err);
 }
 
 /* ---- the other tasks ---- */

@@ -23,13 +23,14 @@ bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct 
 struct view_progress {
     bool gone; /* the view was dropped, or has another job now */
     uint64_t pause_ns;
+    bool is_idle;                 /* the wake-up is to end that pause */
     uint64_t missed_entries;      /* found in this epoch to have left a stream before they were read */
     struct checkpoint checkpoint; /* the newest, without its positions */
 };
 
-/* Runs one epoch in a job's open transaction, and commits that if the epoch has done anything. */
-bool continuous_view_epoch(struct sql_txn *txn, uint32_t oid, uint64_t job, struct view_progress *out,
-                           struct sql_error *err);
+/* Runs one epoch in a job's open transaction, and commits that if the epoch has done anything. `wakeup` may be NULL. */
+bool continuous_view_epoch(struct sql_txn *txn, uint32_t oid, uint64_t job, struct wakeup *wakeup,
+                           struct view_progress *out, struct sql_error *err);
 
 /* Runs one of the other tasks of an epoch, in an open transaction in the order's database. Abort that afterwards. */
 struct team;

@@ -24,7 +24,6 @@
 #include "sql/catalog/table_group.h"
 
 enum { VERSIONS_PER_STEP = 1024, STORAGE_ID_BYTES = 4 };
-#define UNAVAILABLE_PAUSE_NS (200 * NS_PER_MS)
 
 typedef const struct relation *table_pointer;
 
@@ -313,9 +312,9 @@ static bool take_version(struct row_changes *c, const struct data_version *v, st
     return reopened || pass_on(c, v, err);
 }
 
-bool row_changes_step(struct row_changes *c, uint64_t *out_pause_ns, struct sql_error *err)
+bool row_changes_step(struct row_changes *c, struct version_reader **out_idle, struct sql_error *err)
 {
-    *out_pause_ns = 0;
+    *out_idle = NULL;
     for (int i = 0; i < VERSIONS_PER_STEP; i++) {
         const struct data_version *v;
         enum status st = versions_next(c->reader, &v, &c->txn->data_error);
@@ -327,9 +326,9 @@ bool row_changes_step(struct row_changes *c, uint64_t *out_pause_ns, struct sql_
         }
         hlc_t resolved = versions_resolved(c->reader);
         bool reopened = false;
-        *out_pause_ns = waits ? UNAVAILABLE_PAUSE_NS : versions_pause_ns(c->reader);
         if (c->open_ts != 0 && resolved >= c->open_ts && !end_transaction(c, &reopened, err)) return false;
         if (c->open_ts == 0 && !reopened) c->done = MAX(c->done, resolved);
+        if (!reopened) *out_idle = c->reader;
         break;
     }
     return true;

@@ -44,8 +44,10 @@ struct row_changes;
 bool row_changes_open(struct sql_txn *txn, hlc_t after, struct row_change_sink sink, struct row_changes **out,
                       struct sql_error *err);
 void row_changes_close(struct row_changes *c); /* NULL is fine */
-/* Passes some changes on. *out_pause_ns is 0 if there may be more at once. */
-bool row_changes_step(struct row_changes *c, uint64_t *out_pause_ns, struct sql_error *err);
+/* Passes some changes on. Unless there may be more at once, *out_idle is the reader to wait for (versions_wakeup), until the next
+ * step. Otherwise it is NULL. */
+struct version_reader;
+bool row_changes_step(struct row_changes *c, struct version_reader **out_idle, struct sql_error *err);
 hlc_t row_changes_done(const struct row_changes *c); /* all commits up to this time have been passed on */
 
 #endif

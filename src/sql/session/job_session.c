@@ -116,11 +116,11 @@ bool job_session_copy(struct sql_session *session, const char *text,
     return ok;
 }
 
-bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t job, struct view_progress *out,
-                            struct sql_error *err)
+bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t job, struct wakeup *wakeup,
+                            struct view_progress *out, struct sql_error *err)
 {
     *out = (struct view_progress){0};
-    bool ok = job_session_begin(session, err) && continuous_view_epoch(session->txn, oid, job, out, err);
+    bool ok = job_session_begin(session, err) && continuous_view_epoch(session->txn, oid, job, wakeup, out, err);
     job_session_abort(session);
     return ok;
 }

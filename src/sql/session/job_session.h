@@ -33,8 +33,8 @@ bool job_session_copy(struct sql_session *session, const char *text,
                       struct sql_error *err);
 
 /* Runs one epoch of a continuous view, in a transaction of its own. */
-bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t job, struct view_progress *out,
-                            struct sql_error *err);
+bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t job, struct wakeup *wakeup,
+                            struct view_progress *out, struct sql_error *err);
 /* After an epoch has failed for good: lets the view's readers know. If that fails too, the next attempt repeats it. */
 void job_session_view_stopped(struct sql_session *session, uint32_t oid, uint64_t job, const struct sql_error *cause);
 /* Writes the view's changes to its topic and files, in transactions of its own. */

@@ -22,8 +22,8 @@ enum {
     REQUEST_BYTES_MAX = 16 << 20, /* of one transaction */
     QUEUE_BYTES_MAX = 32 << 20,   /* of one listener */
 };
-#define BUSY_PAUSE_NS   (5 * NS_PER_MS) /* between reads. It doubles while they find nothing */
-#define IDLE_PAUSE_NS   (80 * NS_PER_MS)
+#define SPACING_NS      (5 * NS_PER_MS) /* between reads, under load */
+#define TURN_NS         (NS_PER_MS / 2) /* between looks at whether another fiber's read has ended */
 #define READ_TIMEOUT_NS (10 * NS_PER_S)
 
 /* Reads one database's log for the listeners of one shard. */
@@ -34,7 +34,6 @@ struct follower {
     unsigned references;
     bool reading;
     uint64_t reads_begun, read_completed; /* the number of the last that succeeded */
-    uint64_t pause_ns;
 };
 
 struct channel {
@@ -101,7 +100,6 @@ static void lose(struct listener_state *listener, const char *sqlstate, const ch
 static void on_row(void *ctx, struct bytes value)
 {
     struct follower *follower = ctx;
-    follower->pause_ns = BUSY_PAUSE_NS;
     for (struct link *link = list_first(&follower->listeners); link != NULL;
          link = list_next(&follower->listeners, link)) {
         struct listener_state *listener = CONTAINER_OF(link, struct listener_state, link);
@@ -120,8 +118,7 @@ static enum status catch_up(struct follower *follower, struct data_session *data
 {
     uint64_t begun = follower->reads_begun;
     enum status st = ST_OK;
-    while (st == ST_OK && follower->reading && follower->read_completed <= begun)
-        st = data_sleep(data, NS_PER_MS / 2, err);
+    while (st == ST_OK && follower->reading && follower->read_completed <= begun) st = data_sleep(data, TURN_NS, err);
     if (st != ST_OK || follower->read_completed > begun) return st;
     follower->reading = true;
     follower->reads_begun++;
@@ -136,6 +133,18 @@ static enum status catch_up(struct follower *follower, struct data_session *data
     return st;
 }
 
+/* What the leader has listed may be older than a call of catch_up, so this does not count as a read for that. */
+static bool read_listed(struct follower *follower, struct data_session *data, const struct wakeup *wakeup)
+{
+    struct error ignored;
+    while (follower->reading)
+        if (data_sleep(data, TURN_NS, &ignored) != ST_OK) return false;
+    follower->reading = true;
+    bool ok = notification_log_read_listed(data, &follower->reader, wakeup);
+    follower->reading = false;
+    return ok;
+}
+
 static void follower_unref(struct follower *follower)
 {
     if (--follower->references > 0) return;
@@ -148,14 +157,17 @@ static void follow(void *ctx)
     struct follower *follower = ctx;
     struct data *data = follower->engine->options.data;
     struct data_session *session = data_session_open(data, PRINCIPAL_NODE);
+    struct wakeup *wakeup = wakeup_new(data);
     struct error err;
     while (follower->references > 1 && !data_stopping(data)) {
         data_set_deadline(session, READ_TIMEOUT_NS);
-        uint64_t pause_ns = follower->pause_ns;
-        follower->pause_ns = MIN(2 * pause_ns, IDLE_PAUSE_NS);
-        if (data_sleep(session, pause_ns, &err) == ST_OK && catch_up(follower, session, &err) != ST_OK)
-            follower->pause_ns = IDLE_PAUSE_NS;
+        bool has_read = read_listed(follower, session, wakeup) || catch_up(follower, session, &err) == ST_OK;
+        wakeup_reset(wakeup, SPACING_NS);
+        if (has_read) notification_log_await(&follower->reader, wakeup);
+        data_set_deadline(session, 0);
+        (void)wakeup_sleep(wakeup, session, UINT64_MAX, &err);
     }
+    wakeup_free(wakeup);
     data_session_close(session);
     follower_unref(follower);
 }
@@ -169,7 +181,7 @@ static struct listener_state *listener_of(struct sql_session *session)
     bool is_new = follower == NULL;
     if (is_new) {
         follower = mem_zalloc(sizeof *follower);
-        *follower = (struct follower){engine, {table, on_row, follower}, .references = 1, .pause_ns = BUSY_PAUSE_NS};
+        *follower = (struct follower){engine, {table, on_row, follower}, .references = 1};
         list_init(&follower->listeners);
         map_set(&engine->registry->followers, table, follower);
     }
@@ -320,9 +332,8 @@ void listen_end_transaction(struct sql_session *session, bool committed)
     settle_channels(session, committed, false);
     /* A session gets its own notifications before it is told that it is ready. If the read fails, they come later. */
     struct error ignored;
-    if (notified && session->listener != NULL &&
-        catch_up(session->listener->follower, session->txn->side, &ignored) != ST_OK)
-        session->listener->follower->pause_ns = BUSY_PAUSE_NS;
+    if (notified && session->listener != NULL)
+        (void)catch_up(session->listener->follower, session->txn->side, &ignored);
 }
 
 bool sql_session_next_notification(struct sql_session *session, struct sql_notification *out)

@@ -20,6 +20,7 @@
 #include "base/mutation.h"
 #include "data/bulk/bulk.h"
 #include "data/changes/versions.h"
+#include "data/changes/wakeup.h"
 #include "sql/catalog/build_holds.h"
 #include "sql/catalog/placement.h"
 #include "sql/storage/storage_internal.h"
@@ -197,7 +198,8 @@ static bool run_round(struct build *b)
         const struct data_version *version;
         if (!hold_ok(b, versions_next(b->versions, &version, &txn->data_error))) return false;
         if (version == NULL && versions_resolved(b->versions) < MAX(present, b->applying) &&
-            !sql_txn_ok(txn, data_sleep(txn->data, versions_pause_ns(b->versions), &txn->data_error), b->err))
+            !sql_txn_ok(txn, wakeup_sleep(versions_wakeup(b->versions), txn->data, UINT64_MAX, &txn->data_error),
+                        b->err))
             return false;
         if (version == NULL) continue;
         if (version->ts != b->applying && !(end_timestamp(b) && (b->uncommitted < COMMIT_ENTRIES || commit_entries(b))))

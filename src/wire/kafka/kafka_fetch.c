@@ -1,15 +1,20 @@
 /* kafka_fetch.c - Fetch and ListOffsets.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A fetch that has too little waits. An append on the same shard wakes it; others it finds by reading the heads again, at growing
- * intervals. It keeps what it has read, and goes on from there. */
+ * A fetch that has too little waits until one of its heads changes. It keeps what it has read, and goes on from there.
+ *
+ * An idle consumer asks the same again and again. While the wake-up of its last fetch is pending, the next one *resumes*: it takes the
+ * topics and heads from that fetch, and sends no request. News may be on its way then, so only a fetch that waits long does this. */
 #include "base/mutation.h"
+#include "data/changes/wakeup.h"
+#include "data/clock.h"
 #include "topic/message_set.h"
 #include "wire/kafka/kafka_internal.h"
 
-#define FIRST_PAUSE_NS (2 * NS_PER_MS)
-#define PAUSE_MAX_NS   (50 * NS_PER_MS)
+#define SPACING_NS NS_PER_MS
+#define CHECK_NS   (100 * NS_PER_MS) /* how soon a fetch notices that its node or project stops */
 
+enum { RESUMING_WAIT_MS_MIN = 500, KEPT_PARTITIONS_MAX = 1024 };
 enum { RESPONSE_BYTES_MAX = 8 << 20, HEADS_AT_ONCE = 1024, BATCHES_SINCE_VERSION = 4, ABORTED_MAX = 256 };
 enum { TIME_LATEST = -1, TIME_EARLIEST = -2, TIME_HIGHEST = -3 };
 
@@ -37,17 +42,6 @@ struct fetch {
     struct buf converted;
     enum status status;
 };
-
-void kafka_wake_fetches(struct kafka_server *server, const char *topic_name)
-{
-    enum { TOPICS_SEARCHED_MAX = 16 };
-    for (struct link *link = list_first(&server->fetches); link != NULL; link = list_next(&server->fetches, link)) {
-        const struct kafka_request *request = CONTAINER_OF(link, struct kafka_request, in_fetches);
-        if (request->sleeper == NULL || request->message.topics.count > TOPICS_SEARCHED_MAX) continue;
-        KAFKA_EACH (kafka_topic, topic, request->message.topics)
-            if (bytes_equal(topic->name, bytes_str(topic_name))) fiber_wake(request->sleeper);
-    }
-}
 
 static size_t room_left(const struct fetch *fetch)
 {
@@ -123,6 +117,13 @@ static bool take_batch(void *ctx, const struct stored_batch *stored)
     return !source->is_full && kafka_go_on(fetch->request);
 }
 
+static void describe_log(struct kafka_partition *partition, const struct topic_head *head)
+{
+    partition->stable_end = topic_stable_end(head);
+    partition->log_start = head->start;
+    partition->log_end = head->end;
+}
+
 static enum status read_source(struct fetch *fetch, size_t i)
 {
     struct source *source = fetch->source = &fetch->sources[i];
@@ -131,9 +132,7 @@ static enum status read_source(struct fetch *fetch, size_t i)
     if (!head->exists) return ST_NOT_FOUND;
     if (reads_committed) topic_log_end_overdue(&fetch->logs[i], head);
     int64_t end = reads_committed && !MUTATION("fetch_passes_stable_end") ? topic_stable_end(head) : head->end;
-    source->partition->stable_end = topic_stable_end(head);
-    source->partition->log_start = head->start;
-    source->partition->log_end = head->end;
+    describe_log(source->partition, head);
     if (source->next < head->start || source->next > head->end) return ST_TOO_OLD;
     if (source->is_full || source->next >= end || (room_left(fetch) == 0 && fetch->bytes != 0)) return ST_OK;
     struct error *err = &fetch->request->err;
@@ -160,7 +159,127 @@ static void read_sources(struct fetch *fetch)
     }
 }
 
-static void open_sources(struct fetch *fetch)
+static void add_source(struct fetch *fetch, const struct topic *topic, struct kafka_partition *partition)
+{
+    fetch->sources[fetch->count] = (struct source){partition, partition->offset};
+    fetch->logs[fetch->count++] = (struct topic_log){fetch->request->session, topic, (uint32_t)partition->index};
+}
+
+/* ---- waiting ---- */
+
+/* A partition of the last fetch. Clients rotate their partitions, so it is looked up by its key. */
+struct kept_source {
+    const struct topic *topic;
+    struct topic_head head;
+};
+
+static struct bytes kept_key(struct arena *arena, const struct kafka_message *message, struct bytes topic,
+                             const struct kafka_partition *partition)
+{
+    const int64_t numbers[] = {partition->index, partition->offset, message->reads_committed};
+    uint8_t *key = arena_alloc(arena, sizeof numbers + topic.n);
+    memcpy(key, numbers, sizeof numbers);
+    if (topic.n != 0) memcpy(key + sizeof numbers, topic.p, topic.n);
+    return bytes_of(key, sizeof numbers + topic.n);
+}
+
+static void forget_sources(struct fetch_wait *wait)
+{
+    bytes_map_deinit(&wait->sources);
+    arena_deinit(&wait->arena);
+    *wait = (struct fetch_wait){wait->wakeup, wait->project};
+}
+
+void fetch_wait_deinit(struct fetch_wait *wait)
+{
+    forget_sources(wait);
+    wakeup_free(wait->wakeup);
+}
+
+static void keep_sources(const struct fetch *fetch)
+{
+    struct fetch_wait *wait = fetch->request->wait;
+    const struct topic *topic = NULL;
+    for (size_t i = 0; i < fetch->count; i++) {
+        if (topic == NULL || topic->id != fetch->logs[i].topic->id)
+            topic = arena_copy(&wait->arena, fetch->logs[i].topic, sizeof *topic);
+        struct kept_source kept = {topic, fetch->heads[i]};
+        struct bytes key = kept_key(&wait->arena, &fetch->request->message, bytes_str(topic->name),
+                                    fetch->sources[i].partition);
+        if (bytes_map_get(&wait->sources, key) == NULL)
+            bytes_map_add(&wait->sources, key, arena_copy(&wait->arena, &kept, sizeof kept));
+    }
+}
+
+static const struct kept_source *find_kept(struct kafka_request *request, const struct kafka_topic *asked,
+                                           const struct kafka_partition *partition)
+{
+    return bytes_map_get(&request->wait->sources, kept_key(&request->arena, &request->message, asked->name, partition));
+}
+
+static bool may_resume(struct kafka_request *request)
+{
+    const struct kafka_message *message = &request->message;
+    size_t count = 0;
+    if (message->wait_ms < RESUMING_WAIT_MS_MIN || message->min_bytes <= 0 ||
+        message->version < BATCHES_SINCE_VERSION || !wakeup_is_pending(request->wait->wakeup))
+        return false;
+    KAFKA_EACH (kafka_topic, asked, message->topics) {
+        if (asked->partitions.count == 0 ||
+            topic_authorize(request->session, asked->name, MAY_READ, &request->err) != ST_OK)
+            return false;
+        KAFKA_EACH (kafka_partition, partition, asked->partitions)
+            if (++count > KEPT_PARTITIONS_MAX || find_kept(request, asked, partition) == NULL) return false;
+    }
+    return true;
+}
+
+/* In place of open_sources and the first read_sources. */
+static void resume_sources(struct fetch *fetch)
+{
+    struct kafka_request *request = fetch->request;
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) {
+        const struct topic *topic = NULL;
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) {
+            const struct kept_source *kept = find_kept(request, asked, partition);
+            if (topic == NULL) topic = arena_copy(&request->arena, kept->topic, sizeof *topic);
+            fetch->heads[fetch->count] = kept->head;
+            describe_log(partition, &kept->head);
+            add_source(fetch, topic, partition);
+        }
+    }
+}
+
+static void await_heads(const struct fetch *fetch)
+{
+    struct wakeup *wakeup = fetch->request->wait->wakeup;
+    uint64_t now_ms = data_wall_ms(fetch->request->server->data);
+    for (size_t i = 0; i < fetch->count; i++) {
+        const struct topic_head *head = &fetch->heads[i];
+        topic_log_await(&fetch->logs[i], head->version, wakeup);
+        if (!fetch->request->message.reads_committed || head->open_count == 0) continue;
+        /* It is the reader that ends an abandoned transaction. */
+        if (head->oldest_open.deadline_ms <= now_ms) wakeup_poll(wakeup);
+        else wakeup_within(wakeup, (head->oldest_open.deadline_ms - now_ms) * NS_PER_MS);
+    }
+}
+
+/* True: read again. False: answer now. */
+static bool wait_for_news(struct kafka_request *request, uint64_t until_ns)
+{
+    struct wakeup *wakeup = request->wait->wakeup;
+    for (uint64_t now_ns; (now_ns = env_now_ns(request->server->env)) < until_ns;) {
+        uint64_t left_ns = wakeup_attach(wakeup);
+        bool goes_on = left_ns == 0 || kafka_sleep(request, MIN(MIN(left_ns, CHECK_NS), until_ns - now_ns));
+        wakeup_detach(wakeup);
+        if (!goes_on || !wakeup_is_pending(wakeup)) return goes_on;
+    }
+    return false;
+}
+
+/* ---- the request ---- */
+
+static void allocate_sources(struct fetch *fetch)
 {
     struct kafka_request *request = fetch->request;
     size_t total = 0;
@@ -168,6 +287,11 @@ static void open_sources(struct fetch *fetch)
     fetch->sources = ARENA_ARRAY(&request->arena, struct source, total);
     fetch->logs = ARENA_ARRAY(&request->arena, struct topic_log, total);
     fetch->heads = ARENA_ARRAY(&request->arena, struct topic_head, total);
+}
+
+static void open_sources(struct fetch *fetch)
+{
+    struct kafka_request *request = fetch->request;
     KAFKA_EACH (kafka_topic, asked, request->message.topics) {
         const struct topic *topic = kafka_open_topic(request, asked, MAY_READ, KAFKA_NOT_LEADER);
         if (topic != NULL && request->message.version < BATCHES_SINCE_VERSION &&
@@ -178,11 +302,34 @@ static void open_sources(struct fetch *fetch)
         fetch->is_urgent = fetch->is_urgent || topic == NULL;
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
             partition->log_start = partition->log_end = partition->stable_end = -1;
-            if (topic == NULL) continue;
-            fetch->sources[fetch->count] = (struct source){partition, partition->offset};
-            fetch->logs[fetch->count++] = (struct topic_log){request->session, topic, (uint32_t)partition->index};
+            if (topic != NULL) add_source(fetch, topic, partition);
         }
     }
+}
+
+static void fill_sources(struct fetch *fetch, uint64_t until_ns)
+{
+    struct kafka_request *request = fetch->request;
+    struct fetch_wait *wait = request->wait;
+    struct data *data = request->server->data;
+    if (wait->wakeup == NULL || wait->project != data_project(data)) { /* a login may have changed the project */
+        fetch_wait_deinit(wait);
+        *wait = (struct fetch_wait){wakeup_new(data), data_project(data)};
+    }
+    if (may_resume(request)) {
+        resume_sources(fetch);
+        if (!wait_for_news(request, until_ns)) return;
+    } else {
+        open_sources(fetch);
+    }
+    forget_sources(wait);
+    do {
+        wakeup_reset(wait->wakeup, SPACING_NS);
+        read_sources(fetch);
+        if (fetch->is_urgent || (int64_t)fetch->bytes >= request->message.min_bytes || !kafka_go_on(request)) return;
+        await_heads(fetch);
+    } while (wait_for_news(request, until_ns));
+    if (fetch->bytes == 0 && fetch->count <= KEPT_PARTITIONS_MAX) keep_sources(fetch);
 }
 
 /* No fetch session is ever opened, so clients name all their partitions each time. */
@@ -199,16 +346,8 @@ void kafka_fetch(struct kafka_request *request)
         return;
     }
     if (message->version >= 3) fetch.bytes_max = (size_t)MIN(MAX(message->max_bytes, 0), RESPONSE_BYTES_MAX);
-    open_sources(&fetch);
-    list_push_back(&request->server->fetches, &request->in_fetches);
-    for (uint64_t pause_ns = FIRST_PAUSE_NS;; pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS)) {
-        read_sources(&fetch);
-        uint64_t now_ns = env_now_ns(env);
-        if (fetch.is_urgent || (int64_t)fetch.bytes >= message->min_bytes || now_ns >= until_ns ||
-            !kafka_sleep(request, MIN(pause_ns, until_ns - now_ns)))
-            break;
-    }
-    link_remove(&request->in_fetches);
+    allocate_sources(&fetch);
+    fill_sources(&fetch, until_ns);
     buf_deinit(&fetch.converted);
 }
 

@@ -13,7 +13,6 @@
 struct kafka_server {
     struct data *data;
     struct env *env;
-    struct list fetches;             /* the requests that wait for records */
     struct kafka_server *of_default; /* that of the default project */
     bool no_auto_topics;             /* the node's setting; only that of `of_default` counts */
     /* For appenders that take turns (kafka_produce.c). All projects share the loop, so they use these of `of_default`. */
@@ -32,26 +31,34 @@ struct kafka_login {
     struct scram_verifier verifier;
 };
 
+/* What a connection's fetch leaves for the next one (kafka_fetch.c). */
+struct fetch_wait {
+    struct wakeup *wakeup;    /* NULL before the first fetch */
+    uint32_t project;         /* of the wake-up */
+    struct bytes_map sources; /* empty unless it ended without records */
+    struct arena arena;       /* of those */
+};
+void fetch_wait_deinit(struct fetch_wait *wait);
+
 enum kafka_reply { REPLY_SEND, REPLY_NOTHING, REPLY_SEND_AND_CLOSE, REPLY_CLOSE };
 
 struct kafka_request {
     struct kafka_server *server;
     struct connection *connection;
     struct kafka_login *login;
+    struct fetch_wait *wait;
     struct data_session *session; /* until the handler returns */
     struct arena arena;
     struct kafka_message message; /* the handler turns it into the response */
     enum kafka_reply reply;
     struct error err;
-    struct fiber *sleeper;
-    struct link in_fetches;
 };
 
 /* ---- kafka_server.c ---- */
 
 /* Call it for each item of long work. It yields, and counts the request's memory. False: stop, nobody will get the response. */
 bool kafka_go_on(struct kafka_request *request);
-/* Ends early if the sleeper is woken. False: answer now, as the client has gone or the node is stopping. */
+/* Ends early if the fiber is woken. False: answer now, as the client has gone or the node is stopping. */
 bool kafka_sleep(struct kafka_request *request, uint64_t ns);
 /* The response waits until each hold has been released, while later Produce requests begin. A release may free the request. */
 void kafka_hold(struct kafka_request *request);

@@ -93,7 +93,6 @@ static void commit_some(struct data *data, void **members, size_t count, bool is
     server->of_default->large_commits += is_large;
     enum status st = topic_log_append(&log, appends, count, &err);
     server->of_default->large_commits -= is_large;
-    if (st == ST_OK) kafka_wake_fetches(server, log.topic->name);
     for (size_t i = 0; i < count; i++) answer(members[i], st, &err);
     data_session_close(session);
 }

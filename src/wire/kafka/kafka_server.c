@@ -25,6 +25,7 @@ struct kafka_connection {
     struct connection base;
     bool is_running; /* a request has a fiber */
     struct kafka_login login;
+    struct fetch_wait wait;
     uint64_t number; /* drawn at its first use */
 };
 
@@ -103,11 +104,9 @@ bool kafka_sleep(struct kafka_request *request, uint64_t ns)
     struct connection *connection = request->connection;
     struct backend_request *listed = &job_of(request)->listed;
     uint64_t began_ns = env_now_ns(request->server->env);
-    request->sleeper = fiber_current();
     listed->waits_for_data = true;
     if (connection->stream != NULL) connection_wait(connection, ns);
     listed->waited_ns += env_now_ns(request->server->env) - began_ns;
-    request->sleeper = NULL;
     return kafka_go_on(request) && connection->stream != NULL && !connection_is_finishing(connection);
 }
 
@@ -233,6 +232,7 @@ static void begin_job(struct connection *base, struct bytes frame)
     job->request.server = base->server;
     job->request.connection = base;
     job->request.login = &kafka_of(base)->login;
+    job->request.wait = &kafka_of(base)->wait;
     job->frame = kafka_copy(&job->request, frame);
     job->holds = 1;
     connection_request_begin(&job->base, base, job->request.arena.bytes);
@@ -281,7 +281,11 @@ static void on_closing(struct connection *base, enum close_cause cause, const ch
     if (why != NULL) diag(DIAG_DEBUG, "kafka.closed peer=%s why=\"%s\"", base->backend.peer, why);
 }
 
-static void on_deinit(struct connection *base) { scram_deinit(&kafka_of(base)->login.scram); }
+static void on_deinit(struct connection *base)
+{
+    scram_deinit(&kafka_of(base)->login.scram);
+    fetch_wait_deinit(&kafka_of(base)->wait);
+}
 
 static bool on_drain(struct connection *base)
 {
@@ -303,7 +307,6 @@ struct kafka_server *kafka_server_new(struct data *data, bool does_upkeep)
     server->env = env_loop_env(data_loop(data));
     server->of_default = data_project(data) == PROJECT_DEFAULT ? server
                                                                : data_servers(data_of_default_project(data))->kafka;
-    list_init(&server->fetches);
     if (does_upkeep) topic_upkeep_start(data);
     return server;
 }

@@ -18,7 +18,5 @@ struct kafka_server *kafka_server_new(struct data *data, bool does_upkeep);
 void kafka_server_free(struct kafka_server *server); /* after connections_stop; NULL is fine */
 /* Whether asking for a topic's metadata may create it. The default project's server decides for all. */
 void kafka_server_set_auto_topics(struct kafka_server *server, bool creates);
-/* This shard has committed records of the topic. */
-void kafka_wake_fetches(struct kafka_server *server, const char *topic_name);
 
 #endif

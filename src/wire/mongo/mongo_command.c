@@ -5,6 +5,7 @@
 #include "base/release.h"
 #include "data/audited.h"
 #include "data/changes/versions.h"
+#include "data/changes/wakeup.h"
 #include "data/clock.h"
 #include "data/query_budget.h"
 #include "data/txn/snapshot.h"
@@ -270,12 +271,12 @@ bool mongo_command_is_on_data(const struct mongo_command *command)
     return kind != NULL && (kind->traits & STORED) != 0;
 }
 
-void mongo_wait_for_data(struct mongo_command *command, uint64_t ns)
+void mongo_wait_for_data(struct mongo_command *command, struct wakeup *wakeup, uint64_t ns)
 {
     struct error err;
     uint64_t began_ns = env_now_ns(command->server->env);
     command->listed->waits_for_data = true;
-    doc_check_status(&command->context, data_sleep(command->context.session, ns, &err), &err);
+    doc_check_status(&command->context, wakeup_sleep(wakeup, command->context.session, ns, &err), &err);
     command->waited_ns += env_now_ns(command->server->env) - began_ns;
 }
 

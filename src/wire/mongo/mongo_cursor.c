@@ -6,14 +6,15 @@
 #include "base/mem.h"
 #include "data/projects.h"
 #include "document/collation.h"
+#include "document/collection_capped.h"
 #include "document/spool.h"
 #include "wire/mongo/mongo_watch.h"
 
 enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000, CURSOR_BYTES_MAX = 512 << 20 };
 enum { FILE_COST_BYTES = 2 << 20 }; /* what a file counts as, so that cursors take few descriptors */
 enum { STREAM_COST_BYTES = 256 << 10 };
-#define IDLE_NS       (MONGO_CURSOR_IDLE_S * NS_PER_S)
-#define AWAIT_POLL_NS (25 * NS_PER_MS)
+#define IDLE_NS         (MONGO_CURSOR_IDLE_S * NS_PER_S)
+#define TAIL_SPACING_NS (5 * NS_PER_MS)
 #define SESSION_IDLE_NS \
     (MONGO_SESSION_IDLE_S * NS_PER_S) /* with noCursorTimeout: MongoDB ends such a cursor with its session */
 
@@ -30,6 +31,7 @@ struct cursor {
     size_t remaining;
     bool is_tailable, awaits_data;
     uint64_t tail;                /* the place of a tailable cursor */
+    struct wakeup *wakeup;        /* NULL until it awaits data */
     struct change_stream *stream; /* not NULL: `find` is the aggregate that opened it */
 };
 
@@ -87,6 +89,7 @@ static void cursor_free(struct cursor *cursor)
     mem_free(cursor->collection);
     spool_free(cursor->results);
     change_stream_close(cursor->stream);
+    wakeup_free(cursor->wakeup);
     buf_deinit(&cursor->find);
     buf_deinit(&cursor->place);
     buf_deinit(&cursor->candidates);
@@ -272,6 +275,10 @@ static void read_page(struct mongo_command *command, void *ctx)
         if (bson_count(selection.order) != 0 || collection->natural_order < 0)
             doc_fail(context, DOC_BAD_VALUE, "a tailable cursor can't be sorted");
         collection_tail(collection, selection.filter, &page->tail, add_to_page, page);
+        if (cursor->wakeup != NULL) {
+            wakeup_reset(cursor->wakeup, TAIL_SPACING_NS);
+            capped_wake_on_write(collection, cursor->wakeup);
+        }
         page->has_more = collection->exists && page->remaining != 0;
     } else if (follows_ids(collection, selection.filter, selection.order)) {
         collection_scan(collection, selection.filter, &page->place, add_to_page, page);
@@ -288,15 +295,28 @@ static bool read_or_await(struct mongo_command *command, struct page *page)
     if (!cursor->awaits_data || strcmp(command->name, "getMore") != 0)
         return mongo_atomically(command, read_page, page);
     size_t wait_ms = doc_size(context, command_field(command, "maxTimeMS"), "maxTimeMS");
-    uint64_t until_ns = env_now_ns(command->server->env) +
-                        (wait_ms != 0 ? MIN(wait_ms, MONGO_CURSOR_IDLE_S * 1000) : 1000) * NS_PER_MS;
+    wait_ms = wait_ms != 0 ? MIN(wait_ms, MONGO_CURSOR_IDLE_S * 1000) : MONGO_AWAIT_MS;
+    uint64_t until_ns = env_now_ns(command->server->env) + wait_ms * NS_PER_MS;
+    *page = (struct page){command,
+                          cursor,
+                          .batch = batch_begin(command, command_field(command, "batchSize"), false),
+                          .remaining = cursor->remaining,
+                          .tail = cursor->tail,
+                          .has_more = true};
     struct arena_mark mark = arena_mark(&context->arena);
     data_set_deadline(context->session, 0);
-    while (mongo_atomically(command, read_page, page) && page->batch.documents.count == 0 && page->has_more &&
-           env_now_ns(command->server->env) < until_ns) {
-        cursor->tail = page->tail;
-        arena_release(&context->arena, mark);
-        mongo_wait_for_data(command, AWAIT_POLL_NS);
+    if (cursor->wakeup == NULL) cursor->wakeup = wakeup_new(data_of(context->session));
+    if (wait_ms < MONGO_AWAIT_MS) wakeup_reset(cursor->wakeup, TAIL_SPACING_NS);
+    while (doc_ok(context)) {
+        if (!wakeup_is_pending(cursor->wakeup)) {
+            arena_release(&context->arena, mark);
+            if (!mongo_atomically(command, read_page, page) || page->batch.documents.count != 0 || !page->has_more)
+                break;
+            cursor->tail = page->tail;
+        }
+        uint64_t now_ns = env_now_ns(command->server->env);
+        if (now_ns >= until_ns) break;
+        mongo_wait_for_data(command, cursor->wakeup, until_ns - now_ns);
     }
     return doc_ok(context);
 }

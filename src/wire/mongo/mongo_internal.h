@@ -95,7 +95,11 @@ struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*as
 
 /* After it has run. Commands on data count in pg_stat_statements, and but for getMore, which may wait, among the latencies. */
 bool mongo_command_is_on_data(const struct mongo_command *command);
-void mongo_wait_for_data(struct mongo_command *command, uint64_t ns); /* this time is not counted */
+/* How long a getMore waits by default. One that waits at least so long goes on with the wake-up of the last, and does not read first. */
+enum { MONGO_AWAIT_MS = 1000 };
+struct wakeup;
+/* The time that it waits is not counted. */
+void mongo_wait_for_data(struct mongo_command *command, struct wakeup *wakeup, uint64_t ns);
 /* Before it runs: its name, and what mongo_put_shape adds if it is about data. */
 void mongo_command_describe(const struct mongo_command *command, struct kind_text *text);
 uint16_t mongo_command_shard(const struct mongo_command *command); /* where it has to run */

@@ -6,7 +6,7 @@
 
 #define STAGES "$match $project $addFields $set $unset $replaceRoot $replaceWith $redact"
 
-enum { BATCH_BYTES = 4 << 20, BATCH_EVENTS = 10000, WAIT_MS = 1000 };
+enum { BATCH_BYTES = 4 << 20, BATCH_EVENTS = 10000 };
 
 static struct bson_field first_stage(struct bson aggregate)
 {
@@ -93,12 +93,12 @@ static void run_stages(struct doc_context *context, struct bson stages, struct d
 }
 
 static struct doc_list read_events(struct doc_context *context, struct change_stream *stream, size_t count_max,
-                                   uint64_t *out_pause_ns)
+                                   struct wakeup **out_wait)
 {
     struct doc_list events = {0};
-    *out_pause_ns = 0;
+    *out_wait = NULL;
     for (size_t bytes = 0; events.count < count_max && bytes < BATCH_BYTES && !change_stream_has_ended(stream);) {
-        struct bson event = change_stream_next(context, stream, out_pause_ns);
+        struct bson event = change_stream_next(context, stream, out_wait);
         if (event.type == BSON_MISSING) break;
         doc_list_add(context, &events, event);
         bytes += event.data.n;
@@ -114,17 +114,19 @@ void mongo_watch_read(struct mongo_command *command, struct change_stream *strea
     size_t wait_ms = doc_size(context, command_field(command, "maxTimeMS"), "maxTimeMS");
     wait_ms = strcmp(command->name, "getMore") != 0 ? 0
               : wait_ms != 0                        ? MIN(wait_ms, MONGO_CURSOR_IDLE_S * 1000)
-                                                    : WAIT_MS;
-    uint64_t until_ns = env_now_ns(env) + wait_ms * NS_PER_MS, pause_ns;
+                                                    : MONGO_AWAIT_MS;
+    uint64_t until_ns = env_now_ns(env) + wait_ms * NS_PER_MS;
+    struct wakeup *wakeup;
+    if (wait_ms < MONGO_AWAIT_MS) change_stream_end_wait(stream);
     if (watches_cluster(aggregate)) mongo_require_cluster(command, MAY_READ);
     data_set_deadline(context->session, 0);
     struct bson stages = later_stages(context, aggregate);
     for (struct arena_mark mark = arena_mark(&context->arena); doc_poll(context);) {
-        struct doc_list events = read_events(context, stream, MIN(count_max, (size_t)BATCH_EVENTS), &pause_ns);
+        struct doc_list events = read_events(context, stream, MIN(count_max, (size_t)BATCH_EVENTS), &wakeup);
         if (events.count != 0) run_stages(context, stages, events, results);
         uint64_t now_ns = env_now_ns(env);
         if (results->count != 0 || change_stream_has_ended(stream) || now_ns >= until_ns || !doc_ok(context)) break;
         arena_release(&context->arena, mark);
-        if (pause_ns != 0) mongo_wait_for_data(command, MIN(pause_ns, until_ns - now_ns));
+        if (wakeup != NULL) mongo_wait_for_data(command, wakeup, until_ns - now_ns);
     }
 }

@@ -6,14 +6,17 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "data/changes/versions.h"
+#include "data/changes/wakeup.h"
 #include "sql/catalog/slots.h"
 #include "sql/session/replication.h"
 #include "wire/pg/pg_replication_command.h"
 
 #define KEEPALIVE_NS (500 * NS_PER_MS)
-#define SAVE_NS      (3 * NS_PER_S)  /* between two writes of a slot's position */
-#define IDLE_SAVE_NS (30 * NS_PER_S) /* the same, while the client has confirmed no new transaction */
-#define SILENCE_NS   (60 * NS_PER_S) /* after which a client is taken to be gone; it is asked after half of it */
+#define CHECK_NS     (250 * NS_PER_MS) /* how soon an idle stream notices a cancel, or the loss of its slot */
+#define SAVE_NS      (3 * NS_PER_S)    /* between two writes of a slot's position */
+#define IDLE_SAVE_NS (30 * NS_PER_S)   /* the same, while the client has confirmed no new transaction */
+#define SILENCE_NS   (60 * NS_PER_S)   /* after which a client is taken to be gone; it is asked after half of it */
 
 enum { TEMPORARY_SLOTS_MAX = 4 };
 
@@ -234,19 +237,27 @@ static void save_position(struct stream *s)
     s->saved_ns = now_ns(s);
 }
 
+static void wait_for_changes(struct stream *s, struct wakeup *wakeup)
+{
+    uint64_t left_ns = wakeup_attach(wakeup);
+    if (left_ns != 0) connection_wait(&s->connection->base, MIN(left_ns, CHECK_NS));
+    wakeup_detach(wakeup);
+}
+
 static bool run_stream(struct stream *s, struct sql_error *err)
 {
-    uint64_t pause_ns;
+    struct version_reader *idle = NULL;
     s->heard_ns = now_ns(s);
     while (read_client(s, err)) {
         if (s->ended) return true;
-        if (!slot_check(s->txn, s->slot, err) || !row_changes_step(s->changes, &pause_ns, err)) return false;
+        if (idle != NULL && s->reply_is_due) versions_end_wait(idle);
+        if (!slot_check(s->txn, s->slot, err) || !row_changes_step(s->changes, &idle, err)) return false;
         bool tells = s->reply_is_due || now_ns(s) - s->told_ns >= KEEPALIVE_NS;
         if (tells) send_keepalive(s);
-        if (tells || pause_ns != 0) connection_flush(&s->connection->base);
+        if (tells || idle != NULL) connection_flush(&s->connection->base);
         save_position(s);
         if (!pg_wait_until_drained(s->connection, err) || !sql_txn_poll(s->txn, err)) return false;
-        if (pause_ns != 0) connection_wait(&s->connection->base, pause_ns);
+        if (idle != NULL) wait_for_changes(s, versions_wakeup(idle));
     }
     return false;
 }

@@ -79,7 +79,8 @@ static bool begin_job_session(struct masking *m)
 static bool run_epoch(struct masking *m, struct listed_view view, struct view_progress *out)
 {
     struct sql_txn *txn = sql_session_txn(m->build->session);
-    for (unsigned count = 1; !job_session_view_epoch(m->build->session, view.oid, view.job, out, &m->err); count++) {
+    for (unsigned count = 1; !job_session_view_epoch(m->build->session, view.oid, view.job, NULL, out, &m->err);
+         count++) {
         if (!standing_error_comes_of_the_cluster(&m->err)) return false;
         struct sql_error last = m->err;
         m->err = (struct sql_error){0};

@@ -1,0 +1,494 @@
+/* wakeup_test.c - readers of every protocol wait on every node. Counts the round trips from a commit to its readers, and the requests
+ * of idle readers; and looks for lost wake-ups, which show as a delay of seconds.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
+#include "data/data_node.h"
+#include "document/extended_json.h"
+#include "sim/scenario/rig_test_util.h"
+#include "sim/workload/kafka_client.h"
+#include "sim/world/net.h"
+
+enum { NODES = 3, WAY_MS = 10, ROUND_TRIP_MS = 2 * WAY_MS, EVENTS_MAX = 100, IDLE_S = 17, LOST_MS = 700 };
+enum { LOCK_REQUESTS_PER_S = 5 }; /* by which the user of a slot renews and confirms its lock */
+
+struct client {
+    unsigned node;
+    void (*act)(struct client *client);
+    bool is_busy;
+    struct fiber *fiber;
+    struct env_stream *stream;
+    struct buf input, frame;
+    uint64_t seen_ns[EVENTS_MAX];
+};
+
+struct kind {
+    const char *name;
+    void (*send)(struct client *client, const char *text);
+    const char *setup, *write; /* in `write`, each ## stands for the event's number */
+    void (*read)(struct client *client);
+};
+
+static struct {
+    struct world *world;
+    struct sim_cluster *cluster;
+    struct sim_node *machine;
+    struct env_loop *loop;
+    struct fiber_pool *fibers;
+    const struct kind *kind;
+    struct client readers[NODES], writers[NODES];
+    size_t event_count;
+    uint64_t acknowledged_ns[EVENTS_MAX];
+} now;
+
+/* ---- connections ---- */
+
+static void on_data(struct env_stream *stream, void *ctx, struct bytes data)
+{
+    struct client *client = ctx;
+    buf_put_bytes(&client->input, data);
+    if (client->is_busy) fiber_wake(client->fiber);
+}
+
+static void on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text) { ASSERT(false); }
+static void on_connected(struct env_stream *stream, void *ctx, enum status st) { ASSERT(st == ST_OK); }
+
+/* Takes the buffer. */
+static void send_bytes(struct client *client, struct buf *out)
+{
+    static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
+    if (client->stream == NULL)
+        client->stream = env_connect(now.loop, sim_cluster_addresses(now.cluster)[client->node], &events, client,
+                                     on_connected);
+    env_stream_write(client->stream, buf_view(out));
+    buf_deinit(out);
+}
+
+static const uint8_t *peek(struct client *client, size_t size)
+{
+    while (client->input.n < size) fiber_suspend();
+    return client->input.p;
+}
+
+/* Notes the events in it, whatever the protocol is. */
+static struct bytes take_frame(struct client *client, size_t size)
+{
+    buf_clear(&client->frame);
+    buf_put(&client->frame, peek(client, size), size);
+    buf_consume(&client->input, size);
+    for (size_t at = 0; at + 8 <= size; at++) {
+        uint64_t number;
+        const uint8_t *text = client->frame.p + at;
+        if (memcmp(text, "event ", 6) == 0 && bytes_to_u64(bytes_of(text + 6, 2), &number) &&
+            client->seen_ns[number] == 0)
+            client->seen_ns[number] = world_now_ns(now.world);
+    }
+    return buf_view(&client->frame);
+}
+
+/* ---- PostgreSQL ---- */
+
+static void pg_send(struct client *client, char type, struct bytes body)
+{
+    struct buf out = {0};
+    if (type != 0) buf_put_u8(&out, (uint8_t)type);
+    buf_put_be32(&out, (uint32_t)body.n + 5);
+    buf_put_bytes(&out, body);
+    buf_put_u8(&out, 0);
+    send_bytes(client, &out);
+}
+
+static void pg_await_ready(struct client *client)
+{
+    for (struct bytes frame; (frame = take_frame(client, 1 + get_be32(peek(client, 5) + 1))).p[0] != 'Z';) {
+        if (frame.p[0] == 'E') fwrite(frame.p, 1, frame.n, stderr);
+        ASSERT(frame.p[0] != 'E');
+    }
+}
+
+#define STARTUP "\0\3\0\0user\0cairn\0database\0cairn\0"
+
+static void query(struct client *client, const char *text)
+{
+    if (client->stream == NULL) {
+        pg_send(client, 0, BYTES_LIT(STARTUP));
+        pg_await_ready(client);
+    }
+    pg_send(client, 'Q', bytes_str(text));
+    pg_await_ready(client);
+}
+
+static void read_notifications(struct client *client)
+{
+    query(client, "LISTEN news");
+    pg_await_ready(client);
+}
+
+static void read_slot(struct client *client)
+{
+    char text[120];
+    pg_send(client, 0, BYTES_LIT(STARTUP "replication\0database\0"));
+    pg_await_ready(client);
+    snprintf(text, sizeof text, "CREATE_REPLICATION_SLOT s%u LOGICAL pgoutput NOEXPORT_SNAPSHOT", client->node);
+    query(client, text);
+    snprintf(text, sizeof text, "START_REPLICATION SLOT s%u LOGICAL 0/0 (proto_version '1', publication_names 'p')",
+             client->node);
+    query(client, text);
+}
+
+static void read_view(struct client *client)
+{
+    for (;; fiber_sleep(50 * NS_PER_MS))
+        if (client->seen_ns[now.event_count - 1] == 0) query(client, "SELECT * FROM v");
+}
+
+/* ---- Kafka ---- */
+
+static void read_topic(struct client *client)
+{
+    struct kafka_partition asked = {.max_bytes = 1 << 20};
+    struct kafka_topic topic = {BYTES_LIT("news"), .partitions = {&asked, 1}};
+    for (struct arena arena = {0};; arena_reset(&arena)) {
+        struct kafka_message response = {KAFKA_FETCH, 4};
+        struct buf out = {0};
+        kafka_request_encode(&(struct kafka_message){KAFKA_FETCH, 4, .wait_ms = 500, .min_bytes = 1,
+                                                     .max_bytes = 1 << 20, .reads_committed = client->node != 0,
+                                                     .topics = {&topic, 1}},
+                             &out);
+        send_bytes(client, &out);
+        struct bytes frame = take_frame(client, 4 + get_be32(peek(client, 4)));
+        bool is_whole = kafka_response_decode(&arena, bytes_of(frame.p + 4, frame.n - 4), &response);
+        ASSERT(is_whole);
+        const struct kafka_partition *answer = ((struct kafka_topic *)response.topics.items)->partitions.items;
+        ASSERT(answer->error == KAFKA_OK && answer->log_end >= asked.offset);
+        asked.offset = answer->log_end;
+    }
+}
+
+/* ---- MongoDB ---- */
+
+enum { OP_MSG = 2013, BODY_AT = 21 };
+
+static struct bson reply_of(const struct client *client)
+{
+    return (struct bson){BSON_DOCUMENT, bytes_of(client->frame.p + BODY_AT, client->frame.n - BODY_AT)};
+}
+
+/* The fields are JSON, with single quotes. */
+static void command(struct client *client, const char *fields)
+{
+    struct doc_context context = {0};
+    struct buf out = {0};
+    char text[200];
+    snprintf(text, sizeof text, "{%s, '$db': 'd'}", fields);
+    for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;) *quote = '"';
+    struct bson body = extended_json_parse(&context, bytes_str(text), true);
+    const uint32_t header[] = {BODY_AT + (uint32_t)body.data.n, 1, 0, OP_MSG, 0};
+    buf_put(&out, header, sizeof header);
+    buf_put_u8(&out, 0);
+    buf_put_bytes(&out, body.data);
+    arena_deinit(&context.arena);
+    send_bytes(client, &out);
+    take_frame(client, get_u32(peek(client, 4)));
+    ASSERT(bson_is_true(bson_get(reply_of(client), "ok")));
+}
+
+static void follow_cursor(struct client *client, const char *opening)
+{
+    char text[100];
+    command(client, opening);
+    snprintf(text, sizeof text, "'getMore': %" PRIu64 ", 'collection': 'c'",
+             get_u64(bson_get(bson_get(reply_of(client), "cursor"), "id").data.p));
+    for (;;) command(client, text);
+}
+
+static void read_changes(struct client *client)
+{
+    follow_cursor(client, "'aggregate': 'c', 'pipeline': [{'$changeStream': {}}], 'cursor': {}");
+}
+
+static void read_tail(struct client *client)
+{
+    follow_cursor(client, "'find': 'c', 'tailable': true, 'awaitData': true");
+}
+
+/* ---- the kinds of reader ---- */
+
+#define TABLE    "CREATE TABLE t (id int PRIMARY KEY, body text); INSERT INTO t SELECT -n FROM generate_series(1, 300) n;"
+#define INSERT   "INSERT INTO t VALUES (##, 'event ##');"
+#define PUBLISH  "CREATE PUBLICATION p FOR TABLE t"
+#define TOPIC    "SELECT cairn.create_topic('news', 1);"
+#define PRODUCE  "SELECT cairn.produce('news', 'k', '{\"body\": \"event ##\"}')"
+#define DOCUMENT "'insert': 'c', 'documents': [{'body': 'event ##'}]"
+#define VIEW     "CREATE MATERIALIZED VIEW v WITH (continuous, checkpoint_interval = '1 s') AS SELECT body FROM "
+
+static const struct kind fetch = {"fetch", query, TOPIC, PRODUCE, read_topic};
+static const struct kind slot = {"slot", query, TABLE PUBLISH, INSERT, read_slot};
+static const struct kind notify = {"LISTEN", query, TABLE, INSERT "NOTIFY news, 'event ##'", read_notifications};
+static const struct kind watch = {"watch", command, "'create': 'c'", DOCUMENT, read_changes};
+static const struct kind tail = {"tail", command, "'create': 'c', 'capped': true, 'size': 99999", DOCUMENT, read_tail};
+static const struct kind view = {"view", query, TABLE VIEW "t WHERE id > 0", INSERT, read_view};
+/* After a split, the left partition prepares these commits, and then has no row to show for them. */
+static const struct kind held_slot = {
+    "slot, held back", query, TABLE PUBLISH,
+    "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT FROM t WHERE id = -300;" INSERT "COMMIT", read_slot};
+
+/* ---- driving ---- */
+
+enum { FIRST_EVENT = 10 }; /* so that all have two digits */
+
+static void set_up(struct client *client) { now.kind->send(client, now.kind->setup); }
+
+static void write_event(struct client *client)
+{
+    char text[200];
+    size_t number = now.event_count++;
+    ASSERT(number < EVENTS_MAX);
+    snprintf(text, sizeof text, "%s", now.kind->write);
+    for (char *digits = text; (digits = strstr(digits, "##")) != NULL;) {
+        digits[0] = (char)('0' + number / 10);
+        digits[1] = (char)('0' + number % 10);
+    }
+    now.kind->send(client, text);
+    now.acknowledged_ns[number] = world_now_ns(now.world);
+}
+
+static void client_main(void *ctx)
+{
+    struct client *client = ctx;
+    client->fiber = fiber_current();
+    client->act(client);
+    client->is_busy = false;
+}
+
+static void spawn(void *client) { fiber_start(now.fibers, client_main, client); }
+
+static void start(struct client *client, void (*act)(struct client *client))
+{
+    client->act = act;
+    client->is_busy = true;
+    world_call(world_loop(now.machine, 0), spawn, client);
+}
+
+static void pass_ms(uint64_t ms) { world_run(now.world, ms * NS_PER_MS); }
+
+static void await_writers(void)
+{
+    for (struct client *writer = now.writers; writer < now.writers + NODES; writer++) {
+        for (int i = 0; i < 3000 && writer->is_busy; i++) pass_ms(10);
+        assert_false(writer->is_busy);
+    }
+}
+
+static void machine_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
+{
+    now.loop = loops[0];
+    now.fibers = fiber_pool_new(now.loop);
+}
+
+static struct shard *shard_of(unsigned node) { return &now.cluster->servers[node].node->shards[0]; }
+
+static void start_cluster(const struct kind *kind, uint16_t version)
+{
+    memset(&now, 0, sizeof now);
+    now.kind = kind;
+    now.event_count = FIRST_EVENT;
+    now.world = world_new(1);
+    now.cluster = sim_cluster_new(
+        now.world,
+        &(struct sim_cluster_options){.nodes = NODES, .shards = 1, .partitions = 1, .newest_cluster_version = version});
+    now.machine = world_node_new(now.world, "10.9.0.1");
+    world_start(now.machine, 1, machine_main, NULL);
+    pass_ms(5000);
+    start(now.writers, set_up);
+    await_writers();
+    for (unsigned i = 0; i < NODES; i++) {
+        now.readers[i].node = now.writers[i].node = i;
+        net_set_distance(now.cluster->servers[i].machine, now.cluster->servers[(i + 1) % NODES].machine,
+                         WAY_MS * NS_PER_MS);
+    }
+    pass_ms(15000); /* until the leaders are balanced */
+}
+
+static void start_readers(void)
+{
+    for (unsigned i = 0; i < NODES; i++) start(&now.readers[i], now.kind->read);
+    pass_ms(3000);
+}
+
+static void stop_cluster(void)
+{
+    assert_null(sim_cluster_finding(now.cluster));
+    sim_cluster_free(now.cluster);
+    world_free(now.world);
+}
+
+/* Writes through some nodes, `gap_ms` apart. Returns the longest time from an acknowledgement to a reader, or LOST_MS if that is less. */
+static uint64_t delay_ms(unsigned first_node, unsigned count, uint64_t gap_ms)
+{
+    size_t first = now.event_count;
+    uint64_t longest_ns = 0;
+    for (unsigned i = 0; i < count; i++) {
+        start(&now.writers[(first_node + i) % NODES], write_event);
+        pass_ms(gap_ms);
+    }
+    await_writers();
+    pass_ms(LOST_MS);
+    for (size_t number = first; number < now.event_count; number++) {
+        for (unsigned i = 0; i < NODES; i++) {
+            uint64_t seen_ns = now.readers[i].seen_ns[number];
+            if (seen_ns == 0) return LOST_MS;
+            longest_ns = MAX(longest_ns, seen_ns - MIN(seen_ns, now.acknowledged_ns[number]));
+        }
+    }
+    return MIN(longest_ns / NS_PER_MS, (uint64_t)LOST_MS);
+}
+
+/* Of the writer that is told first, which is the one on the leader's node. Each counts with the median of three events, since one
+ * may meet a slow disk, or a reader that is just renewing its wait. */
+static uint64_t delay_at_rest_ms(uint64_t gap_ms)
+{
+    uint64_t longest = 0;
+    for (unsigned node = 0; node < NODES; node++) {
+        uint64_t a = delay_ms(node, 1, gap_ms), b = delay_ms(node, 1, gap_ms), c = delay_ms(node, 1, gap_ms);
+        assert_true(a < LOST_MS && b < LOST_MS && c < LOST_MS);
+        longest = MAX(longest, MAX(MIN(a, b), MIN(MAX(a, b), c)));
+    }
+    return longest;
+}
+
+static int64_t requests_so_far(void)
+{
+    uint64_t sum = 0;
+    for (unsigned node = 0; node < NODES; node++) {
+        struct gate_stats stats;
+        gate_stats(shard_of(node)->gate, &stats);
+        sum += stats.reads + stats.reads_here + stats.writes;
+    }
+    return (int64_t)sum;
+}
+
+static int64_t idle_requests(void)
+{
+    int64_t before = requests_so_far();
+    pass_ms(1000 * IDLE_S);
+    return requests_so_far() - before;
+}
+
+/* ---- counts ---- */
+
+static void test_three_round_trips_and_one_request_a_second(void **state)
+{
+    const struct kind *const kinds[] = {&fetch, &slot, &notify, &watch, &tail};
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
+        start_cluster(kinds[i], 0);
+        int64_t without_readers = idle_requests();
+        start_readers();
+        int64_t requests = idle_requests() - without_readers;
+        uint64_t delay = delay_at_rest_ms(0);
+        printf("%s: %.1f round trips, %.2f requests a second\n", kinds[i]->name, (double)delay / ROUND_TRIP_MS,
+               (double)requests / NODES / IDLE_S);
+        assert_in_range(delay, WAY_MS, 3 * ROUND_TRIP_MS);
+        assert_true(requests <= NODES * IDLE_S * (1 + (kinds[i] == &slot ? LOCK_REQUESTS_PER_S : 0)));
+        stop_cluster();
+    }
+}
+
+static void test_a_view_at_rest_does_not_wait_for_its_interval(void **state)
+{
+    start_cluster(&view, 0);
+    start_readers();
+    assert_true(delay_at_rest_ms(1450) < 500);
+    stop_cluster();
+}
+
+static void test_readers_poll_before_the_upgrade(void **state)
+{
+    const struct kind *const kinds[] = {&fetch, &slot, &notify, &tail};
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
+        start_cluster(kinds[i], CLUSTER_VERSION_4);
+        start_readers();
+        assert_true(delay_ms(0, NODES, 100) < LOST_MS);
+        stop_cluster();
+    }
+}
+
+/* ---- lost wake-ups ---- */
+
+static void hand_over_partitions(void *shard)
+{
+    struct replica *replica;
+    for (size_t i = 0; host_each_replica(((struct shard *)shard)->hosts[0], &i, &replica);)
+        if (replica->table != TABLE_CATALOG) replica_hand_over(replica);
+}
+
+static void split_database(void)
+{
+    struct gate_map map;
+    uint32_t table;
+    assert_int_equal(data_internal_table_find(shard_of(0)->data, "sql.1", &table), ST_OK);
+    gate_map(shard_of(0)->gate, table, &map);
+    assert_true(admin_split_middle(now.cluster, map.partitions->partition_id));
+    for (int i = 0; i < 1000 && map.partition_count == 1; i++) {
+        pass_ms(20);
+        gate_map(shard_of(0)->gate, table, &map);
+    }
+    assert_int_equal(map.partition_count, 2);
+}
+
+/* Commits fall between reads and awaits, into changes of leaders, and after a split. */
+static bool loses_a_wakeup(const struct kind *kind)
+{
+    bool is_lost = false;
+    start_cluster(kind, 0);
+    start_readers();
+    for (unsigned round = 0; round < 18 && !is_lost; round++) {
+        if (round == 6 && kind != &fetch) split_database();
+        if (round % 4 == 3)
+            world_call(world_loop(now.cluster->servers[round % NODES].machine, 0), hand_over_partitions,
+                       shard_of(round % NODES));
+        is_lost = delay_ms(round, NODES, round * 37 % (6 * ROUND_TRIP_MS)) == LOST_MS;
+    }
+    printf("%s: %s\n", kind->name, is_lost ? "a wake-up was lost" : "no wake-up was lost");
+    stop_cluster();
+    return is_lost;
+}
+
+static void test_no_wakeup_is_lost(void **state)
+{
+    const struct kind *const kinds[] = {&fetch, &slot, &held_slot, &notify};
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) assert_false(loses_a_wakeup(kinds[i]));
+}
+
+#ifdef CAIRN_MUTATIONS
+static void test_planted_bugs_are_found(void **state)
+{
+    const struct {
+        const char *name;
+        const struct kind *kind;
+    } bugs[] = {{"wakeup_lost_on_its_way", &fetch},
+                {"wakeup_lost_in_split", &slot},
+                {"wakeup_lost_in_resolve", &held_slot},
+                {"wakeup_lists_past_an_intent", &notify}};
+    for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
+        mutation_set(bugs[i].name);
+        bool is_found = loses_a_wakeup(bugs[i].kind);
+        mutation_set(NULL);
+        assert_true(is_found);
+    }
+}
+#endif
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_three_round_trips_and_one_request_a_second),
+        cmocka_unit_test(test_a_view_at_rest_does_not_wait_for_its_interval),
+        cmocka_unit_test(test_readers_poll_before_the_upgrade),
+        cmocka_unit_test(test_no_wakeup_is_lost),
+#ifdef CAIRN_MUTATIONS
+        cmocka_unit_test(test_planted_bugs_are_found),
+#endif
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,256 @@
+/* wakeup.c - keeps a reader's awaits at the leaders of its partitions.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Why no wake-up is lost. An await carries the reader's position, and a leader first compares that with its rows. So it does not
+ * matter what was committed between the read and the await, or under another leader: the router sends the same await to the next.
+ * A partition that has been split answers, and the next round follows the new map. */
+#include "data/changes/wakeup.h"
+
+#include "base/mem.h"
+#include "data/data_internal.h"
+#include "model/txn/txn_await.h"
+#include "model/view/version_log.h"
+
+#define POLL_NS    (50 * NS_PER_MS)
+#define BURST_NS   (20 * NS_PER_MS) /* of spacing, that a reader at rest has saved up */
+#define SILENCE_NS (TXN_AWAIT_MS * NS_PER_MS + NS_PER_S)
+
+enum { AWAITS_MAX = 256, KEY_BYTES_MAX = 1024 };
+
+struct sent_await {
+    struct link link;
+    struct wakeup *wakeup;
+    struct request request;
+    size_t key_count;
+    bool is_under_way;
+};
+
+struct wakeup {
+    struct data *data;
+    struct gate *gate; /* which outlives a project's data */
+    struct fiber *waiter;
+    uint64_t spacing_ns, earliest_ns;
+    struct wakeup_round {
+        size_t await_count;
+        struct map of_keys; /* partition id → the struct sent_await that takes its next key */
+        bool is_sent, polls, was_answered;
+        uint64_t sent_ns, due_ns;
+        hlc_t time;
+        struct buf feed_keys;
+    } round;
+    struct list awaits; /* of the round */
+};
+
+static uint64_t now_ns(const struct wakeup *w) { return env_now_ns(w->data->env); }
+static void due_by(struct wakeup *w, uint64_t ns) { w->round.due_ns = MIN(w->round.due_ns, ns); }
+static uint64_t next_poll_ns(const struct wakeup *w) { return w->round.sent_ns + MAX(w->spacing_ns, POLL_NS); }
+
+struct wakeup *wakeup_new(struct data *d)
+{
+    struct wakeup *w = mem_alloc(sizeof *w);
+    *w = (struct wakeup){d, d->gate, .round.due_ns = UINT64_MAX};
+    list_init(&w->awaits);
+    return w;
+}
+
+static void end_round(struct wakeup *w)
+{
+    ASSERT(w->waiter == NULL);
+    for (struct link *link; (link = list_pop_front(&w->awaits)) != NULL;) {
+        struct sent_await *await = CONTAINER_OF(link, struct sent_await, link);
+        if (await->is_under_way) gate_cancel(w->gate, &await->request);
+        buf_deinit(&await->request.body);
+        mem_free(await);
+    }
+    map_deinit(&w->round.of_keys);
+    buf_deinit(&w->round.feed_keys);
+    w->round = (struct wakeup_round){.due_ns = UINT64_MAX};
+}
+
+void wakeup_free(struct wakeup *w)
+{
+    if (w == NULL) return;
+    end_round(w);
+    mem_free(w);
+}
+
+void wakeup_reset(struct wakeup *w, uint64_t spacing_ns)
+{
+    uint64_t now = now_ns(w);
+    if (w->round.was_answered) w->earliest_ns = MIN(MAX(w->earliest_ns, now - MIN(now, BURST_NS)), now) + spacing_ns;
+    w->spacing_ns = spacing_ns;
+    end_round(w);
+}
+
+static void on_answered(struct request *r)
+{
+    struct sent_await *await = CONTAINER_OF(r, struct sent_await, request);
+    struct wakeup *w = await->wakeup;
+    struct txn_answer answer;
+    ASSERT(await->is_under_way && w->round.is_sent);
+    await->is_under_way = false;
+    if (r->status == ST_OK && txn_answer_get(r->result, &answer) &&
+        (answer.verdict == VERDICT_OK || answer.verdict == VERDICT_BLOCKED)) {
+        w->round.was_answered = true;
+        w->round.time = MAX(w->round.time, answer.number);
+        if (w->round.await_count == 1) buf_put_bytes(&w->round.feed_keys, answer.rest);
+        due_by(w, w->earliest_ns);
+    } else {
+        due_by(w, next_poll_ns(w));
+    }
+    if (w->waiter != NULL) fiber_wake(w->waiter);
+}
+
+/* ---- what a round waits for ---- */
+
+void wakeup_poll(struct wakeup *w)
+{
+    if (w != NULL) w->round.polls = true;
+}
+
+void wakeup_within(struct wakeup *w, uint64_t ns)
+{
+    if (w != NULL) due_by(w, now_ns(w) + MIN(ns, SILENCE_NS));
+}
+
+/* False if the table's leaders can't be asked. The round then polls. */
+static bool find_table(struct wakeup *w, uint32_t table, struct table_ref *out)
+{
+    struct error ignored;
+    if (w == NULL) return false;
+    ASSERT(!w->round.is_sent);
+    bool found = gate_has_feature(w->gate, FEATURE_WOKEN_READERS) && w->round.await_count <= AWAITS_MAX &&
+                 table_ref_of(w->data, table, out, &ignored) == ST_OK;
+    if (!found) wakeup_poll(w);
+    return found;
+}
+
+static struct sent_await *add_await(struct wakeup *w, uint32_t table, const struct point *at,
+                                    enum await_subject subject)
+{
+    struct sent_await *await = mem_zalloc(sizeof *await);
+    await->wakeup = w;
+    await->request = (struct request){REQUEST_AWAIT, table, *at, TXN_OP_AWAIT, OP_READ, .done = on_answered};
+    txn_header_put(&(struct txn_header){.at = *at, .owner = 1}, &await->request.body);
+    buf_put_u8(&await->request.body, (uint8_t)subject);
+    list_push_back(&w->awaits, &await->link);
+    w->round.await_count++;
+    return await;
+}
+
+void wakeup_on_key(struct wakeup *w, uint32_t table, struct bytes key, hlc_t since)
+{
+    struct table_ref ref;
+    if (!find_table(w, table, &ref)) return;
+    struct point at = table_point(&ref, key);
+    uint64_t partition_id = table_partition(w->data, &ref, &at).id;
+    if (partition_id == 0 || key.n > KEY_BYTES_MAX) {
+        wakeup_poll(w);
+        return;
+    }
+    struct sent_await *await = map_get(&w->round.of_keys, partition_id);
+    if (await == NULL || await->key_count == TXN_AWAIT_KEYS_MAX) {
+        await = add_await(w, table, &at, AWAIT_KEYS);
+        map_set(&w->round.of_keys, partition_id, await);
+    }
+    await->key_count++;
+    buf_put_lp(&await->request.body, key);
+    buf_put_varint(&await->request.body, since);
+}
+
+enum status wakeup_on_next_write(struct wakeup *w, struct data_session *s, uint32_t table, struct bytes key,
+                                 struct error *err)
+{
+    struct table_ref ref;
+    struct data_value value;
+    if (!find_table(w, table, &ref)) return ST_OK;
+    enum status st = data_get(s, table, &key, 1, DATA_NO_LOCK, DATA_KEYS_ONLY | DATA_LATEST, &value, err);
+    if (st == ST_OK) wakeup_on_key(w, table, key, value.found ? value.version : value.read_at);
+    return st;
+}
+
+/* A change lies where the partition began that applied it, so those of a range may lie anywhere before its end. */
+void wakeup_on_feed(struct wakeup *w, uint32_t table, struct data_range range, hlc_t after)
+{
+    struct table_ref ref;
+    struct point at, end;
+    if (!find_table(w, table, &ref)) return;
+    place_all(ref.by, &at, &end);
+    if (range.hi.n != 0 && place_ordered(ref.by)) end = table_point(&ref, range.hi);
+    while (point_compare(&at, &end) < 0 && w->round.await_count <= AWAITS_MAX) {
+        struct buf *body = &add_await(w, table, &at, AWAIT_FEED)->request.body;
+        at = table_partition(w->data, &ref, &at).hi;
+        point_put(point_compare(&at, &end) < 0 ? &at : &end, body);
+        buf_put_varint(body, after);
+        buf_put_lp(body, range.lo);
+        buf_put_lp(body, range.hi);
+    }
+}
+
+void wakeup_on_versions(struct wakeup *w, uint32_t table, const struct point *lo, const struct point *hi,
+                        const struct version_mark *mark, hlc_t wanted)
+{
+    struct table_ref ref;
+    if (!find_table(w, table, &ref)) return;
+    struct buf *body = &add_await(w, table, lo, AWAIT_VERSIONS)->request.body;
+    buf_put_varint(body, wanted);
+    point_put(hi, body);
+    buf_put(body, mark->bytes, sizeof mark->bytes);
+    buf_put_varint(body, 1);         /* bytes_max: one row is enough */
+    buf_put_lp(body, BYTES_LIT("")); /* of any key */
+    buf_put_lp(body, BYTES_LIT(""));
+}
+
+/* ---- waiting ---- */
+
+static void send_awaits(struct wakeup *w)
+{
+    struct wakeup_round *round = &w->round;
+    bool asks = round->await_count != 0 && round->await_count <= AWAITS_MAX && !w->data->stopping;
+    round->is_sent = true;
+    round->sent_ns = now_ns(w);
+    due_by(w, round->polls || !asks ? next_poll_ns(w) : round->sent_ns + SILENCE_NS);
+    for (struct link *link = list_first(&w->awaits); asks && link != NULL; link = list_next(&w->awaits, link)) {
+        struct sent_await *await = CONTAINER_OF(link, struct sent_await, link);
+        await->is_under_way = true;
+        await->request.since_ns = round->sent_ns;
+        gate_submit(w->gate, &await->request);
+    }
+}
+
+bool wakeup_is_pending(const struct wakeup *w) { return w->round.is_sent && now_ns(w) < w->round.due_ns; }
+
+uint64_t wakeup_attach(struct wakeup *w)
+{
+    ASSERT(w->waiter == NULL);
+    if (!w->round.is_sent) send_awaits(w);
+    w->waiter = fiber_current();
+    uint64_t now = now_ns(w);
+    return w->round.due_ns - MIN(now, w->round.due_ns);
+}
+
+void wakeup_detach(struct wakeup *w) { w->waiter = NULL; }
+
+enum status wakeup_sleep(struct wakeup *w, struct data_session *s, uint64_t ns, struct error *err)
+{
+    uint64_t now = now_ns(w), until_ns = now + MIN(ns, UINT64_MAX / 2);
+    enum status st;
+    if (s->deadline_ns != 0) until_ns = MIN(until_ns, s->deadline_ns);
+    wakeup_attach(w);
+    s->sleeper = fiber_current();
+    list_push_back(&s->data->sleepers, &s->in_sleepers);
+    for (; (st = session_check(s, err)) == ST_OK && now < MIN(until_ns, w->round.due_ns); now = now_ns(w))
+        fiber_suspend_for(MIN(until_ns, w->round.due_ns) - now);
+    link_remove(&s->in_sleepers);
+    s->sleeper = NULL;
+    wakeup_detach(w);
+    return st;
+}
+
+hlc_t wakeup_time(const struct wakeup *w) { return w->round.time; }
+
+bool wakeup_feed_keys(const struct wakeup *w, struct bytes *out)
+{
+    *out = buf_view(&w->round.feed_keys);
+    return w->round.await_count == 1 && w->round.time != 0;
+}

@@ -1,0 +1,33 @@
+/* txn_await.h - asks a partition whether it has news for a reader.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Op:        AWAIT, a read, with FEATURE_WOKEN_READERS. After its txn_header comes an enum await_subject (u8), and then the reader's
+ *            position:
+ *              subject   rest of the body                           there is news if
+ *              KEYS      to the end: key lp, since                  a key has changed after its time
+ *              FEED      the end (a point), after, lo lp, hi lp     the change feed has a later key that begins with lo
+ *              VERSIONS  wanted, then as the op VERSIONS            that op would give a row, or no transaction keeps it any
+ *                                                                   longer from being closed up to `wanted` (0: no such time)
+ * Answer:    VERDICT_OK with news, and VERDICT_BLOCKED without. As a REQUEST_AWAIT, the leader keeps it while it is blocked, for
+ *            TXN_AWAIT_MS at most. VERDICT_MOVED: the partition does not have all that it names.
+ *            VERSIONS: the number is the partition's time.
+ *            FEED: unless the number is 0, all commits of the range up to that time are applied, and the rest lists their keys (lp).
+ * Threading: pure. */
+#ifndef CAIRN_MODEL_TXN_AWAIT_H
+#define CAIRN_MODEL_TXN_AWAIT_H
+
+#include "model/txn/txn_op.h"
+
+enum await_subject { AWAIT_NOTHING, AWAIT_KEYS, AWAIT_FEED, AWAIT_VERSIONS };
+
+#define TXN_AWAIT_MS       4000u
+#define TXN_AWAIT_KEYS_MAX 256u /* that an op names, or that an answer lists */
+
+/* Calls `each` with the prefixes of the keys whose writes may be news. For AWAIT_VERSIONS any entry may be. Returns AWAIT_NOTHING for
+ * another op. */
+enum await_subject txn_await_prefixes(const struct op *op, void (*each)(void *ctx, struct bytes prefix), void *ctx);
+
+struct txn_run;
+enum status txn_op_await(struct txn_run *run);
+
+#endif
