@@ -47,7 +47,7 @@ def main() -> None:
         for number in run.rounds:
             topic = f"bench-{number}"
             Connection(ours.port).create(topic, options.partitions)
-            run.take_turns(Work("kcat produces records of 1 KiB", MIB_PER_SECOND, 0.4),
+            run.take_turns(Work("kcat produces records of 1 KiB", MIB_PER_SECOND, 0.6),
                            [ours, System("three synced appends")], produce)
             run.record(Work("kcat consumes them", MIB_PER_SECOND), ours.name, kcat("-Cq", "-c", records, "-f", ""))
 

@@ -222,6 +222,7 @@ static enum status survey_bucket(struct restore *r, void *ctx, const struct key_
     if (!restore_gather_value(record, &survey->long_value, &value)) return ST_OK;
     if (record->key.p[0] == ROW_BUCKET) survey->found = r->project != NULL || !bucket_row_is_hidden(value);
     if (!holds_manifest(record->key.p[0])) return ST_OK;
+    survey->found = survey->found || r->project != NULL; /* attachments have no bucket */
     if (!manifest_decode(value, &file)) return undecodable(&r->run->err);
     for (struct extent extent; extent_next(&file.extents, &extent);)
         if (extent.chunk_bytes != 0) buf_put(&r->blobs, &extent.blob, sizeof extent.blob);

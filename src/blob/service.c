@@ -53,6 +53,7 @@ struct blob_service *blob_service_new(const struct blob_options *options)
     s->env = env_loop_env(data_loop(options->data));
     turns_init(&s->storing, STORING_MAX);
     turns_init(&s->serving, SERVING_MAX);
+    turns_init(&s->spare.turn, 1);
     return s;
 }
 

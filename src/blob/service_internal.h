@@ -11,6 +11,14 @@
 #include "blob/turns.h"
 #include "data/data.h"
 
+/* Tickets that were committed ahead, for attachments (attached/upload.c). */
+struct spare_tickets {
+    struct turns turn;
+    struct blob_id blobs[32];
+    size_t count;
+    uint64_t usable_until_ns;
+};
+
 struct blob_service {
     struct blob_options options;
     struct env *env;
@@ -23,6 +31,9 @@ struct blob_service {
     uint64_t last_call;   /* 0: none has been made */
     struct map peers;     /* node id → struct peer */
     struct turns storing; /* chunks that are being sent to their nodes */
+    bool is_revived;      /* see attached/saved.h */
+    struct spare_tickets spare;
+    uint64_t attaches_from_ns; /* after an upload has failed */
     /* The bucket policy that was parsed last (files/permit.c). */
     struct arena policy_arena;
     struct bytes policy_document;

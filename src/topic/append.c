@@ -129,6 +129,7 @@ static enum status add_batch(const struct topic_log *log, struct topic_head *hea
     batch->last_offset = stored.end - 1;
     batch->has_append_time = topic_setting_has(&log->topic->settings, TOPIC_TIMESTAMP_TYPE, "LogAppendTime");
     if (batch->has_append_time) batch->max_time_ms = (int64_t)head->appended_ms;
+    stored.is_attached = append->is_attached = append->upload != NULL;
     append->outcome = APPEND_DONE;
     append->first_offset = head->end;
     append->append_time_ms = batch->has_append_time ? batch->max_time_ms : -1;
@@ -163,6 +164,12 @@ struct append_work {
     size_t count;
 };
 
+static enum status adopt_all(struct data_session *s, void *ctx, struct error *err)
+{
+    const struct append_work *work = ctx;
+    return log_adopt_uploads(work->log, work->appends, work->count, err);
+}
+
 static enum status append_all(struct data_session *s, void *ctx, struct error *err)
 {
     const struct append_work *work = ctx;
@@ -176,6 +183,7 @@ static enum status append_all(struct data_session *s, void *ctx, struct error *e
         struct topic_append *append = work->appends[i];
         int64_t id = append->batch.producer_id;
         append->log_start = head.start;
+        append->is_attached = false;
         if (id >= 0 && id != producer.id) st = read_producer(work->log, id, &producer, err);
         if (st == ST_OK && id >= 0 && !is_next(&head, &producer, append)) continue;
         if (st == ST_OK && append->batch.is_transactional) {
@@ -186,13 +194,19 @@ static enum status append_all(struct data_session *s, void *ctx, struct error *e
         if (st == ST_OK && id >= 0) st = remember(work->log, &producer, append, head.appended_ms, err);
         if (st != ST_OK) break;
     }
+    if (st == ST_OK && !MUTATION("row_commits_before_its_bytes")) st = adopt_all(s, ctx, err);
     return st == ST_OK && head.end != old_end ? log_put_head(work->log, &head, err) : st;
 }
 
 enum status topic_log_append(const struct topic_log *log, struct topic_append *const *appends, size_t count,
                              struct error *err)
 {
-    return txn_run(log->session, TXN_READ_COMMITTED, append_all, &(struct append_work){log, appends, count}, err);
+    struct append_work work = {log, appends, count};
+    log_await_uploads(appends, count);
+    enum status st = txn_run(log->session, TXN_READ_COMMITTED, append_all, &work, err);
+    if (st == ST_OK && MUTATION("row_commits_before_its_bytes"))
+        st = txn_run(log->session, TXN_READ_COMMITTED, adopt_all, &work, err);
+    return st;
 }
 
 enum status topic_log_append_within(const struct topic_log *log, struct topic_append *const *appends, size_t count,

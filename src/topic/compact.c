@@ -198,6 +198,7 @@ static void filter_records(void *ctx)
     bool drops_tombstones = old->kept_ms != 0 &&
                             has_passed(old->kept_ms, setting_of(c->log->topic, TOPIC_DELETE_RETENTION_MS), c->now_ms);
     c->rewritten = *old;
+    c->rewritten.is_attached = false; /* what is left of it goes into its row */
     batch->count = 0;
     batch->max_time_ms = INT64_MIN;
     c->status = record_cursor_open(&cursor, &old->batch, c->err);
@@ -251,6 +252,7 @@ static enum status replace_batch(struct data_session *s, void *ctx, struct error
     if (now.end > head.compacted) head.compacted_bytes += (uint64_t)saved_bytes(c); /* the round may be cut short */
     head.oldest_ms = 0;
     st = batch->count != 0 ? log_put_batch(c->log, &c->rewritten, err) : log_delete_batch(c->log, c->stored, err);
+    if (st == ST_OK && now.is_attached) st = log_release_attached(c->log, now.end - 1, now.end, err);
     return st == ST_OK ? log_put_head(c->log, &head, err) : st;
 }
 

@@ -61,6 +61,8 @@ static bool skip_batch(void *ctx, const struct stored_batch *stored)
     return skipping->bytes < SKIPPED_BYTES_MAX;
 }
 
+static bool needs_no_records(void *ctx, size_t encoded_bytes) { return false; }
+
 static enum status add_partition(const struct topic_log *log, const struct topic_head *head, int64_t committed,
                                  struct group_lag *lag, struct error *err)
 {
@@ -68,7 +70,8 @@ static enum status add_partition(const struct topic_log *log, const struct topic
     uint64_t appended_ms;
     if (head->has_transactions) {
         struct skipping skipping = {next};
-        enum status st = topic_log_read_stable(log, next, topic_stable_end(head), head->aborts_end, skip_batch,
+        struct topic_log headers = {log->session, log->topic, log->partition, needs_no_records};
+        enum status st = topic_log_read_stable(&headers, next, topic_stable_end(head), head->aborts_end, skip_batch,
                                                &skipping, err);
         if (st != ST_OK && st != ST_TOO_OLD) return st;
         next = skipping.next;

@@ -46,7 +46,7 @@ void record_batch_encode(const struct record_batch *batch, struct buf *out)
     size_t start = out->n, size = BATCH_HEADER_BYTES + batch->records.n;
     buf_reserve(out, size);
     buf_put_be64(out, (uint64_t)batch->first_offset);
-    buf_put_be32(out, (uint32_t)(size - SIZED_FROM));
+    buf_put_be32(out, 0);
     buf_put_be32(out, UINT32_MAX); /* leaders have no epochs */
     buf_put_u8(out, BATCH_MAGIC);
     buf_put_be32(out, 0);
@@ -61,7 +61,14 @@ void record_batch_encode(const struct record_batch *batch, struct buf *out)
     buf_put_be32(out, (uint32_t)batch->first_sequence);
     buf_put_be32(out, (uint32_t)batch->count);
     buf_put_bytes(out, batch->records);
-    put_be32(out->p + start + CRC_AT, crc32c(0, out->p + start + CHECKED_FROM, size - CHECKED_FROM));
+    record_batch_seal(out->p + start, size);
+}
+
+void record_batch_seal(uint8_t *encoded, size_t size)
+{
+    ASSERT(size >= BATCH_HEADER_BYTES);
+    put_be32(encoded + SIZED_FROM - 4, (uint32_t)(size - SIZED_FROM));
+    put_be32(encoded + CRC_AT, crc32c(0, encoded + CHECKED_FROM, size - CHECKED_FROM));
 }
 
 /* The key is a version (2) and the outcome (2). The value is a version (2) and the coordinator's epoch (4). */

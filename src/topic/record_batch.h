@@ -34,6 +34,7 @@ struct topic_record {
 /* Reads the header of exactly one batch. It does not look at the checksum. */
 bool record_batch_parse(struct bytes encoded, struct record_batch *out);
 void record_batch_encode(const struct record_batch *batch, struct buf *out); /* appends */
+void record_batch_seal(uint8_t *encoded, size_t size); /* sets its size and checksum, after records were added */
 static inline bool record_batch_is_light(const struct record_batch *batch)
 {
     return batch->codec == CODEC_NONE && batch->records.n <= 64 << 10;

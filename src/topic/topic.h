@@ -17,6 +17,7 @@ enum { TOPIC_NAME_MAX = 249, TOPIC_PARTITIONS_MAX = 1024, TOPICS_MAX = 10000 };
 /* The first byte of a key in the table. The front end keeps the rows of consumer groups. */
 enum topic_row_kind {
     TOPIC_ROW_DEFINITION = 'd',
+    TOPIC_ROW_RELEASED = 'f',
     TOPIC_ROW_GROUP = 'g',
     TOPIC_ROW_LOG = 'l',
     TOPIC_ROW_OFFSET = 'o',

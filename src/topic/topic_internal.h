@@ -10,7 +10,10 @@
 #include "topic/topic_log.h"
 #include "topic/transaction_row.h"
 
-enum { TOPIC_FORMAT = 1 }; /* the first byte of every value */
+enum {
+    TOPIC_FORMAT = 1,   /* the first byte of every value, but for this: */
+    ATTACHED_FORMAT = 2 /* of a batch whose records are an attachment */
+};
 
 enum log_row_kind {
     LOG_BATCH = 'b', /* by the last offset that it had when it was appended */
@@ -21,7 +24,7 @@ enum log_row_kind {
     LOG_ABORTED = 'x'   /* a transaction, by its marker's offset */
 };
 
-enum { LOG_KEY_BYTES = 22, LOG_KEY_TOPIC_BYTES = 9 };
+enum { LOG_KEY_BYTES = 22, LOG_KEY_TOPIC_BYTES = 9, LOG_KEY_KIND_AT = 13 };
 
 struct log_key {
     uint8_t bytes[LOG_KEY_BYTES];
@@ -104,6 +107,21 @@ enum status log_delete_batch(const struct topic_log *log, const struct stored_ba
 enum status transactions_abort_overdue(struct data_session *s, uint32_t table, uint64_t now_ms, struct error *err);
 enum status transactions_forget_idle(struct data_session *s, uint32_t table, uint64_t now_ms, struct error *err);
 enum status transactions_abort_all(struct data_session *s, uint32_t table, struct error *err);
+
+/* ---- attached.c ---- */
+
+/* Before the transaction. Afterwards a batch has an upload only if that has succeeded. */
+void log_await_uploads(struct topic_append *const *appends, size_t count);
+enum status log_adopt_uploads(const struct topic_log *log, struct topic_append *const *appends, size_t count,
+                              struct error *err);
+/* The batch then borrows from `space`. ST_NOT_FOUND: there is no such attachment. */
+enum status log_load_records(const struct topic_log *log, struct stored_batch *stored, struct buf *space,
+                             struct error *err);
+/* In the transaction after which no batch that log_scan would give is attached. */
+enum status log_release_attached(const struct topic_log *log, int64_t from, int64_t to, struct error *err);
+/* For rows that nothing has led to since a time. ST_NOT_READY: they may still be read. */
+enum status topics_free_attached(const struct sweep *sweep, struct data_range keys, hlc_t since, struct error *err);
+enum status topics_free_released(struct sweep *sweep, struct error *err);
 
 /* ---- compact.c ---- */
 

@@ -3,6 +3,7 @@
  *
  *   head    format u8 | the numbers of struct topic_head, in its order, 8 bytes each; those for transactions only if it has any
  *   batch   format u8 | appended_ms 8 | kept_ms 8 | max_time_so_far_ms 8 | the batch in Kafka's format
+ *           In ATTACHED_FORMAT, the size of the records (u32) precedes the batch, which lacks them.
  *
  * model/txn/txn_append.c writes these rows too.
  *
@@ -135,11 +136,16 @@ enum status log_lock_head(const struct topic_log *log, struct topic_head *out, s
 
 void log_encode_batch(const struct stored_batch *stored, struct buf *out)
 {
-    buf_put_u8(out, TOPIC_FORMAT);
+    struct record_batch batch = stored->batch;
+    buf_put_u8(out, stored->is_attached ? ATTACHED_FORMAT : TOPIC_FORMAT);
     buf_put_u64(out, stored->appended_ms);
     buf_put_u64(out, stored->kept_ms);
     buf_put_u64(out, (uint64_t)stored->max_time_so_far_ms);
-    record_batch_encode(&stored->batch, out);
+    if (stored->is_attached) {
+        buf_put_u32(out, (uint32_t)batch.records.n);
+        batch.records.n = 0;
+    }
+    record_batch_encode(&batch, out);
 }
 
 enum status log_put_batch(const struct topic_log *log, const struct stored_batch *stored, struct error *err)
@@ -156,14 +162,21 @@ enum status log_put_batch(const struct topic_log *log, const struct stored_batch
 bool log_decode_batch(const struct data_row *row, struct stored_batch *out)
 {
     struct reader in = reader_of(row->value);
-    if (row->key.n != LOG_KEY_BYTES || reader_u8(&in) != TOPIC_FORMAT) return false;
+    uint8_t format = reader_u8(&in);
+    out->is_attached = format == ATTACHED_FORMAT;
+    if (row->key.n != LOG_KEY_BYTES || (format != TOPIC_FORMAT && !out->is_attached)) return false;
     out->end = (int64_t)get_be64(row->key.p + LOG_KEY_BYTES - 8) + 1;
     out->appended_ms = reader_u64(&in);
     out->kept_ms = reader_u64(&in);
     out->aborted_at = 0;
     out->max_time_so_far_ms = (int64_t)reader_u64(&in);
+    size_t attached_bytes = out->is_attached ? reader_u32(&in) : 0;
     out->encoded = reader_bytes(&in, reader_left(&in));
-    return record_batch_parse(out->encoded, &out->batch);
+    if (!record_batch_parse(out->encoded, &out->batch)) return false;
+    if (!out->is_attached) return true;
+    out->batch.records = (struct bytes){NULL, attached_bytes};
+    out->encoded = (struct bytes){NULL, BATCH_HEADER_BYTES + attached_bytes};
+    return !out->batch.is_marker && attached_bytes <= DATA_VALUE_MAX;
 }
 
 struct data_cursor *log_scan(const struct topic_log *log, int64_t from, int64_t to, size_t expected_rows)
@@ -182,6 +195,19 @@ static enum status check_not_deleted(const struct topic_log *log, int64_t offset
     return head.start <= offset ? ST_OK : error_set(err, ST_TOO_OLD, "the records have been deleted");
 }
 
+/* An attachment is missing if this reader has taken so long that its row has been deleted or compacted, and its history is over. */
+static enum status load_if_needed(const struct topic_log *log, struct stored_batch *stored, int64_t offset,
+                                  struct buf *space, struct error *err)
+{
+    if (!stored->is_attached || (log->needs_records != NULL && !log->needs_records(log->needs_ctx, stored->encoded.n)))
+        return ST_OK;
+    struct error cause;
+    enum status st = log_load_records(log, stored, space, &cause);
+    if (st != ST_NOT_FOUND) return st == ST_OK ? ST_OK : error_set(err, st, "%s", cause.text);
+    st = check_not_deleted(log, offset, &(int64_t){0}, err);
+    return st == ST_OK ? error_set(err, ST_UNAVAILABLE, "%s", cause.text) : st;
+}
+
 enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t end,
                            bool (*each)(void *ctx, const struct stored_batch *stored), void *ctx, struct error *err)
 {
@@ -191,6 +217,7 @@ enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t 
     size_t count;
     enum status st = ST_OK;
     bool goes_on = true;
+    struct buf loaded = {0};
     while (goes_on && offset < end && st == ST_OK && (st = data_next(cursor, &rows, &count, err)) == ST_OK) {
         int64_t start = -1; /* as read after this page */
         if (count == 0) st = check_not_deleted(log, offset, &start, err);
@@ -199,11 +226,13 @@ enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t 
             struct stored_batch stored = {0};
             if (!log_decode_batch(row, &stored)) st = topic_corrupt(err);
             else if (stored.batch.first_offset > offset && start < 0) st = check_not_deleted(log, offset, &start, err);
+            if (st == ST_OK) st = load_if_needed(log, &stored, offset, &loaded, err);
             if (st != ST_OK) break;
             if (stored.batch.last_offset >= offset) goes_on = each(ctx, &stored);
             offset = stored.end;
         }
     }
+    buf_deinit(&loaded);
     data_cursor_close(cursor);
     return st;
 }

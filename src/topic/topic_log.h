@@ -10,6 +10,7 @@
 #include "topic/record_batch.h"
 #include "topic/topic.h"
 
+struct attachment_upload;
 struct gate_partition;
 struct wakeup;
 
@@ -17,6 +18,9 @@ struct topic_log {
     struct data_session *session;
     const struct topic *topic;
     uint32_t partition;
+    /* Optional, for reads. If it returns false, a large batch of that size comes without its bytes, which saves fetching them. */
+    bool (*needs_records)(void *ctx, size_t encoded_bytes);
+    void *needs_ctx;
 };
 
 /* A producer's transaction that has records in the partition, and no marker yet. */
@@ -67,6 +71,7 @@ struct stored_batch {
     uint64_t kept_ms;           /* when compaction first kept a tombstone of it; 0: it has not */
     int64_t max_time_so_far_ms; /* of this batch and all earlier ones */
     int64_t aborted_at; /* only from topic_log_read_stable: the offset of the marker that has aborted it, or 0 */
+    bool is_attached;   /* its records are not in its row. Until they are loaded, they and `encoded` have only a size */
 };
 
 /* Whether an application is to see its records. */
@@ -100,7 +105,9 @@ struct topic_append {
     struct bytes transactional_id; /* of a transactional batch; the caller has checked the grant on it */
     enum append_outcome outcome;
     int64_t first_offset, log_start;
-    int64_t append_time_ms; /* -1 unless the topic stamps its records */
+    int64_t append_time_ms;           /* -1 unless the topic stamps its records */
+    struct attachment_upload *upload; /* see attached.h */
+    bool is_attached;                 /* the transaction has adopted that */
 };
 
 /* Appends the batches in order, in one commit. The results count only with ST_OK. */

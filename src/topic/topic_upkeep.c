@@ -66,6 +66,7 @@ static enum status trim(struct data_session *s, void *ctx, struct error *err)
     size_t count;
     st = data_next(cursor, &rows, &count, err);
     task->has_more = st == ST_OK && count != 0;
+    bool releases = false;
     for (size_t i = 0; st == ST_OK && task->has_more && i < count; i++) {
         struct stored_batch stored;
         if (!log_decode_batch(&rows[i], &stored)) {
@@ -79,10 +80,12 @@ static enum status trim(struct data_session *s, void *ctx, struct error *err)
         if (!task->has_more) break;
         head.bytes -= stored.encoded.n;
         head.trimmed = stored.end;
+        releases = releases || stored.is_attached;
         head.start = MAX(head.start, stored.end);
         st = log_delete_batch(task->log, &stored, err);
     }
     data_cursor_close(cursor);
+    if (st == ST_OK && releases) st = log_release_attached(task->log, 0, head.trimmed, err);
     if (task->has_more) head.oldest_ms = 0;
     return st == ST_OK ? log_put_head(task->log, &head, err) : st;
 }
@@ -147,6 +150,14 @@ static void visit_topics(struct sweep *sweep, void *chore)
     succeeded(topic_each(sweep->session, visit_topic, &(struct task){chore, sweep}, &err), &err);
 }
 
+/* One fiber does both, so that retention releases no faster than it frees. */
+static void visit_for_retention(struct sweep *sweep, void *chore)
+{
+    struct error err;
+    visit_topics(sweep, chore);
+    succeeded(topics_free_released(sweep, &err), &err);
+}
+
 struct erasure {
     struct sweep *sweep;
     const struct data_row *row;
@@ -164,6 +175,7 @@ static bool erase_topic(void *ctx, uint64_t now_ms)
     struct retired_keys keys = {
         sweep->table, {bytes_of(lo, sizeof lo), bytes_of(hi, sizeof hi)}, BYTES_LIT(""), erasure->row->version};
     enum status st = data_erase(sweep->session, &keys, &err);
+    if (st == ST_OK) st = topics_free_attached(sweep, keys.range, keys.since, &err);
     if (st == ST_OK) st = data_delete(sweep->session, sweep->table, erasure->row->key, &err);
     succeeded(st, &err);
     return false;
@@ -218,7 +230,7 @@ void topic_upkeep_start(struct data *d)
 {
     static struct chore retention = {needs_trimming, trim_batch}, compaction = {log_may_need_compaction, compact_batch},
                         producers = {may_have_producers, forget_batch};
-    sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_topics, &retention});
+    sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_for_retention, &retention});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_topics, &compaction});
     sweeper_start(d, (struct sweep_source){PRODUCERS_PERIOD_NS, topic_find_table, visit_producers, &producers});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_open_transactions});

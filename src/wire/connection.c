@@ -8,6 +8,7 @@
 #include "data/access/external.h"
 #include "data/access/logged_out.h"
 #include "data/projects.h"
+#include "wire/connection_share.h"
 
 enum {
     READ_AHEAD_BYTES = 1 << 20, /* beyond the message that is awaited */
@@ -81,6 +82,24 @@ void connection_consume(struct connection *c, size_t size)
     if (c->input_at < c->input.n || c->is_borrowed) return;
     buf_clear_keep(&c->input, IDLE_BUFFER_BYTES);
     c->input_at = 0;
+}
+
+/* Whichever is less is copied: the message, or the input around it. */
+struct shared_buf *connection_share(struct connection *c, struct bytes *message)
+{
+    struct buf whole = c->input;
+    ASSERT(!c->is_borrowed && message->p == connection_input(c).p);
+    if (whole.n / 2 >= message->n) {
+        struct shared_buf *copy = shared_buf_keep(NULL, message);
+        connection_consume(c, message->n);
+        return copy;
+    }
+    struct bytes rest = bytes_of(message->p + message->n, connection_input(c).n - message->n);
+    c->input = (struct buf){0};
+    c->input_at = c->awaited_bytes = 0;
+    if (rest.n != 0) buf_reserve(&c->input, whole.n); /* the next is likely to be as large */
+    buf_put_bytes(&c->input, rest);
+    return shared_buf_new(whole);
 }
 
 void connection_borrow(struct connection *c, size_t size)

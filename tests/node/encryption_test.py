@@ -16,7 +16,8 @@ from steps import must_run, run_step  # noqa: E402
 # No four bytes are in two markers, or compression would hide one of them.
 chance = random.Random(1)
 MARKERS = {name: "m" + chance.randbytes(10).hex() for name in
-           ("redis", "sql", "table", "bulk", "mongo", "cql", "dynamo", "kafka", "small", "large", "spill", "sort")}
+           ("redis", "sql", "table", "bulk", "mongo", "cql", "dynamo", "kafka", "small", "large", "spill", "sort",
+            "batch")}
 WRITES = """
 redis default SET key {redis}
 redis default SET long {redis}*20000
@@ -33,6 +34,8 @@ dynamo CreateTable '{{"TableName": "items", "BillingMode": "PAY_PER_REQUEST", "K
 dynamo PutItem '{{"TableName": "items", "Item": {{"id": {{"S": "1"}}, "v": {{"S": "{dynamo}"}}}}}}'
 kafka create events
 kafka append events '{{"v": "{kafka}"}}'
+kafka create batches
+kafka append batches {batch}*20000
 http PUT /bucket
 http PUT /bucket/small {small}
 http PUT /bucket/large {large}*50000
@@ -45,6 +48,8 @@ READS = {
     "cql": "cql 'SELECT v FROM shop.t'",
     "dynamo": """dynamo Scan '{"TableName": "items"}'""",
     "kafka": "cairn sql --address $address \"SELECT v FROM read_topic('events') AS e (v text)\"",
+    "batch": "cairn sql --address $address \"SELECT encode(substr(_value, 1, 99), 'escape') "
+             "FROM read_topic('batches') AS e (_value bytea)\"",
     "small": "http GET /bucket/small",
     "large": "http GET /bucket/large",
 }
@@ -136,5 +141,5 @@ with Cluster(sys.argv[1], nodes=0, options=OPTIONS, aged=False) as cluster:
     must_run(node, f"cairn restore --from {checkpoint} --data {node.directory} --encryption-key-file {key}")
     node.start()
     node.wait_ready()
-    assert_readable(node, but="large")  # a checkpoint has no volumes
+    assert_readable(node, but="large")  # a checkpoint need not have large files
     assert not any(marker.encode() in content for _, content in files_of(node) for marker in MARKERS.values())

@@ -40,11 +40,14 @@ def crc32c(data: bytes) -> int:
     return crc ^ 0xFFFFFFFF
 
 
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 128 else bytes([128 | number & 127]) + varint(number >> 7)
+
+
 def batch_of(value: str, transactional_producer: bytes = b"") -> bytes:
-    """The value is short, so that each varint is one byte."""
-    record = bytes([0, 0, 0, 1, 2 * len(value)]) + value.encode() + b"\0"
+    record = bytes([0, 0, 0, 1]) + varint(2 * len(value)) + value.encode() + b"\0"
     attributes, producer = (16, transactional_producer) if transactional_producer else (0, struct.pack(">qh", 1, 0))
-    checked = struct.pack(">hiqq10siiB", attributes, 0, 1000, 1000, producer, 0, 1, 2 * len(record)) + record
+    checked = struct.pack(">hiqq10sii", attributes, 0, 1000, 1000, producer, 0, 1) + varint(2 * len(record)) + record
     return struct.pack(">qiibI", 0, 9 + len(checked), -1, 2, crc32c(checked)) + checked
 
 

@@ -53,6 +53,23 @@ static void finish(struct fragment_call *call, enum status st, struct bytes text
     buf_put_u8(&call->reply, 0);
 }
 
+static void put_here(const struct fragment_call *call);
+
+static bool send_call(const struct fragment_call *call)
+{
+    struct blob_service *s = call->service;
+    struct bytes head = bytes_of(call->head, call->head_bytes), body = call->body;
+    if (call->memory == NULL) return send_if_room(s, call->node, MESH_NODE, MESH_FRAGMENT, head, body, NULL);
+    if (call->node == service_self(s) && s->options.shard == 0 && s->put_bytes < PUT_BYTES_MAX) {
+        put_here(call);
+        return true;
+    }
+    if (mesh_queued(s->options.mesh, call->node, lane_for(body.n)) >= QUEUE_BYTES_MAX) return false;
+    struct shared_buf *memory = shared_buf_keep(call->memory, &body);
+    return mesh_send_ref(s->options.mesh, call->node, MESH_NODE, lane_for(body.n), MESH_FRAGMENT, head, body,
+                         shared_buf_unref, memory) == ST_OK;
+}
+
 /* Sends the call or gives it up, if that is due. Returns when to look again. */
 static uint64_t drive(struct fragment_call *call)
 {
@@ -66,9 +83,7 @@ static uint64_t drive(struct fragment_call *call)
         service_note_timeout(s, call->node);
         finish(call, ST_UNAVAILABLE, BYTES_LIT("it did not answer in time"));
     } else if (now_ns >= call->send_ns) {
-        if (!send_if_room(s, call->node, MESH_NODE, MESH_FRAGMENT, bytes_of(call->head, call->head_bytes), call->body,
-                          NULL))
-            return ROOM_NS;
+        if (!send_call(call)) return ROOM_NS;
         call->send_ns = now_ns + call->resend_after_ns;
         call->resend_after_ns *= 2;
     }
@@ -208,7 +223,7 @@ struct served {
     uint64_t node, deadline_ns;
     uint16_t endpoint;
     struct fragment_call_request request;
-    struct buf memory; /* in which the request's body lies */
+    struct shared_buf *memory; /* in which the request's body lies */
 };
 
 static void reply_head(uint64_t id, enum status st, uint8_t out[HEAD_BYTES])
@@ -250,7 +265,7 @@ static void serve(void *ctx)
     enum status st = s->stopping ? error_set(&err, ST_STOPPED, "it is stopping")
                                  : execute(service_store(s), &job->request, &data, &err);
     if (job->request.op == CALL_PUT) s->put_bytes -= job->request.body.n;
-    buf_deinit(&job->memory);
+    shared_buf_unref(job->memory);
     reply_head(job->request.id, st, head);
     while (job->request.op != CALL_DROP &&
            !send_if_room(s, job->node, job->endpoint, MESH_FRAGMENT_REPLY, bytes_of(head, sizeof head),
@@ -262,15 +277,26 @@ static void serve(void *ctx)
     mem_free(job);
 }
 
+static void put_here(const struct fragment_call *call)
+{
+    struct blob_service *s = call->service;
+    struct served job = {.service = s, .node = call->node, .endpoint = MESH_SHARD, .deadline_ns = call->deadline_ns};
+    (void)fragment_call_request_decode(bytes_of(call->head, call->head_bytes), &job.request); /* it lacks the body */
+    ASSERT(job.request.op == CALL_PUT);
+    job.request.body = call->body;
+    job.memory = shared_buf_keep(call->memory, &job.request.body);
+    s->put_bytes += call->body.n;
+    data_spawn(s->options.data, serve, mem_copy(&job, sizeof job));
+}
+
 /* A body that makes up much of the frame's buffer stays where it is. */
 static void keep_body(struct served *job, struct buf *whole)
 {
     if (whole != NULL && job->request.body.n > MAX(LARGE_MIN, whole->cap / 4)) {
-        job->memory = *whole;
+        job->memory = shared_buf_new(*whole);
         *whole = (struct buf){0};
     } else {
-        buf_put_bytes(&job->memory, job->request.body);
-        job->request.body = buf_view(&job->memory);
+        job->memory = shared_buf_keep(NULL, &job->request.body);
     }
 }
 

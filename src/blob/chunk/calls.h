@@ -8,6 +8,7 @@
 #ifndef CAIRN_BLOB_CHUNK_CALLS_H
 #define CAIRN_BLOB_CHUNK_CALLS_H
 
+#include "base/shared_buf.h"
 #include "blob/chunk/chunk_row.h"
 #include "blob/service.h"
 
@@ -26,6 +27,7 @@ struct fragment_call {
     enum status status; /* once it has finished */
     struct buf reply;   /* ST_OK: the data. Otherwise the error's text, with its zero */
     uint64_t node;
+    struct shared_buf *memory; /* may be set before a put: its data lies there, and is then not copied */
     /* The rest is internal. */
     struct blob_service *service;
     struct fiber *fiber;

@@ -47,10 +47,14 @@ uint32_t chunk_encode(struct blob_service *s, struct layout layout, uint8_t *str
 
 /* ---- storing ---- */
 
+#define LAG_NS (500 * NS_PER_MS)
+
 struct storing {
     struct blob_service *service;
     struct chunk_id id;
     const uint8_t *stripe;
+    struct shared_buf *memory; /* of the stripe, or NULL */
+    size_t quorum;
     struct chunk_row row;
     struct members members;
     const struct member *ranked[PLACEMENT_RANKED_MAX];
@@ -82,6 +86,7 @@ static bool try_next_node(struct storing *s, size_t slot, bool last_resort)
         s->row.holders[slot] = (struct holder){node->id, env_random_u64(s->service->env)};
         /* New content is most often read where it was written, and a replica there serves such a read alone. */
         bool cached = node->id == service_self(s->service) && !layout_is_coded(s->row.layout);
+        s->calls[slot].memory = s->memory;
         fragment_call_put(s->service, &s->calls[slot], s->row.holders[slot], s->id,
                           chunk_fragment(s->row.layout, s->stripe, s->row.size, slot), cached);
         return true;
@@ -106,15 +111,20 @@ static size_t fill_slots(struct storing *s, bool last_resort, struct error *fail
             s->row.holders[slot] = (struct holder){0};
             try_next_node(s, slot, last_resort);
         }
+        for (size_t other = 0; s->memory != NULL && stored >= s->quorum && other < slots; other++)
+            s->calls[other].deadline_ns = MIN(s->calls[other].deadline_ns, service_now_ns(s->service) + LAG_NS);
     }
     return stored;
 }
 
-enum status chunk_store(struct blob_service *service, struct chunk_id id, struct layout layout, uint8_t *stripe,
-                        size_t chunk_bytes, struct chunk_row *out, struct error *err)
+static enum status store(struct blob_service *service, struct chunk_id id, struct layout layout, uint8_t *stripe,
+                         size_t chunk_bytes, struct shared_buf *memory, struct chunk_row *out, struct error *err)
 {
-    struct storing s = {
-        .service = service, .id = id, .stripe = stripe, .row = {.layout = layout, .size = (uint32_t)chunk_bytes}};
+    struct storing s = {.service = service,
+                        .id = id,
+                        .stripe = stripe,
+                        .memory = memory,
+                        .row = {.layout = layout, .size = (uint32_t)chunk_bytes}};
     struct error failure = {.text = "the other nodes can't be reached"};
     char name[LAYOUT_TEXT_MAX];
     turns_take(&service->storing);
@@ -122,7 +132,8 @@ enum status chunk_store(struct blob_service *service, struct chunk_id id, struct
     service_members(service, &s.members);
     members_follow_layout(&s.members, layout);
     s.ranked_count = placement_rank(&s.members, id, s.ranked);
-    size_t quorum = layout_write_quorum(layout, members_active(&s.members)), stored = fill_slots(&s, false, &failure);
+    s.quorum = layout_write_quorum(layout, members_active(&s.members));
+    size_t quorum = s.quorum, stored = fill_slots(&s, false, &failure);
     if (stored < quorum) stored += fill_slots(&s, true, &failure);
     turns_give(&service->storing);
     mem_free(s.members.nodes);
@@ -135,6 +146,19 @@ enum status chunk_store(struct blob_service *service, struct chunk_id id, struct
     layout_format(layout, name);
     return error_set(err, failure.status == ST_DISK_FULL ? ST_DISK_FULL : ST_UNAVAILABLE,
                      "a write with %s needs %zu nodes, and only %zu took it (%s)", name, quorum, stored, failure.text);
+}
+
+enum status chunk_store(struct blob_service *s, struct chunk_id id, struct layout layout, uint8_t *stripe,
+                        size_t chunk_bytes, struct chunk_row *out, struct error *err)
+{
+    return store(s, id, layout, stripe, chunk_bytes, NULL, out, err);
+}
+
+enum status chunk_store_shared(struct blob_service *s, struct chunk_id id, struct layout layout, struct bytes chunk,
+                               struct shared_buf *memory, struct chunk_row *out, struct error *err)
+{
+    ASSERT(!layout_is_coded(layout));
+    return store(s, id, layout, memory->buf.p + (chunk.p - memory->buf.p), chunk.n, memory, out, err);
 }
 
 /* ---- reading ---- */

@@ -6,6 +6,7 @@
 #ifndef CAIRN_BLOB_CHUNK_CHUNK_H
 #define CAIRN_BLOB_CHUNK_CHUNK_H
 
+#include "base/shared_buf.h"
 #include "blob/chunk/chunk_row.h"
 #include "blob/service.h"
 
@@ -19,6 +20,9 @@ struct bytes chunk_fragment(struct layout layout, const uint8_t *stripe, size_t 
  * the layout's write quorum is reached without them. */
 enum status chunk_store(struct blob_service *s, struct chunk_id id, struct layout layout, uint8_t *stripe,
                         size_t chunk_bytes, struct chunk_row *out, struct error *err);
+/* The same for replicas of a chunk that lies in `memory`. Once the quorum is reached, a node that lags is left to repair. */
+enum status chunk_store_shared(struct blob_service *s, struct chunk_id id, struct layout layout, struct bytes chunk,
+                               struct shared_buf *memory, struct chunk_row *out, struct error *err);
 
 /* How much one read at this offset of the chunk may ask for. */
 uint32_t chunk_read_max(const struct chunk_row *row, uint32_t offset);

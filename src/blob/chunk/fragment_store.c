@@ -14,9 +14,11 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "blob/attached/attached_rows.h"
 #include "blob/digest.h"
 #include "blob/turns.h"
 #include "env/file_cipher.h"
+#include "env/file_copy.h"
 #include "store/disk_space.h"
 
 enum { PATH_BYTES = 512, READ_THREADS = 4 };
@@ -29,6 +31,7 @@ struct volume {
     struct volume_name name;
     uint64_t bytes, used_bytes;
     struct list entries;
+    bool has_attached; /* or has had */
     bool unscanned; /* it could not be read to its end, so it may hold more than the index says, and is never removed */
 };
 
@@ -116,6 +119,7 @@ static struct entry *index_record(struct fragment_store *s, struct volume *v, co
     map_set(&s->entries, record->fragment, e);
     list_push_back(&v->entries, &e->link);
     v->used_bytes += volume_record_bytes(record->size);
+    v->has_attached = v->has_attached || blob_is_attached(record->chunk.blob);
     return e;
 }
 
@@ -541,6 +545,48 @@ enum status fragment_store_compact(struct fragment_store *s, uint64_t *out_copie
     memmove(s->volumes + at, s->volumes + at + 1, (--s->volume_count - at) * sizeof *s->volumes);
     mem_free(v);
     return ST_OK;
+}
+
+/* ---- checkpoints ---- */
+
+struct link_job {
+    struct job job;
+    char dir[2 * PATH_BYTES];
+    struct volume_name *volumes;
+    size_t count;
+};
+
+static void link_volumes(void *arg)
+{
+    struct link_job *l = arg;
+    struct env *env = l->job.store->env;
+    char from[PATH_BYTES], to[3 * PATH_BYTES];
+    enum status st = env_dir_create(env, l->dir, &l->job.err);
+    for (size_t i = 0; st == ST_OK && i < l->count; i++) {
+        volume_path(l->job.store, l->volumes[i], from);
+        snprintf(to, sizeof to, "%s%s", l->dir, from + strlen(l->job.store->dir));
+        if (!env_exists(env, to)) st = env_file_link(env, from, to, &l->job.err);
+        if (st == ST_NOT_FOUND) st = ST_OK; /* compaction has just emptied it */
+    }
+    l->job.status = st == ST_OK ? env_dir_sync(env, l->dir, &l->job.err) : st;
+}
+
+/* The turn to write keeps compaction from moving fragments to a volume that is not in the list. */
+enum status fragment_store_link_attached(struct fragment_store *s, const char *dir, size_t *out_count,
+                                         struct error *err)
+{
+    ASSERT(s->loaded);
+    turns_take(&s->writing);
+    struct link_job l = {{.store = s}, .volumes = mem_alloc(s->volume_count * sizeof *l.volumes)};
+    snprintf(l.dir, sizeof l.dir, "%s/volumes", dir);
+    if (s->head != NULL && s->head->has_attached) seal_head(s);
+    for (size_t i = 0; i < s->volume_count; i++)
+        if (s->volumes[i]->has_attached) l.volumes[l.count++] = s->volumes[i]->name;
+    enum status st = l.count != 0 ? run_job(s->writer, link_volumes, &l.job, err) : ST_OK;
+    turns_give(&s->writing);
+    mem_free(l.volumes);
+    *out_count = l.count;
+    return st;
 }
 
 /* ---- life ---- */

@@ -35,6 +35,10 @@ void fragment_store_drop(struct fragment_store *s, uint64_t fragment);
 bool fragment_store_next_volume(const struct fragment_store *s, uint64_t *number, struct volume_record **out,
                                 size_t *out_count);
 
+/* Links each volume that holds a fragment of an attachment into DIR/volumes, unless it is there. It takes no more records then. */
+enum status fragment_store_link_attached(struct fragment_store *s, const char *dir, size_t *out_count,
+                                         struct error *err);
+
 /* Whether fragment_store_compact has found the disk too full for a fragment in the last minute. */
 bool fragment_store_is_pressed(const struct fragment_store *s);
 /* Removes one volume that is at least half unused, or an eighth if the store is pressed, after moving the rest of it.

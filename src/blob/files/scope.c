@@ -6,6 +6,7 @@
 #include "blob/files/scope.h"
 
 #include "base/hex.h"
+#include "blob/attached/attached_rows.h"
 #include "blob/files/bucket_copy.h"
 #include "blob/files/files_internal.h"
 
@@ -25,7 +26,7 @@ void blob_client_enter(struct blob_client *c, uint32_t project)
 /* ---- keys ---- */
 
 /* Names are checked only when a bucket is created. So a name in the default project may imitate a scope, and then gets the scope
- * with the id 0, which has no rows. */
+ * with the id 0, which has no rows. A name like that of the attachments is changed to one that no bucket can have. */
 static struct bytes format_prefix(enum blob_row kind, uint32_t project, const char *name, struct bucket_key *out)
 {
     size_t n = 0, name_bytes = strnlen(name, BUCKET_NAME_MAX + 1);
@@ -38,6 +39,7 @@ static struct bytes format_prefix(enum blob_row kind, uint32_t project, const ch
         n += BUCKET_SCOPE_BYTES;
     }
     memcpy(out->text + n, name, name_bytes);
+    if (name[0] == ATTACHED_BUCKET[0]) out->text[n] = '!';
     return bytes_of(out->text, n + name_bytes);
 }
 

@@ -5,11 +5,15 @@
  * each chunk again, replaces the chunk's row, and then drops the old fragments. The conversion row keeps the sweep away
  * from the new fragments, as a ticket does. A backup leaves the row out, and records the blob's chunks with the wanted
  * layout. */
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "blob/attached/attached_rows.h"
+#include "blob/attached/saved.h"
 #include "blob/chunk/fragment_store.h"
 #include "blob/keeper/keeper_internal.h"
+#include "router/gate/gate.h"
 
 #define HOUR_NS (3600 * NS_PER_S)
 
@@ -22,7 +26,8 @@ static bool has_share(const struct member *m) { return m->state == MEMBER_ACTIVE
 uint64_t keeper_view(struct blob_service *s)
 {
     struct members members;
-    uint64_t view = 0;
+    /* Attachments follow this number. Nodes of earlier releases must come to the same view. */
+    uint64_t view = gate_has_feature(data_gate(s->options.data), FEATURE_TOPIC_FILES) ? attached_layout(s).parity : 0;
     service_members(s, &members);
     for (const struct member *m = members.nodes; m < members.nodes + members.count; m++) {
         if (m->state == MEMBER_REMOVED) continue; /* nodes need not agree on whether it has ended yet */
@@ -255,6 +260,15 @@ static void pause_after(struct task *task)
     }
 }
 
+static enum status run_pass(struct task *task)
+{
+    struct keeper *k = task->keeper;
+    turns_take(&k->reviving);
+    enum status st = attachments_revive(&task->client);
+    turns_give(&k->reviving);
+    return st == ST_OK ? kinds[task->kind].pass(task) : st;
+}
+
 static void run_task(void *ctx)
 {
     struct task *task = ctx;
@@ -265,7 +279,7 @@ static void run_task(void *ctx)
     data_set_frees_space(task->client.session, true); /* its rows only say where fragments are */
     while (!s->stopping) {
         task->rest_ns = 0;
-        enum status st = kinds[task->kind].pass(task);
+        enum status st = run_pass(task);
         if (st != ST_OK && st != last && !s->stopping)
             diag(DIAG_INFO, "files.pass_failed task=%s why=\"%s\"", kinds[task->kind].name, task->client.err.text);
         last = st;
@@ -280,6 +294,7 @@ struct keeper *keeper_start(struct blob_service *service)
 {
     struct keeper *k = mem_zalloc(sizeof *k);
     k->service = service;
+    turns_init(&k->reviving, 1);
     for (enum task_kind kind = 0; kind < TASK_COUNT; kind++) {
         k->tasks[kind] = (struct task){.keeper = k, .kind = kind};
         data_spawn(service->options.data, run_task, &k->tasks[kind]);

@@ -36,6 +36,7 @@ struct backlog {
 struct keeper {
     struct blob_service *service;
     struct task tasks[TASK_COUNT];
+    struct turns reviving;
     struct blob_report own, cluster;
     struct backlog unconverted; /* of this node's share; reported together with `own` */
     uint64_t own_view;          /* under which the latest pass of repair ran */

@@ -120,3 +120,20 @@ enum status data_erase(struct data_session *s, const struct retired_keys *keys, 
     if (st == ST_OK) map_remove(&s->data->shard->many_retired, keys_hash(keys));
     return st;
 }
+
+/* A partition takes an ERASE exactly when that past is gone, so it gets one that matches no key. */
+enum status data_check_past_is_gone(struct data_session *s, uint32_t table, struct data_range range, hlc_t since,
+                                    struct error *err)
+{
+    uint8_t suffix[32];
+    struct table_ref found;
+    ASSERT(!txn_active(s) && since != 0);
+    memset(suffix, UINT8_MAX, sizeof suffix);
+    data_free_from_holds(s, table, since);
+    if (data_is_held_before(s->data, table, since))
+        return error_set(err, ST_NOT_READY, "a hold may still need the keys");
+    enum status st = table_ref_of(s->data, table, &found, err);
+    if (st == ST_OK) st = session_permit(s, table, TABLE_WRITE, err);
+    if (st != ST_OK) return st;
+    return erase_by_range(s, &found, &(struct retired_keys){table, range, bytes_of(suffix, sizeof suffix), since}, err);
+}

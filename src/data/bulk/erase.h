@@ -22,5 +22,9 @@ struct retired_keys {
 /* ST_NOT_READY: a reader, a backup, a restore or the table's retention still needs some; call again in a while, which
  * costs no request while a hold needs them. Any number of callers may erase the same keys. */
 enum status data_erase(struct data_session *s, const struct retired_keys *keys, struct error *err);
+/* ST_NOT_READY, in the same cases, as long as the range may be read at a time before `since`. It erases nothing. The range should have
+ * few keys, and none of them may end with 32 bytes of 0xff. */
+enum status data_check_past_is_gone(struct data_session *s, uint32_t table, struct data_range range, hlc_t since,
+                                    struct error *err);
 
 #endif

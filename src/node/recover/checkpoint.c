@@ -3,7 +3,7 @@
  *
  * Shard 0 → a worker makes the directory NAME.new → every store's rows go to its engine, and its worker makes the engine's
  * checkpoint → a worker writes catalog and CHECKPOINT, syncs, renames NAME.new to NAME, syncs. What has no CHECKPOINT, or
- * ends in .new, is none. */
+ * ends in .new, is none. The large batches of topics are saved before and after the stores (blob/attached/saved.h). */
 #include "node/recover/checkpoint.h"
 
 #include <stdio.h>
@@ -11,6 +11,9 @@
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "blob/attached/saved.h"
+#include "blob/service.h"
+#include "data/data.h"
 #include "model/catalog/catalog_stores.h"
 #include "node/encryption.h"
 #include "node/node_internal.h"
@@ -148,6 +151,8 @@ struct making {
     char parent[500], name[CHECKPOINT_NAME_MAX], half[600], whole[600];
     unsigned left; /* stores */
     bool ending;
+    bool delays_stop; /* until the half one is removed */
+    void (*after_saving)(struct making *m);
     enum status status;
     struct error err;
     void (*done)(void *ctx, enum status st, const char *dir, const char *text);
@@ -176,6 +181,7 @@ static void finish(struct shard *s, void *arg)
     m->done(m->ctx, m->status, m->whole, m->err.text);
     env_worker_free(m->worker);
     catalog_unref(m->catalog);
+    if (m->delays_stop) node_leave(m->node);
     mem_free(m);
 }
 
@@ -257,6 +263,36 @@ static enum status check_salted(const struct making *m, struct error *err)
     return error_set(err, ST_BUSY, "a key is just being salted or unsalted: try again in a moment");
 }
 
+static void run_saving(void *ctx)
+{
+    struct making *m = ctx;
+    m->status = attachments_save(m->node->shards[0].blobs, m->half, &m->err);
+    m->delays_stop = m->status != ST_OK;
+    m->node->under_way += m->delays_stop;
+    if (m->status != ST_OK) remove_half(m);
+    else m->after_saving(m);
+}
+
+static void save_attachments(struct making *m, void (*then)(struct making *m))
+{
+    struct shard *s = &m->node->shards[0];
+    m->after_saving = then;
+    if (!blob_service_in_use(s->blobs)) {
+        then(m);
+    } else if (!data_stopping(s->data)) {
+        data_spawn(s->data, run_saving, m);
+    } else {
+        m->status = error_set(&m->err, ST_STOPPED, "the node is stopping");
+        remove_half(m);
+    }
+}
+
+static void write_end(struct making *m)
+{
+    m->job = (struct env_job){.run = run_end, .done = run_ended};
+    env_worker_submit(m->worker, m->node->shards[0].loop, &m->job);
+}
+
 /* Shard 0: a store is done. */
 static void hear_store(struct shard *s, void *arg)
 {
@@ -274,8 +310,7 @@ static void hear_store(struct shard *s, void *arg)
         remove_half(m);
         return;
     }
-    m->job = (struct env_job){.run = run_end, .done = run_ended};
-    env_worker_submit(m->worker, m->node->shards[0].loop, &m->job);
+    save_attachments(m, write_end);
 }
 
 /* The catalog that goes with it has to name the partitions as the engine has them. */
@@ -380,6 +415,12 @@ static void make_stores(struct shard *s, void *arg)
     }
 }
 
+static void copy_stores(struct making *m)
+{
+    m->left = m->info.stores;
+    for (uint16_t i = 0; i < m->node->shard_count; i++) node_on_shard(m->node, i, make_stores, m);
+}
+
 static void begin_done(struct env_job *job)
 {
     struct making *m = CONTAINER_OF(job, struct making, job);
@@ -387,8 +428,7 @@ static void begin_done(struct env_job *job)
         remove_half(m);
         return;
     }
-    m->left = m->info.stores;
-    for (uint16_t i = 0; i < m->node->shard_count; i++) node_on_shard(m->node, i, make_stores, m);
+    save_attachments(m, copy_stores);
 }
 
 void checkpoint_begin(struct node *n, void (*done)(void *ctx, enum status st, const char *dir, const char *text),

@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "blob/attached/saved.h"
 #include "cluster/control/control.h"
+#include "env/file_copy.h"
 #include "model/catalog/catalog_loss.h"
 #include "model/catalog/catalog_stores.h"
 #include "node/encryption.h"
@@ -17,8 +19,7 @@
 #include "table/place.h"
 #include "table/replica_sets.h"
 
-#define COPY_BYTES (1u << 20)
-#define FILES_MAX  65536u
+#define FILES_MAX 65536u
 
 struct restoring {
     struct env *env;
@@ -31,26 +32,6 @@ struct restoring {
 };
 
 /* ---- files ---- */
-
-static enum status copy_file(struct env *env, const char *from, const char *to, struct error *err)
-{
-    struct env_file *in = NULL, *out = NULL;
-    uint64_t size = 0;
-    uint8_t *part = mem_alloc(COPY_BYTES);
-    enum status st = env_file_open(env, from, ENV_READ, &in, err);
-    if (st == ST_OK) st = env_file_size(in, &size, err);
-    if (st == ST_OK) st = env_file_open(env, to, ENV_CREATE, &out, err);
-    for (uint64_t at = 0; at < size && st == ST_OK; at += COPY_BYTES) {
-        size_t n = (size_t)MIN(COPY_BYTES, size - at);
-        st = env_file_read(in, at, part, n, err);
-        if (st == ST_OK) st = env_file_write(out, at, part, n, err);
-    }
-    if (st == ST_OK) st = env_file_sync(out, err);
-    env_file_close(in);
-    env_file_close(out);
-    mem_free(part);
-    return st;
-}
 
 static void on_name(void *ctx, const char *name) { buf_put_lp(ctx, bytes_str(name)); }
 
@@ -67,13 +48,44 @@ static enum status copy_engine(struct restoring *r, uint16_t store)
         struct bytes name = reader_lp(&in);
         snprintf(a, sizeof a, "%s/%.*s", from, (int)name.n, (const char *)name.p);
         snprintf(b, sizeof b, "%s/%.*s", to, (int)name.n, (const char *)name.p);
-        st = copy_file(r->env, a, b, r->err);
+        st = env_file_copy(r->env, a, b, r->err);
     }
     if (st == ST_OK) st = env_dir_sync(r->env, to, r->err);
     snprintf(to, sizeof to, "%s/store-%u", r->to, store);
     if (st == ST_OK) st = env_dir_sync(r->env, to, r->err);
     buf_deinit(&names);
     return st;
+}
+
+/* A volume's name is its number, a hyphen and its salt. Both directories count from 1, so all get new numbers. */
+static enum status copy_volumes_of(struct restoring *r, const char *part, uint64_t *count)
+{
+    char from[700], to[700], a[1000], b[1000];
+    struct buf names = {0};
+    snprintf(from, sizeof from, "%s/%s", r->from, part);
+    snprintf(to, sizeof to, "%s/volumes", r->to);
+    if (!env_exists(r->env, from)) return ST_OK;
+    enum status st = env_dir_create(r->env, to, r->err);
+    if (st == ST_OK) st = env_dir_list(r->env, from, on_name, &names, r->err);
+    for (struct reader in = reader_of(buf_view(&names)); reader_left(&in) != 0 && st == ST_OK;) {
+        struct bytes name = reader_lp(&in);
+        if (memchr(name.p, '-', name.n) == NULL) continue;
+        snprintf(a, sizeof a, "%s/%.*s", from, (int)name.n, (const char *)name.p);
+        snprintf(b, sizeof b, "%s/%016llx%.100s", to, (unsigned long long)++*count, strrchr(a, '-'));
+        st = env_file_copy(r->env, a, b, r->err);
+    }
+    buf_deinit(&names);
+    return st == ST_OK ? env_dir_sync(r->env, to, r->err) : st;
+}
+
+static enum status copy_volumes(struct restoring *r)
+{
+    char mark[700];
+    uint64_t count = 0;
+    snprintf(mark, sizeof mark, "%s/" RESTORED_MARK_DIR, r->to);
+    enum status st = copy_volumes_of(r, "volumes", &count);
+    if (st == ST_OK) st = copy_volumes_of(r, SAVED_EXTRA_DIR "/volumes", &count);
+    return st == ST_OK && count != 0 ? env_dir_create(r->env, mark, r->err) : st;
 }
 
 /* ---- the catalog ---- */
@@ -245,6 +257,7 @@ enum status checkpoint_restore(struct env *env, const char *from, const char *to
     if (st == ST_OK) make_identity(&r);
     if (st == ST_OK) st = make_catalog(&r);
     for (uint16_t i = 0; st == ST_OK && i < r.info.stores; i++) st = restore_store(&r, i, out);
+    if (st == ST_OK) st = copy_volumes(&r);
     if (st == ST_OK) st = control_save(env, to, r.new, err);
     if (st == ST_OK) st = env_dir_sync(env, to, err);
     if (st == ST_OK) st = identity_save(env, to, &r.identity, err);

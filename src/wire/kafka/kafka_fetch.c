@@ -86,6 +86,14 @@ static void list_aborted(struct fetch *fetch, const struct stored_batch *stored)
     source->is_full = source->partition->aborted.count == ABORTED_MAX;
 }
 
+/* False for a batch that take_batch will find too large. */
+static bool needs_records(void *ctx, size_t encoded_bytes)
+{
+    const struct fetch *fetch = ctx;
+    return fetch->request->message.version < BATCHES_SINCE_VERSION || encoded_bytes <= room_left(fetch) ||
+           fetch->bytes == 0;
+}
+
 /* The first batch of a response is given whatever its size, so that the consumer gets past it. */
 static bool take_batch(void *ctx, const struct stored_batch *stored)
 {
@@ -162,7 +170,8 @@ static void read_sources(struct fetch *fetch)
 static void add_source(struct fetch *fetch, const struct topic *topic, struct kafka_partition *partition)
 {
     fetch->sources[fetch->count] = (struct source){partition, partition->offset};
-    fetch->logs[fetch->count++] = (struct topic_log){fetch->request->session, topic, (uint32_t)partition->index};
+    fetch->logs[fetch->count++] = (struct topic_log){fetch->request->session, topic, (uint32_t)partition->index,
+                                                     needs_records, fetch};
 }
 
 /* ---- waiting ---- */

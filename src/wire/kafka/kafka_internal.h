@@ -47,7 +47,8 @@ struct kafka_request {
     struct connection *connection;
     struct kafka_login *login;
     struct fetch_wait *wait;
-    struct data_session *session; /* until the handler returns */
+    struct data_session *session;   /* until the handler returns */
+    struct shared_buf *large_frame; /* holds the frame, unless the arena does */
     struct arena arena;
     struct kafka_message message; /* the handler turns it into the response */
     enum kafka_reply reply;

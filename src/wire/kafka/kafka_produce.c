@@ -10,6 +10,7 @@
 #include "data/batcher.h"
 #include "data/clock.h"
 #include "data/shares.h"
+#include "topic/attached.h"
 #include "topic/message_set.h"
 #include "wire/kafka/kafka_internal.h"
 
@@ -38,7 +39,7 @@ static void refuse(struct kafka_request *request, struct kafka_partition *partit
 
 /* ---- appending ---- */
 
-static void answer(const struct queued_batch *queued, enum status st, const struct error *err)
+static void answer(struct queued_batch *queued, enum status st, const struct error *err)
 {
     struct kafka_partition *partition = queued->partition;
     if (st != ST_OK) {
@@ -54,6 +55,7 @@ static void answer(const struct queued_batch *queued, enum status st, const stru
         partition->time_ms = queued->append.append_time_ms;
         partition->log_start = queued->append.log_start;
     }
+    topic_append_end(&queued->append, st);
     kafka_release(queued->request);
 }
 
@@ -86,7 +88,7 @@ static void commit_some(struct data *data, void **members, size_t count, bool is
     size_t bytes = 0;
     for (size_t i = 0; i < count; i++) {
         appends[i] = &((struct queued_batch *)members[i])->append;
-        bytes += appends[i]->batch.records.n;
+        bytes += topic_append_weight(appends[i]);
     }
     bool is_large = bytes >= LARGE_BYTES;
     if (is_large && takes_turns) wait_for_turn(server->of_default);
@@ -104,7 +106,8 @@ static void enqueue(struct queued_batch *queued)
     struct batch_lane lane = {&rules, {queued->topic->id, (uint64_t)queued->partition->index}};
     size_t weight_max = has_other_clients(server->of_default) ? LARGE_BYTES : COMMIT_BYTES_MAX;
     kafka_hold(queued->request);
-    struct batch *begun = batch_join(server->data, lane, queued, queued->append.batch.records.n, weight_max);
+    topic_append_stage(&queued->append, server->data, queued->topic, queued->request->large_frame);
+    struct batch *begun = batch_join(server->data, lane, queued, topic_append_weight(&queued->append), weight_max);
     if (begun != NULL) data_spawn(server->data, batch_run, begun);
 }
 

@@ -13,11 +13,13 @@
 #include "data/shares.h"
 #include "env/stall.h"
 #include "topic/topic_upkeep.h"
+#include "wire/connection_share.h"
 #include "wire/kafka/kafka_internal.h"
 #include "wire/timed_request.h"
 
 enum {
     JOBS_MAX = 64, /* of one connection; further requests wait in its input */
+    LARGE_FRAME_BYTES = 256 << 10,
     REQUEST_MEMORY_MAX = 64 << 20,
 };
 
@@ -90,11 +92,16 @@ static void drop(struct connection *base, const char *why) { connection_close(ba
 
 static struct job *job_of(struct kafka_request *request) { return CONTAINER_OF(request, struct job, request); }
 
+static size_t memory_of(const struct kafka_request *request)
+{
+    return request->arena.bytes + (request->large_frame != NULL ? request->large_frame->buf.n : 0);
+}
+
 bool kafka_go_on(struct kafka_request *request)
 {
     struct connection *connection = request->connection;
-    connection_request_resize(&job_of(request)->base, request->arena.bytes);
-    if (request->arena.bytes > REQUEST_MEMORY_MAX) drop(connection, "a request needs more than 64 MiB");
+    connection_request_resize(&job_of(request)->base, memory_of(request));
+    if (memory_of(request) > REQUEST_MEMORY_MAX) drop(connection, "a request needs more than 64 MiB");
     if (data_yield(request->session, &request->err) != ST_OK) drop(connection, NULL);
     return !connection->is_dropped;
 }
@@ -226,6 +233,7 @@ static void send_response(struct job *job)
 
 /* ---- input ---- */
 
+/* Consumes the frame, which begins with its size. */
 static void begin_job(struct connection *base, struct bytes frame)
 {
     struct job *job = mem_zalloc(sizeof *job);
@@ -233,9 +241,15 @@ static void begin_job(struct connection *base, struct bytes frame)
     job->request.connection = base;
     job->request.login = &kafka_of(base)->login;
     job->request.wait = &kafka_of(base)->wait;
-    job->frame = kafka_copy(&job->request, frame);
+    if (frame.n >= LARGE_FRAME_BYTES) {
+        job->request.large_frame = connection_share(base, &frame);
+    } else {
+        frame = kafka_copy(&job->request, frame);
+        connection_consume(base, frame.n);
+    }
+    job->frame = bytes_of(frame.p + 4, frame.n - 4);
     job->holds = 1;
-    connection_request_begin(&job->base, base, job->request.arena.bytes);
+    connection_request_begin(&job->base, base, memory_of(&job->request));
     kafka_of(base)->is_running = true;
     data_spawn(job->request.server->data, run_job, job);
 }
@@ -253,8 +267,7 @@ static void take_frame(struct connection *base)
     struct bytes frame = bytes_of(connection_input(base).p + 4, size);
     bool produces = size >= 2 && get_be16(frame.p) == KAFKA_PRODUCE && !kafka_of(base)->login.has_bare_tokens;
     if (!produces && (base->request_count != 0 || base->stream == NULL)) return;
-    begin_job(base, frame);
-    connection_consume(base, 4 + size);
+    begin_job(base, bytes_of(connection_input(base).p, 4 + size));
 }
 
 static void advance(struct connection *base)
@@ -268,6 +281,7 @@ static void advance(struct connection *base)
         backend_request_end(&job->listed, false);
         connection_request_end(&job->base);
         arena_deinit(&job->request.arena);
+        shared_buf_unref(job->request.large_frame);
         mem_free(job);
     }
     take_frame(base);

@@ -74,6 +74,7 @@ enum status copy_all_topics(struct branching *b, uint32_t from)
     struct error *err = &b->work->err;
     struct buf ranges = {0};
     enum status st = topics_live_ranges(b->reader, !b->is_masked, &b->work->arena, &ranges, err);
+    if (st == ST_OK && !b->is_masked) st = topics_copy_attached(b->reader, b->publisher, err);
     if (st == ST_OK) st = copy_ranges(b, from, &ranges);
     buf_deinit(&ranges);
     if (st != ST_OK) return st;
