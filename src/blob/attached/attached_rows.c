@@ -4,8 +4,6 @@
 
 #include "blob/files/scope.h"
 #include "blob/keeper/keeper_internal.h"
-#include "model/catalog/catalog.h"
-#include "router/gate/gate.h"
 
 /* The first two bytes of an id choose its keeper, and a restore may change the last eight. */
 enum { MARK_AT = 2 };
@@ -14,13 +12,6 @@ _Static_assert(ATTACHED_PAGE_ROWS == PAGE_ROWS, "attachments are visited in the 
 
 void blob_mark_attached(struct blob_id *id) { memcpy(id->bytes + MARK_AT, mark, sizeof mark); }
 bool blob_is_attached(struct blob_id id) { return memcmp(id.bytes + MARK_AT, mark, sizeof mark) == 0; }
-
-struct layout attached_layout(const struct blob_service *s)
-{
-    const struct catalog_table *usual = gate_table(data_gate(s->options.data), TABLE_DEFAULT);
-    if (usual == NULL || usual->is.replicas == 0) return (struct layout){0};
-    return (struct layout){1, (uint8_t)(MIN(usual->is.replicas, LAYOUT_REPLICAS_MAX) - 1)};
-}
 
 struct bytes attached_key(uint32_t project, struct bytes name, struct buf *out)
 {

@@ -3,7 +3,7 @@
  *
  * Purpose:    an attachment is a ROW_FILE with one extent, in a bucket that has no row, and whose name no client can give
  *             (files/scope.c). Its blob's id has a mark, so that chunks and fragments are known for an attachment's by themselves.
- * Threading:  pure, but for what takes a client or a service. */
+ * Threading:  pure, but for what takes a client. */
 #ifndef CAIRN_BLOB_ATTACHED_ATTACHED_ROWS_H
 #define CAIRN_BLOB_ATTACHED_ATTACHED_ROWS_H
 
@@ -11,10 +11,10 @@
 #include "blob/rows.h"
 
 #define ATTACHED_BUCKET "+topics"
+#define ATTACHING_TABLE "_topics"
 
 void blob_mark_attached(struct blob_id *id);
 bool blob_is_attached(struct blob_id id);
-struct layout attached_layout(const struct blob_service *s); /* not valid while the node lacks a catalog */
 
 /* Replaces the content of `out`. */
 struct bytes attached_key(uint32_t project, struct bytes name, struct buf *out);

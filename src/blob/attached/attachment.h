@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    an attachment has the key of its row for a name, within the client's project. Its bytes are uploaded first, and the
- *             transaction that writes the row then adopts them. It has as many replicas as the default table.
+ *             transaction that writes the row then adopts them. It has as many replicas as that table.
  * Grants:     none are checked.
  * Errors:     as in client.h.
  * Threading:  a fiber. FEATURE_TOPIC_FILES. */
@@ -15,7 +15,7 @@
 struct attachment_upload;
 
 /* Stores the bytes in the background, without a copy if they lie in `memory`. NULL: they should stay in their row, because they are
- * few, the table is placed in its own way, or uploads have just failed. Does not block. */
+ * few, the table has a home, or uploads have just failed. Does not block. */
 struct attachment_upload *attachment_upload_start(struct blob_service *service, uint32_t table, struct bytes content,
                                                   struct shared_buf *memory);
 /* True once a majority has synced the bytes. False: they should stay in their row. */

@@ -17,7 +17,7 @@ enum status attached_visit_all(struct blob_client *c, struct attached_visitor vi
     struct catalog *catalog = catalog_ref(c->service->catalog);
     enum status st = ST_OK;
     for (size_t i = 0; st == ST_OK && i < catalog->table_count; i++)
-        if (strcmp(catalog->tables[i].is.name, "_topics") == 0)
+        if (strcmp(catalog->tables[i].is.name, ATTACHING_TABLE) == 0)
             st = attached_visit(c, definition_project(&catalog->tables[i].is), visitor);
     catalog_unref(catalog);
     return st;

@@ -117,11 +117,17 @@ static void store(struct child *child)
     shared_buf_unref(upload->memory);
 }
 
-static bool is_placed_as_usual(struct gate *gate, uint32_t id)
+/* The rows in the table of files must survive what the table's own do. */
+static bool may_attach(struct data *d, uint32_t id)
 {
-    const struct catalog_table *table = gate_table(gate, id);
-    return table != NULL && table->is.replicas == 0 && !home_is_set(&table->is.home) &&
-           catalog_home_ranges(gate_catalog(gate), id).n == 0;
+    struct gate *gate = data_gate(d);
+    uint32_t files_id;
+    bool has_files = data_internal_table_find(d, BLOB_TABLE, &files_id) == ST_OK;
+    const struct catalog_table *table = gate_table(gate, id),
+                               *files = gate_table(gate, has_files ? files_id : TABLE_DEFAULT);
+    return table != NULL && files != NULL && table->is.replicas <= MIN(files->is.replicas, TABLE_REPLICAS_MAX) &&
+           !home_is_set(&table->is.home) && catalog_home_ranges(gate_catalog(gate), id).n == 0 &&
+           !(has_files && data_table_is_down(d, files_id));
 }
 
 struct attachment_upload *attachment_upload_start(struct blob_service *service, uint32_t table, struct bytes content,
@@ -129,14 +135,12 @@ struct attachment_upload *attachment_upload_start(struct blob_service *service, 
 {
     struct blob_service *s = service->shared;
     struct data *d = s->options.data;
-    uint32_t files;
     if (content.n < (size_t)INLINE_FACTOR * s->options.limits.inline_bytes || rests(s) ||
-        !gate_has_feature(data_gate(d), FEATURE_TOPIC_FILES) || !is_placed_as_usual(data_gate(d), table) ||
-        !layout_valid(attached_layout(s)))
+        !gate_has_feature(data_gate(d), FEATURE_TOPIC_FILES) || !may_attach(d, table))
         return NULL;
-    if (data_internal_table_find(d, BLOB_TABLE, &files) == ST_OK && data_table_is_down(d, files)) return NULL;
+    struct layout layout = {1, (uint8_t)(gate_table(data_gate(d), table)->is.replicas - 1)};
     struct attachment_upload *upload = mem_alloc(sizeof *upload);
-    *upload = (struct attachment_upload){.service = s, .content = content, .layout = attached_layout(s)};
+    *upload = (struct attachment_upload){.service = s, .content = content, .layout = layout};
     upload->memory = shared_buf_keep(memory, &upload->content);
     child_start(d, &upload->storing, store);
     return upload;

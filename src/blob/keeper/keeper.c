@@ -5,15 +5,12 @@
  * each chunk again, replaces the chunk's row, and then drops the old fragments. The conversion row keeps the sweep away
  * from the new fragments, as a ticket does. A backup leaves the row out, and records the blob's chunks with the wanted
  * layout. */
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "blob/attached/attached_rows.h"
 #include "blob/attached/saved.h"
 #include "blob/chunk/fragment_store.h"
 #include "blob/keeper/keeper_internal.h"
-#include "router/gate/gate.h"
 
 #define HOUR_NS (3600 * NS_PER_S)
 
@@ -26,8 +23,7 @@ static bool has_share(const struct member *m) { return m->state == MEMBER_ACTIVE
 uint64_t keeper_view(struct blob_service *s)
 {
     struct members members;
-    /* Attachments follow this number. Nodes of earlier releases must come to the same view. */
-    uint64_t view = gate_has_feature(data_gate(s->options.data), FEATURE_TOPIC_FILES) ? attached_layout(s).parity : 0;
+    uint64_t view = 0;
     service_members(s, &members);
     for (const struct member *m = members.nodes; m < members.nodes + members.count; m++) {
         if (m->state == MEMBER_REMOVED) continue; /* nodes need not agree on whether it has ended yet */

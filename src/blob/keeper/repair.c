@@ -9,7 +9,6 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "blob/attached/attached_rows.h"
 #include "blob/chunk/calls.h"
 #include "blob/chunk/chunk.h"
 #include "blob/keeper/keeper_internal.h"
@@ -229,31 +228,6 @@ enum status keeper_repair_chunk(struct task *task, struct chunk_id id)
 
 /* ---- a pass ---- */
 
-static enum status ask_for_conversion(struct blob_client *c, void *ctx)
-{
-    const struct patient *p = ctx;
-    uint8_t key[CONVERSION_KEY_BYTES];
-    struct data_value asked;
-    struct buf value = {0};
-    conversion_key(p->id.blob, key);
-    conversion_encode(attached_layout(c->service), env_random_u64(c->service->env), &value);
-    enum status st = blob_get(c, bytes_of(key, sizeof key), DATA_NO_LOCK, &asked);
-    if (st == ST_OK && !asked.found) st = blob_put(c, bytes_of(key, sizeof key), buf_view(&value));
-    buf_deinit(&value);
-    return st;
-}
-
-/* Attachments follow the default table's number of replicas, as their rows do. */
-static void follow_replicas(struct task *task, struct patient *p, struct blob_report *findings)
-{
-    struct layout wanted = attached_layout(task->keeper->service), present = p->row.layout;
-    if (!blob_is_attached(p->id.blob) || !layout_valid(wanted) || layout_equal(present, wanted) ||
-        layout_is_coded(present) || layout_has_home(present))
-        return;
-    findings->misplaced++;
-    blob_transact(&task->client, BLOB_LATEST, ask_for_conversion, p); /* or the next pass does */
-}
-
 static void treat_page(struct task *task, const struct page *page, struct blob_report *findings)
 {
     struct blob_service *s = task->keeper->service;
@@ -267,7 +241,6 @@ static void treat_page(struct task *task, const struct page *page, struct blob_r
     probe(s, patients, count);
     for (size_t i = 0; i < count && !s->stopping; i++) {
         treat(task, &patients[i], findings);
-        follow_replicas(task, &patients[i], findings);
         fiber_yield();
     }
     mem_free(patients);

@@ -21,7 +21,7 @@ from backup_client import Archiver, cairn, next_second, sql, time_text  # noqa: 
 from kafka_client import Connection, batch, kcat  # noqa: E402
 from transactional import Writer, pack  # noqa: E402
 
-OPTIONS = ["--free-deleted-after", "1s", "--snapshot-history", "2s", *WITHOUT_UNDO, *PATIENT]  # space returns soon
+OPTIONS = ["--free-deleted-after", "1s", "--snapshot-history", "5s", *WITHOUT_UNDO, *PATIENT]  # space returns soon
 DIGESTS = "SELECT md5(_value) FROM read_topic('{}') AS t (_offset bigint, _value bytea) ORDER BY _offset"
 DELETE_RECORDS = 21
 
@@ -156,6 +156,7 @@ def they_return_from_copies(cluster, client):
         with Cluster(sys.argv[1], options=OPTIONS) as other:
             cairn(other.nodes[0], "backup", "restore", "--from", place, *options)
             assert consumed(other.nodes[0], "kept") == wanted
+            await_fragments(other.nodes[0], len(wanted))
     cairn(first, "backup", "end-archive")
 
     # The node of the checkpoint lacks these, as repair is slowed down.
@@ -187,13 +188,12 @@ def they_follow_the_nodes(cluster, client, kept):
     for node in cluster.new_node(), cluster.new_node():
         node.start()
         node.wait_ready()
-    cairn(cluster.nodes[0], "table", "alter", "default", "--replicas", "5")
-    await_fragments(cluster.nodes[0], 5 * len(kept))
+    wait_until(lambda: (files := cluster.nodes[0].status()["files"])["moved"] and not files["misplaced"], "they move")
+    await_fragments(cluster.nodes[0], 3 * len(kept))
     cluster.wait_healthy()
     cluster.nodes[1].process.send_signal(signal.SIGSTOP)
     more = append(client, "kept", 2)
-    for node in cluster.nodes[:2]:
-        node.kill()
+    cluster.nodes[1].kill()
     assert consumed(cluster.nodes[4], "kept") == kept + more
 
 
