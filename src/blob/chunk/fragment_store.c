@@ -339,8 +339,15 @@ struct batch {
     bool written; /* the file has been touched */
 };
 
+/* A producer waits for each sync, in which the partial pages at a record's ends would be two more requests to the disk. */
+static bool takes_whole_pages(const struct append *a)
+{
+    return !a->cached && a->data.n >= VOLUME_BLOCK_BYTES && blob_is_attached(a->record.chunk.blob);
+}
+
 static enum status write_append(struct batch *b, struct append *a)
 {
+    if (takes_whole_pages(a)) return volume_write_pages(b->file, b->volume.salt, &a->record, a->data, &b->job.err);
     if (a->data.n != 0) return volume_write(b->file, b->volume.salt, &a->record, a->data, a->cached, &b->job.err);
     struct env_file *source = NULL;
     struct volume_record from = a->record;
@@ -376,8 +383,10 @@ static void write_batch(void *arg)
             if (st == ST_OK && data_key_in_use()) st = env_file_sync(b->file, &b->job.err);
             if (st == ST_OK) st = env_dir_sync(s->env, s->dir, &b->job.err);
         }
+        if (takes_whole_pages(a)) b->end = volume_page_end(b->end);
         a->record.offset = b->end;
         b->end += volume_record_bytes(a->record.size);
+        if (takes_whole_pages(a)) b->end = volume_page_end(b->end);
         free_bytes -= MIN(free_bytes, volume_record_bytes(a->record.size));
         if (st == ST_OK) st = write_append(b, a);
     }

@@ -71,10 +71,8 @@ static bool header_decode(uint64_t salt, uint64_t offset, const uint8_t *p, stru
     return out->size > 0 && out->size <= CHUNK_BYTES_MAX;
 }
 
-enum status volume_write(struct env_file *file, uint64_t salt, const struct volume_record *record, struct bytes data,
-                         bool cached, struct error *err)
+static void front_encode(uint64_t salt, const struct volume_record *record, struct bytes data, uint8_t *front)
 {
-    uint8_t front[HEADER_BYTES + 4 * BLOCKS_MAX];
     ASSERT(data.n == record->size && data.n > 0 && data.n <= CHUNK_BYTES_MAX);
     ASSERT(record->offset % ALIGNMENT == 0);
     header_encode(salt, record, front);
@@ -83,11 +81,33 @@ enum status volume_write(struct env_file *file, uint64_t salt, const struct volu
         put_u32(front + HEADER_BYTES + 4 * block,
                 seeded_crc(record->fragment, block, data.p + at, MIN(data.n - at, VOLUME_BLOCK_BYTES)));
     }
+}
+
+enum status volume_write(struct env_file *file, uint64_t salt, const struct volume_record *record, struct bytes data,
+                         bool cached, struct error *err)
+{
+    uint8_t front[HEADER_BYTES + 4 * BLOCKS_MAX];
+    front_encode(salt, record, data, front);
     enum status st = env_file_write(file, record->offset, front, data_start(record->size), err);
     if (st != ST_OK) return st;
     uint64_t to = record->offset + data_start(record->size);
     return cached ? env_file_write(file, to, data.p, data.n, err)
                   : env_file_write_uncached(file, to, data.p, data.n, err);
+}
+
+enum status volume_write_pages(struct env_file *file, uint64_t salt, const struct volume_record *record,
+                               struct bytes data, struct error *err)
+{
+    size_t used = data_start(record->size) + data.n, size = volume_page_end(used);
+    uint8_t *memory = mem_alloc(size + VOLUME_PAGE_BYTES);
+    uint8_t *pages = memory + (volume_page_end((uintptr_t)memory) - (uintptr_t)memory);
+    ASSERT(record->offset % VOLUME_PAGE_BYTES == 0);
+    front_encode(salt, record, data, pages);
+    memcpy(pages + data_start(record->size), data.p, data.n);
+    memset(pages + used, 0, size - used);
+    enum status st = env_file_write_pages(file, record->offset, pages, size, err);
+    mem_free(memory);
+    return st;
 }
 
 enum status volume_copy(struct env_file *source, const struct volume_record *from, struct env_file *target,
@@ -130,14 +150,15 @@ enum status volume_read(struct env_file *file, const struct volume_record *recor
     return ST_OK;
 }
 
-/* The offset of the next intact header at or after `at`, or `end`. What can't be read is passed over. */
+/* The offset of the next intact header at or after `at`, or `end`. What can't be read is passed over. Mostly the gap
+ * only fills a page. */
 static uint64_t search_header(struct env_file *file, uint64_t salt, uint64_t at, uint64_t end)
 {
     uint8_t *window = mem_alloc(SEARCH_BYTES);
     uint64_t found = end;
     struct volume_record record;
-    for (; at < end && found == end; at += SEARCH_BYTES) {
-        size_t size = (size_t)MIN(end - at, (uint64_t)SEARCH_BYTES);
+    for (uint64_t step = VOLUME_PAGE_BYTES; at < end && found == end; at += step, step = SEARCH_BYTES) {
+        size_t size = (size_t)MIN(end - at, step);
         bool whole = env_file_read(file, at, window, size, NULL) == ST_OK;
         for (size_t i = 0; i + HEADER_BYTES <= size && found == end; i += ALIGNMENT) {
             if (!whole && env_file_read(file, at + i, window + i, HEADER_BYTES, NULL) != ST_OK) continue;

@@ -11,6 +11,12 @@
 #include "env/env.h"
 
 #define VOLUME_BLOCK_BYTES (64u << 10)
+#define VOLUME_PAGE_BYTES  4096u
+
+static inline uint64_t volume_page_end(uint64_t offset)
+{
+    return (offset + VOLUME_PAGE_BYTES - 1) / VOLUME_PAGE_BYTES * VOLUME_PAGE_BYTES;
+}
 
 struct volume_record {
     uint64_t fragment;
@@ -26,6 +32,9 @@ uint64_t volume_record_bytes(uint32_t size);
  * Unless `cached` is set, large data goes around the page cache, here and in volume_read. */
 enum status volume_write(struct env_file *file, uint64_t salt, const struct volume_record *record, struct bytes data,
                          bool cached, struct error *err);
+/* The same in one request to the disk, at a multiple of VOLUME_PAGE_BYTES. Zeros fill its last page. */
+enum status volume_write_pages(struct env_file *file, uint64_t salt, const struct volume_record *record,
+                               struct bytes data, struct error *err);
 /* Writes a record of another volume again as `to`. Its checksums are copied, not computed, so damage stays visible. */
 enum status volume_copy(struct env_file *source, const struct volume_record *from, struct env_file *target,
                         uint64_t salt, const struct volume_record *to, struct error *err);

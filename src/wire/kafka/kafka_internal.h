@@ -11,6 +11,7 @@
 #include "wire/kafka/kafka_server.h"
 
 struct kafka_server {
+    struct gathering *gatherings; /* topic/gathering.h */
     struct data *data;
     struct env *env;
     struct kafka_server *of_default; /* that of the default project */

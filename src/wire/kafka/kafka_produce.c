@@ -4,13 +4,14 @@
  * A request checks its batches and queues each in the ordered lane of its partition (data/batcher.h), which all
  * connections of the shard share.
  *
- * The event loop copies a commit's bytes several times, and large commits that are under way together are applied in one iteration.
+ * The event loop copies the batches in a commit's rows several times, and large commits that are under way together are applied in one iteration.
  * So while the shard has clients of other protocols, large commits are kept small and take turns. */
 #include "base/mem.h"
 #include "data/batcher.h"
 #include "data/clock.h"
 #include "data/shares.h"
 #include "topic/attached.h"
+#include "topic/gathering.h"
 #include "topic/message_set.h"
 #include "wire/kafka/kafka_internal.h"
 
@@ -93,7 +94,7 @@ static void commit_some(struct data *data, void **members, size_t count, bool is
     bool is_large = bytes >= LARGE_BYTES;
     if (is_large && takes_turns) wait_for_turn(server->of_default);
     server->of_default->large_commits += is_large;
-    enum status st = topic_log_append(&log, appends, count, &err);
+    enum status st = topic_log_append_gathered(&server->gatherings, &log, appends, count, &err);
     server->of_default->large_commits -= is_large;
     for (size_t i = 0; i < count; i++) answer(members[i], st, &err);
     data_session_close(session);
