@@ -2,6 +2,7 @@
  * Also as the row of a transactional.id.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "topic/message_set.h"
+#include "topic/topic_internal.h"
 #include "topic/transaction_row.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -35,6 +36,10 @@ static void use_transaction_row(struct bytes value)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    struct log_key key = {0};
+    struct stored_batch stored;
+    if (log_decode_batch(&(struct data_row){bytes_of(key.bytes, LOG_KEY_BYTES), bytes_of(data, size)}, &stored))
+        ASSERT(stored.encoded.n == BATCH_HEADER_BYTES + stored.batch.records.n);
     struct bytes input = bytes_of(data, size);
     struct buf encoded = {0};
     struct error err;
