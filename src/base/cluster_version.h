@@ -79,7 +79,7 @@ enum cluster_feature {
     FEATURE_TOPIC_FILES = CLUSTER_VERSION_5,      /* a topic's row may name a batch that is stored beside it */
     FEATURE_VECTOR_INDEXES = CLUSTER_VERSION_5,   /* indexes of quantized vectors; halfvec and sparsevec */
     FEATURE_RANGE_INDEXES = CLUSTER_VERSION_5,    /* indexes of ranges, addresses and shapes that spare rows */
-    FEATURE_TERM_LISTS = CLUSTER_VERSION_5,       /* searches read the entries of GIN indexes as packed lists */
+    FEATURE_TERM_LISTS = CLUSTER_VERSION_5,       /* the GIN entries of inserted rows are written unread */
     FEATURE_TRANSACTION_IDS = CLUSTER_VERSION_5,  /* transactions' ids agree with pg_current_snapshot() */
     FEATURE_EVENT_TRIGGERS = CLUSTER_VERSION_5,   /* CREATE EVENT TRIGGER */
     FEATURE_INHERITANCE = CLUSTER_VERSION_5,      /* INHERITS */

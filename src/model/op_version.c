@@ -10,6 +10,7 @@
 #include "model/op_list.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
+#include "model/txn/txn_new_key.h"
 #include "model/txn/txn_op.h"
 
 #define NAME(opcode, ...) [opcode] = #opcode,
@@ -22,9 +23,10 @@ static struct op_need need_of_opcode(uint16_t opcode)
 }
 
 /* The switch has no default, so the compiler names a kind that lacks a version. */
-static struct op_need need_of_item(enum txn_item_kind kind)
+static struct op_need need_of_item(const struct txn_item *item)
 {
-    switch (kind) {
+    if (txn_item_is_new_key(item)) return (struct op_need){FEATURE_TERM_LISTS, "ITEM_PUT of a new key"};
+    switch (item->kind) {
     case ITEM_VERSION:
     case ITEM_EXISTS:
     case ITEM_UNCHANGED:
@@ -57,7 +59,7 @@ struct op_need op_need_of(uint16_t opcode, struct bytes body)
     bool makes_record;
     if (!txn_header_get(&in, &header)) return need;
     in = reader_of(txn_items_of(opcode, in, &makes_record));
-    for (struct txn_item item; txn_item_get(&in, &item);) need = greater_need(need, need_of_item(item.kind));
+    for (struct txn_item item; txn_item_get(&in, &item);) need = greater_need(need, need_of_item(&item));
     return need;
 }
 

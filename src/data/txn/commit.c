@@ -29,6 +29,7 @@
 #include "data/changes/journal_internal.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
+#include "model/txn/txn_new_key.h"
 #include "model/txn/txn_sorted.h"
 #include "table/global.h"
 
@@ -486,7 +487,8 @@ static struct txn_item item_of_write(struct bytes key, const struct key_state *s
     const struct key_write *write = &state->write;
     if (write->patch.n != 0 && state->checks.has_version && state->checks.version == write->number)
         return (struct txn_item){ITEM_PATCH, key, write->patch, write->number};
-    return (struct txn_item){write->kind, key, write->value, write->kind == ITEM_HEAD ? write->number : 0};
+    bool has_number = write->kind == ITEM_HEAD || write->number == TXN_NEW_KEY;
+    return (struct txn_item){write->kind, key, write->value, has_number ? write->number : 0};
 }
 
 static void add_key_items(struct commit *c, const struct table_ref *table, const struct key_state *state)

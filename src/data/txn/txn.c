@@ -7,11 +7,13 @@
 #include "data/txn/compatible.h"
 #include "data/txn/deadlock.h"
 #include "data/txn/late_options.h"
+#include "data/txn/new_keys.h"
 #include "data/txn/patch_bases.h"
 #include "data/txn/retry.h"
 #include "data/txn/rounds.h"
 #include "data/txn/writers.h"
 #include "env/fiber_share.h"
+#include "model/txn/txn_new_key.h"
 
 #define RANGES_MAX      1000000u
 #define RETRY_FOR_NS    (30 * NS_PER_S)
@@ -359,16 +361,30 @@ enum status data_delete(struct data_session *s, uint32_t table, struct bytes key
     return write_key(s, table, key, (struct key_write){.kind = ITEM_DELETE}, err);
 }
 
+static enum status write_unchecked(struct data_session *s, uint32_t table_id, struct bytes key, struct key_write write,
+                                   struct error *err)
+{
+    struct table_ref table;
+    ASSERT(s->txn != NULL);
+    if (write.kind == ITEM_PUT) txn_count_put(s, key.n + write.value.n);
+    enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
+    return txn_end_call(s, false, st == ST_OK ? txn_add_write(s->txn, &table, key, &write, err) : st, err);
+}
+
 enum status data_overwrite(struct data_session *s, uint32_t table_id, struct bytes key, const struct bytes *value,
                            struct error *err)
 {
-    struct table_ref table;
     struct key_write write = {.kind = ITEM_DELETE};
-    ASSERT(s->txn != NULL);
     if (value != NULL) write = (struct key_write){.kind = ITEM_PUT, .value = *value};
-    if (value != NULL) txn_count_put(s, key.n + value->n);
-    enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
-    return txn_end_call(s, false, st == ST_OK ? txn_add_write(s->txn, &table, key, &write, err) : st, err);
+    return write_unchecked(s, table_id, key, write, err);
+}
+
+enum status data_put_new(struct data_session *s, uint32_t table_id, struct bytes key, struct bytes value,
+                         struct error *err)
+{
+    struct key_write write = {.kind = ITEM_PUT, .value = value};
+    if (gate_has_feature(s->data->gate, FEATURE_TERM_LISTS)) write.number = TXN_NEW_KEY;
+    return write_unchecked(s, table_id, key, write, err);
 }
 
 struct bytes txn_failed_key(const struct data_session *s) { return buf_view(&s->failed_key); }

@@ -10,6 +10,7 @@
 #include "base/mutation.h"
 #include "data/memory_pressure.h"
 #include "data/txn/write_runs.h"
+#include "model/txn/txn_new_key.h"
 
 #define LEVELS          10u /* each has a quarter of the nodes of the one below */
 #define CHUNK_BYTES_MIN 2048u
@@ -175,6 +176,13 @@ static struct key_checks combine_checks(const struct key_checks *older, const st
     return both;
 }
 
+/* A key that the transaction has written or deleted before may be stored. */
+static void doubt_that_new(struct key_write *write)
+{
+    if (write->kind == ITEM_PUT && write->number == TXN_NEW_KEY && !MUTATION("deleted_key_counts_as_new"))
+        write->number = 0;
+}
+
 static void fold_older(struct key_state *state, const struct key_checks *checks, const struct key_write *write,
                        uint64_t sequence)
 {
@@ -183,6 +191,8 @@ static void fold_older(struct key_state *state, const struct key_checks *checks,
     if (state->write.kind == 0) {
         state->write = *write;
         state->sequence = sequence;
+    } else {
+        doubt_that_new(&state->write);
     }
     state->write.must_be_absent = state->write.must_be_absent || write->must_be_absent;
 }
@@ -400,6 +410,7 @@ enum status write_set_write(struct write_set *w, struct bytes key, uint64_t sequ
     v->write.value = keep_bytes(w, write->value);
     v->write.patch = keep_bytes(w, write->patch);
     v->write.must_be_absent = write->must_be_absent || (v->older != NULL && v->older->write.must_be_absent);
+    if (v->older != NULL) doubt_that_new(&v->write);
     n->newest = v;
     return spill_if_full(w, err);
 }

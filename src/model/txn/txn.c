@@ -10,6 +10,7 @@
 #include "model/txn/txn_changed.h"
 #include "model/txn/txn_follow.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_new_key.h"
 #include "model/txn/txn_proof.h"
 #include "model/txn/txn_versions.h"
 #include "model/txn/txn_written.h"
@@ -209,7 +210,9 @@ void txn_name_heads(struct bytes items, const struct op_view *view, op_reads_eac
     struct bytes last = {0};
     struct buf row = {0};
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
-        if (!txn_item_reads_head(item.kind) || (last.p != NULL && bytes_equal(last, item.key))) continue;
+        if (!txn_item_reads_head(item.kind) || txn_item_is_new_key(&item) ||
+            (last.p != NULL && bytes_equal(last, item.key)))
+            continue;
         last = item.key;
         buf_clear(&row);
         row_head(&row, view->table, view->by, item.key);

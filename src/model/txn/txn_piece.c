@@ -4,6 +4,7 @@
 #include "base/patch.h"
 #include "model/kv/types/kv_hash.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_new_key.h"
 #include "model/txn/txn_patched.h"
 #include "model/txn/txn_sorted.h"
 #include "model/view/heads_view.h"
@@ -178,6 +179,7 @@ static enum status load_heads(struct heads_view *heads, struct bytes items, bool
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
         if (txn_item_is_range(item.kind) || item.kind == ITEM_JOURNAL || (only_written && !txn_item_writes(item.kind)))
             continue;
+        if (txn_item_is_new_key(&item)) continue;
         if (last.p == NULL || !bytes_equal(last, item.key)) heads_view_add(heads, item.key);
         last = item.key;
     }
@@ -191,7 +193,7 @@ static enum status validate_items(struct txn_run *run, struct bytes items)
     for (struct reader in = reader_of(items); txn_going(run, st) && txn_item_get(&in, &item); before = item) {
         bool adds_nothing = before.kind == ITEM_VERSION && (item.kind == ITEM_PUT || item.kind == ITEM_DELETE) &&
                             bytes_equal(before.key, item.key);
-        if (!adds_nothing) st = validate_item(run, &item);
+        if (!adds_nothing && !txn_item_is_new_key(&item)) st = validate_item(run, &item);
     }
     return st;
 }
@@ -257,12 +259,18 @@ static void write_head(struct kv_run *kv, struct kv_key *k, const struct txn_ite
     (item->number == 0 ? kv_store_unwatched : kv_store)(kv, k, &head);
 }
 
-static enum status write_items(struct kv_run *kv, struct bytes items)
+static enum status write_items(struct kv_run *kv, struct bytes items, struct history_writer *history)
 {
     struct txn_item item;
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
         struct kv_key k;
         if (!txn_item_writes(item.kind)) continue;
+        history->head_is_new = txn_item_is_new_key(&item);
+        if (history->head_is_new) {
+            if (!kv_place(kv, &k, item.key)) return ST_STALE;
+            kv_set_string(kv, &k, item.value, NULL);
+            continue;
+        }
         /* As stored: a key that has expired since it was validated is still the one that the transaction changed. */
         enum status st = item.kind == ITEM_PATCH ? txn_patch_apply(kv, &item) : kv_open_stored(kv, &k, item.key);
         if (st != ST_OK) return st;
@@ -307,7 +315,7 @@ static enum status apply_items(struct txn_run *run, struct bytes items, hlc_t co
         writer.is_journaled = flags & TXN_FLAG_JOURNALED;
         run->kv.view = &writer.view;
     }
-    enum status st = write_items(&run->kv, items);
+    enum status st = write_items(&run->kv, items, &writer);
     run->kv.view = base;
     if (!keeps_history) return st;
     if (st == ST_OK) (flags & TXN_FLAG_NO_FEED ? history_writer_log_versions : history_writer_end)(&writer);

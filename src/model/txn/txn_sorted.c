@@ -20,6 +20,7 @@
 #include "base/mutation.h"
 #include "model/txn/txn_erase.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_new_key.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_blocks.h"
 #include "model/view/history_view.h"
@@ -96,6 +97,7 @@ struct writing {
     struct op_view *view;
     hlc_t commit_ts;
     struct heads_view heads;
+    bool reads_heads; /* not all its keys are new */
     struct block_writer history;
     struct version_writer log;
     struct buf *others;      /* items that take the ordinary way */
@@ -132,7 +134,7 @@ static enum status write_item(struct writing *w, const struct txn_item *item, si
     struct op_view *view = w->view;
     struct bytes row = heads_view_row(&w->heads, index), old = {0};
     bool adjoins = false;
-    enum status st = heads_view_peek(&w->heads, index, &old, &adjoins);
+    enum status st = txn_item_is_new_key(item) ? ST_NOT_FOUND : heads_view_peek(&w->heads, index, &old, &adjoins);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     bool existed = st == ST_OK;
     bool is_plain = item->kind != ITEM_HEAD && item->kind != ITEM_PATCH && item->key.n < POINT_UNIT_MAX &&
@@ -164,7 +166,7 @@ static enum status write_items(struct writing *w, struct bytes *items, size_t co
     size_t stacks_max = flags & TXN_FLAG_STACKS ? 4 + count / KEYS_A_STACK : 0;
     enum status st = block_writer_begin(&w->history, w->view, heads_view_row(&w->heads, 0),
                                         heads_view_row(&w->heads, count - 1), w->commit_ts, stacks_max);
-    if (st == ST_OK) st = heads_view_load(&w->heads);
+    if (st == ST_OK && w->reads_heads) st = heads_view_load(&w->heads);
     for (size_t i = 0; st == ST_OK && w->old_bytes < OLD_BYTES_MAX && txn_item_get(&in, &item);) {
         if (txn_item_writes(item.kind)) st = write_item(w, &item, i++);
         else if (item.kind == ITEM_JOURNAL) txn_item_put(&item, w->others);
@@ -193,6 +195,7 @@ enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t com
     heads_view_init(&w.heads, view, true);
     for (struct reader in = reader_of(*items); txn_item_get(&in, &item);) {
         if (!txn_item_writes(item.kind)) continue;
+        w.reads_heads = w.reads_heads || !txn_item_is_new_key(&item);
         ascends = heads_view_add(&w.heads, item.key) && ascends;
         count++;
     }

@@ -54,6 +54,7 @@ static void record(struct history_writer *w, struct bytes row)
     bool noted = !(head && w->heads_once) || version_log_is_on(w->base);
     if (noted && row_tree_find(&w->seen, row) != NULL) return;
     struct row_node *seen = noted ? row_tree_put(&w->seen, row, BYTES_LIT("")) : NULL;
+    if (head && w->head_is_new) return;
     struct bytes old;
     enum status st = w->base->get(w->base->ctx, row, &old);
     if (st != ST_OK && st != ST_NOT_FOUND) {

@@ -3,6 +3,7 @@
 #include "replica/fetch/cold_rows.h"
 
 #include "model/txn/txn.h"
+#include "model/txn/txn_new_key.h"
 #include "replica/host/host_internal.h"
 
 #define SAMPLES     32u
@@ -42,7 +43,7 @@ static bool piece_is_cold(struct rows *rows, const struct op_view *view, struct 
     size_t next_at = 0;
     for (struct reader in = reader_of(items); !is_cold && txn_item_get(&in, &item);) {
         size_t at = items.n - reader_left(&in);
-        if (at < next_at || !txn_item_reads_head(item.kind)) continue;
+        if (at < next_at || !txn_item_reads_head(item.kind) || txn_item_is_new_key(&item)) continue;
         next_at = at + items.n / SAMPLES;
         buf_clear(&row);
         row_head(&row, view->table, view->by, item.key);

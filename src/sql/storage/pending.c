@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/changes/journal.h"
+#include "data/txn/new_keys.h"
 #include "data/txn/writers.h"
 #include "sql/storage/across.h"
 #include "sql/storage/copy_lines.h"
@@ -218,6 +219,9 @@ static enum status pass_on(struct sql_txn *txn, const struct pending *pending)
     ASSERT(!must_be_absent(pending) || pending->seen.p == NULL);
     if (must_be_absent(pending) && !pending->locked)
         return data_insert(data, table, key, pending->value, &txn->data_error);
+    /* After a mark, a later row of the statement may still turn out to have had the key. */
+    if (pending->adds && pending->is_new && !pending->removes && !txn->storage->marked)
+        return data_put_new(data, table, key, pending->value, &txn->data_error);
     /* An entry that is newer than the snapshot is no conflict: an index build has written it, or else its row is newer too. */
     bool overwrites = pending->is_entry && (!must_be_absent(pending) || pending->was_own);
     if (pending->adds)

@@ -67,6 +67,7 @@ struct pending {
     uint64_t added_at; /* the journal_position of the row that adds it */
     bool is_drawn;     /* the key is a value that a sequence has just given */
     bool is_entry;     /* of an index, for a row that the transaction has locked or inserted */
+    bool is_new;       /* an entry of an inserted row, which names that row and so is absent */
     bool was_own;      /* the transaction itself has freed the unique key */
     bool exclusive;    /* the lock is DATA_EXCLUSIVE */
     /* These two ask for locks (locking.c). A row that gives up a unique key waits for FOR KEY SHARE, as a deleted one does. */

@@ -83,6 +83,7 @@ struct upkeep {
     struct sql_error *err;
     uint64_t *taken_at;
     size_t changes;
+    bool adds_new_keys;
 };
 
 /* One row can have millions of entries. */
@@ -114,9 +115,11 @@ static bool add_pending(void *ctx, const struct index_entry *entry)
     struct upkeep *upkeep = ctx;
     if (!count_change(upkeep)) return false;
     if (!pending_add(upkeep->txn, entry->key, entry->owner, entry->unique, upkeep->err)) return false;
-    bool matters = upkeep->txn->settings->isolation == SQL_REPEATABLE_READ;
+    bool matters = upkeep->adds_new_keys || upkeep->txn->settings->isolation == SQL_REPEATABLE_READ;
     struct pending *addition = matters ? pending_find(upkeep->txn, entry->key) : NULL;
-    if (addition != NULL) addition->is_entry = true;
+    if (addition == NULL) return true;
+    addition->is_entry = true;
+    addition->is_new = upkeep->adds_new_keys;
     return true;
 }
 
@@ -166,6 +169,7 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
 {
     struct upkeep upkeep = {txn, index, new_row != NULL, err};
     upkeep.taken_at = taken_at;
+    upkeep.adds_new_keys = old_row == NULL && index->inverted && index->valid;
     struct entry_list before, after;
     if ((index_has_other_icu(index) || index_has_other_zone_rules(index)) &&
         index_entry_stays(txn, table, index, old_row, new_row))
