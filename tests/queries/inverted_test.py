@@ -86,6 +86,7 @@ def main():
         rows(third, "COMMIT")
         rows(first, "ALTER TABLE indexed SET (partitions = 2)")
         rows(second, "REINDEX INDEX CONCURRENTLY by_doc")
+        rows(third, "SET cairn.cache_tables = always")
         compare(third, chance, 15)
         assert rows(first, "SELECT * FROM cairn.check_table('indexed')") == []
         dump = subprocess.run(["pg_dump", "-s", "-h", "127.0.0.1", "-p", str(cluster.nodes[0].port), "-U", "cairn"],

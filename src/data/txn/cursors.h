@@ -11,6 +11,8 @@ enum status data_cursors_start(struct data_cursor *const *cursors, size_t count,
 /* Promises that the statement reads nothing but this cursor, which has not been read. At READ COMMITTED, a range that lies in one
  * partition is then read without asking for a snapshot first. Does not block. */
 void data_cursor_set_only_read(struct data_cursor *c);
+/* Has a worker read even the first page, if that is large, so that no copy of it stays in the row cache. Does not block. */
+void data_cursor_set_bulk(struct data_cursor *c);
 /* The cursor may leave out the keys before this one; in reverse, those from it on. Its next page then does not grow.
  * Does not block. */
 void data_cursor_skip(struct data_cursor *c, struct bytes key);

@@ -57,7 +57,7 @@ struct data_cursor {
     struct reader stored;        /* its rows that have not been returned */
     struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
     bool in_page;
-    bool expects_few;
+    bool expects_few, is_bulk;
     bool only_read;                  /* its first page may give it its snapshot */
     bool takes_snapshot;             /* the page that is being asked for gives the statement's */
     const struct txn_follow *follow; /* for that page; or NULL */
@@ -99,6 +99,8 @@ void data_cursor_set_only_read(struct data_cursor *c)
     c->only_read = c->snapshot == 0 && !c->reverse && t->options.isolation == TXN_READ_COMMITTED &&
                    !(c->flags & (DATA_LATEST | DATA_VALIDATE | DATA_NEARBY));
 }
+
+void data_cursor_set_bulk(struct data_cursor *c) { c->is_bulk = true; }
 
 static void ahead_free(struct page_ahead *ahead)
 {
@@ -253,7 +255,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     struct call call;
     hlc_t read_ts = read_time(c, loose);
     uint32_t flags = (c->reverse ? TXN_FLAG_REVERSE : 0) | (c->flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
-                     (c->page_rows > BULK_ROWS && c->page.n != 0 ? TXN_FLAG_BULK : 0);
+                     (c->page_rows > BULK_ROWS && (c->page.n != 0 || c->is_bulk) ? TXN_FLAG_BULK : 0);
     if (read_ts != 0 && snapshot_has_gap(c->txn, read_ts, &c->table, keys_left(c))) flags |= TXN_FLAG_UNCERTAIN;
     flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | (c->follow != NULL ? TXN_FLAG_FOLLOWS : 0);
     struct txn_header header = txn_header_for(c->txn, c->table.id, flags);

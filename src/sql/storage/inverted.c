@@ -13,6 +13,9 @@
  * than its next page would. A search stops reading a list that has cost 16 times as much as the cheapest one that is
  * needed with it.
  *
+ * Where a row needs several terms, most entries lead to no row. Such terms are read from packed lists (term_lists.h) as far as the shard
+ * has those. SERIALIZABLE turns to a list only in place of a second page, so that a term which is hardly read causes few conflicts.
+ *
  * A prefix is read whole and sorted. One with more than 4 MiB of row keys finds all rows, and so do the terms beyond a
  * search's first 1,024. If the whole search finds all rows, the table is scanned. */
 #include "sql/storage/inverted.h"
@@ -24,6 +27,7 @@
 #include "scalar/expr/builder.h"
 #include "scalar/expr/heavy.h"
 #include "sql/storage/storage_internal.h"
+#include "sql/storage/term_lists.h"
 
 enum {
     FIRST_PAGE_ENTRIES = 128,
@@ -35,6 +39,9 @@ enum {
     TERMS_MAX = 1024,           /* further ones find all rows */
     FREE_ENTRIES = 2048,        /* that a list may always read */
     ENTRIES_PER_ROW = 16,       /* that cost as much as reading and checking one row */
+    ENTRIES_PER_PROBE = 64,     /* that cost as much as a first page */
+    ENTRIES_PER_PAGE = 512,     /* and as a later one, roughly */
+    SEEKS_PER_POLL = 1024,
 };
 
 static void put_term(uint32_t storage_id, uint8_t key, struct bytes term, struct buf *out)
@@ -116,8 +123,11 @@ struct row_list {
     size_t text_capacity;
     bool is_last_page;
     size_t next;
-    size_t first_entries; /* the size of its first page */
-    size_t unchecked;     /* the rows that it has let through in place of reading a page */
+    size_t first_entries;       /* the size of its first page */
+    size_t unchecked;           /* the rows that it has let through in place of reading a page */
+    struct term_reader *packed; /* NULL: it reads only entries */
+    size_t packed_count;        /* of that list's rows when the search began */
+    bool is_packed;             /* `current` has come from there */
 
     struct row_list **children;
     size_t count, needed;
@@ -128,7 +138,8 @@ struct term_cursor {
     struct arena *arena;
     unsigned flags;
     struct row_list *root;
-    bool started;
+    bool started, may_pack;
+    size_t packed_seeks;
     size_t terms, prefix_bytes;
     size_t cost; /* of all its lists */
     uint8_t *after;
@@ -256,11 +267,11 @@ static bool open_list(struct term_cursor *cursor, const struct term_search *sear
     return true;
 }
 
-bool term_cursor_open(struct sql_txn *txn, const struct term_search *search, unsigned flags, struct arena *arena,
-                      struct term_cursor **out, struct sql_error *err)
+bool term_cursor_open(struct sql_txn *txn, const struct relation *table, const struct term_search *search,
+                      unsigned flags, struct arena *arena, struct term_cursor **out, struct sql_error *err)
 {
     struct term_cursor *cursor = ARENA_NEW(arena, struct term_cursor);
-    *cursor = (struct term_cursor){txn, arena, flags, .err = err};
+    *cursor = (struct term_cursor){txn, arena, flags, .may_pack = term_lists_suit(txn, table, flags), .err = err};
     if (!open_list(cursor, search, &cursor->root)) return false;
     *out = cursor->root != NULL ? cursor : NULL;
     return true;
@@ -268,10 +279,41 @@ bool term_cursor_open(struct sql_txn *txn, const struct term_search *search, uns
 
 /* ---- the first pages ---- */
 
-static void list_unread_terms(struct row_list *list, struct buf *out)
+static bool is_serializable(const struct term_cursor *cursor)
 {
-    if (list->children == NULL && !list->is_last_page) buf_put(out, (const void *)&list, sizeof(struct row_list *));
-    for (size_t i = 0; list->children != NULL && i < list->count; i++) list_unread_terms(list->children[i], out);
+    return cursor->txn->settings->isolation == SQL_SERIALIZABLE;
+}
+
+/* Appends each term that has not been read to `out_packed` if the shard has a list of it, and else to `out`. */
+static void list_unread_terms(struct term_cursor *cursor, struct row_list *list, bool needs_others, struct buf *out,
+                              struct buf *out_packed)
+{
+    for (size_t i = 0; list->children != NULL && i < list->count; i++)
+        list_unread_terms(cursor, list->children[i], needs_others || list->needed > 1, out, out_packed);
+    if (list->children != NULL || list->is_last_page) return;
+    if (cursor->may_pack && needs_others) list->packed = term_reader_new(cursor->txn, list->range, cursor->arena);
+    if (list->packed != NULL && !is_serializable(cursor)) list->packed_count = term_reader_count(list->packed);
+    buf_put(list->packed_count != 0 ? out_packed : out, (const void *)&list, sizeof(struct row_list *));
+}
+
+/* False if the packed list can't tell. */
+static bool seek_packed(struct term_cursor *cursor, struct row_list *list, struct bytes target)
+{
+    struct key_reader *rows = &list->packed->rows;
+    enum term_seek outcome = term_reader_seek(list->packed, target);
+    list->cost += rows->passed;
+    cursor->cost += rows->passed;
+    rows->passed = 0;
+    list->ended = outcome == TERM_ENDED;
+    if (outcome == TERM_AT_ROW || list->is_packed)
+        list->current = outcome == TERM_AT_ROW ? key_reader_peek(rows) : (struct bytes){0};
+    return list->is_packed = outcome != TERM_NOT_LISTED;
+}
+
+static bool load_packed(struct term_cursor *cursor, struct row_list *list, size_t missed_entries)
+{
+    term_reader_note_miss(list->packed, missed_entries);
+    return term_reader_load(list->packed, cursor->err);
 }
 
 static bool read_together(struct term_cursor *cursor, struct row_list *const *lists, size_t count)
@@ -288,11 +330,13 @@ static bool read_together(struct term_cursor *cursor, struct row_list *const *li
     return ok;
 }
 
-/* Lists that have been read whole come first, then those of several terms, and then those whose first page reaches furthest. */
+/* Lists that have been read whole come first, then packed ones, then those of several terms, and then those whose first page reaches furthest. */
 static int by_rarity(const void *left, const void *right)
 {
     const struct row_list *a = *(struct row_list *const *)left, *b = *(struct row_list *const *)right;
     if (a->is_last_page != b->is_last_page) return b->is_last_page - a->is_last_page;
+    if (a->is_packed != b->is_packed) return b->is_packed - a->is_packed;
+    if (a->is_packed) return (a->packed_count > b->packed_count) - (a->packed_count < b->packed_count);
     if (a->is_last_page || a->page_count == 0 || b->page_count == 0)
         return (a->page_count > b->page_count) - (a->page_count < b->page_count);
     return bytes_compare(b->page[b->page_count - 1], a->page[a->page_count - 1]);
@@ -309,16 +353,46 @@ static void prepare_merge(struct row_list *list)
     }
 }
 
+/* Reads the first pages of the terms, and empties the buffer. */
+static bool probe_terms(struct term_cursor *cursor, struct buf *terms)
+{
+    struct row_list **lists = BUF_ITEMS(*terms, struct row_list *);
+    size_t count = BUF_COUNT(*terms, struct row_list *);
+    bool ok = true, packs_all = cursor->txn->settings->query.cache_tables == CACHE_ALWAYS;
+    for (size_t first = 0; ok && first < count; first += STARTED_LISTS_MAX)
+        ok = read_together(cursor, lists + first, MIN(count - first, (size_t)STARTED_LISTS_MAX));
+    for (size_t i = 0; ok && i < count && !is_serializable(cursor); i++)
+        if (lists[i]->packed != NULL && (packs_all || !lists[i]->is_last_page))
+            ok = load_packed(cursor, lists[i], ENTRIES_PER_PROBE);
+    buf_clear(terms);
+    return ok;
+}
+
+/* A search that has a list of each term reads a range without entries. Like any read, that takes the snapshot in the cheapest way,
+ * and meets changed definitions and the locks of tables. */
+static bool read_nothing(struct term_cursor *cursor, const struct row_list *term)
+{
+    uint8_t key[PREFIX_BYTES + 1] = {0};
+    struct row_list none = {.range = {bytes_of(key, PREFIX_BYTES), bytes_of(key, sizeof key)}};
+    memcpy(key, term->range.lo.p, PREFIX_BYTES);
+    return read_page(cursor, &none, open_range(cursor, &none, none.range, 1), 1, 1);
+}
+
 static bool read_first_pages(struct term_cursor *cursor)
 {
-    struct buf unread = {0};
-    bool ok = cursor->started = true;
-    list_unread_terms(cursor->root, &unread);
-    size_t count = BUF_COUNT(unread, struct row_list *);
-    for (size_t first = 0; ok && first < count; first += STARTED_LISTS_MAX)
-        ok = read_together(cursor, BUF_ITEMS(unread, struct row_list *) + first,
-                           MIN(count - first, (size_t)STARTED_LISTS_MAX));
+    struct buf unread = {0}, packed = {0};
+    cursor->started = true;
+    list_unread_terms(cursor, cursor->root, false, &unread, &packed);
+    struct row_list **lists = BUF_ITEMS(packed, struct row_list *);
+    bool ok = unread.n == 0 && packed.n != 0 ? read_nothing(cursor, lists[0]) : probe_terms(cursor, &unread);
+    for (size_t i = 0; ok && i < BUF_COUNT(packed, struct row_list *); i++) {
+        ok = term_reader_attach(lists[i]->packed, cursor->err);
+        if (ok && !seek_packed(cursor, lists[i], BYTES_LIT("")))
+            buf_put(&unread, (const void *)&lists[i], sizeof(struct row_list *));
+    }
+    ok = ok && probe_terms(cursor, &unread);
     buf_deinit(&unread);
+    buf_deinit(&packed);
     prepare_merge(cursor->root);
     return ok;
 }
@@ -329,6 +403,12 @@ static bool seek_term(struct term_cursor *cursor, struct row_list *list, struct 
 {
     while (list->next < list->page_count && bytes_compare(list->page[list->next], target) < 0) list->next++;
     if (list->next == list->page_count && !list->is_last_page) {
+        if (list->packed != NULL) {
+            if (seek_packed(cursor, list, target))
+                return ++cursor->packed_seeks % SEEKS_PER_POLL != 0 || sql_txn_poll(cursor->txn, cursor->err);
+            if (!load_packed(cursor, list, ENTRIES_PER_PAGE)) return false;
+            if (seek_packed(cursor, list, target)) return true;
+        }
         struct buf from = {0};
         buf_put_bytes(&from, list->range.lo);
         if (target.n != 0) buf_put_bytes(&from, target);
@@ -364,7 +444,7 @@ static struct bytes stand_at(struct term_cursor *cursor, struct row_list *list, 
 /* Where all are needed, the cheapest list that has come this far bounds the rows that were found. */
 static bool costs_too_much(const struct row_list *list, const struct row_list *child, struct bytes target)
 {
-    for (size_t i = 0; i < list->count && child->cost > FREE_ENTRIES; i++) {
+    for (size_t i = 0; i < list->count && child->cost > FREE_ENTRIES && !child->is_packed; i++) {
         const struct row_list *other = list->children[i];
         if (child->cost > FREE_ENTRIES + ENTRIES_PER_ROW * other->cost && has_reached(other, target)) return true;
     }
@@ -377,7 +457,7 @@ static bool costs_too_much(const struct row_list *list, const struct row_list *c
 static bool may_leave_unchecked(const struct row_list *list, size_t position, struct bytes row)
 {
     const struct row_list *child = list->children[position], *first = list->children[0];
-    if (position == 0 || child->children != NULL || child->is_last_page ||
+    if (position == 0 || child->children != NULL || child->is_last_page || child->page_count == 0 || child->is_packed ||
         child->unchecked >= UNCHECKED_ROWS_MAX + first->cost / ENTRIES_PER_ROW ||
         bytes_compare(child->page[child->page_count - 1], row) >= 0)
         return false;
@@ -440,6 +520,13 @@ static bool seek(struct term_cursor *cursor, struct row_list *list, struct bytes
     return ok;
 }
 
+/* Tells the packed lists what the row that was found says of them. */
+static void note_found(const struct row_list *list, struct bytes row)
+{
+    for (size_t i = 0; list->children != NULL && i < list->count; i++) note_found(list->children[i], row);
+    if (list->is_packed && bytes_equal(list->current, row)) term_reader_note_found(list->packed, ENTRIES_PER_ROW);
+}
+
 bool term_cursor_next(struct term_cursor *cursor, struct bytes *out, struct sql_error *err)
 {
     struct row_list *root = cursor->root;
@@ -450,6 +537,7 @@ bool term_cursor_next(struct term_cursor *cursor, struct bytes *out, struct sql_
     if (!cursor->started && !read_first_pages(cursor)) return false;
     if ((cursor->terms > 16 && !sql_txn_poll(cursor->txn, err)) || !seek(cursor, root, bytes_of(cursor->after, size)))
         return false;
+    if (!root->ended) note_found(root, root->current);
     *out = root->ended ? (struct bytes){0} : root->current;
     return true;
 }

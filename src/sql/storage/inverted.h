@@ -14,8 +14,8 @@ bool inverted_entries(struct sql_txn *txn, const struct relation *table, const s
 
 /* It lies in the arena, and needs no closing. *out is NULL if the whole table is to be read instead. */
 struct term_cursor;
-bool term_cursor_open(struct sql_txn *txn, const struct term_search *search, unsigned flags, struct arena *arena,
-                      struct term_cursor **out, struct sql_error *err);
+bool term_cursor_open(struct sql_txn *txn, const struct relation *table, const struct term_search *search,
+                      unsigned flags, struct arena *arena, struct term_cursor **out, struct sql_error *err);
 /* The next row's key without its prefix, valid until the next call; p is NULL at the end. The keys rise. */
 bool term_cursor_next(struct term_cursor *cursor, struct bytes *out, struct sql_error *err);
 

@@ -401,7 +401,7 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
     (*out)->own_rows_only = own_rows_only;
     if ((can_use_indexes(*out) || fail_old_snapshot(relation, err)) &&
         (options->search == NULL ||
-         term_cursor_open(txn, options->search, (*out)->flags, &(*out)->arena, &(*out)->terms, err)))
+         term_cursor_open(txn, relation, options->search, (*out)->flags, &(*out)->arena, &(*out)->terms, err)))
         return true;
     table_scan_close(*out);
     *out = NULL;
