@@ -130,7 +130,12 @@ static struct sent_await *add_await(struct wakeup *w, uint32_t table, const stru
 {
     struct sent_await *await = mem_zalloc(sizeof *await);
     await->wakeup = w;
-    await->request = (struct request){REQUEST_AWAIT, table, *at, TXN_OP_AWAIT, OP_READ, .done = on_answered};
+    await->request = (struct request){.kind = REQUEST_AWAIT,
+                                      .table = table,
+                                      .at = *at,
+                                      .opcode = TXN_OP_AWAIT,
+                                      .op_flags = OP_READ,
+                                      .done = on_answered};
     txn_header_put(&(struct txn_header){.at = *at, .owner = 1}, &await->request.body);
     buf_put_u8(&await->request.body, (uint8_t)subject);
     list_push_back(&w->awaits, &await->link);
