@@ -33,6 +33,16 @@ static bool fail_inherited(struct ddl *ddl, const struct relation *table, enum i
                     table->name);
 }
 
+static bool inherits_from_outside(struct ddl *ddl, const struct relation *heir, enum inherited_part part,
+                                  const char *name, struct oid_list tables)
+{
+    for (size_t i = 0; i < heir->inherits.count; i++)
+        if (!oid_list_has(tables, heir->inherits.items[i]) &&
+            table_passes_on(ddl_object(ddl, heir->inherits.items[i]), part, name))
+            return true;
+    return false;
+}
+
 bool heirs_sharing(struct ddl *ddl, const struct relation *table, enum inherited_part part, const char *name,
                    bool recurse, struct oid_list *out)
 {
@@ -42,10 +52,7 @@ bool heirs_sharing(struct ddl *ddl, const struct relation *table, enum inherited
     if (!lock_family(ddl, table, out)) return false;
     for (size_t i = 0; i < out->count; i++) {
         const struct relation *member = ddl_object(ddl, out->items[i]);
-        for (size_t k = 0; k < member->inherits.count; k++)
-            if (!oid_list_has(*out, member->inherits.items[k]) &&
-                table_passes_on(ddl_object(ddl, member->inherits.items[k]), part, name))
-                return fail_inherited(ddl, member, part, name);
+        if (inherits_from_outside(ddl, member, part, name, *out)) return fail_inherited(ddl, member, part, name);
     }
     return true;
 }
@@ -118,27 +125,28 @@ static bool *only_inherited(struct relation *table, enum inherited_part part, co
 }
 
 /* An heir keeps what it has declared itself, or has from another parent. After ONLY, it keeps the part as its own. */
-static bool drop_below(struct ddl *ddl, const struct relation *table, enum inherited_part part,
-                       const PgQuery__AlterTableCmd *command, bool recurse)
+static bool list_losers(struct ddl *ddl, const struct relation *table, enum inherited_part part, const char *name,
+                        bool recurse, struct oid_list *losers)
 {
-    if (!sql_check_stack(ddl->err) || !sql_txn_poll(ddl->txn, ddl->err) ||
-        !alter_table_command(ddl, table, command, false))
-        return false;
+    if (!sql_check_stack(ddl->err) || !sql_txn_poll(ddl->txn, ddl->err)) return false;
+    losers->items = arena_grow(ddl->arena, losers->items, losers->count, sizeof table->oid);
+    losers->items[losers->count++] = table->oid;
     for (size_t i = 0; i < table->heirs.count; i++) {
         struct relation *heir = ddl_edit(ddl, table->heirs.items[i]);
         if (heir == NULL) return false;
-        if (!table_passes_on(heir, part, command->name) || !*only_inherited(heir, part, command->name)) continue;
+        if (!table_passes_on(heir, part, name) || !*only_inherited(heir, part, name)) continue;
         if (!recurse) {
-            *only_inherited(heir, part, command->name) = false;
+            *only_inherited(heir, part, name) = false;
             if (!ddl_store(ddl, heir)) return false;
-        } else if (inheritance_count(&ddl->txn->names, heir, part, command->name) == 0 &&
-                   !drop_below(ddl, heir, part, command, true)) {
+        } else if (!oid_list_has(*losers, heir->oid) && !inherits_from_outside(ddl, heir, part, name, *losers) &&
+                   !list_losers(ddl, heir, part, name, true, losers)) {
             return false;
         }
     }
     return true;
 }
 
+/* Heirs go first, as their defaults may use a sequence that is dropped with the parent's column. */
 static bool drop_part(struct ddl *ddl, const struct relation *table, enum inherited_part part,
                       const PgQuery__AlterTableCmd *command, bool recurse)
 {
@@ -146,7 +154,12 @@ static bool drop_part(struct ddl *ddl, const struct relation *table, enum inheri
     if (!table_passes_on(table, part, command->name)) return alter_table_command(ddl, table, command, false);
     if (inheritance_count(&ddl->txn->names, table, part, command->name) != 0)
         return fail_inherited(ddl, table, part, command->name);
-    return lock_family(ddl, table, &family) && drop_below(ddl, table, part, command, recurse);
+    struct oid_list losers = {0};
+    if (!lock_family(ddl, table, &family) || !list_losers(ddl, table, part, command->name, recurse, &losers))
+        return false;
+    for (size_t i = losers.count; i-- > 0;)
+        if (!alter_each(ddl, (struct oid_list){&losers.items[i], 1}, command)) return false;
+    return true;
 }
 
 bool heirs_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command, bool recurse,
