@@ -51,6 +51,7 @@ struct target {
 
 static const char *last_name(const PgQuery__Node *node)
 {
+    if (node == NULL) return NULL;
     if (node->node_case == NODE(LIST)) return last_name(node->list->items[node->list->n_items - 1]);
     return node->node_case == NODE(STRING) ? node->string->sval : NULL;
 }
@@ -64,6 +65,7 @@ static struct target target_of_type(PgQuery__ObjectType type, const char *name)
     case OBJECT_TYPE(DOMCONSTRAINT): return (struct target){PART_CONSTRAINT, name};
     case OBJECT_TYPE(INDEX): return (struct target){PART_INDEX, name};
     case OBJECT_TYPE(TRIGGER): return (struct target){PART_TRIGGER, name};
+    case OBJECT_TYPE(STATISTIC_EXT): return (struct target){PART_STATISTICS, name};
     case OBJECT_TYPE(POLICY): return (struct target){PART_WHOLE, name, "policy"};
     default: return (struct target){PART_WHOLE, name};
     }
@@ -75,6 +77,14 @@ static struct target target_of(const PgQuery__Node *node)
     case NODE(RENAME_STMT): return target_of_type(node->rename_stmt->rename_type, node->rename_stmt->newname);
     case NODE(COMMENT_STMT): return target_of_type(node->comment_stmt->objtype, last_name(node->comment_stmt->object));
     case NODE(CREATE_TRIG_STMT): return (struct target){PART_TRIGGER, node->create_trig_stmt->trigname};
+    case NODE(ALTER_OWNER_STMT):
+        return target_of_type(node->alter_owner_stmt->object_type, last_name(node->alter_owner_stmt->object));
+    case NODE(ALTER_OBJECT_SCHEMA_STMT):
+        return target_of_type(node->alter_object_schema_stmt->object_type,
+                              last_name(node->alter_object_schema_stmt->object));
+    case NODE(ALTER_STATS_STMT):
+        return (struct target){PART_STATISTICS,
+                               last_name(node->alter_stats_stmt->defnames[node->alter_stats_stmt->n_defnames - 1])};
     case NODE(ALTER_POLICY_STMT): return (struct target){.type = "policy"};
     case NODE(ALTER_PUBLICATION_STMT): return (struct target){.type = "publication"};
     case NODE(ALTER_TABLE_STMT):
@@ -132,6 +142,7 @@ static void add_created(struct ddl_report *r, const struct difference *d)
     if (partition_parent_oid(d->new) != 0) return;
     add_new_parts(r, d, PART_INDEX, "CREATE INDEX");
     add_new_parts(r, d, PART_TRIGGER, "CREATE TRIGGER");
+    add_new_parts(r, d, PART_STATISTICS, "CREATE STATISTICS");
     bool has_foreign_key = false;
     for (size_t i = 0; i < d->new_parts.count; i++)
         has_foreign_key |= d->new_parts.items[i].constraint == CONSTRAINT_FOREIGN;
@@ -157,6 +168,9 @@ static void add_commands(struct ddl_report *r, struct differences all)
         return;
     case NODE(INDEX_STMT):
         if (all.count != 0) add_new_parts(r, &all.items[0], PART_INDEX, r->tag);
+        return;
+    case NODE(CREATE_STATS_STMT):
+        if (all.count != 0) add_new_parts(r, &all.items[0], PART_STATISTICS, r->tag);
         return;
     default: break;
     }

@@ -3,6 +3,7 @@
 #include "sql/system/object_parts.h"
 
 #include "sql/catalog/publication.h"
+#include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/addresses.h"
 #include "sql/system/collation_catalogs.h"
@@ -205,6 +206,13 @@ static void add_all(struct listing *l, const struct relation *object)
     for (size_t i = 0; i < object->trigger_count; i++)
         add(l, on_table(l, &whole, PART_TRIGGER, (struct address){OID_PG_TRIGGER, object->triggers[i].oid}, "trigger",
                         object->triggers[i].name));
+    for (size_t i = 0; i < object->statistics_count; i++) {
+        const struct statistics_object *statistics = &object->statistics[i];
+        part = named(l, (struct address){OID_PG_STATISTIC_EXT, statistics->oid}, "statistics object",
+                     statistics->namespace_oid, statistics->name);
+        part.kind = PART_STATISTICS;
+        add(l, part);
+    }
     for (size_t i = 0; object->published != NULL && i < object->published->member_count; i++)
         add_member(l, object, &object->published->members[i]);
 }

@@ -19,6 +19,7 @@ enum part_kind {
     PART_CONSTRAINT,
     PART_INDEX,
     PART_TRIGGER,
+    PART_STATISTICS,
     PART_MEMBER, /* of a publication */
 };
 
