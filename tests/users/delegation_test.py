@@ -36,6 +36,7 @@ def check_predefined_roles(root, bob):
     run(root, "REVOKE ALL ON q.late FROM pg_monitor")
     assert fails(bob, "TABLE q.late") == fails(bob, "DELETE FROM q.early") == "42501"
     assert fails(root, "GRANT SELECT ON q.late TO pg_monitor WITH GRANT OPTION") == "0A000"
+    assert fails(root, "CREATE POLICY p ON q.late TO pg_monitor USING (true)") == "0A000"
 
 
 def check_maintain(ann, bob):

@@ -69,6 +69,8 @@ static bool set_roles(struct ddl *ddl, struct relation *object, PgQuery__Node *c
             break;
         }
         const char *name = *role->rolename != 0 ? project_role_name(ddl->txn, role->rolename) : ddl->txn->names.user;
+        if (grantee_id(ddl->txn, name) > PREDEFINED_ROLE_IDS) /* pg_dump would not find it in pg_roles */
+            return sql_unsupported(ddl->err, "a policy for a predefined role");
         if (grantee_id(ddl->txn, name) == 0 && strcmp(name, ddl->txn->names.user) != 0)
             return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", name);
         *OBJECT_APPEND(object, policy->roles, policy->role_count) = object_text(object, name);
