@@ -27,6 +27,8 @@ ELEMENTS = {
     "date": ("date", lambda n: f"date '2000-01-01' + {n}", "'-infinity'", "'infinity'"),
     "tstz": ("timestamptz", lambda n: f"timestamptz '2000-01-01 00:00+00' + interval '{n} microseconds'",
              "'-infinity'", "'infinity'"),
+    "float": ("float8", lambda n: str(n / 7), "'-Infinity'", "'NaN'"),
+    "uuid": ("uuid", lambda n: f"'{2**127 + n * 2**73:032x}'", f"'{'0' * 32}'", f"'{'f' * 32}'"),
 }
 
 
@@ -60,6 +62,11 @@ def random_shape(kind):
             "polygon": f"polygon '({x},{y}),({x + width},{y}),({x},{y + height})'"}[kind]
 
 
+def random_cube():
+    low = [chance.randint(-6, 6) for _ in range(chance.randint(1, 3))]
+    return f"cube(ARRAY{low}::float8[], ARRAY{[x + chance.choice([-1, 1]) * length() for x in low]}::float8[])"
+
+
 def value(kind):
     if chance.random() < 0.02:
         return f"NULL::{kind}"
@@ -67,6 +74,8 @@ def value(kind):
         return f"{kind}({', '.join(random_range(kind[:-10]) for _ in range(chance.randrange(4)))})"
     if kind.endswith("range"):
         return random_range(kind[:-5])
+    if kind == "cube":
+        return random_cube()
     return random_address() if kind == "inet" else random_shape(kind)
 
 
@@ -75,6 +84,8 @@ def condition(kind, stored):
     other = chance.choice([value(kind), chance.choice(stored)])
     if kind == "inet":
         operators = "&& << <<= >> >>=".split() * 2 + OF_ORDER
+    elif kind == "cube":
+        operators = "&& @> <@ =".split()
     elif kind.endswith("range"):
         stem = kind.removesuffix("range").removesuffix("multi")
         operators, other = chance.choice([
@@ -200,17 +211,20 @@ def main():
     # The quick tier's one node loses no lock to a change of leaders, however busy the machine is.
     with Postgres() as peer, Cluster(sys.argv[1], by_tier(1, 3), aged=by_tier(False, True)) as cluster:
         postgres, cairn = connect(peer.port), connect(cluster.port)
-        agree(postgres, cairn, "CREATE EXTENSION btree_gist")
+        agree(postgres, cairn, """CREATE EXTENSION btree_gist; CREATE EXTENSION cube;
+            CREATE TYPE floatrange AS RANGE (subtype = float8); CREATE TYPE uuidrange AS RANGE (subtype = uuid)""")
         rows(cairn, "SET enable_seqscan = off")
         for case in [("int4range", "gist (room, v)"), ("int8range", "spgist (v)", True), ("numrange", "gist (v, room)"),
                      ("daterange", "brin (v)"), ("tstzrange", "gist (name, v) INCLUDE (room)"),
                      ("int4multirange", "gist (v)"), ("inet", "gist (v inet_ops)"), ("point", "spgist (v)"),
-                     ("box", "gist (room, v)"), ("circle", "gist (v)"), ("polygon", "gist (v)")]:
+                     ("box", "gist (room, v)"), ("circle", "gist (v)"), ("polygon", "gist (v)"), ("cube", "gist (v)"),
+                     ("floatrange", "gist (v)"), ("uuidmultirange", "gist (v)")]:
             compare_searches(postgres, cairn, *case)
         for case in [("tstzrange", "room WITH =, v WITH &&"), ("numrange", "room WITH <>, v WITH &&"),
                      ("daterange", "v WITH &&, w WITH &&"), ("int4range", "v WITH -|-"), ("circle", "v WITH &&"),
                      ("int8multirange", "v WITH &&, room WITH ="), ("inet", "v inet_ops WITH &&"),
-                     ("int4range", "(id % 9) WITH =, room WITH <>")]:
+                     ("int4range", "(id % 9) WITH =, room WITH <>"), ("cube", "v WITH &&"),
+                     ("floatrange", "room WITH =, v WITH &&")]:
             compare_exclusions(postgres, cairn, *case)
         check_changes_that_keep_the_entry(postgres, cairn)
         check_large_statements(postgres, cairn)
