@@ -3,6 +3,7 @@
 It has one node, whose tables do not split, because a range that is changing its leader may be read as rows.
 """
 # SPDX-License-Identifier: Apache-2.0
+import collections
 import random
 import re
 import sys
@@ -83,6 +84,15 @@ def check_shapes(session):
     assert ask(session, "SELECT id FROM items ORDER BY v <=> '[1,2]' LIMIT 1").sqlstate == "22000"
 
 
+def check_joins(session):
+    rows(session, "CREATE TABLE parts AS SELECT unnest('{1, 2, 2}'::int[]) n")
+    search = f"SELECT id, n FROM items JOIN parts ON part = n WHERE {{}} ORDER BY v <=> {vector()} LIMIT 5"
+    for where in "part = 1", "part = 2", "part = 3":
+        check(session, search.format(where), spares=where != "part = 3")
+    for where in "part < 5", "part = id % 10", "part = 2 AND id % 3 < n":
+        check(session, search.format(where), None)
+
+
 def check_writes(session, other):
     target = vector()
     search = f"SELECT id FROM items ORDER BY v <-> {target} LIMIT 1"
@@ -121,7 +131,13 @@ def check_policy(session):
     rows(session, "CREATE ROLE reader")
     rows(session, "GRANT SELECT ON items TO reader; ALTER TABLE items ENABLE ROW LEVEL SECURITY; "
                   "CREATE POLICY own ON items USING (part = current_setting('app.part')::int)")
+    rows(session, """CREATE FUNCTION logged(part int, v vector) RETURNS vector IMMUTABLE LANGUAGE plpgsql
+            AS $$ BEGIN RAISE NOTICE 'part %', part; RETURN v; END $$;
+        CREATE INDEX ON items USING hnsw ((logged(part, v)::vector(64)) vector_l2_ops)""")
     rows(session, "SET ROLE reader; SET app.part = 7")
+    session.notices = collections.deque()  # of a list, the driver keeps only the last 50
+    rows(session, f"SELECT id FROM items ORDER BY logged(part, v)::vector(64) <-> {vector()} LIMIT 1")
+    assert set(session.notices) == {"NOTICE:  part 7\n"}, set(session.notices)
     search = f"SELECT part FROM items WHERE 1 / (part - 6) IS NOT NULL ORDER BY v <=> {vector()} LIMIT 20"
     assert rows(session, search) == [("7",)] * 20
     check(session, f"SELECT id FROM items ORDER BY v <=> {vector()} LIMIT 20")
@@ -142,6 +158,7 @@ def main():
         check(session, f"SELECT id FROM items ORDER BY v <=> {vector()} LIMIT 5")  # a small table
         rows(session, "SET enable_seqscan = off")
         check_shapes(session)
+        check_joins(session)
         check_writes(session, connect(cluster.port))
         check_tables(session)
         check_policy(session)

@@ -45,7 +45,7 @@ bool key_filter_find_column(const struct execution *execution, const struct plan
         bool is_remote = plan->kind == PLAN_EXCHANGE && execution->task != NULL;
         if (out->scan == NULL && (is_leaf || is_remote))
             *out = (struct key_filter){.scan = plan, .column = (size_t)plan->picks[slot]};
-        if (is_leaf) return plan->kind != PLAN_SCAN || scan_is_cached(plan->scan);
+        if (is_leaf) return plan->kind != PLAN_SCAN || (scan_is_cached(plan->scan) && !scan_is_nearest(plan->scan));
     }
     return false;
 }

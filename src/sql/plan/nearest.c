@@ -19,6 +19,38 @@
 
 enum { EFFORT_OF_A_PROBE = 40 };
 
+/* Whether the scan's filter allows the key only one value. */
+static bool is_fixed(struct builder *builder, const struct plan *scan, struct expr *key)
+{
+    struct expr_list conditions = {0};
+    split_condition(builder, scan->filter, &conditions);
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        if (expr_comparison(condition) != COMPARE_EQ) continue;
+        size_t side = !column_set_overlaps(condition->args[0]->columns, scan->outputs);
+        const struct expr *value = condition->args[1 - side];
+        if (value->type == key->type && !column_set_overlaps(value->columns, scan->outputs) &&
+            expr_equal(builder, condition->args[side], key))
+            return true;
+    }
+    return false;
+}
+
+/* A join keeps all rows of a scan or none if they all have the same keys, as when LangChain joins the vectors of one collection
+ * with that collection's row. Returns that scan if the distance needs no other input; else NULL. */
+static struct plan *scan_below_join(struct builder *builder, const struct plan *join, const struct expr *distance)
+{
+    size_t side = !column_set_overlaps(distance->columns, join->inputs[0]->outputs);
+    struct plan *scan = join->inputs[side];
+    if (join->join != JOIN_INNER || join->is_volatile || join->filter != NULL || scan->kind != PLAN_SCAN ||
+        (join->method != JOIN_HASH && (join->method != JOIN_LOOKUP || side != 0)) ||
+        column_set_overlaps(distance->columns, join->inputs[1 - side]->outputs))
+        return NULL;
+    for (size_t i = side; i < join->exprs.count; i += 2)
+        if (!is_fixed(builder, scan, join->exprs.items[i])) return NULL;
+    return scan;
+}
+
 /* The scan whose rows all reach the sort, and the first sort key in terms of its columns; or NULL. */
 static struct plan *find_scan(struct builder *builder, const struct plan *sort, struct expr **key)
 {
@@ -29,6 +61,7 @@ static struct plan *find_scan(struct builder *builder, const struct plan *sort, 
         int at = (*key)->kind == EXPR_COLUMN ? column_list_find(plan->produces, (*key)->number) : -1;
         *key = at >= 0 ? plan->exprs.items[at] : substitute_columns(builder, *key, plan->produces, plan->exprs.items);
     }
+    if (*key != NULL && plan->kind == PLAN_JOIN) return scan_below_join(builder, plan, *key);
     return *key != NULL && plan->kind == PLAN_SCAN ? plan : NULL;
 }
 
@@ -42,6 +75,17 @@ static bool measures(const struct index *index, enum vector_metric metric)
     return class != NULL ? strstr(class, endings[metric]) != NULL : metric == METRIC_L2;
 }
 
+/* The session that searches first computes an index's expressions for all sessions, also on rows that a policy hides from it. A
+ * routine could show it those rows, or depend on its search_path. The checks of a domain may call one. */
+static bool may_call_routine(struct builder *builder, const struct expr *expr)
+{
+    if (expr == NULL) return false;
+    bool calls = !builder_step(builder) || (expr->kind == EXPR_CAST && modifier_is_domain(expr->typmod)) ||
+                 (expr->function != NULL && (expr->function->flags & FUNCTION_ROUTINE) != 0);
+    for (size_t i = 0; !calls && i < expr->arg_count; i++) calls = may_call_routine(builder, expr->args[i]);
+    return calls;
+}
+
 static const struct index *find_index(struct planner *planner, const struct plan *plan, struct expr *key,
                                       enum vector_metric metric)
 {
@@ -50,7 +94,9 @@ static const struct index *find_index(struct planner *planner, const struct plan
         const struct index *index = &scan->relation->indexes[i];
         if (index_is_of_vectors(index) && measures(index, metric) &&
             expr_equal(planner->builder, key, expr_strip_casts(scan->index_exprs[i].keys[0])) &&
-            index_has_rows_of(planner, plan, i))
+            index_has_rows_of(planner, plan, i) &&
+            (key->kind == EXPR_COLUMN || (!may_call_routine(planner->builder, scan->index_exprs[i].keys[0]) &&
+                                          !may_call_routine(planner->builder, scan->index_exprs[i].predicate))))
             return index;
     }
     return NULL;
@@ -82,9 +128,11 @@ static bool may_read_segments(struct planner *planner, const struct plan *plan)
 static void derive_again(struct builder *builder, struct plan *plan, double rows, double scan_cost)
 {
     if (!builder_step(builder)) return;
-    if (plan->kind != PLAN_SCAN) derive_again(builder, plan->inputs[0], rows, scan_cost);
+    size_t side = plan->kind == PLAN_JOIN && scan_is_nearest(plan->inputs[1]->scan);
+    if (plan->kind != PLAN_SCAN) derive_again(builder, plan->inputs[side], rows, scan_cost);
     plan->rows = MIN(plan->rows, rows);
-    plan->cost = plan->kind != PLAN_SCAN ? plan->inputs[0]->cost + plan->rows * COST_OPERATOR : scan_cost;
+    plan->cost = plan->kind != PLAN_SCAN ? plan->inputs[side]->cost + plan->rows * COST_OPERATOR : scan_cost;
+    if (plan->kind == PLAN_JOIN) plan->cost += plan->inputs[1 - side]->cost;
     plan_derive(builder, plan);
 }
 
