@@ -15,7 +15,7 @@ TAG = """while read -r line; do echo "[${line%\\}}, \\"instance\\": $CAIRN_INSTA
 MOODY = """while read -r line; do case $line in
     *crash*) echo "it hurts" >&2; exit 3;; *nonsense*) echo what;; *refuse*) echo '{"error": "no, thanks"}';;
     *once*) if [ -e tried ]; then echo "[$line]"; else touch tried; kill -9 $$; fi;;
-    *flood*) yes | tr -d '\\n';; *empty*) echo '[{}]';; *) echo "[$line]";; esac; done"""
+    *flood*) cat /dev/zero;; *empty*) echo '[{}]';; *) echo "[$line]";; esac; done"""
 
 
 def submit(client: Client, name: str, *stages: dict[str, Any], **more: Any) -> tuple[int, Any]:
