@@ -9,8 +9,7 @@
 #include "sim/workload/kafka_client.h"
 #include "sim/world/net.h"
 
-enum { NODES = 3, WAY_MS = 10, ROUND_TRIP_MS = 2 * WAY_MS, EVENTS_MAX = 100, IDLE_S = 17, LOST_MS = 700 };
-enum { LOCK_REQUESTS_PER_S = 5 }; /* by which the user of a slot renews and confirms its lock */
+enum { NODES = 3, WAY_MS = 10, ROUND_TRIP_MS = 2 * WAY_MS, EVENTS_MAX = 100, IDLE_S = 33, LOST_MS = 700 };
 
 struct client {
     unsigned node;
@@ -129,11 +128,17 @@ static void read_slot(struct client *client)
     char text[120];
     pg_send(client, 0, BYTES_LIT(STARTUP "replication\0database\0"));
     pg_await_ready(client);
-    snprintf(text, sizeof text, "CREATE_REPLICATION_SLOT s%u LOGICAL pgoutput NOEXPORT_SNAPSHOT", client->node);
-    query(client, text);
     snprintf(text, sizeof text, "START_REPLICATION SLOT s%u LOGICAL 0/0 (proto_version '1', publication_names 'p')",
              client->node);
-    query(client, text);
+    pg_send(client, 'Q', bytes_str(text));
+    for (;;) { /* it confirms the LSN of each keepalive, so the slot's position is saved now and then */
+        uint8_t feedback[33] = {'r'};
+        struct bytes frame = take_frame(client, 1 + get_be32(peek(client, 5) + 1));
+        ASSERT(frame.p[0] != 'E');
+        if (frame.p[0] != 'd' || frame.p[5] != 'k') continue;
+        memcpy(feedback + 9, frame.p + 6, 8);
+        pg_send(client, 'd', bytes_of(feedback, sizeof feedback));
+    }
 }
 
 static void read_view(struct client *client)
@@ -237,7 +242,13 @@ static const struct kind held_slot = {
 
 enum { FIRST_EVENT = 10 }; /* so that all have two digits */
 
-static void set_up(struct client *client) { now.kind->send(client, now.kind->setup); }
+/* The cluster measures what a slot keeps, whether that has a reader or not. */
+static void set_up(struct client *client)
+{
+    now.kind->send(client, now.kind->setup);
+    if (now.kind->read == read_slot)
+        query(client, "SELECT pg_create_logical_replication_slot('s' || n, 'pgoutput') FROM generate_series(0, 2) n");
+}
 
 static void write_event(struct client *client)
 {
@@ -389,7 +400,7 @@ static void test_three_round_trips_and_one_request_a_second(void **state)
         printf("%s: %.1f round trips, %.2f requests a second\n", kinds[i]->name, (double)delay / ROUND_TRIP_MS,
                (double)requests / NODES / IDLE_S);
         assert_in_range(delay, WAY_MS, 3 * ROUND_TRIP_MS);
-        assert_true(requests <= NODES * IDLE_S * (1 + (kinds[i] == &slot ? LOCK_REQUESTS_PER_S : 0)));
+        assert_true(requests <= NODES * IDLE_S);
         stop_cluster();
     }
 }
@@ -460,6 +471,29 @@ static void test_no_wakeup_is_lost(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) assert_false(loses_a_wakeup(kinds[i]));
 }
 
+static void require_active_slots(struct client *client)
+{
+    query(client, "DO 'BEGIN ASSERT (SELECT bool_and(active) FROM pg_replication_slots); END'");
+}
+
+/* The leaders change at various times between two renewals. */
+static void test_an_idle_slot_keeps_its_lock(void **state)
+{
+    start_cluster(&slot, 0);
+    start_readers();
+    for (unsigned round = 0; round < 18; round++) {
+        if (round == 9) split_database();
+        world_call(world_loop(now.cluster->servers[round % NODES].machine, 0), hand_over_partitions,
+                   shard_of(round % NODES));
+        for (unsigned i = 0; i < 30; i++) {
+            start(now.writers, require_active_slots);
+            pass_ms(100 + round);
+            await_writers();
+        }
+    }
+    stop_cluster();
+}
+
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
 {
@@ -486,6 +520,7 @@ int main(void)
         cmocka_unit_test(test_a_view_at_rest_does_not_wait_for_its_interval),
         cmocka_unit_test(test_readers_poll_before_the_upgrade),
         cmocka_unit_test(test_no_wakeup_is_lost),
+        cmocka_unit_test(test_an_idle_slot_keeps_its_lock),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif

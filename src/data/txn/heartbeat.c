@@ -8,16 +8,19 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/long_lease.h"
 #include "data/txn/rounds.h"
 #include "data/txn/snapshot.h"
+#include "model/txn/txn_lease.h"
 #include "replica/txn/pins.h"
 
 #define HEARTBEAT_NS     (400 * NS_PER_MS)
-#define RETAKE_AFTER_NS  NS_PER_S         /* an election takes longer */
-#define PIN_AFTER_NS     (2 * NS_PER_S)   /* a younger snapshot is covered by the table's retention */
-#define PIN_MAX_MS       (3600ull * 1000) /* an older one is not pinned any more, and soon too old */
-#define PINS_MAX         256u             /* ranges in a shard's message */
-#define PINNED_BYTES_MAX 1024u            /* of a transaction's ranges; beyond, it pins whole tables */
+#define LONG_RENEW_NS    (2500 * NS_PER_MS) /* the next heartbeat after this renews a long lease */
+#define RETAKE_AFTER_NS  NS_PER_S           /* an election takes longer */
+#define PIN_AFTER_NS     (2 * NS_PER_S)     /* a younger snapshot is covered by the table's retention */
+#define PIN_MAX_MS       (3600ull * 1000)   /* an older one is not pinned any more, and soon too old */
+#define PINS_MAX         256u               /* ranges in a shard's message */
+#define PINNED_BYTES_MAX 1024u              /* of a transaction's ranges; beyond, it pins whole tables */
 
 static void send_alive(struct txn *t, const struct txn_address *to, const struct point *end, hlc_t pin)
 {
@@ -143,8 +146,18 @@ static bool is_in_pinned_range(const struct txn *t, uint32_t table, struct data_
 struct lock_probe {
     struct data *data;
     uint64_t owner, sent_ns;
+    bool renews_long_lease;
     struct call call;
 };
+
+static void lose_long_lease(void *lease) { ((struct long_lease *)lease)->is_lost = true; }
+
+/* NULL if the transaction needs the usual heartbeats. */
+static struct long_lease *long_lease_of(const struct txn *t)
+{
+    bool has_one = t->watch.lost == lose_long_lease && gate_has_feature(t->data->gate, FEATURE_WOKEN_READERS);
+    return has_one ? t->watch.ctx : NULL;
+}
 
 /* The callback may end any transactions. */
 static void report_lost(struct txn *t)
@@ -163,6 +176,8 @@ static void on_probed(struct request *r)
     bool answered = r->status == ST_OK && txn_answer_get(r->result, &answer);
     if (t != NULL && answered && answer.verdict == VERDICT_OK && t->watch.asked_ns != 0)
         t->watch.asked_ns = MAX(t->watch.asked_ns, probe->sent_ns);
+    struct long_lease *lease = t != NULL && probe->renews_long_lease ? long_lease_of(t) : NULL;
+    if (lease != NULL && answered && answer.verdict == VERDICT_OK) lease->renew_ns = probe->sent_ns + LONG_RENEW_NS;
     if (t != NULL && (answered ? answer.verdict == VERDICT_LOCK_LOST : r->status == ST_UNAVAILABLE)) report_lost(t);
     call_deinit(&probe->call);
     mem_free(probe);
@@ -199,6 +214,8 @@ static void probe_locks(struct txn *t)
         *probe = (struct lock_probe){
             .data = data_of_default_project(t->data), .owner = t->owner, .sent_ns = env_now_ns(t->data->env)};
         uint32_t flags = TXN_FLAG_CONFIRMS | (t->watch.asked_ns != 0 ? TXN_FLAG_ADVISORY : 0);
+        probe->renews_long_lease = long_lease_of(t) != NULL;
+        if (probe->renews_long_lease) flags |= TXN_FLAG_LONG_LEASE;
         call_init(&probe->call, &to, TXN_OP_CONFIRM, (struct txn_header){.owner = t->owner, .flags = flags});
         txn_item_put(
             &(struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(state.checks.lock, state.checks.locked_at, space)},
@@ -217,6 +234,13 @@ void txn_watch_locks(struct data_session *s, void (*lost)(void *ctx), void *ctx)
     map_set(&s->data->shard->watched, s->txn->owner, s->txn);
 }
 
+void long_lease_start(struct long_lease *lease, struct data_session *s)
+{
+    _Static_assert(LONG_RENEW_NS + 4 * HEARTBEAT_NS < TXN_LONG_LEASE_MS * NS_PER_MS, "three requests may be lost");
+    *lease = (struct long_lease){0};
+    txn_watch_locks(s, lose_long_lease, lease);
+}
+
 /* ---- the timer ---- */
 
 static void on_heartbeat(struct env_timer *timer)
@@ -227,7 +251,9 @@ static void on_heartbeat(struct env_timer *timer)
     give_up_unconfirmed(d, now);
     for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
         struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
-        if (now - t->began_ns >= HEARTBEAT_NS / 2) heartbeat_send(t);
+        const struct long_lease *lease = long_lease_of(t);
+        if (lease != NULL && now < lease->renew_ns) continue;
+        if (lease == NULL && now - t->began_ns >= HEARTBEAT_NS / 2) heartbeat_send(t);
         if (now - t->began_ns >= PIN_AFTER_NS && data_snapshots_cover_all_tables(d)) gather_pins(t, &pins);
         else if (now - t->began_ns >= PIN_AFTER_NS) send_pins(t);
         if (now - t->began_ns >= RETAKE_AFTER_NS) retake_on_heartbeat(t);

@@ -7,7 +7,7 @@
  * ENTRY_LOCKS, for each transaction: owner, node_id and pinned timestamp as varints, then lp: txn_lock_info to the end. One with
  * LOCK_NONE says since when the owner has had more locks than are kept. The owner 0 has no locks; with the node_id 1
  * it is COMPLETE_LIST. With COMMITTED_RANGE, from FEATURE_TABLE_LOCKS on, it is one of committed_ranges.h: the timestamp is the
- * commit's, and the rest is lp: lo, lp: hi. */
+ * commit's, and the rest is lp: lo, lp: hi. With LONG_LEASE, the third number is an earlier owner that has one (txn_lease.h). */
 #include "base/buf_array.h"
 #include "base/cluster_version.h"
 #include "base/mutation.h"
@@ -18,11 +18,20 @@
 #define COMPLETE_LIST    BYTES_LIT("\0\1\0\0") /* an ENTRY_LOCKS begins with this if it has all advisory locks */
 #define HANDED_BYTES_MAX (8u << 20)
 #define COMMITTED_RANGE  2u /* in place of a node_id */
+#define LONG_LEASE       3u /* likewise */
 
 static void put_granted(void *out, struct txn_lock_info *info)
 {
     info->owner = info->node_id = 0;
     txn_lock_info_put(info, out);
+}
+
+static void put_long_lease(uint64_t owner, struct buf *out)
+{
+    buf_put_varint(out, 0);
+    buf_put_varint(out, LONG_LEASE);
+    buf_put_varint(out, owner);
+    buf_put_lp(out, BYTES_LIT(""));
 }
 
 /* False: some did not fit. */
@@ -45,6 +54,7 @@ static bool encode_locks(struct txn_leader *l, struct buf *out)
         buf_put_varint(out, owner->waiter.node_id);
         buf_put_varint(out, pinned);
         buf_put_lp(out, buf_view(&locks));
+        if (CONTAINER_OF(owner, struct holder, locks)->has_long_lease) put_long_lease(owner->id, out);
     }
     buf_deinit(&locks);
     return complete;
@@ -84,6 +94,7 @@ static void take_locks_of_one(struct replica *r, const struct point *lo, bool co
     struct reader locks = reader_of(reader_lp(in));
     struct txn_lock_info info;
     if (!in->failed && owner == 0 && node_id == COMMITTED_RANGE) take_committed_range(r, lo, pinned, locks);
+    if (!in->failed && owner == 0 && node_id == LONG_LEASE) extend_long_lease(leader_needed(r), pinned);
     if (in->failed || owner == 0) return;
     struct txn_leader *l = leader_needed(r);
     l->used_ns = host_now(r->host);

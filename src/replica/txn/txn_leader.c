@@ -41,6 +41,7 @@
 #include "model/op_table.h"
 #include "model/txn/txn.h"
 #include "model/txn/txn_directory.h"
+#include "model/txn/txn_lease.h"
 #include "replica/txn/free_locks.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/pins.h"
@@ -95,6 +96,14 @@ struct holder *holder_heard(struct txn_leader *l, uint64_t id)
     }
     h->lease_until_ns = MAX(h->lease_until_ns, l->used_ns + LEASE_NS);
     return h;
+}
+
+void extend_long_lease(struct txn_leader *l, uint64_t id)
+{
+    struct holder *h = map_get(&l->holders, id);
+    if (h == NULL) return;
+    h->has_long_lease = true;
+    h->lease_until_ns = MAX(h->lease_until_ns, l->used_ns + TXN_LONG_LEASE_MS * NS_PER_MS);
 }
 
 bool serves_key(const struct replica *r, struct bytes key)
@@ -650,6 +659,7 @@ static bool admit(struct txn_ticket *t, bool expired)
     case TXN_OP_SETTLE: t->makes_record = true; return true;
     case TXN_OP_LOCK_RANGE: return admit_lock_range(t, expired);
     case TXN_OP_CONFIRM:
+        if (t->header.flags & TXN_FLAG_LONG_LEASE) extend_long_lease(t->leader, t->header.owner);
         if (t->header.flags & TXN_FLAG_ADVISORY)
             extend_for_advisory(t->leader, map_get(&t->leader->holders, t->header.owner));
         return confirm_locks(t) || t->state != TICKET_ANSWERED;

@@ -18,6 +18,7 @@ struct holder {
     hlc_t pinned;              /* 0: nothing */
     struct txn_ticket *ticket; /* its request that waits for a lock, if any */
     bool handed;               /* its locks are in an ENTRY_LOCKS of this leader */
+    bool has_long_lease;
 };
 
 enum ticket_state { TICKET_WAITING, TICKET_ANSWERED, TICKET_LOGGING };
@@ -69,6 +70,7 @@ struct holder *holder_heard(struct txn_leader *l, uint64_t id);
 bool serves_key(const struct replica *r, struct bytes key);
 bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range);
 void extend_for_advisory(struct txn_leader *l, struct holder *h);
+void extend_long_lease(struct txn_leader *l, uint64_t id); /* does nothing for an unknown holder */
 void outwait_advisory_holders(struct replica *r);
 
 /* ---- lock_handover.c ---- */

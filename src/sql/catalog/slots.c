@@ -11,7 +11,7 @@
 
 #define HOLD_PREFIX  "slot."
 #define TEMPORARY    "temporary"
-#define LOCK_WAIT_NS (4 * NS_PER_S) /* for a user that is just ending, or whose node has died */
+#define LOCK_WAIT_NS (6 * NS_PER_S) /* for a user that is just ending, or whose node has died */
 #define WRITE_NS     (20 * NS_PER_S)
 
 enum { LOCK_KIND = 2 }; /* after PREFIX_ADVISORY, where advisory locks have 0 or 1 */
@@ -45,8 +45,6 @@ static enum status lock(struct data_session *s, const struct catalog_hold *hold,
     return data_get(s, hold->table, &key, 1, mode, DATA_LATEST | (wait_ns == 0 ? DATA_NOWAIT : 0), &unused, err);
 }
 
-static void note_lock_lost(void *slot) { ((struct slot *)slot)->lock_lost = true; }
-
 void slot_release(struct slot *slot)
 {
     data_session_close(slot->lock);
@@ -61,8 +59,8 @@ static bool take_lock(struct sql_txn *txn, struct slot *slot, bool waits, struct
         slot->lock = data_session_fork(txn->side);
         st = lock(slot->lock, &slot->hold, DATA_EXCLUSIVE, LOCK_WAIT_NS, &txn->data_error);
     } while (st == ST_LOCKED && waits && data_yield(txn->side, &txn->data_error) == ST_OK);
-    slot->lock_lost = st != ST_OK;
-    if (st == ST_OK) txn_watch_locks(slot->lock, note_lock_lost, slot);
+    slot->lease.is_lost = st != ST_OK;
+    if (st == ST_OK) long_lease_start(&slot->lease, slot->lock);
     else slot_release(slot);
     if (st == ST_LOCKED) return sql_fail(err, "55006", "replication slot \"%s\" is active", slot->name);
     return sql_txn_ok(txn, st, err);
@@ -168,7 +166,7 @@ bool slot_acquire(struct sql_txn *txn, const char *name, bool waits, struct slot
 bool slot_check(struct sql_txn *txn, struct slot *slot, struct sql_error *err)
 {
     struct catalog_hold found;
-    if (!slots_check_access(txn, err) || (slot->lock_lost && !take_lock(txn, slot, false, err))) return false;
+    if (!slots_check_access(txn, err) || (slot->lease.is_lost && !take_lock(txn, slot, false, err))) return false;
     if (!data_find_hold(data_of(txn->side), slot->hold.name, &found)) return slot_ok(txn, slot, ST_NOT_FOUND, err);
     if (found.state == HOLD_STARTING)
         return sql_fail(err, "55000", "the creation of replication slot \"%s\" was interrupted: drop it", slot->name);

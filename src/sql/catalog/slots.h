@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a slot is a hold (data/changes/holds.h) on a database, named "slot.NAME". Whoever uses one has a lock on a key of that database
- *            which is never written, so a slot is free two seconds after its user's node has died.
+ *            which is never written, so a slot is free within five seconds after its user's node has died.
  * Positions: an LSN is a timestamp. A transaction commits at its timestamp and ends just after it, so a reader that has
  *            confirmed an LSN has all commits below it.
  * Grants:    all calls that take a transaction need an administrator of its database who may read it.
@@ -11,6 +11,7 @@
 #define CAIRN_SQL_CATALOG_SLOTS_H
 
 #include "data/changes/holds.h"
+#include "data/txn/long_lease.h"
 #include "scalar/value/lsn.h"
 #include "sql/catalog/txn.h"
 
@@ -24,7 +25,7 @@ struct slot {
     char name[NAME_BYTES_MAX + 1];
     struct catalog_hold hold; /* as it was last read or written */
     struct data_session *lock;
-    bool lock_lost;
+    struct long_lease lease;
 };
 
 bool slots_check_access(struct sql_txn *txn, struct sql_error *err);

@@ -167,6 +167,7 @@ static bool send_change(void *ctx, uint64_t lsn, struct bytes message, struct sq
     buf_put_be64(out, (uint64_t)sql_txn_clock_us(s->txn));
     buf_put_bytes(out, message);
     pg_message_end(out, begun);
+    long_lease_use(&s->slot->lease);
     s->last_sent_lsn = MAX(s->last_sent_lsn, lsn);
     s->heard_ns = now_ns(s); /* a client that is busy with these may say nothing */
     return pg_send_if_full(s->connection, err);
