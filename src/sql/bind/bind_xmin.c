@@ -14,21 +14,55 @@ static bool is_comparison(const char *name)
     return false;
 }
 
+static const PgQuery__Node *without_casts(const PgQuery__Node *node)
+{
+    while (NODE_IS(node, TYPE_CAST)) node = node->type_cast->arg;
+    return node;
+}
+
+static bool is_system_xmin(struct binder *binder, const PgQuery__Node *column)
+{
+    if (!NODE_IS(column, COLUMN_REF) || column->column_ref->n_fields > NAME_PARTS_MAX) return false;
+    const PgQuery__Node *last = column->column_ref->fields[column->column_ref->n_fields - 1];
+    if (!NODE_IS(last, STRING) || strcmp(last->string->sval, "xmin") != 0) return false;
+    const struct expr *bound = bind_expr(binder, column);
+    while (bound != NULL && bound->kind == EXPR_CAST) bound = bound->args[0];
+    return bound != NULL && bound->kind == EXPR_CALL && strcmp(bound->function->name, "pg_row_version") == 0;
+}
+
 /* The reference to the system column, if the node casts that to a number. */
 static const PgQuery__Node *xmin_as_number(struct binder *binder, const PgQuery__Node *node)
 {
     if (!NODE_IS(node, TYPE_CAST) || !NODE_IS(node->type_cast->arg, TYPE_CAST)) return NULL;
     const PgQuery__Node *column = node->type_cast->arg->type_cast->arg;
-    if (!NODE_IS(column, COLUMN_REF) || column->column_ref->n_fields > NAME_PARTS_MAX) return NULL;
-    const PgQuery__Node *last = column->column_ref->fields[column->column_ref->n_fields - 1];
-    if (!NODE_IS(last, STRING) || strcmp(last->string->sval, "xmin") != 0) return NULL;
-    const struct expr *bound = bind_expr(binder, node->type_cast->arg);
     uint32_t type;
     int32_t typmod;
-    if (bound == NULL || !bind_type(binder, node->type_cast->type_name, &type, &typmod)) return NULL;
-    while (bound->kind == EXPR_CAST) bound = bound->args[0];
-    bool is_system_column = bound->kind == EXPR_CALL && strcmp(bound->function->name, "pg_row_version") == 0;
-    return is_system_column && type_category(type) == 'N' ? column : NULL;
+    if (!is_system_xmin(binder, column) || !bind_type(binder, node->type_cast->type_name, &type, &typmod)) return NULL;
+    return type_category(type) == 'N' ? column : NULL;
+}
+
+/* Such as pg_current_xact_id()::xid, xid(pg_current_xact_id()) or (txid_current() % 4294967296)::text. */
+static bool is_made_of_own_id(const PgQuery__Node *node)
+{
+    node = without_casts(node);
+    if (NODE_IS(node, A_EXPR)) return node->a_expr->lexpr != NULL && is_made_of_own_id(node->a_expr->lexpr);
+    if (!NODE_IS(node, FUNC_CALL)) return false;
+    const PgQuery__FuncCall *call = node->func_call;
+    if (call->n_args != 0) return is_made_of_own_id(call->args[0]);
+    const char *name = node_string(call->funcname[call->n_funcname - 1]);
+    return strcmp(name, "pg_current_xact_id") == 0 || strcmp(name, "pg_current_xact_id_if_assigned") == 0 ||
+           strcmp(name, "txid_current") == 0 || strcmp(name, "txid_current_if_assigned") == 0;
+}
+
+/* As an xid or as text, xmin is a hash of the row, which would never equal the id. */
+static bool refuse_hash_beside_id(struct binder *binder, const PgQuery__AExpr *syntax, struct expr **out)
+{
+    if (!(is_system_xmin(binder, without_casts(syntax->lexpr)) && is_made_of_own_id(syntax->rexpr)) &&
+        !(is_system_xmin(binder, without_casts(syntax->rexpr)) && is_made_of_own_id(syntax->lexpr)))
+        return false;
+    *out = bind_unsupported(binder, syntax->location, "this comparison of xmin with a transaction's id");
+    (void)sql_hint(binder->builder->error, "Compare xmin::text::bigint with txid_current().");
+    return true;
 }
 
 /* The key of the same row. NULL, with an error, if a variable or a column has taken the name ctid. */
@@ -63,7 +97,7 @@ bool bind_xmin_comparison(struct binder *binder, const char *name, const PgQuery
         return false;
     const PgQuery__Node *left = xmin_as_number(binder, syntax->lexpr);
     const PgQuery__Node *xmin = left != NULL ? left : xmin_as_number(binder, syntax->rexpr);
-    if (xmin == NULL) return false;
+    if (xmin == NULL) return refuse_hash_beside_id(binder, syntax, out);
     struct expr *key = bind_key_beside(binder, xmin);
     struct expr *id = bind_require(binder, bind_expr(binder, left != NULL ? syntax->rexpr : syntax->lexpr), TYPE_INT8,
                                    "a comparison with xmin");

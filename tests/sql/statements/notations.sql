@@ -23,3 +23,5 @@ SELECT xmin FROM versions;
 SELECT count(xmin) FROM pg_class WHERE oid = 'people'::regclass;
 -- refused
 SELECT xmin::text::bigint FROM people;
+SELECT id FROM people WHERE xmin = pg_current_xact_id()::xid;
+SELECT id FROM people p WHERE (txid_current() % 4294967296)::text = p.xmin::text;
