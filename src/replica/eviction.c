@@ -153,6 +153,15 @@ static struct round *round_new(struct replica *r)
     return mem_copy(&(struct round){.replica = r}, sizeof(struct round));
 }
 
+/* With pauses between its rounds, one partition would evict more slowly than pipelines can fill it. */
+static void hurry_if_behind(struct replica *r)
+{
+    const struct table_definition *d = definition_of(r);
+    if (r->dropped || d == NULL || excess_keys(r, d, cache_of(r)) < SAMPLE_MAX) return;
+    r->sweep_ns = MIN(r->sweep_ns, host_now(r->host));
+    host_wake(r);
+}
+
 static void on_evicted(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
     struct round *round = CONTAINER_OF(q, struct round, request);
@@ -160,6 +169,7 @@ static void on_evicted(struct replica_request *q, enum status st, bool maybe, st
     struct reader r = reader_of(result);
     for (struct result key; st == ST_OK && options->key_removed != NULL && result_next(&r, &key);)
         if (key.tag == 'b') options->key_removed(options->ctx, round->replica->table, key.bytes, KEY_EVICTED);
+    if (st == ST_OK) hurry_if_behind(round->replica);
     round_end(round);
 }
 

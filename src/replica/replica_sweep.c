@@ -40,6 +40,7 @@ struct sweep {
     struct replica_request request;
     struct replica *replica;
     struct buf op;
+    unsigned looks_left; /* of a look: how many may follow it at once, while each finds much */
 };
 
 static void proposed(struct replica_request *q, enum status st, bool maybe, struct bytes result)
@@ -53,8 +54,9 @@ static void proposed(struct replica_request *q, enum status st, bool maybe, stru
     mem_free(s);
 }
 
-static bool submit(struct replica *r, const struct op *op,
-                   void (*done)(struct replica_request *q, enum status st, bool maybe, struct bytes result))
+/* NULL: it was refused. */
+static struct sweep *submit(struct replica *r, const struct op *op,
+                            void (*done)(struct replica_request *q, enum status st, bool maybe, struct bytes result))
 {
     struct sweep *s = mem_zalloc(sizeof *s);
     op_encode(op, &s->op);
@@ -66,11 +68,11 @@ static bool submit(struct replica *r, const struct op *op,
                                           .done = done};
     if (replica_submit(r, &s->request) == ST_OK) {
         r->sweeps++;
-        return true;
+        return s;
     }
     buf_deinit(&s->op);
     mem_free(s);
-    return false;
+    return NULL;
 }
 
 static void propose(struct replica *r, uint16_t opcode, struct bytes body)
@@ -110,50 +112,101 @@ static struct point *sweep_position(struct replica *r, uint16_t opcode)
     return opcode == KV_GARBAGE_FIND ? &r->sweep_at->garbage : &r->sweep_at->expired;
 }
 
+/* A look gets through a few hundred slots. An automatic table has all slots in one partition, which must therefore look as often as
+ * the usual number of partitions would together. */
+static unsigned looks_per_interval(const struct replica *r)
+{
+    const struct catalog *catalog = r->host->catalog;
+    const struct catalog_table *table = catalog != NULL ? catalog_table_of_rows(catalog, r->table) : NULL;
+    if (table == NULL || !definition_is_automatic(&table->is) || place_ordered(r->by)) return 1;
+    return MAX(1u, (unsigned)(r->hi.slot - r->lo.slot) * TABLE_PARTITIONS_USUAL / SLOTS);
+}
+
+static void keep_pace(struct replica *r)
+{
+    r->sweep_ns = MIN(r->sweep_ns, host_now(r->host) + r->host->limits.sweep_ns / looks_per_interval(r));
+}
+
+static bool is_amid_round(const struct replica *r)
+{
+    return (r->counters.garbage > 0 && r->sweep_at->garbage.slot > r->lo.slot) ||
+           (r->counters.expires > 0 && r->sweep_at->expired.slot > r->lo.slot);
+}
+
+static bool has_much_garbage(const struct replica *r) { return r->counters.garbage > GARBAGE_FOUND_MAX; }
+
+static struct op next_look(struct replica *r, uint16_t opcode, struct buf *body)
+{
+    struct point *at = sweep_position(r, opcode);
+    if (!point_in(at, &r->lo, &r->hi)) *at = r->lo;
+    bool is_behind = opcode == KV_GARBAGE_FIND && has_much_garbage(r);
+    kv_build_find(body, at, is_behind ? GARBAGE_FOUND_MAX : FOUND_MAX);
+    return (struct op){.semantics = OP_SEMANTICS, .opcode = opcode, .flags = OP_READ, .body = buf_view(body)};
+}
+
+static void found_later(struct replica_request *q, enum status st, bool maybe, struct bytes result);
+
+static bool queue_look(struct replica *r, uint16_t opcode, unsigned looks_left)
+{
+    struct buf body = {0};
+    struct op op = next_look(r, opcode, &body);
+    struct sweep *s = submit(r, &op, found_later);
+    buf_deinit(&body);
+    if (s == NULL) return false;
+    s->looks_left = looks_left;
+    r->jobs++;
+    return true;
+}
+
 /* The result of KV_GARBAGE_FIND or KV_EXPIRED_FIND: where to go on, and a list of work. */
-static void take_found(struct replica *r, uint16_t opcode, struct bytes result)
+static void take_found(struct replica *r, uint16_t opcode, struct bytes result, unsigned looks_left)
 {
     struct result pair, next, list;
     struct reader in = reader_of(result);
     if (!result_next(&in, &pair) || pair.tag != 'a' || !result_next(&in, &next) || !result_next(&in, &list)) return;
     if ((next.tag != 'i' && next.tag != 'b') || list.tag != 'a') return;
-    *sweep_position(r, opcode) = next.tag == 'i' && next.number < 0 ? r->lo : kv_found_point(&next);
+    bool ends_round = next.tag == 'i' && next.number < 0;
+    *sweep_position(r, opcode) = ends_round ? r->lo : kv_found_point(&next);
     if (opcode == KV_GARBAGE_FIND) remove_garbage(r, in, list.count);
     else remove_expired(r, in, list.count);
+    if (list.count >= FOUND_MAX && !ends_round && looks_left != 0) queue_look(r, opcode, looks_left - 1);
 }
 
-static void found_on_disk(struct replica_request *q, enum status st, bool maybe, struct bytes result)
+static void found_later(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
     struct sweep *s = CONTAINER_OF(q, struct sweep, request);
     struct op op;
     struct replica *r = s->replica;
     unsigned before = r->sweeps;
-    if (st == ST_OK && op_decode(buf_view(&s->op), &op)) take_found(r, op.opcode, result);
+    if (st == ST_OK && op_decode(buf_view(&s->op), &op)) take_found(r, op.opcode, result, s->looks_left);
     if (r->sweeps != before) r->sweep_ns = host_now(r->host) + r->host->limits.sweep_ns / 20; /* there may be more */
+    else if (st == ST_OK && is_amid_round(r)) keep_pace(r);
     r->jobs--;
     proposed(q, st, maybe, result);
 }
-
-static bool has_much_garbage(const struct replica *r) { return r->counters.garbage > GARBAGE_FOUND_MAX; }
 
 /* Looks for work from the sweep's position on. If that needs the disk a worker does it: the rows between two finds may be
  * more than memory holds. Returns whether a worker does. */
 static bool look(struct replica *r, uint16_t opcode)
 {
     struct buf body = {0}, result = {0};
-    struct point *at = sweep_position(r, opcode);
-    if (!point_in(at, &r->lo, &r->hi)) *at = r->lo;
-    bool is_behind = opcode == KV_GARBAGE_FIND && has_much_garbage(r);
-    kv_build_find(&body, at, is_behind ? GARBAGE_FOUND_MAX : FOUND_MAX);
-    struct op op = {.semantics = OP_SEMANTICS, .opcode = opcode, .flags = OP_READ, .body = buf_view(&body)};
+    struct op op = next_look(r, opcode, &body);
+    unsigned looks_left = looks_per_interval(r) - 1;
     buf_clear(&r->host->stage.missing);
     bool on_disk = false;
-    if (replica_read_leased(r, &op, &result)) take_found(r, opcode, buf_view(&result));
-    else on_disk = r->host->stage.missing.n != 0 && submit(r, &op, found_on_disk);
-    r->jobs += on_disk;
+    if (replica_read_leased(r, &op, &result)) take_found(r, opcode, buf_view(&result), looks_left);
+    else on_disk = r->host->stage.missing.n != 0 && queue_look(r, opcode, looks_left);
     buf_deinit(&body);
     buf_deinit(&result);
     return on_disk;
+}
+
+/* The lock of a dead holder lasts until a new leader has found it. */
+static void look_for_locks(struct replica *r)
+{
+    unsigned looks_left = looks_per_interval(r);
+    do hold_look(r);
+    while (--looks_left != 0 && hold_looks(r) && r->host->stage.missing.n == 0);
 }
 
 /* ---- history ---- */
@@ -331,7 +384,7 @@ static bool erase_history(struct replica *r, uint64_t neighbours, struct reader 
     buf_put_varint(&body, h->env->simulated ? 64 : ERASE_ROWS_MAX);
     buf_put_lp(&body, first.bytes);
     struct op op = {OP_SEMANTICS, TXN_OP_ERASE_HISTORY, OP_BACKGROUND, .body = buf_view(&body)};
-    bool submitted = submit(r, &op, history_erased);
+    bool submitted = submit(r, &op, history_erased) != NULL;
     buf_deinit(&body);
     if (!submitted) return false;
     buf_clear(&queues(r)->history_at);
@@ -405,7 +458,7 @@ static bool sweep_history(struct replica *r)
     }
     kv_build_history_find(&body, buf_view(&qs->history_at), EXAMINE_MAX, HISTORY_ROWS_MAX);
     struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_HISTORY_FIND, .flags = OP_READ, .body = buf_view(&body)};
-    bool on_disk = submit(r, &op, history_found_on_disk);
+    bool on_disk = submit(r, &op, history_found_on_disk) != NULL;
     r->jobs += on_disk;
     if (on_disk && begins_round) {
         places->round_watermark = r->counters.watermark;
@@ -494,17 +547,19 @@ void replica_sweep(struct replica *r, uint64_t now)
     r->sweep_ns = now + r->host->limits.sweep_ns;
     /* A round that takes long must not cost a whole interval, or garbage could come faster than it goes. */
     if (r->sweeps != 0 && has_much_garbage(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
+    if (r->sweeps != 0) keep_pace(r);
     if (r->sweeps != 0 || r->table == TABLE_CATALOG || r->stopped) return;
     if (r->sweep_at == NULL && (r->counters.garbage > 0 || r->counters.expires > 0 || has_history(r)))
         r->sweep_at = mem_zalloc(sizeof *r->sweep_at);
     unsigned looks = 0; /* at workers */
     if (r->counters.garbage > 0) looks += look(r, KV_GARBAGE_FIND);
     if (r->counters.expires > 0) looks += look(r, KV_EXPIRED_FIND);
-    if (r->counters.expires > 0) hold_look(r);
+    if (r->counters.expires > 0) look_for_locks(r);
     if (has_history(r) && !raise_watermark(r)) looks += sweep_history(r);
     eviction_sweep(r);
     /* While there is much to do, go on soon. */
     if (r->sweeps > looks || hold_looks(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
+    else if (is_amid_round(r)) keep_pace(r);
 }
 
 void replica_sweep_first(struct replica *r)
