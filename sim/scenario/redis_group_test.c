@@ -102,6 +102,30 @@ static void test_it_follows_clients_to_a_node_without_a_replica(void **state)
     assert_true(end(leads(node)));
 }
 
+static void test_redis_benchmark_sees_several_masters(void **state)
+{
+    begin(1, NODES, 100);
+    assert_non_null(strstr(console_ask(&d.at[1], "CLUSTER NODES", 1), " 0-5460"));
+    desk_expect(&d, 1, "CLUSTER SLOTS", "0 16383");
+    assert_true(end(true));
+}
+
+/* ---- sweeps ---- */
+
+/* Clients' caches and subscribers hear of an expiry only when the sweep has come to its slot. */
+static void test_the_sweep_keeps_up_with_all_slots(void **state)
+{
+    begin(1, NODES, 100);
+    desk_expect(&d, 0, "EVAL \"for i = 1, 6000 do redis.call('SET', i, 1, 'EX', 30) end return 1\" 0", "1");
+    desk_run(&d, 5);
+    desk_expect(&d, 0, "EVAL \"for i = 1, 5 do redis.call('PEXPIRE', i, 100) end return 1\" 0", "1");
+    desk_run(&d, 6);
+    desk_expect(&d, 0, "DBSIZE", "5995");
+    desk_run(&d, 22);
+    desk_expect(&d, 0, "DBSIZE", "0");
+    assert_true(end(true));
+}
+
 /* ---- spanning ops ---- */
 
 static uint64_t requests_for(unsigned node, const char *pipeline, const char *last_reply)
@@ -240,6 +264,8 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_saturation),
         cmocka_unit_test(test_it_follows_clients_to_a_node_without_a_replica),
+        cmocka_unit_test(test_redis_benchmark_sees_several_masters),
+        cmocka_unit_test(test_the_sweep_keeps_up_with_all_slots),
         cmocka_unit_test(test_a_pipeline_is_one_request),
         cmocka_unit_test(test_commands_apply_once),
         cmocka_unit_test(test_planted_bugs_are_found),

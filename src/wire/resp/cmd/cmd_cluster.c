@@ -196,19 +196,41 @@ static void put_node_line(struct buf *out, const struct resp_topology *t, const 
     }
 }
 
+/* Shows an equal share of the slots on each living node; without redirects, any node serves them. `shares` holds the new map. */
+static void deal_slots(struct resp_topology *t, struct buf *shares)
+{
+    unsigned living = 0, dealt = 0;
+    for (size_t i = 0; i < t->map.node_count; i++) living += t->map.nodes[i].up;
+    for (size_t i = 0; dealt < living; i++) {
+        if (!t->map.nodes[i].up) continue;
+        struct gate_partition share = {.lo = point_of_slot(dealt * SLOTS / living),
+                                       .hi = point_of_slot((dealt + 1) * SLOTS / living),
+                                       .leader_node = t->map.nodes[i].node_id};
+        buf_put(shares, &share, sizeof share);
+        dealt++;
+    }
+    t->map.partitions = (const void *)shares->p;
+    t->map.partition_count = dealt;
+}
+
 /* redis-benchmark --cluster refuses a cluster with one master, and has to keep working. It does not introduce itself, as libraries
- * do, so such a connection is shown the leaders. */
+ * do, so such a connection is shown the leaders, or all nodes if the table is automatic and so may have only one. */
 void cmd_cluster_nodes(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct resp_topology t = topology_of(c);
-    struct buf text = {0};
-    if (c->proto == 2 && c->name == NULL && c->lib_name == NULL) t.sole_master = 0;
+    struct buf text = {0}, shares = {0};
+    if (t.sole_master != 0 && c->proto == 2 && c->name == NULL && c->lib_name == NULL) {
+        const struct catalog_table *table = gate_table(c->door->gate, c->door->config.table);
+        t.sole_master = 0;
+        if (table != NULL && definition_is_automatic(&table->is)) deal_slots(&t, &shares);
+    }
     for (size_t i = 0; i < t.map.node_count; i++) {
         put_node_line(&text, &t, &t.map.nodes[i]);
         buf_put_u8(&text, '\n');
     }
     resp_put_verbatim(resp_conn_out(c), c->proto, buf_view(&text));
     buf_deinit(&text);
+    buf_deinit(&shares);
 }
 
 void cmd_cluster_replicas(struct resp_conn *c, const struct bytes *argv, size_t argc)
