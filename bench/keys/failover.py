@@ -21,10 +21,9 @@ def leaders(ours: Cairn) -> list[list[str]]:
 
 
 def await_spread(ours: Cairn, seconds: int) -> None:
-    """Until all nodes lead something and the balancer is done, or for so long."""
+    """Until the balancer is done, or for so long."""
     deadline = time.monotonic() + seconds
-    wait_until(lambda: time.monotonic() > deadline or (len(leaders(ours)) == 3 and ours.is_balanced()),
-               "the leaders are spread")
+    wait_until(lambda: time.monotonic() > deadline or ours.is_balanced(), "the leaders are spread")
 
 
 def gap(kill: Callable[[], None], *generator: object) -> Sample:

@@ -51,7 +51,7 @@ def make_nodes(cluster, cleanup):
     for number in (1, 2, 3):
         join = ["--join", cluster.nodes[0].address] if cluster.nodes else []
         node = IsolatedNode(cluster.binary, cluster.directory / f"node-{number}",
-                            ["--insecure", *join], f"{NETWORK}.{number}:7001")
+                            ["--insecure", "--partitions", "16", *join], f"{NETWORK}.{number}:7001")
         ip(f"netns add {node.namespace}")
         cleanup.callback(ip, f"netns del {node.namespace}")
         ip(f"link add cbv{TAG}-{number} type veth peer name eth0 netns {node.namespace}")
