@@ -48,6 +48,17 @@ static bool is_here(struct blob_service *s, struct bytes value)
     return false;
 }
 
+/* Fetched chunks may take half of the reserve, so a disk that takes no more files still takes a checkpoint. */
+static void check_room(void *client)
+{
+    struct blob_client *c = client;
+    const struct blob_options *options = &c->service->options;
+    uint64_t free_bytes = 0;
+    c->err.status = env_disk_free(c->service->env, options->dir, &free_bytes, &c->err);
+    if (c->err.status == ST_OK && free_bytes < options->limits.reserve_bytes / 2)
+        error_set(&c->err, ST_DISK_FULL, "the disk is too full for those that this node lacks: ask another node");
+}
+
 /* The fragment's id follows from the chunk, so that the second pass finds what the first has fetched. */
 static enum status fetch_chunk(struct blob_client *c, struct saving *saving, struct chunk_id id)
 {
@@ -55,6 +66,8 @@ static enum status fetch_chunk(struct blob_client *c, struct saving *saving, str
     struct buf data = {0};
     enum status st = fragment_store_load(saving->target, &c->err);
     if (st != ST_OK || fragment_store_is_good(saving->target, fragment)) return st;
+    service_compute(c->service, SIZE_MAX, check_room, c);
+    if (c->err.status != ST_OK) return c->err.status;
     st = chunk_export(c, id, &data);
     if (st == ST_OK) st = fragment_store_put(saving->target, fragment, id, buf_view(&data), false, &c->err);
     else if (st == ST_NOT_FOUND) st = ST_OK; /* it has been freed meanwhile */
@@ -124,7 +137,7 @@ enum status attachments_save(struct blob_service *s, const char *checkpoint_dir,
     struct blob_client c;
     struct blob_limits limits = s->options.limits;
     if (!blob_service_in_use(s)) return ST_OK;
-    limits.reserve_bytes /= 2; /* a disk that takes no more files still takes a checkpoint */
+    limits.reserve_bytes = 0; /* the manifests are small, and a full disk must not prevent a checkpoint */
     snprintf(extra_dir, sizeof extra_dir, "%s/" SAVED_EXTRA_DIR, checkpoint_dir);
     struct saving saving = {fragment_store_new(s->env, extra_dir, &limits)};
     blob_client_open(&c, s, PRINCIPAL_NODE);

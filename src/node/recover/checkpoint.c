@@ -273,11 +273,26 @@ static void run_saving(void *ctx)
     else m->after_saving(m);
 }
 
+/* A restore refuses the checkpoint of such a node, so fetching the cluster's large batches would only fill its disk. Of a multi-master
+ * table a restore needs only some partitions. */
+static bool lacks_partitions(const struct making *m)
+{
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; catalog_each(m->catalog, &at, &p);) {
+        const struct catalog_table *table = catalog_table_of_rows(m->catalog, p.table);
+        bool is_missing = table == NULL || table->is.by.kind != EVERYWHERE;
+        for (size_t i = 0; is_missing && i < p.count; i++)
+            is_missing = store_addr_node(p.replicas[i].store) != m->info.node_id;
+        if (is_missing) return true;
+    }
+    return false;
+}
+
 static void save_attachments(struct making *m, void (*then)(struct making *m))
 {
     struct shard *s = &m->node->shards[0];
     m->after_saving = then;
-    if (!blob_service_in_use(s->blobs)) {
+    if (!blob_service_in_use(s->blobs) || lacks_partitions(m)) {
         then(m);
     } else if (!data_stopping(s->data)) {
         data_spawn(s->data, run_saving, m);
