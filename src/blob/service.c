@@ -9,6 +9,7 @@
 #include "blob/rows.h"
 #include "blob/service_configure.h"
 #include "blob/service_internal.h"
+#include "env/yielding.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_replaced.h"
 #include "router/gate/gate.h"
@@ -139,7 +140,7 @@ struct fragment_store *service_store(struct blob_service *s)
 void service_compute(struct blob_service *s, size_t bytes, void (*work)(void *arg), void *arg)
 {
     if (bytes > COMPUTE_ON_LOOP_BYTES && s->compute == NULL)
-        s->compute = env_worker_new(s->env, "files", COMPUTE_THREADS);
+        s->compute = env_worker_new_yielding(s->env, "files", COMPUTE_THREADS);
     if (bytes <= COMPUTE_ON_LOOP_BYTES || !fiber_offload(s->compute, work, arg)) work(arg);
 }
 

@@ -24,9 +24,12 @@
 #include "env/real_internal.h"
 #include "env/stream_move.h"
 #include "env/stream_origin.h"
+#include "env/stream_pace.h"
 #include "env/tls_internal.h"
+#include "env/yielding.h"
 
 enum { TLS_WRITE_PIECE = 256 * 1024 }; /* encrypted at a time, which bounds the loop's scratch space */
+enum { PACED_READS_MAX = 2 };
 
 enum stream_state { STREAM_CONNECTING, STREAM_OPEN, STREAM_FAILED, STREAM_CLOSING };
 
@@ -45,9 +48,10 @@ struct real_stream {
     struct env_stream base;
     struct link link; /* in loop.streams */
     enum stream_state state;
-    bool paused;
-    bool finished; /* `closed` or a failed `connected` was reported: no event any more */
-    bool writing;  /* inflight is with libuv */
+    bool paused, is_paced;
+    unsigned full_reads; /* in a row; libuv reads again at once after each */
+    bool finished;       /* `closed` or a failed `connected` was reported: no event any more */
+    bool writing;        /* inflight is with libuv */
     const struct env_stream_events *events;
     void *ctx;
     void (*connected)(struct env_stream *, void *, enum status);
@@ -122,10 +126,12 @@ static void stream_finish_later(struct real_stream *r, int rc)
 
 /* ---- reading ---- */
 
+/* Without a buffer, libuv reports UV_ENOBUFS and leaves the stream until the next iteration. */
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     struct real_stream *r = handle->data;
-    *out = uv_buf_init((char *)loop_of(r)->read_buffer, REAL_READ_BUFFER);
+    bool rests = r->is_paced && r->full_reads >= PACED_READS_MAX;
+    *out = uv_buf_init((char *)loop_of(r)->read_buffer, rests ? 0 : REAL_READ_BUFFER);
 }
 
 static void write_raw(struct real_stream *r, struct bytes data);
@@ -156,7 +162,9 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *b)
 {
     struct real_stream *r = handle->data;
     real_loop_awake(loop_of(r));
-    if (n > 0 && r->tls != NULL) read_encrypted(r, bytes_of(b->base, (size_t)n));
+    r->full_reads = n == REAL_READ_BUFFER ? r->full_reads + 1 : 0;
+    if (b->len == 0 && n == UV_ENOBUFS) env_allow_preemption();
+    else if (n > 0 && r->tls != NULL) read_encrypted(r, bytes_of(b->base, (size_t)n));
     else if (n > 0) r->events->data(&r->base, r->ctx, bytes_of(b->base, (size_t)n));
     else if (n < 0) stream_finish(r, (int)n);
 }
@@ -496,6 +504,11 @@ const char *real_stream_peer(const struct env_stream *s)
 }
 
 static bool is_real(const struct env_stream *s) { return s->loop->env->ops->stream_write == real_stream_write; }
+
+void stream_pace_reads(struct env_stream *stream)
+{
+    if (stream != NULL && is_real(stream)) stream_of(stream)->is_paced = true;
+}
 
 void stream_set_peer(struct env_stream *stream, const char *peer)
 {

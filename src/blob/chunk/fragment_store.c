@@ -19,6 +19,7 @@
 #include "blob/turns.h"
 #include "env/file_cipher.h"
 #include "env/file_copy.h"
+#include "env/yielding.h"
 #include "store/disk_space.h"
 
 enum { PATH_BYTES = 512, READ_THREADS = 4 };
@@ -607,7 +608,7 @@ struct fragment_store *fragment_store_new(struct env *env, const char *node_dir,
     s->limits = *limits;
     snprintf(s->node_dir, sizeof s->node_dir, "%s", node_dir);
     snprintf(s->dir, sizeof s->dir, "%s/volumes", s->node_dir);
-    s->writer = env_worker_new(env, "volume-write", 1);
+    s->writer = env_worker_new_yielding(env, "volume-write", 1);
     s->readers = env_worker_new(env, "volume-read", READ_THREADS);
     turns_init(&s->writing, 1);
     list_init(&s->appends);

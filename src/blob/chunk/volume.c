@@ -28,6 +28,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "env/uncached.h"
+#include "env/yielding.h"
 
 enum {
     HEADER_BYTES = 40,
@@ -80,7 +81,21 @@ static void front_encode(uint64_t salt, const struct volume_record *record, stru
         size_t at = block * VOLUME_BLOCK_BYTES;
         put_u32(front + HEADER_BYTES + 4 * block,
                 seeded_crc(record->fragment, block, data.p + at, MIN(data.n - at, VOLUME_BLOCK_BYTES)));
+        env_allow_preemption();
     }
+}
+
+/* In pieces, because filling the page cache is a long computation, during which a loop may be waiting for the core. */
+static enum status write_cached(struct env_file *file, uint64_t to, struct bytes data, struct error *err)
+{
+    enum { PIECE_BYTES = 256 << 10 };
+    enum status st = ST_OK;
+    for (size_t at = 0, size; st == ST_OK && at < data.n; at += size) {
+        size = (size_t)MIN(data.n - at, PIECE_BYTES - (to + at) % PIECE_BYTES);
+        st = env_file_write(file, to + at, data.p + at, size, err);
+        env_allow_preemption();
+    }
+    return st;
 }
 
 enum status volume_write(struct env_file *file, uint64_t salt, const struct volume_record *record, struct bytes data,
@@ -91,8 +106,7 @@ enum status volume_write(struct env_file *file, uint64_t salt, const struct volu
     enum status st = env_file_write(file, record->offset, front, data_start(record->size), err);
     if (st != ST_OK) return st;
     uint64_t to = record->offset + data_start(record->size);
-    return cached ? env_file_write(file, to, data.p, data.n, err)
-                  : env_file_write_uncached(file, to, data.p, data.n, err);
+    return cached ? write_cached(file, to, data, err) : env_file_write_uncached(file, to, data.p, data.n, err);
 }
 
 enum status volume_write_pages(struct env_file *file, uint64_t salt, const struct volume_record *record,

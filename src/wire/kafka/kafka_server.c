@@ -12,6 +12,7 @@
 #include "data/projects.h"
 #include "data/shares.h"
 #include "env/stall.h"
+#include "env/stream_pace.h"
 #include "topic/topic_upkeep.h"
 #include "wire/connection_share.h"
 #include "wire/kafka/kafka_internal.h"
@@ -263,6 +264,7 @@ static void take_frame(struct connection *base)
         drop(base, "a request is too large");
         return;
     }
+    if (size >= LARGE_FRAME_BYTES) stream_pace_reads(base->stream);
     if (!connection_await(base, 4 + size)) return;
     struct bytes frame = bytes_of(connection_input(base).p + 4, size);
     bool produces = size >= 2 && get_be16(frame.p) == KAFKA_PRODUCE && !kafka_of(base)->login.has_bare_tokens;
