@@ -15,6 +15,7 @@
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/predefined_roles.h"
 
 #define DOCUMENTS "_" DOCUMENT_TABLE
 enum { ID_BYTES = 8 };
@@ -80,7 +81,8 @@ static void report_grants(struct restore *r, const struct policy *users, const s
     for (size_t i = 0; i < object->grant_count; i++) {
         const struct stored_grant *grant = &object->grants[i];
         const struct role *role = policy_role(users, grant->role_id);
-        if (grant->role_id == 0 || (role != NULL && strcmp(role->name, grant->role_name) == 0))
+        if (grant->role_id == 0 || role_id_is_predefined(grant->role_id) ||
+            (role != NULL && strcmp(role->name, grant->role_name) == 0))
             options->take_grant(options->ctx, &(struct restored_grant){object->oid, grant->column, grant->role_name,
                                                                        grant->privileges});
     }

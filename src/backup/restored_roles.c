@@ -6,6 +6,7 @@
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/object.h"
+#include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/routine.h"
 
 #define ID_OF_NO_ROLE UINT64_MAX
@@ -58,7 +59,7 @@ void restored_roles_plan(const struct policy *from, const struct policy *existin
 /* What a dropped role has left behind must not pass to a role of the cluster that happens to have its name and id. */
 static void renumber(struct role_renumbering roles, const char *name, uint64_t *id)
 {
-    if (*id == 0) return;
+    if (*id == 0 || role_id_is_predefined(*id)) return;
     const struct role *old = policy_role(roles.from, *id), *restored = policy_role_named(roles.to, bytes_str(name));
     if (old == NULL || strcmp(old->name, name) != 0) *id = ID_OF_NO_ROLE;
     else if (restored != NULL) *id = restored->id;

@@ -51,7 +51,7 @@ bool predefined_role_has_member(const struct sql_txn *txn, uint64_t role_id, uin
     const char *name = predefined_role_name((uint32_t)role_id);
     const struct predefined_role *role = name != NULL ? find(name) : NULL;
     if (role == NULL || member_id == 0) return false;
-    if (member_id > PREDEFINED_ROLE_IDS) return member_id == role_id;
+    if (role_id_is_predefined(member_id)) return member_id == role_id;
     struct access_object object = {role->on, role->on == ON_DATABASE ? sql_txn_database(txn) : NULL};
     return (policy_privileges(grants_policy(txn), member_id, object) & role->privileges) == role->privileges;
 }

@@ -11,6 +11,12 @@
 
 #define PREDEFINED_ROLE_IDS (UINT64_C(1) << 48) /* plus its oid: its role_id in a stored grant */
 
+/* A restore gives a still higher id to what a dropped role has left behind. */
+static inline bool role_id_is_predefined(uint64_t id)
+{
+    return id > PREDEFINED_ROLE_IDS && id - PREDEFINED_ROLE_IDS <= UINT32_MAX;
+}
+
 uint32_t predefined_role_oid(const char *name); /* or 0 */
 const char *predefined_role_name(uint32_t oid); /* or NULL */
 bool predefined_role_has_member(const struct sql_txn *txn, uint64_t role_id, uint64_t member_id);

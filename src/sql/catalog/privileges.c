@@ -44,14 +44,14 @@ uint64_t privileges_role_id(const struct sql_txn *txn, const char *name)
 
 bool privileges_role_exists(const struct sql_txn *txn, const struct stored_grant *grant)
 {
-    return grant->role_id == 0 || grant->role_id > PREDEFINED_ROLE_IDS ||
+    return grant->role_id == 0 || role_id_is_predefined(grant->role_id) ||
            privileges_role_id(txn, grant->role_name) == grant->role_id;
 }
 
 /* A role is a member of itself. */
 static bool is_member(const struct sql_txn *txn, uint64_t member, uint64_t role, bool inheriting)
 {
-    if (role > PREDEFINED_ROLE_IDS) return predefined_role_has_member(txn, role, member);
+    if (role_id_is_predefined(role)) return predefined_role_has_member(txn, role, member);
     return member != 0 && member < PREDEFINED_ROLE_IDS &&
            policy_is_member(access_policy(access_of(txn)), member, role, inheriting);
 }
