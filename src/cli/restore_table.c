@@ -252,8 +252,9 @@ void table_restore_take_grant(void *t, const struct restored_grant *grant)
         unsigned privilege;
         const char *word;
     } words[] = {
-        {MAY_OWN, "OWNER"},     {MAY_READ, "SELECT"},       {MAY_INSERT, "INSERT"},        {MAY_UPDATE, "UPDATE"},
-        {MAY_DELETE, "DELETE"}, {MAY_TRUNCATE, "TRUNCATE"}, {MAY_REFERENCE, "REFERENCES"}, {MAY_TRIGGER, "TRIGGER"}};
+        {MAY_OWN, "OWNER"},        {MAY_READ, "SELECT"},       {MAY_INSERT, "INSERT"},        {MAY_UPDATE, "UPDATE"},
+        {MAY_DELETE, "DELETE"},    {MAY_TRUNCATE, "TRUNCATE"}, {MAY_REFERENCE, "REFERENCES"}, {MAY_TRIGGER, "TRIGGER"},
+        {MAY_MAINTAIN, "MAINTAIN"}};
     struct buf *out = &((struct table_restore *)t)->grants;
     unsigned privileges = grant->privileges & MAY_OWN ? MAY_OWN : grant->privileges; /* an owner gets the rest */
     for (size_t i = 0; i < ARRAY_COUNT(words); i++) {
