@@ -228,8 +228,9 @@ static void end_done(struct env_job *job)
 
 static void remove_half(struct making *m)
 {
+    struct env_loop *loop = m->node->shards[0].loop;
     m->job = (struct env_job){.run = run_remove, .done = end_done};
-    env_worker_submit(m->worker, m->node->shards[0].loop, &m->job);
+    env_worker_submit(m->worker, loop, &m->job);
 }
 
 static void run_ended(struct env_job *job)

@@ -605,7 +605,7 @@ static struct plan *bind_sampled_table(struct binder *binder, const PgQuery__Ran
 {
     struct plan *plan = bind_item(binder, syntax->relation, out);
     if (plan == NULL || binder->builder->failed) return NULL;
-    if ((*out)->scan != NULL && (*out)->relation->kind == OBJECT_TABLE) return plan;
+    if (*out != NULL && (*out)->scan != NULL && (*out)->relation->kind == OBJECT_TABLE) return plan;
     return bind_fail(binder, syntax->location, "0A000",
                      "TABLESAMPLE clause can only be applied to tables and materialized views");
 }
