@@ -158,7 +158,8 @@ static bool in_every_set(const struct grouper *grouper, int column)
     return key >= 0;
 }
 
-static bool implied_by_primary_key(const struct grouper *grouper, int column)
+/* The table whose grouped primary key determines the column, or NULL. */
+static const struct from_item *implied_by_primary_key(const struct grouper *grouper, int column)
 {
     const struct scope *scope = grouper->binder->scope;
     for (size_t i = 0; i < scope->item_count; i++) {
@@ -166,16 +167,28 @@ static bool implied_by_primary_key(const struct grouper *grouper, int column)
         const struct index *primary = scan != NULL ? relation_primary(scan->scan->relation) : NULL;
         if (primary == NULL || !column_set_has(scan->outputs, column)) continue;
         for (size_t k = 0; k < primary->key_count; k++)
-            if (!in_every_set(grouper, scan->produces.ids[primary->keys[k].column])) return false;
+            if (!in_every_set(grouper, scan->produces.ids[primary->keys[k].column])) return NULL;
         if (grouper->binder->view_depth == 0) {
             struct bound_statement *statement = grouper->binder->statement;
             statement->grouped_tables = arena_grow(grouper->binder->arena, statement->grouped_tables,
                                                    statement->grouped_table_count, sizeof(uint32_t));
             statement->grouped_tables[statement->grouped_table_count++] = scan->scan->relation->oid;
         }
-        return true;
+        return scope->items[i];
     }
-    return false;
+    return NULL;
+}
+
+static struct expr *any_of_group(struct binder *binder, struct expr *column)
+{
+    struct builder *builder = binder->builder;
+    struct pending_call pending = {.call.argument_count = 1, .location = column->location};
+    if (!function_resolve(&builder->context, "any_value", &column->type, 1, &pending.call.resolved))
+        return bind_failed_at(binder, column->location);
+    expr_list_add(builder, &pending.call.args, column);
+    bind_pending(binder, &binder->scope->aggregates, &pending);
+    builder->columns[pending.column] = builder->columns[column->number];
+    return expr_column(builder, pending.column);
 }
 
 static struct expr *replace_key(void *context, struct expr *expr)
@@ -193,7 +206,10 @@ static struct expr *replace_key(void *context, struct expr *expr)
     if (expr->kind != EXPR_COLUMN || !column_set_has(grouper->ungrouped, expr->number)) return NULL;
     if (column_list_find(grouper->implied, expr->number) >= 0) return expr;
     const struct column_info *info = &binder->builder->columns[expr->number];
-    if (implied_by_primary_key(grouper, expr->number)) column_list_add(binder->arena, &grouper->implied, expr->number);
+    const struct from_item *table = implied_by_primary_key(grouper, expr->number);
+    /* Heirs may repeat their parent's key with other values, which would split the group if they became keys too. */
+    if (table != NULL && table->member_count != 0) return any_of_group(binder, expr);
+    if (table != NULL) column_list_add(binder->arena, &grouper->implied, expr->number);
     else
         bind_error(binder, expr->location, "42803",
                    "column \"%s%s%s\" must appear in the GROUP BY clause or be used in an aggregate function",

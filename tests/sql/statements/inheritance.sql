@@ -160,6 +160,13 @@ SELECT indexrelid::regclass::text, indisvalid FROM pg_index WHERE indrelid IN (S
 CREATE TABLE bad () INHERITS (p);
 CREATE TABLE bad () INHERITS (p1);
 CREATE TABLE lamp () INHERITS (powered);
+-- A child may repeat its parent's key, and the rows are still one group.
+CREATE TABLE shelf (id int PRIMARY KEY, label varchar(9), notes json);
+CREATE TABLE rack () INHERITS (shelf);
+INSERT INTO shelf VALUES (1, 'oak', '[]'), (2, NULL, NULL);
+INSERT INTO rack VALUES (1, 'tin', '{}'), (3, 'steel', '1');
+SELECT id, length(label), length(notes::text), count(*) FROM shelf GROUP BY id ORDER BY id;
+SELECT s.*, (SELECT count(*) FROM rack WHERE label = s.label), rank() OVER (ORDER BY label) FROM shelf s GROUP BY id HAVING id > 1 ORDER BY label;
 -- refused
 CREATE TEMP TABLE bad () INHERITS (tool);
 SELECT ctid FROM powered;

@@ -70,3 +70,10 @@ SELECT * FROM seats TABLESAMPLE system_rows(2) REPEATABLE (1);
 SELECT * FROM two_seats TABLESAMPLE system_rows(2);
 DROP VIEW two_seats;
 DROP EXTENSION tsm_system_rows;
+CREATE EXTENSION tsm_system_rows;
+CREATE TABLE stools () INHERITS (seats);
+CREATE TABLE halls (id int) PARTITION BY LIST (id);
+SELECT count(*) FROM ONLY seats TABLESAMPLE system_rows(1);
+-- refused
+SELECT count(*) FROM seats TABLESAMPLE system_rows(1);
+SELECT count(*) FROM halls TABLESAMPLE system_rows(1);
