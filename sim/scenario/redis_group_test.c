@@ -102,6 +102,24 @@ static void test_it_follows_clients_to_a_node_without_a_replica(void **state)
     assert_true(end(leads(node)));
 }
 
+/* It is enough that one node has the setting. */
+static bool redirects_spread_it(uint64_t seed)
+{
+    begin(seed, NODES, 100);
+    desk_expect(&d, 0, "MSET a 1 b 2 c 3", "OK");
+    desk_expect(&d, 1, "CONFIG SET redis-redirects yes", "OK");
+    const char *nodes = console_ask(&d.at[1], "CLUSTER NODES", 1);
+    bool good = strstr(nodes, "master") != NULL && strstr(nodes, "slave") == NULL;
+    desk_expect(&d, 0, "MGET a b c", "1 2 3");
+    for (unsigned step = 0; step < 300; step++) {
+        world_run(d.g.w, 100 * NS_PER_MS);
+        good = good && partitions() == TABLE_PARTITIONS_USUAL;
+    }
+    return end(good);
+}
+
+static void test_redirects_make_every_node_a_master(void **state) { assert_true(redirects_spread_it(1)); }
+
 static void test_redis_benchmark_sees_several_masters(void **state)
 {
     begin(1, NODES, 100);
@@ -253,6 +271,7 @@ static void test_planted_bugs_are_found(void **state)
 {
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("split_parts_pipelines", pipelines_keep_it_whole, 1));
+    assert_true(caught("redirect_splits_merge_again", redirects_spread_it, 1));
     assert_true(caught("resent_span_is_parted", resent_op_applies_once, 1));
     assert_true(caught("long_span_result_not_kept", commands_apply_once, 1));
 #endif
@@ -264,6 +283,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_saturation),
         cmocka_unit_test(test_it_follows_clients_to_a_node_without_a_replica),
+        cmocka_unit_test(test_redirects_make_every_node_a_master),
         cmocka_unit_test(test_redis_benchmark_sees_several_masters),
         cmocka_unit_test(test_the_sweep_keeps_up_with_all_slots),
         cmocka_unit_test(test_a_pipeline_is_one_request),

@@ -400,9 +400,7 @@ static void propose_init(struct node *n)
     uint32_t version = n->options.newest_cluster_version;
     struct request *r = proposal_new(n, version > CLUSTER_VERSION_1 ? CATALOG_FOUND : CATALOG_INIT, NS_PER_S);
     uint32_t partitions = n->options.partitions; /* 0: automatic */
-    /* With redirects, one partition would show as one master, which the tools of Redis Cluster refuse. */
-    if (partitions == 0 && (version < FEATURE_REDIS_GROUPS || n->options.redirects))
-        partitions = TABLE_PARTITIONS_USUAL;
+    if (partitions == 0 && version < FEATURE_REDIS_GROUPS) partitions = TABLE_PARTITIONS_USUAL;
     if (r->opcode == CATALOG_FOUND) catalog_op_found(&r->body, version);
     catalog_op_init(&r->body, n->identity.cluster_id, n->identity.uuid, n->advertise, n->identity.stores,
                     &n->identity.lineage, &n->options.site, partitions, n->options.replicas,

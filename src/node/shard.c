@@ -15,6 +15,7 @@
 #include "node/memory/node_memory.h"
 #include "node/project/served.h"
 #include "node/recover/salvage.h"
+#include "node/redirect_splits.h"
 #include "node/replace.h"
 #include "node/shard_internal.h"
 #include "router/admin/repartition.h"
@@ -157,6 +158,7 @@ static void on_tick(struct env_timer *timer)
         if (s->index == 0 && s->opened && !s->node->stopping) {
             replace_retire(s);
             shard_publish_networks(s);
+            redirect_splits_propose(s);
         }
     }
     s->quiet = s->reconciled && s->logs_read && s->freed && !s->clock.starting &&

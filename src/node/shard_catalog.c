@@ -9,6 +9,7 @@
 #include "data/changes/dropped_tables.h"
 #include "data/changes/holds.h"
 #include "node/project/served.h"
+#include "node/redirect_splits.h"
 #include "node/shard_internal.h"
 
 /* The catalog, or whoever else, knows of a start of this node that the directory here does not come from. */
@@ -125,6 +126,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     blob_service_set_catalog(s->blobs, c);
     if (s->index == 0) upgrade_step(&s->node->upgrade, s);
     shard_drive_salter(s);
+    redirect_splits_propose(s);
     shard_bound_copies(s);
     if (MUTATION("replicas_by_unsaved_catalog")) shard_reconcile_replicas(s);
     const struct catalog_node *self = catalog_node(c, s->node_id);

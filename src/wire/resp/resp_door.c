@@ -213,6 +213,7 @@ static void tick(struct resp_door *d)
         resp_conn_late(CONTAINER_OF(k, struct resp_conn, late));
     }
     sentinel_tick(d);
+    resp_cluster_tick(d);
     resp_flush_tick(d);
     tracking_tick(d);
     resp_memory_tick(d);

@@ -396,6 +396,8 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;
     bool needs_catalog = on_keys || command->flags & (COMMAND_VERSION_2 | COMMAND_NEEDS_CATALOG);
     if (needs_catalog && lacks_catalog(c)) return gives_up_on_catalog(c, command);
+    c->held = command->run == cmd_cluster_nodes && resp_cluster_awaits_masters(c);
+    if (c->held) return false;
     if (on_keys && !resp_conn_quiet(c) && repartitioned(c)) return false;
     if (on_keys && c->session.receipts) resp_receipt_forget(c);
     if (on_keys && refused(c, command, argv, argc)) return true;

@@ -122,11 +122,12 @@ struct resp_door {
     uint64_t used_ns;         /* of a project: about when it last ran a command */
     uint64_t swept_ns;        /* when it last looked for commands that stay unfinished */
     uint64_t sentinel_master; /* the node that subscribers know as the master; 0: none */
+    uint64_t spread_until_ns; /* cmd_cluster.c: until when CLUSTER NODES may wait for masters; 0: no splits were due */
     bool draining, stopping;
     /* CLIENT PAUSE: until then no command of a client begins, or none that writes. */
     uint64_t pause_ns;
     bool pause_all;
-    bool awaits_catalog;             /* some command is held back until the node has one */
+    bool awaits_catalog;             /* some command is held back until the node has one, or a newer one */
     struct buf flush_leases;         /* resp_flush.c: the flushes that hold commands back */
     struct resp_door_stats reported; /* of a project: how much of `stats` is in the node's totals */
     struct {
@@ -346,6 +347,12 @@ bool resp_door_find_table(struct resp_door *d);
 /* While database 0 is unmade: has it made if the command needs it. */
 enum resp_admission resp_await_table(struct resp_conn *c, const struct command *command, const struct bytes *argv,
                                      size_t argc);
+
+/* ---- cmd/cmd_cluster.c ---- */
+
+void resp_cluster_tick(struct resp_door *d);
+/* Whether CLUSTER NODES is held back, as the table is being split for redirects. The next tick wakes the connection. */
+bool resp_cluster_awaits_masters(struct resp_conn *c);
 
 /* ---- script/ ---- */
 

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/resp_topology.h"
 
+#include "model/catalog/catalog.h"
+
 const struct gate_node *resp_topology_node(const struct resp_topology *t, uint64_t id)
 {
     for (size_t i = 0; i < t->map.node_count; i++)
@@ -38,4 +40,22 @@ uint64_t resp_topology_master_of(const struct resp_topology *t, uint64_t id)
             if (p->replica_nodes[k] == id && resp_topology_is_up(t, p->leader_node)) master = p->leader_node;
     }
     return master;
+}
+
+bool resp_topology_lacks_partitions(const struct catalog *c, const struct catalog_table *table)
+{
+    return table != NULL && definition_is_automatic(&table->is) &&
+           catalog_count_of(c, table->rows) < TABLE_PARTITIONS_USUAL;
+}
+
+bool resp_topology_is_spread(const struct resp_topology *t)
+{
+    size_t living = 0, masters = 0;
+    for (const struct gate_node *n = t->map.nodes; n < t->map.nodes + t->map.node_count; n++) {
+        bool leads = false;
+        for (size_t i = 0; i < t->map.partition_count && !leads; i++) leads = resp_topology_owner(t, i) == n->node_id;
+        living += n->up;
+        masters += n->up && leads;
+    }
+    return t->map.leaderless == 0 && masters >= MIN(living, t->map.partition_count);
 }

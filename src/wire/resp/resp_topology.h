@@ -27,4 +27,9 @@ uint64_t resp_topology_owner(const struct resp_topology *t, size_t partition);
 /* The node itself if it is a master. One without slots is a replica of the first master of whose partitions it holds one. */
 uint64_t resp_topology_master_of(const struct resp_topology *t, uint64_t id);
 
+/* Whether redirects have this default table split further (node/redirect_splits.h). `table` may be NULL. */
+bool resp_topology_lacks_partitions(const struct catalog *c, const struct catalog_table *table);
+/* Whether all slots have a master, and there are as many masters as there can be. */
+bool resp_topology_is_spread(const struct resp_topology *t);
+
 #endif

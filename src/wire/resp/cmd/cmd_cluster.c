@@ -18,6 +18,7 @@
 #include "wire/resp/resp_topology.h"
 
 #define NODE_ID_DIGITS 40
+#define SPREAD_WAIT_NS (20 * NS_PER_S)
 
 static void map_of(const struct resp_conn *c, struct gate_map *out)
 {
@@ -214,12 +215,42 @@ static void deal_slots(struct resp_topology *t, struct buf *shares)
 }
 
 /* redis-benchmark --cluster refuses a cluster with one master, and has to keep working. It does not introduce itself, as libraries
- * do, so such a connection is shown the leaders, or all nodes if the table is automatic and so may have only one. */
+ * do. */
+static bool may_be_benchmark(const struct resp_conn *c)
+{
+    return c->proto == 2 && c->name == NULL && c->lib_name == NULL;
+}
+
+static bool splits_are_due(const struct resp_door *d)
+{
+    return d == d->of_default &&
+           resp_topology_lacks_partitions(gate_catalog(d->gate), gate_table(d->gate, d->config.table));
+}
+
+void resp_cluster_tick(struct resp_door *d)
+{
+    if (!d->config.redirects) d->spread_until_ns = 0;
+    else if (d->spread_until_ns == 0 && splits_are_due(d)) d->spread_until_ns = env_now_ns(d->env) + SPREAD_WAIT_NS;
+}
+
+/* It waits for all masters, as redis-benchmark also fails if one appears while it runs. */
+bool resp_cluster_awaits_masters(struct resp_conn *c)
+{
+    struct resp_door *d = c->door;
+    resp_cluster_tick(d);
+    if (!may_be_benchmark(c) || c->txn != NULL || env_now_ns(d->env) >= d->spread_until_ns) return false;
+    struct resp_topology t = topology_of(c);
+    if (t.map.node_count == 1 || (!splits_are_due(d) && resp_topology_is_spread(&t))) return false;
+    d->awaits_catalog = true;
+    return true;
+}
+
+/* Without redirects, redis-benchmark is shown the leaders, or all nodes if the table is automatic and so may have only one. */
 void cmd_cluster_nodes(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct resp_topology t = topology_of(c);
     struct buf text = {0}, shares = {0};
-    if (t.sole_master != 0 && c->proto == 2 && c->name == NULL && c->lib_name == NULL) {
+    if (t.sole_master != 0 && may_be_benchmark(c)) {
         const struct catalog_table *table = gate_table(c->door->gate, c->door->config.table);
         t.sole_master = 0;
         if (table != NULL && definition_is_automatic(&table->is)) deal_slots(&t, &shares);
