@@ -163,8 +163,8 @@
     X(KV_LREM,           kv_op_lrem,            SHRINKS, FIRST,   ONE,     HEADS,    YES,     2, 0) \
     X(KV_LTRIM,          kv_op_lrange,          SHRINKS, FIRST,   ONE,     HEADS,    YES,     2, 0) \
     X(KV_LPOS,           kv_op_lpos,            READS,   FIRST,   ONE,     HEADS,    YES,     2, 0) \
-    X(KV_ZADD,           kv_op_zadd,            GROWS,   FIRST,   ONE,     HEADS,    YES,     2, 0) \
-    X(KV_ZREM,           kv_op_zrem,            SHRINKS, FIRST,   ONE,     HEADS,    YES,     2, 0) \
+    X(KV_ZADD,           kv_op_zadd,            GROWS,   FIRST,   ONE,     FIELDS,   YES,     2, 0) \
+    X(KV_ZREM,           kv_op_zrem,            SHRINKS, FIRST,   ONE,     FIELDS,   YES,     2, 0) \
     X(KV_ZSCORE,         kv_op_zscore,          READS,   FIRST,   ONE,     HEADS,    YES,     2, 0) \
     X(KV_ZRANK,          kv_op_zrank,           READS,   FIRST,   ONE,     HEADS,    YES,     2, 0) \
     X(KV_ZRANGE,         kv_op_zrange,          READS,   FIRST,   ONE,     HEADS,    YES,     2, 0) \

@@ -10,6 +10,7 @@
 #include "model/kv/multi/kv_merge.h"
 #include "model/kv/stream/kv_stream.h"
 #include "model/kv/types/kv_type.h"
+#include "model/kv/types/kv_zset.h"
 #include "model/op_list.h"
 #include "model/op_table.h"
 #include "model/op_version.h"
@@ -396,14 +397,18 @@ static void reads_fields(struct reads_ctx *c, const struct op *op)
     bool member = op->opcode == KV_SADD || op->opcode == KV_SREM;
     uint16_t opcode = kv_unordered_opcode(op->opcode);
     bool pairs = opcode == KV_HSET || opcode == KV_HMSET || opcode == KV_HSETNX;
-    if (r.failed || !reads_incarnation(c, key, member ? KV_TYPE_SET : KV_HASH, &h)) return;
+    bool sorted = opcode == KV_ZADD || opcode == KV_ZREM;
+    if (r.failed || !reads_incarnation(c, key, sorted ? KV_TYPE_ZSET : member ? KV_TYPE_SET : KV_HASH, &h)) return;
+    if (opcode == KV_ZADD) reader_u8(&r); /* its flags */
     struct point at;
     place_of(c->view->by, key, &at);
     uint64_t count = opcode == KV_HINCR ? 1 : reader_varint(&r);
     for (uint64_t i = 0; i < count; i++) {
+        if (opcode == KV_ZADD) reader_u64(&r); /* the score */
         struct bytes field = reader_lp(&r);
         if (r.failed || !key_fits(NULL, field)) return;
         reads_element(c, &at, h.incarnation);
+        if (sorted) buf_put_u8(&c->row, ZSET_MEMBER_TAG);
         buf_put_be48(&c->row, key_hash48(field));
         buf_put_bytes(&c->row, field);
         c->each(c->ctx, buf_view(&c->row), (struct bytes){0}, false);

@@ -23,6 +23,7 @@ struct kv_made {
     uint64_t copied;   /* bytes, by COPY and BITOP, and held in memory all at once */
     uint64_t answered; /* bytes of values in the result */
     uint64_t answer_max;
+    struct rank_series *series; /* that the running sub-op belongs to (rank_tree.h); NULL: none */
 };
 static inline struct kv_made kv_made_for(const struct op *op)
 {

@@ -4,6 +4,7 @@
 #include "model/kv/kv_internal.h"
 #include "model/kv/move/kv_handover.h"
 #include "model/kv/move/kv_seal.h"
+#include "model/kv/types/rank_tree.h"
 
 /* A sub-op is a plain op of this model: no MULTI within, no id, nothing to be evaluated. may_hold: it may have one in turn. */
 static bool take_sub_op(struct reader *r, bool may_hold, struct op *out)
@@ -103,16 +104,15 @@ enum status kv_op_multi(struct kv_run *run)
     }
     result_array(run->out, count);
     if (branches.ifs != 0) buf_put_bytes(run->out, buf_view(branches.answers));
-    for (uint64_t i = branches.ifs; i < count; i++) {
+    for (uint64_t i = branches.ifs; i < count && st == ST_OK; i++) {
         struct op sub;
         bool ok = take_sub_op(&run->body, true, &sub);
         ASSERT(ok);
         if (passed_over(&branches, &sub, run->out)) continue;
-        if (sub.semantics > OP_SEMANTICS) return ST_VERSION;
-        st = kv_run_nested(run, &sub, run->out);
-        if (st != ST_OK) return st;
+        rank_series_next(run, &sub);
+        st = sub.semantics > OP_SEMANTICS ? ST_VERSION : kv_run_nested(run, &sub, run->out);
     }
-    return ST_OK;
+    return rank_series_end(run, st);
 }
 
 enum status kv_op_effect(struct kv_run *run)

@@ -9,7 +9,6 @@
 
 #include "model/view/row_tree.h"
 
-#define MEMBER_TAG     'm'
 #define SMALL_MEMBERS  128u /* Redis has another encoding for larger sets, and for longer members than … */
 #define SMALL_BYTES    64u  /* … this */
 #define DROP_WHOLE_MIN 128u /* a set of so many members that loses them all is left to the cleaner */
@@ -41,7 +40,7 @@ static enum status zset_open(struct kv_run *run, struct zset *z, struct bytes ke
 
 static struct bytes member_row(struct rank_tree *t, struct bytes member)
 {
-    struct buf *row = rank_tree_row(t, MEMBER_TAG);
+    struct buf *row = rank_tree_row(t, ZSET_MEMBER_TAG);
     buf_put_be48(row, key_hash48(member));
     buf_put_bytes(row, member);
     return buf_view(row);
@@ -525,9 +524,9 @@ enum status kv_op_zscan(struct kv_run *run)
         st = rank_tree_walk(&z.tree, 0, z.tree.head.count, false, scan_item, &s);
     } else if (cursor >> 48 == 0) {
         struct buf *lo = kv_temp(run);
-        buf_put_bytes(lo, buf_view(rank_tree_row(&z.tree, MEMBER_TAG)));
+        buf_put_bytes(lo, buf_view(rank_tree_row(&z.tree, ZSET_MEMBER_TAG)));
         buf_put_be48(lo, cursor);
-        struct bytes hi = buf_view(rank_tree_row(&z.tree, MEMBER_TAG + 1));
+        struct bytes hi = buf_view(rank_tree_row(&z.tree, ZSET_MEMBER_TAG + 1));
         st = kv_through_rows(run, MIN(s.left, z.tree.head.count));
         if (st == ST_OK) st = run->view->scan(run->view->ctx, buf_view(lo), hi, false, scan_row, &s);
         if (st == ST_OK) st = s.status;

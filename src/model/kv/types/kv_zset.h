@@ -10,6 +10,7 @@
 #include "model/kv/types/rank_tree.h"
 
 #define ZSET_SCORE_BYTES 8u
+#define ZSET_MEMBER_TAG  'm'
 
 static inline struct bytes zset_item_member(struct bytes item)
 {

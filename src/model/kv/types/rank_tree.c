@@ -7,6 +7,9 @@
  * bytes in rows of their own. A sorted set also has a row for each member, with its score. */
 #include "model/kv/types/rank_tree.h"
 
+#include "base/mem.h"
+#include "model/kv/move/kv_handover.h"
+
 /* These decide which rows an op writes, so they never change. */
 #define ENTRIES_MAX    48u
 #define NODE_BYTES_MAX 2048u
@@ -14,7 +17,8 @@
 
 #define NODE_TAG       'n'
 #define CHUNK_BYTES    8192u
-#define ITEM_COST      64u /* of an item that a walk passes, in the units of op_view.budget */
+#define SERIES_OPS_MAX 128u /* bounds the nodes in memory */
+#define ITEM_COST      64u  /* of an item that a walk passes, in the units of op_view.budget */
 
 struct rank_entry {
     struct bytes bytes; /* leaf: the item. Inner node: no item of this child is below it; not used of the first child */
@@ -30,8 +34,41 @@ struct rank_node {
     struct rank_entry entries[ENTRIES_MAX + 1];
 };
 
+struct rank_series {
+    struct kv_run run;     /* for its memory */
+    struct kv_key key;     /* only `key` and `at` are set */
+    struct rank_tree tree; /* as the last sub-op has left it; without a root, nothing is to be written */
+    unsigned ops;
+};
+
+static void series_write(struct rank_series *series)
+{
+    if (series->tree.root != NULL) rank_tree_store_nodes(&series->tree);
+    series->tree.root = NULL;
+}
+
+static void series_join(struct rank_series *series, struct rank_tree *t)
+{
+    ASSERT(bytes_equal(series->key.key, t->key->key));
+    if (series->tree.head.incarnation != t->head.incarnation) series_write(series); /* the key was deleted whole */
+    ASSERT(series->tree.root == NULL || series->tree.head.count == t->head.count);
+    series->key.at = t->key->at;
+    t->series = series;
+    t->root = series->tree.root;
+    t->next_id = series->tree.next_id;
+}
+
+static void series_keep(struct rank_series *series, struct rank_tree *t)
+{
+    if (t->head.incarnation == 0 && t->head.count != 0) t->head.incarnation = kv_incarnation(t->run);
+    series->tree.head = t->head;
+    series->tree.root = t->head.count != 0 ? t->root : NULL;
+    series->tree.next_id = t->next_id;
+}
+
 static void *allocate(struct rank_tree *t, size_t size)
 {
+    if (t->series != NULL) t = &t->series->tree;
     size = (size + 7) & ~(size_t)7;
     if (t->chunk == NULL || t->chunk->cap - t->chunk->n < size) {
         t->chunk = kv_temp(t->run);
@@ -66,6 +103,7 @@ enum status rank_tree_open(struct rank_tree *t, struct kv_run *run, struct kv_ke
     enum status st = kv_open_front(run, k, key);
     *out_wrong_type = st == ST_OK && !kv_may_be(k, type);
     if (st == ST_OK) rank_tree_init(t, run, k, type);
+    if (st == ST_OK && !*out_wrong_type && run->nested && run->made->series != NULL) series_join(run->made->series, t);
     return st;
 }
 
@@ -413,8 +451,9 @@ void rank_tree_store(struct rank_tree *t)
 {
     if (!t->changed) return;
     t->changed = false;
+    if (t->series != NULL) series_keep(t->series, t);
     if (t->head.count != 0) {
-        rank_tree_store_nodes(t);
+        if (t->series == NULL) rank_tree_store_nodes(t);
         kv_store(t->run, t->key, &t->head);
     } else if (t->head.incarnation != 0 && t->head.incarnation == t->key->head.incarnation) {
         rank_tree_store_nodes(t);
@@ -422,6 +461,51 @@ void rank_tree_store(struct rank_tree *t)
     } else {
         kv_delete(t->run, t->key);
     }
+}
+
+/* ---- series ---- */
+
+/* These ops open one tree, and never answer an error once they have changed it. */
+static bool suits_series(const struct op *op, struct bytes *out_key)
+{
+    struct reader body = reader_of(op->body);
+    bool pops = op->opcode == KV_LPOP || op->opcode == KV_ZPOP;
+    if (pops ? reader_varint(&body) != 1 : op->opcode != KV_LPUSH && op->opcode != KV_ZADD && op->opcode != KV_ZREM)
+        return false;
+    *out_key = reader_lp(&body);
+    return !body.failed;
+}
+
+/* History and handovers make rows of their own from each write. */
+static bool only_last_write_counts(const struct op_view *view)
+{
+    return view->put != NULL && !view->keep_history && view->counters->handover.state == HANDOVER_NONE;
+}
+
+void rank_series_next(struct kv_run *multi, const struct op *sub)
+{
+    struct rank_series *series = multi->made->series;
+    struct bytes key = {0};
+    bool suits = suits_series(sub, &key) && only_last_write_counts(multi->view);
+    if (suits && series != NULL && bytes_equal(key, series->key.key) && ++series->ops < SERIES_OPS_MAX) return;
+    (void)rank_series_end(multi, ST_OK);
+    if (!suits) return;
+    series = multi->made->series = mem_zalloc(sizeof *series);
+    kv_run_init(&series->run, multi->op, multi->view, multi->made, NULL);
+    series->key.key = key;
+    series->tree.run = &series->run;
+    series->tree.key = &series->key;
+}
+
+enum status rank_series_end(struct kv_run *multi, enum status st)
+{
+    struct rank_series *series = multi->made->series;
+    if (series == NULL) return st;
+    if (st == ST_OK) series_write(series);
+    kv_run_deinit(&series->run);
+    mem_free(series);
+    multi->made->series = NULL;
+    return st;
 }
 
 /* ---- checking ---- */

@@ -27,6 +27,7 @@ struct rank_tree {
     bool sorted;
     bool changed;
     uint64_t next_id;
+    struct rank_series *series;                /* not NULL: it owns the nodes, and writes them */
     struct rank_node *root;                    /* NULL: not read yet */
     struct buf *chunk;                         /* where nodes and items are allocated */
     struct buf *passing[RANK_TREE_LEVELS_MAX]; /* for nodes that are read without being kept, one per level */
@@ -68,6 +69,12 @@ struct buf *rank_tree_row(struct rank_tree *t, uint8_t tag);
 
 /* Reads all nodes and checks their counts and order. ST_CORRUPT: they do not fit together. */
 enum status rank_tree_check(struct rank_tree *t, uint64_t *out_nodes);
+
+/* Consecutive sub-ops of a MULTI that push to or pop from one key form a *series*. They share the tree's nodes, which are decoded and
+ * written once. The rows come out exactly as without it, so replicas need not agree on series.
+ * Call rank_series_next before each sub-op, and rank_series_end with the MULTI's status, which it returns. */
+void rank_series_next(struct kv_run *multi, const struct op *sub);
+enum status rank_series_end(struct kv_run *multi, enum status st);
 
 /* Redis's start and stop (inclusive; negative: from the end) as positions among `length` items. Returns their number. */
 uint64_t rank_range(int64_t start, int64_t stop, uint64_t length, uint64_t *out_first);

@@ -148,9 +148,95 @@ static void test_ranks(void **state)
     assert_int_equal(view.base.counters->garbage, 0);
 }
 
+/* Builds a push or a pop, mostly on the list or on the sorted set, and returns its opcode. */
+static uint16_t build_change(struct rng *rng, bool sorted, bool grows, struct buf *out)
+{
+    struct bytes key = sorted != (rng_below(rng, 60) == 0) ? BYTES_LIT("z") : BYTES_LIT("l");
+    uint8_t value[200] = {0}, end = rng_below(rng, 2) ? KV_END_FIRST : KV_END_LAST;
+    uint64_t count = 1 + rng_below(rng, 12);
+    if (rng_below(rng, 10) < (grows ? 1u : 7u)) {
+        kv_build_keys(out, &key, 1);
+        buf_put_u8(out, end);
+        buf_put_u8(out, KV_POP_MANY);
+        buf_put_u64(out, rng_below(rng, 150) == 0 ? ITEMS : count);
+        return sorted ? KV_ZPOP : KV_LPOP;
+    }
+    uint16_t opcode = !sorted ? KV_LPUSH : rng_below(rng, 5) == 0 ? KV_ZREM : KV_ZADD;
+    buf_put_lp(out, key);
+    if (!sorted) buf_put_u8(out, end);
+    if (opcode != KV_ZREM) buf_put_u8(out, 0);
+    buf_put_varint(out, count);
+    for (; count != 0; count--) {
+        uint64_t number = rng_below(rng, 3000);
+        put_u64(value, number);
+        if (opcode == KV_ZADD) buf_put_u64(out, kv_score_encode((double)rng_below(rng, 50)));
+        buf_put_lp(out, bytes_of(value, 8 + number % (sizeof value - 8)));
+    }
+    return opcode;
+}
+
+/* A read after each change ends its series. Without those, the same number of reads come last. */
+static void run_changes(struct memory_view *m, unsigned round, bool apart)
+{
+    struct rng rng;
+    struct buf one = {0};
+    rng_init(&rng, round);
+    size_t count = 1 + rng_below(&rng, 200);
+    buf_clear(&body);
+    kv_build_multi(&body, NULL, 0, 2 * count);
+    for (size_t i = 0; i < 2 * count; i++) {
+        bool changes = apart ? i % 2 == 0 : i < count;
+        buf_clear(&one);
+        uint16_t opcode = changes ? build_change(&rng, round % 2, round % 20 < 10, &one) : KV_GET;
+        kv_build_multi_op(&body, opcode, changes ? 0 : OP_READ, changes ? buf_view(&one) : BYTES_LIT("none"));
+    }
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_MULTI, .body = buf_view(&body)};
+    buf_clear(&result);
+    assert_int_equal(memory_view_run(m, &op, now, &result), ST_OK);
+    buf_deinit(&one);
+}
+
+static void test_a_series_writes_the_same_rows(void **state)
+{
+    struct memory_view apart;
+    memory_view_init(&apart, 1, 0, SLOTS);
+    memory_view_inject(&view, 100, 1);
+    for (unsigned round = 0; round < 200; round++, now += 1000) {
+        run_changes(&apart, round, true);
+        size_t answered = result.n;
+        run_changes(&view, round, false);
+        assert_int_equal(result.n, answered);
+        assert_int_equal(memory_view_hash(&view), memory_view_hash(&apart));
+    }
+    assert_true(view.counters.garbage > 0 && view.not_ready_count > 0);
+    memory_view_inject(&view, 0, 0);
+    assert_whole(apart.counters.keys);
+    memory_view_deinit(&apart);
+}
+
+static void test_a_series_writes_a_node_once(void **state)
+{
+    enum { PUSHES = 16 };
+    struct buf push = {0};
+    kv_build_key_u8(&push, BYTES_LIT("l"), KV_END_LAST);
+    buf_put_u8(&push, false);
+    kv_build_keys(&push, (struct bytes[]){BYTES_LIT("value")}, 1);
+    kv_build_multi(&body, NULL, 0, PUSHES);
+    for (unsigned i = 0; i < PUSHES; i++) kv_build_multi_op(&body, KV_LPUSH, 0, buf_view(&push));
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_MULTI, .body = buf_view(&body)};
+    rows_written = 0;
+    view.base.ts = now;
+    assert_int_equal(op_run(&op, &view.base, &result), ST_OK);
+    assert_int_equal(rows_written, PUSHES + 1); /* each push writes the head */
+    buf_deinit(&push);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_list_against_an_array, set_up, tear_down),
-                                       cmocka_unit_test_setup_teardown(test_ranks, set_up, tear_down)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_list_against_an_array, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_ranks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_series_writes_the_same_rows, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_series_writes_a_node_once, set_up, tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
