@@ -19,7 +19,7 @@
 
 #define FIRST_PAGE_ROWS 16u
 #define PAGE_ROWS_MAX   1024u
-#define CACHED_BYTES    (16u << 20) /* of elements that were fetched one by one */
+#define CACHED_BYTES    (16u << 20) /* of elements that were fetched one by one, and of kept pages */
 #define LOADED_BYTES    (1u << 30)  /* of all the heads and new elements that a transaction holds */
 #define YIELD_BYTES     (32u << 10) /* of elements that are collected between two turns of the loop */
 #define YIELD_ROWS      256u        /* likewise */
@@ -29,12 +29,18 @@
 
 static const struct partitioner ONE_SLOT = {.kind = SINGLE};
 
+/* All elements of a key whose names are in [lo, hi); an empty hi has no end. The scripts of a queue scan the same ones in turn. */
+struct kept_page {
+    struct buf lo, hi, rows;
+};
+
 struct remote_key {
     struct buf key;
-    struct buf head;       /* empty: the key is absent */
-    uint64_t version;      /* if it is absent: no deletion of it was later */
-    bool has_all_elements; /* they are in `elements` */
-    bool guessed;          /* it was taken for absent, and is not locked */
+    struct buf head;        /* empty: the key is absent */
+    uint64_t version;       /* if it is absent: no deletion of it was later */
+    bool has_all_elements;  /* they are in `elements` */
+    struct kept_page *page; /* the first of its last forward scan; NULL: none */
+    bool guessed;           /* it was taken for absent, and is not locked */
 };
 
 struct remote_view {
@@ -96,7 +102,6 @@ static enum status keep_key(struct remote_view *v, const struct fetched *fetched
         .version = value->version, .has_all_elements = fetched->elements.complete, .guessed = !fetched->done};
     struct txn_element element;
     struct buf row = {0};
-    if (row_tree_find(&v->by_key, fetched->key) != NULL) return ST_OK; /* it was named twice */
     buf_put_bytes(&key.key, fetched->key);
     buf_put_bytes(&key.head, value->value);
     size_t incarnation_at = txn_head_incarnation_at(value->value);
@@ -126,13 +131,16 @@ static enum status load_keys(struct remote_view *v, const struct bytes *keys, si
                       .lock = t->optimistic ? LOCK_NONE : LOCK_EXCLUSIVE,
                       .flags = TXN_FLAG_HEADS,
                       .results = &results};
+    struct bytes_map named = {.seed = t->owner}; /* the scripts of a batch mostly name the same keys */
     bool sets_time = t->views->ts == 0;
     enum status st = ST_OK;
     for (size_t i = 0; i < count && st == ST_OK; i++) {
         if (keys[i].n > DATA_KEY_MAX) st = error_set(err, ST_INVALID, "a key is longer than %u bytes", DATA_KEY_MAX);
-        if (row_tree_find(&v->by_key, keys[i]) == NULL)
-            f.keys[f.count++] = (struct fetched){.key = keys[i], .index = i};
+        if (row_tree_find(&v->by_key, keys[i]) != NULL || bytes_map_get(&named, keys[i]) != NULL) continue;
+        if (i + 1 < count) bytes_map_add(&named, keys[i], v);
+        f.keys[f.count++] = (struct fetched){.key = keys[i], .index = i};
     }
+    bytes_map_deinit(&named);
     if (st == ST_OK) st = fetch_run(v->session, &f, err);
     for (size_t i = 0; i < f.count && st == ST_OK; i++) {
         if (sets_time) t->views->ts = MAX(t->views->ts, f.keys[i].read_at);
@@ -248,16 +256,69 @@ static void scan_cached(const struct remote_view *v, const struct element_scan *
         n = scan->reverse ? row_tree_below(&v->elements, n->key) : row_tree_next(n);
 }
 
+static void kept_page_free(struct kept_page *page)
+{
+    if (page == NULL) return;
+    buf_deinit(&page->lo);
+    buf_deinit(&page->hi);
+    buf_deinit(&page->rows);
+    mem_free(page);
+}
+
+static void keep_page(struct remote_view *v, struct remote_key *key, const struct element_request *request,
+                      const struct txn_elements *page)
+{
+    struct txn_element element;
+    struct bytes last = {0};
+    if (v->cached_bytes >= CACHED_BYTES || (!page->complete && page->rows.n == 0)) return;
+    for (struct reader in = reader_of(page->rows); txn_element_get(&in, &element);) last = element.name;
+    kept_page_free(key->page);
+    struct kept_page *kept = key->page = mem_zalloc(sizeof *kept);
+    buf_put_bytes(&kept->lo, request->lo);
+    buf_put_bytes(&kept->hi, page->complete ? request->hi : last);
+    if (!page->complete) buf_put_u8(&kept->hi, 0);
+    buf_put_bytes(&kept->rows, page->rows);
+    v->cached_bytes += kept->lo.n + kept->hi.n + kept->rows.n;
+}
+
+static bool is_in(struct bytes name, struct bytes lo, struct bytes hi)
+{
+    return bytes_compare(name, lo) >= 0 && (hi.n == 0 || bytes_compare(name, hi) < 0);
+}
+
+/* The scan begins in the page. Returns whether it goes on behind it. */
+static bool scan_kept(const struct remote_view *v, uint64_t incarnation, const struct element_request *request,
+                      const struct element_scan *scan, struct buf *row)
+{
+    const struct kept_page *kept = key_at(v, incarnation - 1)->page;
+    struct txn_element element;
+    for (struct reader in = reader_of(buf_view(&kept->rows)); txn_element_get(&in, &element);) {
+        if (!is_in(element.name, request->lo, request->hi)) continue;
+        element_row(v, incarnation, element.name, row);
+        if (!scan->each(scan->ctx, buf_view(row), element.value)) return false;
+    }
+    return kept->hi.n != 0 && is_in(buf_view(&kept->hi), request->lo, request->hi);
+}
+
 static enum status scan_remote(struct remote_view *v, uint64_t incarnation, struct element_request request,
                                const struct element_scan *scan)
 {
     struct buf row = {0}, edge = {0};
     enum status st = ST_OK;
-    for (bool more = true; more && st == ST_OK; request.rows_max = MIN(4 * request.rows_max, PAGE_ROWS_MAX)) {
+    const struct kept_page *kept = scan->reverse ? NULL : key_at(v, incarnation - 1)->page;
+    bool more = true;
+    if (kept != NULL && is_in(request.lo, buf_view(&kept->lo), buf_view(&kept->hi))) {
+        more = scan_kept(v, incarnation, &request, scan, &row);
+        buf_put_bytes(&edge, buf_view(&kept->hi));
+        request.lo = buf_view(&edge);
+    }
+    for (; more && st == ST_OK; request.rows_max = MIN(4 * request.rows_max, PAGE_ROWS_MAX)) {
         struct call c;
         struct txn_elements page = {0};
         struct txn_element element;
         st = fetch_elements(v, owner_of(v, incarnation), request, &c, &page);
+        if (st == ST_OK && !scan->reverse && request.rows_max == FIRST_PAGE_ROWS)
+            keep_page(v, key_at(v, incarnation - 1), &request, &page);
         for (struct reader in = reader_of(page.rows); more && txn_element_get(&in, &element);) {
             element_row(v, incarnation, element.name, &row);
             more = scan->each(scan->ctx, buf_view(&row), element.value);
@@ -518,6 +579,7 @@ void remote_views_free(struct remote_views *views)
         for (size_t k = 0; k < BUF_COUNT(v->keys, struct remote_key); k++) {
             buf_deinit(&key_at(v, k)->key);
             buf_deinit(&key_at(v, k)->head);
+            kept_page_free(key_at(v, k)->page);
         }
         free_later(v->session->data, &v->written.writes);
         free_later(v->session->data, &v->elements);

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Scripts, SORT, geo and keyspace notifications answer as a real redis-server does."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import random
 import shlex
 import sys
@@ -165,6 +166,22 @@ class Compare(unittest.TestCase):
             self.same_lines("FLUSHALL\nMSET a1 1 a2 2 a3 3 a4 4 b 5")
             self.same("EVAL", writes + listing + "table.sort(all) return all", 0, *arguments)
         self.same_lines("MULTI\nSET queued 1\nEVAL \"return redis.call('keys', 'q*')\" 0\nEXEC")
+
+    def test_scripts_scan_the_same_entries_again(self):
+        """The stream is too long to come with its head, so the scans overlap the page that is kept of it."""
+        chance = random.Random(3)
+        script = ("local all = {} for i, words in ipairs(cjson.decode(ARGV[1])) do "
+                  "all[i] = redis.call(unpack(words)) end return all")
+        self.same("EVAL", "for id = 2, 1000, 2 do redis.call('xadd', 's', id .. '-0', 'f', id) end", 0)
+        for first in range(10, 1000, 100):
+            calls = []
+            for _ in range(60):
+                low = first + chance.randrange(90)
+                high, count = chance.choice(["+", low + chance.randrange(50)]), chance.randrange(1, 30)
+                calls.append(["xrange", "s", low, high, "count", count])
+                calls.append(chance.choice([["xrevrange", "s", high, low, "count", count], ["xdel", "s", low],
+                                            ["xtrim", "s", "minid", low // 2]]))
+            self.same("EVAL", script, 2, "s", "s", json.dumps(calls))
 
     def test_random_patterns(self):
         chance = random.Random(1)

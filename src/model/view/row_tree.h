@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/bytes.h"
+#include "base/bytes_map.h"
 
 #define ROW_TREE_LEVELS 16
 
@@ -27,6 +27,7 @@ struct row_node {
 struct row_tree {
     struct row_node *first[ROW_TREE_LEVELS];
     size_t count;
+    struct bytes_map index; /* of all its nodes, or empty: only a tree of medium size has one */
 };
 
 void row_tree_deinit(struct row_tree *t);                                    /* also empties it for further use */
