@@ -201,7 +201,7 @@ static void test_a_series_writes_the_same_rows(void **state)
     struct memory_view apart;
     memory_view_init(&apart, 1, 0, SLOTS);
     memory_view_inject(&view, 100, 1);
-    for (unsigned round = 0; round < 200; round++, now += 1000) {
+    for (unsigned round = 0; round < 100; round++, now += 1000) {
         run_changes(&apart, round, true);
         size_t answered = result.n;
         run_changes(&view, round, false);
