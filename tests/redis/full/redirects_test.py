@@ -12,7 +12,7 @@ def run(*command):
 
 
 def benchmark(cluster):
-    report = run("redis-benchmark", "--cluster", "-p", str(cluster.port), "-n", "2000", "-t", "get", "-q")
+    report = run("redis-benchmark", "--cluster", "-p", str(cluster.port), "-n", "2000", "-t", "set,get", "-q")
     assert f"Cluster has {len(cluster.nodes)} master nodes" in report and "requests per second" in report, report
 
 
@@ -22,8 +22,8 @@ with Cluster(sys.argv[1], 3, ["--redis-redirects"]) as founded:
 for nodes in 3, 5:
     with Cluster(sys.argv[1], nodes) as changed:
         clients = [redis.Redis(port=node.port) for node in changed.nodes]
-        clients[0].mset({f"key:{number}": number for number in range(500)})
+        clients[0].mset({f"old:{number}": number for number in range(500)})
         for client in clients:
             client.config_set("redis-redirects", "yes")
         benchmark(changed)
-        wait_until(lambda: sum(client.dbsize() for client in clients) == 500, "the masters count each key once")
+        wait_until(lambda: sum(len(client.keys("old:*")) for client in clients) == 500, "each key is listed once")
