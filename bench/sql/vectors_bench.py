@@ -1,9 +1,9 @@
 """Searches for the ten nearest vectors, on one node beside PostgreSQL with pgvector's HNSW.
 
 `centred` and `shifted` are generated: 384 dimensions, in clusters of 20, with a mean cosine of 0 and of 0.75.
-`images` are the real 784 pixels of Fashion-MNIST, which has 60,000. Each system gets the lowest `hnsw.ef_search` at
-which its recall is 0.95, or else the highest. Meanwhile a writer inserts and deletes a row 50 times a second.
-Building includes the first search, in which Cairn does the work.
+`noise` has no clusters. `images` are the real 784 pixels of Fashion-MNIST, which has 60,000. Each system gets the
+lowest `hnsw.ef_search` at which its recall is 0.95, or else the highest. Meanwhile a writer inserts and deletes a row
+50 times a second. Building includes the first search, in which Cairn does the work.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15 python3-numpy python3-psycopg dataset-fashion-mnist
@@ -12,19 +12,27 @@ import struct
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from itertools import accumulate
 from typing import Any, Iterator
 
 import numpy
 import psycopg
+from cluster import Cluster
 from figures import SECONDS, Sample, Work
 from postgres import Postgres
 from rounds import Failed, Run, Stopwatch, System, arguments
-from servers import cairn, conda_programs
+from servers import cairn, cairn_of, conda_programs
 
 DIMENSIONS, QUERIES, EXACT_QUERIES, INSERTS, RECALL = 384, 100, 20, 500, 0.95
 EFFORTS = (10, 20, 40, 80, 160, 320, 640, 1000)
 IMAGES = "/usr/share/datasets/fashion-mnist/train-images-idx3-ubyte.gz"
+PEER = "pgvector"
 THEIR_SETTINGS = ("shared_buffers=3GB", "maintenance_work_mem=2GB", "max_wal_size=8GB")
+
+
+def pieces(rows: Any) -> list[Any]:
+    """Each fits the processor's cache."""
+    return [rows[at:at + 200] for at in range(0, len(rows), 200)]
 
 
 def vectors_of(kind: str, count: int) -> Any:
@@ -32,11 +40,15 @@ def vectors_of(kind: str, count: int) -> Any:
         with gzip.open(IMAGES) as file:
             return numpy.frombuffer(file.read(16 + count * 784), "u1", offset=16).reshape(count, 784).astype("f4")
     chance = numpy.random.default_rng(1)
+    if kind == "noise":
+        return chance.standard_normal((count, DIMENSIONS), dtype=numpy.float32)
     centres = chance.standard_normal((count // 20, DIMENSIONS), dtype=numpy.float32)
     if kind == "shifted":
         centres += 2.07 * chance.standard_normal(DIMENSIONS, dtype=numpy.float32)
-    noise = chance.standard_normal((count, DIMENSIONS), dtype=numpy.float32)
-    return centres[chance.integers(len(centres), size=count)] + 0.65 * noise
+    vectors = chance.standard_normal((count, DIMENSIONS), dtype=numpy.float32)
+    for some, chosen in zip(pieces(vectors), pieces(chance.integers(len(centres), size=count))):
+        some[:] = centres[chosen] + 0.65 * some
+    return vectors
 
 
 def connect(system: System) -> Any:
@@ -54,7 +66,9 @@ class Comparison:
         self.rows, queries, self.spare = numpy.split(vectors_of(kind, count + QUERIES + INSERTS),
                                                      [count, count + QUERIES])
         self.queries = [literal(query) for query in queries]
-        self.distances = -(queries @ self.rows.T) / numpy.linalg.norm(self.rows, axis=1)
+        # Unlike `@`, einsum is fast without a tuned BLAS.
+        self.distances = numpy.hstack([-numpy.einsum("qd,rd->qr", queries, some) / numpy.linalg.norm(some, axis=1)
+                                       for some in pieces(self.rows)])
         self.next_id = dict.fromkeys(self.sessions, 0)
 
     def copy(self, system: System, vectors: Any) -> None:
@@ -71,16 +85,20 @@ class Comparison:
         self.copy(system, self.rows)
         session.execute("VACUUM ANALYZE items")
 
-    def search(self, system: System, percent: int, count: int) -> list[set[int]]:
+    def search(self, system: System, percent: int, count: int) -> Iterator[set[int]]:
         where = f"WHERE part < {percent}" if percent < 100 else ""
         statement = f"SELECT id FROM items {where} ORDER BY v <=> %s::vector LIMIT 10"
-        return [{row[0] for row in self.sessions[system.name].execute(statement, [query])}
-                for query in self.queries[:count]]
+        for query in self.queries[:count]:
+            yield {row[0] for row in self.sessions[system.name].execute(statement, [query])}
 
     def build(self, system: System) -> Sample:
+        session = self.sessions[system.name]
+        if system.name == PEER:  # long vectors lie outside the table, which would look too small for a parallel build
+            session.execute("SET min_parallel_table_scan_size = 0")
         with Stopwatch(system) as watch:
-            self.sessions[system.name].execute("CREATE INDEX ON items USING hnsw (v vector_cosine_ops)")
-            self.search(system, 100, 1)
+            session.execute("CREATE INDEX ON items USING hnsw (v vector_cosine_ops)")
+            next(self.search(system, 100, 1))
+        session.execute("RESET ALL")
         return watch.duration(len(self.rows))
 
     def insert(self, system: System) -> Sample:
@@ -116,12 +134,14 @@ class Comparison:
         kept = numpy.flatnonzero(numpy.arange(len(self.rows)) % 100 < percent)
         nearest = [set(kept[numpy.argpartition(line[kept], 10)[:10]]) for line in self.distances[:count]]
 
-        def recall(system: System) -> float:
-            return sum(len(a & b) for a, b in zip(self.search(system, percent, count), nearest)) / (10 * count)
+        def recalls(system: System) -> Iterator[float]:
+            """After each search, the recall that can still be reached."""
+            missed = accumulate(len(b - a) for a, b in zip(self.search(system, percent, count), nearest))
+            return ((10 * count - n) / (10 * count) for n in missed)
 
         def measure(system: System) -> Sample:
             with self.writer(system), Stopwatch(system, rests=False) as watch:
-                found = recall(system)
+                found = min(recalls(system))
             if exact and found < 0.99:  # the reference has single precision
                 raise Failed(f"an exact search of {system.name} has a recall of {found}")
             sample = watch.rate(count)
@@ -136,22 +156,26 @@ class Comparison:
                 session.execute(f"SET hnsw.ef_search = {effort}")
                 session.execute("DISCARD PLANS")
                 efforts[system.name] = float(effort)
-                if recall(system) >= RECALL:
+                if all(recall >= RECALL for recall in recalls(system)):
                     break
         self.run.compare(Work(f"{self.title}: {name}", target=target), self.systems, measure)
 
 
 def main() -> None:
     parser = arguments(__doc__, vectors=50_000)
-    parser.add_argument("--data", choices=("centred", "shifted", "images"), default="centred", help="[centred]")
+    parser.add_argument("--data", choices=("centred", "shifted", "noise", "images"), default="centred",
+                        help="[centred]")
     parser.add_argument("--alone", action="store_true", help="leaves PostgreSQL out")
+    parser.add_argument("--beside", metavar="BINARY", help="another build of Cairn, which takes turns too")
     options = parser.parse_args()
     with Run(options, f"{options.vectors} {options.data}" + ", alone" * options.alone) as run, ExitStack() as stack:
         systems: list[System] = [stack.enter_context(cairn(1))]
         if not options.alone:
             programs = conda_programs("pgvector", "pgvector=0.8", "postgresql")
             peer = stack.enter_context(Postgres(THEIR_SETTINGS, programs=programs))
-            systems.append(System("pgvector", [peer.port], lambda: [peer.process.pid] if peer.process else []))
+            systems.append(System(PEER, [peer.port], lambda: [peer.process.pid] if peer.process else []))
+        if options.beside:
+            systems.append(cairn_of(stack.enter_context(Cluster(options.beside, aged=False)), "other build"))
         comparison = Comparison(run, systems, options.data, options.vectors)
         for system in systems:
             comparison.load(system)
