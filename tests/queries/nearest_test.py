@@ -109,6 +109,35 @@ def check_writes(session, other):
     check(session, f"SELECT id FROM items WHERE true ORDER BY v <-> {target} LIMIT 10")
 
 
+def check_locks(session, other):
+    """The lock drops rows that the search has given, so the search has to go on. The zero vector makes all rows tie."""
+    for name, order in ("apart", f"v <-> {vector()}"), ("tied", "v <#> array_fill(0, '{64}')::vector"):
+        rows(session, f"CREATE TABLE {name} (LIKE items INCLUDING INDEXES); INSERT INTO {name} TABLE items")
+        search = f"SELECT id FROM {name} WHERE part >= 0 ORDER BY {order}"
+        ranked = by_sorting(session, search + ", id")
+        skipping = f"{search} LIMIT 4 OFFSET 1 FOR UPDATE SKIP LOCKED"
+        assert "Search: exact" in str(rows(session, "EXPLAIN " + skipping))
+        rows(other, "BEGIN")
+        for held in 3, 100, len(ranked) - 2:  # each covers the rows that the previous search has locked
+            assert rows(other, f"{search}, id LIMIT {held} FOR UPDATE") == ranked[:held]
+            assert rows(session, skipping) == ranked[held + 1:held + 5], held
+        rows(other, "ROLLBACK")
+    check(session, f"SELECT id FROM items WHERE part < 8 ORDER BY v <-> {vector()} LIMIT 5 FOR SHARE")
+
+
+def check_past(session, other):
+    search = f"SELECT id FROM items WHERE part >= 0 ORDER BY v <-> {vector()} LIMIT 5"
+    (snapshot,), = rows(other, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_export_snapshot()")
+    before = rows(session, search)
+    rows(session, f"DELETE FROM items WHERE id = {before[0][0]}")
+    assert rows(session, search)[:4] == before[1:]
+    rows(session, f"BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT '{snapshot}'")
+    assert rows(session, search) == before
+    check(session, search)
+    rows(session, "COMMIT")
+    rows(other, "COMMIT")
+
+
 def check_tables(session):
     rows(session, """
         CREATE TABLE hashed (id int PRIMARY KEY, part int, v halfvec(64)) WITH (partitioning = 'hash', partitions = 2);
@@ -120,6 +149,9 @@ def check_tables(session):
         rows(session, f"INSERT INTO {table} SELECT id, part, v FROM items")
         for where in "part > 1", "part = 2", "part = (SELECT 2)":
             check(session, f"SELECT * FROM {table} WHERE {where} ORDER BY v <-> {vector()} LIMIT 5", spares=False)
+        rows(session, f"UPDATE {table} SET v = v + v WHERE id % 50 = 0")
+        searches = [f"SELECT id FROM {table} ORDER BY v <-> {vector()} LIMIT 10" for _ in range(5)]
+        assert sum(len(set(rows(session, search)) & set(by_sorting(session, search))) for search in searches) >= 45
     rows(session, "CREATE TABLE mixed AS SELECT id, part, subvector(v, 1, 3 + part) v FROM items")
     assert ask(session, "CREATE INDEX ON mixed USING hnsw ((v::vector(3)) vector_l2_ops)").sqlstate == "22000"
     rows(session, "CREATE INDEX ON mixed USING hnsw ((v::vector(3)) vector_l2_ops) WHERE part = 0")
@@ -160,6 +192,8 @@ def main():
         check_shapes(session)
         check_joins(session)
         check_writes(session, connect(cluster.port))
+        check_locks(session, connect(cluster.port))
+        check_past(session, connect(cluster.port))
         check_tables(session)
         check_policy(session)
 

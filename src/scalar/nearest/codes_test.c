@@ -54,8 +54,8 @@ static void test_kernels_agree(void **state)
         size_t count = round == 0 ? VECTOR_ELEMENTS_MAX : round * round;
         uint16_t sums[BLOCK_ROWS], expected[BLOCK_ROWS];
         assert_int_equal(own->dot(bytes + round, steps, count), portable_kernels.dot(bytes + round, steps, count));
-        own->add_lookups(bytes + round, tables, 258 - round, sums);
-        portable_kernels.add_lookups(bytes + round, tables, 258 - round, expected);
+        own->add_lookups(bytes + round, tables, 258 - round, bytes, sums);
+        portable_kernels.add_lookups(bytes + round, tables, 258 - round, bytes, expected);
         assert_memory_equal(sums, expected, sizeof sums);
     }
 }
@@ -82,35 +82,78 @@ static void test_bounds_hold(void **state)
     arena_deinit(&arena);
 }
 
-/* A row is mostly kept even if the cut is its own score. It is mostly ruled out by the score of the nearest row. */
-static void check_signs(struct vector_space space, size_t count, double middle)
+enum { ROWS = 1000, TARGETS = 8, TRIED_ROWS = 10, GROUPS = 50 };
+enum data_kind { NOISE, SHIFTED_NOISE, GROUPED, OF_MANY_LENGTHS, IN_FEW_DIMENSIONS, NEARLY_REPEATED, KIND_COUNT };
+
+static struct value draw_of_kind(struct arena *arena, enum data_kind kind, size_t count, size_t group)
 {
-    enum { ROWS = 500 };
+    struct value vector = draw_vector(arena, count, kind == SHIFTED_NOISE ? 3 : 0, kind == NEARLY_REPEATED ? 1e-3 : 1);
+    float *elements = (float *)vector.p, scale = kind == OF_MANY_LENGTHS ? (float)(1 + draw() % 100) : 1;
+    for (size_t i = 0; i < count && kind >= GROUPED; i++) {
+        if (kind == IN_FEW_DIMENSIONS) elements[i] = i < 5 ? elements[i] : 0;
+        else elements[i] = scale * (elements[i] + (float)(hash_u64((1 + group) << 20 | i) % 500) / 100 - 2.5f);
+    }
+    return vector;
+}
+
+struct reading {
+    size_t blocks, rows;
+    bool has[ROWS + 1];
+};
+
+static struct reading read_signs(struct bytes signs, const struct code_query *coded, double score_max)
+{
+    struct arena arena = {0};
+    struct reading reading = {0};
+    struct sign_query *query = sign_query_new(&arena, signs, coded, 40);
+    assert_non_null(query);
+    for (size_t chosen; (chosen = sign_query_choose(query, 5, score_max)) != 0;) {
+        for (reading.blocks += chosen; chosen > 0; chosen--) {
+            uint32_t rows[BLOCK_ROWS];
+            for (size_t count = sign_query_read(query, score_max, rows); count > 0; count--, reading.rows++) {
+                assert_true(rows[count - 1] <= ROWS && !reading.has[rows[count - 1]]);
+                reading.has[rows[count - 1]] = true;
+            }
+        }
+    }
+    assert_true(reading.has[ROWS]); /* it has no signs */
+    arena_deinit(&arena);
+    return reading;
+}
+
+/* A near row is mostly kept even if the cut is its own bound. The nearest row's bound rules out most rows, and in grouped data
+ * many blocks. */
+static void check_signs(struct vector_space space, size_t count, enum data_kind kind)
+{
     struct arena arena = {0};
     struct column_draft draft = {.by_reference = true};
-    struct value target = draw_vector(&arena, count, middle, 1);
-    double scores[ROWS], lowest = INFINITY;
-    for (size_t row = 0; row < ROWS; row++) {
-        struct value vector = draw_vector(&arena, count, middle, 1);
-        column_draft_add(&draft, vector_code(&arena, space, vector));
-        scores[row] = true_score(space.metric, target, vector);
-        lowest = fmin(lowest, scores[row]);
-    }
+    for (size_t row = 0; row < ROWS; row++)
+        column_draft_add(&draft, vector_code(&arena, space, draw_of_kind(&arena, kind, count, row % GROUPS)));
+    column_draft_add(&draft, value_null());
     struct packed_column codes;
     struct buf signs = {0};
-    struct code_query coded;
-    size_t kept_at_own = 0, kept_at_lowest = 0;
+    size_t kept = 0, rows = 0, blocks = 0;
     packed_column_init(&codes, &draft);
-    signs_make(space, &codes, ROWS, &signs);
-    assert_true(code_query_init(&coded, &arena, space, target));
-    const struct sign_query *query = sign_query_new(&arena, buf_view(&signs), &coded, 40);
-    assert_non_null(query);
-    for (size_t row = 0; row < ROWS; row++) {
-        kept_at_own += sign_query_block(query, row / BLOCK_ROWS, scores[row]) >> row % BLOCK_ROWS & 1;
-        kept_at_lowest += sign_query_block(query, row / BLOCK_ROWS, lowest) >> row % BLOCK_ROWS & 1;
+    signs_make(space, &codes, ROWS + 1, &signs);
+    for (size_t target = 0; target < TARGETS; target++) {
+        struct code_query coded;
+        double highs[ROWS];
+        assert_true(code_query_init(&coded, &arena, space, draw_of_kind(&arena, kind, count, target)));
+        assert_int_equal(read_signs(buf_view(&signs), &coded, INFINITY).rows, ROWS + 1);
+        for (size_t row = 0; row < ROWS; row++) highs[row] = code_bounds(&coded, packed_value_at(&codes, row)).high;
+        for (size_t rank = 0; rank < TRIED_ROWS; rank++) {
+            size_t nearest = 0;
+            for (size_t row = 1; row < ROWS; row++) nearest = highs[row] < highs[nearest] ? row : nearest;
+            struct reading reading = read_signs(buf_view(&signs), &coded, highs[nearest]);
+            highs[nearest] = INFINITY;
+            kept += reading.has[nearest];
+            rows += rank == 0 ? reading.rows : 0;
+            blocks += rank == 0 ? reading.blocks : 0;
+        }
     }
-    assert_in_range(kept_at_own, ROWS * 9 / 10, ROWS);
-    assert_in_range(kept_at_lowest, 0, ROWS / 4);
+    assert_in_range(kept, TARGETS * TRIED_ROWS * 9 / 10, TARGETS * TRIED_ROWS);
+    assert_in_range(rows, 0, TARGETS * ROWS / 4);
+    if (kind == GROUPED) assert_in_range(blocks, 0, TARGETS * ROWS / BLOCK_ROWS * 2 / 3);
     packed_column_deinit(&codes);
     buf_deinit(&signs);
     arena_deinit(&arena);
@@ -120,9 +163,9 @@ static void test_signs_estimate(void **state)
 {
     static const size_t counts[] = {64, 100, 384, 1017, 3072};
     static const enum vector_metric metrics[] = {METRIC_L2, METRIC_COSINE, METRIC_NEGATIVE_PRODUCT};
-    for (size_t i = 0; i < ARRAY_COUNT(counts) * ARRAY_COUNT(metrics); i++)
-        check_signs((struct vector_space){TYPE_VECTOR, metrics[i % ARRAY_COUNT(metrics)]},
-                    counts[i % ARRAY_COUNT(counts)], i % 2 != 0 ? 3 : 0);
+    for (size_t i = 0; i < KIND_COUNT * ARRAY_COUNT(metrics); i++)
+        check_signs((struct vector_space){TYPE_VECTOR, metrics[i / KIND_COUNT]}, counts[i % ARRAY_COUNT(counts)],
+                    i % KIND_COUNT);
 }
 
 int main(void)

@@ -11,7 +11,8 @@ static int64_t dot(const uint8_t *a, const int16_t *b, size_t count)
     return sum;
 }
 
-static void add_lookups(const uint8_t *bytes, const uint8_t *tables, size_t count, uint16_t out[BLOCK_ROWS])
+static void add_lookups(const uint8_t *bytes, const uint8_t *tables, size_t count, const uint8_t *later,
+                        uint16_t out[BLOCK_ROWS])
 {
     for (size_t row = 0; row < BLOCK_ROWS; row++) {
         unsigned sum = 0;
@@ -46,11 +47,13 @@ __attribute__((target("avx2"))) static int64_t dot_avx2(const uint8_t *a, const 
 
 /* Two rows share a lane of 16 bits. The odd row is also summed alone, and taken out of the shared sum at the end. */
 __attribute__((target("avx2"))) static void add_lookups_avx2(const uint8_t *bytes, const uint8_t *tables, size_t count,
-                                                             uint16_t out[BLOCK_ROWS])
+                                                             const uint8_t *later, uint16_t out[BLOCK_ROWS])
 {
     __m256i both = _mm256_setzero_si256(), odd = both, mask = _mm256_set1_epi8(15);
+#pragma GCC unroll 2
     for (size_t line = 0; line < count; line++) {
         const uint8_t *table = tables + line * 2 * LOOKUP_ENTRIES;
+        __builtin_prefetch(later + line * BLOCK_ROWS);
         __m256i chosen = _mm256_loadu_si256((const void *)(bytes + line * BLOCK_ROWS));
         __m256i low = _mm256_broadcastsi128_si256(_mm_loadu_si128((const void *)table));
         __m256i high = _mm256_broadcastsi128_si256(_mm_loadu_si128((const void *)(table + LOOKUP_ENTRIES)));
@@ -93,12 +96,14 @@ static int64_t dot_neon(const uint8_t *a, const int16_t *b, size_t count)
     return total + dot(a + i, b + i, count - i);
 }
 
-static void add_lookups_neon(const uint8_t *bytes, const uint8_t *tables, size_t count, uint16_t out[BLOCK_ROWS])
+static void add_lookups_neon(const uint8_t *bytes, const uint8_t *tables, size_t count, const uint8_t *later,
+                             uint16_t out[BLOCK_ROWS])
 {
     for (size_t row = 0; row < BLOCK_ROWS; row += 16) {
         uint16x8_t first = vdupq_n_u16(0), second = first;
         for (size_t line = 0; line < count; line++) {
             const uint8_t *table = tables + line * 2 * LOOKUP_ENTRIES;
+            __builtin_prefetch(later + line * BLOCK_ROWS);
             uint8x16_t chosen = vld1q_u8(bytes + line * BLOCK_ROWS + row);
             uint8x16_t entries = vaddq_u8(vqtbl1q_u8(vld1q_u8(table), vandq_u8(chosen, vdupq_n_u8(15))),
                                           vqtbl1q_u8(vld1q_u8(table + LOOKUP_ENTRIES), vshrq_n_u8(chosen, 4)));

@@ -15,10 +15,13 @@ bool signs_can_serve(const struct code_query *query);
 void signs_make(struct vector_space space, const struct packed_column *codes, size_t count, struct buf *out);
 
 struct sign_query;
-/* NULL if the signs are empty, or do not suit the query. A higher effort rules out fewer rows. */
-const struct sign_query *sign_query_new(struct arena *arena, struct bytes bytes, const struct code_query *coded,
-                                        unsigned effort);
-/* A bit for each of the rows from block * BLOCK_ROWS on, which is clear if its score is unlikely to be at most `score_max`. */
-uint32_t sign_query_block(const struct sign_query *query, size_t block, double score_max);
+/* Reads a part of each row's signs. NULL if they are empty, or do not suit the query. A higher effort rules out fewer rows. */
+struct sign_query *sign_query_new(struct arena *arena, struct bytes bytes, const struct code_query *coded,
+                                  unsigned effort);
+/* Chooses the most promising blocks of rows that have not been read: about `count_max`, or all if they are fewer. Returns how
+ * many. From one call of these two functions to the next, `score_max` must not rise. */
+size_t sign_query_choose(struct sign_query *query, size_t count_max, double score_max);
+/* Reads the next chosen block. Lists those of its rows whose score may well be at most `score_max`, in no order. */
+size_t sign_query_read(struct sign_query *query, double score_max, uint32_t out[BLOCK_ROWS]);
 
 #endif

@@ -4,7 +4,12 @@
  * Each row's code bounds its score. If k rows are needed, the *cut* is the k-th lowest upper bound among the rows that have passed
  * the whole filter. A row whose lower bound is above the cut has k rows strictly before it, so it is left out, and its filter need
  * not be computed. The others are candidates, and are fetched at the end, when the cut is lowest. Where a range comes as rows and
- * not as a segment, all of them are given. The sort above computes the true distances. */
+ * not as a segment, all of them are given. The sort above computes the true distances.
+ *
+ * Signs rule out the more, the lower the cut is. So an approximate search gathers several views, and goes through them in rounds:
+ * first the most promising blocks of each, then some more, and then all that the cut still allows. */
+#include "sql/exec/nearest.h"
+
 #include <math.h>
 
 #include "base/buf_array.h"
@@ -21,6 +26,9 @@ enum {
     JUDGED_ROWS = 64,              /* at a time */
     FETCHED_ROWS = 256,
     PREFETCHED_CODES = 4,
+    VIEWS_MAX = 32, /* at a time */
+    ROUNDS = 3,
+    ROUND_GROWTH = 8,
     SIGNS_ONE_IN = 16, /* where fewer than one row in so many are left, their codes cost less than all signs */
 };
 
@@ -28,6 +36,13 @@ struct candidate {
     double low;
     const struct relation *relation;
     struct bytes key;
+};
+
+struct searched_view {
+    const struct relation *relation;
+    struct bytes summary;
+    struct segment_rows segment;
+    struct sign_query *signs; /* or NULL */
 };
 
 /* What one run has. */
@@ -39,6 +54,8 @@ struct search {
     struct code_query query;
     double *highs; /* a heap of the `needed` lowest upper bounds; the first is the cut */
     size_t needed;
+    size_t view_count;
+    size_t turn, turn_count; /* each view has one in each round. There are none while views are gathered */
     struct buf candidates;
     struct arena keys;           /* of the candidates */
     size_t fetched;              /* of the candidates */
@@ -50,9 +67,17 @@ struct search {
 struct nearest_state {
     struct exec_operator base;
     struct vector_column column;
-    struct segment_rows segment;
+    struct searched_view views[VIEWS_MAX];
+    size_t needed_min; /* see nearest_widen */
     struct search search;
 };
+
+static void clear_views(struct nearest_state *state)
+{
+    struct search *search = &state->search;
+    for (size_t i = 0; i < search->view_count; i++) segment_rows_clear(&state->views[i].segment);
+    search->view_count = search->turn = search->turn_count = 0;
+}
 
 static void end_run(struct exec_operator *op)
 {
@@ -60,7 +85,7 @@ static void end_run(struct exec_operator *op)
     struct search *search = &state->search;
     if (search->plain != NULL || search->segments != NULL) exec_return_to_loop(op->execution);
     table_scan_close(search->plain);
-    segment_rows_clear(&state->segment);
+    clear_views(state);
     segment_scan_close(search->segments);
     buf_deinit(&search->candidates);
     arena_deinit(&search->arena);
@@ -93,6 +118,14 @@ static bool nearest_start(struct exec_operator *op)
     return op->plan->filter == NULL || mark_inputs(op, op->plan->filter, wanted);
 }
 
+void nearest_widen(struct exec_operator *sort, size_t needed)
+{
+    const struct plan *plan = sort->plan;
+    while (plan->input_count == 1) plan = plan->inputs[0];
+    ASSERT(scan_is_nearest(plan->scan));
+    ((struct nearest_state *)exec_operator_of(sort->execution, plan))->needed_min = needed;
+}
+
 /* It leaves `needed` 0 if no row can be left out. */
 static bool read_request(struct nearest_state *state)
 {
@@ -106,9 +139,10 @@ static bool read_request(struct nearest_state *state)
         return false;
     uint64_t skipped = offset.null ? 0 : (uint64_t)offset.i;
     if (limit.null || (uint64_t)limit.i > NEEDED_MAX || skipped > NEEDED_MAX - (uint64_t)limit.i ||
+        state->needed_min > NEEDED_MAX ||
         !code_query_init(&search->query, &search->arena, state->column.space, value_copy(&search->arena, vector)))
         return true;
-    search->needed = (size_t)limit.i + skipped;
+    search->needed = MAX((size_t)limit.i + skipped, state->needed_min);
     search->highs = ARENA_ARRAY(&search->arena, double, search->needed);
     for (size_t i = 0; i < search->needed; i++) search->highs[i] = INFINITY;
     return true;
@@ -153,19 +187,19 @@ static void lower_cut(struct search *search, double high)
     heap[at] = high;
 }
 
-/* Of the view at hand, whose last column has the codes and is followed by the keys. */
+/* A view's last column has the codes, and is followed by the keys. */
 static struct value cell_at(const struct segment_view *view, size_t column, uint32_t row)
 {
     return row < PACKED_ROWS_MAX ? packed_value_at(&view->segment->columns[column], row)
                                  : view->changes.items[row - PACKED_ROWS_MAX]->values[column];
 }
 
-/* The keys of the new candidates point into the view. */
-static bool judge_rows(struct nearest_state *state, const uint32_t *rows, size_t count)
+/* The rows are in order. The keys of the new candidates point into the view. */
+static bool judge_rows(struct nearest_state *state, struct searched_view *searched, const uint32_t *rows, size_t count)
 {
     struct exec_operator *op = &state->base;
     struct search *search = &state->search;
-    const struct segment_view *view = &state->segment.view;
+    const struct segment_view *view = &searched->segment.view;
     size_t key_column = view->segment->column_count, bytes = count * search->query.code.n;
     struct value codes[JUDGED_ROWS];
     struct score_bounds bounds[JUDGED_ROWS];
@@ -180,12 +214,13 @@ static bool judge_rows(struct nearest_state *state, const uint32_t *rows, size_t
         if (bounds[i].low <= search->highs[0]) near[batch.count++] = rows[i];
     }
     struct arena_mark mark = arena_mark(&op->scratch);
-    if (!MUTATION("nearest_cut_before_filter") && !segment_rows_check(op, &state->segment, near, &batch)) return false;
+    if (!MUTATION("nearest_cut_before_filter") && !segment_rows_check(op, &searched->segment, near, &batch))
+        return false;
     arena_release(&op->scratch, mark);
     for (size_t i = 0, passed = 0; i < count && passed < batch.count; i++) {
         if (rows[i] != near[passed]) continue;
         passed++;
-        struct candidate candidate = {bounds[i].low, segment_scan_relation(search->segments),
+        struct candidate candidate = {bounds[i].low, searched->relation,
                                       value_view(cell_at(view, key_column, rows[i]))};
         buf_put(&search->candidates, &candidate, sizeof candidate);
         lower_cut(search, bounds[i].high);
@@ -193,22 +228,27 @@ static bool judge_rows(struct nearest_state *state, const uint32_t *rows, size_t
     return evaluator_work(exec_evaluator(op), 1 + bytes / 1024);
 }
 
-static bool judge_marked_rows(struct nearest_state *state, const struct sign_query *signs)
+static void insert_in_order(uint32_t *rows, size_t count, uint32_t row)
 {
-    const struct segment_view *view = &state->segment.view;
-    uint32_t rows[JUDGED_ROWS];
-    size_t count = 0;
-    for (size_t block = view->first_row / BLOCK_ROWS; block * BLOCK_ROWS < view->end_row; block++) {
-        for (uint32_t bits = sign_query_block(signs, block, state->search.highs[0]); bits != 0; bits &= bits - 1) {
-            size_t row = block * BLOCK_ROWS + (size_t)__builtin_ctz(bits);
-            if (row >= view->first_row && row < view->end_row && state->segment.marks[row - view->first_row] != 0)
-                rows[count++] = (uint32_t)row;
-        }
+    for (; count > 0 && rows[count - 1] > row; count--) rows[count] = rows[count - 1];
+    rows[count] = row;
+}
+
+static bool judge_blocks(struct nearest_state *state, struct searched_view *searched, size_t blocks_max)
+{
+    const struct segment_view *view = &searched->segment.view;
+    uint32_t rows[JUDGED_ROWS], near[BLOCK_ROWS];
+    size_t count = 0, block_count = sign_query_choose(searched->signs, blocks_max, state->search.highs[0]);
+    for (size_t block = 0; block < block_count; block++) {
+        size_t near_count = sign_query_read(searched->signs, state->search.highs[0], near);
+        for (const uint32_t *row = near; row < near + near_count; row++)
+            if (*row >= view->first_row && *row < view->end_row && searched->segment.marks[*row - view->first_row] != 0)
+                insert_in_order(rows, count++, *row);
         if (count < JUDGED_ROWS - BLOCK_ROWS) continue;
-        if (!judge_rows(state, rows, count)) return false;
+        if (!judge_rows(state, searched, rows, count)) return false;
         count = 0;
     }
-    return judge_rows(state, rows, count);
+    return judge_rows(state, searched, rows, count) && evaluator_work(exec_evaluator(&state->base), 2 * block_count);
 }
 
 /* Drops the candidates that are beyond the cut by now, and copies the keys of those from `first_new` on. */
@@ -224,27 +264,54 @@ static void keep_candidates(struct search *search, size_t first_new)
     search->candidates.n = kept * sizeof *candidates;
 }
 
-static bool search_view(struct nearest_state *state, struct segment_view view)
+/* Judges the rows for which it will not use signs. */
+static bool begin_view(struct nearest_state *state, struct searched_view *searched)
 {
     struct exec_operator *op = &state->base;
-    struct search *search = &state->search;
-    struct segment_rows *segment = &state->segment;
-    unsigned effort = op->plan->scan->nearest.effort;
-    size_t row_count, first_new = BUF_COUNT(search->candidates, struct candidate);
-    struct bytes summary = {0};
-    if (effort != 0 && signs_can_serve(&search->query) &&
-        !segment_scan_summary(search->segments, &summary, exec_error(op)))
-        return false;
-    exec_leave_loop(op->execution);
-    if (!segment_rows_narrow(op, segment, view, &row_count)) return false;
-    const struct sign_query *signs = NULL;
-    if (summary.n != 0 && segment->marked_count > row_count / SIGNS_ONE_IN)
-        signs = sign_query_new(&segment->arena, summary, &search->query, effort);
-    if (signs == NULL) segment_rows_list(segment);
+    struct segment_rows *segment = &searched->segment;
+    size_t row_count;
+    if (!segment_rows_narrow(op, segment, segment->view, &row_count)) return false;
+    searched->signs = NULL;
+    if (searched->summary.n != 0 && segment->marked_count > row_count / SIGNS_ONE_IN)
+        searched->signs = sign_query_new(&segment->arena, searched->summary, &state->search.query,
+                                         op->plan->scan->nearest.effort);
+    if (searched->signs == NULL) segment_rows_list(segment);
     for (size_t i = 0; i < segment->count; i += JUDGED_ROWS)
-        if (!judge_rows(state, segment->rows + i, MIN(segment->count - i, (size_t)JUDGED_ROWS))) return false;
-    if (signs != NULL && !judge_marked_rows(state, signs)) return false;
+        if (!judge_rows(state, searched, segment->rows + i, MIN(segment->count - i, (size_t)JUDGED_ROWS))) return false;
+    if (searched->signs == NULL) segment_rows_clear(segment);
+    return true;
+}
+
+static bool take_turn(struct nearest_state *state)
+{
+    struct search *search = &state->search;
+    ASSERT(search->view_count != 0);
+    struct searched_view *searched = &state->views[search->turn % search->view_count];
+    size_t round = search->turn++ / search->view_count, first_new = BUF_COUNT(search->candidates, struct candidate);
+    const size_t blocks_max[ROUNDS] = {search->needed, ROUND_GROWTH * search->needed, SIZE_MAX};
+    ASSERT(round < ROUNDS);
+    if (round != 0 && searched->signs == NULL) return true;
+    exec_leave_loop(state->base.execution);
+    if (round == 0 && !begin_view(state, searched)) return false;
+    if (searched->signs != NULL && !judge_blocks(state, searched, blocks_max[round])) return false;
     keep_candidates(search, first_new);
+    return true;
+}
+
+/* A view that is not kept ends with the next stretch, so the rounds begin at once. */
+static bool gather_view(struct nearest_state *state, struct segment_view view)
+{
+    struct search *search = &state->search;
+    ASSERT(search->view_count < VIEWS_MAX && search->turn_count == 0);
+    struct searched_view *searched = &state->views[search->view_count++];
+    bool uses_signs = state->base.plan->scan->nearest.effort != 0 && signs_can_serve(&search->query);
+    searched->relation = segment_scan_relation(search->segments);
+    searched->segment.view = view;
+    searched->summary = (struct bytes){0};
+    if (uses_signs && !segment_scan_summary(search->segments, &searched->summary, exec_error(&state->base)))
+        return false;
+    if (!uses_signs || search->view_count == VIEWS_MAX || !segment_scan_keep(search->segments))
+        search->turn_count = ROUNDS * search->view_count;
     return true;
 }
 
@@ -277,17 +344,22 @@ static bool advance(struct nearest_state *state)
     struct search *search = &state->search;
     struct scan_stretch *stretch = &search->stretch;
     struct sql_error *err = exec_error(&state->base);
+    bool is_full = search->candidates.n != 0 && search->candidates.n + search->keys.bytes > CANDIDATE_BYTES_MAX;
+    if (search->turn < search->turn_count && !is_full) return take_turn(state);
     exec_return_to_loop(state->base.execution);
-    if (search->candidates.n != 0 &&
-        (search->has_read_all || search->candidates.n + search->keys.bytes > CANDIDATE_BYTES_MAX))
-        return fetch_candidates(state);
+    if (search->turn_count != 0 && search->turn == search->turn_count) {
+        clear_views(state);
+        segment_scan_release_kept(search->segments);
+    }
+    if (is_full || search->has_read_all) return search->candidates.n == 0 || fetch_candidates(state);
     ASSERT(search->fetched == 0);
     if (!(search->plain != NULL ? table_scan_next(search->plain, &stretch->rows, &stretch->row_count, err)
                                 : segment_scan_next(search->segments, stretch, err)))
         return false;
     search->has_passed = false;
     search->has_read_all = stretch->view.segment == NULL && stretch->row_count == 0;
-    return stretch->view.segment == NULL || search_view(state, stretch->view);
+    if (search->has_read_all) search->turn_count = ROUNDS * search->view_count;
+    return stretch->view.segment == NULL || gather_view(state, stretch->view);
 }
 
 static bool nearest_next(struct exec_operator *op, size_t wanted, struct batch *out)
@@ -296,7 +368,7 @@ static bool nearest_next(struct exec_operator *op, size_t wanted, struct batch *
     struct search *search = &state->search;
     struct scan_stretch *stretch = &search->stretch;
     if (!search->opened && !open_search(state)) return false;
-    while (stretch->row_count != 0 || !search->has_read_all || search->candidates.n != 0) {
+    while (stretch->row_count != 0 || !search->has_read_all || search->view_count != 0 || search->candidates.n != 0) {
         if (stretch->row_count == 0 && !advance(state)) return false;
         size_t count = MIN(MIN(wanted, BATCH_ROWS), stretch->row_count);
         if (count == 0) continue;

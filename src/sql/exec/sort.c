@@ -1,7 +1,10 @@
 /* sort.c - ORDER BY, which with a LIMIT keeps only the rows that can still matter.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/exec/nearest.h"
 #include "sql/exec/segments.h"
 #include "sql/exec/spill.h"
+
+enum { WIDENING = 16 };
 
 struct sort_state {
     struct exec_operator base;
@@ -10,6 +13,9 @@ struct sort_state {
     size_t position;
     size_t needed; /* rows; 0: all */
     struct segment_reader segments;
+    /* For give_widening. */
+    size_t taken;               /* of the rows that were sorted last */
+    struct row_table *last_row; /* that it has given */
 };
 
 /* Keeps the first `needed` rows, and frees the others. */
@@ -82,12 +88,18 @@ static bool sort_start(struct exec_operator *op)
     int64_t limit = -1, offset = 0;
     if (op->plan->exprs.count != 0 && !exec_limit_values(op, &limit, &offset)) return false;
     state->needed = limit > 0 && limit < INT32_MAX && offset < INT32_MAX ? (size_t)(limit + offset) : 0;
+    if (op->plan->all) {
+        if (state->last_row == NULL) state->last_row = row_table_new(op->execution, op->plan->width, 0);
+        row_table_clear(state->last_row);
+        state->taken = 0;
+        nearest_widen(op, 0);
+    }
     if (op->plan->presorted.count == 0) return sort_rows(state);
     segments_rewind(op, &state->segments);
     return true;
 }
 
-static bool sort_next(struct exec_operator *op, size_t wanted, struct batch *out)
+static bool give_sorted(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct sort_state *state = (struct sort_state *)op;
     for (;;) {
@@ -102,6 +114,54 @@ static bool sort_next(struct exec_operator *op, size_t wanted, struct batch *out
         if (!more) return true;
         if (!sort_rows(state)) return false;
     }
+}
+
+static bool sort_more_rows(struct sort_state *state)
+{
+    struct exec_operator *op = &state->base;
+    row_sorter_clear(&state->sorter);
+    state->position = state->taken = 0;
+    state->needed *= WIDENING;
+    nearest_widen(op, state->needed);
+    exec_rewind(op->execution, op->plan->inputs[0]);
+    return sort_rows(state);
+}
+
+static void drop_given_rows(struct sort_state *state, struct batch *batch)
+{
+    size_t width = state->base.plan->width, given = 0;
+    struct value *row = ARENA_ARRAY(&state->base.scratch, struct value, width);
+    for (; given < batch->count && state->last_row->count != 0; given++) {
+        batch_read_row(batch->columns, width, given, row);
+        if (row_compare(state->sorter.order, state->sorter.key_count, row, state->last_row->rows[0]) > 0) break;
+    }
+    batch->count -= given;
+    if (batch->count == 0) return;
+    for (size_t c = 0; c < width; c++) batch->columns[c] += given;
+    batch_read_row(batch->columns, width, batch->count - 1, row);
+    row_table_clear(state->last_row);
+    row_table_add(state->last_row, row, 0);
+}
+
+/* A sort with `all` lies between a search of vectors and a lock. The lock may drop rows, and then asks for more than the LIMIT. So
+ * the search runs again for more rows. No two rows have equal keys, so the new ones are those after the last that was given. */
+static bool give_widening(struct sort_state *state, size_t wanted, struct batch *out)
+{
+    for (;; arena_reset(&state->base.scratch)) {
+        if (state->taken == state->needed && !sort_more_rows(state)) return false;
+        if (!give_sorted(&state->base, MIN(wanted, state->needed - state->taken), out)) return false;
+        if (out->count == 0) return true;
+        state->taken += out->count;
+        drop_given_rows(state, out);
+        if (out->count != 0) return true;
+        if (!evaluator_work(exec_evaluator(&state->base), wanted)) return false;
+    }
+}
+
+static bool sort_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct sort_state *state = (struct sort_state *)op;
+    return op->plan->all && state->needed != 0 ? give_widening(state, wanted, out) : give_sorted(op, wanted, out);
 }
 
 const struct operator_class sort_operator = {sizeof(struct sort_state), sort_start, sort_next, sort_close};

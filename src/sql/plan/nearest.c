@@ -136,30 +136,33 @@ static void derive_again(struct builder *builder, struct plan *plan, double rows
     plan_derive(builder, plan);
 }
 
-void plan_nearest_search(struct planner *planner, struct plan *limit, const struct plan *sort)
+/* Returns the cost of the search, or 0 if it has made none. */
+static double make_search(struct planner *planner, const struct plan *sort, struct expr *count, struct expr *offset,
+                          bool needs_index)
 {
     const struct sort_key *first = sort->keys.items;
     struct expr *distance;
     enum vector_metric metric;
     if (sort->keys.count == 0 || sort->presorted.count != 0 || first->descending || first->nulls_first ||
         first->column->type != TYPE_FLOAT8)
-        return;
+        return 0;
     struct plan *plan = find_scan(planner->builder, sort, &distance);
     if (plan == NULL || distance->kind != EXPR_CALL || !vector_metric_of(distance->function, &metric) ||
         (distance->flags & EXPR_VOLATILE) != 0 || !may_read_segments(planner, plan))
-        return;
+        return 0;
     size_t side = !column_set_overlaps(distance->args[0]->columns, plan->outputs);
     struct expr *key = expr_strip_casts(expr_simplify(planner->builder, distance->args[side]));
     struct nearest_search search = {distance->args[1 - side],
-                                    sort->exprs.items[0],
-                                    sort->exprs.items[1],
+                                    count,
+                                    offset,
                                     find_index(planner, plan, key, metric),
                                     key->kind == EXPR_COLUMN ? column_list_find(plan->produces, key->number) : -1,
                                     metric};
     struct scan *scan = plan->scan;
     double table_rows = estimate_table_rows(planner, scan->relation), cost = COST_SEARCH + table_rows * COST_CODE;
-    bool pays = search.index != NULL ? cost < plan->cost : search.column >= 0 && scan->caching != NOT_CACHED;
-    if (!pays || column_set_overlaps(search.query->columns, plan->outputs)) return;
+    bool pays = search.index != NULL ? cost < plan->cost
+                                     : !needs_index && search.column >= 0 && scan->caching != NOT_CACHED;
+    if (!pays || column_set_overlaps(search.query->columns, plan->outputs)) return 0;
     if (search.index != NULL && distance->function->kind == FUNCTION_OPERATOR)
         search.effort = choose_effort(planner, plan, search.index, table_rows);
     *scan = (struct scan){scan->relation,
@@ -170,5 +173,33 @@ void plan_nearest_search(struct planner *planner, struct plan *limit, const stru
                           .column_test_count = relation_is_partitioned(scan->relation) ? scan->column_test_count : 0,
                           .barrier = scan->barrier,
                           .nearest = search};
-    derive_again(planner->builder, limit, 2 * limit->rows, cost);
+    return cost;
+}
+
+void plan_nearest_search(struct planner *planner, struct plan *limit, const struct plan *sort)
+{
+    double cost = make_search(planner, sort, sort->exprs.items[0], sort->exprs.items[1], false);
+    if (cost != 0) derive_again(planner->builder, limit, 2 * limit->rows, cost);
+}
+
+/* The sort may have to run the search again (exec/sort.c). So both stay in the session, and the row's key breaks ties. */
+void plan_locking_nearest_search(struct planner *planner, struct plan *limit, const struct plan *lock,
+                                 struct expr *count, struct expr *offset)
+{
+    struct builder *builder = planner->builder;
+    struct plan *sort = lock->inputs[0];
+    while (sort->kind == PLAN_MAP) sort = sort->inputs[0];
+    if (sort->kind != PLAN_SORT || sort->is_volatile) return;
+    struct plan *scan = sort->inputs[0];
+    while (scan->kind == PLAN_MAP || scan->kind == PLAN_FILTER) scan = scan->inputs[0];
+    double cost = scan->kind == PLAN_SCAN ? make_search(planner, sort, count, offset, true) : 0;
+    if (cost == 0) return;
+    struct sort_key *keys = ARENA_ARRAY(builder->arena, struct sort_key, sort->keys.count + 1);
+    memcpy(keys, sort->keys.items, sort->keys.count * sizeof *keys);
+    keys[sort->keys.count].column = expr_column(builder, scan->produces.ids[scan->scan->relation->column_count]);
+    sort->keys = (struct sort_keys){keys, sort->keys.count + 1};
+    expr_list_add(builder, &sort->exprs, count);
+    expr_list_add(builder, &sort->exprs, offset);
+    sort->all = scan->in_order = true;
+    derive_again(builder, limit, 2 * limit->rows, cost);
 }

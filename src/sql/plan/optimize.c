@@ -273,8 +273,9 @@ static struct plan *optimize_limit(struct planner *planner, const struct plan *l
     plan->skipped = 0;
     struct plan *below = plan->inputs[0];
     while (below->kind == PLAN_MAP) below = below->inputs[0];
-    if (below->kind == PLAN_SORT && limited && logical->keys.count == 0 &&
-        ((count->flags | offset->flags) & EXPR_VOLATILE) == 0) {
+    if (!limited || logical->keys.count != 0 || ((count->flags | offset->flags) & EXPR_VOLATILE) != 0) return plan;
+    if (below->kind == PLAN_LOCK) plan_locking_nearest_search(planner, plan, below, count, offset);
+    if (below->kind == PLAN_SORT) {
         expr_list_add(planner->builder, &below->exprs, count);
         expr_list_add(planner->builder, &below->exprs, offset);
         plan_nearest_search(planner, plan, below);

@@ -27,8 +27,9 @@ enum {
     FOLDED_ROWS = 256,  /* at a time */
     FOLDS_PER_SCAN = 2, /* that could wait: segments that fill up together should not all delay one query */
     SCANS_AFTER_WASTE = 4,
-    PACKED_ON_LOOP_BYTES = 64 << 10, /* a worker packs a larger draft */
-    SURELY_STORED_BYTES = 1 << 20,   /* a larger segment lacks a file only if the disk has failed */
+    PACKED_ON_LOOP_BYTES = 64 << 10,   /* a worker packs a larger draft */
+    KEPT_CHANGE_BYTES_MAX = 256 << 10, /* of a view, outside the cache */
+    SURELY_STORED_BYTES = 1 << 20,     /* a larger segment lacks a file only if the disk has failed */
 };
 
 #define WATCH_AGAIN_NS   NS_PER_S
@@ -36,6 +37,13 @@ enum {
 #define BUILD_AWAITED_NS (2 * NS_PER_S)
 
 typedef const struct relation *relation_pointer;
+
+/* What a view points into. */
+struct kept_view {
+    struct cached_segment *segment;
+    struct buf changes;
+    struct arena change_arena;
+};
 
 struct segment_scan {
     struct sql_txn *txn;
@@ -50,6 +58,8 @@ struct segment_scan {
     unsigned folds;
     bool by_primary_key; /* the plan relies on its order, so the scan counts as one of that index */
     bool only_prepares;  /* see segment_scan_prepare */
+    struct buf kept;     /* struct kept_view */
+    size_t kept_bytes;
 
     /* The table at hand. */
     const struct relation *relation;
@@ -163,6 +173,7 @@ void segment_scan_close(struct segment_scan *scan)
 {
     if (scan == NULL) return;
     close_rows(scan);
+    segment_scan_release_kept(scan);
     release_segment(scan);
     release_table(scan);
     for (size_t i = 0; i < BUF_COUNT(scan->relations, relation_pointer); i++)
@@ -196,6 +207,14 @@ static size_t rows_in_view(const struct segment_view *view)
     return rows;
 }
 
+/* The segments of an index serve any snapshot. But the files of an earlier definition would replace those of today's. */
+static bool may_serve_past(const struct segment_scan *scan)
+{
+    if (!counts_for_index(scan)) return false;
+    const struct relation *today = schema_view_object(scan->txn->database->view, scan->relation->oid);
+    return today != NULL && today->version == scan->relation->version;
+}
+
 /* A scan drops only what nobody has used since the table's previous scan began. So a table that is too large for the cache keeps
  * the part that it has, and tables that are read in turn do not push each other out. */
 static bool begin_table(struct segment_scan *scan, struct sql_error *err)
@@ -208,7 +227,7 @@ static bool begin_table(struct segment_scan *scan, struct sql_error *err)
     scan->next_range = 0;
     if (!table_attach(txn, relation, &scan->rows_table, err)) return false;
     if (!scan->only_prepares) count_reading(scan, relation, 1, 0);
-    if (txn->historic || txn->run->read_latest) return true;
+    if ((txn->historic && !may_serve_past(scan)) || txn->run->read_latest) return true;
     if (table_is_global(relation)) return true; /* only its leader could say that a segment is current */
     uint64_t now = column_cache_clock(txn->engine->column_cache);
     struct segment_table *table = scan->table = segment_table_of(
@@ -816,6 +835,34 @@ bool segment_scan_summary(struct segment_scan *scan, struct bytes *out, struct s
     }
     *out = buf_view(&segment->summary);
     return sql_txn_ok(txn, st, err);
+}
+
+/* The other half of the cache leaves room for drafts. */
+bool segment_scan_keep(struct segment_scan *scan)
+{
+    struct kept_view view = {scan->segment, scan->changes, scan->change_arena};
+    size_t bytes = scan->kept_bytes + view.segment->item.bytes;
+    if (!cache_item_is_listed(&view.segment->item) || view.change_arena.bytes > KEPT_CHANGE_BYTES_MAX ||
+        bytes > scan->txn->engine->options.column_cache_bytes / 2)
+        return false;
+    buf_put(&scan->kept, &view, sizeof view);
+    scan->kept_bytes = bytes;
+    scan->segment = NULL;
+    scan->changes = (struct buf){0};
+    scan->change_arena = (struct arena){0};
+    return true;
+}
+
+void segment_scan_release_kept(struct segment_scan *scan)
+{
+    for (size_t i = 0; i < BUF_COUNT(scan->kept, struct kept_view); i++) {
+        struct kept_view *view = BUF_ITEMS(scan->kept, struct kept_view) + i;
+        cache_item_release(&view->segment->item);
+        buf_deinit(&view->changes);
+        arena_deinit(&view->change_arena);
+    }
+    buf_deinit(&scan->kept);
+    scan->kept_bytes = 0;
 }
 
 bool segment_scan_fetch(struct segment_scan *scan, const struct relation *relation, const struct bytes *keys,

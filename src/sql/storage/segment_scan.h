@@ -49,6 +49,9 @@ struct derived_column {
 void segment_scan_derive(struct segment_scan *scan, const struct derived_column *column);
 /* The summary of the current view's segment, without its changes. It is empty if there is none now. */
 bool segment_scan_summary(struct segment_scan *scan, struct bytes *out, struct sql_error *err);
+/* Lets the current view and its summary outlive the next stretches. False if the kept ones would take too much of the cache. */
+bool segment_scan_keep(struct segment_scan *scan);
+void segment_scan_release_kept(struct segment_scan *scan);
 const struct relation *segment_scan_relation(const struct segment_scan *scan); /* of the current stretch */
 /* Reads rows into the arena, by the keys that views of this relation have shown. */
 bool segment_scan_fetch(struct segment_scan *scan, const struct relation *relation, const struct bytes *keys,
