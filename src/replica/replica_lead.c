@@ -20,6 +20,7 @@
 #include "replica/shared/permits.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/txn_leader.h"
+#include "store/rows/read_ahead.h"
 #include "table/global.h"
 
 #define BLOCKED_NS      (250 * NS_PER_MS) /* a read waits this long for an intent; then the router asks again */
@@ -289,6 +290,15 @@ bool replica_evaluate(struct replica *r, struct replica_request *q, const struct
 
 /* ---- reads ---- */
 
+static void read_heads_ahead(struct replica *r)
+{
+    struct buf lo = {0}, hi = {0};
+    row_range_of_space(&lo, &hi, r->table, &r->lo, &r->hi, SPACE_HEAD);
+    read_ahead_step(r->host->rows, buf_view(&lo), buf_view(&hi));
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+}
+
 /* From memory, or not at all. */
 static bool run_now(struct replica *r, const struct op *op, hlc_t ts, struct buf *out)
 {
@@ -298,7 +308,11 @@ static bool run_now(struct replica *r, const struct op *op, hlc_t ts, struct buf
     applied_view(r, MAX(ts, ahead_ts(r)), &counters, &view);
     hold_watch(r, &view);
     view.budget = &budget;
-    return op_run(op, &view, out) == ST_OK;
+    bool may_read_ahead = (op->opcode == TXN_OP_READ || op->opcode == TXN_OP_SCAN) && place_ordered(r->by);
+    if (may_read_ahead) read_ahead_begin_read(r->host->rows);
+    bool done = op_run(op, &view, out) == ST_OK;
+    if (may_read_ahead && read_ahead_end_read(r->host->rows) && done) read_heads_ahead(r);
+    return done;
 }
 
 /* May this leader answer from what it has applied? Not if it lacks something that its session has seen, or that a follower may have

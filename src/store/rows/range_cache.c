@@ -30,7 +30,8 @@ enum {
     FULL_ADMITS_ONE_IN = 8,
     IDLE_PERIODS = 6,
     SECOND_CHANCES_MAX = 64,
-    AGED_SPANS_MAX = 1024, /* in one call */
+    PASSED_SPANS_MAX = 256, /* in search of a gap */
+    AGED_SPANS_MAX = 1024,  /* in one call */
 };
 
 /* Rows one after the other. */
@@ -145,7 +146,7 @@ static void packed_deinit(struct packed *p)
     buf_deinit(&p->starts);
 }
 
-static bool row_fits(struct bytes key, struct bytes value) { return key.n + value.n <= ROW_BYTES_MAX; }
+bool range_cache_takes_row(struct bytes key, struct bytes value) { return key.n + value.n <= ROW_BYTES_MAX; }
 
 /* ---- spans ---- */
 
@@ -290,7 +291,7 @@ void range_cache_write(struct range_cache *c, struct bytes key, const struct byt
     struct span *s = c->ends.rows != 0 ? span_with(c, key) : NULL;
     if (s == NULL) return;
     latch_close(c->latch);
-    if (value != NULL && !row_fits(key, *value)) {
+    if (value != NULL && !range_cache_takes_row(key, *value)) {
         span_drop(c, s);
         return;
     }
@@ -429,7 +430,8 @@ void range_cache_mark_peeked(struct range_cache *c, uint64_t span)
 void range_cache_fill_row(struct range_cache *c, struct bytes key, struct bytes value)
 {
     struct packed *rows = &c->fill.rows;
-    c->fill.taking = c->fill.taking && row_fits(key, value) && rows->bytes.n < MIN(FILL_BYTES_MAX, c->bytes_max / 4);
+    c->fill.taking = c->fill.taking && range_cache_takes_row(key, value) &&
+                     rows->bytes.n < MIN(FILL_BYTES_MAX, c->bytes_max / 4);
     if (c->fill.taking) packed_replace(rows, packed_count(rows), 0, key, &value);
 }
 
@@ -477,6 +479,53 @@ void range_cache_fill_end(struct range_cache *c, bool range_has_no_more)
     merge_at(c, range.lo);
     merge_at(c, range.hi);
     make_room(c);
+}
+
+/* ---- single rows, and gaps ---- */
+
+static struct span *find_row(const struct range_cache *c, struct bytes key, struct bytes *out)
+{
+    struct span *s = span_with(c, key);
+    if (s == NULL) return NULL;
+    size_t i = packed_below(&s->rows, key);
+    if (i == packed_count(&s->rows) || !bytes_equal(packed_key(&s->rows, i), key)) return NULL;
+    *out = packed_value(&s->rows, i);
+    return s;
+}
+
+bool range_cache_get(struct range_cache *c, struct bytes key, struct bytes *out)
+{
+    struct span *s = find_row(c, key, out);
+    if (s != NULL && s->read_in != c->period) note_read(c, s);
+    return s != NULL;
+}
+
+bool range_cache_peek_row(const struct range_cache *c, struct bytes key, struct bytes *out, uint64_t *out_unmarked)
+{
+    const struct span *s = find_row(c, key, out);
+    if (s != NULL) *out_unmarked = is_peeked(s) ? 0 : s->number;
+    return s != NULL;
+}
+
+bool range_cache_find_gaps(const struct range_cache *c, struct key_range range, size_t cached_bytes_max,
+                           struct key_range *out)
+{
+    struct ordered_place place = seek_above(c, range.lo);
+    const struct span *s;
+    for (unsigned passed = 0; (s = next_span(c, &place, range, false)) != NULL; range.lo = span_hi(s))
+        if (++passed == PASSED_SPANS_MAX) return false;
+    if (bytes_compare(range.lo, range.hi) >= 0) return false;
+    struct key_range chain = {range.lo, range.lo};
+    for (size_t cached = 0; (s = span_at(c, place)) != NULL && bytes_compare(span_lo(s), range.hi) < 0;
+         ordered_next(&c->ends, &place)) {
+        if (!bytes_equal(chain.hi, span_lo(s))) chain.lo = span_lo(s);
+        chain.hi = span_hi(s);
+        cached += SPAN_COST + s->rows.bytes.n;
+        if (cached > cached_bytes_max) range.hi = chain.lo;
+    }
+    ASSERT(bytes_compare(range.lo, range.hi) < 0);
+    *out = range;
+    return true;
 }
 
 /* ---- life ---- */

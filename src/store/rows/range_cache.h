@@ -1,11 +1,11 @@
-/* range_cache.h - ranges of keys of which all rows are in memory, in order. Only rows.c uses it.
+/* range_cache.h - ranges of keys of which all rows are in memory, in order. Only the row cache uses it.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a short scan costs little but the engine's iterator that it builds. A scan leaves the stretch that it has covered
  *             here, and writes keep that up to date, so the next scan of it builds none.
  * Contract:   the owner reports every change of a row: by range_cache_write, or else by range_cache_forget.
  * Bound:      bytes_max; the ranges that were read longest ago go first. A range with a large row is not kept.
- * Threading:  one thread; but others may call range_cache_peek inside the latch, which every change of a span closes. */
+ * Threading:  one thread; but others may peek inside the latch, which every change of a span closes. */
 #ifndef CAIRN_STORE_RANGE_CACHE_H
 #define CAIRN_STORE_RANGE_CACHE_H
 
@@ -38,6 +38,14 @@ void range_cache_fill_row(struct range_cache *c, struct bytes key, struct bytes 
 bool range_cache_reads_ahead(struct range_cache *c);
 void range_cache_fill_end(struct range_cache *c, bool range_has_no_more);
 
+bool range_cache_takes_row(struct bytes key, struct bytes value); /* false: it is too large */
+/* False if no cached range has such a row. The value is borrowed until the cache changes. */
+bool range_cache_get(struct range_cache *c, struct bytes key, struct bytes *out);
+/* Finds a part of the range that begins with its first key that is not cached, and has at most so many bytes of cached rows. False if
+ * there is none nearby. Its bounds are borrowed from the range or the cache. */
+bool range_cache_find_gaps(const struct range_cache *c, struct key_range range, size_t cached_bytes_max,
+                           struct key_range *out);
+
 void range_cache_share(struct range_cache *c, struct latch *latch);
 struct range_peek {
     struct key_range range;
@@ -49,6 +57,8 @@ struct range_peek {
 };
 /* As range_cache_scan, but it changes nothing, and no fill follows. */
 bool range_cache_peek(const struct range_cache *c, struct range_peek peek);
+/* As range_cache_get, but it changes nothing. *out_unmarked is a span that the owner should mark, or 0. */
+bool range_cache_peek_row(const struct range_cache *c, struct bytes key, struct bytes *out, uint64_t *out_unmarked);
 /* The span counts as read when it is next about to be dropped. It may be gone already. */
 void range_cache_mark_peeked(struct range_cache *c, uint64_t span);
 

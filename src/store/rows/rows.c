@@ -52,7 +52,6 @@ enum {
     BRIEF_VALUE_MIN = 64 << 10, /* a cold row so large is a piece of a long value, whose front is of no use */
     SPILL_KEEP = 2 << 20,
     SWEEPS_UNHURRIED = 16,
-    SCANNED_SHARE = 4, /* scanned ranges take at most one such part of the memory */
 };
 
 /* ---- the table ---- */
@@ -347,6 +346,7 @@ static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kin
     if (r->written != NULL && in_range(key, bytes_of(r->watched[0], 4), bytes_of(r->watched[1], 4)))
         r->written(r->written_ctx, key, kind == ROW_VALUE ? value : (struct bytes){0});
     range_cache_write(r->scanned, key, kind == ROW_VALUE ? &value : NULL);
+    r->ahead.writes++;
     uint32_t hash = hash_of(r, key);
     struct row *w = rows_find(r, key, hash);
     bool again = w != NULL;
@@ -488,11 +488,18 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
         if (w->kind == ROW_VALUE) *out = value_of(w);
         return w->kind == ROW_VALUE ? ST_OK : w->kind == ROW_ABSENT ? ST_NOT_FOUND : (enum status)w->status;
     }
+    struct bytes scanned;
+    if (rows_has_read_ahead(r) && range_cache_get(r->scanned, key, &scanned)) {
+        r->stats.hits++;
+        *out = keep(r, key, hash, w, ROW_VALUE, scanned);
+        return ST_OK;
+    }
     r->stats.misses++;
     if (rows_deleted_range(r, key) != NULL) return ST_NOT_FOUND;
     struct engine_value v = {0};
     enum status st = ask_engine(r, key, hash, &v);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
+    if (st == ST_OK) read_ahead_note_miss(r, key, false);
     struct bytes kept = keep(r, key, hash, w, st == ST_OK ? ROW_VALUE : ROW_ABSENT, v.bytes);
     if (st != ST_OK) return st;
     engine_value_release(&v);
@@ -780,6 +787,7 @@ void rows_free(struct rows *r)
     range_cache_free(r->scanned);
     mem_free(r->readers);
     buf_deinit(&r->uncached);
+    buf_deinit(&r->ahead.from);
     buf_deinit(&r->cold);
     buf_deinit(&r->spill);
     buf_deinit(&r->past);

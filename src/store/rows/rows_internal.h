@@ -21,6 +21,7 @@ enum {
     AHEAD = 4,        /* rows fetched into the cache while others are copied */
     SWEEPS_MAX = 100, /* under way; fewer than half of the eras that can be told apart */
     PRELOADS_MAX = 64,
+    SCANNED_SHARE = 4, /* scanned ranges take at most one such part of the memory */
 };
 
 #define STEP_REST_NS NS_PER_MS         /* between two steps of a sweep, of preloading, or of ageing */
@@ -91,6 +92,13 @@ struct fetcher {
     uint64_t key_ns; /* what the read of a key has taken lately */
 };
 
+struct read_ahead {
+    bool counts_misses;
+    struct buf from; /* the first miss of the last read; empty: it had none */
+    int64_t credit;
+    uint64_t writes; /* of rows, which the credit has not paid for yet */
+};
+
 struct rows {
     struct env_loop *loop;
     struct engine *e;
@@ -106,7 +114,8 @@ struct rows {
     struct row_index index_memory;
 
     struct range_cache *scanned;
-    struct env_timer ageing; /* of `scanned` */
+    _Atomic bool has_read_ahead; /* until then it is not worth looking there for a single row */
+    struct env_timer ageing;     /* of `scanned` */
     bool ageing_goes_on;
     uint64_t absent; /* of its rows */
     struct buf cold; /* a stack of hashes, u32 each: of rows that were cold and whole when they were flushed */
@@ -154,6 +163,7 @@ struct rows {
     struct range failed_range; /* of the last fetch that failed … */
     enum status failed_status; /* … and how; ST_OK: none */
     struct buf uncached;       /* the value that rows_get has last lent without caching it */
+    struct read_ahead ahead;
     struct rows_stats stats;
 };
 
@@ -161,6 +171,11 @@ static inline struct row_index *index_to_change(struct rows *r)
 {
     latch_close(r->latch);
     return &r->index_memory;
+}
+
+static inline bool rows_has_read_ahead(const struct rows *r)
+{
+    return atomic_load_explicit(&r->has_read_ahead, memory_order_relaxed);
 }
 
 static inline bool is_referenced(const struct row *w)
@@ -235,7 +250,13 @@ void fetcher_init(struct fetcher *f, struct read_pool *pool);
 void fetcher_run(struct rows *r);
 void fetcher_close(struct fetcher *f);
 
+/* read_ahead.c */
+void read_ahead_note_miss(struct rows *r, struct bytes key, bool is_scan);
+
 /* rows_scan.c, rows_preload.c */
+/* As rows_scan of a range that is not empty, but the failure of a fetch is left for the scan that waits for it. */
+enum status rows_scan_range(struct rows *r, struct key_range range, bool reverse,
+                            bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx);
 void rows_on_ageing(struct env_timer *timer);
 void rows_on_preload(struct env_timer *timer);
 void rows_end_preloads(struct rows *r, struct bytes lo, struct bytes hi);

@@ -136,7 +136,13 @@ enum status rows_scan(struct rows *r, struct bytes lo, struct bytes hi, bool rev
         r->failed_status = ST_OK;
         return st;
     }
-    struct key_range rest = {lo, hi};
+    return rows_scan_range(r, (struct key_range){lo, hi}, reverse, each, ctx);
+}
+
+enum status rows_scan_range(struct rows *r, struct key_range range, bool reverse,
+                            bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx)
+{
+    struct key_range rest = range;
     rows_take_in_past(r);
     if (range_cache_scan(r->scanned, &rest, reverse, each, ctx)) {
         r->stats.scan_hits++;
@@ -147,6 +153,7 @@ enum status rows_scan(struct rows *r, struct bytes lo, struct bytes hi, bool rev
     bool was_open = latch_is_open(r->latch); /* caching a range changes no answer */
     r->stats.scan_misses++;
     enum status st = scan_engine(r, rest, reverse, &s);
+    if (st == ST_OK) read_ahead_note_miss(r, reverse ? rest.hi : rest.lo, true);
     range_cache_fill_end(r->scanned, st == ST_OK && !s.stopped);
     if (range_cache_bytes(r->scanned) > cached) rows_make_room(r, range_cache_bytes(r->scanned) - cached);
     if (was_open) latch_open(r->latch);

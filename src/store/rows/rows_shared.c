@@ -27,12 +27,26 @@ static void count_one(_Atomic uint64_t *own)
     atomic_store_explicit(own, atomic_load_explicit(own, memory_order_relaxed) + 1, memory_order_relaxed);
 }
 
+static void note_span(void *reader, uint64_t number)
+{
+    spsc_ring_push(&((struct rows_reader *)reader)->notes, NOTE_OF_SPAN | number);
+}
+
+static enum status peek_scanned(const struct rows *r, unsigned reader, struct bytes key, struct bytes *out)
+{
+    uint64_t unmarked;
+    if (!rows_has_read_ahead(r) || !range_cache_peek_row(r->scanned, key, out, &unmarked)) return ST_NOT_READY;
+    if (unmarked != 0) note_span(&r->readers[reader], unmarked);
+    count_one(&r->readers[reader].hits);
+    return ST_OK;
+}
+
 enum status rows_peek(const struct rows *r, unsigned reader, struct bytes key, bool whole, struct bytes *out)
 {
     uint32_t hash = hash_of(r, key);
     const struct row_slot *slot = row_index_find(r->index, hash, NULL);
     while (slot != NULL && !bytes_equal(key_of(slot->row), key)) slot = row_index_find(r->index, hash, slot);
-    if (slot == NULL) return ST_NOT_READY;
+    if (slot == NULL) return peek_scanned(r, reader, key, out);
     const struct row *w = slot->row;
     if (rows_is_swept(r, w) || (w->kind != ROW_VALUE && w->kind != ROW_ABSENT) || (w->cut && whole))
         return ST_NOT_READY;
@@ -41,11 +55,6 @@ enum status rows_peek(const struct rows *r, unsigned reader, struct bytes key, b
     if (w->kind == ROW_ABSENT) return ST_NOT_FOUND;
     *out = value_of(w);
     return ST_OK;
-}
-
-static void note_span(void *reader, uint64_t number)
-{
-    spsc_ring_push(&((struct rows_reader *)reader)->notes, NOTE_OF_SPAN | number);
 }
 
 enum status rows_peek_range(const struct rows *r, unsigned reader, struct bytes lo, struct bytes hi, bool reverse,
