@@ -40,9 +40,11 @@ static void on_done(struct request *sent)
     struct spanning_try *attempt = CONTAINER_OF(sent, struct spanning_try, request);
     struct submitted *submitted = attempt->submitted;
     struct request *r = submitted->request;
+    ASSERT(sent->spans && r->body.p == NULL); /* nobody has touched the request while its body was away */
     r->body = sent->body;
     bool is_parted = sent->status == ST_MOVED || (sent->status == ST_OK && kv_is_parted(sent->result));
     if (is_parted && !MUTATION("parted_op_gives_up")) {
+        ASSERT(r->body.n != 0); /* the router gives back even a large body if its op was not executed */
         submit_as_transaction(submitted);
     } else {
         backend_request_end(&submitted->listed, false);
@@ -64,6 +66,7 @@ bool submit_as_spanning_op(struct submitted *submitted)
     const struct catalog_table *t = gate_table(gate, r->table);
     struct op op = op_of(r);
     struct point at;
+    ASSERT(r->kind == REQUEST_READ || r->kind == REQUEST_WRITE);
     if (t == NULL || is_dealt(t->is.by) || (r->of_rows != 0 && r->of_rows != t->rows)) return false;
     if (!kv_first_point(&op, t->is.by, &at) || !spanning_fits(spanning_partition(gate, r->table, &at), t->is.by, r))
         return false;

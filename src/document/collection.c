@@ -5,6 +5,7 @@
 #include "data/bulk/erase.h"
 #include "data/bulk/reserve.h"
 #include "document/collation.h"
+#include "document/collection_await.h"
 #include "document/collection_internal.h"
 #include "document/lost_collections.h"
 #include "router/gate/gate.h"
@@ -144,6 +145,12 @@ void collection_confirm_failure(struct collection *collection)
     enum status st = data_get(context->session, collection->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &err);
     if (st != ST_OK) doc_clear_error(context);
     doc_check_status(context, st, &err);
+}
+
+void collection_await_descriptor(const struct collection *collection, hlc_t snapshot, struct wakeup *wakeup)
+{
+    wakeup_on_key(wakeup, collection->table,
+                  descriptor_key(collection->context, collection->database, collection->name), snapshot);
 }
 
 bool collection_name_is_valid(const char *database, const char *name)

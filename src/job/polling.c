@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "job/polling.h"
 
+#include "data/changes/wakeup.h"
 #include "data/sweeper.h"
 #include "env/fiber.h"
 
@@ -18,6 +19,13 @@ void job_polling_pause(struct job_polling *polling, enum job_poller poller, stru
     polling->waiting[poller] = fiber_current();
     fiber_suspend_for(data_stopping(data) ? NS_PER_MS : period_ns);
     polling->waiting[poller] = NULL;
+}
+
+void job_polling_await(struct wakeup *wakeup, uint32_t table, uint8_t kind, uint64_t version_sum)
+{
+    const uint8_t bounds[] = {kind, (uint8_t)(kind + 1)};
+    wakeup_allow_rest(wakeup, true);
+    wakeup_on_rows(wakeup, table, (struct data_range){bytes_of(bounds, 1), bytes_of(bounds + 1, 1)}, version_sum);
 }
 
 void job_polling_wake(struct job_polling *polling, enum job_poller poller)

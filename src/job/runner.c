@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/bulk/transfer.h"
+#include "data/changes/wakeup.h"
 #include "env/program.h"
 #include "env/stall.h"
 #include "job/mapreduce.h"
@@ -83,6 +84,18 @@ static void pause_runner(struct runner *r)
     job_polling_pause(r->options.polling, POLLER_OF_TASKS, r->options.data, POLL_NS, r->busy != 0);
 }
 
+/* If there are tasks that this node could not claim, the leader answers at once, and this is one pause. */
+static void await_tasks(struct runner *r)
+{
+    struct wakeup *wakeup = wakeup_new(r->options.data);
+    job_polling_await(wakeup, r->store.table, JOB_ROW_SQL_TASK, 0);
+    job_polling_await(wakeup, r->store.table, JOB_ROW_TASK, 0);
+    wakeup_begin(wakeup);
+    do pause_runner(r);
+    while (wakeup_is_pending(wakeup) && !data_stopping(r->options.data));
+    wakeup_free(wakeup);
+}
+
 static void remove_stale_sandboxes(void *ctx)
 {
     const struct task_host *host = ctx;
@@ -103,7 +116,11 @@ static void run(void *ctx)
     while (!data_stopping(r->options.data)) {
         bool has_table = data_internal_table_find(r->options.data, JOB_TABLE, &r->store.table) == ST_OK;
         renew_leases(r);
-        if (!has_table || data_is_being_restored(r->options.data) || !claim_task(r)) pause_runner(r);
+        r->options.polling->task_looks++;
+        bool may_claim = has_table && !data_is_being_restored(r->options.data);
+        if (may_claim && claim_task(r)) continue;
+        if (may_claim && r->busy == 0) await_tasks(r);
+        else pause_runner(r);
     }
     for (unsigned i = 0; i < r->options.slots; i++) stop_attempt(&r->slots[i]);
     while (r->busy > 0) pause_runner(r);

@@ -9,6 +9,7 @@
 
 #include "base/mutation.h"
 #include "blob/files/tree.h"
+#include "job/standing/standing.h"
 
 enum {
     NEAR_WAIT_MS = 2000,  /* for so long a task is left to the nodes that store its input */
@@ -96,7 +97,8 @@ static enum status cancel_body(struct job_store *s, void *ctx)
                          job_state_name(job.state));
     if (job.kind == JOB_SUBSCRIPTION && !cancel->by_itself) /* the subscription would go on to say that it is enabled */
         return error_set(&s->client.err, ST_INVALID, "use ALTER SUBSCRIPTION ... DISABLE to end job %" PRIu64, job.id);
-    return end_job(s, &job, JOB_CANCELLED);
+    if (job_is_standing(&job) && !MUTATION("rest_ignores_cancel")) st = standing_lease_shorten(s, job.id);
+    return st == ST_OK ? end_job(s, &job, JOB_CANCELLED) : st;
 }
 
 enum status job_cancel(struct job_store *s, uint64_t id)

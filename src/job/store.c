@@ -61,6 +61,7 @@ enum status job_store_attach(struct job_store *s)
 struct transaction {
     enum status (*body)(struct job_store *s, void *ctx);
     void *ctx;
+    struct job_store *store; /* only without files */
 };
 
 static enum status run_body(struct blob_client *c, void *ctx)
@@ -72,6 +73,18 @@ static enum status run_body(struct blob_client *c, void *ctx)
 enum status job_transact(struct job_store *s, enum status (*body)(struct job_store *s, void *ctx), void *ctx)
 {
     return blob_transact(&s->client, BLOB_LATEST, run_body, &(struct transaction){body, ctx});
+}
+
+static enum status run_body_on_rows(struct data_session *session, void *ctx, struct error *err)
+{
+    const struct transaction *t = ctx;
+    return t->body(t->store, t->ctx);
+}
+
+enum status job_transact_rows(struct job_store *s, enum status (*body)(struct job_store *s, void *ctx), void *ctx)
+{
+    return txn_run(s->client.session, TXN_READ_COMMITTED, run_body_on_rows, &(struct transaction){body, ctx, s},
+                   &s->client.err);
 }
 
 enum status job_row_get(struct job_store *s, struct job_key key, enum data_lock lock, struct data_value *out)

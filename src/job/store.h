@@ -52,6 +52,8 @@ void job_store_close(struct job_store *s);
 enum status job_store_attach(struct job_store *s);
 /* Runs body in a transaction, again after a conflict. Reads see the newest state; only locked rows are validated. */
 enum status job_transact(struct job_store *s, enum status (*body)(struct job_store *s, void *ctx), void *ctx);
+/* The same for a body that touches no file. It does not create the table of files, which every node would then keep sweeping. */
+enum status job_transact_rows(struct job_store *s, enum status (*body)(struct job_store *s, void *ctx), void *ctx);
 
 /* The value is borrowed until the next call. */
 enum status job_row_get(struct job_store *s, struct job_key key, enum data_lock lock, struct data_value *out);

@@ -18,6 +18,7 @@
 #include "replica/eviction.h"
 #include "replica/host/host_internal.h"
 #include "replica/replica_lead_internal.h"
+#include "replica/serve/long_awaits.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 #define FOUND_MAX                64   /* slots or incarnations of one look */
@@ -247,7 +248,9 @@ static uint64_t watermark_allowed_ms(struct replica *r, uint64_t target_ms)
 {
     const struct op_counters *c = &r->counters;
     uint64_t now_ns = host_now(r->host);
-    uint64_t allowed_ms = MIN(target_ms, hlc_ms(txn_leader_pinned(r)));
+    if (is_pressed(r) || erase_waits(r)) awaits_unpin(r, hlc_from_ms(target_ms));
+    hlc_t of_transactions = txn_leader_pinned(r), of_awaits = awaits_pinned(r);
+    uint64_t allowed_ms = MIN(target_ms, hlc_ms(MIN(of_transactions, of_awaits)));
     if (allowed_ms > hlc_ms(c->watermark) + 2 * step_ms(kept_ms(r))) {
         if (r->sweep_at->watermark_leaps_ns == 0) r->sweep_at->watermark_leaps_ns = now_ns + PIN_AGAIN_NS;
         if (now_ns < r->sweep_at->watermark_leaps_ns) return 0;

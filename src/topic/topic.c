@@ -7,6 +7,7 @@
 
 #include "data/audited.h"
 #include "router/gate/gate.h"
+#include "topic/topic_await.h"
 #include "topic/topic_internal.h"
 
 static const uint8_t definitions_begin = TOPIC_ROW_DEFINITION, definitions_end = TOPIC_ROW_DEFINITION + 1;
@@ -103,6 +104,20 @@ enum status topic_open(struct data_session *s, struct bytes name, unsigned privi
     st = topic_table(s, false, &table, err);
     if (st == ST_NOT_FOUND) return not_found(name, err);
     return st == ST_OK ? read_definition(s, table, name, DATA_NO_LOCK, out, err) : st;
+}
+
+void topic_await_definition(struct data_session *s, const struct topic *known, struct wakeup *wakeup)
+{
+    struct definition_key space;
+    struct bytes name = bytes_str(known->name), key = key_of(&space, name);
+    struct data_value value;
+    struct topic now;
+    struct error ignored;
+    bool is_same = data_get(s, known->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &value, &ignored) == ST_OK &&
+                   value.found && decode(known->table, name, value.value, &now, &ignored) == ST_OK &&
+                   now.id == known->id && now.partition_count == known->partition_count;
+    if (is_same) wakeup_on_key(wakeup, known->table, key, value.version);
+    else wakeup_poll(wakeup);
 }
 
 static struct data_cursor *scan_definitions(struct data_session *s, uint32_t table, unsigned flags)

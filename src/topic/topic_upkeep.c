@@ -50,9 +50,13 @@ static bool has_expired(const struct topic *topic, const struct topic_head *head
             (kept_bytes >= 0 && head->bytes - head->oldest_bytes >= (uint64_t)kept_bytes));
 }
 
+/* Looking at the first batch writes the head, which fails the topic's SERIALIZABLE readers. Until something has been removed, that can
+ * wait, because the first batch is also the first dirty one. */
 static bool needs_trimming(const struct topic *topic, const struct topic_head *head, uint64_t now_ms)
 {
-    return head->bytes != 0 && (head->oldest_ms == 0 || has_expired(topic, head, now_ms));
+    struct topic_head known = *head;
+    if (head->oldest_ms == 0 && head->start == 0 && head->compacted == 0) known.oldest_ms = head->dirty_ms;
+    return head->bytes != 0 && (known.oldest_ms == 0 || has_expired(topic, &known, now_ms));
 }
 
 static enum status trim(struct data_session *s, void *ctx, struct error *err)

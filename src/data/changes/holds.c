@@ -28,18 +28,21 @@
 #include <stdlib.h>
 
 #include "base/diag.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/access/project.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/project_holds.h"
 #include "data/changes/versions.h"
+#include "data/changes/wakeup.h"
 #include "data/clock.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_project.h"
 #include "model/catalog/catalog_project_hold.h"
 #include "model/result.h"
+#include "model/view/version_log.h"
 #include "store/disk_space.h"
 
 #define LOOK_EVERY_NS   (3 * NS_PER_S)
@@ -413,7 +416,84 @@ static enum status enforce_limit(struct data_session *s, struct catalog_hold *ho
     return st;
 }
 
-static enum status look_after(struct data_session *s, const struct catalog_hold *hold, struct error *err)
+/* A hold that has not grown between two looks is measured again only when a leader tells of a new version. */
+struct hold_watch {
+    struct wakeup *wakeup;
+    uint64_t bytes, terms; /* at the last measuring; the terms are a hash of the hold's tables and the limit */
+    bool is_used;          /* in this pass */
+};
+
+static void await_versions(struct data *d, uint32_t table, hlc_t after, struct wakeup *wakeup)
+{
+    struct version_mark mark = version_mark_after(after);
+    struct table_ref ref;
+    struct point lo, hi, end;
+    struct error ignored;
+    if (table_ref_of(d, table, &ref, &ignored) != ST_OK) {
+        wakeup_poll(wakeup);
+        return;
+    }
+    for (place_all(ref.by, &lo, &end); point_compare(&lo, &end) < 0; lo = hi) {
+        hi = table_partition(d, &ref, &lo).hi;
+        wakeup_on_versions(wakeup, table, &lo, &hi, &mark, 0);
+    }
+}
+
+static enum status measure_unless_idle(struct data_session *s, struct hold_watch *watch, struct catalog_hold *hold,
+                                       struct error *err)
+{
+    if (hold->need != HOLD_NEEDS_VERSIONS || !hold_names_table(hold)) return data_hold_measure(s, hold, err);
+    uint64_t limit = data_hold_limit(s->data), noted_bytes = hold->bytes;
+    struct buf tables = {0};
+    enum status st = ST_OK;
+    list_tables(s->data, hold, &tables);
+    uint64_t terms = tables.n != 0 ? hash64(buf_view(&tables), limit) : 0;
+    if (terms != watch->terms || !wakeup_is_pending(watch->wakeup)) {
+        wakeup_reset(watch->wakeup, 0);
+        st = data_hold_measure(s, hold, err);
+        bool is_settled = hold->bytes <= limit && hold->bytes < noted_bytes + MIN(NOTED_BYTES, limit / 16);
+        wakeup_allow_rest(watch->wakeup, st == ST_OK && is_settled && hold->bytes == watch->bytes);
+        watch->bytes = hold->bytes;
+        watch->terms = terms;
+        for (size_t i = 0; i < BUF_COUNT(tables, uint32_t) && wakeup_may_rest(watch->wakeup); i++)
+            await_versions(s->data, BUF_ITEMS(tables, uint32_t)[i], hold->measured_to, watch->wakeup);
+        if (wakeup_may_rest(watch->wakeup)) wakeup_begin(watch->wakeup);
+    }
+    buf_deinit(&tables);
+    return st;
+}
+
+static struct hold_watch *use_watch(struct data *d, struct map *watches, const struct catalog_hold *hold)
+{
+    uint64_t id = hash64(bytes_str(hold->name), 0) | 1;
+    struct hold_watch *watch = map_get(watches, id);
+    if (watch == NULL) map_set(watches, id, watch = mem_copy(&(struct hold_watch){wakeup_new(d)}, sizeof *watch));
+    watch->is_used = true;
+    return watch;
+}
+
+/* Keeps those that were used since the last call. */
+static void prune_watches(struct map *watches)
+{
+    struct map kept = {0};
+    uint64_t id;
+    void *value;
+    for (size_t i = 0; map_each(watches, &i, &id, &value);) {
+        struct hold_watch *watch = value;
+        if (watch->is_used) {
+            watch->is_used = false;
+            map_set(&kept, id, watch);
+        } else {
+            wakeup_free(watch->wakeup);
+            mem_free(watch);
+        }
+    }
+    map_deinit(watches);
+    *watches = kept;
+}
+
+static enum status look_after(struct data_session *s, struct hold_watch *watch, const struct catalog_hold *hold,
+                              struct error *err)
 {
     struct catalog_hold next = *hold;
     uint64_t now_ms = data_wall_ms(s->data), age_ms = now_ms - MIN(hlc_ms(hold->position), now_ms);
@@ -422,7 +502,7 @@ static enum status look_after(struct data_session *s, const struct catalog_hold 
     if (hold->state == HOLD_LOST || age_ms < UNMEASURED_MS) return ST_OK;
     if (hold->window_ms != 0 && age_ms > hold->window_ms + MAX(hold->window_ms / WINDOW_STEPS, UNMEASURED_MS))
         move_position(&next, hlc_from_ms(now_ms - hold->window_ms));
-    enum status st = data_hold_measure(s, &next, err);
+    enum status st = measure_unless_idle(s, watch, &next, err);
     bool grew = next.bytes >= hold->bytes + MIN(NOTED_BYTES, limit / 16), too_large = next.bytes > limit;
     if (st == ST_OK && too_large) st = enforce_limit(s, &next, err);
     if (st != ST_OK || (!grew && !too_large && next.position == hold->position)) return st;
@@ -592,6 +672,7 @@ static void keep_holds(void *ctx)
     struct catalog_hold hold;
     struct error err;
     struct windows_of_kind retentions = {HOLD_NEEDS_HISTORY}, streams = {HOLD_NEEDS_VERSIONS};
+    struct map watches = {0}; /* by a hash of the hold's name */
     for (bool any = true; any && data_sleep(s, LOOK_EVERY_NS, &err) == ST_OK;) {
         const struct clock_guard *clock = gate_clock(d->gate);
         if (clock->starting || clock->fenced) continue;
@@ -599,11 +680,15 @@ static void keep_holds(void *ctx)
         for (size_t at = 0; !clock->fenced && catalog_next_hold(data_holds(d), &at, &hold);) {
             uint32_t table = hold_names_table(&hold) ? hold.table : TABLE_DEFAULT;
             if (gate_table_gone(d->gate, table) || is_of_purged_project(d, &hold)) (void)!replace(s, &hold, NULL, &err);
-            else if (data_leads_first_partition(d, table)) (void)!look_after(s, &hold, &err);
+            else if (data_leads_first_partition(d, table))
+                (void)!look_after(s, use_watch(d, &watches, &hold), &hold, &err);
         }
+        prune_watches(&watches);
         if (!clock->fenced) give_way(s, &retentions, &streams);
         any = has_holds_to_keep(d, data_holds(d));
     }
+    prune_watches(&watches);
+    ASSERT(watches.count == 0);
     data_session_close(s);
     d->shard->keeps_holds = false;
 }

@@ -20,6 +20,8 @@
 #define PAGE_BYTES_MAX       (1u << 20)
 #define SIMULATED_PAGE_BYTES 1024u
 #define SPACING_NS           (5 * NS_PER_MS)
+#define HELD_BACK_NS         (5 * NS_PER_S)   /* the longest wait of a reader that is not idle */
+#define IDLE_NS_MAX          (480 * NS_PER_S) /* so that an idle slot raises no alert for its lag */
 #define NONE                 SIZE_MAX
 
 struct source {
@@ -155,6 +157,7 @@ struct wakeup *versions_wakeup(struct version_reader *r)
     }
     if (wanted == UINT64_MAX || MUTATION("wakeup_lost_in_resolve")) wanted = 0;
     r->hurry = MAX(r->hurry, wanted);
+    wakeup_within(r->wakeup, wanted != 0 ? HELD_BACK_NS : IDLE_NS_MAX);
     for (size_t i = 0; i < source_count(r); i++) {
         const struct source *source = source_at(r, i);
         if (!has_rows(source))

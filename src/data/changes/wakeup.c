@@ -10,12 +10,15 @@
 #include "data/data_internal.h"
 #include "model/txn/txn_await.h"
 #include "model/view/version_log.h"
+#include "replica/serve/long_awaits.h"
 
-#define POLL_NS    (50 * NS_PER_MS)
-#define BURST_NS   (20 * NS_PER_MS) /* of spacing, that a reader at rest has saved up */
-#define SILENCE_NS (TXN_AWAIT_MS * NS_PER_MS + NS_PER_S)
+#define POLL_NS      (50 * NS_PER_MS)
+#define BURST_NS     (20 * NS_PER_MS) /* of spacing, that a reader at rest has saved up */
+#define LATE_NS      NS_PER_S         /* a round ends so long after its leaders should have answered */
+#define ROUND_NS_MAX (AWAIT_MS_MAX * NS_PER_MS)
 
-enum { AWAITS_MAX = 256, KEY_BYTES_MAX = 1024 };
+enum { AWAITS_MAX = 1024, KEY_BYTES_MAX = 1024 };
+enum { PER_AWAIT_MS = 5000, REST_MS = 60000, REST_PER_AWAIT_MS = 15000 };
 
 struct sent_await {
     struct link link;
@@ -30,6 +33,7 @@ struct wakeup {
     struct gate *gate; /* which outlives a project's data */
     struct fiber *waiter;
     uint64_t spacing_ns, earliest_ns;
+    bool is_rest_allowed;
     struct wakeup_round {
         size_t await_count;
         struct map of_keys; /* partition id → the struct sent_await that takes its next key */
@@ -82,6 +86,14 @@ void wakeup_reset(struct wakeup *w, uint64_t spacing_ns)
     end_round(w);
 }
 
+void wakeup_allow_rest(struct wakeup *w, bool is_allowed) { w->is_rest_allowed = is_allowed; }
+
+bool wakeup_may_rest(const struct wakeup *w)
+{
+    return w != NULL && w->is_rest_allowed && !w->round.polls && w->round.await_count <= AWAITS_MAX &&
+           gate_has_feature(w->gate, FEATURE_WOKEN_READERS);
+}
+
 static void on_answered(struct request *r)
 {
     struct sent_await *await = CONTAINER_OF(r, struct sent_await, request);
@@ -110,7 +122,7 @@ void wakeup_poll(struct wakeup *w)
 
 void wakeup_within(struct wakeup *w, uint64_t ns)
 {
-    if (w != NULL) due_by(w, now_ns(w) + MIN(ns, SILENCE_NS));
+    if (w != NULL) due_by(w, now_ns(w) + MIN(ns, ROUND_NS_MAX));
 }
 
 /* False if the table's leaders can't be asked. The round then polls. */
@@ -174,6 +186,17 @@ enum status wakeup_on_next_write(struct wakeup *w, struct data_session *s, uint3
     return st;
 }
 
+void wakeup_on_rows(struct wakeup *w, uint32_t table, struct data_range range, uint64_t version_sum)
+{
+    struct table_ref ref;
+    if (!find_table(w, table, &ref)) return;
+    struct point at = table_point(&ref, range.lo);
+    struct buf *body = &add_await(w, table, &at, AWAIT_ROWS)->request.body;
+    buf_put_lp(body, range.lo);
+    buf_put_lp(body, range.hi);
+    buf_put_varint(body, version_sum);
+}
+
 /* A change lies where the partition began that applied it, so those of a range may lie anywhere before its end. */
 void wakeup_on_feed(struct wakeup *w, uint32_t table, struct data_range range, hlc_t after)
 {
@@ -208,17 +231,30 @@ void wakeup_on_versions(struct wakeup *w, uint32_t table, const struct point *lo
 
 /* ---- waiting ---- */
 
-static void send_awaits(struct wakeup *w)
+static uint64_t round_ns(const struct wakeup *w)
 {
+    uint64_t count = w->round.await_count;
+    uint64_t ms = w->is_rest_allowed ? REST_MS + count * REST_PER_AWAIT_MS
+                  : count > 1        ? count * PER_AWAIT_MS
+                                     : TXN_AWAIT_MS;
+    return MIN(ms * NS_PER_MS, ROUND_NS_MAX);
+}
+
+void wakeup_begin(struct wakeup *w)
+{
+    ASSERT(!w->round.is_sent);
     struct wakeup_round *round = &w->round;
     bool asks = round->await_count != 0 && round->await_count <= AWAITS_MAX && !w->data->stopping;
     round->is_sent = true;
     round->sent_ns = now_ns(w);
-    due_by(w, round->polls || !asks ? next_poll_ns(w) : round->sent_ns + SILENCE_NS);
+    due_by(w, round->polls || !asks ? next_poll_ns(w) : round->sent_ns + round_ns(w) + LATE_NS);
+    /* If its withdrawal is lost, an await should not outlast the round by much. */
+    uint64_t kept_ns = MIN(round_ns(w), round->due_ns - MIN(round->due_ns, round->sent_ns) + LATE_NS);
     for (struct link *link = list_first(&w->awaits); asks && link != NULL; link = list_next(&w->awaits, link)) {
         struct sent_await *await = CONTAINER_OF(link, struct sent_await, link);
         await->is_under_way = true;
         await->request.since_ns = round->sent_ns;
+        await->request.timeout_ns = kept_ns;
         gate_submit(w->gate, &await->request);
     }
 }
@@ -228,7 +264,7 @@ bool wakeup_is_pending(const struct wakeup *w) { return w->round.is_sent && now_
 uint64_t wakeup_attach(struct wakeup *w)
 {
     ASSERT(w->waiter == NULL);
-    if (!w->round.is_sent) send_awaits(w);
+    if (!w->round.is_sent) wakeup_begin(w);
     w->waiter = fiber_current();
     uint64_t now = now_ns(w);
     return w->round.due_ns - MIN(now, w->round.due_ns);

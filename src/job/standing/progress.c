@@ -40,6 +40,9 @@ static enum status list_task(struct job_store *s, void *ctx, const struct data_r
     uint64_t lag_ms = counter_or(&job.counters, LAG, UINT64_MAX);
     uint64_t estimate_ms = lag_ms < task.ready_ms ? task.ready_ms - lag_ms : job.submitted_ms;
     uint64_t complete_ms = counter_or(&job.counters, COMPLETE_UNTIL, estimate_ms);
+    /* A job that rests would have given up its long lease if there had been input. */
+    uint64_t now_ms = env_wall_ms(env_loop_env(data_loop(data_of(s->client.session))));
+    if (standing_lease_is_long(&task, now_ms) && counter_or(&job.counters, PAUSE, 0) == 0) complete_ms = now_ms;
     listing->each(listing->ctx, &job,
                   (struct standing_progress){complete_ms != 0 ? complete_ms : job.submitted_ms,
                                              counter_or(&job.counters, PAUSE, 0)});

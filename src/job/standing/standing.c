@@ -62,6 +62,22 @@ enum status standing_job_add(struct job_store *s, struct standing_task *task, st
     return st == ST_OK ? job_put(s, &job) : st;
 }
 
+enum status standing_lease_shorten(struct job_store *s, uint64_t job)
+{
+    struct job_key key = job_key_of_job(JOB_ROW_STANDING, job);
+    struct standing_task task;
+    struct data_value row;
+    enum status st = job_row_get(s, key, DATA_EXCLUSIVE, &row);
+    if (st != ST_OK || !row.found) return st;
+    if (!standing_task_decode(row.value, &task)) return job_row_corrupt(s);
+    uint64_t now_ms = blob_wall_ms(&s->client);
+    if (!standing_lease_is_long(&task, now_ms)) return ST_OK;
+    task.ready_ms = now_ms + STANDING_LEASE_MS;
+    buf_clear(&s->value);
+    standing_task_encode(&task, &s->value);
+    return job_row_put(s, key, buf_view(&s->value));
+}
+
 static enum status start_for_object(enum job_kind kind, struct data_session *session, const char *database,
                                     uint32_t oid, const char *name, uint64_t *out_job, struct error *err)
 {
@@ -111,13 +127,16 @@ static bool run_view_epoch(struct standing_run *run, void **state, struct standi
     if (!job_session_view_epoch(run->session, run->task.oid, run->task.job, run->wakeup, &progress, err)) return false;
     const struct checkpoint *checkpoint = &progress.checkpoint;
     uint64_t now_ms = env_wall_ms(env_loop_env(data_loop(run->options->data)));
-    *out = (struct standing_step){progress.pause_ns, progress.gone, progress.is_idle};
+    *out = (struct standing_step){progress.pause_ns, progress.gone, progress.is_idle, progress.is_quiet,
+                                  progress.rests};
     if (progress.gone) return true;
     standing_log_missed(run, progress.missed_entries);
     run->counters.count = 0;
     job_count(&run->counters, "checkpoints", (int64_t)checkpoint->number);
-    standing_progress_count(&run->counters,
-                            (struct standing_progress){checkpoint->complete_ms, progress.pause_ns / NS_PER_MS}, now_ms);
+    standing_progress_count(
+        &run->counters,
+        (struct standing_progress){checkpoint->complete_ms, progress.rests ? 0 : progress.pause_ns / NS_PER_MS},
+        now_ms);
     job_count(&run->counters, "input_rows", (int64_t)checkpoint->input_rows);
     job_count(&run->counters, "late_rows", (int64_t)checkpoint->late_rows);
     job_count(&run->counters, "skipped_rows", (int64_t)checkpoint->skipped_rows);
@@ -131,7 +150,8 @@ static bool step_view(struct standing_run *run, void **state, struct standing_st
     bool ok = run_view_epoch(run, state, out, err);
     if (ok ? out->finished : standing_error_comes_of_the_cluster(err)) return ok;
     if (!ok) job_session_view_stopped(run->session, run->task.oid, run->task.job, err);
-    return job_session_view_sinks(run->session, run->task.oid, ok ? err : &second) && ok;
+    return job_session_view_sinks(run->session, run->task.oid, out->rests ? run->wakeup : NULL, ok ? err : &second) &&
+           ok;
 }
 
 const struct standing_work view_work = {.step = step_view};

@@ -27,6 +27,15 @@ struct standing_task {
     bool failing;
 };
 
+/* A job with nothing to do gets a long lease, which also ends when its node is down or has restarted. */
+enum { STANDING_LEASE_MS = 5000, STANDING_LONG_LEASE_MS = 105000 };
+static inline bool standing_lease_is_long(const struct standing_task *task, uint64_t now_ms)
+{
+    return task->ready_ms > now_ms + 2ull * STANDING_LEASE_MS;
+}
+/* Makes a long lease short, in the store's open transaction. The holder then looks at its job at once. */
+enum status standing_lease_shorten(struct job_store *s, uint64_t job);
+
 void standing_task_encode(const struct standing_task *task, struct buf *out);
 bool standing_task_decode(struct bytes value, struct standing_task *out);
 
@@ -79,10 +88,14 @@ struct standing_step {
     uint64_t pause_ns;
     bool finished; /* the job has nothing to do any more, and is to be cancelled */
     bool is_idle;  /* the run's wake-up ends the pause */
+    bool is_quiet; /* it has found no input, so the next step may prepare a rest (wakeup_may_rest) */
+    bool rests;    /* after the pause, nothing is to be done until the wake-up is due */
 };
 struct standing_work {
     bool (*step)(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err);
     void (*end)(void *state); /* after an error, and at the end, if `step` has set a state; may block */
+    /* Is asked each second of a rest for news that no leader tells. It does not block, and may be NULL. */
+    bool (*ends_rest)(const void *state);
 };
 extern const struct standing_work view_work, topology_work, subscription_work;
 /* Whether the error says nothing about the job, which only has to try again. */

@@ -1,8 +1,13 @@
 /* supervisor.c - a node's loop that claims standing jobs, runs each in a fiber, and renews their leases.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * While all leases are long, the loop sends nothing. It reads the tasks again when their leader tells of a change, when a holder is
+ * down, or before a lease runs out. The failure detector may err, which is harmless (invariant 1). */
 #include <stdio.h>
 
+#include "base/buf_array.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "blob/rows.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/wakeup.h"
@@ -10,18 +15,20 @@
 #include "job/polling.h"
 #include "job/scheduler.h"
 #include "job/standing/standing.h"
-#include "router/gate/gate.h"
+#include "model/catalog/catalog.h"
+#include "router/gate/gate_nodes.h"
+#include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/txn.h"
 
 #define POLL_NS        (250 * NS_PER_MS)
 #define RENEW_NS       NS_PER_S /* also how soon the work learns that its job has ended */
+#define LONG_RENEW_NS  ((STANDING_LONG_LEASE_MS - 3 * STANDING_LEASE_MS) * NS_PER_MS)
 #define RETRY_MIN_NS   (50 * NS_PER_MS)
 #define RETRY_MAX_NS   (2 * NS_PER_S)
 #define TOLERATED_NS   (10 * NS_PER_S) /* for so long, errors that come of the cluster's state are not shown */
 #define FAILED_POLL_NS (5 * NS_PER_S)
 
 enum {
-    LEASE_MS = 5000,
     LOAD_WAIT_MS = 300, /* a node lets others go first for so long for each job that it has, up to LOAD_STEPS_MAX */
     LOAD_STEPS_MAX = 5,
     LOG_ENTRIES_KEPT = 100,
@@ -34,6 +41,8 @@ struct held_job {
     struct supervisor *supervisor;
     struct link link;
     uint64_t renewed_ns;
+    uint64_t calm_until_ns; /* up to then the work has nothing to tell, as it rests or pauses for long; else 0 */
+    bool has_long_lease;    /* and the job's rows have all that the work has told */
     char error[sizeof((struct attempt *)0)->error]; /* empty while it works */
     bool working;                                   /* its fiber runs */
     bool finished, ended;                           /* the work has said so; the job's row says so */
@@ -48,8 +57,13 @@ struct supervisor {
 
     /* Of the last look at the tasks. */
     bool some_exist, some_failing, some_failed;
+    bool were_failing;    /* at the last look that succeeded */
     struct buf claimable; /* struct standing_task */
-    uint64_t failed_checked_ns;
+    struct buf holders;   /* uint64_t: the nodes that have long leases */
+    uint64_t version_sum;
+    struct wakeup *wakeup; /* is pending while that look holds true */
+
+    uint64_t failed_checked_ns, failed_checked_looks;
 };
 
 /* ---- the work ---- */
@@ -68,13 +82,44 @@ static void show_error(struct held_job *job, const struct sql_error *err)
     memcpy(job->error, text, sizeof text);
 }
 
+static const struct standing_work *work_of(enum job_kind kind)
+{
+    return kind == JOB_VIEW ? &view_work : kind == JOB_TOPOLOGY ? &topology_work : &subscription_work;
+}
+
+/* A dropped database may keep its tables, so no leader tells of that. */
+static void rest(struct standing_run *run, struct data_session *data, const void *state)
+{
+    const struct standing_work *work = work_of(run->task.kind);
+    struct error ignored;
+    while (!atomic_load(&run->stop) && wakeup_sleep(run->wakeup, data, RENEW_NS, &ignored) == ST_OK) {
+        if (!wakeup_is_pending(run->wakeup) || (work->ends_rest != NULL && work->ends_rest(state))) break;
+        if (!dropped_database_refuse(sql_session_txn(run->session), &(struct sql_error){0})) break;
+    }
+}
+
+/* A step that leads from one rest to the next within a second leaves the lease as it is. */
+static void pause_work(struct held_job *job, const struct standing_step *step, const void *state)
+{
+    struct standing_run *run = &job->run;
+    struct data_session *data = sql_txn_data(sql_session_txn(run->session));
+    struct error ignored;
+    bool is_long = step->rests || (run->task.kind == JOB_VIEW && step->pause_ns > STANDING_LEASE_MS * NS_PER_MS);
+    ASSERT(!step->rests || step->is_quiet);
+    job->calm_until_ns = is_long ? UINT64_MAX : 0;
+    job->has_long_lease = job->has_long_lease && step->rests;
+    if (step->pause_ns != 0 && step->is_idle) (void)wakeup_sleep(run->wakeup, data, step->pause_ns, &ignored);
+    else if (step->pause_ns != 0) (void)data_sleep(data, step->pause_ns, &ignored);
+    if (step->rests) rest(run, data, state);
+    if (is_long) job->calm_until_ns = env_now_ns(job->supervisor->env) + RENEW_NS;
+    wakeup_allow_rest(run->wakeup, step->is_quiet);
+}
+
 static void do_work(void *ctx)
 {
     struct held_job *job = ctx;
     struct standing_run *run = &job->run;
-    const struct standing_work *work = run->task.kind == JOB_VIEW       ? &view_work
-                                       : run->task.kind == JOB_TOPOLOGY ? &topology_work
-                                                                        : &subscription_work;
+    const struct standing_work *work = work_of(run->task.kind);
     struct env *env = job->supervisor->env;
     uint64_t retry_ns = RETRY_MIN_NS, worked_ns = env_now_ns(env);
     void *state = NULL;
@@ -82,7 +127,6 @@ static void do_work(void *ctx)
     while (!job->finished && !atomic_load(&run->stop) && !data_stopping(run->options->data)) {
         struct standing_step step = {0};
         struct sql_error err = {0};
-        struct error ignored;
         share_enter_job(run->options->data);
         bool ok = job_session_start(run->session, run->task.database, &err) && work->step(run, &state, &step, &err);
         share_leave_job(run->options->data);
@@ -90,19 +134,18 @@ static void do_work(void *ctx)
         if (ok) {
             job->error[0] = 0;
             retry_ns = RETRY_MIN_NS;
-            worked_ns = env_now_ns(env) + step.pause_ns;
         } else if (!atomic_load(&run->stop)) {
             if (!standing_error_comes_of_the_cluster(&err) || env_now_ns(env) > worked_ns + TOLERATED_NS)
                 show_error(job, &err);
             if (state != NULL) work->end(state);
             state = NULL;
-            step.pause_ns = retry_ns = MIN(2 * retry_ns, RETRY_MAX_NS);
+            retry_ns = MIN(2 * retry_ns, RETRY_MAX_NS);
+            step = (struct standing_step){.pause_ns = retry_ns};
         }
-        if (step.pause_ns == 0 || job->finished) continue;
-        struct data_session *data = sql_txn_data(sql_session_txn(run->session));
-        if (ok && step.is_idle) (void)wakeup_sleep(run->wakeup, data, step.pause_ns, &ignored);
-        else (void)data_sleep(data, step.pause_ns, &ignored);
+        if (!job->finished && !atomic_load(&run->stop)) pause_work(job, &step, state);
+        if (ok) worked_ns = env_now_ns(env);
     }
+    job->calm_until_ns = 0;
     wakeup_free(run->wakeup);
     if (state != NULL) work->end(state);
     sql_session_end(run->session);
@@ -148,10 +191,10 @@ static enum status put_log_entry(struct job_store *s, struct standing_task *task
     return job_row_delete(s, oldest);
 }
 
-static enum status put_task(struct supervisor *supervisor, struct standing_task *task)
+static enum status put_task(struct supervisor *supervisor, struct standing_task *task, bool is_long)
 {
     struct job_store *s = &supervisor->store;
-    task->ready_ms = env_wall_ms(supervisor->env) + LEASE_MS;
+    task->ready_ms = env_wall_ms(supervisor->env) + (is_long ? STANDING_LONG_LEASE_MS : STANDING_LEASE_MS);
     buf_clear(&s->value);
     standing_task_encode(task, &s->value);
     return job_row_put(s, job_key_of_job(JOB_ROW_STANDING, task->job), buf_view(&s->value));
@@ -161,7 +204,7 @@ struct task_change {
     struct held_job *job;
     struct standing_task task; /* as it is afterwards */
     uint64_t role_id;          /* of the user who has submitted the job */
-    bool ended, has_log_entry;
+    bool ended, has_log_entry, is_long;
     /* As they were at one moment, so that no error or count shows before its log entry. */
     struct attempt log_entry;
     struct job_counters counters;
@@ -185,7 +228,7 @@ static enum status claim_body(struct job_store *s, void *ctx)
                            (struct attempt){.outcome = ATTEMPT_LOST, .error = "the node did not renew its lease"});
     task->attempt++;
     task->node = gate_self(data_gate(supervisor->options.data));
-    return st == ST_OK ? put_task(supervisor, task) : st;
+    return st == ST_OK ? put_task(supervisor, task, false) : st;
 }
 
 static enum status renew_body(struct job_store *s, void *ctx)
@@ -203,7 +246,7 @@ static enum status renew_body(struct job_store *s, void *ctx)
         st = job_put(s, &job);
     }
     if (st == ST_OK && !change->ended && change->has_log_entry) st = put_log_entry(s, &change->task, change->log_entry);
-    return st == ST_OK ? put_task(held->supervisor, &change->task) : st;
+    return st == ST_OK ? put_task(held->supervisor, &change->task, change->is_long && !change->ended) : st;
 }
 
 /* The state goes first, so that another node goes on with it if this one can't. */
@@ -225,7 +268,7 @@ static void claim(struct supervisor *supervisor, const struct standing_task *tas
     struct task_change change = {.job = job};
     job->supervisor = supervisor;
     job->run.task = *task;
-    if (job_transact(&supervisor->store, claim_body, &change) != ST_OK) {
+    if (job_transact_rows(&supervisor->store, claim_body, &change) != ST_OK) {
         mem_free(job);
         return;
     }
@@ -242,17 +285,22 @@ static void claim(struct supervisor *supervisor, const struct standing_task *tas
     data_spawn(supervisor->options.data, do_work, job);
 }
 
+static bool is_calm(const struct held_job *job) { return env_now_ns(job->supervisor->env) < job->calm_until_ns; }
+
 static void renew(struct supervisor *supervisor, struct held_job *job)
 {
     struct task_change change = {.job = job, .has_log_entry = job->run.has_log_entry, .log_entry = job->run.log_entry};
     change.counters = job->run.counters;
     memcpy(change.error, job->error, sizeof change.error);
     job->run.has_log_entry = false;
+    change.is_long = is_calm(job) && gate_has_feature(data_gate(supervisor->options.data), FEATURE_WOKEN_READERS);
+    job->has_long_lease = change.is_long; /* the work may take that back meanwhile */
     if (job->finished) (void)job_finish_standing(&supervisor->store, job->run.task.job);
-    enum status st = job_transact(&supervisor->store, renew_body, &change);
+    enum status st = job_transact_rows(&supervisor->store, renew_body, &change);
     job->renewed_ns = env_now_ns(supervisor->env);
     job->ended = job->ended || (st == ST_OK && change.ended);
     if (st != ST_OK) job->run.has_log_entry = job->run.has_log_entry || change.has_log_entry;
+    if (st != ST_OK) job->has_long_lease = false;
     if (st == ST_STALE || job->ended) stop_work(job);
 }
 
@@ -262,8 +310,9 @@ static void tend_jobs(struct supervisor *supervisor)
     for (struct link *link = list_first(&supervisor->held), *next; link != NULL; link = next) {
         struct held_job *job = CONTAINER_OF(link, struct held_job, link);
         next = list_next(&supervisor->held, link);
+        uint64_t period_ns = job->has_long_lease && is_calm(job) ? LONG_RENEW_NS : RENEW_NS;
         if (stopping) stop_work(job);
-        else if (env_now_ns(supervisor->env) - job->renewed_ns >= RENEW_NS) renew(supervisor, job);
+        else if (env_now_ns(supervisor->env) - job->renewed_ns >= period_ns) renew(supervisor, job);
         if (job->working || !(job->ended || atomic_load(&job->run.stop))) continue;
         if (job->ended) (void)remove_task(&supervisor->store, job->run.task.job);
         link_remove(link);
@@ -272,11 +321,26 @@ static void tend_jobs(struct supervisor *supervisor)
     }
 }
 
-static bool holds(const struct supervisor *supervisor, uint64_t job)
+static struct held_job *find_held(const struct supervisor *supervisor, uint64_t job)
 {
     for (struct link *link = list_first(&supervisor->held); link != NULL; link = list_next(&supervisor->held, link))
-        if (CONTAINER_OF(link, struct held_job, link)->run.task.job == job) return true;
-    return false;
+        if (CONTAINER_OF(link, struct held_job, link)->run.task.job == job)
+            return CONTAINER_OF(link, struct held_job, link);
+    return NULL;
+}
+
+static bool is_gone(const struct supervisor *supervisor, uint64_t node)
+{
+    struct gate *gate = data_gate(supervisor->options.data);
+    return (gate_node_is_down(gate, node) || catalog_node(gate_catalog(gate), node) == NULL) &&
+           !MUTATION("rest_outlives_its_node");
+}
+
+static bool has_news(const struct supervisor *supervisor)
+{
+    for (size_t i = 0; i < BUF_COUNT(supervisor->holders, uint64_t); i++)
+        if (is_gone(supervisor, BUF_ITEMS(supervisor->holders, uint64_t)[i])) return true;
+    return !wakeup_is_pending(supervisor->wakeup);
 }
 
 static enum status consider_task(struct job_store *s, void *ctx, const struct data_row *row)
@@ -286,9 +350,24 @@ static enum status consider_task(struct job_store *s, void *ctx, const struct da
     if (!standing_task_decode(row->value, &task)) return job_row_corrupt(s);
     uint64_t now_ms = env_wall_ms(supervisor->env);
     supervisor->some_exist = true;
-    supervisor->some_failing = supervisor->some_failing || task.failing || now_ms > task.ready_ms + 2ull * LEASE_MS;
-    if (now_ms >= task.ready_ms + LOAD_WAIT_MS * MIN(supervisor->held_count, (size_t)LOAD_STEPS_MAX) &&
-        (!task.needs_programs || supervisor->options.runs_programs) && !holds(supervisor, task.job))
+    supervisor->some_failing = supervisor->some_failing || task.failing ||
+                               now_ms > task.ready_ms + 2ull * STANDING_LEASE_MS;
+    supervisor->version_sum += row->version;
+    struct held_job *held = find_held(supervisor, task.job);
+    bool is_long = standing_lease_is_long(&task, now_ms);
+    bool is_forgotten = held == NULL && task.node == gate_self(data_gate(supervisor->options.data)) &&
+                        !MUTATION("rest_outlives_a_restart");
+    bool is_free = is_long
+                       ? is_forgotten || is_gone(supervisor, task.node)
+                       : now_ms >= task.ready_ms + LOAD_WAIT_MS * MIN(supervisor->held_count, (size_t)LOAD_STEPS_MAX);
+    if (held != NULL && (!is_long || task.attempt != held->run.task.attempt)) held->has_long_lease = false;
+    if (is_long && !is_free) {
+        buf_put(&supervisor->holders, &task.node, sizeof task.node);
+        wakeup_within(supervisor->wakeup, (task.ready_ms - now_ms) * NS_PER_MS);
+    } else {
+        wakeup_poll(supervisor->wakeup);
+    }
+    if (is_free && held == NULL && (!task.needs_programs || supervisor->options.runs_programs))
         buf_put(&supervisor->claimable, &task, sizeof task);
     return ST_OK;
 }
@@ -297,10 +376,15 @@ static enum status consider_task(struct job_store *s, void *ctx, const struct da
 static bool look_for_tasks(struct supervisor *supervisor)
 {
     buf_clear(&supervisor->claimable);
+    buf_clear(&supervisor->holders);
+    wakeup_reset(supervisor->wakeup, 0);
+    supervisor->version_sum = 0;
     supervisor->some_exist = supervisor->some_failing = false;
     if (job_row_scan(&supervisor->store, job_key_of_kind(JOB_ROW_STANDING), consider_task, supervisor) != ST_OK)
         return false;
-    *supervisor->options.out_failing = supervisor->some_failing || supervisor->some_failed;
+    supervisor->were_failing = supervisor->some_failing;
+    job_polling_await(supervisor->wakeup, supervisor->store.table, JOB_ROW_STANDING, supervisor->version_sum);
+    if (wakeup_may_rest(supervisor->wakeup)) wakeup_begin(supervisor->wakeup);
     size_t count = supervisor->claimable.n / sizeof(struct standing_task);
     if (count == 0) return false;
     claim(supervisor,
@@ -316,11 +400,16 @@ static void look_for_failed_jobs(struct supervisor *supervisor)
     struct job job;
     size_t count = 0;
     if (env_now_ns(supervisor->env) - supervisor->failed_checked_ns < FAILED_POLL_NS) return;
+    uint64_t looks = supervisor->options.polling->task_looks;
+    if (!supervisor->some_failed && looks == supervisor->failed_checked_looks) return;
     supervisor->failed_checked_ns = env_now_ns(supervisor->env);
     struct data_cursor *cursor = data_scan(s->client.session, s->table,
                                            (struct data_range){bytes_of(bounds, 1), bytes_of(bounds + 1, 1)},
                                            DATA_LATEST | DATA_REVERSE, RECENT_JOBS);
-    if (data_next(cursor, &rows, &count, &s->client.err) == ST_OK) supervisor->some_failed = false;
+    if (data_next(cursor, &rows, &count, &s->client.err) == ST_OK) {
+        supervisor->some_failed = false;
+        supervisor->failed_checked_looks = looks;
+    }
     for (size_t i = 0; i < count; i++)
         if (job_decode(rows[i].value, &job) && job.state == JOB_FAILED &&
             job.ended_ms + FAILURE_ALERT_MS > env_wall_ms(supervisor->env))
@@ -334,16 +423,20 @@ static void supervise(void *ctx)
     struct data *data = supervisor->options.data;
     struct job_store *s = &supervisor->store;
     job_store_open(s, supervisor->options.files);
+    supervisor->wakeup = wakeup_new(data);
     while (!data_stopping(data) || supervisor->held_count != 0) {
         bool has_table = data_internal_table_find(data, JOB_TABLE, &s->table) == ST_OK && !data_is_being_restored(data);
         tend_jobs(supervisor);
         if (has_table) look_for_failed_jobs(supervisor);
-        bool has_more = has_table && look_for_tasks(supervisor);
+        bool has_more = has_table && has_news(supervisor) && look_for_tasks(supervisor);
+        *supervisor->options.out_failing = supervisor->were_failing || supervisor->some_failed;
         uint64_t pause_ns = has_more ? POLL_NS / 10 : POLL_NS;
         job_polling_pause(supervisor->options.polling, POLLER_OF_STANDING_JOBS, data, pause_ns,
                           supervisor->some_exist || supervisor->held_count != 0);
     }
     job_store_close(s);
+    wakeup_free(supervisor->wakeup);
+    buf_deinit(&supervisor->holders);
     buf_deinit(&supervisor->claimable);
     mem_free(supervisor);
 }

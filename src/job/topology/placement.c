@@ -33,18 +33,23 @@ void topology_end_programs(struct topology *topology)
     topology->worker = NULL;
 }
 
+bool topology_needs_placing(const struct topology *topology)
+{
+    struct sql_txn *txn = sql_session_txn(topology->session);
+    size_t wanted = MIN(most_instances(&topology->spec), sql_txn_node_count(txn));
+    return (topology->team != NULL && team_has_lost_member(topology->team)) ||
+           (topology_places(topology) < wanted && sql_txn_clock_ns(txn) >= topology->place_again_ns);
+}
+
 /* A member starts programs only when it is asked for a round, so a team that is no better costs little. */
 bool topology_place_programs(struct topology *topology)
 {
     struct sql_txn *txn = sql_session_txn(topology->session);
-    size_t wanted = MIN(most_instances(&topology->spec), sql_txn_node_count(txn));
     if (topology->team != NULL && team_has_lost_member(topology->team)) {
         topology_end_programs(topology);
         topology->place_again_ns = 0;
     }
-    if (topology_places(topology) >= wanted || sql_txn_clock_ns(txn) < topology->place_again_ns ||
-        !team_is_possible(txn))
-        return true;
+    if (!topology_needs_placing(topology) || !team_is_possible(txn)) return true;
     struct buf order = {0};
     struct team *team;
     buf_put_lp(&order, topology->description);

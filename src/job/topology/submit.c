@@ -85,7 +85,7 @@ enum status topology_submit(struct job_store *s, const struct topology_submissio
     if (st == ST_OK) {
         new.task.needs_programs = new.spec.has_programs;
         snprintf(new.task.database, sizeof new.task.database, "%s", new.spec.database);
-        st = job_transact(s, store_topology, &new);
+        st = job_transact_rows(s, store_topology, &new);
     }
     *out_id = new.task.job;
     arena_deinit(&arena);

@@ -11,9 +11,12 @@
 #include "data/changes/wakeup.h"
 #include "job/standing/progress.h"
 #include "job/topology/topology_internal.h"
+#include "model/catalog/catalog_access.h"
+#include "router/gate/gate.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/txn.h"
 #include "sql/continuous/record.h"
+#include "sql/continuous/rest.h"
 #include "sql/continuous/table_feed.h"
 
 #define READING_NS (250 * NS_PER_MS) /* for so long an epoch goes on reading one stream */
@@ -320,17 +323,19 @@ static void publish_counters(const struct topology *topology, uint64_t now_ms)
     }
 }
 
-static bool run_epoch(struct topology *topology, struct arena *arena)
+static bool run_epoch(struct topology *topology, struct arena *arena, struct standing_step *out)
 {
     struct checkpoint *checkpoint = &topology->checkpoint;
     struct env *env = topology->env;
     struct bytes description;
+    size_t places_before = topology_places(topology);
     if (!job_session_begin(topology->session, topology->err) || !topology_place_programs(topology) ||
         !lock_description(topology, &description) || !load_checkpoint(topology, arena))
         return false;
     uint64_t rows_before = checkpoint->input_rows, began_ms = checkpoint->complete_ms = env_wall_ms(env);
     uint64_t missed_before = checkpoint->skipped_rows;
     topology->has_backlog = false;
+    rest_await_schema(topology->state.txn, topology->state.wakeup);
     for (size_t i = 0; i < topology->spec.stage_count; i++) {
         enum stage_role role = topology->spec.stages[i].role;
         struct source_batch batch = {.topology = topology, .stage = i};
@@ -340,8 +345,9 @@ static bool run_epoch(struct topology *topology, struct arena *arena)
         if (!ok) return false;
     }
     uint64_t missed = checkpoint->skipped_rows - missed_before;
-    if (checkpoint->input_rows != rows_before || missed != 0 ||
-        began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS) {
+    out->is_quiet = checkpoint->input_rows == rows_before && missed == 0 && topology_places(topology) == places_before;
+    if (!out->is_quiet || began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS) {
+        out->rests = out->is_quiet && !topology->has_backlog && wakeup_may_rest(topology->state.wakeup);
         checkpoint->number++;
         checkpoint->written_ms = env_wall_ms(env);
         if (!checkpoint_write(&topology->state, checkpoint) || !job_session_commit(topology->session, topology->err))
@@ -368,6 +374,17 @@ static bool load_topology(struct topology *topology)
     return follow_tables(topology) && topology_prepare_statements(topology->session, &topology->spec, topology->err);
 }
 
+static uint64_t access_epoch(const struct standing_run *run)
+{
+    return catalog_access_epoch(gate_catalog(data_gate(run->options->data)));
+}
+
+static bool ends_rest(const void *state)
+{
+    const struct topology *topology = state;
+    return topology->access_epoch != access_epoch(topology->run) || topology_needs_placing(topology);
+}
+
 static bool step_topology(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err)
 {
     struct topology *topology = *state;
@@ -383,16 +400,17 @@ static bool step_topology(struct standing_run *run, void **state, struct standin
         topology->prefix = job_key_of_job(JOB_ROW_STATE, run->task.job);
     }
     topology->err = err;
+    topology->access_epoch = access_epoch(run);
     topology->checkpoint = (struct checkpoint){0};
     topology->state = (struct state){sql_session_txn(run->session), run->jobs_table,
                                      bytes_of(topology->prefix.bytes, topology->prefix.length), err, run->wakeup};
     wakeup_reset(run->wakeup, SPACING_NS);
-    bool ok = (!is_new || load_topology(topology)) && run_epoch(topology, &arena);
+    bool ok = (!is_new || load_topology(topology)) && run_epoch(topology, &arena, out);
     job_session_abort(run->session);
     if (!ok && MUTATION("topology_failed_epoch_acknowledged") && topology->checkpoint.positions != NULL)
         checkpoint_write(&topology->state, &topology->checkpoint);
     arena_deinit(&arena);
-    out->is_idle = !topology->has_backlog;
+    out->is_idle = !topology->has_backlog && !out->rests;
     out->pause_ns = out->is_idle ? checkpoint_idle_pause_ns(&topology->checkpoint, env_wall_ms(topology->env)) : 0;
     return ok;
 }
@@ -405,4 +423,4 @@ static void end_topology(void *state)
     mem_free(topology);
 }
 
-const struct standing_work topology_work = {step_topology, end_topology};
+const struct standing_work topology_work = {step_topology, end_topology, ends_rest};

@@ -29,6 +29,7 @@ struct topology {
     atomic_bool *stop;
     struct team *team; /* NULL: all programs run on this node */
     uint64_t place_again_ns;
+    uint64_t access_epoch;     /* of the users and grants that the last epoch began with */
     struct env_worker *worker; /* NULL until a program runs */
     struct program_stage *programs[TOPOLOGY_STAGES_MAX];
 
@@ -49,6 +50,7 @@ bool topology_blame(const struct stage_spec *stage, struct sql_error *err); /* n
 
 /* Between epochs: restarts the programs on other nodes, if one has been lost or more can take part. */
 bool topology_place_programs(struct topology *topology);
+bool topology_needs_placing(const struct topology *topology); /* whether that would do anything; does not block */
 size_t topology_places(const struct topology *topology);
 void topology_end_programs(struct topology *topology);
 

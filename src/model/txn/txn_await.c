@@ -10,7 +10,7 @@
 #include "model/txn/txn_internal.h"
 #include "model/view/version_log.h"
 
-enum { FEED_BYTES_MAX = 64 << 10 };
+enum { FEED_BYTES_MAX = 64 << 10, SUMMED_ROWS_MAX = 4096 };
 
 static enum txn_verdict verdict_of(bool has_news) { return has_news ? VERDICT_OK : VERDICT_BLOCKED; }
 
@@ -29,6 +29,43 @@ static enum status await_keys(struct txn_run *run)
         if (st != ST_OK) return st;
     }
     return txn_verdict(run, verdict_of(changed), 0);
+}
+
+/* ---- a few rows ---- */
+
+struct row_sum {
+    uint64_t versions, count;
+    bool is_corrupt;
+};
+
+static bool add_version(void *ctx, struct bytes row, struct bytes value)
+{
+    struct row_sum *sum = ctx;
+    struct kv_head head;
+    sum->is_corrupt = !kv_head_decode(value, &head);
+    if (!sum->is_corrupt) sum->versions += head.version;
+    return !sum->is_corrupt && ++sum->count <= SUMMED_ROWS_MAX;
+}
+
+static enum status await_rows(struct txn_run *run)
+{
+    struct op_view *view = run->kv.view;
+    struct reader *body = &run->kv.body;
+    struct point first, end;
+    struct row_sum sum = {0};
+    struct bytes lo = reader_lp(body), hi = reader_lp(body);
+    uint64_t known = reader_varint(body);
+    if (!reader_done(body) || !place_ordered(view->by) || bytes_compare(lo, hi) >= 0) return txn_malformed(run);
+    place_of(view->by, lo, &first);
+    place_of(view->by, hi, &end);
+    if (!op_here(view, &first) || point_compare(&end, view->hi) > 0) return txn_moved(run);
+    struct intent rows = txn_range_rows(run, lo, hi);
+    enum status st = bytes_compare(rows.lo, rows.hi) < 0
+                         ? view->scan(view->ctx, rows.lo, rows.hi, false, add_version, &sum)
+                         : ST_OK;
+    if (st != ST_OK) return st;
+    if (sum.is_corrupt) return ST_CORRUPT;
+    return txn_verdict(run, verdict_of(sum.versions != known || sum.count > SUMMED_ROWS_MAX), 0);
 }
 
 /* ---- the change feed ---- */
@@ -51,6 +88,7 @@ static bool feed_position_get(struct reader *in, struct feed_position *out)
 static enum status read_feed(struct txn_run *run, const struct feed_position *position, struct buf *out)
 {
     struct buf *body = kv_temp(&run->kv);
+    ASSERT(run->kv.out == &run->rest && out->n == 0);
     kv_build_changes(body, &(struct kv_changes){position->lo, position->after, TXN_AWAIT_KEYS_MAX, FEED_BYTES_MAX,
                                                 KV_CHANGES_NOW, .first = run->header.at, .end = position->end});
     run->kv.body = reader_of(buf_view(body));
@@ -65,15 +103,16 @@ static enum status await_feed(struct txn_run *run)
     const struct op_view *view = run->kv.view;
     struct feed_position position;
     struct buf *changes = kv_temp(&run->kv);
-    struct result head, skipped, floor, more, list, key;
+    struct result head, closed, floor, more, list, key;
     if (!feed_position_get(&run->kv.body, &position)) return txn_malformed(run);
     if (point_compare(&position.end, view->hi) > 0) return txn_moved(run);
     enum status st = read_feed(run, &position, changes);
     if (st != ST_OK) return st;
     struct reader in = reader_of(buf_view(changes));
-    if (!result_next(&in, &head) || head.tag != 'a' || !result_next(&in, &skipped) || !result_next(&in, &floor) ||
+    if (!result_next(&in, &head) || head.tag != 'a' || !result_next(&in, &closed) || !result_next(&in, &floor) ||
         !result_next(&in, &more) || !result_next(&in, &list))
         return txn_malformed(run);
+    ASSERT(list.count % 3 == 0); /* a time, a kind and a key for each change */
     if (floor.number != 0) return txn_verdict(run, VERDICT_TOO_OLD, 0);
     enum txn_verdict verdict = verdict_of(list.count != 0 || more.number != 0);
     if (more.number != 0 || list.count / 3 > TXN_AWAIT_KEYS_MAX || !place_ordered(view->by))
@@ -82,6 +121,7 @@ static enum status await_feed(struct txn_run *run)
     st = MUTATION("wakeup_lists_past_an_intent") ? ST_OK : txn_check_others(run, view->ts);
     if (st == ST_LOCKED) return txn_verdict(run, verdict, 0);
     if (!txn_going(run, st)) return st;
+    ASSERT((hlc_t)closed.number >= view->ts); /* or the list would not be whole up to that time */
     txn_verdict(run, verdict, view->ts);
     for (struct result time, what; result_next(&in, &time) && result_next(&in, &what) && result_next(&in, &key);)
         buf_put_lp(&run->rest, key.bytes);
@@ -103,6 +143,7 @@ static enum status await_versions(struct txn_run *run)
     struct reader in = reader_of(buf_view(&run->rest));
     bool has_rows = reader_u8(&in) != 0 || run->number != 0;
     struct version_mark closed = version_mark_get(&in);
+    ASSERT(reader_done(&in)); /* an await carries no rows */
     /* No entry tells when a clock has passed `wanted`, so a reader must not wait here for that. */
     bool is_free = wanted != 0 && (version_mark_covers(&closed) >= wanted || view->ts < wanted);
     return txn_verdict(run, verdict_of(has_rows || is_free), view->ts);
@@ -114,6 +155,7 @@ enum status txn_op_await(struct txn_run *run)
     case AWAIT_KEYS: return await_keys(run);
     case AWAIT_FEED: return await_feed(run);
     case AWAIT_VERSIONS: return await_versions(run);
+    case AWAIT_ROWS: return await_rows(run);
     default: return txn_malformed(run);
     }
 }
@@ -126,10 +168,23 @@ enum await_subject txn_await_prefixes(const struct op *op, void (*each)(void *ct
     if (op->opcode != TXN_OP_AWAIT || !txn_header_get(&in, &header)) return AWAIT_NOTHING;
     uint8_t subject = reader_u8(&in);
     if (subject == AWAIT_FEED && feed_position_get(&in, &position)) each(ctx, position.lo);
+    if (subject == AWAIT_ROWS) {
+        struct bytes lo = reader_lp(&in);
+        if (!in.failed) each(ctx, lo);
+    }
     for (size_t i = 0; subject == AWAIT_KEYS && i < TXN_AWAIT_KEYS_MAX && reader_left(&in) != 0; i++) {
         struct bytes key = reader_lp(&in);
         reader_varint(&in);
         if (!in.failed) each(ctx, key);
     }
-    return subject <= AWAIT_VERSIONS ? (enum await_subject)subject : AWAIT_NOTHING;
+    return subject <= AWAIT_ROWS ? (enum await_subject)subject : AWAIT_NOTHING;
+}
+
+hlc_t txn_await_feed_position(const struct op *op)
+{
+    struct reader in = reader_of(op->body);
+    struct txn_header header;
+    struct feed_position position;
+    bool is_feed = op->opcode == TXN_OP_AWAIT && txn_header_get(&in, &header) && reader_u8(&in) == AWAIT_FEED;
+    return is_feed && feed_position_get(&in, &position) ? position.after : UINT64_MAX;
 }

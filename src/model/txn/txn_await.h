@@ -8,8 +8,10 @@
  *              FEED      the end (a point), after, lo lp, hi lp     the change feed has a later key that begins with lo
  *              VERSIONS  wanted, then as the op VERSIONS            that op would give a row, or no transaction keeps it any
  *                                                                   longer from being closed up to `wanted` (0: no such time)
+ *              ROWS      lo lp, hi lp, sum                          the versions of the keys in a range, which all begin with lo,
+ *                                                                   have another sum (modulo 2^64), or are very many
  * Answer:    VERDICT_OK with news, and VERDICT_BLOCKED without. As a REQUEST_AWAIT, the leader keeps it while it is blocked, for
- *            TXN_AWAIT_MS at most. VERDICT_MOVED: the partition does not have all that it names.
+ *            the request's time. VERDICT_MOVED: the partition does not have all that it names.
  *            VERSIONS: the number is the partition's time.
  *            FEED: unless the number is 0, all commits of the range up to that time are applied, and the rest lists their keys (lp).
  * Threading: pure. */
@@ -18,14 +20,15 @@
 
 #include "model/txn/txn_op.h"
 
-enum await_subject { AWAIT_NOTHING, AWAIT_KEYS, AWAIT_FEED, AWAIT_VERSIONS };
+enum await_subject { AWAIT_NOTHING, AWAIT_KEYS, AWAIT_FEED, AWAIT_VERSIONS, AWAIT_ROWS };
 
-#define TXN_AWAIT_MS       4000u
-#define TXN_AWAIT_KEYS_MAX 256u /* that an op names, or that an answer lists */
+#define TXN_AWAIT_MS       4000u /* how long a reader of one partition waits */
+#define TXN_AWAIT_KEYS_MAX 256u  /* that an op names, or that an answer lists */
 
 /* Calls `each` with the prefixes of the keys whose writes may be news. For AWAIT_VERSIONS any entry may be. Returns AWAIT_NOTHING for
  * another op. */
 enum await_subject txn_await_prefixes(const struct op *op, void (*each)(void *ctx, struct bytes prefix), void *ctx);
+hlc_t txn_await_feed_position(const struct op *op); /* `after` of an AWAIT_FEED; UINT64_MAX for any other op */
 
 struct txn_run;
 enum status txn_op_await(struct txn_run *run);

@@ -44,7 +44,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int count = 0; count < 64 && reader_left(&in) >= 4; count++) {
         struct op op = next_op(&in, &replicas[0].lo, &body);
         enum status statuses[2];
-        txn_await_prefixes(&op, check_prefix, &body);
+        enum await_subject subject = txn_await_prefixes(&op, check_prefix, &body);
+        ASSERT(txn_await_feed_position(&op) == UINT64_MAX || subject == AWAIT_FEED);
         memory_view_inject(&replicas[1], 3, ts);
         for (int i = 0; i < 2; i++) {
             buf_clear(&results[i]);

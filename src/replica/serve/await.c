@@ -22,6 +22,7 @@
 #include "model/kv/kv_written.h"
 #include "model/txn/txn_await.h"
 #include "replica/host/host_internal.h"
+#include "replica/serve/long_awaits.h"
 #include "table/place.h"
 
 #define WRITTEN_NS NS_PER_S /* a KV_WRITTEN waits no longer, because its reader takes silence for a loss */
@@ -29,6 +30,11 @@
 #define CHECK_NS   NS_PER_S /* between looks for those whose time is over, at most */
 #define LATE_NS \
     (250 * NS_PER_MS) /* an await ends so much after its time: with others, and well before its gate gives it up */
+
+/* A reader of a feed will have to go through all that came since its position, which also pins the history. So in a partition that has
+ * applied so many entries meanwhile, it waits only for so long. */
+#define BUSY_ENTRIES 2000u
+#define BUSY_FEED_NS (20 * NS_PER_S)
 
 struct await_line {
     struct list waiting; /* struct await, the longest waiting first */
@@ -59,7 +65,9 @@ struct await {
     bool reading, changed, over;
     bool follows; /* changes */
     bool was_woken;
-    enum await_subject subject; /* of a TXN_OP_AWAIT */
+    enum await_subject subject;                    /* of a TXN_OP_AWAIT */
+    hlc_t pinned;                                  /* the position of an AWAIT_FEED; else UINT64_MAX */
+    uint64_t began_index, looked_index, looked_ns; /* what was applied when it came, and at its last look */
     struct buf op;
     struct await_key *keys;
     size_t key_count, key_cap;
@@ -192,10 +200,10 @@ enum status await_begin(struct replica *r, struct replica_request *q)
     }
     a->subject = txn_await_prefixes(&op, add_prefix, a);
     if (a->subject == AWAIT_VERSIONS) add_hash(a, ANY_ENTRY);
-    if (a->subject != AWAIT_NOTHING) {
-        a->follows = !MUTATION("wakeup_lost_in_split");
-        a->until_ns = now + TXN_AWAIT_MS * NS_PER_MS;
-    }
+    if (a->subject != AWAIT_NOTHING) a->follows = !MUTATION("wakeup_lost_in_split");
+    a->pinned = txn_await_feed_position(&op);
+    a->began_index = a->looked_index = r->applied;
+    a->looked_ns = now;
     enter_places(a);
     enter_line(a, q->wait_count);
     list_push_back(&queues(r)->awaits, &a->all);
@@ -289,6 +297,28 @@ void await_look_again(struct replica *r)
         want_look(CONTAINER_OF(k, struct await, all));
 }
 
+/* ---- the history that readers of feeds need ---- */
+
+hlc_t awaits_pinned(const struct replica *r)
+{
+    const struct queues *qs = r->queues;
+    hlc_t oldest = UINT64_MAX;
+    if (qs == NULL || MUTATION("await_pins_nothing")) return oldest;
+    for (struct link *k = list_first(&qs->awaits); k != NULL; k = list_next(&qs->awaits, k))
+        oldest = MIN(oldest, CONTAINER_OF(k, struct await, all)->pinned);
+    return oldest;
+}
+
+void awaits_unpin(struct replica *r, hlc_t time)
+{
+    struct queues *qs = r->queues;
+    if (qs == NULL) return;
+    for (struct link *k = list_first(&qs->awaits); k != NULL; k = list_next(&qs->awaits, k)) {
+        struct await *a = CONTAINER_OF(k, struct await, all);
+        if (a->pinned < time) a->until_ns = 0;
+    }
+}
+
 /* ---- looking ---- */
 
 /* Each look at a feed goes through all of it since the reader's position, so that reader is answered after the first write. */
@@ -343,6 +373,8 @@ static void look(struct await *a)
     bool ok = op_decode(buf_view(&a->op), &op), changed = a->changed;
     ASSERT(ok && !a->reading);
     a->changed = false;
+    a->looked_index = r->applied;
+    a->looked_ns = host_now(r->host);
     if (a->over && op.opcode == KV_WRITTEN) written_question_end_wait(&op);
     if (a->over && op.opcode != KV_WRITTEN && a->subject == AWAIT_NOTHING && !(a->follows && changed)) {
         end_with_nothing(a, &op);
@@ -359,6 +391,15 @@ static void look(struct await *a)
     buf_deinit(&result);
 }
 
+/* The deletion of a range names no key, and so wakes nobody. A long await therefore looks as often as short ones would. */
+static void check_position(struct await *a, uint64_t now)
+{
+    uint64_t applied = a->replica->applied;
+    if (applied != a->looked_index && now >= a->looked_ns + TXN_AWAIT_MS * NS_PER_MS) a->changed = true;
+    if (a->subject == AWAIT_FEED && applied >= a->began_index + BUSY_ENTRIES)
+        a->until_ns = MIN(a->until_ns, a->since_ns + BUSY_FEED_NS);
+}
+
 /* Those whose time is over, and lines of which one was told that did not come. */
 static void check(struct replica *r, uint64_t now)
 {
@@ -366,6 +407,7 @@ static void check(struct replica *r, uint64_t now)
     uint64_t next_ns = now + CHECK_NS;
     for (struct link *k = list_first(&qs->awaits); k != NULL; k = list_next(&qs->awaits, k)) {
         struct await *a = CONTAINER_OF(k, struct await, all);
+        if (a->subject != AWAIT_NOTHING) check_position(a, now);
         a->over = a->until_ns <= now;
         if (a->over || a->changed) queue(a);
         if (!a->over) next_ns = MIN(next_ns, a->until_ns + LATE_NS);

@@ -7,6 +7,7 @@
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_proof.h"
 #include "replica/host/host_internal.h"
+#include "replica/serve/long_awaits.h"
 #include "replica/serve/proofs.h"
 #include "replica/serve/replay.h"
 #include "replica/shared/permits.h"
@@ -201,9 +202,31 @@ static void note(struct remote *m, uint64_t bytes)
     answer(m->host, m->node, m->endpoint, &p, NULL);
 }
 
+static void list_long_awaits(struct host *h)
+{
+    struct map lists = {0}; /* node << 16 | endpoint → struct buf */
+    uint64_t router;
+    void *ids;
+    for (struct link *k = list_first(&h->remotes); k != NULL; k = list_next(&h->remotes, k)) {
+        const struct remote *m = CONTAINER_OF(k, struct remote, link);
+        if (m->request.kind != REPLICA_AWAIT || m->request.wait_ms <= AWAIT_MS) continue;
+        router = m->node << 16 | m->endpoint;
+        if (map_get(&lists, router) == NULL) map_set(&lists, router, mem_zalloc(sizeof(struct buf)));
+        buf_put_u64(map_get(&lists, router), m->request_id);
+    }
+    for (size_t i = 0; map_each(&lists, &i, &router, &ids);) {
+        send_reply(h, router >> 16, (uint16_t)router,
+                   &(struct reply_head){.status = ST_NOT_READY, .result = buf_view(ids)}, NULL);
+        buf_deinit(ids);
+        mem_free(ids);
+    }
+    map_deinit(&lists);
+}
+
 void request_tick(struct host *h, uint64_t now)
 {
     if (list_empty(&h->remotes) || now < h->notes_ns + NOTE_NS) return;
+    if (now / NS_PER_MS / AWAIT_LIST_MS != h->notes_ns / NS_PER_MS / AWAIT_LIST_MS) list_long_awaits(h);
     h->notes_ns = now;
     for (struct link *k = list_first(&h->remotes); k != NULL; k = list_next(&h->remotes, k)) {
         struct remote *m = CONTAINER_OF(k, struct remote, link);

@@ -5,6 +5,7 @@
 
 #include "model/op_version.h"
 #include "replica/host/host.h"
+#include "replica/serve/long_awaits.h"
 #include "router/gate/gate_internal.h"
 
 #define TICK_NS          (10 * NS_PER_MS)  /* between ticks at least, but for retries … */
@@ -13,8 +14,6 @@
 #define TAGS             (1u << TAG_BITS)
 #define BULK_BYTES       (64u << 10) /* larger requests take the bulk lane */
 #define SLOW_NS_PER_BYTE 100         /* 10 MB/s: what a large request may take longer on each of its ways */
-/* An await is answered after so long in any case, and asked again: then it does not matter if an answer is lost, or a gate. */
-#define AWAIT_MS         5000
 
 enum flight_state {
     FLIGHT_NEW,

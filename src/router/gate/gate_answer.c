@@ -345,6 +345,19 @@ static void on_note(struct flight *f, const struct reply_head *p)
     f->patient_ns = env_now_ns(f->gate->env) + REQUEST_PATIENCE_NS + bytes * SLOW_NS_PER_BYTE;
 }
 
+/* A store still has these awaits, so they count as just sent. */
+static void on_awaits_listed(struct gate *g, struct bytes ids)
+{
+    for (struct reader in = reader_of(ids); reader_left(&in) >= sizeof(uint64_t);) {
+        uint64_t id = reader_u64(&in);
+        struct flight *f = map_get(&g->flights, id >> TAG_BITS);
+        if (f == NULL || !is_await(f) || f->state != FLIGHT_SENT || id % TAGS != f->tag) continue;
+        unqueue(f);
+        f->sent_ns = env_now_ns(g->env);
+        list_push_back(&g->awaits_sent, &f->queue);
+    }
+}
+
 /* Is this the first answer to that attempt? The network may bring it again, long after it was acted upon. */
 static bool first_answer(struct flight *f, unsigned tag)
 {
@@ -358,6 +371,10 @@ void gate_deliver(struct gate *g, const struct mesh_frame *frame)
 {
     struct reply_head p;
     if (!reply_decode(frame->body, &p)) return;
+    if (p.status == ST_NOT_READY && p.partition_id == 0) {
+        on_awaits_listed(g, p.result);
+        return;
+    }
     struct flight *f = map_get(&g->flights, p.request_id >> TAG_BITS);
     /* An answer to an attempt given up on is as good as one to the last: the op id is the same. */
     if (f == NULL || f->place == NULL || f->state == FLIGHT_HERE) return;

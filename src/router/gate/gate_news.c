@@ -144,6 +144,7 @@ void gate_on_tick(struct env_timer *timer)
     for (struct link *k; (k = list_first(&g->awaits_sent)) != NULL;) {
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
         if (f->sent_ns + AWAIT_MS * NS_PER_MS + g->options.attempt_ns > now) break;
+        if (f->request->timeout_ns != 0 && MUTATION("lost_await_not_sent_again")) break;
         if (f->place->leader == f->target) f->place->doubted = true;
         flight_retry_later(f, now);
     }

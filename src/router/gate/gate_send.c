@@ -47,7 +47,8 @@ static bool named_elsewhere(const struct flight *f) { return f->named != NULL &&
 
 static uint32_t wait_ms(const struct request *r, uint64_t now)
 {
-    if (r->kind == REQUEST_AWAIT) return AWAIT_MS;
+    if (r->kind == REQUEST_AWAIT)
+        return r->timeout_ns != 0 ? (uint32_t)MIN(r->timeout_ns / NS_PER_MS, AWAIT_MS_MAX) : AWAIT_MS;
     /* The leader answers a little before the gate gives up. */
     uint64_t left = r->deadline_ns > now ? (r->deadline_ns - now) / NS_PER_MS : 0;
     return (uint32_t)MIN(left > 20 ? left - 10 : left / 2, UINT32_MAX);

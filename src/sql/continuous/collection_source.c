@@ -4,7 +4,7 @@
  * Writers put a collection's changes into the feed while its descriptor has a feed id. A position is a snapshot, and a hash of that id
  * and of the id under which the documents lay then. So if the collection is replaced, or loses its feed id, all documents are compared. */
 #include "base/hash.h"
-#include "document/collection.h"
+#include "document/collection_await.h"
 #include "document/json.h"
 #include "sql/catalog/branch_names.h"
 #include "sql/continuous/dataflow_internal.h"
@@ -98,6 +98,9 @@ static bool read_collection(struct flow_operator *op)
                             flow_emit_image, source,     flow_sharing(op)};
     if (!row_feed_read(&feed)) return false;
     *position = (struct position){txn_snapshot_time(txn->data), mark};
+    if (mark == 0) wakeup_poll(flow->state.wakeup);
+    if (wakeup_may_rest(flow->state.wakeup))
+        collection_await_descriptor(collection, position->major, flow->state.wakeup);
     return flow_emit_rest(op);
 }
 

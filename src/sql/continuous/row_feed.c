@@ -273,6 +273,32 @@ static bool read_reminders(struct comparison_pass *pass, struct arena *arena)
     return pass->feed->after == 0 || now_s <= last_s || state_scan(pass->feed->state, &scan);
 }
 
+static bool await_reminder(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    const struct comparison_pass *pass = scan->ctx;
+    if (count == 0) return true;
+    uint64_t due_ms = 1000 * get_be64(rows->key.p + scan->lo.n - 8), now_ms = env_wall_ms(pass->txn->engine->env);
+    if (due_ms <= now_ms) wakeup_poll(pass->feed->state->wakeup);
+    else wakeup_within(pass->feed->state->wakeup, (due_ms - now_ms) * NS_PER_MS);
+    scan->done = true;
+    return true;
+}
+
+/* The reminders that other members have just written can't be seen here. */
+static bool await_expiry(struct comparison_pass *pass, struct arena *arena)
+{
+    const struct state *state = pass->feed->state;
+    if (pass->team != NULL || !wakeup_may_rest(state->wakeup)) {
+        wakeup_poll(state->wakeup);
+        return true;
+    }
+    int64_t now_s = seconds_of(txn_snapshot_time(pass->txn->data));
+    struct state_scan scan = {.flags = DATA_KEYS_ONLY, .expected_rows = 1, .page = await_reminder, .ctx = pass};
+    scan.lo = bytes_in_arena(arena, reminder_key(pass, now_s + 1, BYTES_LIT("")));
+    scan.hi = bytes_in_arena(arena, reminder_key(pass, INT64_MAX, BYTES_LIT("")));
+    return state_scan(state, &scan);
+}
+
 static enum status take_changed(void *ctx, const struct bytes *keys, size_t count)
 {
     struct comparison_pass *pass = ctx;
@@ -352,7 +378,6 @@ static bool make_plans(struct comparison_pass *pass, struct arena *arena)
             wakeup_on_feed(feed->state->wakeup, part->table, feed_part_range(part, arena),
                            txn_snapshot_time(pass->txn->data));
     }
-    if (feed->images_expire) wakeup_poll(feed->state->wakeup);
     if (feed->images_expire && !read_reminders(pass, arena)) return false;
     for (size_t rank = 0; rank < pass->team_size; rank++) {
         if (!flush_keys(pass, rank)) return false;
@@ -426,6 +451,7 @@ bool row_feed_read(struct row_feed *feed)
     bool is_leader = team == NULL || team_rank(team) == 0;
     bool ok = is_leader ? make_plans(&pass, &arena) : team_receive(team, feed->sharing.channel + 1, 0, &plan, pass.err);
     ok = ok && follow_plan(&pass, bytes_in_arena(&arena, is_leader ? buf_view(&pass.outgoing[0]) : plan), &arena);
+    ok = ok && (!feed->images_expire || await_expiry(&pass, &arena));
     for (size_t rank = 0; rank < pass.team_size; rank++) buf_deinit(&pass.outgoing[rank]);
     arena_deinit(&arena);
     arena_deinit(&pass.scratch);

@@ -9,6 +9,7 @@
  *   a queue    key: batch (8) | 0 for rows that went, 1 for those that came | a rising number (4);  value: encoded rows
  *   rejected   key: a number (8);  value: the queue's space, the weight, the batch (varints) | the reason (lp) | the row (lp)
  *              The number 0 has their count (varint). They came with FEATURE_WIDER_VIEWS. */
+#include "data/changes/wakeup.h"
 #include "scalar/func/json_build.h"
 #include "scalar/value/jsonb.h"
 #include "sql/continuous/sink_internal.h"
@@ -127,7 +128,8 @@ static bool capture(struct sinks *sinks)
     if (!table_feed_read_in_order(&feed, &progress->position) || !queue_chunk(sinks, false) ||
         !queue_chunk(sinks, true))
         return false;
-    if (sinks->chunk_count == 0 && sinks->now_ms - progress->captured_ms < IDLE_CAPTURE_MS) return true;
+    bool rests = sinks->state.wakeup != NULL; /* then the feed is kept only from the new position on */
+    if (!rests && sinks->chunk_count == 0 && sinks->now_ms - progress->captured_ms < IDLE_CAPTURE_MS) return true;
     progress->last_batch += sinks->chunk_count != 0;
     progress->captured_ms = sinks->now_ms;
     return commit_progress(sinks);
@@ -307,6 +309,16 @@ static void find_due(const struct sinks *sinks, bool due[SINK_STEPS])
                       sinks->now_ms - progress->files_ms >= (uint64_t)options->files_interval_us / 1000;
 }
 
+static void await_queues(const struct sinks *sinks, const bool due[SINK_STEPS])
+{
+    const struct view_sinks *options = &sinks->view->continuous.sinks;
+    const struct progress *progress = &sinks->progress;
+    uint64_t file_due_ms = progress->files_ms + (uint64_t)options->files_interval_us / 1000;
+    if (due[SINK_TOPIC] || due[SINK_FILES]) wakeup_poll(sinks->state.wakeup);
+    else if (options->files != NULL && progress->files_batch <= progress->last_batch)
+        wakeup_within(sinks->state.wakeup, (file_due_ms - sinks->now_ms) * NS_PER_MS);
+}
+
 static bool write_queue(struct sinks *sinks, enum sink_step step)
 {
     struct progress *progress = &sinks->progress;
@@ -319,7 +331,8 @@ static bool write_queue(struct sinks *sinks, enum sink_step step)
     return commit_progress(sinks);
 }
 
-bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, bool due[SINK_STEPS], struct sql_error *err)
+bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, struct wakeup *rest, bool due[SINK_STEPS],
+                struct sql_error *err)
 {
     const struct relation *view = schema_object(&txn->names, oid);
     uint8_t prefix[4];
@@ -327,12 +340,14 @@ bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, bool due
     if (view == NULL || view->continuous.sinks.state_id == 0) return true;
     /* The view is used after the commit. */
     struct sinks sinks = {object_ref(view), sinks_state(txn, view, prefix, err)};
+    sinks.state.wakeup = rest;
     catalog_guard(txn, view);
     bool ok = lock_progress(&sinks);
     sinks.now_ms = env_wall_ms(txn->engine->env);
     if (ok) find_due(&sinks, due);
     ok = ok && (step == SINK_CAPTURE ? capture(&sinks) : !due[step] || write_queue(&sinks, step));
     if (ok) find_due(&sinks, due);
+    if (ok) await_queues(&sinks, due);
     object_unref(view);
     buf_deinit(&sinks.key);
     buf_deinit(&sinks.chunks[0]);

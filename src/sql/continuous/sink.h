@@ -11,6 +11,7 @@
 #include "sql/catalog/schema.h"
 
 struct sql_txn;
+struct wakeup;
 
 /* For DDL: checks that the user may write to the view's topic and directory, and creates them. */
 bool sinks_prepare(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
@@ -18,8 +19,9 @@ bool sinks_prepare(struct sql_txn *txn, const struct relation *view, struct sql_
 enum sink_step { SINK_CAPTURE, SINK_TOPIC, SINK_FILES, SINK_STEPS };
 
 /* Runs one step in a job's open transaction, and commits that if the step has done anything. Sets due[s] for each step s
- * that has work now, and clears it for the others. */
-bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, bool due[SINK_STEPS], struct sql_error *err);
+ * that has work now, and clears it for the others. A job that is about to rest passes its wake-up, and otherwise NULL. */
+bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, struct wakeup *rest, bool due[SINK_STEPS],
+                struct sql_error *err);
 
 /* A change that a sink could not take, and that on_sink_error = 'skip' has set aside. They are numbered from 1 without gaps. */
 struct rejected_row {

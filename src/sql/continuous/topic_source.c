@@ -10,6 +10,7 @@
  * which would otherwise be late once they are committed. */
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/topic_rows.h"
+#include "topic/topic_await.h"
 #include "topic/topic_hold.h"
 
 struct topic_operator {
@@ -153,6 +154,10 @@ static bool read_topic(struct flow_operator *op)
     for (uint32_t i = 0; i < reader->topic.partition_count; i++)
         topic_log_await(&(struct topic_log){reader->session, &reader->topic, i}, reader->places[i].head_version,
                         flow->state.wakeup);
+    if (reader->stable_ms != UINT64_MAX)
+        wakeup_poll(flow->state.wakeup); /* it is a reader that ends an abandoned transaction */
+    if (wakeup_may_rest(flow->state.wakeup))
+        topic_await_definition(flow->state.txn->side, &reader->topic, flow->state.wakeup);
     do {
         arena_reset(&op->scratch);
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);

@@ -9,6 +9,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/rest.h"
 #include "sql/continuous/routines.h"
 #include "sql/continuous/table_feed.h"
 #include "sql/continuous/tasks.h"
@@ -24,6 +25,8 @@ enum {
     LOST_TEAMS_MAX = 2
 };
 enum { LINGER_TIMES = 8 };
+#define RESTING_INTERVAL_NS_MAX \
+    (10 * NS_PER_S) /* after a longer one, a feed may no longer reach back to the position */
 #define LONG_EPOCH_NS NS_PER_S
 #define PACED_NS_MIN \
     (200 * NS_PER_MS) /* an epoch with a backlog aims to take at least so long, which pays for its commit */
@@ -132,7 +135,7 @@ struct epoch {
     bool is_known_busy;    /* an attempt in one task has found too many rows */
     struct dataflow flow;  /* of the last attempt */
     struct wakeup *wakeup; /* or NULL */
-    bool is_idle, is_worth_committing;
+    bool is_idle, is_worth_committing, rests;
     struct feed_keeper *keeper;
     hlc_t snapshot;
 };
@@ -227,6 +230,8 @@ static bool attempt_epoch(struct epoch *epoch)
     epoch->is_idle = !flow->is_first && !flow->has_clock_changes && !work_has_changed;
     epoch->is_worth_committing = !epoch->is_idle || began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS;
     if (!epoch->is_worth_committing) return true;
+    epoch->rests = epoch->is_idle && !flow->has_backlog && !flow->follows_clock && wakeup_may_rest(epoch->wakeup);
+    if (epoch->rests && !rest_put_marker(&flow->state)) return false;
     work.had_backlog = flow->has_backlog;
     work.pace_rows = next_pace(epoch, sql_txn_clock_ns(txn) - began_ns);
     checkpoint->number++;
@@ -320,11 +325,11 @@ static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct w
     uint64_t savepoint = txn_savepoint(txn->data);
     struct epoch epoch = {txn, view, err, interval_ns, .may_spread = true};
     struct dataflow *flow = &epoch.flow;
-    /* A longer interval is a schedule that the user has chosen, and no commit brings it forward. */
-    if (wakeup != NULL && interval_ns <= IDLE_CHECKPOINT_MS * NS_PER_MS) {
-        wakeup_reset(wakeup, interval_ns);
-        epoch.wakeup = wakeup;
-    }
+    /* A longer interval is a schedule that the user has chosen, and no commit shortens it. */
+    bool is_scheduled = interval_ns > IDLE_CHECKPOINT_MS * NS_PER_MS;
+    if (wakeup != NULL) wakeup_reset(wakeup, is_scheduled ? 0 : interval_ns);
+    if (interval_ns <= RESTING_INTERVAL_NS_MAX) epoch.wakeup = wakeup;
+    rest_await_schema(txn, epoch.wakeup);
     bool ok = work_epoch(&epoch);
     if (!ok && has_unfollowed_source(flow)) { /* such as a new partition; the next epoch will read it */
         struct sql_error cause = *err;
@@ -337,9 +342,13 @@ static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct w
     uint64_t taken_ns = sql_txn_clock_ns(txn) - began_ns;
     release_feeds(&epoch, ok, taken_ns);
     out->pause_ns = flow->has_backlog ? 0 : interval_ns - MIN(taken_ns, interval_ns);
-    out->is_idle = ok && epoch.wakeup != NULL && epoch.is_idle && !flow->has_backlog;
+    out->is_quiet = ok && epoch.is_idle && !flow->has_backlog;
+    out->is_idle = out->is_quiet && wakeup != NULL && !is_scheduled;
     if (out->is_idle && !flow->follows_clock && view->continuous.sinks.state_id == 0)
         out->pause_ns = checkpoint_idle_pause_ns(&flow->checkpoint, env_wall_ms(txn->engine->env));
+    out->rests = ok && epoch.rests;
+    if (out->rests) rest_await_marker(&flow->state);
+    if (out->rests && !is_scheduled) out->pause_ns = 0;
     out->missed_entries = flow->missed_entries;
     out->checkpoint = flow->checkpoint;
     out->checkpoint.positions = NULL;

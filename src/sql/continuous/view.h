@@ -24,6 +24,8 @@ struct view_progress {
     bool gone; /* the view was dropped, or has another job now */
     uint64_t pause_ns;
     bool is_idle;                 /* the wake-up is to end that pause */
+    bool is_quiet;                /* there was no input */
+    bool rests;                   /* after that pause, nothing is to be done until the wake-up is due */
     uint64_t missed_entries;      /* found in this epoch to have left a stream before they were read */
     struct checkpoint checkpoint; /* the newest, without its positions */
 };

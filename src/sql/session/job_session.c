@@ -133,26 +133,26 @@ void job_session_view_stopped(struct sql_session *session, uint32_t oid, uint64_
     job_session_abort(session);
 }
 
-static bool run_sink_step(struct sql_session *session, uint32_t oid, enum sink_step step, bool due[SINK_STEPS],
-                          struct sql_error *err)
+static bool run_sink_step(struct sql_session *session, uint32_t oid, enum sink_step step, struct wakeup *rest,
+                          bool due[SINK_STEPS], struct sql_error *err)
 {
-    bool ok = job_session_begin(session, err) && sinks_step(session->txn, oid, step, due, err);
+    bool ok = job_session_begin(session, err) && sinks_step(session->txn, oid, step, rest, due, err);
     job_session_abort(session);
     return ok;
 }
 
-bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct sql_error *err)
+bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct wakeup *rest, struct sql_error *err)
 {
     const struct relation *view = schema_object(&session->txn->names, oid);
     bool due[SINK_STEPS] = {false};
     if (view == NULL || view->continuous.sinks.state_id == 0 || view->continuous.sinks.are_off) return true;
     uint64_t owner_id = view->owner != NULL ? privileges_role_id(session->txn, view->owner) : 0;
     sql_txn_set_principal(session->txn, (struct principal){owner_id, .is_node = true});
-    bool ok = run_sink_step(session, oid, SINK_CAPTURE, due, err), files_are_due = due[SINK_FILES];
+    bool ok = run_sink_step(session, oid, SINK_CAPTURE, rest, due, err), files_are_due = due[SINK_FILES];
     for (int round = 0; ok && due[SINK_TOPIC] && round < SINK_ROUNDS_MAX; round++)
-        ok = run_sink_step(session, oid, SINK_TOPIC, due, err);
+        ok = run_sink_step(session, oid, SINK_TOPIC, NULL, due, err);
     struct sql_error second = {0};
-    return (!files_are_due || run_sink_step(session, oid, SINK_FILES, due, ok ? err : &second)) && ok;
+    return (!files_are_due || run_sink_step(session, oid, SINK_FILES, NULL, due, ok ? err : &second)) && ok;
 }
 
 static void abandon_session(void *session) { sql_session_abandon(session); }

@@ -38,7 +38,7 @@ bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t 
 /* After an epoch has failed for good: lets the view's readers know. If that fails too, the next attempt repeats it. */
 void job_session_view_stopped(struct sql_session *session, uint32_t oid, uint64_t job, const struct sql_error *cause);
 /* Writes the view's changes to its topic and files, in transactions of its own. */
-bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct sql_error *err);
+bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct wakeup *rest, struct sql_error *err);
 
 /* For team_offer: runs a task of a view's epoch, in a session of its own. */
 bool job_session_view_task(void *engine, struct team *team, struct bytes order, struct sql_error *err);

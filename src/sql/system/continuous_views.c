@@ -4,6 +4,7 @@
 #include "scalar/value/datetime.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/rest.h"
 #include "sql/continuous/sink.h"
 #include "sql/continuous/view.h"
 #include "sql/continuous/work.h"
@@ -34,6 +35,7 @@ static void add_view(struct system_scan *scan, const struct relation *view, cons
 
 bool cluster_continuous_views_rows(struct system_scan *scan)
 {
+    const struct checkpoint *newest = rest_interrupt(scan->txn, scan->objects, scan->object_count, scan->context.arena);
     for (size_t i = 0; i < scan->object_count; i++) {
         const struct relation *view = scan->objects[i];
         struct checkpoint checkpoint;
@@ -41,6 +43,9 @@ bool cluster_continuous_views_rows(struct system_scan *scan)
         if (view->continuous.state_id == 0) continue;
         struct state state = continuous_view_state(scan->txn, view, prefix, scan->context.error);
         if (!checkpoint_read(&state, DATA_NO_LOCK, scan->context.arena, &checkpoint)) return false;
+        /* The snapshot may be older than the checkpoint that was asked for. Without input between them, it is as complete. */
+        if (newest[i].input_rows == checkpoint.input_rows && newest[i].skipped_rows == checkpoint.skipped_rows)
+            checkpoint.complete_ms = MAX(checkpoint.complete_ms, newest[i].complete_ms);
         uint64_t rejected_rows;
         if (!sinks_count_rejected(scan->txn, view, &rejected_rows, scan->context.error)) return false;
         add_view(scan, view, &checkpoint, rejected_rows);
@@ -92,7 +97,7 @@ static bool open_state(struct call *call, uint32_t oid, uint8_t prefix[4], struc
 
 static bool count_page(struct state_scan *scan, const struct data_row *rows, size_t count)
 {
-    ((struct value *)scan->ctx)->i += (int64_t)count;
+    for (size_t i = 0; i < count; i++) ((struct value *)scan->ctx)->i += !rest_is_marker(scan->lo, rows[i].key);
     return true;
 }
 

@@ -151,6 +151,7 @@ struct stream {
     hlc_t confirmed;
     uint64_t last_sent_lsn;
     uint64_t heard_ns, told_ns, saved_ns;
+    size_t hold_count;
     bool reply_is_due, ended;
 };
 
@@ -245,13 +246,24 @@ static void wait_for_changes(struct stream *s, struct wakeup *wakeup)
     wakeup_detach(wakeup);
 }
 
+/* A subscriber copies a new table through another slot, and then waits until this stream has passed the position of that one. */
+static bool slots_have_changed(struct stream *s)
+{
+    const struct catalog *holds = data_holds(data_of(s->txn->data));
+    struct catalog_hold hold;
+    size_t count_before = s->hold_count;
+    s->hold_count = 0;
+    for (size_t at = 0; catalog_next_hold(holds, &at, &hold);) s->hold_count++;
+    return s->hold_count != count_before;
+}
+
 static bool run_stream(struct stream *s, struct sql_error *err)
 {
     struct version_reader *idle = NULL;
     s->heard_ns = now_ns(s);
     while (read_client(s, err)) {
         if (s->ended) return true;
-        if (idle != NULL && s->reply_is_due) versions_end_wait(idle);
+        if (idle != NULL && (slots_have_changed(s) || s->reply_is_due)) versions_end_wait(idle);
         if (!slot_check(s->txn, s->slot, err) || !row_changes_step(s->changes, &idle, err)) return false;
         bool tells = s->reply_is_due || now_ns(s) - s->told_ns >= KEEPALIVE_NS;
         if (tells) send_keepalive(s);

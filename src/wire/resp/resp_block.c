@@ -4,13 +4,15 @@
  *   PREPARE -> TRY <-> WAIT      each state is one request; PREPARE only where the builder names one, and who takes turns (in_turn)
  *                                begins with WAIT
  *
- * A leader can only wait for its own keys. For keys of several slots, WAIT is replaced by REST <-> POLL, and each request is a transaction.
+ * A leader can only wait for its own keys. For streams of several slots, WAIT is replaced by REST <-> POLL, and each of those requests is
+ * a transaction. A REST has an await for each stream, and ends with the first answer. If leaders can't be asked, it ends by a timer.
  *
  * A request that is with the gate outlives the connection; an await is cancelled with it. */
 #include "wire/resp/resp_block.h"
 
 #include "base/mem.h"
 #include "data/data.h"
+#include "model/kv/stream/kv_build_stream.h"
 #include "model/op.h"
 #include "model/result.h"
 #include "wire/resp/resp_across.h"
@@ -18,6 +20,12 @@
 #include "wire/resp/spread/resp_salt.h"
 
 enum block_state { BLOCK_PREPARE, BLOCK_TRY, BLOCK_WAIT, BLOCK_REST, BLOCK_POLL };
+
+struct stream_await {
+    struct request request;
+    struct blocked *blocked;
+    bool is_under_way;
+};
 
 struct blocked {
     struct resp_block is;
@@ -35,10 +43,74 @@ struct blocked {
     struct bytes *argv; /* not NULL: a try is a program, for the sake of its notifications */
     size_t argc;
     struct env_timer timer, rest;
+    struct stream_await *awaits; /* during a REST */
+    size_t await_count;
+    uint64_t woken_ns; /* when one of them last ended a REST */
 };
 
-#define BLOCK_MS_MAX (1LL << 40)
-#define REST_NS      (50 * NS_PER_MS)
+#define BLOCK_MS_MAX   (1LL << 40)
+#define REST_NS        (50 * NS_PER_MS)
+#define STREAM_WAIT_NS (4 * NS_PER_S) /* times the number of streams: how long each await lasts */
+
+enum { AWAITED_STREAMS_MAX = 1024 };
+
+static void end_awaits(struct blocked *b)
+{
+    for (size_t i = 0; i < b->await_count; i++) {
+        if (b->awaits[i].is_under_way) gate_cancel(b->door->gate, &b->awaits[i].request);
+        buf_deinit(&b->awaits[i].request.body);
+    }
+    mem_free(b->awaits);
+    b->awaits = NULL;
+    b->await_count = 0;
+}
+
+/* Errors are left to the POLL. Answers that lead to nothing make it no more frequent than the timer would. */
+static void on_stream_told(struct request *r)
+{
+    struct stream_await *await = CONTAINER_OF(r, struct stream_await, request);
+    struct blocked *b = await->blocked;
+    uint64_t now_ns = env_now_ns(b->door->env);
+    ASSERT(await->is_under_way && b->state == BLOCK_REST);
+    await->is_under_way = false;
+    if (b->rest.due_ns != 0) return;
+    env_timer_start(&b->rest, b->woken_ns != 0 && now_ns < b->woken_ns + 2 * REST_NS ? REST_NS : 0);
+    b->woken_ns = now_ns;
+}
+
+/* Divides the body of kv_build_xread. False if the leaders can't be asked. */
+static bool await_streams(struct blocked *b)
+{
+    if (b->wait.opcode != KV_XREAD_WAIT && b->wait.opcode != KV_XREADY) return false;
+    struct reader in = reader_of(buf_view(&b->body));
+    uint8_t flags = reader_u8(&in);
+    reader_u64(&in);
+    struct bytes group = reader_lp(&in), consumer = reader_lp(&in);
+    uint64_t count = reader_varint(&in);
+    ASSERT(b->awaits == NULL && count != 0);
+    if (count > AWAITED_STREAMS_MAX || !gate_has_feature(b->door->gate, FEATURE_WOKEN_READERS)) return false;
+    b->awaits = mem_zalloc(count * sizeof *b->awaits);
+    b->await_count = count;
+    for (struct stream_await *await = b->awaits; await < b->awaits + count; await++) {
+        struct kv_read_key stream = {reader_lp(&in)};
+        stream.from = reader_u8(&in);
+        stream.id = kv_take_id(&in);
+        await->blocked = b;
+        await->is_under_way = true;
+        await->request = (struct request){.kind = REQUEST_AWAIT,
+                                          .table = b->cmd->conn->table,
+                                          .opcode = b->wait.opcode,
+                                          .op_flags = OP_READ,
+                                          .timeout_ns = count * STREAM_WAIT_NS,
+                                          .since_ns = b->since_ns,
+                                          .done = on_stream_told};
+        place_of(b->cmd->conn->by, stream.key, &await->request.at);
+        kv_build_xread(&await->request.body, flags, 1, group, consumer, &stream, 1);
+        gate_submit(b->door->gate, &await->request);
+    }
+    ASSERT(reader_done(&in));
+    return true;
+}
 
 /* Ends the command: its reply is written, if there is a connection. */
 static void finish(struct blocked *b)
@@ -48,6 +120,7 @@ static void finish(struct blocked *b)
     b->door->stats.blocked--;
     env_timer_stop(&b->timer);
     env_timer_stop(&b->rest);
+    end_awaits(b);
     buf_deinit(&b->request.body);
     buf_deinit(&b->body);
     mem_free(b->argv);
@@ -74,7 +147,7 @@ static void ask(struct blocked *b, enum block_state state)
     bool across = at.slot == SLOT_SEVERAL;
     if (across && state == BLOCK_WAIT) {
         b->state = BLOCK_REST;
-        env_timer_start(&b->rest, REST_NS);
+        if (!await_streams(b)) env_timer_start(&b->rest, REST_NS);
         return;
     }
     b->state = state;
@@ -103,7 +176,12 @@ static void ask(struct blocked *b, enum block_state state)
     else gate_submit(b->door->gate, r);
 }
 
-static void on_rested(struct env_timer *timer) { ask(CONTAINER_OF(timer, struct blocked, rest), BLOCK_POLL); }
+static void on_rested(struct env_timer *timer)
+{
+    struct blocked *b = CONTAINER_OF(timer, struct blocked, rest);
+    end_awaits(b);
+    ask(b, BLOCK_POLL);
+}
 
 static void on_tried(void *ctx)
 {
