@@ -9,14 +9,17 @@
 
 #include "job/store.h"
 
+struct wakeup;
+
 struct standing_progress {
     uint64_t complete_until_ms;
     uint64_t pause_ms; /* for how long it rests after that checkpoint, as its options ask */
 };
 
 void standing_progress_count(struct job_counters *counters, struct standing_progress progress, uint64_t now_ms);
-/* For each view and topology that runs. One without a checkpoint is complete until its submission. `each` must not block. */
-enum status standing_progress_each(struct data_session *session,
+/* For each view and topology that runs. One without a checkpoint is complete until its submission. `each` must not block.
+ * If all of them rest, and so have no lag, the wake-up is pending for as long as that stays true. */
+enum status standing_progress_each(struct data_session *session, struct wakeup *wakeup,
                                    void (*each)(void *ctx, const struct job *job, struct standing_progress progress),
                                    void *ctx);
 

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "data/bulk/transfer.h"
+#include "data/changes/wakeup.h"
 #include "job/standing/progress.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/slots.h"
@@ -46,6 +47,7 @@ struct lags {
     struct data_session *session;
     struct env *env;
     struct measurement latest[READER_KINDS];
+    struct wakeup *views_change;
     uint64_t due_ns;
     bool is_measuring;
 };
@@ -133,7 +135,7 @@ static void measure_kind(struct lags *lags, enum reader_kind kind)
     struct error err;
     enum status st = ST_OK;
     if (kind == READER_SLOTS) add_slots(&m, data_of(lags->session));
-    else if (kind == READER_VIEWS) st = standing_progress_each(lags->session, add_view, &m);
+    else if (kind == READER_VIEWS) st = standing_progress_each(lags->session, lags->views_change, add_view, &m);
     else st = group_lag_each(lags->session, add_consumer, &m, &err);
     measurement_deinit(st == ST_OK ? &lags->latest[kind] : &m);
     if (st == ST_OK) lags->latest[kind] = m;
@@ -143,7 +145,7 @@ static void measure(void *ctx)
 {
     struct lags *lags = ctx;
     uint64_t began_ns = env_now_ns(lags->env);
-    measure_kind(lags, READER_VIEWS);
+    if (!wakeup_is_pending(lags->views_change)) measure_kind(lags, READER_VIEWS);
     measure_kind(lags, READER_CONSUMERS);
     uint64_t now_ns = env_now_ns(lags->env), pause_ns = PAUSE_FACTOR * (now_ns - began_ns);
     lags->due_ns = now_ns + MIN(MAX(pause_ns, PAUSE_NS_MIN), PAUSE_NS_MAX);
@@ -166,6 +168,7 @@ struct lags *lags_new(struct data *data)
     struct lags *lags = mem_zalloc(sizeof *lags);
     lags->session = data_session_open(data, PRINCIPAL_NODE);
     lags->env = env_loop_env(data_loop(data));
+    lags->views_change = wakeup_new(data);
     return lags;
 }
 
@@ -174,6 +177,7 @@ void lags_free(struct lags *lags)
     data_cancel(lags->session);
     while (lags->is_measuring) fiber_sleep(NS_PER_MS);
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) measurement_deinit(&lags->latest[kind]);
+    wakeup_free(lags->views_change);
     data_session_close(lags->session);
     mem_free(lags);
 }
