@@ -179,16 +179,33 @@ static const struct from_item *implied_by_primary_key(const struct grouper *grou
     return NULL;
 }
 
-static struct expr *any_of_group(struct binder *binder, struct expr *column)
+static struct expr *null_if(struct builder *builder, struct expr *condition, struct expr *value,
+                            const struct expr *like)
 {
-    struct builder *builder = binder->builder;
-    struct pending_call pending = {.call.argument_count = 1, .location = column->location};
-    if (!function_resolve(&builder->context, "any_value", &column->type, 1, &pending.call.resolved))
-        return bind_failed_at(binder, column->location);
-    expr_list_add(builder, &pending.call.args, column);
-    bind_pending(binder, &binder->scope->aggregates, &pending);
-    builder->columns[pending.column] = builder->columns[column->number];
-    return expr_column(builder, pending.column);
+    struct expr *cases[] = {condition, expr_constant(builder, like->type, value_null()), value};
+    struct expr model = {.kind = EXPR_CASE,
+                         .type = like->type,
+                         .typmod = like->typmod,
+                         .location = like->location,
+                         .shape = like->shape};
+    return expr_make(builder, &model, cases, ARRAY_COUNT(cases));
+}
+
+static struct expr *first_not_null(struct binder *binder, struct expr *value)
+{
+    struct pending_call pending = {.call.argument_count = 1, .location = value->location};
+    if (!function_resolve(&binder->builder->context, "any_value", &value->type, 1, &pending.call.resolved))
+        return bind_failed_at(binder, value->location);
+    expr_list_add(binder->builder, &pending.call.args, value);
+    return bind_pending(binder, &binder->scope->aggregates, &pending);
+}
+
+/* IS NULL is never NULL itself, so it tells of the group's very first row. */
+static struct expr *in_first_row(struct binder *binder, struct expr *column)
+{
+    struct expr *is_null = first_not_null(binder, expr_test(binder->builder, EXPR_IS_NULL, column));
+    struct expr *value = first_not_null(binder, column);
+    return is_null != NULL && value != NULL ? null_if(binder->builder, is_null, value, column) : column;
 }
 
 static struct expr *replace_key(void *context, struct expr *expr)
@@ -208,7 +225,7 @@ static struct expr *replace_key(void *context, struct expr *expr)
     const struct column_info *info = &binder->builder->columns[expr->number];
     const struct from_item *table = implied_by_primary_key(grouper, expr->number);
     /* Heirs may repeat their parent's key with other values, which would split the group if they became keys too. */
-    if (table != NULL && table->member_count != 0) return any_of_group(binder, expr);
+    if (table != NULL && table->member_count != 0) return in_first_row(binder, expr);
     if (table != NULL) column_list_add(binder->arena, &grouper->implied, expr->number);
     else
         bind_error(binder, expr->location, "42803",
@@ -349,11 +366,7 @@ static struct expr *first_of_group(struct grouper *grouper, struct expr *key, in
     if (least != key) value = bind_value_of_key(binder, value, key);
     else if (modifier_is_domain(key->typmod)) value->typmod = key->typmod;
     if (!grouper->has_grouping_sets) return value;
-    struct expr *cases[] = {expr_test(builder, EXPR_IS_NULL, expr_column(builder, compared)),
-                            expr_constant(builder, key->type, value_null()), value};
-    struct expr model = {
-        .kind = EXPR_CASE, .type = key->type, .typmod = key->typmod, .location = key->location, .shape = key->shape};
-    return expr_make(builder, &model, cases, ARRAY_COUNT(cases));
+    return null_if(builder, expr_test(builder, EXPR_IS_NULL, expr_column(builder, compared)), value, key);
 }
 
 bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_state *select)

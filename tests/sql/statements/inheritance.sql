@@ -167,6 +167,9 @@ INSERT INTO shelf VALUES (1, 'oak', '[]'), (2, NULL, NULL);
 INSERT INTO rack VALUES (1, 'tin', '{}'), (3, 'steel', '1');
 SELECT id, length(label), length(notes::text), count(*) FROM shelf GROUP BY id ORDER BY id;
 SELECT s.*, (SELECT count(*) FROM rack WHERE label = s.label), rank() OVER (ORDER BY label) FROM shelf s GROUP BY id HAVING id > 1 ORDER BY label;
+INSERT INTO shelf VALUES (4, NULL, '4');
+INSERT INTO rack VALUES (4, 'pine', NULL);
+SELECT num_nulls(label, notes), count(*) FROM shelf WHERE id = 4 GROUP BY id;
 -- refused
 CREATE TEMP TABLE bad () INHERITS (tool);
 SELECT ctid FROM powered;
