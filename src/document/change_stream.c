@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "data/changes/project_holds.h"
 #include "data/changes/versions.h"
+#include "data/clock.h"
 #include "document/collection_internal.h"
 #include "document/replacements.h"
 
@@ -47,7 +48,8 @@ struct change_stream {
     struct replacements replacements;
     bool follows_remark; /* the entry at hand, which therefore is a replacement */
     struct place place, start;
-    struct map owners; /* struct owner, by the id of an index */
+    hlc_t window_start; /* the hold's position, as last seen */
+    struct map owners;  /* struct owner, by the id of an index */
 };
 
 /* ---- tokens ---- */
@@ -485,13 +487,25 @@ static void note_caught_up(struct change_stream *stream)
     stream->start.ts = 0;
 }
 
+/* A window that is being shortened would soon pass the position of an idle reader, which can be minutes old. */
+static bool window_has_shrunk(struct change_stream *stream)
+{
+    struct data *data = data_of(stream->session);
+    struct catalog_hold hold;
+    hlc_t before = stream->window_start;
+    if (!data_find_hold(data, HOLD_NAME, &hold)) return false;
+    stream->window_start = hold.position;
+    return before != 0 && hold.position != before && hlc_ms(hold.position) + WINDOW_MS / 2 > data_wall_ms(data);
+}
+
 /* Gives no version, and something to wait for, until it is known whether a changed document was replaced. */
 static enum status next_version(struct doc_context *context, struct change_stream *stream,
                                 const struct data_version **out, struct wakeup **out_wait, struct error *err)
 {
     enum status st = stream->waiting == NULL ? versions_next(stream->reader, &stream->waiting, err) : ST_OK;
     const struct data_version *v = stream->waiting;
-    if (v == NULL) *out_wait = versions_wakeup(stream->reader);
+    if (v == NULL && window_has_shrunk(stream)) versions_end_wait(stream->reader);
+    else if (v == NULL) *out_wait = versions_wakeup(stream->reader);
     else if (v->origin == ORIGIN_NET_EFFECT && v->existed && v->exists && is_index_entry(v->key) &&
              *owner_of(context, stream, get_be64(v->key.p + 1), v->ts)->name != 0)
         st = replacements_read(&stream->replacements, stream->session, stream->table, v->ts, out_wait, err);

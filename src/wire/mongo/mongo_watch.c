@@ -127,6 +127,7 @@ void mongo_watch_read(struct mongo_command *command, struct change_stream *strea
         uint64_t now_ns = env_now_ns(env);
         if (results->count != 0 || change_stream_has_ended(stream) || now_ns >= until_ns || !doc_ok(context)) break;
         arena_release(&context->arena, mark);
-        if (wakeup != NULL) mongo_wait_for_data(command, wakeup, until_ns - now_ns);
+        /* The stream has to notice soon if its window shrinks. */
+        if (wakeup != NULL) mongo_wait_for_data(command, wakeup, MIN(until_ns - now_ns, NS_PER_S));
     }
 }
