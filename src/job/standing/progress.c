@@ -27,6 +27,12 @@ static uint64_t counter_or(const struct job_counters *counters, const char *name
     return fallback;
 }
 
+void standing_progress_excuse_rest(struct job_counters *counters, uint64_t until_ms)
+{
+    uint64_t excused_until_ms = counter_or(counters, COMPLETE_UNTIL, until_ms) + counter_or(counters, PAUSE, 0);
+    if (until_ms > excused_until_ms) job_count(counters, PAUSE, (int64_t)(until_ms - excused_until_ms));
+}
+
 struct progress_listing {
     struct wakeup *wakeup;
     void (*each)(void *ctx, const struct job *job, struct standing_progress progress);

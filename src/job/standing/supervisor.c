@@ -14,6 +14,7 @@
 #include "data/shares.h"
 #include "job/polling.h"
 #include "job/scheduler.h"
+#include "job/standing/progress.h"
 #include "job/standing/standing.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate_nodes.h"
@@ -41,6 +42,7 @@ struct held_job {
     struct supervisor *supervisor;
     struct link link;
     uint64_t renewed_ns;
+    uint64_t rested_until_ms;
     uint64_t calm_until_ns; /* up to then the work has nothing to tell, as it rests or pauses for long; else 0 */
     bool has_long_lease;    /* and the job's rows have all that the work has told */
     char error[sizeof((struct attempt *)0)->error]; /* empty while it works */
@@ -110,7 +112,10 @@ static void pause_work(struct held_job *job, const struct standing_step *step, c
     job->has_long_lease = job->has_long_lease && step->rests;
     if (step->pause_ns != 0 && step->is_idle) (void)wakeup_sleep(run->wakeup, data, step->pause_ns, &ignored);
     else if (step->pause_ns != 0) (void)data_sleep(data, step->pause_ns, &ignored);
-    if (step->rests) rest(run, data, state);
+    if (step->rests) {
+        rest(run, data, state);
+        job->rested_until_ms = env_wall_ms(job->supervisor->env);
+    }
     if (is_long) job->calm_until_ns = env_now_ns(job->supervisor->env) + RENEW_NS;
     wakeup_allow_rest(run->wakeup, step->is_quiet);
 }
@@ -223,7 +228,11 @@ static enum status claim_body(struct job_store *s, void *ctx)
         return error_set(&s->client.err, ST_STALE, "the lease has been renewed");
     change->ended = job.state != JOB_RUNNING;
     change->role_id = change->ended ? 0 : job.role_id;
-    if (task->node != 0 && !change->ended)
+    if (!change->ended && standing_lease_is_long(task, env_wall_ms(supervisor->env))) {
+        standing_progress_excuse_rest(&job.counters, env_wall_ms(supervisor->env));
+        st = job_put(s, &job);
+    }
+    if (st == ST_OK && task->node != 0 && !change->ended)
         st = put_log_entry(s, task,
                            (struct attempt){.outcome = ATTEMPT_LOST, .error = "the node did not renew its lease"});
     task->attempt++;
@@ -295,6 +304,7 @@ static void renew(struct supervisor *supervisor, struct held_job *job)
     job->run.has_log_entry = false;
     change.is_long = is_calm(job) && gate_has_feature(data_gate(supervisor->options.data), FEATURE_WOKEN_READERS);
     job->has_long_lease = change.is_long; /* the work may take that back meanwhile */
+    if (!change.is_long) standing_progress_excuse_rest(&change.counters, job->rested_until_ms);
     if (job->finished) (void)job_finish_standing(&supervisor->store, job->run.task.job);
     enum status st = job_transact_rows(&supervisor->store, renew_body, &change);
     job->renewed_ns = env_now_ns(supervisor->env);

@@ -15,7 +15,7 @@
 
 #define PAUSE_NS_MIN (5 * NS_PER_S)
 #define PAUSE_NS_MAX (300 * NS_PER_S)
-enum { PAUSE_FACTOR = 20 }; /* times as long as the measurement took */
+enum { PAUSE_FACTOR = 20 }; /* times the shorter of the last two measurements, as one may have met a failover */
 enum { READERS_MAX = GROUP_LAGS_MAX, NAME_BYTES = 256 };
 
 enum reader_kind { READER_SLOTS, READER_VIEWS, READER_CONSUMERS, READER_KINDS };
@@ -48,7 +48,7 @@ struct lags {
     struct env *env;
     struct measurement latest[READER_KINDS];
     struct wakeup *views_change;
-    uint64_t due_ns;
+    uint64_t due_ns, taken_ns;
     bool is_measuring;
 };
 
@@ -147,7 +147,8 @@ static void measure(void *ctx)
     uint64_t began_ns = env_now_ns(lags->env);
     if (!wakeup_is_pending(lags->views_change)) measure_kind(lags, READER_VIEWS);
     measure_kind(lags, READER_CONSUMERS);
-    uint64_t now_ns = env_now_ns(lags->env), pause_ns = PAUSE_FACTOR * (now_ns - began_ns);
+    uint64_t now_ns = env_now_ns(lags->env), pause_ns = PAUSE_FACTOR * MIN(now_ns - began_ns, lags->taken_ns);
+    lags->taken_ns = now_ns - began_ns;
     lags->due_ns = now_ns + MIN(MAX(pause_ns, PAUSE_NS_MIN), PAUSE_NS_MAX);
     lags->is_measuring = false;
 }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <strings.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "data/changes/versions.h"
 #include "data/changes/wakeup.h"
@@ -151,7 +152,7 @@ struct stream {
     hlc_t confirmed;
     uint64_t last_sent_lsn;
     uint64_t heard_ns, told_ns, saved_ns;
-    size_t hold_count;
+    uint64_t holds_hash; /* of their names and states: a hold that is starting has no position yet */
     bool reply_is_due, ended;
 };
 
@@ -251,10 +252,11 @@ static bool slots_have_changed(struct stream *s)
 {
     const struct catalog *holds = data_holds(data_of(s->txn->data));
     struct catalog_hold hold;
-    size_t count_before = s->hold_count;
-    s->hold_count = 0;
-    for (size_t at = 0; catalog_next_hold(holds, &at, &hold);) s->hold_count++;
-    return s->hold_count != count_before;
+    uint64_t hash_before = s->holds_hash;
+    s->holds_hash = 0;
+    for (size_t at = 0; catalog_next_hold(holds, &at, &hold);)
+        s->holds_hash += hash64(bytes_str(hold.name), hold.state);
+    return s->holds_hash != hash_before;
 }
 
 static bool run_stream(struct stream *s, struct sql_error *err)
