@@ -623,7 +623,7 @@ static struct plan *bind_sample_of_rows(struct binder *binder, const PgQuery__Ra
                                       TYPE_INT8, "TABLESAMPLE");
     struct plan_mapper mapper = {builder, count != NULL ? bind_sampled_table(binder, syntax, out) : NULL};
     struct expr *lot = bind_plain_call(binder, "random", &count, 0, syntax->location);
-    if (count == NULL || builder->failed) return NULL;
+    if (mapper.input == NULL || builder->failed) return NULL;
     if ((*out)->member_count != 0 ||
         relation_is_partitioned((*out)->relation)) /* the count would be for each of them */
         return bind_unsupported(binder, syntax->location, "system_rows on a table with partitions or children");
