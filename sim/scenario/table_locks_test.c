@@ -10,7 +10,7 @@
 #include "data/txn/table_locks.h"
 #include "sim/scenario/data_test_util.h"
 
-enum { CLIENTS = 3, ROUNDS = 40, ATTEMPTS_MAX = 30 };
+enum { CLIENTS = 3, ROUNDS = 40 };
 
 #define ROWS ((struct data_range){K("r"), K("s")})
 
@@ -84,11 +84,16 @@ static void migrate(struct actor *a)
 }
 
 /* Half of the copies lock their key, and the others leave that to the commit. */
-static enum status try_copy(struct actor *a, const char *to, bool locks)
+static enum status try_copy(struct actor *a, const char *to, bool locks, bool was_overtaken)
 {
     uint32_t value = 0;
     txn_begin(a->s, (struct txn_options){0});
     table_watch_begin(a->s);
+    if (was_overtaken) {
+        enum status locked = data_lock_weakly(a->s, a->table, ROWS, DATA_KEY_SHARE, 0, &a->err);
+        ASSERT(locked == ST_OK);
+        table_watch_note_overtaken(a->s);
+    }
     table_watch_set(a->s, true);
     table_watch_add(a->s, a->table, ROWS);
     enum status st = get_number(a, rows[0], DATA_NO_LOCK, &value);
@@ -104,8 +109,8 @@ static void copy(struct actor *a)
 {
     for (int round = 0; round < ROUNDS; round++) {
         const char *to = rows[rng_between(&now.rng, 1, ARRAY_COUNT(rows) - 1)];
-        for (int attempts = 1; try_copy(a, to, round % 2 == 0) != ST_OK; attempts++) {
-            ASSERT(table_watch_take_restart(a->s) && attempts < ATTEMPTS_MAX);
+        for (int attempts = 1; try_copy(a, to, round % 2 == 0, attempts > 1) != ST_OK; attempts++) {
+            ASSERT(table_watch_take_restart(a->s) && attempts == 1);
             now.restarts++;
         }
     }

@@ -450,9 +450,10 @@ void range_locks_deinit(struct buf *locks);
 
 /* ---- table_locks.c, savepoint_locks.c, parked.c ---- */
 
-/* These fill in header->statement: for a read, whose ranges are valid until the next call; for LOCK or a piece; for any lock. */
+/* These fill in header->statement: for a read, whose ranges are valid until the next call; for a piece; for LOCK; for any lock. */
 void table_watch_name_ranges(struct txn *t, uint32_t table, struct txn_header *header);
 void table_watch_name_reads(const struct txn *t, struct txn_header *header);
+void table_watch_name_lock(const struct txn *t, struct txn_header *header);
 void savepoint_name(const struct txn *t, struct txn_header *header);
 void table_watch_note_read(struct txn *t, hlc_t read_at); /* of a value that no lock keeps as it is */
 /* After VERDICT_TABLE_LOCKED. ST_OK: read again. */

@@ -52,6 +52,33 @@ def check_a_lock_that_came_and_went(ports):
     assert behind_a_passing_lock(ports, copy.format("lock")) == ("40001", reloaded)  # that lock would count twice
 
 
+def check_a_statement_is_overtaken_only_once(ports, placement):
+    """Each attempt is held up after its read, by the advisory lock of the generation that it has read."""
+    first, second, writer, locker = map(connect, [ports[0], *ports])
+    blockers = f"SELECT unnest(pg_blocking_pids({writer.get_backend_pid()}))"
+    copy = "INSERT INTO t SELECT 10, generation, length(pg_advisory_xact_lock(generation)::text) FROM t WHERE id = 1"
+
+    def wait_behind(holder):
+        wait_until(lambda: (str(holder.get_backend_pid()),) in rows(locker, blockers), "the statement waits")
+    for statement in copy, f"DO $$ BEGIN {copy}; END $$":
+        create(locker, placement)
+        rows(writer, "UPDATE t SET n = 0")  # waits out locks that are still being released
+        rows(first, "BEGIN; SELECT pg_advisory_xact_lock(0)")
+        rows(second, "BEGIN; SELECT pg_advisory_xact_lock(1)")
+        with ThreadPoolExecutor(1) as pool:
+            answer = pool.submit(rows, writer, statement)
+            wait_behind(first)
+            rows(locker, RELOAD)
+            rows(first, "COMMIT")
+            wait_behind(second)
+            refusal = ask(locker, "BEGIN; LOCK t IN EXCLUSIVE MODE NOWAIT").sqlstate
+            rows(locker, "ROLLBACK")
+            rows(second, "COMMIT")
+            answer.result()
+        assert refusal == "55P03", (placement, statement)
+        assert rows(locker, "SELECT generation FROM t WHERE id = 10") == [("1",)]
+
+
 def behind_a_held_lock(ports, held, statement):
     locker, writer, observer = map(connect, ports)
     rows(locker, f"BEGIN; LOCK t; {held}")
@@ -81,20 +108,26 @@ def check_writers_beside_a_stream_of_locks(ports, placement):
         for _ in range(rounds):
             assert len(rows(connection, statement)) == 1
 
+    def update_in_blocks(port):
+        connection = connect(port)
+        for _ in range(rounds):
+            rows(connection, "BEGIN; UPDATE t SET n = n + 1 WHERE id + 0 = 2; COMMIT")
+
     def copy(port):
         connection = connect(port)
         for number in range(rounds):
             rows(connection, f"INSERT INTO t SELECT {number + 10}, generation, 0 FROM t WHERE id = 1")
-    with ThreadPoolExecutor(3) as pool:
+    with ThreadPoolExecutor(4) as pool:
         writers = [pool.submit(update, ports[1], "UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n"),
                    pool.submit(update, ports[2], "UPDATE t SET n = n + 1 WHERE id + 0 = 2 RETURNING n"),
+                   pool.submit(update_in_blocks, ports[1]),
                    pool.submit(copy, ports[2])]
         while not all(writer.done() for writer in writers):
             rows(locker, RELOAD)
         for writer in writers:
             writer.result()
     assert rows(locker, "SELECT count(DISTINCT generation), count(*), sum(n) FROM t") == [
-        ("1", str(rounds + 2), str(2 * rounds))]
+        ("1", str(rounds + 2), str(3 * rounds))]
 
 
 def check_many_locks_are_released(ports, placement):
@@ -126,6 +159,7 @@ def main():
         rows(connect(cluster.port), f"CREATE TABLE hashed (id int PRIMARY KEY) {PLACEMENTS[1]}")
         check_a_lock_that_came_and_went(ports)
         for placement in PLACEMENTS:
+            check_a_statement_is_overtaken_only_once(ports, placement)
             check_writers_beside_a_stream_of_locks(ports, placement)
             check_a_statement_that_matches_nothing_waits(ports, placement)
             check_many_locks_are_released(ports, placement)

@@ -141,7 +141,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
     if (f->lock != LOCK_NONE) {
         savepoint_name(t, &header);
-        table_watch_name_reads(t, &header);
+        table_watch_name_lock(t, &header);
     } else if (!f->unguarded && t->attempt == 0) {
         table_watch_name_ranges(t, f->table->id, &header);
     }

@@ -83,6 +83,8 @@ enum range_naming table_watch_naming(const struct data_session *s, uint32_t tabl
     return RANGE_PASSED_OVER;
 }
 
+void table_watch_note_overtaken(struct data_session *s) { s->txn->table_watch.was_overtaken = true; }
+
 bool table_watch_take_restart(struct data_session *s)
 {
     bool must_restart = s->must_restart;
@@ -127,6 +129,12 @@ void table_watch_name_reads(const struct txn *t, struct txn_header *header)
     if (!watch->is_on || since == 0 || t->options.isolation != TXN_READ_COMMITTED) return;
     header->statement.reads_since = MAX(since, watch->began_at);
     header->flags |= TXN_FLAG_STATEMENT;
+}
+
+void table_watch_name_lock(const struct txn *t, struct txn_header *header)
+{
+    table_watch_name_reads(t, header);
+    if (header->statement.reads_since != 0 && t->table_watch.was_overtaken) header->flags |= TXN_FLAG_OVERTAKEN;
 }
 
 enum status table_watch_await(struct data_session *s, const struct table_ref *table, struct bytes range_lo,

@@ -21,7 +21,7 @@
 
 /* What the rules need to know of the running statement. Only table_locks.c looks inside. */
 struct table_watch {
-    bool is_on;
+    bool is_on, was_overtaken;
     hlc_t began_at;                /* the session's token then: the statement's reads see the commits up to it */
     hlc_t reads_since;             /* 0: it has read nothing */
     size_t first_range, end_range; /* among the transaction's written ranges */
@@ -36,6 +36,10 @@ void table_watch_set(struct data_session *s, bool is_on);
 /* The statement will write or lock keys of this range, whose ends have at most eight bytes. The first rule passes over a range that an
  * earlier statement has named: whoever locks it may be waiting for this transaction. */
 void table_watch_add(struct data_session *s, uint32_t table, struct data_range range);
+/* The second rule has refused an earlier attempt, and this one has begun with the weak locks of the tables that it writes. If it is
+ * refused for another table, such as a foreign key's, the leader gives it the weak lock of its own part of that range. A first attempt
+ * must not get that: with a later part of a range, it would wait for the first part, and deadlock with whoever locks them in order. */
+void table_watch_note_overtaken(struct data_session *s);
 /* Whether the second rule has refused a call since the statement began, or since this was last asked. */
 bool table_watch_take_restart(struct data_session *s);
 

@@ -117,6 +117,8 @@ enum txn_flags {
     TXN_FLAG_JOURNALED = 1 << 25,   /* also in records: streams get the transaction's changes from its journal */
     TXN_FLAG_PROOF = 1 << 29,       /* TIME, READ, SCAN, with FEATURE_FOLLOWER_READS: see txn_proof.h */
     TXN_FLAG_FREES_SPACE = 1 << 30, /* PREPARE, COMMIT, with FEATURE_FULL_DISKS: see data_set_frees_space */
+    /* LOCK, with FEATURE_TABLE_LOCKS: see table_watch_note_overtaken. It shares its bit with a flag of another op. */
+    TXN_FLAG_OVERTAKEN = TXN_FLAG_CONTINUES,
 };
 #define TXN_FLAG_STATEMENT (1u << 31) /* with FEATURE_TABLE_LOCKS: the header has a `statement` */
 

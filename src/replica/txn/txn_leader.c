@@ -357,7 +357,7 @@ static const struct committed_range *missed_commit(const struct txn_ticket *t, s
     return committed_ranges_find(&t->leader->committed, key, since);
 }
 
-/* The statement gets the range's weak lock if that is free, so that its next attempt is not overtaken too. */
+/* A statement that was overtaken before gets the range's weak lock if that is free, so that it does not happen again. */
 static void answer_table_changed(struct txn_ticket *t, struct holder *h, const struct committed_range *range)
 {
     struct txn_leader *l = t->leader;
@@ -369,8 +369,8 @@ static void answer_table_changed(struct txn_ticket *t, struct holder *h, const s
                                 .savepoint = t->header.statement.savepoint};
     h->locks.waiter.wait = 0;
     lock_stop_waiting(&l->locks, &h->locks);
-    if (!(t->header.flags & TXN_FLAG_INSTANT) && serves_key(l->replica, weak.key))
-        lock_acquire(&l->locks, &h->locks, &weak, NULL);
+    bool wants_lock = t->header.flags & TXN_FLAG_OVERTAKEN && !(t->header.flags & TXN_FLAG_INSTANT);
+    if (wants_lock && serves_key(l->replica, weak.key)) lock_acquire(&l->locks, &h->locks, &weak, NULL);
     buf_deinit(&key);
     ticket_verdict(t, VERDICT_TABLE_CHANGED, range->commit_ts, (struct bytes){0});
 }

@@ -30,6 +30,7 @@ struct sql_run {
     bool stale;            /* it failed because the view was out of date */
     bool conflicted;       /* it failed for a conflict that another attempt may not meet */
     bool overtaken;        /* … as a row that it has locked was newer than its snapshot */
+    bool locks_first;      /* a table's lock has made it, or an outer statement, start again (session/unmet_locks.h) */
     bool irrevocable;      /* the client has seen or sent rows, or a part is committed: it can't be run again */
     bool read_latest;      /* it reads one key, so it needs no snapshot */
     hlc_t read_at;         /* … and this is when it has read that key */

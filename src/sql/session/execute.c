@@ -124,10 +124,10 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         enum retry_cause cause = retry_cause_of(session, view_version, err);
         /* No lock is kept through the pause, unless the statement would else be overtaken again and again. */
         bool keeps_locks = session->txn->run->overtaken && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
-        /* After a table's lock there is no rival to fall out of step with, and the weak lock keeps out the next. */
+        /* After a table's lock there is no rival to fall out of step with, and weak locks keep out the next. */
         if (table_watch_take_restart(session->txn->data) && cause == RETRY_CONFLICT) {
             cause = RETRY_STALE;
-            keeps_locks = true;
+            keeps_locks = session->txn->run->locks_first = true;
         }
         if (cause != RETRY_NEVER && session->txn->run->alone && !keeps_locks) txn_abort(session->txn->data);
         if (!sql_txn_retry(session->txn, &retry, cause, err)) return false;
@@ -181,6 +181,7 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
     session->engine->stats.statements += starting;
     portal->rows_wanted = execute->rows_max;
     bool started = !starting || start(session, portal, &mark, err);
+    session->txn->run->locks_first = false;
     sequence_end_statement(session->txn);
     if (!started) return false;
     if (execute->describe) frontend->describe(session->frontend_ctx, &portal->shape);

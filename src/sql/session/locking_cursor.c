@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/locking_cursor.h"
 
-#include "data/txn/writers.h"
 #include "sql/storage/triggers.h"
 
 bool locking_cursor_suits(const struct sql_session *session, const struct portal *portal)
@@ -12,20 +11,6 @@ bool locking_cursor_suits(const struct sql_session *session, const struct portal
                       !description->calls_volatile && description->procedure_oid == 0;
     return only_locks && portal->rows_wanted != 0 && !portal->hold && !portal->first_row_only &&
            !session->txn->run->alone && !session->txn->historic;
-}
-
-bool locking_cursor_await_tables(struct sql_txn *txn, const struct query_description *description,
-                                 struct sql_error *err)
-{
-    for (size_t i = 0; i < description->dependency_count; i++) {
-        const struct relation *table = description->dependencies[i].relation;
-        uint32_t unused;
-        if (!description->dependencies[i].written || table->kind != OBJECT_TABLE || table->temporary) continue;
-        if (!table_attach(txn, table, &unused, err) ||
-            !catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err))
-            return false;
-    }
-    return true;
 }
 
 bool locking_cursor_take_snapshot(struct sql_txn *txn, const struct query_description *description,

@@ -12,10 +12,7 @@
 
 /* Whether a portal that is about to start can be of this kind. */
 bool locking_cursor_suits(const struct sql_session *session, const struct portal *portal);
-/* For one that opens idle, before and after its storage is prepared: waits for the locks of its tables; takes its snapshot. No fetch
- * could start the statement again. */
-bool locking_cursor_await_tables(struct sql_txn *txn, const struct query_description *description,
-                                 struct sql_error *err);
+/* For one that opens idle, after its storage is prepared. */
 bool locking_cursor_take_snapshot(struct sql_txn *txn, const struct query_description *description,
                                   struct sql_error *err);
 

@@ -221,6 +221,7 @@ static bool run_behind_table_locks(struct sql_session *session, struct statement
             break;
         transaction_roll_back(session, &mark);
         txn->run->conflicted = false;
+        txn->run->locks_first = true;
         session->engine->stats.retries++;
         table_watch_begin(txn->data);
     }

@@ -287,6 +287,7 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
     session->txn->storage->streaming = description->kind == QUERY_INSERT;
     session->txn->storage->routines_read = description->calls_routines;
     if (description->writes) table_watch_set(session->txn->data, true);
+    if (description->writes && session->txn->run->locks_first) table_watch_note_overtaken(session->txn->data);
     for (size_t i = 0; i < description->dependency_count; i++) {
         const struct query_dependency *dependency = &description->dependencies[i];
         if (dependency->written && reads_rows_of(session->txn, description, dependency))
@@ -371,7 +372,8 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     struct variable_source *variables = portal->variables;
     portal->locks_as_fetched = locking_cursor_suits(session, portal);
     bool stays_idle = portal->locks_as_fetched && portal->opens_idle;
-    if (stays_idle && !locking_cursor_await_tables(session->txn, description, err)) return false;
+    bool locks_tables_first = stays_idle || session->txn->run->locks_first;
+    if (locks_tables_first && !unmet_locks_take_first(session->txn, description, err)) return false;
     if (!(portal->variables != NULL ? read_variables(portal, description, err)
                                     : adapt_parameters(session, portal, description, err)) ||
         !prepare_storage(session, query_planned_run(portal->plan->query, portal->parameters), err))

@@ -43,6 +43,19 @@ static bool has_copied_unlocked_rows(const struct sql_txn *txn, const struct que
     return false;
 }
 
+bool unmet_locks_take_first(struct sql_txn *txn, const struct query_description *description, struct sql_error *err)
+{
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        const struct relation *table = description->dependencies[i].relation;
+        uint32_t unused;
+        if (!description->dependencies[i].written || table->kind != OBJECT_TABLE || table->temporary) continue;
+        if (!table_attach(txn, table, &unused, err) ||
+            !catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err))
+            return false;
+    }
+    return true;
+}
+
 bool unmet_locks_take(struct sql_txn *txn, const struct query_description *description, uint64_t rows_changed,
                       struct sql_error *err)
 {

@@ -11,6 +11,10 @@
 #include "sql/catalog/description.h"
 #include "sql/catalog/txn.h"
 
+/* Takes the weak locks of the tables that a statement writes before it reads, as PostgreSQL does. That costs a request for each, so it is
+ * for statements that must not start again: a cursor that opens idle, and a statement that a table's lock has overtaken once, which a
+ * stream of such locks would else starve. */
+bool unmet_locks_take_first(struct sql_txn *txn, const struct query_description *description, struct sql_error *err);
 /* After a statement that changes rows has run to its end. */
 bool unmet_locks_take(struct sql_txn *txn, const struct query_description *description, uint64_t rows_changed,
                       struct sql_error *err);
