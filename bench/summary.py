@@ -28,7 +28,7 @@ HEADLINES = (
     Headline("Indexing a million rows", "PostgreSQL", "sql/chores", "`CREATE INDEX` on"),
     Headline("Deleting 333,333 scattered rows", "PostgreSQL", "sql/chores", "`DELETE`"),
     Headline("Searches by trigrams, of `jsonb` and of full text", "PostgreSQL", "sql/search, one node", "Searches"),
-    Headline("TPC-H, first run after the load", "PostgreSQL", "analytics/tpch", ".* after the load .* PostgreSQL:"),
+    Headline("TPC-H, a minute after the load", "PostgreSQL", "analytics/tpch", ".* after the load .* PostgreSQL:"),
     Headline("TPC-H with warm caches", "PostgreSQL", "analytics/tpch", "TPC-H on tables .* PostgreSQL:"),
     Headline("TPC-H with warm caches", "DuckDB", "analytics/tpch", "TPC-H on tables .* DuckDB:"),
     Headline("`redis-benchmark`: `GET`", "Valkey", "keys/redis_apps", r"`GET` \|"),
