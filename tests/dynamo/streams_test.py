@@ -101,8 +101,12 @@ def check_a_death(cluster, client, readers, arn):
     cursor.execute("TRUNCATE dynamodb.orders")
     fails("TrimmedDataAccessException", read, readers=readers[:1], place=place, count=1)
     client.delete_table(TableName="orders")
-    cursor.execute("SELECT name FROM cairn.holds")
-    same(cursor.fetchall(), [("retention",)])
+
+    def holds():
+        cursor.execute("SELECT name FROM cairn.holds")
+        return cursor.fetchall()
+    same([hold for hold in holds() if hold != ("retention",)], [])
+    wait_until(lambda: holds() == [("retention",)], "the new cluster has begun its default retention")
 
 
 with Cluster(sys.argv[1], 3) as nodes:

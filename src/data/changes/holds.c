@@ -46,7 +46,6 @@
 #include "store/disk_space.h"
 
 #define LOOK_EVERY_NS   (3 * NS_PER_S)
-#define LOOK_SOON_NS    (250 * NS_PER_MS)
 #define UNMEASURED_MS   10000u     /* a hold that is younger is not measured */
 #define NOTED_BYTES     (1u << 20) /* less growth is not worth a write of the catalog */
 #define STARTING_MAX_MS 600000u    /* after which its maker is taken to be gone */
@@ -665,14 +664,6 @@ static bool is_of_purged_project(const struct data *d, const struct catalog_hold
     return project != NULL ? project->state == PROJECT_PURGING : id <= policy->last_project_id;
 }
 
-/* Nothing can be undone until the default retention exists, so a new cluster must not wait long for it. */
-static uint64_t time_to_next_look(struct data *d)
-{
-    bool lacks_retention = wants_default_retention(d, data_holds(d)) &&
-                           !catalog_find_hold(data_holds(d), DEFAULT_HOLD, &(struct catalog_hold){0});
-    return lacks_retention ? LOOK_SOON_NS : LOOK_EVERY_NS;
-}
-
 /* Each hold is the task of one node. Two may take it for theirs, as every change names the value that it replaces. */
 static void keep_holds(void *ctx)
 {
@@ -682,7 +673,7 @@ static void keep_holds(void *ctx)
     struct error err;
     struct windows_of_kind retentions = {HOLD_NEEDS_HISTORY}, streams = {HOLD_NEEDS_VERSIONS};
     struct map watches = {0}; /* by a hash of the hold's name */
-    for (bool any = true; any && data_sleep(s, time_to_next_look(d), &err) == ST_OK;) {
+    for (bool any = true; any && data_sleep(s, LOOK_EVERY_NS, &err) == ST_OK;) {
         const struct clock_guard *clock = gate_clock(d->gate);
         if (clock->starting || clock->fenced) continue;
         if (data_leads_first_partition(d, TABLE_DEFAULT)) (void)!keep_default_retention(s, &err);
