@@ -27,7 +27,7 @@
 #include "wire/port.h"
 #include "wire/resp/resp_door.h"
 
-/* What a shard tells shard 0 of itself, once a second: for INFO, status and metrics of the whole node. */
+/* What a shard tells shard 0 of itself, once a second: for INFO, status and alerts. /metrics reads it afresh. */
 struct shard_stats {
     struct gate_stats gate;
     struct resp_door_stats resp;
@@ -234,6 +234,8 @@ void shard_register_terms(struct shard *s); /* the one step that is still taken 
 void shard_want_acks(const struct catalog_table *t, struct raft_config *out);
 
 /* shard_stats.c */
+/* Not after shard_close. It visits no replica, so `has_stopped_replica`, `laggard` and `lost` stay zero. */
+void shard_read_stats(struct shard *s, struct shard_stats *out);
 void shard_tell_stats(struct shard *s);
 void shard_count_keys(void *shard);     /* into shard.databases */
 void shard_stats_init(struct shard *s); /* shard 0 first */

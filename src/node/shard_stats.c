@@ -191,33 +191,42 @@ static void add_sql_stats(struct shard *s, struct sql_stats *sum)
         sql_engine_stats(data_servers(CONTAINER_OF(k, struct served_project, link)->data)->sql, sum);
 }
 
+void shard_read_stats(struct shard *s, struct shard_stats *out)
+{
+    *out = (struct shard_stats){0};
+    gate_stats(s->gate, &out->gate);
+    out->has_files = blob_service_report(s->blobs, &out->files);
+    resp_door_stats(s->resp, &out->resp);
+    data_stats(s->data, &out->data);
+    if (s->sql != NULL) add_sql_stats(s, &out->sql);
+    if (s->sql != NULL) out->column_cache_bytes = column_cache_bytes(s->sql->column_cache);
+    if (s->sql != NULL) out->column_files_bytes = segment_store_bytes(s->sql->segment_store);
+    out->latencies = *latencies_of_thread();
+    out->failed_logins = access_failed_logins(s->access);
+    out->oldest_transaction_ns = data_oldest_transaction_ns(s->data);
+    out->alert_visits = s->alert_visits;
+    if (s->index == 0) alerts_count(s->node, out->alerts);
+    port_stats(s->port, &out->port);
+    budget_stats(budget_share(s->node->budget, s->index), &out->budget);
+    out->mistaken_for = mesh_mistaken_for(s->mesh);
+    out->clients = resp_door_clients(s->resp);
+    for (size_t k = 0; k < s->host_count; k++) {
+        add_host_stats(out, s->hosts[k]);
+        add_condition(out, s->hosts[k], s->index + k * s->node->shard_count);
+        out->disk_stalls = out->disk_stalls || host_liveness(s->hosts[k])->disk_stalled;
+    }
+    out->keys = out->hosts.keys;
+    out->expires = out->hosts.expires;
+}
+
 void shard_tell_stats(struct shard *s)
 {
     if (s->sql != NULL && s->opened && !s->node->stopping)
         idle_segments_tick(s->sql,
                            &(struct idle_segments_node){&s->node->disk, count_keys_of_table, report_database, s});
     struct stats_news news = {.from = s->index};
-    gate_stats(s->gate, &news.stats.gate);
-    news.stats.has_files = blob_service_report(s->blobs, &news.stats.files);
-    resp_door_stats(s->resp, &news.stats.resp);
-    data_stats(s->data, &news.stats.data);
-    if (s->sql != NULL) add_sql_stats(s, &news.stats.sql);
-    if (s->sql != NULL) news.stats.column_cache_bytes = column_cache_bytes(s->sql->column_cache);
-    if (s->sql != NULL) news.stats.column_files_bytes = segment_store_bytes(s->sql->segment_store);
-    news.stats.latencies = *latencies_of_thread();
-    news.stats.failed_logins = access_failed_logins(s->access);
-    news.stats.oldest_transaction_ns = data_oldest_transaction_ns(s->data);
+    shard_read_stats(s, &news.stats);
     alerts_inspect_replicas(s, &news.stats);
-    if (s->index == 0) alerts_count(s->node, news.stats.alerts);
-    port_stats(s->port, &news.stats.port);
-    budget_stats(budget_share(s->node->budget, s->index), &news.stats.budget);
-    news.stats.mistaken_for = mesh_mistaken_for(s->mesh);
-    news.stats.clients = resp_door_clients(s->resp);
-    for (size_t k = 0; k < s->host_count; k++) {
-        add_host_stats(&news.stats, s->hosts[k]);
-        add_condition(&news.stats, s->hosts[k], s->index + k * s->node->shard_count);
-        news.stats.disk_stalls = news.stats.disk_stalls || host_liveness(s->hosts[k])->disk_stalled;
-    }
     for (size_t k = 0; news.stats.hosts.damaged != 0 && k < s->host_count; k++) {
         struct replica *r;
         for (size_t i = 0; host_each_replica(s->hosts[k], &i, &r);) {
@@ -227,8 +236,6 @@ void shard_tell_stats(struct shard *s)
         }
     }
     shard_count_keys(s);
-    news.stats.keys = news.stats.hosts.keys;
-    news.stats.expires = news.stats.hosts.expires;
     if (s->index == 0) hear_stats(s, mem_copy(&news, sizeof news));
     else node_on_shard(s->node, 0, hear_stats, mem_copy(&news, sizeof news));
 }

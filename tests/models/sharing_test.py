@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 from cluster import PATIENT, Cluster, wait_until
-from statements import ONE_SHARD, connect, fails, run, wait_for_metrics
+from statements import ONE_SHARD, connect, fails, run
 
 TABLES = [f"table{number}" for number in range(8)]
 
@@ -22,7 +22,6 @@ def count_shared(node, tables, setting="lock_timeout = 0", errors=()):
 
     with ThreadPoolExecutor(len(tables)) as pool:
         list(pool.map(write, tables))
-    wait_for_metrics(node)
     return node.metric("cairn_transaction_grouped_total")
 
 

@@ -9,7 +9,7 @@ import sys
 from cluster import Cluster
 from oracle import ask, connect, report
 from postgres import Postgres
-from statements import ONE_SHARD, wait_for_metrics
+from statements import ONE_SHARD
 
 # What stands between « and » is left out for PostgreSQL.
 CHANGES = """
@@ -114,7 +114,6 @@ def check_scans(postgres, connections):
 
 
 def two_phase_commits(node):
-    wait_for_metrics(node)
     return node.metric("cairn_transaction_two_phase_commits_total")
 
 

@@ -32,7 +32,10 @@ def ops_per_command(client, command):
     before = node.metric("cairn_writes_total")
     for turn in range(ROUNDS):
         assert pipeline(client, *(command.format(turn * DEPTH + i) for i in range(DEPTH))) == [1] * DEPTH
-    return (node.metric("cairn_writes_total") - before) / (ROUNDS * DEPTH)
+    ops = node.metric("cairn_writes_total") - before
+    print(f"{command}: {ops:.0f} ops for {ROUNDS} pipelines")
+    assert ops >= ROUNDS, "the metric lags behind the replies"
+    return ops / (ROUNDS * DEPTH)
 
 
 def test_counts(client):

@@ -2,9 +2,10 @@
 """Retired tables that have to wait, and partitions that nobody uses, cost an idle node nothing."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
+import time
 
 from cluster import Cluster, wait_until
-from statements import ONE_SHARD, connect, run, wait_for_metrics
+from statements import ONE_SHARD, connect, run
 
 REFRESHES = 40
 PARTITIONS = 200
@@ -15,17 +16,16 @@ def sql(statement):
 
 
 def rise(*metrics):
-    """While the node reports twice, which it does once a second."""
-    wait_for_metrics(node)
+    """In two rounds of the work that a node does once a second, after two in which it can finish other work."""
+    time.sleep(2)
     before = sum(map(node.metric, metrics))
-    wait_for_metrics(node)
+    time.sleep(2)
     return sum(map(node.metric, metrics)) - before
 
 
 def test_a_load_of_a_hashed_table_leaves_nothing_to_erase():
     """A garbage record is a key, which stays for the hour of undo's retention if it leads to many keys."""
     def keys():
-        wait_for_metrics(node)
         return node.metric("cairn_keys")
 
     sql("SET cairn.bulk_threshold = '64kB'")

@@ -5,7 +5,7 @@ import sys
 
 import psycopg2
 from cluster import Cluster, wait_until
-from statements import ONE_SHARD, wait_for_metrics
+from statements import ONE_SHARD
 
 PARTITIONS = 24
 LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
@@ -25,7 +25,6 @@ def connect(node):
 def requests_for(node, sql, statements):
     """For each statement."""
     def count():
-        wait_for_metrics(node)
         return sum(node.metric(f"cairn_{name}_total") for name in ("reads", "reads_here", "writes"))
 
     before = count()

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import psycopg2
 from cluster import Cluster
-from statements import ONE_SHARD, wait_for_metrics
+from statements import ONE_SHARD
 
 TABLES = int(sys.argv[2]) if len(sys.argv) > 2 else 3000
 ROUNDS = 30
@@ -64,7 +64,6 @@ def costs(cluster, here, there):
 
 
 def plans_made(node):
-    wait_for_metrics(node)
     return node.metric("cairn_sql_plans_total")
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pymongo
 from cluster import WITHOUT_UNDO, Cluster, wait_until
 from pgoutput import follow, messages
-from statements import ONE_SHARD, connect, run, wait_for_metrics
+from statements import ONE_SHARD, connect, run
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "backup"))
 from backup_client import Archiver, cairn, next_second, time_text  # noqa: E402
@@ -30,7 +30,6 @@ ROW = "SELECT id, n, md5(body::text), note FROM {} ORDER BY id"
 
 def logged_bytes():
     """Each sync is padded to 4 KiB, whatever it holds, so the counted commits have many changes each."""
-    wait_for_metrics(node)
     return node.metric("cairn_log_synced_bytes_total")
 
 

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Names: cairn_<what>_<unit>, counters end in _total. What is of a partition has the label partition, of a store store,
- * of a connection to another node peer. Sums over shards are as last told, at most a second old. */
+ * of a connection to another node peer. Each shard reads its counters after the request has arrived, so the
+ * difference between two pages covers all the work that was done between them. */
 #include <stdio.h>
 
 #include "base/release.h"
@@ -161,12 +162,12 @@ static const struct sum sums[] = {
     {"cairn_disk_stalls_total", COUNTER, AT(hosts.stalls), "disk stalls that cost leadership"},
 };
 
-static void put_sums(struct shard *s, struct buf *out)
+static void put_sums(const struct node_report *r, struct buf *out)
 {
     for (size_t i = 0; i < ARRAY_COUNT(sums); i++) {
         uint64_t total = 0, v;
-        for (uint16_t k = 0; k < s->node->shard_count; k++) {
-            memcpy(&v, (const char *)&s->stats->shards[k] + sums[i].offset, sizeof v);
+        for (uint16_t k = 0; k < r->shard_count; k++) {
+            memcpy(&v, (const char *)r->shards[k].stats + sums[i].offset, sizeof v);
             total += v;
         }
         head(out, sums[i].name, sums[i].kind == COUNTER ? "counter" : "gauge", sums[i].help);
@@ -176,7 +177,7 @@ static void put_sums(struct shard *s, struct buf *out)
     for (int cause = 0; cause < ABORT_CAUSES; cause++) {
         char label[48];
         uint64_t total = 0;
-        for (uint16_t k = 0; k < s->node->shard_count; k++) total += s->stats->shards[k].data.aborts[cause];
+        for (uint16_t k = 0; k < r->shard_count; k++) total += r->shards[k].stats->data.aborts[cause];
         snprintf(label, sizeof label, "{cause=\"%s\"}", txn_abort_cause_name((enum txn_abort_cause)cause));
         put(out, "cairn_transaction_aborts_total", label, total);
     }
@@ -454,35 +455,42 @@ static void put_losses(struct shard *s, struct buf *out)
     put(out, "cairn_losses", "{state=\"confirmed\"}", confirmed);
 }
 
-static void put_latencies(const struct shard *s, enum protocol protocol, struct buf *out)
+static void put_latencies(const struct node_report *r, enum protocol protocol, struct buf *out)
 {
     char labels[80], bound[24];
     uint64_t count = 0, sum_us = 0;
     for (unsigned bucket = 0; bucket <= LATENCY_BOUNDS; bucket++) {
-        for (uint16_t i = 0; i < s->node->shard_count; i++)
-            count += s->stats->shards[i].latencies.buckets[protocol][bucket];
+        for (uint16_t i = 0; i < r->shard_count; i++) count += r->shards[i].stats->latencies.buckets[protocol][bucket];
         if (bucket == LATENCY_BOUNDS) snprintf(bound, sizeof bound, "+Inf");
         else snprintf(bound, sizeof bound, "%g", (double)latency_bounds_us[bucket] / 1e6);
         snprintf(labels, sizeof labels, "{protocol=\"%s\",le=\"%s\"}", protocol_name(protocol), bound);
         put(out, "cairn_request_duration_seconds_bucket", labels, count);
     }
-    for (uint16_t i = 0; i < s->node->shard_count; i++) sum_us += s->stats->shards[i].latencies.sum_us[protocol];
+    for (uint16_t i = 0; i < r->shard_count; i++) sum_us += r->shards[i].stats->latencies.sum_us[protocol];
     snprintf(labels, sizeof labels, "{protocol=\"%s\"}", protocol_name(protocol));
     put_seconds(out, "cairn_request_duration_seconds_sum", labels, sum_us * NS_PER_US);
     put(out, "cairn_request_duration_seconds_count", labels, count);
 }
 
-static void put_latencies_and_alerts(const struct shard *s, struct buf *out)
+static void put_latencies_and_alerts(const struct node_report *r, struct buf *out)
 {
     char labels[96];
     head(out, "cairn_request_duration_seconds", "histogram", "the time that requests took, by protocol");
-    for (enum protocol protocol = 0; protocol < PROTOCOL_COUNT; protocol++) put_latencies(s, protocol, out);
+    for (enum protocol protocol = 0; protocol < PROTOCOL_COUNT; protocol++) put_latencies(r, protocol, out);
     head(out, "cairn_alerts_firing", "gauge", "built-in alerts of the whole cluster that fire and are not silenced");
     for (unsigned kind = 0; kind < ALERT_KINDS; kind++) {
         snprintf(labels, sizeof labels, "{name=\"%s\",severity=\"%s\"}", alert_rules[kind].name,
                  alert_rules[kind].severity);
-        put(out, "cairn_alerts_firing", labels, s->stats->shards[0].alerts[kind]);
+        put(out, "cairn_alerts_firing", labels, r->shards[0].stats->alerts[kind]);
     }
+}
+
+/* Not so while the node stops. A sum that lacks a shard would fall, and Prometheus would take that for a restart. */
+static bool has_every_shard(const struct node_report *r)
+{
+    for (uint16_t i = 0; i < r->shard_count; i++)
+        if (r->shards[i].stats == NULL) return false;
+    return true;
 }
 
 void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)
@@ -491,8 +499,10 @@ void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)
     put_memory(s, out);
     put_losses(s, out);
     node_put_backup_metrics(s, out);
-    put_sums(s, out);
-    put_latencies_and_alerts(s, out);
+    if (has_every_shard(r)) {
+        put_sums(r, out);
+        put_latencies_and_alerts(r, out);
+    }
     buf_put_bytes(out, buf_view(&r->alert_metrics));
     put_stores(r, out);
     put_replicas(r, out);

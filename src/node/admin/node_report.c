@@ -257,6 +257,7 @@ static void free_gathering(struct gathering *g)
         for (size_t k = 0; k < g->report.shards[i].replica_count; k++)
             mem_free(g->report.shards[i].replicas[k].followers);
         mem_free(g->report.shards[i].replicas);
+        mem_free(g->report.shards[i].stats);
         mem_free(g->report.shards[i].stores);
         mem_free(g->report.shards[i].peers);
         mem_free(g->report.shards[i].loads);
@@ -301,6 +302,10 @@ static void fill_part(struct shard *s, void *arg)
     if (p->scope >= REPORT_METRICS) {
         fill_stores(s, &p->shard, p->scope);
         fill_peers(s, &p->shard);
+    }
+    if (p->scope == REPORT_METRICS && s->port != NULL) {
+        p->shard.stats = mem_alloc(sizeof *p->shard.stats);
+        shard_read_stats(s, p->shard.stats);
     }
     if (p->scope >= REPORT_LOADS) fill_load(s, &p->shard);
     node_on_shard(s->node, p->gathering->asker->index, hear_part, p);

@@ -73,6 +73,7 @@ struct report_led {
 };
 
 struct report_shard {
+    struct shard_stats *stats; /* with REPORT_METRICS, unless the shard has closed; else NULL */
     struct report_replica *replicas;
     size_t replica_count, replicas_omitted;
     struct report_store *stores;

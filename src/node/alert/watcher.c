@@ -108,7 +108,6 @@ void alerts_inspect_replicas(struct shard *s, struct shard_stats *out)
     struct inspection inspection = {out, env_now_ns(s->node->env)};
     for (size_t k = 0; k < s->host_count; k++)
         s->alert_visits += host_each_troubled(s->hosts[k], inspect_replica, &inspection);
-    out->alert_visits = s->alert_visits;
 }
 
 static void on_report(void *ctx, struct shard *s, const struct node_report *report)
