@@ -6,6 +6,7 @@ import contextlib
 import re
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster, wait_until
 from oracle import ask, connect
@@ -30,12 +31,22 @@ def events(node, name):
     return node.log.read_text().count(f"columns.{name}")
 
 
-def keep_busy(node):
-    until = time.monotonic() + BUSY_SECONDS
-    with contextlib.closing(connect(node.port)) as connection:
-        while time.monotonic() < until:
+def load_and_expect_no_files(node):
+    run(node, "CREATE TABLE sales (id int PRIMARY KEY, kind int)",
+        f"INSERT INTO sales SELECT g, g % 7 FROM generate_series(1, {ROWS}) g", "ANALYZE",
+        "CREATE DATABASE copied TEMPLATE cairn")
+    time.sleep(BUSY_SECONDS)
+    assert not files(node)
+
+
+def a_busy_node_makes_no_files(node):
+    """The client is busy during the load too: a node whose only statement waits for a slow disk is idle."""
+    with contextlib.closing(connect(node.port)) as connection, ThreadPoolExecutor(1) as pool:
+        load = pool.submit(load_and_expect_no_files, node)
+        while not load.done():
             ask(connection, "SELECT 1")
             time.sleep(0.002)
+        load.result()
 
 
 def first_report_reads_files(node):
@@ -50,11 +61,7 @@ def main():
     # Not aged: its partitions would be too small for files.
     with Cluster(sys.argv[1], 1, ["--shards", "2", "--log-level", "debug"], aged=False) as cluster:
         node = cluster.nodes[0]
-        run(node, "CREATE TABLE sales (id int PRIMARY KEY, kind int)",
-            f"INSERT INTO sales SELECT g, g % 7 FROM generate_series(1, {ROWS}) g", "ANALYZE",
-            "CREATE DATABASE copied TEMPLATE cairn")
-        keep_busy(node)
-        assert not files(node)
+        a_busy_node_makes_no_files(node)
 
         wait_until(lambda: events(node, "prepared"), "the idle node has made the files")
         assert {path.parent.name for path in files(node)} == {"0", "1"}
