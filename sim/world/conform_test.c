@@ -428,14 +428,22 @@ struct flow {
 
 static uint8_t pattern(uint64_t i) { return (uint8_t)(i * 131 + (i >> 8) * 17); }
 
+/* Up to `most` bytes of the pattern. They come from a table, as ThreadSanitizer makes a loop over megabytes take many seconds. */
+static struct bytes pattern_piece(uint64_t offset, size_t most)
+{
+    static uint8_t period[1 << 16];
+    static size_t filled;
+    for (; filled < sizeof period; filled++) period[filled] = pattern(filled);
+    size_t at = offset % sizeof period;
+    return bytes_of(period + at, MIN(most, sizeof period - at));
+}
+
 static void side_pump(struct side *e)
 {
-    uint8_t chunk[4096];
     while (e->s != NULL && e->sent < e->to_send) {
-        size_t n = (size_t)MIN(e->to_send - e->sent, sizeof chunk);
-        for (size_t i = 0; i < n; i++) chunk[i] = pattern(e->sent + i);
-        env_stream_write(e->s, bytes_of(chunk, n));
-        e->sent += n;
+        struct bytes chunk = pattern_piece(e->sent, (size_t)MIN(e->to_send - e->sent, (uint64_t)4096));
+        env_stream_write(e->s, chunk);
+        e->sent += chunk.n;
     }
     if (e->s == NULL || !e->close_when_sent || e->sent < e->to_send) return;
     env_stream_close(e->s); /* with all that is queued */
@@ -448,7 +456,11 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
     assert_true(data.n > 0);
     assert_ptr_equal(s, e->s);
     assert_false(e->closed);
-    for (size_t i = 0; i < data.n; i++) assert_int_equal(data.p[i], pattern(e->received + i));
+    for (size_t at = 0; at < data.n;) {
+        struct bytes expected = pattern_piece(e->received + at, data.n - at);
+        assert_int_equal(memcmp(data.p + at, expected.p, expected.n), 0);
+        at += expected.n;
+    }
     e->received += data.n;
     e->flow->step(e->flow);
 }
