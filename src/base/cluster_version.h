@@ -16,7 +16,8 @@
 #define CLUSTER_VERSION_3      3u
 #define CLUSTER_VERSION_4      4u
 #define CLUSTER_VERSION_5      5u
-#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_5 /* the newest that this binary knows; new clusters start at it */
+#define CLUSTER_VERSION_6      6u
+#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_6 /* the newest that this binary knows; new clusters start at it */
 
 /* What code asks for, with gate_has_feature or gate_require_version. A feature's value is the version that brings it. */
 enum cluster_feature {
@@ -84,6 +85,17 @@ enum cluster_feature {
     FEATURE_EVENT_TRIGGERS = CLUSTER_VERSION_5,   /* CREATE EVENT TRIGGER */
     FEATURE_INHERITANCE = CLUSTER_VERSION_5,      /* INHERITS */
     FEATURE_MORE_SQL_OBJECTS = CLUSTER_VERSION_5, /* users' range types, statistics objects, cube, MAINTAIN */
+
+    FEATURE_RECLAIMED_LOCKS = CLUSTER_VERSION_6, /* coordinators reclaim their locks after an election */
+    FEATURE_LOCK_RUNS = CLUSTER_VERSION_6,       /* a leader keeps and hands over every lock of a large transaction */
+    FEATURE_SESSION_PROBES = CLUSTER_VERSION_6,  /* deadlock probes name sessions */
+    FEATURE_RELATION_LOCKS = CLUSTER_VERSION_6,  /* each relation has a lock and an epoch */
+    FEATURE_COMMIT_OUTCOMES = CLUSTER_VERSION_6, /* a coordinator asks for the outcome of an unanswered commit */
+    FEATURE_STALLED_DISKS = CLUSTER_VERSION_6,   /* nodes tell each other that their disks stall */
+    FEATURE_ROW_STAMPS = CLUSTER_VERSION_6,      /* a SQL row carries its xmin */
+    FEATURE_ROLE_DRAFTS = CLUSTER_VERSION_6,     /* changes of roles commit with their transaction */
+    FEATURE_CHECKED_COPIES = CLUSTER_VERSION_6,  /* a replica's damage does not spread by its snapshots */
+    FEATURE_PROJECT_SPACE = CLUSTER_VERSION_6,   /* a full disk takes history from the project that has filled it */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
