@@ -130,7 +130,7 @@ class Jobs:
         parts = [self.directory / f"part-{i:05}" for i in range(3)]
         for _ in self.run.rounds:
             self.run.take_turns(Work(f"MapReduce sort of {lines / 1e4:,.0f} MB", SECONDS, 0.5),
-                                [self.cairn, System("GNU sort")], measure)
+                                [self.cairn, System("GNU sort")], measure, repeatable=False)
             for part in parts:
                 self.cairn.command("fs", "cp", "--quiet", f"cairn:/bench/sorted/{part.name}", part)
             with subprocess.Popen(["sort", "-m", *parts], stdout=subprocess.PIPE, env=environment) as merged:

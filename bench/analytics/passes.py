@@ -60,9 +60,19 @@ def compare_passes(run: Run, name: str, engines: Sequence[Engine], queries: Quer
     each = [Work(f"Query {number}", SECONDS, table="queries") for number in queries]
     answers: dict[str, list[Answer]] = {}
     cpu_times = []
+
+    def measure(engine: Engine) -> Sample:
+        sample, answers[engine.name] = one_pass(engine, queries, meanwhile)
+        return sample
+
     for number in range(options.warm_passes + options.rounds):
         for engine in rotated(engines, number):
-            sample, answers[engine.name] = one_pass(engine, queries, meanwhile)
+            if number == 0:
+                # A pause before Cairn's first pass would let it prepare in its idle time.
+                with run.single_turn(engine, engines, waits=engine.name != "Cairn"):
+                    sample = measure(engine)
+            else:
+                sample = run.undisturbed_turn(engine, engines, measure)
             if number >= options.warm_passes:
                 run.record(total, engine.name, sample)
                 for work, (seconds, _) in zip(each, answers[engine.name]):

@@ -63,7 +63,8 @@ def main() -> None:
                 for depth in () if options.without_families else (1, 16):
                     for name in options.only.split() or (*FAMILIES, *COMMANDS):
                         run.take_turns(Work(f"`{name}`" + f", {depth} deep" * (depth > 1)), systems,
-                                       lambda system: family(system, name, depth, options.requests))
+                                       lambda system: family(system, name, depth, options.requests),
+                                       repeatable="POP" not in name)  # which would find nothing left
                 run.take_turns(Work("BullMQ's jobs", target=0.6), systems, lambda system: bullmq(system, options.jobs))
                 run.take_turns(Work("`SET` by 64 clients, 16 deep, over all nodes", target=1), systems,
                                lambda system: replicated_sets(system, options.seconds))

@@ -32,7 +32,7 @@ def main() -> None:
             report = output(etcdload, "-endpoints", leader, "-transfer", "-keys", 100_000, "-value-size", 8,
                             "-seconds", options.seconds)
         sample = generator_sample(watch, json.loads(report))
-        return Sample(sample.figure, sample.cpu_us)
+        return Sample(sample.figure, sample.cpu_us, operations=sample.operations)
 
     with Run(options) as run, ExitStack() as stack:
         etcdload, generator = built("etcdload"), built("transfers")

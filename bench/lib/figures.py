@@ -41,6 +41,7 @@ class Sample:
     cpu_us: float | None = None  # of its servers, for each operation
     medians: dict[str, float] = field(default_factory=dict)  # further figures; the table has their medians
     maxima: dict[str, float] = field(default_factory=dict)  # likewise, with the largest of all rounds
+    operations: float = 0  # among which its CPU time is divided
 
 
 Rounds = Mapping[str, Sequence[Sample]]  # by the names of the systems

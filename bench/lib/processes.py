@@ -20,15 +20,6 @@ def own_cpu_seconds(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)  # Linux's id of a process's clock
 
 
-def cpu_by_process(pids: set[int]) -> dict[int, float]:
-    """Their own CPU seconds. Those that have ended are left out."""
-    found = {}
-    for pid in pids:
-        with contextlib.suppress(OSError):
-            found[pid] = own_cpu_seconds(pid)
-    return found
-
-
 def with_descendants(roots: Sequence[int]) -> list[int]:
     """A parent comes before its children."""
     children = defaultdict(list)

@@ -18,19 +18,23 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import defaultdict
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Callable, Iterator, Sequence, TypeVar
 
-from figures import Row, Sample, Work, markdown, number, rows_of
+from disturbance import OTHER_PROGRAMS, Bystanders, Meter, other_programs
+from figures import CPU_MICROSECONDS, Row, Sample, Work, markdown, number, rows_of
 from page import table_names, write_tables
-from processes import await_rest, cpu_by_process, cpu_seconds
+from processes import await_rest, cpu_seconds
 from slow_disk import SlowDisks
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, PAGE = ROOT / "build" / "bench", ROOT / "docs" / "benchmarks.md"
 ANNOUNCED_ROUNDS = 10  # later samples are not printed as they come
-DISTURBING_CORES = 0.25
+ATTEMPTS_MAX = 8  # at one turn
 
 T = TypeVar("T")
 S = TypeVar("S", bound="System")
@@ -89,7 +93,7 @@ class Stopwatch:
         """For a figure that the load generator measured."""
         if operations <= 0:
             raise Failed("no operation ended within the round")
-        sample = Sample(figure, 1e6 * self.cpu_seconds / operations if self.pids else None)
+        sample = Sample(figure, 1e6 * self.cpu_seconds / operations if self.pids else None, operations=operations)
         if self.disks:
             for name, before, after in zip(("disk reads", "syncs"), self.disk_counts_before, self.disks.counts()):
                 sample.medians[f"{name} for each"] = (after - before) / operations
@@ -103,7 +107,7 @@ class Stopwatch:
 
     def cost(self, operations: float) -> Sample:
         """The figure is the CPU time for each operation, in microseconds."""
-        return Sample(1e6 * self.cpu_seconds / operations)
+        return Sample(1e6 * self.cpu_seconds / operations, operations=operations)
 
 
 def rotated(systems: Sequence[T], round_number: int) -> list[T]:
@@ -183,11 +187,15 @@ class Run:
         self.about = provenance(options.cairn)
         self.samples: dict[Work, dict[str, list[Sample]]] = {}
         self.notes: list[str] = []
+        self.last_turns: dict[str, tuple[Work, Sample]] = {}  # by system
+        self.deferred_seconds: dict[str, float] = defaultdict(float)  # of CPU time, by system
 
     def record(self, work: Work, system: str, sample: Sample) -> None:
         """A system's n-th sample of a work is compared with the n-th of the others."""
         samples = self.samples.setdefault(work, {}).setdefault(system, [])
         samples.append(sample)
+        if sample.operations:
+            self.last_turns[system] = work, sample
         if len(samples) <= ANNOUNCED_ROUNDS:
             print(f"{work.name}, round {len(samples)}, {system}: {number(sample.figure)}{work.unit.suffix}",
                   file=sys.stderr, flush=True)
@@ -201,17 +209,60 @@ class Run:
         """All turns of all rounds, for a turn that records several works."""
         return (system for round_number in self.rounds for system in rotated(systems, round_number))
 
-    def take_turns(self, work: Work, systems: Sequence[S], measure: Callable[[S], Sample]) -> None:
-        """The next round of a work. Cairn may take the turn of a peer for idle time, so a note says if it did."""
+    def bystanders(self, system: System, systems: Sequence[System]) -> Bystanders:
+        """Servers that have several names count once."""
+        meters: dict[str, Meter] = {OTHER_PROGRAMS: other_programs}
+        seen = set(system.pids())
+        for other in systems:
+            if pids := set(other.pids()) - seen:
+                meters[other.name] = partial(cpu_seconds, list(pids))
+                seen |= pids
+        return Bystanders(meters)
+
+    def settle(self, bystanders: Bystanders) -> None:
+        """Lets systems finish the work that they have deferred, and adds its CPU time to their last turns."""
+        for name, seconds in bystanders.await_quiet().items():
+            if name not in self.last_turns:
+                continue
+            work, sample = self.last_turns[name]
+            self.deferred_seconds[name] += seconds
+            each_us = 1e6 * seconds / sample.operations
+            if sample.cpu_us is not None:
+                sample.cpu_us += each_us
+            if work.unit == CPU_MICROSECONDS:
+                sample.figure += each_us
+
+    @contextmanager
+    def single_turn(self, system: System, systems: Sequence[System], waits: bool = True) -> Iterator[None]:
+        """For a turn that can't be repeated. It waits until the others are quiet, and fails unless they stay so."""
+        if waits:
+            self.settle(self.bystanders(system, systems))
+        bystanders = self.bystanders(system, systems)
+        yield
+        if busy := bystanders.busy():
+            raise Failed(f"{', '.join(sorted(busy))} disturbed a turn of {system.name} that can't be repeated")
+
+    def undisturbed_turn(self, system: S, systems: Sequence[S], measure: Callable[[S], Sample]) -> Sample:
+        for _ in range(ATTEMPTS_MAX):
+            bystanders = self.bystanders(system, systems)
+            sample = measure(system)
+            if not (busy := ", ".join(sorted(bystanders.busy()))):
+                return sample
+            print(f"{busy} disturbed the turn of {system.name}, which does not count", file=sys.stderr, flush=True)
+            self.settle(bystanders)
+        raise Failed(f"a turn of {system.name} was disturbed {ATTEMPTS_MAX} times, last by {busy}")
+
+    def take_turns(self, work: Work, systems: Sequence[S], measure: Callable[[S], Sample],
+                   repeatable: bool = True) -> None:
+        """The next round of a work."""
         done = max(map(len, self.samples.get(work, {}).values()), default=0)
         for system in rotated(systems, done):
-            others = {pid for other in systems for pid in other.pids()} - set(system.pids())
-            before, began = cpu_by_process(others), time.perf_counter()
-            self.record(work, system.name, measure(system))
-            used = sum(seconds - before[pid] for pid, seconds in cpu_by_process(set(before)).items())
-            if used > max(DISTURBING_CORES * (time.perf_counter() - began), 1):
-                self.note(f'In round {done + 1} of "{work.name}", others used {used:.1f} s of CPU time during the turn '
-                          f"of {system.name}.")
+            if repeatable:
+                sample = self.undisturbed_turn(system, systems, measure)
+            else:
+                with self.single_turn(system, systems):
+                    sample = measure(system)
+            self.record(work, system.name, sample)
 
     def compare(self, work: Work, systems: Sequence[S], measure: Callable[[S], Sample]) -> None:
         """All rounds of a work."""
@@ -237,9 +288,11 @@ class Run:
 
     def caption(self) -> str:
         machine = self.about["machine"]
+        deferred = [f"{name} deferred {seconds:.0f} s of CPU time until after its turns."
+                    for name, seconds in self.deferred_seconds.items()]
         return " ".join([f"`{self.about['command']}` on {self.about['date'][:10]}, at commit {self.about['commit']}, "
                          f"with {machine['cores']} cores ({machine['processor']}) and {machine['memory_gib']} GiB.",
-                         *self.notes]) + "\n"
+                         *self.notes, *deferred]) + "\n"
 
     def save(self, report: str, failure: str | None) -> Path:
         works = [{"work": work.name, "unit": work.unit.suffix.strip(), "higher_is_better": work.unit.higher_is_better,

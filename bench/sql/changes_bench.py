@@ -139,7 +139,8 @@ def main() -> None:
         for system in (ours, theirs):
             sql(system.port, "CREATE PUBLICATION bench FOR ALL TABLES")
         for system in run.turns([ours, theirs]):
-            measure_stream(run, system, options)
+            with run.single_turn(system, [ours, theirs]):
+                measure_stream(run, system, options)
 
 
 if __name__ == "__main__":

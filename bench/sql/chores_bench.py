@@ -52,7 +52,8 @@ def main() -> None:
                 for name, _, program in (build.partition("=") for build in options.builds):
                     systems.append(cairn_of(stack.enter_context(Cluster(program, options.nodes, aged=False)), name))
                 for system in rotated(systems, number):
-                    do_chores(Watched(system, run, 1), options.scale)
+                    with run.single_turn(system, systems):
+                        do_chores(Watched(system, run, 1), options.scale)
 
 
 if __name__ == "__main__":

@@ -44,8 +44,8 @@ def main() -> None:
         for _ in run.rounds:
             with databases(options) as systems:
                 run.take_turns(Work(f"Memory of {options.idle:,} idle connections", MIB), systems[:1],
-                               lambda system: idle_memory(system, options.idle))
-                run.take_turns(Work(f"Rows of a COPY of {options.rows:,}"), systems, copy)
+                               lambda system: idle_memory(system, options.idle), repeatable=False)
+                run.take_turns(Work(f"Rows of a COPY of {options.rows:,}"), systems, copy, repeatable=False)
 
 
 if __name__ == "__main__":

@@ -179,7 +179,8 @@ def main() -> None:
         comparison = Comparison(run, systems, options.data, options.vectors)
         for system in systems:
             comparison.load(system)
-        run.take_turns(Work(f"{comparison.title}: building", SECONDS, target=3), systems, comparison.build)
+        run.take_turns(Work(f"{comparison.title}: building", SECONDS, target=3), systems, comparison.build,
+                       repeatable=False)
         comparison.compare_searches("searches", 100, 0.5)
         for percent in 50, 1:
             comparison.compare_searches(f"a filter keeps {percent} %", percent, 0.5)

@@ -35,7 +35,7 @@ def one_round(run: Run, kind: str, unit: Unit, amount: int, load: tuple[str, Ste
             prepare(first)
             loaded = rate(first, load[1])
             run.take_turns(Work(f"Backup of {kind}", unit, 0.5), list(map(System, steps)),
-                           lambda way: rate(first, steps[way.name]))
+                           lambda way: rate(first, steps[way.name]), repeatable=False)
         with cairn(3, OPTIONS) as second:
             restored = rate(second, lambda ours: ours.command("backup", "restore", "--from", place, *UNLIMITED))
     run.record(Work(f"Restore of {kind}", unit, 1), "Cairn", restored)

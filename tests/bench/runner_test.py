@@ -13,6 +13,7 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest.mock import patch
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "bench"), str(ROOT / "bench" / "lib")]
@@ -69,6 +70,8 @@ class Rounds(unittest.TestCase):
         self.page.write_text(TEXT)
         self.printed = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
         self.warned = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+        self.used = {"Cairn": 0, "Peer": 0, "outside": 0}
+        self.enterContext(patch("rounds.other_programs", lambda: self.used["outside"]))
 
     def new_run(self, rounds=3, write=False, variant=""):
         return Run(argparse.Namespace(rounds=rounds, write=write, cairn=Path("/bin/true")), variant, self.directory,
@@ -96,6 +99,31 @@ class Rounds(unittest.TestCase):
         row, = run.rows(work)
         self.assertEqual((row.ratio, row.cpu_us, row.cpu_ratio), (4, [30, 15], 0.5))
         self.assertIsNone(row.spread, "one round has none")
+
+    def disturbed_round(self, run, disturbers, **options):
+        """Each of these uses 100 s of CPU time during one turn of the peer, which is slow then."""
+        def measure(system):
+            if system.name == "Peer" and disturbers:
+                self.used[disturbers.pop()] += 100
+                return Sample(1, 10, operations=10**6)
+            return Sample(50, 10, operations=10**6)
+
+        systems = [System("Cairn", (), lambda: ["Cairn"]), System("Peer", (), lambda: ["Peer"])]
+        with patch("rounds.cpu_seconds", lambda pids: self.used[pids[0]]), patch("disturbance.QUIET_SECONDS", 0):
+            run.take_turns(Work("w"), systems, measure, **options)
+
+    def test_disturbed_turn_is_repeated_and_deferred_work_is_charged(self):
+        run = self.new_run()
+        self.disturbed_round(run, ["Cairn", "outside"])
+        row, = run.rows(Work("w"))
+        self.assertEqual((row.ratio, row.cpu_us), (1, [110, 10]))
+        self.assertIn("Cairn deferred 100 s", run.caption())
+
+    def test_disturbed_turn_is_never_published(self):
+        for disturbers, repeatable in (["Cairn"] * 100, True), (["Cairn"], False):
+            with self.assertRaisesRegex(SystemExit, "disturbed"), self.new_run(write=True) as run:
+                self.disturbed_round(run, disturbers, repeatable=repeatable)
+            self.assertEqual(self.page.read_text(), TEXT)
 
     def test_table(self):
         run = self.new_run()
