@@ -1,6 +1,7 @@
 /* database_group_test.c - a SQL database is one Raft group until its size or a saturated thread asks for more, and its leader
  * follows its clients.
  * test-sanitizer: no, as it would take a minute or more
+ * test-tier: ci
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/bulk/bulk.h"
 #include "sim/scenario/data_test_util.h"

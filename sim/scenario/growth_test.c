@@ -1,5 +1,6 @@
 /* growth_test.c - SQL transactions on a table group cost the busiest node less as nodes are added.
  * test-sanitizer: no, as it would take a minute or more
+ * test-tier: ci
  * SPDX-License-Identifier: Apache-2.0
  *
  * Each node has the client of one shop. A transaction reads and writes three tables of its shop, and one in ten also writes a row

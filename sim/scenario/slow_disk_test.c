@@ -1,5 +1,6 @@
 /* slow_disk_test.c - counts how many reads of a slow disk a request waits for, one after the other.
  * test-sanitizer: no, as it would take a minute or more
+ * test-tier: ci
  * SPDX-License-Identifier: Apache-2.0
  *
  * The engines get a latency and a small block cache (store/engine/twin_cache.h). Times are virtual, and are given in *delays*: the

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """A dropped table stays for a running backup and for the archive, while its clients see the drop at once."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import os
 import signal
 import subprocess

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Nodes back up and restore by themselves, with a shared directory and with S3, where their operator allows it."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import json
 import os
 import random

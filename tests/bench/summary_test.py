@@ -2,6 +2,7 @@
 """The README's table of ratios, and their chart, show what the benchmarks page has."""
 # test-build: none
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import shutil
 import sys
 import tempfile

@@ -1,6 +1,5 @@
 #!/usr/bin/python3
 """A backup, and an archived second, hold a branch whole: its record, its parts, and the content that it shares."""
-# test-tier: ci
 # SPDX-License-Identifier: Apache-2.0
 import random
 import sys

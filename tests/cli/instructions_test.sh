@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # The binary uses no MMX register, as that breaks the arithmetic of `long double` (CMakeLists.txt).
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 # test-kind: compute
 set -euo pipefail
 objdump -d --no-show-raw-insn "$1" | awk '

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The routes behind the web console, without a browser: files, SQL, keys, other nodes' pages, and who may ask."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import base64
 import http.client
 import json

@@ -1,5 +1,6 @@
 """Cassandra's Python and Node.js drivers on three nodes, and their tables through SQL."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import socket
 import struct
 import subprocess

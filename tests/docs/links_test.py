@@ -2,6 +2,7 @@
 """Every link in a Markdown file, and every page of the manual that a source file names, exists."""
 # test-build: none
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import re
 import sys
 from pathlib import Path

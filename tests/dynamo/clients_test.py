@@ -1,5 +1,6 @@
 """boto3 and the JavaScript SDK on three nodes: what dynalite lacks, SQL's view of the tables, and bad input."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 # test-cluster: aged
 import io
 import json

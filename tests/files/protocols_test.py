@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """S3 through boto3, WebHDFS and the command line on three nodes: all show the same bytes, and refuse bad input."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import base64
 import hashlib
 import io

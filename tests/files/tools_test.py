@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """rclone, s3cmd, fsspec and the JavaScript SDK against three nodes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 # test-cluster: default
 import os
 import shutil

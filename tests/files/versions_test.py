@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Versions, object lock and lifecycle rules on three nodes, as S3, WebHDFS, SQL and a backup see them."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import datetime
 import sys
 import unittest

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Word count, the inverted index and PageRank give exact results on three nodes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import sys
 
 from example_results import EXAMPLES

@@ -3,6 +3,7 @@
 
 The generator knows what each value means, so no rule of inference is repeated here. Arguments: CAIRN [SEED ...]"""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-cluster: default
 import csv
 import io

@@ -1,5 +1,6 @@
 """Kafka's clients on three nodes: kcat, librdkafka and kafka-python produce, consume, share a group and administer."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import sys
 import threading
 

@@ -34,6 +34,7 @@ import time
 from pathlib import Path
 from typing import Any, Callable, Sequence, TypeVar
 
+import crashes as _crashes  # noqa: F401
 import thread_failures  # noqa: F401
 
 PATIENCE_SECONDS = 180  # for any condition; only a test that is about to fail waits this long

@@ -1,6 +1,6 @@
-"""A cluster of three nodes that serves one test after another, so that tests meet a cluster that has a past.
+"""A cluster that serves one test after another, so that tests meet a cluster that has a past.
 
-    # test-cluster: default          or: aged
+    # test-cluster: default          three nodes; or: aged, or node for a single aged one
     with shared_cluster(sys.argv[1]) as cluster: … cluster.port …
 
 The runner starts these clusters, lends each to one test at a time, and fails that test if a node has ended. A test that
@@ -12,6 +12,7 @@ import contextlib
 import csv
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -55,6 +56,16 @@ class BorrowedCluster(Cluster):
             super().close(failed)
 
 
+def new_cluster(binary: str | Path, kind: str) -> Cluster:
+    cluster = Cluster(binary, 1 if kind == "node" else NODES)
+    cluster.aged = kind != "default"
+    return cluster
+
+
+def kind_of(cluster: Cluster) -> str:
+    return "node" if len(cluster.nodes) == 1 else "aged" if cluster.aged else "default"
+
+
 def describe(cluster: Cluster) -> dict[str, str]:
     """The environment of a test that borrows the cluster."""
     return {VARIABLE: json.dumps([(node.address, str(node.directory)) for node in cluster.nodes])}
@@ -93,6 +104,7 @@ def shared_cluster(binary: str) -> Iterator[Cluster]:
     if VARIABLE in os.environ:
         cluster: Cluster = BorrowedCluster(binary, os.environ[VARIABLE])
     else:
-        cluster = Cluster(binary, NODES, aged="# test-cluster: aged" in Path(sys.argv[0]).read_text())
+        kind = re.search(r"^# test-cluster: (\w+)", Path(sys.argv[0]).read_text(), re.MULTILINE)
+        cluster = new_cluster(binary, kind[1] if kind else "default")
     with cluster:
         yield cluster

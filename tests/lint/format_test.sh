@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # C and C++ sources are formatted as .clang-format says.
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 # test-build: none
 # test-kind: compute
 set -euo pipefail

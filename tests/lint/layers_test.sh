@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Symbols and includes point to the own layer or to one below; and the check finds each kind of fault in a small tree.
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 # test-build: release
 # test-kind: compute
 set -euo pipefail

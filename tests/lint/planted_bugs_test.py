@@ -3,6 +3,7 @@
 The tests of planted bugs are long, so without this a deleted or renamed bug would be noticed only days later.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 # test-build: none
 # test-kind: compute
 import re

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # The usual linter for each shell, Python and JavaScript file, except those in exempt.txt.
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 # test-build: none
 # test-kind: compute
 # test-cases: yes

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # clang-tidy on every file that the commits under test have changed.
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 # test-build: none
 # test-kind: compute
 set -euo pipefail

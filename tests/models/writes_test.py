@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """SQL writes topics, keys, documents and files in its transaction, and their own clients see ordinary writes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import json
 import subprocess
 import sys

@@ -1,5 +1,6 @@
 """pymongo, the Node.js driver and mongoose on three nodes of two shards each."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import socket
 import struct
 import subprocess

@@ -4,6 +4,7 @@
     random_queries_test.py CAIRN [SEED]
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-cluster: default
 import random
 import sys

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Roles, tools, replication and distributed queries work in a project, on three nodes; and a drop ends its work."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor

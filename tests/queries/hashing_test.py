@@ -1,13 +1,14 @@
 #!/usr/bin/python3
 """Joins and groups of many rows get PostgreSQL's answers, for each way in which their tables store and find keys."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: node
 import itertools
 import random
 import sys
 
-from cluster import Cluster
 from oracle import ask, connect, report
 from postgres import Postgres
+from shared_cluster import shared_cluster
 
 ROWS = 18000  # enough for a join to pack its right rows
 KEYS = {  # of a number n, with NULL for NULL
@@ -76,7 +77,7 @@ def check_sums_at_their_limits(cairn):
 
 def main():
     rng, differences = random.Random(1), 0
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 1) as cluster:
+    with Postgres(["fsync=off", "jit=off"]) as oracle, shared_cluster(sys.argv[1]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         assert not ask(postgres, "SET enable_nestloop = off").sqlstate
         check_sums_at_their_limits(cairn)

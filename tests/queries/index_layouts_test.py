@@ -1,7 +1,6 @@
 """Hashed and local indexes: their scans against PostgreSQL, uniqueness, rebuilds, and where their entries lie."""
 # SPDX-License-Identifier: Apache-2.0
 # test-sanitizer: no, as it would take a minute or more
-# test-tier: ci
 import re
 import subprocess
 import sys

@@ -1,7 +1,7 @@
 """Inverted indexes: random searches find what a scan finds, read few rows, and survive rebuilds, moves and pg_dump."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-sanitizer: no, as it would take a minute or more
-# test-tier: ci
 import random
 import re
 import subprocess

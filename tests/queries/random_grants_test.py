@@ -9,6 +9,7 @@ Session 1 does the work. Session 2 asks what each role may do, so it also shows 
 The script leaves out what differs as docs/reference/users.md says.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-seed: SEED 10 1
 import os
 import random
 import re

@@ -6,6 +6,7 @@ tables are hashed, ranged, colocated or on all nodes, queries are distributed, a
 scans go through column segments, which the changes make stale; on the three nodes the cache holds only a part of them.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-seed: SEED 2
 import re
 import sys
 

@@ -9,6 +9,7 @@ Some outcomes depend on the order of rows or on a race, and a few differ as the 
 such a statement: it fails on PostgreSQL, by itself or by a cancel, and the script gets a plain error in its place.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-seed: SEED 10 1
 import re
 import subprocess
 import sys

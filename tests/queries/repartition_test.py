@@ -1,6 +1,6 @@
 """ALTER TABLE … SET (partitioning …): clients go on while the rows move, and a move that fails leaves nothing."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
+# test-retry: no, it checks invariants or a model
 import random
 import sys
 import threading

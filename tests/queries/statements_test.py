@@ -4,13 +4,15 @@
 A statement ends with a semicolon at the end of a line. The order of rows counts if it has ORDER BY outside parentheses.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: node
+# test-tier: quick
 import re
 import sys
 from pathlib import Path
 
-from cluster import Cluster
 from oracle import ask, connect, report
 from postgres import Postgres
+from shared_cluster import shared_cluster
 
 
 def is_ordered(sql):
@@ -32,7 +34,7 @@ def compare_file(path, postgres, cairn):
 
 
 def main():
-    with Postgres() as oracle, Cluster(sys.argv[1]) as cluster:
+    with Postgres() as oracle, shared_cluster(sys.argv[1]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         paths = sorted(Path(__file__).with_name("statements").glob("*.sql"))
         differences = sum(compare_file(path, postgres, cairn) for path in paths)

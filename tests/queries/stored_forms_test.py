@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """Each SELECT that other tests compare with PostgreSQL gives the same rows from a view, and from its definition."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: node
 import re
 import sys
 from pathlib import Path
 
-from cluster import Cluster
 from oracle import ask, connect, report
+from shared_cluster import shared_cluster
 
 TESTS = Path(__file__).resolve().parents[1]
 
@@ -38,7 +39,7 @@ def differs(cairn, query, expected):
 
 def main():
     count = differences = 0
-    with Cluster(sys.argv[1]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         for name, statements in scripts():
             cairn = connect(cluster.port)
             ask(cairn, f"CREATE SCHEMA {name}; SET search_path = {name}")

@@ -9,15 +9,17 @@ PostgreSQL's.
 Usage: stored_test.py CAIRN [EXPRESSIONS [SEED]]. There is one query for every ten expressions.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-seed: 300 SEED
+# test-cluster: node
 import random
 import subprocess
 import sys
 
-from cluster import Cluster
 from expressions import ROWS, TABLE, any_expression
 from generator import Generator
 from oracle import ask, connect, report
 from postgres import BIN, Postgres
+from shared_cluster import shared_cluster
 
 BATCH = 100
 MAKER = "SET search_path = made; SET TIME ZONE 'America/New_York'"
@@ -165,7 +167,7 @@ class Comparison:
 
 def main():
     count, seed = (int(argument) for argument in (sys.argv[2:] + ["300", "1"][len(sys.argv) - 2:]))
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 1) as cluster:
+    with Postgres(["fsync=off", "jit=off"]) as oracle, shared_cluster(sys.argv[1]) as cluster:
         comparison = Comparison(oracle.port, cluster.port)
         comparison.run("CREATE SCHEMA decoy; CREATE TYPE decoy.mood AS ENUM ('glad', 'fine', 'sad')")
         for start in range(0, count, BATCH):

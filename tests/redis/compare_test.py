@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Scripts, SORT, geo and keyspace notifications answer as a real redis-server does."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import json
 import random
 import shlex

@@ -1,7 +1,7 @@
-"""Runs the stalest tests beside a developer's work.
+"""Runs the hunt beside a developer's work.
 
-They run in a clone of the last commit, so that edits do not reach them, and on other ports than the developer's own
-tests. Their passes are recorded in the developer's tree.
+It runs in a clone of the last commit, so that edits do not reach it, and on other ports than the developer's own
+tests. Its passes and failures are recorded in the developer's tree.
 """
 # SPDX-License-Identifier: Apache-2.0
 import fcntl
@@ -31,4 +31,4 @@ def start_in_background(commit: str, arguments: list[str]) -> None:
         process = subprocess.Popen(["nohup", "./dev", "test", "--record-in", str(ROOT), *arguments], cwd=CLONE,
                                    env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
     print(f"testing commit {commit}; the output goes to {LOG.relative_to(ROOT)}, and 'kill {process.pid}' ends the run")
-    print("afterwards, commit tests/history.tsv and tests/rotation.txt")
+    print("afterwards, commit tests/history.tsv, tests/failures.tsv and tests/rotation.txt")

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Iterable
 
 from cluster import CRASH_LOG_LINES, LOG_LINES, Cluster
-from shared_cluster import NODES
+from shared_cluster import kind_of, new_cluster
 
 # Dropped tables keep their partitions for an hour. A cluster with more than these would slow the later tests down.
 PARTITIONS_MAX = 100
@@ -16,14 +16,13 @@ PARTITIONS_MAX = 100
 class SharedClusters:
     def __init__(self) -> None:
         self.lock = threading.Lock()
-        self.idle: dict[tuple[Path, bool], list[Cluster]] = defaultdict(list)
+        self.idle: dict[tuple[Path, str], list[Cluster]] = defaultdict(list)
 
     def take(self, binary: Path, kind: str) -> Cluster:
         with self.lock:
-            if idle := self.idle[binary.resolve(), kind == "aged"]:
+            if idle := self.idle[binary.resolve(), kind]:
                 return idle.pop()
-        cluster = Cluster(binary, NODES)
-        cluster.aged = kind == "aged"
+        cluster = new_cluster(binary, kind)
         cluster.start()
         return cluster
 
@@ -36,7 +35,7 @@ class SharedClusters:
             return problems
         if passed and not dead:
             with self.lock:
-                self.idle[cluster.binary, cluster.aged].append(cluster)
+                self.idle[cluster.binary, kind_of(cluster)].append(cluster)
             return ""
         logs = cluster.ends_of_logs(CRASH_LOG_LINES if dead else LOG_LINES)
         discard(cluster)
@@ -46,7 +45,7 @@ class SharedClusters:
         """Ends the idle clusters, but for those of these binaries and kinds. Returns what went wrong.
 
         With the partitions that its tests have left, an idle cluster takes up to a tenth of a core."""
-        kept = {(binary.resolve(), kind == "aged") for binary, kind in wanted}
+        kept = {(binary.resolve(), kind) for binary, kind in wanted}
         with self.lock:
             unwanted = [cluster for key in set(self.idle) - kept for cluster in self.idle.pop(key)]
         try:

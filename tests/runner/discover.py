@@ -14,12 +14,14 @@ HEADER_LINES = 40
 BINARY = "{cairn}"  # in a command: the path of the cairn binary of the test's build
 BUILD_DIR = "{build}"  # likewise, that build's directory
 
-QUICK, CI, FULL = "quick", "ci", "full"
-FROM_TIER = {QUICK: frozenset({QUICK, CI, FULL}), CI: frozenset({CI, FULL}), FULL: frozenset({FULL})}
+# PLAIN has every short test, without a sanitizer. `--quick NAME` chooses among those.
+QUICK, PLAIN, CI, FULL = "quick", "plain", "ci", "full"
+FROM_TIER = {QUICK: frozenset({QUICK, PLAIN, CI, FULL}), PLAIN: frozenset({PLAIN, CI, FULL}),
+             CI: frozenset({CI, FULL}), FULL: frozenset({FULL})}
 
 # A test of kind COMPUTE never waits for a real clock. One of kind ALONE needs the whole machine.
 COMPUTE, REAL_TIME, ALONE = "compute", "real-time", "alone"
-CLUSTERS = ("default", "aged")
+CLUSTERS = ("default", "aged", "node")
 
 # CI runs the tests of these areas on nodes with AddressSanitizer, instead of plain ones.
 SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql", "kafka", "models"}
@@ -28,6 +30,7 @@ SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql"
 INTERPRETERS = {".sh": "bash", ".py": "/usr/bin/python3", ".mjs": "node"}
 
 STARTS_THREADS = re.compile(r"env_real_thread_new|env_real_loop_run|env_worker_new\(env_real")
+STARTS_PEER = re.compile(r"\bPostgres\(|redis[_-]server|dynalite|\bmongod\b")
 PLANTS_BUGS = re.compile(r"mutation_set|CAIRN_MUTATIONS")
 
 
@@ -44,6 +47,20 @@ class Test:
     cluster: str | None = None  # the shared cluster that it borrows
     replaces: tuple[str, ...] = ()  # the tests that would only repeat part of its work
     rotates: bool = True  # CI may run it, although it is long
+    source: Path | None = None
+    final: str | None = None  # why it never gets a second try
+    seed_arguments: tuple[str, ...] = ()  # with which it runs the seed SEED
+    # The rest describes one run of the test.
+    quick: bool = False  # it does the quick tier's amount of work
+    seed: int | None = None
+    pause_seed: int | None = None
+
+    @property
+    def label(self) -> str:
+        """Names the run and its log."""
+        if self.seed is not None:
+            return f"{self.name}.seed-{self.seed}"
+        return self.name if self.pause_seed is None else f"{self.name}.pauses-{self.pause_seed}"
 
     @property
     def is_long(self) -> bool:
@@ -61,7 +78,7 @@ def read_directives(path: Path, known: dict[str, tuple[str, ...]]) -> dict[str, 
     for name, value in directives.items():
         if name not in known or (known[name] and value not in known[name]):
             sys.exit(f"{path}: there is no directive 'test-{name}: {value}' for this kind of test: see tests/README.md")
-        if name in ("sanitizer", "rotation") and not value.startswith("no, "):
+        if name in ("sanitizer", "rotation", "retry") and not value.startswith("no, "):
             sys.exit(f"{path}: write 'test-{name}: no, ' and the reason")
     return directives
 
@@ -74,9 +91,20 @@ def module_name(source: Path) -> str:
     return str(source.relative_to(ROOT).with_suffix("")).removeprefix("src/")
 
 
+def aged(cluster: str) -> str:
+    return "aged" if cluster == "default" else cluster
+
+
+def why_never_retried(source: Path, directives: dict[str, str]) -> str | None:
+    """Any failure of a test that has a peer may be a difference from that peer."""
+    if "retry" in directives:
+        return directives["retry"].removeprefix("no, ")
+    return "it compares with a peer" if STARTS_PEER.search(source.read_text()) else None
+
+
 def with_sanitizer(test: Test, tiers: frozenset[str]) -> Test:
     name = "asan/" + test.name.removeprefix("unit/")
-    return replace(test, name=name, tiers=tiers, preset="asan", cluster=test.cluster and "aged")
+    return replace(test, name=name, tiers=tiers, preset="asan", cluster=test.cluster and aged(test.cluster))
 
 
 def unit_tests() -> Iterator[Test]:
@@ -86,13 +114,15 @@ def unit_tests() -> Iterator[Test]:
     for source in sources("*_test.c"):
         text = source.read_text()
         threaded = STARTS_THREADS.search(text) is not None
-        directives = read_directives(source, {"tier": (FULL,), "sanitizer": ()})
-        slow = "tier" in directives
-        plain = Test(f"unit/{module_name(source)}", frozenset(() if slow else {QUICK}), "release", (source.stem,),
-                     (f"{BUILD_DIR}/{source.stem}",), source.parent, REAL_TIME if threaded else COMPUTE, "unit")
+        directives = read_directives(source, {"tier": (CI, FULL), "sanitizer": (), "retry": ()})
+        slow = directives.get("tier") == FULL
+        plain_tiers = frozenset(() if slow else {PLAIN} if "tier" in directives else {QUICK, PLAIN})
+        plain = Test(f"unit/{module_name(source)}", plain_tiers, "release", (source.stem,),
+                     (f"{BUILD_DIR}/{source.stem}",), source.parent, REAL_TIME if threaded else COMPUTE, "unit",
+                     source=source, final=why_never_retried(source, directives))
         tiers = FROM_TIER[FULL if slow else CI]
         is_plain_in_ci = "sanitizer" in directives and not slow
-        yield replace(plain, tiers=frozenset({QUICK, CI})) if is_plain_in_ci else plain
+        yield replace(plain, tiers=plain_tiers | {CI}) if is_plain_in_ci else plain
         yield with_sanitizer(plain, FROM_TIER[FULL] if is_plain_in_ci else tiers)
         if threaded:
             yield replace(plain, name=f"tsan/{module_name(source)}", tiers=tiers, preset="tsan")
@@ -105,7 +135,7 @@ def fuzz_tests() -> Iterator[Test]:
     for source in sources("*_fuzz.c"):
         target = source.stem
         corpus = source.parent / "testdata" / f"{target.removesuffix('_fuzz')}_corpus"
-        replay = Test(f"unit/{module_name(source)}", frozenset({QUICK}), "release", (target,),
+        replay = Test(f"unit/{module_name(source)}", frozenset({QUICK, PLAIN}), "release", (target,),
                       (f"{BUILD_DIR}/{target}", str(corpus)), ROOT, COMPUTE, "unit")
         yield replay
         yield with_sanitizer(replay, frozenset({CI}))
@@ -122,18 +152,20 @@ def cases_of(script: Path) -> list[str]:
 
 
 def tests_of_script(script: Path) -> list[Test]:
-    directives = read_directives(script, {"build": (), "kind": (COMPUTE, ALONE), "cases": ("yes",), "tier": (CI,),
-                                          "cluster": CLUSTERS, "replaces": (), "sanitizer": (), "rotation": ()})
+    directives = read_directives(script, {"build": (), "kind": (COMPUTE, ALONE), "cases": ("yes",), "tier": (QUICK,),
+                                          "cluster": CLUSTERS, "replaces": (), "sanitizer": (), "rotation": (),
+                                          "retry": (), "seed": ()})
     preset, *targets = directives.get("build", "release").split()
     if preset != "none":
         targets.append("cairn")
     folders = script.relative_to(ROOT / "tests").parts[:-1]
     name = "/".join([*(folder for folder in folders if folder != "full"), script.stem.removesuffix("_test")])
-    tier = FULL if "full" in folders else directives.get("tier", QUICK)
+    tier = FULL if "full" in folders else directives.get("tier", PLAIN if preset in ("none", "release") else CI)
     tests = [Test("/".join([name, *case]), FROM_TIER[tier], preset, tuple(targets),
                   (INTERPRETERS[script.suffix], str(script), BINARY, *case), ROOT, directives.get("kind", REAL_TIME),
                   folders[0], directives.get("cluster"), tuple(directives.get("replaces", "").split()),
-                  rotates="rotation" not in directives)
+                  rotates="rotation" not in directives, source=script, final=why_never_retried(script, directives),
+                  seed_arguments=tuple(directives.get("seed", "").split()))
              for case in ([[case] for case in cases_of(script)] if "cases" in directives else [[]])]
     if tier != FULL and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
         return [*(replace(test, tiers=test.tiers - {CI}) for test in tests),

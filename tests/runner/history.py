@@ -16,6 +16,7 @@ from discover import FULL, QUICK, Test
 HEADER = "# test\tamount of work\tseconds\tlast passed (UTC)\ton commit\n"
 UNKNOWN_SECONDS = 10.0
 NOTABLE_SECONDS = 5  # a quicker run of the quick tier does not affect the order of tests
+REPEATED = "repeated"  # an amount of work: the hunt's many runs of a changed test
 TIDY = "lint/tidy"  # it reads what has changed since its last pass
 
 
@@ -54,10 +55,10 @@ class History:
         with self.local.open("a", buffering=1) as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             file.write(self.line((name, work)))
-            if work == FULL or name == TIDY:
+            if work != QUICK or name == TIDY:
                 self.read()
                 kept = [key for key, found in self.passes.items()
-                        if key[1] == FULL or key[0] == TIDY or found.seconds > NOTABLE_SECONDS]
+                        if key[1] != QUICK or key[0] == TIDY or found.seconds > NOTABLE_SECONDS]
                 self.committed.write_text(HEADER + "".join(map(self.line, sorted(kept))))
 
     def forget_all_but(self, tests: Iterable[Test]) -> None:
@@ -76,9 +77,9 @@ class History:
         found = self.passes.get((test.name, FULL))
         return found.when if found else ""
 
-    def last_commit(self, name: str) -> str:
-        """On which the test last passed, with any amount of work. Empty if none is recorded."""
-        found = [self.passes[name, work] for work in (QUICK, FULL) if (name, work) in self.passes]
+    def last_commit(self, name: str, *works: str) -> str:
+        """On which the test last passed, by default with QUICK or FULL work. Empty if none is recorded."""
+        found = [self.passes[name, work] for work in works or (QUICK, FULL) if (name, work) in self.passes]
         return max(found).commit if found else ""
 
     def seconds(self, test: Test, work: str) -> float:

@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from clusters import SharedClusters
-from discover import ALONE, CI, COMPUTE, FULL, QUICK, REAL_TIME, ROOT, Test, all_tests, select
+from discover import ALONE, CI, COMPUTE, FULL, PLAIN, QUICK, REAL_TIME, ROOT, Test, all_tests, select
 from history import TIDY, History
 from rotation import rotate, rotation_of
 from schedule import schedule_for
@@ -99,10 +99,10 @@ class Choice(unittest.TestCase):
         self.assertEqual(select(tests, ["sql/"], every_build=True), tests)
         self.assertEqual(select(tests, ["asan"], every_build=False), tests[1:])
 
-    def test_ci_runs_each_quick_test_once(self):
+    def test_ci_runs_each_short_test_once(self):
         tests = {test.name: test for test in all_tests()}
         for name, test in tests.items():
-            if QUICK in test.tiers:
+            if PLAIN in test.tiers:
                 sanitized = tests.get("asan/" + name.removeprefix("unit/"))
                 self.assertEqual((CI in test.tiers) + (sanitized is not None and CI in sanitized.tiers), 1, name)
         self.assertIn(CI, tests["tsan/smoke"].tiers)
@@ -112,18 +112,15 @@ class Choice(unittest.TestCase):
         for test in rotation_of(ROOT, all_tests()):
             self.assertTrue(history.last_passed(test) and test.rotates, test.name)
 
-    def test_a_test_waits_for_its_build_and_for_room(self):
-        tests = [fake("unbuilt", targets=("x",)), fake("alone", ALONE), fake("a"), fake("b", COMPUTE), fake("c")]
-        schedule = schedule_for(tests, cores=8, quick=False)
-        self.assertEqual(started(schedule), ["a", "b"])
-        schedule.running.pop()
-        schedule.building = False
-        self.assertEqual(started(schedule), [])
-        schedule.running.clear()
-        self.assertEqual(started(schedule), ["alone"])
-        schedule.running.clear()
-        schedule.built.add(("release", "x"))
-        self.assertEqual(started(schedule), ["unbuilt", "c"])
+    def test_a_test_waits_for_room(self):
+        schedule = schedule_for([fake("a"), fake("alone", ALONE), fake("b", COMPUTE), fake("c"), fake("d")], 8, False)
+        for expected in ["a"], ["alone"], ["b", "c"], ["d"]:
+            self.assertEqual(started(schedule), expected)
+            schedule.running.clear()
+
+    def test_at_most_one_cluster_runs_for_each_core(self):
+        tests = [*map(fake, "abc"), *(fake(name, COMPUTE) for name in "xyz")]
+        self.assertEqual(started(schedule_for(tests, cores=2, quick=True)), list("abxy"))
 
 
 class Records(unittest.TestCase):

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Whole clusters under faults in the simulator: the first seeds, and seeds that once found a bug.
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 # test-kind: compute
 set -euo pipefail
 cairn=$1

@@ -2,7 +2,6 @@
 """Bulk runs on three nodes: loads, rewrites and index builds are atomic, and keep their constraints."""
 # SPDX-License-Identifier: Apache-2.0
 # test-sanitizer: no, as it would take a minute or more
-# test-tier: ci
 import io
 import random
 from concurrent.futures import ThreadPoolExecutor

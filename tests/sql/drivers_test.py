@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Real drivers and ORMs against three nodes: psycopg 2 and 3, SQLAlchemy, Django, node-postgres and JDBC."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 # test-cluster: default
 import os
 import subprocess

@@ -3,14 +3,15 @@
 
 Loaders find a bad row by the line in a COPY's context."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: node
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import Cluster  # noqa: E402
 from postgres import Postgres  # noqa: E402
 from scripts import ERROR_FIELDS, compare  # noqa: E402
 from statements import connect, run  # noqa: E402
+from shared_cluster import shared_cluster  # noqa: E402
 
 MANY = "".join(f"{n},v{n},1\n" for n in range(100, 3000))
 ROWS = ["1,a,1\n2,b,1\n1,c,1", "1,a,1\n2,a,1\n3,c,1", "1,a,1\n50,b,1\n3,c,1", "1,a,1\n2,old,1",
@@ -29,7 +30,7 @@ def copies():
     yield "COPY loose FROM STDIN\n1\tx;\nCOPY orders (who, cost) FROM STDIN\n9\t1;\n"
 
 
-with Cluster(sys.argv[1], 1) as cluster, Postgres() as postgres:
+with shared_cluster(sys.argv[1]) as cluster, Postgres() as postgres:
     both = connect(cluster.port), connect(postgres.port)
     script = (Path(__file__).parent / "testdata" / "errors.sql").read_text()
     same, heading, similar = script.partition("-- These differ")

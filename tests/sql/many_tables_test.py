@@ -4,7 +4,6 @@ A number as the second argument is how many tables to make.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-sanitizer: no, as it would take a minute or more
-# test-tier: ci
 import sys
 from pathlib import Path
 

@@ -3,7 +3,6 @@
 tables are still read by several workers."""
 # SPDX-License-Identifier: Apache-2.0
 # test-sanitizer: no, as it would take a minute or more
-# test-tier: ci
 import sys
 
 import psycopg2

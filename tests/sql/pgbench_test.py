@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """pgbench on three nodes in its three query modes, while the new cluster still balances its leaders."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
+# test-tier: quick
 # test-sanitizer: no, as it would take a minute or more
 # test-cluster: default
 import sys

@@ -2,7 +2,6 @@
 """The system relations, settings and server functions are as in PostgreSQL, or server_surface.txt says why not."""
 # SPDX-License-Identifier: Apache-2.0
 # test-sanitizer: no, as it would take a minute or more
-# test-tier: ci
 import sys
 from fnmatch import fnmatchcase
 from pathlib import Path

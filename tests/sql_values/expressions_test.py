@@ -7,13 +7,15 @@ CREATE or DROP is run as it is. To record the answers anew from a PostgreSQL 15 
     tests/sql_values/expressions_test.py --record "host=127.0.0.1 port=5432 user=postgres"
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: node
+# test-tier: quick
 import sys
 from pathlib import Path
 
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
-from cluster import Cluster  # noqa: E402
+from shared_cluster import shared_cluster  # noqa: E402
 
 FILES = sorted((Path(__file__).parent / "expressions").glob("*.txt"))
 INDENT = "    "
@@ -73,7 +75,7 @@ def main():
     if sys.argv[1] == "--record":
         record(sys.argv[2])
         return
-    with Cluster(sys.argv[1]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         agrees = check(f"host=127.0.0.1 port={cluster.port} dbname=cairn user=test")
     sys.exit(0 if agrees else 1)
 

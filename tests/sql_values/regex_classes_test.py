@@ -1,13 +1,14 @@
 #!/usr/bin/python3
 """The classes of regular expressions, and the letters of other functions, are PostgreSQL's in every script."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: node
 import sys
 import unicodedata
 
 import psycopg2
 
-from cluster import Cluster
 from postgres import Postgres
+from shared_cluster import shared_cluster
 
 NAMED = "alpha alnum word upper lower space blank punct graph print cntrl xdigit ascii digit".split()
 CLASSES = [*(f"[[:{name}:]]" for name in NAMED), r"\w", r"\W", r"\s", r"\S", r"\d", r"\D", r"[\W]", r"[^\W]", r"[\S]",
@@ -55,7 +56,7 @@ def characters():
 
 def main(binary):
     differences, texts = 0, characters()
-    with Postgres() as postgres, Cluster(binary) as cluster:
+    with Postgres() as postgres, shared_cluster(binary) as cluster:
         oracle, cairn = connect(postgres.port), connect(cluster.port)
         for pattern in CLASSES:
             expression = f"regexp_replace(t, '{pattern}+', '', 'g')"

@@ -4,6 +4,7 @@
 Usage: regex_test.py CAIRN [PATTERNS [SEED]]
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: node
 import random
 import sys
 from pathlib import Path
@@ -11,8 +12,9 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
-from cluster import Cluster, by_tier  # noqa: E402
+from cluster import by_tier  # noqa: E402
 from postgres import Postgres  # noqa: E402
+from shared_cluster import shared_cluster  # noqa: E402
 
 ATOMS = ["a", "a", "b", "b", "é", ".", "[ab]", "[^a]", r"\w", r"\u0061"]
 CONSTRAINTS = ["^", "$", r"\y", "(?=a)", "(?!b)", "(?<=a)", "(?=(b))"]
@@ -96,7 +98,7 @@ def check_junk(chance, cairn):
 
 def main(binary, count="2100", seed="1"):
     chance, differences = random.Random(seed), 0
-    with Postgres() as postgres, Cluster(binary) as cluster:
+    with Postgres() as postgres, shared_cluster(binary) as cluster:
         oracle, cairn = connect(postgres.port), connect(cluster.port)
         for number in range(int(count)):
             expression = flat_pattern(chance) if number % 3 == 2 else pattern(chance, 2)

@@ -4,7 +4,6 @@
 The names of the functions are read from the source.
 """
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import json
 import re
 import sys

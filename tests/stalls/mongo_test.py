@@ -5,7 +5,6 @@ The names of the operators are read from the source, and each is tried in every 
 Usage: mongo_test.py CAIRN [CALLS_PER_OPERATOR [MILLISECONDS_PER_CALL [NAME_PATTERN]]]
 """
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import datetime
 import itertools
 import random

@@ -5,7 +5,6 @@ The signatures come from the node's catalog, so a new function is tested without
 Usage: sql_test.py CAIRN [CALLS_PER_SIGNATURE [CPU_SECONDS_PER_CALL [NAME_PATTERN]]]
 """
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import itertools
 import os
 import random

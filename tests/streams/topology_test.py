@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Topologies on three nodes: the example, groupings, tables, programs that misbehave, and bad descriptions."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import json
 import os
 import sys

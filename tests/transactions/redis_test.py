@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Redis commands and transactions on keys of several slots, on three nodes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import json
 import subprocess
 import sys

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Three nodes under load, with ThreadSanitizer.
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 # test-build: tsan
 set -euo pipefail
 unset TSAN_OPTIONS # smoke.sh has stricter ones

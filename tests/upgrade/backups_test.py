@@ -1,6 +1,6 @@
 """A backup that was made at each cluster version restores whole, with data of every protocol, and can be written to."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
+# test-retry: no, it compares with recorded answers
 # test-cases: yes
 import json
 import sys

@@ -1,5 +1,6 @@
 """Data directories and a checkpoint that were written at each cluster version open whole, and can be written to."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it compares with recorded answers
 # test-cases: yes
 import json
 import sys

@@ -4,6 +4,7 @@
 The router trusts these rows. A version that is too low would let an op reach a replica that stops at it.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 # test-build: none
 # test-kind: compute
 import re

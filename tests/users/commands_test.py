@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Every command and every route of the console, on three nodes with TLS and users. A node that refuses is not down."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import json
 import os
 import re

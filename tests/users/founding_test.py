@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Three nodes with one command line, TLS and users: they form one cluster, and survive the loss of each one's disk."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import json
 import os
 import random

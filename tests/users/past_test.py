@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Who may read the past, and give guarded settings to a connection."""
 # SPDX-License-Identifier: Apache-2.0
-# test-tier: ci
 import time
 
 import psycopg2

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """TLS on the one port: real clients, nodes that prove who they are, renewal, and certificates that must be refused."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: quick
 import os
 import shutil
 import signal

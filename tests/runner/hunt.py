@@ -1,0 +1,124 @@
+"""The hunt looks for faults that the gate has not met. It keeps no change out, and never runs a failed test again.
+
+Three kinds of work share its time equally: fresh seeds, the stalest long tests, and changed tests many times over.
+"""
+# SPDX-License-Identifier: Apache-2.0
+import functools
+import random
+import re
+import shutil
+import subprocess
+import time
+from collections import Counter
+from dataclasses import replace
+from pathlib import Path
+from typing import Iterator
+
+from discover import COMPUTE, FULL, PLAIN, QUICK, ROOT, Test
+from history import REPEATED, History
+
+REPEATS = 20
+FIRST_COMMIT = "28657e19"  # tests that have not changed since then need no repeats
+SOAK, SOAK_FROM_SECONDS = "soak/short", 1800
+SEED_SECONDS = 20  # about what a `test-seed` line should ask for
+SEEDS = range(10**4, 2**31 - 10**4)  # above the fixed ones
+HEADER = "# failed (UTC)\ton commit\treplay\tsymptom\toutcome\n"
+SYMPTOM = re.compile(r"VIOLATION|^CRASH: |^[\w.]*(Error|Failure)\b|SUMMARY:|RESULT fail|FAILED")
+STOPS_NODES = re.compile(r"SIGSTOP|-STOP")
+
+Work = Iterator[tuple[Test, float]]  # tests, and the seconds that each is expected to take
+
+
+def with_seed(test: Test, seed: int) -> Test:
+    assert test.seed_arguments
+    words = [word.replace("SEED", str(seed)) for word in test.seed_arguments]
+    return replace(test, command=(*test.command, *words), seed=seed, quick=False)
+
+
+def with_pauses(test: Test, seed: int) -> Test:
+    """The test starts its own nodes, so that they are in its process group."""
+    return replace(test, cluster=None, pause_seed=seed, quick=True)
+
+
+def replay_command(test: Test) -> str:
+    if test.seed is not None:
+        return f"./dev test {test.name} --seed {test.seed}"
+    if test.pause_seed is not None:
+        return f"./dev test {test.name} --pauses {test.pause_seed}"
+    return f"./dev test {test.name}"
+
+
+def stops_nodes_itself(test: Test) -> bool:
+    """The end of a pause could wake a node that such a test has just stopped."""
+    return test.source is not None and STOPS_NODES.search(test.source.read_text()) is not None
+
+
+@functools.cache
+def changed_since(commit: str) -> set[Path]:
+    done = subprocess.run(["git", "diff", "--name-only", commit, "--"], cwd=ROOT, capture_output=True, text=True)
+    return {ROOT / name for name in done.stdout.splitlines()}
+
+
+def fresh_seeds(tests: list[Test], chance: random.Random) -> Work:
+    """The simulator gets four turns in five."""
+    seeded = [test for test in tests if test.seed_arguments and test.preset == "release"]
+    weights = [4 * len(seeded) if test.kind == COMPUTE else 1 for test in seeded]
+    while seeded:
+        yield with_seed(chance.choices(seeded, weights)[0], chance.choice(SEEDS)), SEED_SECONDS
+
+
+def repeats(tests: list[Test], history: History, chance: random.Random) -> Work:
+    """The shortest first, so that many are done with. Deterministic tests would only do the same again."""
+    changed = [test for test in tests if PLAIN in test.tiers and test.kind != COMPUTE and test.preset == "release"
+               and test.source in changed_since(history.last_commit(test.name, REPEATED) or FIRST_COMMIT)]
+    for test in sorted(changed, key=lambda test: history.seconds(test, QUICK)):
+        for seed in chance.sample(SEEDS, REPEATS):
+            yield with_pauses(test, seed), max(history.seconds(test, QUICK), 3)
+
+
+def plan(tests: list[Test], history: History, seconds: float, slots: int) -> list[Test]:
+    """Holds twice the work that should fit, as the durations are guesses."""
+    chance, room = random.Random(), 2 * seconds * slots
+    planned = [test for test in tests if test.name == SOAK and seconds >= SOAK_FROM_SECONDS]
+    stalest = history.stalest([test for test in tests if FULL in test.tiers and test not in planned], room)
+    works: list[Work] = [fresh_seeds(tests, chance), repeats(tests, history, chance),
+                         ((test, history.seconds(test, FULL)) for test in stalest)]
+    shares = dict.fromkeys(works, 0.0)
+    while shares and room > 0:
+        work = min(shares, key=shares.__getitem__)
+        if (found := next(work, None)) is None:
+            del shares[work]
+            continue
+        planned.append(found[0])
+        shares[work] += max(found[1], 1)
+        room -= max(found[1], 1)
+    return planned
+
+
+class Findings:
+    """Writes each failure to tests/failures.tsv at once, and keeps its log where no later run replaces it."""
+
+    def __init__(self, root: Path, history: History, commit: str) -> None:
+        self.path, self.logs = root / "tests" / "failures.tsv", root / "build" / "failures"
+        self.history, self.commit = history, commit
+        self.repeats: Counter[str] = Counter()
+
+    def add(self, test: Test, passed: bool, log: Path) -> None:
+        if not passed:
+            self.add_failure(test, log)
+        elif test.pause_seed is not None:
+            self.repeats[test.name] += 1
+            if self.repeats[test.name] == REPEATS:
+                self.history.add(test.name, REPEATED, 0, self.commit)
+
+    def add_failure(self, test: Test, log: Path) -> None:
+        when, lines = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()), log.read_text(errors="replace").splitlines()
+        symptom = next(filter(SYMPTOM.search, lines), "".join(lines[-1:])).replace(f"{ROOT}/", "")
+        self.logs.mkdir(parents=True, exist_ok=True)
+        shutil.copy(log, self.logs / f"{when}-{test.label.replace('/', '-')}.log")
+        with self.path.open("a") as file:
+            fields = [when, self.commit, replay_command(test), " ".join(symptom.split())[:200], "open"]
+            file.write(HEADER * (file.tell() == 0) + "\t".join(fields) + "\n")
+
+    def open_count(self) -> int:
+        return self.path.read_text().count("\topen\n") if self.path.exists() else 0
