@@ -15,28 +15,30 @@ README, PAGE, CHART = ROOT / "README.md", ROOT / "docs" / "benchmarks.md", ROOT 
 
 
 class Headline(NamedTuple):
-    """A row of the README. If it stands for several rows of the page, it shows their lowest and highest ratio."""
+    """A bar of the chart. If it stands for several rows of the page, it shows their lowest and highest ratio."""
     workload: str
     peer: str
     table: str
     rows: str  # a regular expression for the start of the cells "Work | Cairn | Compared with"
+    in_readme: bool = False
 
 
 HEADLINES = (
-    Headline("pgbench, geometric mean", "PostgreSQL", "sql/pgbench", "Geometric mean"),
-    Headline("TPC-C without waits", "PostgreSQL", "sql/tpcc", "New orders"),
-    Headline("Indexing a million rows", "PostgreSQL", "sql/chores", "`CREATE INDEX` on"),
-    Headline("Deleting 333,333 scattered rows", "PostgreSQL", "sql/chores", "`DELETE`"),
+    Headline("pgbench, geometric mean", "PostgreSQL", "sql/pgbench", "Geometric mean", in_readme=True),
+    Headline("TPC-C without waits", "PostgreSQL", "sql/tpcc", "New orders", in_readme=True),
+    Headline("Indexing a million rows", "PostgreSQL", "sql/chores", "`CREATE INDEX` on", in_readme=True),
+    Headline("Deleting 333,333 scattered rows", "PostgreSQL", "sql/chores", "`DELETE`", in_readme=True),
     Headline("Searches by trigrams, of `jsonb` and of full text", "PostgreSQL", "sql/search, one node", "Searches"),
-    Headline("TPC-H, a minute after the load", "PostgreSQL", "analytics/tpch", ".* after the load .* PostgreSQL:"),
+    Headline("TPC-H, a minute after the load", "PostgreSQL", "analytics/tpch", ".* after the load .* PostgreSQL:",
+             in_readme=True),
     Headline("TPC-H with warm caches", "PostgreSQL", "analytics/tpch", "TPC-H on tables .* PostgreSQL:"),
-    Headline("TPC-H with warm caches", "DuckDB", "analytics/tpch", "TPC-H on tables .* DuckDB:"),
+    Headline("TPC-H with warm caches", "DuckDB", "analytics/tpch", "TPC-H on tables .* DuckDB:", in_readme=True),
     Headline("`redis-benchmark`: `GET`", "Valkey", "keys/redis_apps", r"`GET` \|"),
-    Headline("`redis-benchmark`: `SET`", "Valkey", "keys/redis_apps", r"`SET` \|"),
+    Headline("`redis-benchmark`: `SET`", "Valkey", "keys/redis_apps", r"`SET` \|", in_readme=True),
     Headline("`redis-benchmark`: pipelined `SET`", "Valkey", "keys/redis_apps", "`SET`, 16 deep"),
     Headline("Durable writes of keys, 64 clients", "etcd", "keys/compare", r"Write, 64 clients \|.* etcd:"),
     Headline("Linearizable reads of keys, 64 clients", "etcd", "keys/compare", r"Read, 64 clients \|.* etcd:"),
-    Headline("Finds, inserts and updates of documents", "MongoDB", "protocols/mongo", ".* MongoDB:"),
+    Headline("Finds, inserts and updates of documents", "MongoDB", "protocols/mongo", ".* MongoDB:", in_readme=True),
     Headline("12 databases on six nodes", "three nodes", "sql/spread, databases", r".*\| 6 nodes:"),
     Headline("TPC-C on six nodes, with a table group", "three nodes", "sql/spread, tpcc", r".*\| 6 nodes:"),
     Headline("TPC-C on six nodes, without one", "three nodes", "sql/spread, tpcc", r".*\| 6 nodes, unadvised:"),
@@ -71,7 +73,8 @@ def markdown(results: Sequence[Result]) -> str:
 
 def write(page: Path, readme: Path, chart: Path) -> None:
     results = [result_of(headline, page) for headline in HEADLINES]
-    write_tables(readme, {"summary": markdown(results)})
+    chosen = [result for headline, result in zip(HEADLINES, results) if headline.in_readme]
+    write_tables(readme, {"summary": markdown(chosen)})
     chart.write_text(svg([bar._replace(workload=bar.workload.replace("`", "")) for bar, _, _ in results]))
 
 

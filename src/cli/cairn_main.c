@@ -199,10 +199,11 @@ static const struct cli_command commands[] = {
      bench_main, bench_help},
     {"sim", "[--seed S] [--seeds N] [--seconds T] [--nodes N] …",
      "runs simulated clusters under faults and checks the results", NULL, sim_main, sim_help},
-    {"demo", "cap | distance", "shows how tables behave on a cut or slow network",
-     "Sends real commands to three simulated nodes, and writes no files.\n"
+    {"demo", "cap | distance | regions", "shows how tables behave on a cut or slow network",
+     "Sends real commands to simulated nodes, and writes no files.\n"
      "cap: during a network cut, one table refuses requests, one serves stale reads and one accepts writes.\n"
-     "distance: how long replicas that are 25 ms apart take to agree on a write.",
+     "distance: how long replicas that are 25 ms apart take to agree on a write.\n"
+     "regions: what reads and writes cost in three regions, and what survives the loss of one.",
      demo_main, NULL},
     {"version", "", "prints the version", NULL, version_main, NULL},
     {"help", "[COMMAND]", "prints this list, or the help of a command", NULL, help_main, NULL},

@@ -80,20 +80,19 @@ def create_user(cluster):
         wait_until(lambda: b'"cairn"' in node.http("GET", "/api/users")[1], "every node knows the user")
 
 
-def check(page, cluster):
+def steps_of(page, ports):
+    """The page's examples, with these ports in place of 7000 and the following."""
     def with_ports(text):
-        return re.sub(r"(?<![\d.])700([012])\b", lambda port: str(cluster.nodes[int(port[1])].port), text)
+        return re.sub(rf"(?<![\d.])700([0-{len(ports) - 1}])\b", lambda port: str(ports[int(port[1])]), text)
 
-    steps = [(with_ports(command), [with_ports(line) for line in lines]) for command, lines in examples(page)]
-    script = PRELUDE + (SECURE_PRELUDE if SECURE else "")
-    script += "".join(f"{command}\necho \"{SEPARATOR} $?\"\n" for command, _ in steps)
-    environment = os.environ | {"CAIRN": str(cluster.binary), "CAIRN_ADDRESS": cluster.nodes[0].address,
-                                "PID": str(cluster.nodes[1].process.pid), "CERTS": str(cluster.directory / "certs")}
-    printed = subprocess.run(["bash", "-c", script], cwd=cluster.directory, env=environment, text=True,
-                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                             timeout=3 * PATIENCE_SECONDS).stdout
-    if "kill -9 $PID" in script:
-        assert cluster.nodes[1].wait_for_end() == -9
+    return [(with_ports(command), [with_ports(line) for line in lines]) for command, lines in examples(page)]
+
+
+def script_of(steps):
+    return "".join(f"{command}\necho \"{SEPARATOR} $?\"\n" for command, _ in steps)
+
+
+def compare(page, steps, printed):
     printed = re.sub(r"(?m)^\(\d+\.\d\ds\)\n", "", printed)  # redis-cli adds the time of a slow command
     results = re.findall(rf"(.*?){SEPARATOR} (\d+)\n", printed, flags=re.S)
     assert len(results) == len(steps), f"the shell ended early:\n{printed}"
@@ -103,6 +102,19 @@ def check(page, cluster):
              if not matches(expected, output) or (code != "0" and set(expected) <= {"…"})]
     if wrong:
         sys.exit("\n\n".join(wrong))
+
+
+def check(page, cluster):
+    steps = steps_of(page, [node.port for node in cluster.nodes])
+    script = PRELUDE + (SECURE_PRELUDE if SECURE else "") + script_of(steps)
+    environment = os.environ | {"CAIRN": str(cluster.binary), "CAIRN_ADDRESS": cluster.nodes[0].address,
+                                "PID": str(cluster.nodes[1].process.pid), "CERTS": str(cluster.directory / "certs")}
+    printed = subprocess.run(["bash", "-c", script], cwd=cluster.directory, env=environment, text=True,
+                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                             timeout=3 * PATIENCE_SECONDS).stdout
+    if "kill -9 $PID" in script:
+        assert cluster.nodes[1].wait_for_end() == -9
+    compare(page, steps, printed)
 
 
 def check_in_turn(pages, binary):
