@@ -188,7 +188,8 @@ class Runner:
         write_log(test.label, problems, "a")
         return 1 if problems else code
 
-    def run_test(self, test: Test) -> None:
+    def run_test(self, test: Test) -> float:
+        """Returns how long it took."""
         directory = str(self.build_dir(test.preset))
         command = [word.replace(BINARY, f"{directory}/cairn").replace(BUILD_DIR, directory) for word in test.command]
         began = time.monotonic()
@@ -202,7 +203,7 @@ class Runner:
         self.report(test.label, code, seconds)
         with self.lock:
             if self.stopping or code == EXIT_SKIPPED:  # a test that is told to stop may end with 0
-                return
+                return seconds
             if self.findings:
                 self.findings.add(test, code == 0, log_of(test.label))
             if code == 0:
@@ -210,6 +211,7 @@ class Runner:
             if code == 0 and test.label == test.name:
                 passed_mark(test).touch()
                 self.history.add(test.name, QUICK if test.quick else FULL, seconds, self.commit)
+        return seconds
 
     def stop(self) -> None:
         with self.lock:
@@ -221,7 +223,7 @@ class Runner:
     def run_all(self, schedule: Schedule, seconds: float = math.inf) -> None:
         """Starts nothing once the seconds have passed."""
         deadline, problems = time.monotonic() + seconds, ""
-        jobs: dict[Future[None], Test] = {}
+        jobs: dict[Future[float], Test] = {}
         with contextlib.closing(self.clusters), ThreadPoolExecutor(schedule.total_slots) as pool:
             try:
                 while True:
@@ -231,10 +233,8 @@ class Runner:
                         break
                     problems += self.clusters.stop({self.cluster_for(test) for test in jobs.values() if test.cluster})
                     for future in wait(jobs, return_when=FIRST_COMPLETED).done:
-                        future.result()
-                        schedule.running.remove(ended := jobs.pop(future))
-                        if ended.pause_seed is not None and ended.label in self.failed:  # one failure says enough
-                            schedule.waiting = [test for test in schedule.waiting if test.name != ended.name]
+                        ended = jobs.pop(future)
+                        schedule.end(ended, future.result(), failed=ended.label in self.failed)
                 if problems := problems + self.clusters.stop():
                     write_log("shared-clusters", problems, "w")
                     self.report("shared-clusters", 1, 0)

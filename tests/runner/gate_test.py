@@ -58,7 +58,8 @@ class Planted(unittest.TestCase):
     def run_once(self, tests, findings=None):
         with patch.dict(os.environ):
             runner = Runner(self.history, BUILD, 1, findings)
-            runner.run_all(schedule_for(tests, 1, quick=False))
+            schedule = schedule_for(tests, 1, quick=False)
+            runner.run_all(hunt.HuntSchedule(schedule) if findings else schedule)
         return runner
 
 
@@ -113,6 +114,14 @@ class Hunt(Planted):
 
     def test_nodes_are_paused_and_go_on(self):
         self.assertEqual(self.run_once([hunt.with_pauses(self.planted("paused", SEES_PAUSE), 1)]).failed, [])
+
+    def test_a_long_test_is_followed_by_as_much_other_work(self):
+        tests = [*map(self.planted, "AB"), *(self.planted("s", seed=seed) for seed in range(5))]
+        schedule, order = hunt.HuntSchedule(schedule_for(tests, 1, quick=False)), ""
+        while test := schedule.take():
+            schedule.end(test, 100 if test.seed is None else 40, failed=False)
+            order += test.name
+        self.assertEqual(order, "AsssBss")
 
     def test_the_plan_has_every_kind_of_work_and_repeats_a_change_once(self):
         long = frozenset({FULL})

@@ -9,24 +9,24 @@ import re
 import shutil
 import subprocess
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 from typing import Iterator
 
 from discover import COMPUTE, FULL, PLAIN, QUICK, ROOT, Test
 from history import REPEATED, History
+from schedule import Schedule
 
 REPEATS = 20
 FIRST_COMMIT = "28657e19"  # tests that have not changed since then need no repeats
 SOAK, SOAK_FROM_SECONDS = "soak/short", 1800
-SEED_SECONDS = 20  # about what a `test-seed` line should ask for
+SEED_SECONDS_MIN = 3
 SEEDS = range(10**4, 2**31 - 10**4)  # above the fixed ones
 HEADER = "# failed (UTC)\ton commit\treplay\tsymptom\toutcome\n"
 SYMPTOM = re.compile(r"VIOLATION|^CRASH: |^[\w.]*(Error|Failure)\b|SUMMARY:|RESULT fail|FAILED")
 STOPS_NODES = re.compile(r"SIGSTOP|-STOP")
-
-Work = Iterator[tuple[Test, float]]  # tests, and the seconds that each is expected to take
 
 
 def with_seed(test: Test, seed: int) -> Test:
@@ -59,40 +59,48 @@ def changed_since(commit: str) -> set[Path]:
     return {ROOT / name for name in done.stdout.splitlines()}
 
 
-def fresh_seeds(tests: list[Test], chance: random.Random) -> Work:
+def fresh_seeds(tests: list[Test], chance: random.Random) -> Iterator[Test]:
     """The simulator gets four turns in five."""
     seeded = [test for test in tests if test.seed_arguments and test.preset == "release"]
     weights = [4 * len(seeded) if test.kind == COMPUTE else 1 for test in seeded]
     while seeded:
-        yield with_seed(chance.choices(seeded, weights)[0], chance.choice(SEEDS)), SEED_SECONDS
+        yield with_seed(chance.choices(seeded, weights)[0], chance.choice(SEEDS))
 
 
-def repeats(tests: list[Test], history: History, chance: random.Random) -> Work:
+def repeats(tests: list[Test], history: History, chance: random.Random) -> Iterator[Test]:
     """The shortest first, so that many are done with. Deterministic tests would only do the same again."""
     changed = [test for test in tests if PLAIN in test.tiers and test.kind != COMPUTE and test.preset == "release"
                and test.source in changed_since(history.last_commit(test.name, REPEATED) or FIRST_COMMIT)]
     for test in sorted(changed, key=lambda test: history.seconds(test, QUICK)):
         for seed in chance.sample(SEEDS, REPEATS):
-            yield with_pauses(test, seed), max(history.seconds(test, QUICK), 3)
+            yield with_pauses(test, seed)
 
 
 def plan(tests: list[Test], history: History, seconds: float, slots: int) -> list[Test]:
-    """Holds twice the work that should fit, as the durations are guesses."""
-    chance, room = random.Random(), 2 * seconds * slots
-    planned = [test for test in tests if test.name == SOAK and seconds >= SOAK_FROM_SECONDS]
-    stalest = history.stalest([test for test in tests if FULL in test.tiers and test not in planned], room)
-    works: list[Work] = [fresh_seeds(tests, chance), repeats(tests, history, chance),
-                         ((test, history.seconds(test, FULL)) for test in stalest)]
-    shares = dict.fromkeys(works, 0.0)
-    while shares and room > 0:
-        work = min(shares, key=shares.__getitem__)
-        if (found := next(work, None)) is None:
-            del shares[work]
-            continue
-        planned.append(found[0])
-        shares[work] += max(found[1], 1)
-        room -= max(found[1], 1)
-    return planned
+    """Has enough of each kind of work to fill the time."""
+    chance, room = random.Random(), seconds * slots
+    soak = [test for test in tests if test.name == SOAK and seconds >= SOAK_FROM_SECONDS]
+    return [*soak, *history.stalest([test for test in tests if FULL in test.tiers and test not in soak], room),
+            *repeats(tests, history, chance), *islice(fresh_seeds(tests, chance), 1 + int(room / SEED_SECONDS_MIN))]
+
+
+def work_of(test: Test) -> str:
+    return "seeds" if test.seed is not None else "stalest" if test.pause_seed is None else "repeats"
+
+
+class HuntSchedule(Schedule):
+    """The kind of work that has had the least time goes next."""
+
+    def __init__(self, plain: Schedule) -> None:
+        super().__init__(plain.waiting, plain.slots, plain.total_slots)
+        self.seconds: dict[str, float] = defaultdict(float)
+
+    def end(self, test: Test, seconds: float, failed: bool) -> None:
+        super().end(test, seconds, failed)
+        self.seconds[work_of(test)] += seconds
+        if failed and work_of(test) == "repeats":  # one failure says enough
+            self.waiting = [other for other in self.waiting if (other.name, work_of(other)) != (test.name, "repeats")]
+        self.waiting.sort(key=lambda other: self.seconds[work_of(other)])
 
 
 class Findings:

@@ -125,7 +125,7 @@ def main() -> int:
         passed_mark(test).unlink(missing_ok=True)
     try:
         schedule = schedule_for(runner.build(tests), arguments.cores, quick=tier in (QUICK, PLAIN, CI))
-        runner.run_all(schedule, 60 * (arguments.stalest or math.inf))
+        runner.run_all(hunt.HuntSchedule(schedule) if findings else schedule, 60 * (arguments.stalest or math.inf))
         if tier == CI:
             runner.give_second_tries(tests)
     except KeyboardInterrupt:

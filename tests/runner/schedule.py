@@ -31,6 +31,9 @@ class Schedule:
                 break  # later tests would keep the machine busy for good
         return None
 
+    def end(self, test: Test, seconds: float, failed: bool) -> None:
+        self.running.remove(test)
+
 
 def real_time_slots(cores: int) -> int:
     return min(cores, CLUSTERS_MAX)
