@@ -5,6 +5,7 @@
 
 #include "base/tier_test_util.h"
 #include "model/catalog/catalog.h"
+#include "replica/txn/txn_leader.h"
 #include "scalar/value/value.h"
 #include "sim/scenario/data_test_util.h"
 #include "sql/session/session.h"
@@ -124,6 +125,7 @@ static bool gives(struct client *client, const char *text, const char *wanted)
 static struct client worker, other; /* on the two nodes that do not lead the database */
 static unsigned leader;
 static uint32_t database;
+static uint64_t partition_id;
 
 static void find_database(struct actor *a) { OK(data_internal_table(a->s, "sql.1", &database, &a->err)); }
 
@@ -139,6 +141,7 @@ static void begin(uint64_t seed, const char *schema)
     actor_run(&rig, 0, &founder.actor, find_database);
     world_run(rig.w, 10 * NS_PER_S);
     assert_true(catalog_each_of(cluster_catalog(rig.c), database, &(struct catalog_at){0}, &partition));
+    partition_id = partition.id;
     leader = leader_of(&rig, partition.id);
     worker = (struct client){.node = (leader + 1) % 3};
     other = (struct client){.node = (leader + 2) % 3};
@@ -178,16 +181,20 @@ static const struct {
     {FULL "; CREATE INDEX slowly ON t (slow(id))", "REINDEX INDEX CONCURRENTLY slowly"},
 };
 
+static void forget_locks(void *replica) { txn_leader_end(replica); }
+
 /* The seed chooses the work, and when the leader fails. Each commit of DDL beside it has its node look for garbage. */
-static bool work_survives(uint64_t seed)
+static bool work_ends_well(uint64_t seed, bool loses_locks)
 {
     struct rng rng;
     rng_init(&rng, seed);
     begin(seed, works[seed % ARRAY_COUNT(works)].schema);
     start(&worker, works[seed % ARRAY_COUNT(works)].statement);
     world_run(rig.w, rng_between(&rng, 1000, seed < ARRAY_COUNT(works) ? 2000 : 7000) * NS_PER_MS);
-    if (rng_chance(&rng, 2)) kill_leader();
-    else world_pause(rig.c->servers[leader].machine, 4 * NS_PER_S);
+    struct sim_server *server = &rig.c->servers[leader];
+    if (loses_locks) world_call(world_loop(server->machine, 0), forget_locks, replica_on(server, partition_id));
+    else if (rng_chance(&rng, 2)) kill_leader();
+    else world_pause(server->machine, 4 * NS_PER_S);
     for (int i = 0; i < 60 && !worker.actor.done; i++) {
         start(&other, "CREATE TABLE beside (); COMMIT; DROP TABLE beside");
         actor_wait(&other.actor);
@@ -196,10 +203,13 @@ static bool work_survives(uint64_t seed)
     return end(answers(&worker, "") && gives(&other, AUDIT, "1200;"));
 }
 
+/* As after a failover below FEATURE_RECLAIMED_LOCKS, or after a rival has taken an unrelated lock. */
+static bool work_takes_locks_again(uint64_t seed) { return work_ends_well(seed, true); }
+
 static void work_outlasts_its_leader(void **state)
 {
     for (uint64_t seed = 0; seed < by_tier(1, 6) * ARRAY_COUNT(works); seed++)
-        if (!work_survives(seed)) fail_msg("seed %" PRIu64, seed);
+        if (!work_ends_well(seed, false) || !work_takes_locks_again(seed)) fail_msg("seed %" PRIu64, seed);
 }
 
 /* Each step of a concurrent build, and a load, also wait longer than a request does. */
@@ -409,7 +419,7 @@ static void a_failed_load_is_freed(void **state)
 static void planted_bugs_are_caught(void **state)
 {
 #ifdef CAIRN_MUTATIONS
-    assert_true(caught("lost_lock_not_asked_for", work_survives, 0));
+    assert_true(caught("lost_lock_not_asked_for", work_takes_locks_again, 0));
     assert_true(caught("queued_run_dies_with_leader", queued_run_survives, 1));
     for (uint64_t seed = 0; seed < 4; seed++) assert_true(caught("retaken_range_not_checked", rival_is_noticed, seed));
     assert_true(caught("retaken_lock_ignores_dependents", rival_is_noticed, 4));

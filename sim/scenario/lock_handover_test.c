@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "data/data_internal.h"
 #include "data/txn/advisory.h"
+#include "data/txn/reclaim.h"
 #include "data/txn/savepoint_locks.h"
 #include "model/catalog/catalog.h"
 #include "sim/scenario/data_test_util.h"
@@ -135,6 +137,24 @@ static void lock_both_ends(struct actor *a)
     OK(data_lock_range(a->s, a->table, (struct data_range){K("x"), K("yy")}, 0, &a->err));
 }
 
+/* More than a hand-over lists. */
+static void lock_both_ends_and_many(struct actor *a)
+{
+    char key[16];
+    lock_both_ends(a);
+    for (unsigned i = 0; i < 600; i++) {
+        snprintf(key, sizeof key, "%c%u", i % 2 != 0 ? 'a' : 'z', i);
+        OK(lock_key(a, key, DATA_UPDATE, 0));
+    }
+}
+
+/* Only the hand-over keeps these, as those of a transaction that began below FEATURE_RECLAIMED_LOCKS. */
+static void lock_both_ends_unreclaimed(struct actor *a)
+{
+    lock_both_ends(a);
+    reclaim_free(a->s->txn);
+}
+
 static void confirm_and_abort(struct actor *a)
 {
     OK(txn_confirm_locks(a->s, &a->err));
@@ -155,13 +175,13 @@ static void lock_all(struct actor *a)
     for (size_t i = 0; i < ARRAY_COUNT(keys); i++) OK(lock_key(a, keys[i], DATA_EXCLUSIVE, 0));
 }
 
-static bool locks_outlast_each_change(uint64_t seed)
+static bool outlast_each_change(uint64_t seed, void (*lock)(struct actor *a))
 {
     struct rig g;
     struct actor holder = {0}, other = {0};
     uint32_t table = start(&g, seed);
     for (size_t i = 0; i < ARRAY_COUNT(changes); i++) {
-        actor_run(&g, CLIENT_NODE, &holder, lock_both_ends);
+        actor_run(&g, CLIENT_NODE, &holder, lock);
         changes[i](&g, table);
         actor_run(&g, CLIENT_NODE, &other, finds_them_locked);
         world_run(g.w, 5 * NS_PER_S); /* longer than a lease */
@@ -174,9 +194,12 @@ static bool locks_outlast_each_change(uint64_t seed)
     return true;
 }
 
+static bool locks_outlast_each_change(uint64_t seed) { return outlast_each_change(seed, lock_both_ends_unreclaimed); }
+
 static void test_locks_outlast_each_change_and_end_with_their_transaction(void **state)
 {
     assert_true(locks_outlast_each_change(1));
+    assert_true(outlast_each_change(1, lock_both_ends_and_many));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("txn_locks_not_handed_over", locks_outlast_each_change, 1));
 #endif
@@ -206,7 +229,7 @@ static bool locks_outlast_a_leader_that_stops_at_once(uint64_t seed)
     unsigned node;
     uint32_t table = start(&g, seed);
     uint64_t id = partition_at(&g, table, 0).id, old = leader(&g, id, &node)->replica_id;
-    actor_run(&g, CLIENT_NODE, &holder, lock_both_ends);
+    actor_run(&g, CLIENT_NODE, &holder, lock_both_ends_unreclaimed);
     propose_plan(&g, table, old, OTHER_LEADER);
     for (int i = 0; i < 500000 && (node = successor_of(&g, id, old)) == NODES; i++) world_run(g.w, 20 * NS_PER_US);
     assert_in_range(node, CLIENT_NODE + 1, NODES - 1);

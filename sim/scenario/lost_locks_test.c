@@ -103,15 +103,14 @@ static void lock_again_and_commit(struct actor *a)
     commit_it(a);
 }
 
-static bool lost_lock_fails(uint64_t seed, bool by_pause, void (*begin)(struct actor *a))
+static bool lost_lock_fails(uint64_t seed, bool leader_stays, void (*begin)(struct actor *a))
 {
     struct rig g;
     struct actor first = {0}, second = {0};
     start(&g, seed);
-    unsigned leader = leader_node(&g, tables[0]), home = (leader + 1) % 3, other = (leader + 2) % 3;
+    unsigned leader = leader_node(&g, tables[0]), home = (leader + leader_stays) % 3, other = (leader + 2) % 3;
     actor_run(&g, home, &first, begin);
-    if (by_pause) world_pause(machine(&g, home), 4 * NS_PER_S);
-    else server_crash(&g.c->servers[leader], SIM_KILL);
+    world_pause(machine(&g, home), 4 * NS_PER_S);
     actor_run(&g, other, &second, increment);
     actor_run(&g, home, &first, lock_again_and_commit);
     rig_deinit(&g);

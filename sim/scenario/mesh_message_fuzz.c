@@ -166,6 +166,8 @@ static const struct {
     [MESH_QUERY] = {run_query},
     [MESH_TIME] = {run_query},
     [MESH_TIME_REPLY] = {run_query},
+    [MESH_ROLL_CALL] = {.target = "reclaim_fuzz"},
+    [MESH_ROLL_CALL_REPLY] = {.target = "reclaim_fuzz"},
 };
 
 /* ---- spoiling ---- */

@@ -29,6 +29,9 @@ struct data_shard {
     struct rng rng;
     struct list beating; /* transactions that hold locks, records or snapshots */
     struct env_timer heartbeat, stop_timer;
+    uint64_t heartbeat_ns;    /* when it is due, also while its callback runs; 0: it is not */
+    uint64_t stood_still_ns;  /* the sum of the pauses that have delayed the heartbeat */
+    size_t packed_lock_bytes; /* of all transactions' grants */
     struct rounds *rounds;
     struct follower_reads *follower_reads;
     uint64_t client_requests;
@@ -101,6 +104,8 @@ struct data_session {
     uint64_t remote_bytes;
     hlc_t committed_at;    /* see versions_committed_at */
     uint8_t commit_copies; /* how many disks had its last commit when that was answered */
+
+    const struct data_session *client; /* see data_share_client; NULL: it shares with none */
 };
 
 /* A table as a transaction first saw it. */
@@ -140,6 +145,7 @@ struct range_lock {
     uint32_t table;
     struct buf lo, hi;
     hlc_t since;
+    uint64_t savepoint;
     bool may_retake;
     bool is_empty; /* of keys with the suffix: txn_found_range_empty */
     struct buf suffix;
@@ -255,7 +261,10 @@ struct txn {
         void *ctx;
         uint64_t
             asked_ns; /* when the last request was sent that granted or confirmed its advisory lock; 0: it has none */
+        uint64_t asked_running_ns; /* the same by heartbeat_running_ns */
     } watch;
+    struct grants *grants;             /* reclaim.c's; NULL: it has asked for no lock */
+    const struct data_session *client; /* its session's; only compared */
     struct {
         hlc_t since;        /* when the first lock with DATA_LOCK_RETAKEN was granted; 0: it has none */
         hlc_t done_by;      /* its commit had taken those on keys again by this time; 0: it has not */
@@ -437,6 +446,12 @@ void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
 void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys);
 void heartbeat_send(struct txn *t); /* now, to its sites: they learn how it waits */
 void heartbeat_release_sites(struct txn *t);
+void heartbeat_confirm_watched(struct txn *t);       /* now, if anybody watches its locks */
+uint64_t heartbeat_running_ns(const struct data *d); /* a clock that leaves out the shard's pauses */
+
+/* ---- waits.c ---- */
+
+void waits_tell_siblings(const struct txn *t); /* its wait has begun, changed or ended */
 
 /* ---- retake.c ---- */
 

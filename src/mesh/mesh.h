@@ -79,6 +79,9 @@ enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_EMPTY, /* node: is this node in a cluster, and which directory has it? A call (node/founding.h) */
                  MESH_EMPTY_REPLY,
                  MESH_PROJECT, /* node: a frame for the servers of one project (data/projects.h) */
+
+                 MESH_ROLL_CALL, /* replica → data: a new leader asks for its locks (model/txn/txn_reclaim.h) */
+                 MESH_ROLL_CALL_REPLY,
                  MESH_KIND_COUNT
 };
 

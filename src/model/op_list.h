@@ -206,6 +206,7 @@
     X(TXN_OP_ALIVE,         NULL,                 READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
     X(TXN_OP_RELEASE,       NULL,                 READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
     X(TXN_OP_UNLOCK,        NULL,                 READS,   ONE,   SERVED,   5, OP_USES_LOCKS) \
+    X(TXN_OP_RECLAIM,       NULL,                 READS,   ONE,   SERVED,   6, OP_USES_LOCKS) \
     X(TXN_OP_LOCKS,         NULL,                 READS,   ONE,   SERVED,   2, OP_USES_LOCKS) \
     X(TXN_OP_PREPARE,       txn_op_prepare,       BY_BODY, ONE,   SERVED,   2, OP_HAS_ITEMS | OP_MAY_BE_BULK) \
     X(TXN_OP_COMMIT,        txn_op_commit,        BY_BODY, PIECE, SERVED,   2, OP_HAS_ITEMS | OP_APPLIES_PIECE) \

@@ -8,6 +8,7 @@
 #include "base/mem_reuse.h"
 #include "cql/exec/cql_engine.h"
 #include "data/access/external.h"
+#include "data/txn/reclaim.h"
 #include "dynamo/dynamo_engine.h"
 #include "env/file_cipher.h"
 #include "model/catalog/catalog_encryption.h"
@@ -54,6 +55,8 @@ static void deliver(void *ctx, const struct mesh_frame *f)
         shard_deliver_to_project(s, f);
     } else if (f->kind == MESH_TIME || f->kind == MESH_TIME_REPLY) {
         data_deliver(s->data, f);
+    } else if (f->kind == MESH_ROLL_CALL) {
+        reclaim_on_roll_call(s->data, f);
     } else if (f->kind == MESH_PINS) {
         pins_take(&s->pins, f->from_node, f->from_shard, f->body, env_now_ns(s->node->env));
     } else if (f->kind == MESH_REDIS) {

@@ -256,6 +256,7 @@ void replica_free(struct replica *r)
 {
     permit_revoke(r);
     txn_leader_end(r);
+    txn_leader_forget_roster(r);
     recent_writes_end(r);
     written_keys_end(r);
     replica_long_abandon(r);

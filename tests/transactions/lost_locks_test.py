@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A session whose node stands still loses its locks: it cannot commit, and one that held an advisory lock is ended."""
+"""Rivals take the locks of a paused session: it cannot commit, and one that held an advisory lock is ended."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import select
@@ -26,14 +26,6 @@ class Session:
             cursor.execute(statement)
             row = cursor.fetchone() if cursor.description else None
         return row[0] if row else None
-
-    def patiently(self, work):
-        """Repeats a transaction that a change of leader has failed."""
-        while True:
-            try:
-                return work(self)
-            except psycopg2.errors.SerializationFailure:
-                self("ROLLBACK")
 
     def read_guarded(self, name):
         self("BEGIN")
@@ -63,10 +55,10 @@ class LostLocks(unittest.TestCase):
         cluster.nodes[0].process.send_signal(signal.SIGSTOP)
         try:
             for name in GUARDS:
-                other.patiently(lambda s, name=name: s.write(name, s.read_guarded(name) + 10))
+                other.write(name, other.read_guarded(name) + 10)
                 other("SELECT pg_advisory_unlock_all()")
             other("SELECT pg_advisory_xact_lock(3), pg_advisory_xact_lock(4)")
-            other.patiently(lambda s: s("BEGIN; SELECT pg_advisory_xact_lock(5); INSERT INTO invoice SELECT 1; COMMIT"))
+            other("BEGIN; SELECT pg_advisory_xact_lock(5); INSERT INTO invoice SELECT 1; COMMIT")
         finally:
             cluster.nodes[0].process.send_signal(signal.SIGCONT)
 

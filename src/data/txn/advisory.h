@@ -13,4 +13,8 @@
 enum status data_lock_advisory(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,
                                unsigned flags, struct error *err);
 
+/* Call this before acting under a watched advisory lock. It returns at once unless the node has stood still for so long that a
+ * rival may have the lock; then it asks the leader. If the lock is lost, the watcher is told before this returns. */
+enum status txn_confirm_advisory(struct data_session *s, struct error *err);
+
 #endif

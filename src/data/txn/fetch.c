@@ -15,6 +15,7 @@
 #include "data/txn/free_locks.h"
 #include "data/txn/patch_bases.h"
 #include "data/txn/prefetch.h"
+#include "data/txn/reclaim.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/writers.h"
 #include "table/global.h"
@@ -47,6 +48,7 @@ struct lock_wait {
     bool queued;       /* a leader may have it in a queue */
     bool suspects;     /* it has had a probe of its own back, and has sent a new one */
     uint64_t node_id;  /* that answered last, as in struct receipt */
+    uint64_t reclaims; /* reclaim_count before the last request */
 };
 
 static void begin_wait(struct txn *t)
@@ -61,6 +63,7 @@ static void end_wait(struct txn *t, const struct lock_wait *wait, enum status st
     t->queued = false;
     t->waiter.probes.count = 0;
     if (wait->queued && st != ST_OK) heartbeat_send(t); /* it leaves the queue */
+    if (wait->queued) waits_tell_siblings(t);
 }
 
 static enum status check_lock_timeout(struct data_session *s, struct lock_wait *wait, uint64_t asked_ns,
@@ -82,6 +85,7 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
     struct txn *t = s->txn;
     struct reader in = reader_of(c->answer.rest);
     struct txn_probes heard, passed_on = {0};
+    bool is_new = !wait->queued;
     wait->queued = t->queued = true;
     txn_probes_get(&in, &heard);
     uint64_t own = 0; /* the wait that its own probe names */
@@ -103,6 +107,7 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
                    memcmp(passed_on.at, t->waiter.probes.at, passed_on.count * sizeof passed_on.at[0]) != 0;
     t->waiter.probes = passed_on;
     if (changed) heartbeat_send(t);
+    if (changed || is_new) waits_tell_siblings(t);
     return check_lock_timeout(s, wait, asked_ns, err);
 }
 
@@ -184,6 +189,7 @@ static enum status take_values(struct data_session *s, const struct fetch *f, st
         if (f->flags & TXN_FLAG_HEADS) key->elements = txn_elements_get(&in);
         key->read_at = c->answer.number;
         key->done = true;
+        if (f->lock != LOCK_NONE) reclaim_note_grant(s->txn, f, key);
     }
     if (in.failed || !f->keys[batch.first].done) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
     data_see(s, f->loose ? c->request.consistency.got.ts : c->answer.number);
@@ -225,11 +231,13 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
     }
     switch (c->answer.verdict) {
     case VERDICT_OK: {
+        if (f->lock != LOCK_NONE && wait->reclaims != reclaim_count(s->txn)) return ST_OK; /* it asks again */
         enum status st = f->read_ts != 0 ? snapshot_check_answer(s->txn, c, err) : ST_OK;
         if (f->flags & TXN_FLAG_ADVISORY && s->txn->watch.lost != NULL) {
             /* A grant that has been long on its way would run out before the first probe, so it is asked for again. */
             if (env_now_ns(s->data->env) - asked_ns > TXN_ADVISORY_HOLDER_MS * NS_PER_MS / 2) return ST_OK;
             s->txn->watch.asked_ns = asked_ns;
+            s->txn->watch.asked_running_ns = heartbeat_running_ns(s->data) - (env_now_ns(s->data->env) - asked_ns);
         }
         wait->since_ns = 0;
         if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, &c->answer, err);
@@ -277,6 +285,7 @@ enum status fetch_run(struct data_session *s, const struct fetch *asked, struct 
             next = batches[count++].end - 1;
         }
         uint64_t asked_ns = s->lock_timeout_ns != 0 || f->flags & TXN_FLAG_ADVISORY ? env_now_ns(s->data->env) : 0;
+        if (f->lock != LOCK_NONE) wait.reclaims = reclaim_count(s->txn);
         session_calls_run(s, calls, count);
         for (size_t i = 0; i < count; i++) {
             if (st == ST_OK) st = take_answer(s, f, batches[i], &calls[i], &wait, asked_ns, err);
@@ -554,7 +563,7 @@ enum status data_lock_advisory(struct data_session *s, uint32_t table, struct by
 static void note_range_lock(struct txn *t, uint32_t table, struct data_range range, const struct point *at,
                             const struct point *end, hlc_t since, bool may_retake)
 {
-    struct range_lock lock = {.table = table, .since = since, .may_retake = may_retake};
+    struct range_lock lock = {.table = table, .since = since, .savepoint = t->savepoint, .may_retake = may_retake};
     if (bytes_compare(range.lo, point_unit(at)) < 0) range.lo = point_unit(at);
     if (end->slot == SLOT_ORDERED && (range.hi.n == 0 || bytes_compare(point_unit(end), range.hi) < 0))
         range.hi = point_unit(end);
@@ -589,6 +598,7 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
     txn_waiter_put(&t->waiter, &c.request.body);
     buf_put_lp(&c.request.body, range.lo);
     buf_put_lp(&c.request.body, range.hi);
+    wait->reclaims = reclaim_count(t);
     session_calls_run(s, &c, 1);
     enum status st = ST_OK;
     if (c.status == ST_OK && c.answer.verdict == VERDICT_LOCKED) {
@@ -597,7 +607,7 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
         st = check_lock_timeout(s, wait, asked_ns, err);
     } else if (c.status != ST_OK || c.answer.verdict != VERDICT_OK) {
         st = call_error(&c, err);
-    } else if (point_compare(&c.request.seen_hi, at) > 0) {
+    } else if (point_compare(&c.request.seen_hi, at) > 0 && wait->reclaims == reclaim_count(t)) {
         if (confirms)
             note_range_lock(t, table->id, range, at, &c.request.seen_hi, c.answer.number,
                             (flags & DATA_LOCK_RETAKEN) != 0);

@@ -3,6 +3,7 @@
 #include "data/txn/free_locks.h"
 
 #include "data/data_internal.h"
+#include "data/txn/reclaim.h"
 #include "model/txn/txn_free_locks.h"
 
 #define REQUEST_BYTES (1u << 20)
@@ -35,7 +36,8 @@ static size_t build_call(struct data_session *s, const struct fetch *f, const st
 }
 
 /* The keys that it has locked without giving their values stay to be fetched. */
-static enum status take_answer(struct data_session *s, struct fetch *f, size_t asked, struct call *c, struct error *err)
+static enum status take_answer(struct data_session *s, struct fetch *f, size_t asked, struct call *c, uint64_t reclaims,
+                               struct error *err)
 {
     struct reader rest = reader_of(c->answer.rest), indexes = reader_of(reader_lp(&rest));
     struct txn_answer read = {0};
@@ -43,7 +45,7 @@ static enum status take_answer(struct data_session *s, struct fetch *f, size_t a
         return error_set(err, ST_CORRUPT, "a partition's answer does not fit the request");
     /* A read at the snapshot has to be checked against its doubts, which an ordinary fetch does. */
     bool has_values = txn_answer_get(reader_bytes(&rest, reader_left(&rest)), &read) && read.verdict == VERDICT_OK &&
-                      (f->read_ts == 0 || s->txn->doubts == NULL);
+                      (f->read_ts == 0 || s->txn->doubts == NULL) && reclaims == reclaim_count(s->txn);
     struct reader values = reader_of(has_values ? read.rest : BYTES_LIT(""));
     f->count = c->answer.number;
     for (size_t i = 0; i < f->count; i++) f->keys[i].done = f->keys[i].skipped = true;
@@ -55,6 +57,7 @@ static enum status take_answer(struct data_session *s, struct fetch *f, size_t a
         key->done = reader_left(&values) != 0;
         if (key->done) key->value = txn_value_get(&values);
         key->read_at = read.number;
+        if (key->done) reclaim_note_grant(s->txn, f, key);
     }
     if (values.failed) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
     if (has_values) data_see(s, read.number);
@@ -70,8 +73,10 @@ enum status fetch_choose_free(struct data_session *s, struct fetch *f, const str
     if (st != ST_OK) return st;
     s->txn->waits++; /* it never does, but from now on the lock views list the transaction (waits.c) */
     size_t asked = build_call(s, f, choice, &c);
+    uint64_t reclaims = reclaim_count(s->txn);
     session_calls_run(s, &c, 1);
-    st = c.status == ST_OK && c.answer.verdict == VERDICT_OK ? take_answer(s, f, asked, &c, err) : call_error(&c, err);
+    st = c.status == ST_OK && c.answer.verdict == VERDICT_OK ? take_answer(s, f, asked, &c, reclaims, err)
+                                                             : call_error(&c, err);
     call_deinit(&c);
     return st;
 }

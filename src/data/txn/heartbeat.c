@@ -1,13 +1,14 @@
 /* heartbeat.c - tells leaders that a transaction is alive, what it waits for, and which snapshot it still reads.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A leader drops the locks of a transaction that it has not heard of for two seconds, and then aborts its prepared records.
+ * Once a leader has not heard of a transaction for two seconds, it lets rivals take its locks, and aborts its prepared records.
  *
  * A shard sends the pins of all its readers to each store in one message. They name ranges: the tables and indexes of a
  * READ COMMITTED statement, and at higher levels the whole database, as a later statement may read any of it. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/advisory.h"
 #include "data/txn/long_lease.h"
 #include "data/txn/rounds.h"
 #include "data/txn/snapshot.h"
@@ -15,6 +16,9 @@
 #include "replica/txn/pins.h"
 
 #define HEARTBEAT_NS     (400 * NS_PER_MS)
+#define LATE_NS          (100 * NS_PER_MS) /* a heartbeat that is later than this shows that the shard stood still */
+#define ADVISORY_NS      (TXN_ADVISORY_HOLDER_MS * NS_PER_MS)
+#define CONFIRM_POLL_NS  (5 * NS_PER_MS)
 #define LONG_RENEW_NS    (2500 * NS_PER_MS) /* the next heartbeat after this renews a long lease */
 #define RETAKE_AFTER_NS  NS_PER_S           /* an election takes longer */
 #define PIN_AFTER_NS     (2 * NS_PER_S)     /* a younger snapshot is covered by the table's retention */
@@ -145,10 +149,22 @@ static bool is_in_pinned_range(const struct txn *t, uint32_t table, struct data_
 /* It may outlive its transaction and its project, and so names the transaction by its id. */
 struct lock_probe {
     struct data *data;
-    uint64_t owner, sent_ns;
+    uint64_t owner, sent_ns, sent_running_ns;
     bool renews_long_lease;
     struct call call;
 };
+
+/* The pause that the next heartbeat will find. */
+static uint64_t heartbeat_delay_ns(const struct data_shard *shard, uint64_t now_ns)
+{
+    return shard->heartbeat_ns != 0 && now_ns > shard->heartbeat_ns + LATE_NS ? now_ns - shard->heartbeat_ns : 0;
+}
+
+uint64_t heartbeat_running_ns(const struct data *d)
+{
+    uint64_t now_ns = env_now_ns(d->env);
+    return now_ns - d->shard->stood_still_ns - heartbeat_delay_ns(d->shard, now_ns);
+}
 
 static void lose_long_lease(void *lease) { ((struct long_lease *)lease)->is_lost = true; }
 
@@ -174,24 +190,32 @@ static void on_probed(struct request *r)
     struct txn *t = probe->data->stopping ? NULL : map_get(&probe->data->shard->watched, probe->owner);
     struct txn_answer answer;
     bool answered = r->status == ST_OK && txn_answer_get(r->result, &answer);
-    if (t != NULL && answered && answer.verdict == VERDICT_OK && t->watch.asked_ns != 0)
+    if (t != NULL && answered && answer.verdict == VERDICT_OK && t->watch.asked_ns != 0) {
         t->watch.asked_ns = MAX(t->watch.asked_ns, probe->sent_ns);
+        t->watch.asked_running_ns = MAX(t->watch.asked_running_ns, probe->sent_running_ns);
+    }
     struct long_lease *lease = t != NULL && probe->renews_long_lease ? long_lease_of(t) : NULL;
     if (lease != NULL && answered && answer.verdict == VERDICT_OK) lease->renew_ns = probe->sent_ns + LONG_RENEW_NS;
-    if (t != NULL && (answered ? answer.verdict == VERDICT_LOCK_LOST : r->status == ST_UNAVAILABLE)) report_lost(t);
+    /* A request that has timed out while this node stood still says nothing of the leader. */
+    bool is_unreachable = t != NULL && r->status == ST_UNAVAILABLE &&
+                          heartbeat_running_ns(t->data) >= probe->sent_running_ns + ADVISORY_NS;
+    if (t != NULL && (answered ? answer.verdict == VERDICT_LOCK_LOST : is_unreachable)) report_lost(t);
     call_deinit(&probe->call);
     mem_free(probe);
 }
 
-/* The leader may soon grant an advisory lock that it has not confirmed lately. This runs at each heartbeat. */
-static void give_up_unconfirmed(struct data *d, uint64_t now_ns)
+/* The leader may soon grant an advisory lock that it has not confirmed lately. This runs at each heartbeat. After a pause
+ * it is too late to end before a rival begins, and mostly there is none. So the holder gets the time to ask, and does nothing
+ * under the lock meanwhile (txn_confirm_advisory). */
+static void give_up_unconfirmed(struct data *d)
 {
+    uint64_t running_ns = heartbeat_running_ns(d);
     _Static_assert(TXN_ADVISORY_HOLDER_MS * NS_PER_MS + HEARTBEAT_NS < TXN_ADVISORY_LEADER_MS * NS_PER_MS,
                    "the holder gives up first");
     for (struct link *k = list_first(&d->shard->beating); k != NULL && !MUTATION("advisory_lock_kept_unconfirmed");) {
         struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
         bool overdue = t->watch.lost != NULL && t->watch.asked_ns != 0 &&
-                       now_ns - t->watch.asked_ns >= TXN_ADVISORY_HOLDER_MS * NS_PER_MS;
+                       running_ns >= t->watch.asked_running_ns + ADVISORY_NS;
         if (overdue) report_lost(t);
         k = overdue ? list_first(&d->shard->beating) : list_next(&d->shard->beating, k);
     }
@@ -213,6 +237,7 @@ static void probe_locks(struct txn *t)
         struct lock_probe *probe = mem_alloc(sizeof *probe);
         *probe = (struct lock_probe){
             .data = data_of_default_project(t->data), .owner = t->owner, .sent_ns = env_now_ns(t->data->env)};
+        probe->sent_running_ns = heartbeat_running_ns(t->data);
         uint32_t flags = TXN_FLAG_CONFIRMS | (t->watch.asked_ns != 0 ? TXN_FLAG_ADVISORY : 0);
         probe->renews_long_lease = long_lease_of(t) != NULL;
         if (probe->renews_long_lease) flags |= TXN_FLAG_LONG_LEASE;
@@ -224,6 +249,23 @@ static void probe_locks(struct txn *t)
         gate_submit(t->data->gate, &probe->call.request);
     }
     write_set_iterator_free(it);
+}
+
+void heartbeat_confirm_watched(struct txn *t)
+{
+    if (t->watch.lost != NULL) probe_locks(t);
+}
+
+/* The heartbeat is overdue then, and soon either has the lock confirmed or reports it lost. */
+enum status txn_confirm_advisory(struct data_session *s, struct error *err)
+{
+    const struct txn *t = s->txn;
+    if (t->watch.asked_ns == 0 || MUTATION("woken_holder_does_not_ask")) return ST_OK;
+    while (t->watch.lost != NULL && env_now_ns(s->data->env) >= t->watch.asked_ns + ADVISORY_NS) {
+        if (s->data->stopping) return session_check(s, err);
+        fiber_sleep(CONFIRM_POLL_NS);
+    }
+    return t->watch.lost != NULL ? ST_OK : error_set(err, ST_CONFLICT, "the advisory lock was lost");
 }
 
 void txn_watch_locks(struct data_session *s, void (*lost)(void *ctx), void *ctx)
@@ -243,12 +285,20 @@ void long_lease_start(struct long_lease *lease, struct data_session *s)
 
 /* ---- the timer ---- */
 
+static void start_timer(struct data *d)
+{
+    d->shard->heartbeat_ns = env_now_ns(d->env) + HEARTBEAT_NS;
+    env_timer_start(&d->shard->heartbeat, HEARTBEAT_NS);
+}
+
 static void on_heartbeat(struct env_timer *timer)
 {
     struct data *d = CONTAINER_OF(timer, struct data_shard, heartbeat)->of_default;
     uint64_t now = env_now_ns(d->env);
     struct buf pins = {0};
-    give_up_unconfirmed(d, now);
+    d->shard->stood_still_ns += heartbeat_delay_ns(d->shard, now);
+    d->shard->heartbeat_ns = 0;
+    give_up_unconfirmed(d);
     for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
         struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
         const struct long_lease *lease = long_lease_of(t);
@@ -257,10 +307,10 @@ static void on_heartbeat(struct env_timer *timer)
         if (now - t->began_ns >= PIN_AFTER_NS && data_snapshots_cover_all_tables(d)) gather_pins(t, &pins);
         else if (now - t->began_ns >= PIN_AFTER_NS) send_pins(t);
         if (now - t->began_ns >= RETAKE_AFTER_NS) retake_on_heartbeat(t);
-        if (t->watch.lost != NULL) probe_locks(t);
+        heartbeat_confirm_watched(t);
     }
     send_gathered_pins(d, &pins);
-    if (!list_empty(&d->shard->beating)) env_timer_start(timer, HEARTBEAT_NS);
+    if (!list_empty(&d->shard->beating)) start_timer(d);
 }
 
 void heartbeat_init(struct data *d)
@@ -273,7 +323,7 @@ static void start_beating(struct txn *t)
 {
     struct data *d = t->data;
     if (!link_linked(&t->in_beating)) list_push_back(&d->shard->beating, &t->in_beating);
-    if (d->shard->heartbeat.due_ns == 0 && !d->stopping) env_timer_start(&d->shard->heartbeat, HEARTBEAT_NS);
+    if (d->shard->heartbeat.due_ns == 0 && !d->stopping) start_timer(d);
 }
 
 void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at)

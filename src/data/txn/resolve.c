@@ -139,11 +139,13 @@ void data_recover(struct data *d, uint32_t rows, const struct point *at, const s
     uint64_t id = record->attempt ^ point_hash(at) ^ hash_u64(rows);
     if (d->stopping || here.table == 0 || map_get(&d->shard->recovering, id) != NULL) return;
     bool is_large = record->pieces > 1 || record->flags & TXN_FLAG_SORTED;
+    /* The coordinator may only be paused, and make another attempt. Its locks go when somebody wants them. */
+    uint32_t flags = TXN_FLAG_KEEP_LOCKS | (is_large ? TXN_FLAG_BULK : 0);
     struct recovery recovery = {.resolution = {.data = d,
                                                .owner = record->owner,
                                                .attempt = record->attempt,
                                                .commit_ts = record->state == RECORD_COMMITTED ? record->commit_ts : 0,
-                                               .flags = is_large ? TXN_FLAG_BULK : 0,
+                                               .flags = flags,
                                                .has_decision = record->is_decision,
                                                .decider = here},
                                 .id = id,

@@ -1,7 +1,7 @@
-/* retake.h - lets long work, such as a load or an index build, outlast a failover.
+/* retake.h - lets long work, such as a load or an index build, outlast the loss of its locks.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a failover loses the locks of a partition, and a transaction that has lost a lock does not commit. That is needed if
+ * Purpose:   a silent node may lose its locks, and a transaction that has lost a lock does not commit. That is needed if
  *            the lock guards other keys, as a client's may. A lock that protects only what it covers can be taken again instead.
  * Threading: the session's fiber. Nothing here blocks. */
 #ifndef CAIRN_DATA_TXN_RETAKE_H

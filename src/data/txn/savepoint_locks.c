@@ -3,15 +3,15 @@
  *
  * Why a lost or late UNLOCK does no harm. The commit has every lock confirmed that it relies on, and the released ones are not among
  * those. A lost request leaves locks that nobody needs. A late one names the savepoint that was the newest when it was sent, and
- * a leader ignores it once it has granted a lock under a later one. If it does take away a lock that was asked for again, the
- * commit fails as after a failover. */
+ * a leader ignores it once any request has named a later one. So it can't take away a lock that was asked for again. */
 #include "data/txn/savepoint_locks.h"
 
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/reclaim.h"
 
-#define UNLOCK_NS (2 * NS_PER_S) /* for a leader's answer: its locks end by themselves after so long a silence */
+#define UNLOCK_NS (2 * NS_PER_S) /* for a leader's answer: rivals may take the locks after so long a silence */
 
 struct lock_mark txn_mark_locks(struct data_session *s)
 {
@@ -51,6 +51,7 @@ static void forget_locks(struct txn *t, const struct lock_mark *mark)
     ASSERT(t->attempt == 0 && mark->savepoint <= t->savepoint);
     if (t->writes != NULL) write_set_void_checks(t->writes, mark->savepoint, t->savepoint);
     forget_range_checks(t, mark->range_check_count);
+    reclaim_forget_since(t, mark->savepoint);
     range_locks_truncate(&t->range_locks, mark->range_lock_count);
     t->retake.prompt_keys.n = MIN(t->retake.prompt_keys.n, mark->prompt_key_bytes);
     t->retake.next_key_at = 0;

@@ -9,6 +9,7 @@
 #include "data/txn/late_options.h"
 #include "data/txn/new_keys.h"
 #include "data/txn/patch_bases.h"
+#include "data/txn/reclaim.h"
 #include "data/txn/retry.h"
 #include "data/txn/rounds.h"
 #include "data/txn/writers.h"
@@ -34,6 +35,7 @@ void txn_begin(struct data_session *s, struct txn_options options)
     t->began_ns = env_now_ns(d->env);
     t->snapshot = options.as_of;
     t->waiter.node_id = gate_self(d->gate);
+    t->client = s->client;
     list_init(&t->cursors);
     list_init(&t->parked);
     d->shard->stats.open++;
@@ -494,6 +496,7 @@ void txn_end(struct data_session *s)
     }
     restore_read_guards(t);
     range_locks_deinit(&t->range_locks);
+    reclaim_free(t);
     buf_deinit(&t->retake.prompt_keys);
     buf_deinit(&t->lenders);
     buf_deinit(&t->awaited);

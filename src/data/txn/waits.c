@@ -2,10 +2,35 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * In a cycle of waiters, the member with the highest id gets its own probe back. That probe may be left from before a
- * queue changed its order, so the waiter sends a new one, and aborts if that comes back too. */
+ * queue changed its order, so the waiter sends a new one, and aborts if that comes back too.
+ *
+ * A client may have several transactions, as a SQL session has one for each advisory lock. While one of these *siblings* waits, the
+ * others pass its probes to whoever waits for them. */
 #include "data/txn/waits.h"
 
 #include "data/data_internal.h"
+#include "data/txn/deadlock.h"
+
+void data_share_client(struct data_session *s, struct data_session *first)
+{
+    ASSERT(s->txn == NULL && s != first);
+    s->client = first->client = first;
+    if (first->txn != NULL) first->txn->client = first;
+}
+
+void waits_tell_siblings(const struct txn *t)
+{
+    const struct list *beating = &t->data->shard->beating;
+    struct txn_probes probes = t->waiter.probes;
+    if (t->client == NULL || !gate_has_feature(t->data->gate, FEATURE_SESSION_PROBES)) return;
+    if (t->waiter.wait != 0) txn_probes_add(&probes, (struct txn_probe){t->owner, t->waiter.wait});
+    for (struct link *k = list_first(beating); k != NULL; k = list_next(beating, k)) {
+        struct txn *sibling = CONTAINER_OF(k, struct txn, in_beating);
+        if (sibling == t || sibling->client != t->client) continue;
+        sibling->waiter.probes = probes;
+        heartbeat_send(sibling);
+    }
+}
 
 struct data_waits data_waits_of(const struct data_session *s)
 {

@@ -64,6 +64,7 @@ enum txn_opcode {
     TXN_OP_LOCK_FREE,                   /* txn_free_locks.h */
     TXN_OP_CLONE,                       /* txn_clone.h */
     TXN_OP_UNLOCK = OPCODE_TXN + 0x48,  /* with FEATURE_RELEASED_LOCKS */
+    TXN_OP_RECLAIM,                     /* txn_reclaim.h */
     TXN_OP_READ_AT = OPCODE_TXN + 0x50, /* txn_read_at.h */
     TXN_OP_AWAIT = OPCODE_TXN + 0x58,   /* txn_await.h */
 };
@@ -307,8 +308,8 @@ bool txn_probes_get(struct reader *in, struct txn_probes *out);
 /* What a transaction tells the leaders of its locks about itself. */
 struct txn_waiter {
     uint64_t node_id;
-    uint64_t wait; /* numbers its waits; 0: it is not waiting */
-    struct txn_probes probes;
+    uint64_t wait;            /* numbers its waits; 0: it is not waiting */
+    struct txn_probes probes; /* if it is not waiting: those of another transaction of its client, which is */
 };
 void txn_waiter_put(const struct txn_waiter *w, struct buf *out);
 bool txn_waiter_get(struct reader *in, struct txn_waiter *out);

@@ -680,11 +680,12 @@ static bool apply_entry(struct replica *r, const struct entry *e)
         r->hi = kept_point(&r->first_hi);
         host_takes_slots(r);
     }
+    txn_leader_note_applying(r, e->index);
     switch (e->kind) {
     case ENTRY_NOOP:
         if (e->size != 0) txn_leader_term_begins(r, e->term);
         break;
-    case ENTRY_LOCKS: txn_leader_apply_locks(r, entry_data(e)); break;
+    case ENTRY_LOCKS: txn_leader_apply_locks(r, e); break;
     case ENTRY_WATCH: recent_writes_apply(r, entry_data(e), e->ts); break;
     case ENTRY_CONF: apply_config(r, e); break;
     case ENTRY_OPS:

@@ -826,6 +826,7 @@ void host_deliver(struct host *h, const struct mesh_frame *f)
     case MESH_REQUEST: request_on_frame(h, f); break;
     case MESH_HOW_FAR: near_on_question(h, f); break;
     case MESH_SO_FAR: near_on_answer(h, f); break;
+    case MESH_ROLL_CALL_REPLY: txn_leader_on_roll_call_reply(h, f); break;
     default: break;
     }
 }

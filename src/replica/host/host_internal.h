@@ -491,6 +491,9 @@ struct host {
     size_t written_bytes;    /* of all lists of written_keys.h */
     struct map watched;      /* the address of a replica → its watches */
     struct host_stats stats; /* its leaders, keys, expires and damaged are kept up to date by host_share */
+
+    struct map rosters; /* the address of an ordered table's replica → its roster (txn/grace.c) */
+    size_t packed_lock_bytes, grant_history_bytes; /* of all its leaders */
 };
 
 uint64_t host_now(struct host *h);

@@ -39,14 +39,15 @@ static bool try_lock(const struct free_locks_request *request, const struct free
     return lock_acquire(request->table, request->owner, &lock, NULL);
 }
 
-bool free_locks_answer(const struct free_locks_request *request, struct buf *out)
+enum status free_locks_answer(const struct free_locks_request *request, struct buf *out)
 {
     struct replica *r = request->replica;
     struct reader in = request->body;
     struct free_locks ask;
     struct buf read = {0}, indexes = {0}, row = {0};
     uint64_t examined = 0, granted = 0;
-    if (!free_locks_get(&in, &ask)) return false;
+    bool meets_lapsed = false;
+    if (!free_locks_get(&in, &ask)) return ST_INVALID;
     request->owner->waiter = (struct txn_waiter){.node_id = ask.node_id};
     lock_stop_waiting(request->table, request->owner);
     txn_header_put(&request->header, &read);
@@ -60,7 +61,10 @@ bool free_locks_answer(const struct free_locks_request *request, struct buf *out
         struct point at;
         place_of(r->by, key, &at);
         if (in.failed || !point_in(&at, &r->lo, replica_serves_to(r))) break;
-        if (!try_lock(request, &ask, key, &row)) continue;
+        bool is_granted = try_lock(request, &ask, key, &row);
+        meets_lapsed = request->table->lapsed_blocker != 0;
+        if (meets_lapsed) break;
+        if (!is_granted) continue;
         buf_put_varint(&indexes, examined);
         buf_put_lp(&read, key);
         granted++;
@@ -74,5 +78,5 @@ bool free_locks_answer(const struct free_locks_request *request, struct buf *out
     buf_deinit(&read);
     buf_deinit(&indexes);
     buf_deinit(&row);
-    return examined != 0;
+    return examined != 0 ? ST_OK : meets_lapsed ? ST_LOCKED : ST_INVALID;
 }

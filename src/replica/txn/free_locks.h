@@ -17,7 +17,8 @@ struct free_locks_request {
     struct reader body; /* after the header */
 };
 
-/* Appends the op's result. False: the op is malformed. */
-bool free_locks_answer(const struct free_locks_request *request, struct buf *out);
+/* Appends the op's result. It stops before a key whose holder has lapsed; ST_LOCKED if that is the first. ST_INVALID: the op is
+ * malformed. */
+enum status free_locks_answer(const struct free_locks_request *request, struct buf *out);
 
 #endif

@@ -2,23 +2,28 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The leader logs its locks right before the change. Every replica keeps that entry's data in memory, and passes it on to the
- * child of a split or the survivor of a merge. The next leader takes the locks, with new leases, before it grants any.
+ * child of a split or the survivor of a merge. The next leader takes the locks, with new leases, before it grants any. What
+ * the entry leaves out, such as most locks of a large transaction, its coordinator reclaims (grace.c).
  *
  * ENTRY_LOCKS, for each transaction: owner, node_id and pinned timestamp as varints, then lp: txn_lock_info to the end. One with
- * LOCK_NONE says since when the owner has had more locks than are kept. The owner 0 has no locks; with the node_id 1
+ * LOCK_NONE says since when the owner has had locks that are not listed. The owner 0 has no locks; with the node_id 1
  * it is COMPLETE_LIST. With COMMITTED_RANGE, from FEATURE_TABLE_LOCKS on, it is one of committed_ranges.h: the timestamp is the
- * commit's, and the rest is lp: lo, lp: hi. With LONG_LEASE, the third number is an earlier owner that has one (txn_lease.h). */
+ * commit's, and the rest is lp: lo, lp: hi. With LONG_LEASE, the third number is an earlier owner that has one (txn_lease.h).
+ * With ROSTER it is the entry's only record, and has the owners of roster.h in place of locks. */
 #include "base/buf_array.h"
 #include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "model/op_table.h"
 #include "replica/txn/txn_leader_internal.h"
 
-#define HANDED_FOR_NS    (10 * NS_PER_S) /* locks that were handed over earlier belong to a change that did not happen */
-#define COMPLETE_LIST    BYTES_LIT("\0\1\0\0") /* an ENTRY_LOCKS begins with this if it has all advisory locks */
-#define HANDED_BYTES_MAX (8u << 20)
-#define COMMITTED_RANGE  2u /* in place of a node_id */
-#define LONG_LEASE       3u /* likewise */
+#define HANDED_FOR_NS     (10 * NS_PER_S) /* locks that were handed over earlier belong to a change that did not happen */
+#define COMPLETE_LIST     BYTES_LIT("\0\1\0\0") /* an ENTRY_LOCKS begins with this if it has all advisory locks */
+#define HANDED_BYTES_MAX  (8u << 20)
+#define COMMITTED_RANGE   2u      /* in place of a node_id */
+#define LONG_LEASE        3u      /* likewise */
+#define ROSTER            4u      /* likewise */
+#define PACKED_LISTED_MAX 100000u /* of one owner, where nobody reclaims the rest */
+#define PACKED_LISTED_FEW 256u    /* elsewhere */
 
 static void put_granted(void *out, struct txn_lock_info *info)
 {
@@ -34,6 +39,17 @@ static void put_long_lease(uint64_t owner, struct buf *out)
     buf_put_lp(out, BYTES_LIT(""));
 }
 
+static void put_locks_of(const struct txn_leader *l, const struct holder *h, struct buf *out)
+{
+    bool is_reclaimed = h->will_reclaim && locks_are_reclaimed(l->replica);
+    bool is_whole = lock_owner_each_grant(&h->locks, is_reclaimed ? PACKED_LISTED_FEW : PACKED_LISTED_MAX, put_granted,
+                                          out);
+    hlc_t unlisted_since = is_whole || is_reclaimed ? 0 : h->locks.complete_from;
+    if (l->locks.unlisted.owner == h->locks.id && l->locks.unlisted.contested == NULL)
+        unlisted_since = l->locks.unlisted.since;
+    if (unlisted_since != 0) txn_lock_info_put(&(struct txn_lock_info){.held_since = unlisted_since}, out);
+}
+
 /* False: some did not fit. */
 static bool encode_locks(struct txn_leader *l, struct buf *out)
 {
@@ -41,12 +57,10 @@ static bool encode_locks(struct txn_leader *l, struct buf *out)
     struct buf locks = {0};
     for (struct link *k = list_first(&l->locks.owners); k != NULL; k = list_next(&l->locks.owners, k)) {
         struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
-        if (owner->id == 0) continue;
+        if (owner->id == 0 || owner->is_lapsed) continue;
         hlc_t pinned = CONTAINER_OF(owner, struct holder, locks)->pinned;
         buf_clear(&locks);
-        lock_owner_each_grant(owner, put_granted, &locks);
-        if (link_linked(&owner->in_full) && owner->contested.count == 0)
-            txn_lock_info_put(&(struct txn_lock_info){.held_since = owner->full_since}, &locks);
+        put_locks_of(l, CONTAINER_OF(owner, struct holder, locks), &locks);
         complete = complete && out->n + locks.n <= HANDED_BYTES_MAX;
         if ((locks.n == 0 && pinned == 0) || out->n + locks.n > HANDED_BYTES_MAX) continue;
         CONTAINER_OF(owner, struct holder, locks)->handed = true;
@@ -87,6 +101,16 @@ static void take_committed_range(struct replica *r, const struct point *lo, hlc_
         committed_ranges_add(&leader_needed(r)->committed, range.key, range.range_hi, commit_ts, host_now(r->host));
 }
 
+static void take_lock(struct txn_leader *l, struct holder *h, const struct point *lo, const struct txn_lock_info *info)
+{
+    struct lock_request part = {.key = info->key, .range_hi = info->range_hi};
+    if (!(info->is_range ? clip_range(lo, &l->replica->hi, &part) : serves_key(l->replica, info->key))) return;
+    enum lock_mode mode = info->is_range ? LOCK_EXCLUSIVE : MIN(info->mode, LOCK_EXCLUSIVE);
+    struct packed_lock lock = packed_lock_of(part.key, mode, info->held_since, info->savepoint);
+    if (info->is_range) lock.last = part.range_hi;
+    lock_restore(&l->locks, &h->locks, &lock, info->is_range);
+}
+
 static void take_locks_of_one(struct replica *r, const struct point *lo, bool complete, struct reader *in)
 {
     uint64_t owner = reader_varint(in), node_id = reader_varint(in);
@@ -101,18 +125,11 @@ static void take_locks_of_one(struct replica *r, const struct point *lo, bool co
     struct holder *h = holder_heard(l, owner);
     if (complete) extend_for_advisory(l, h);
     h->locks.waiter.node_id = node_id;
+    h->will_reclaim = false;
     if (pinned != 0) h->pinned = pinned;
     while (txn_lock_info_get(&locks, &info)) {
-        struct lock_request request = {.key = info.key,
-                                       .range_hi = info.range_hi,
-                                       .is_range = info.is_range,
-                                       .mode = info.is_range ? LOCK_EXCLUSIVE : info.mode,
-                                       .now = info.held_since,
-                                       .savepoint = info.savepoint};
-        if (info.mode == LOCK_NONE) {
-            if (point_equal(lo, &r->lo)) lock_owner_full_since(&l->locks, &h->locks, info.held_since);
-        } else if (info.is_range ? clip_range(lo, &r->hi, &request) : serves_key(r, info.key))
-            lock_acquire(&l->locks, &h->locks, &request, NULL);
+        if (info.mode != LOCK_NONE) take_lock(l, h, lo, &info);
+        else if (point_equal(lo, &r->lo)) lock_table_vouch_for(&l->locks, owner, info.held_since);
     }
 }
 
@@ -164,6 +181,19 @@ bool propose_locks(struct txn_leader *l, bool may_be_last)
     return done;
 }
 
+bool propose_roster(struct txn_leader *l, struct bytes owners)
+{
+    struct buf data = {0};
+    buf_put_varint(&data, 0);
+    buf_put_varint(&data, ROSTER);
+    buf_put_varint(&data, 0);
+    buf_put_lp(&data, owners);
+    bool done = split_propose(l->replica, ENTRY_LOCKS, &data);
+    if (done) l->handed_outdated = false; /* it withdraws the last hand-over too */
+    buf_deinit(&data);
+    return done;
+}
+
 bool txn_leader_hand_over(struct replica *r)
 {
     struct txn_leader *l = leader_of(r);
@@ -186,7 +216,7 @@ bool txn_leader_hand_over(struct replica *r)
     return false;
 }
 
-void txn_leader_apply_locks(struct replica *r, struct bytes data)
+static void keep_handed_locks(struct replica *r, struct bytes data)
 {
     if (data.n == 0) return;
     forget_handed_locks(r);
@@ -194,17 +224,35 @@ void txn_leader_apply_locks(struct replica *r, struct bytes data)
     r->queues->handed_ns = host_now(r->host);
 }
 
+void txn_leader_apply_locks(struct replica *r, const struct entry *e)
+{
+    struct reader in = reader_of(entry_data(e));
+    uint64_t owner = reader_varint(&in), kind = reader_varint(&in);
+    if (owner != 0 || kind != ROSTER) {
+        keep_handed_locks(r, entry_data(e));
+        return;
+    }
+    reader_varint(&in);
+    forget_handed_locks(r);
+    grace_apply_roster(r, e->term, e->ts, reader_lp(&in));
+}
+
 void txn_leader_term_begins(struct replica *r, uint64_t term)
 {
     if (r->into != 0) return; /* they are for the neighbour */
     if (r->queues != NULL) r->queues->advisory_after_ns = r->queues->advisory_after_index = 0;
     if (r->led_term == term) take_locks(r, &r->lo, handed_locks(r));
-    if (term == 1 && r->lo.n == 0 && r->queues != NULL)
-        r->queues->advisory_after_ns = 0; /* nobody has served these keys before */
+    bool is_first = term == 1 && r->lo.n == 0; /* nobody has served these keys before */
+    if (is_first && r->queues != NULL) r->queues->advisory_after_ns = 0;
+    if (is_first) grace_skip(r, term);
     forget_handed_locks(r);
 }
 
-void txn_leader_skipped_entries(struct replica *r) { forget_handed_locks(r); }
+void txn_leader_skipped_entries(struct replica *r)
+{
+    forget_handed_locks(r);
+    txn_leader_forget_roster(r);
+}
 
 static bool stays_with_parent(const void *child, struct bytes key)
 {
@@ -218,7 +266,8 @@ void txn_leader_split(struct replica *parent, struct replica *child)
 {
     struct txn_leader *l = leader_of(parent);
     if (l != NULL) lock_table_cut(&l->locks, point_unit(&child->lo), stays_with_parent, child);
-    txn_leader_apply_locks(child, handed_locks(parent));
+    grace_split(parent, child);
+    keep_handed_locks(child, handed_locks(parent));
     forget_handed_locks(parent);
     if (parent->queues != NULL) parent->queues->advisory_after_index = 0;
 }
@@ -226,11 +275,13 @@ void txn_leader_split(struct replica *parent, struct replica *child)
 void txn_leader_merged(struct replica *left, struct replica *right)
 {
     if (leader_of(left) != NULL) lock_table_stop_vouching(&leader_of(left)->locks);
+    grace_merged(left, right);
     if (right == NULL) outwait_advisory_holders(left);
     if (right == NULL) return;
     /* A commit that was routed by a wrong map may have claimed keys of the neighbour here. */
     if (leader_of(left) != NULL)
         lock_table_cut(&leader_of(left)->locks, point_unit(&right->lo), stays_with_parent, right);
-    if (left->led_term != 0) take_locks(left, &right->lo, handed_locks(right));
+    /* After a MERGE of an earlier term, that term's leader may have given the locks to others. */
+    if (left->led_term != 0 && left->applied_term == left->led_term) take_locks(left, &right->lo, handed_locks(right));
     forget_handed_locks(right);
 }

@@ -2,9 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "replica/txn/lock_table.h"
 
-#include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "replica/txn/grant_history.h"
 
 struct lock {
     struct list claims; /* in the order of arrival; a range has one */
@@ -23,6 +23,7 @@ struct lock_claim {
     uint64_t granted_under[LOCK_MODES]; /* for each mode up to `held`: the savepoint under which it got that strong */
     uint64_t last_savepoint;            /* none of those is later. The owner's claims are in this order */
     bool temporary;
+    bool is_also_packed; /* the owner has a weaker lock on the key, or a span around it */
 };
 
 static bool ends_after(const struct lock *lock, struct bytes key)
@@ -47,7 +48,7 @@ static bool holds_within(const struct lock_owner *owner, const struct lock *rang
         const struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
         if (claim->held != LOCK_NONE && overlap(claim->lock, range)) return true;
     }
-    return false;
+    return packed_locks_touch(&owner->packed, range->key, range->range_hi);
 }
 
 static struct lock_claim *last_claim(const struct lock_owner *owner)
@@ -73,8 +74,7 @@ static bool add_blocker(struct blockers *b, const struct lock_owner *owner)
 {
     if (b->first == NULL) b->first = owner;
     if (b->probes == NULL) return true;
-    if (owner->id == 0 || owner->waiter.wait == 0) return false;
-    txn_probes_add(b->probes, (struct txn_probe){owner->id, owner->waiter.wait});
+    if (owner->waiter.wait != 0) txn_probes_add(b->probes, (struct txn_probe){owner->id, owner->waiter.wait});
     for (uint32_t i = 0; i < owner->waiter.probes.count; i++) txn_probes_add(b->probes, owner->waiter.probes.at[i]);
     return false;
 }
@@ -98,7 +98,7 @@ static bool find_in_ranges(const struct lock_table *t, const struct lock_claim *
  * range holds up stops nobody, as those who may pass that range are the ones that it waits for. */
 static bool find_in_queue(const struct lock_table *t, const struct lock_claim *claim, struct blockers *b)
 {
-    bool earlier = claim->held == LOCK_NONE;
+    bool earlier = claim->held == LOCK_NONE && !claim->is_also_packed;
     for (struct link *k = list_first(&claim->lock->claims); k != NULL; k = list_next(&claim->lock->claims, k)) {
         const struct lock_claim *other = CONTAINER_OF(k, struct lock_claim, in_lock);
         if (other == claim) {
@@ -113,10 +113,22 @@ static bool find_in_queue(const struct lock_table *t, const struct lock_claim *c
     return false;
 }
 
+static bool find_in_packed(const struct lock_table *t, const struct lock_claim *claim, struct blockers *b)
+{
+    for (struct link *k = list_first(&t->packing); k != NULL; k = list_next(&t->packing, k)) {
+        const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_packing);
+        bool in_the_way = owner != claim->owner &&
+                          lock_modes_conflict(packed_locks_find(&owner->packed, claim->lock->key).mode, claim->wanted);
+        if (in_the_way && add_blocker(b, owner)) return true;
+    }
+    return false;
+}
+
 static struct blockers find_blockers(const struct lock_table *t, const struct lock_claim *claim,
                                      struct txn_probes *out_probes)
 {
     struct blockers b = {.probes = out_probes};
+    if (!claim->lock->is_range && find_in_packed(t, claim, &b)) return b;
     if (find_in_queue(t, claim, &b) || find_in_ranges(t, claim, &b) || !claim->lock->is_range) return b;
     for (struct link *k = list_first(&t->owners); k != NULL; k = list_next(&t->owners, k)) {
         const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
@@ -154,7 +166,7 @@ static void wake_queue(struct lock_table *t, const struct lock *lock)
     }
 }
 
-static void wake_everybody(struct lock_table *t)
+void lock_table_wake_all(struct lock_table *t)
 {
     for (struct link *k = list_first(&t->owners); k != NULL; k = list_next(&t->owners, k))
         wake(t, CONTAINER_OF(k, struct lock_owner, in_table));
@@ -236,7 +248,7 @@ static void drop_claim(struct lock_table *t, struct lock_claim *claim, bool othe
     }
     if (lock->is_range) link_remove(&lock->in_ranges);
     else bytes_map_remove(&t->keys, lock->key);
-    if (lock->is_range && others_waited) wake_everybody(t);
+    if (lock->is_range && others_waited) lock_table_wake_all(t);
     mem_free(lock);
 }
 
@@ -254,53 +266,39 @@ void lock_stop_waiting(struct lock_table *t, struct lock_owner *owner)
     if (owner->waiting != NULL) settle_claim(t, owner->waiting, true);
 }
 
-/* ---- owners with more locks than are kept ---- */
+/* ---- packing ---- */
 
-#define MODE_BITS \
-    7u /* of an entry of `contested`. They replace the lowest bits of the time, which is thereby rounded up */
-
-void lock_owner_full_since(struct lock_table *t, struct lock_owner *owner, hlc_t since)
+static struct packed_lock packed_claim(const struct lock_claim *claim)
 {
-    if (owner->full_since != 0) return;
-    owner->full_since = MAX(since, 1);
-    list_push_back(&t->full, &owner->in_full);
+    struct packed_lock lock = {.key = claim->lock->key, .mode = claim->held, .since = claim->held_since};
+    memcpy(lock.granted_under, claim->granted_under, sizeof lock.granted_under);
+    return lock;
 }
 
-static void stop_vouching(struct lock_owner *owner)
+static void add_packed(struct lock_table *t, struct lock_owner *owner, const struct packed_lock *lock)
 {
-    if (link_linked(&owner->in_full)) link_remove(&owner->in_full);
-    map_deinit(&owner->contested);
+    ASSERT(owner->id != 0);
+    if (!link_linked(&owner->in_packing)) list_push_back(&t->packing, &owner->in_packing);
+    packed_locks_add(&owner->packed, lock);
 }
 
-void lock_table_stop_vouching(struct lock_table *t)
+/* Those that wait for a packed lock stay in its queue, and are woken when its owner releases any. */
+static void pack_if_due(struct lock_table *t, struct lock_owner *owner)
 {
-    for (struct link *k; (k = list_first(&t->full)) != NULL;)
-        stop_vouching(CONTAINER_OF(k, struct lock_owner, in_full));
-}
-
-static void note_grant(struct lock_table *t, const struct lock_owner *owner, const struct lock_request *request)
-{
-    struct link *next;
-    for (struct link *k = list_first(&t->full); k != NULL; k = next) {
-        struct lock_owner *full = CONTAINER_OF(k, struct lock_owner, in_full);
-        next = list_next(&t->full, k);
-        if (full == owner) continue;
-        if (request->is_range || full->contested.count == LOCKS_PER_OWNER_MAX) {
-            stop_vouching(full);
+    if (owner->id == 0 || owner->claim_count <= t->claims_max + owner->unpackable_count) return;
+    struct link *k = list_first(&owner->claims);
+    owner->unpackable_count = 0;
+    for (size_t left = owner->claim_count - t->claims_max / 2; left != 0; left--) {
+        struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
+        k = list_next(&owner->claims, k);
+        if (claim->temporary || claim->lock->is_range || claim == owner->waiting) {
+            owner->unpackable_count++;
             continue;
         }
-        uintptr_t earlier = (uintptr_t)map_get(&full->contested, hash64(request->key, t->keys.seed));
-        uintptr_t entry = (request->now & ~(hlc_t)MODE_BITS) | MAX(earlier & MODE_BITS, (uintptr_t)request->mode);
-        map_set(&full->contested, hash64(request->key, t->keys.seed),
-                (void *)entry); /* NOLINT(performance-no-int-to-ptr) */
+        struct packed_lock lock = packed_claim(claim);
+        if (left != 1 || !MUTATION("lock_lost_in_spill")) add_packed(t, owner, &lock);
+        drop_claim(t, claim, false);
     }
-}
-
-static bool was_uncontested(const struct lock_owner *owner, uint64_t hash, enum lock_mode mode, hlc_t since)
-{
-    if (!link_linked(&owner->in_full) || owner->full_since > since) return false;
-    uintptr_t entry = (uintptr_t)map_get(&owner->contested, hash);
-    return (entry | MODE_BITS) < since || !lock_modes_conflict((enum lock_mode)(entry & MODE_BITS), mode);
 }
 
 /* ---- granting and confirming ---- */
@@ -326,14 +324,23 @@ bool lock_held_since(const struct lock_table *t, const struct lock_owner *owner,
                      hlc_t since)
 {
     if (lock->is_range) return range_held_since(t, owner, lock->key, lock->range_hi, since);
-    uint64_t hash = hash64(lock->key, t->keys.seed);
+    if (t->unlisted.owner == owner->id && t->unlisted.since <= since &&
+        (t->unlisted.contested == NULL || !grant_history_conflicts(t->unlisted.contested, owner->id, lock)))
+        return true;
+    struct packed_hold hold = packed_locks_find(&owner->packed, lock->key);
+    /* A span would also cover a lock that was lost before the span was made. */
+    if (hold.is_in_span) hold.since = owner->complete_from;
+    if (hold.is_in_span && (hold.since == 0 || hold.since > since)) hold.mode = LOCK_NONE;
     const struct lock *found = bytes_map_get(&t->keys, lock->key);
     for (struct link *k = found != NULL ? list_first(&found->claims) : NULL; k != NULL;
          k = list_next(&found->claims, k)) {
         const struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_lock);
-        if (claim->owner == owner && claim->held >= lock->mode && claim->held_since <= since) return true;
+        if (claim->owner != owner || claim->held == LOCK_NONE) continue;
+        hold.since = hold.mode != LOCK_NONE ? MIN(hold.since, claim->held_since) : claim->held_since;
+        hold.mode = MAX(hold.mode, claim->held);
+        break;
     }
-    return was_uncontested(owner, hash, lock->mode, since);
+    return hold.mode >= lock->mode && hold.since <= since;
 }
 
 static void strengthen(struct lock_claim *claim, enum lock_mode mode, uint64_t savepoint)
@@ -346,41 +353,78 @@ static void strengthen(struct lock_claim *claim, enum lock_mode mode, uint64_t s
     list_push_back(&claim->owner->claims, &claim->in_owner);
 }
 
-bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request,
-                  struct txn_probes *out_probes)
+static bool acquire_by_claim(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request,
+                             struct packed_hold packed, struct txn_probes *out_probes)
 {
-    ASSERT(request->mode != LOCK_NONE && (!request->is_range || request->mode == LOCK_EXCLUSIVE));
-    bool is_full = owner->claim_count >= LOCKS_PER_OWNER_MAX, keeps = request->keeping == LOCK_KEEP && owner->id != 0;
-    if ((is_full || request->keeping == LOCK_TEST) && !request->is_range && list_empty(&t->ranges) &&
-        bytes_map_get(&t->keys, request->key) == NULL) { /* a claim would be granted, and dropped at once */
-        if (keeps) note_grant(t, owner, request);
-        if (keeps) lock_owner_full_since(t, owner, request->now);
-        return true;
-    }
     struct lock_claim *claim = find_claim(t, owner, request);
     bool was_queued = owner->waiting == claim;
     bool granted = claim->held >= request->mode;
+    claim->is_also_packed = packed.mode != LOCK_NONE;
     if (!granted) {
         claim->wanted = request->mode;
-        granted = find_blockers(t, claim, out_probes).first == NULL;
+        const struct lock_owner *blocker = find_blockers(t, claim, out_probes).first;
+        granted = blocker == NULL;
+        if (!granted && blocker->is_lapsed) t->lapsed_blocker = blocker->id;
     }
     if (!granted && request->wait) {
         if (!was_queued) lock_stop_waiting(t, owner);
         owner->waiting = claim;
         return false;
     }
-    bool has_room = claim->held != LOCK_NONE || request->is_range || owner->claim_count <= LOCKS_PER_OWNER_MAX;
-    if (granted && keeps) {
-        note_grant(t, owner, request);
-        if (!has_room) lock_owner_full_since(t, owner, request->now);
-    }
-    if (granted && has_room && request->keeping != LOCK_TEST) {
+    if (granted && request->keeping != LOCK_TEST) {
         if (claim->held == LOCK_NONE) claim->held_since = request->now;
         strengthen(claim, request->mode, request->savepoint);
         claim->temporary = claim->temporary && request->keeping == LOCK_TEMPORARY;
     }
     settle_claim(t, claim, was_queued);
     return granted;
+}
+
+/* A test of a key that nobody has would make a claim, and drop it at once. */
+static bool needs_no_claim(const struct lock_table *t, const struct lock_request *request, struct packed_hold packed)
+{
+    if (packed.mode >= request->mode && !packed.is_in_span) return true;
+    return request->keeping == LOCK_TEST && !request->is_range && list_empty(&t->ranges) && list_empty(&t->packing) &&
+           bytes_map_get(&t->keys, request->key) == NULL;
+}
+
+bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request,
+                  struct txn_probes *out_probes)
+{
+    ASSERT(request->mode != LOCK_NONE && (!request->is_range || request->mode == LOCK_EXCLUSIVE));
+    struct packed_hold packed = {0};
+    if (!request->is_range) packed = packed_locks_find(&owner->packed, request->key);
+    t->lapsed_blocker = 0;
+    owner->newest_savepoint = MAX(owner->newest_savepoint, request->savepoint);
+    if (!needs_no_claim(t, request, packed) && !acquire_by_claim(t, owner, request, packed, out_probes)) return false;
+    if (t->history != NULL) grant_history_add(t->history, owner->id, request);
+    if (request->keeping != LOCK_KEEP || owner->id == 0) return true;
+    if (owner->complete_from == 0) owner->complete_from = MAX(request->now, 1);
+    if (t->unlisted.owner != 0 && t->unlisted.owner != owner->id) {
+        if (t->unlisted.contested == NULL) t->unlisted.contested = grant_history_new(t->history_budget, t->keys.seed);
+        grant_history_add(t->unlisted.contested, owner->id, request);
+    }
+    pack_if_due(t, owner);
+    return true;
+}
+
+void lock_restore(struct lock_table *t, struct lock_owner *owner, const struct packed_lock *lock, bool is_range)
+{
+    ASSERT(owner->id != 0 && lock->mode != LOCK_NONE);
+    owner->newest_savepoint = MAX(owner->newest_savepoint, lock->granted_under[lock->mode]);
+    wake(t, owner);
+    if (!is_range && packed_lock_is_span(lock)) {
+        add_packed(t, owner, lock);
+        return;
+    }
+    struct lock_claim *claim = find_claim(t, owner, &(struct lock_request){lock->key, lock->last, is_range});
+    claim->held_since = claim->held != LOCK_NONE ? MIN(claim->held_since, lock->since) : lock->since;
+    claim->temporary = false;
+    for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= lock->mode; mode++) {
+        strengthen(claim, mode, lock->granted_under[mode]);
+        claim->granted_under[mode] = MIN(claim->granted_under[mode], lock->granted_under[mode]);
+    }
+    pack_if_due(t, owner);
 }
 
 static void release(struct lock_table *t, struct lock_owner *owner, bool temporary_only)
@@ -394,14 +438,23 @@ static void release(struct lock_table *t, struct lock_owner *owner, bool tempora
     wake_ranges(t);
 }
 
+bool lock_key_is_claimed(const struct lock_table *t, struct bytes key)
+{
+    for (struct link *k = list_first(&t->packing); k != NULL; k = list_next(&t->packing, k))
+        if (packed_locks_find(&CONTAINER_OF(k, struct lock_owner, in_packing)->packed, key).mode != LOCK_NONE)
+            return true;
+    return bytes_map_get(&t->keys, key) != NULL;
+}
+
 void lock_release_temporary(struct lock_table *t, struct lock_owner *owner) { release(t, owner, true); }
 
 /* It visits only the claims of those savepoints, so a loop of exception blocks costs what it locks. */
 void lock_release_since(struct lock_table *t, struct lock_owner *owner, uint64_t first, uint64_t last)
 {
     ASSERT(first != 0);
-    if (last_savepoint(owner) > last) return;
+    if (owner->newest_savepoint > last) return;
     lock_stop_waiting(t, owner);
+    if (packed_locks_release_since(&owner->packed, first)) lock_table_wake_all(t);
     for (struct link *k = owner->claims.head.prev; k != &owner->claims.head;) {
         struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
         if (claim->last_savepoint < first) break;
@@ -432,6 +485,7 @@ void lock_table_cut(struct lock_table *t, struct bytes range_end, bool (*keeps)(
     struct link *next;
     for (struct link *o = list_first(&t->owners); o != NULL; o = list_next(&t->owners, o)) {
         struct lock_owner *owner = CONTAINER_OF(o, struct lock_owner, in_table);
+        packed_locks_cut(&owner->packed, range_end, keeps, ctx);
         for (struct link *k = list_first(&owner->claims); k != NULL; k = next) {
             struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
             next = list_next(&owner->claims, k);
@@ -455,7 +509,7 @@ void lock_table_init(struct lock_table *t, uint64_t seed)
     list_init(&t->ranges);
     list_init(&t->owners);
     list_init(&t->woken);
-    list_init(&t->full);
+    list_init(&t->packing);
 }
 
 void lock_table_deinit(struct lock_table *t)
@@ -466,7 +520,7 @@ void lock_table_deinit(struct lock_table *t)
 
 void lock_owner_join(struct lock_table *t, struct lock_owner *owner, uint64_t id)
 {
-    *owner = (struct lock_owner){.id = id};
+    *owner = (struct lock_owner){.id = id, .packed.budget = t->packed_budget};
     list_init(&owner->claims);
     list_push_back(&t->owners, &owner->in_table);
 }
@@ -474,10 +528,41 @@ void lock_owner_join(struct lock_table *t, struct lock_owner *owner, uint64_t id
 void lock_owner_leave(struct lock_table *t, struct lock_owner *owner)
 {
     release(t, owner, false);
-    stop_vouching(owner);
+    if (owner->packed.count != 0) lock_table_wake_all(t);
+    packed_locks_deinit(&owner->packed);
+    if (link_linked(&owner->in_packing)) link_remove(&owner->in_packing);
+    if (t->unlisted.owner == owner->id) lock_table_vouch_for(t, 0, 0);
     link_remove(&owner->in_table);
     if (link_linked(&owner->in_woken)) link_remove(&owner->in_woken);
 }
+
+bool lock_owner_has_locks(const struct lock_owner *owner)
+{
+    bool has_empty_claim = owner->waiting != NULL && owner->waiting->held == LOCK_NONE;
+    return owner->claim_count + owner->packed.count > (has_empty_claim ? 1u : 0u);
+}
+
+bool lock_table_has_locks(const struct lock_table *t)
+{
+    return t->keys.count != 0 || !list_empty(&t->ranges) || !list_empty(&t->packing);
+}
+
+void lock_table_vouch_for(struct lock_table *t, uint64_t owner, hlc_t since)
+{
+    grant_history_free(t->unlisted.contested);
+    t->unlisted.contested = NULL;
+    t->unlisted.owner = owner;
+    t->unlisted.since = since;
+}
+
+void lock_table_stop_vouching(struct lock_table *t)
+{
+    lock_table_vouch_for(t, 0, 0);
+    for (struct link *k = list_first(&t->owners); k != NULL; k = list_next(&t->owners, k))
+        CONTAINER_OF(k, struct lock_owner, in_table)->complete_from = 0;
+}
+
+/* ---- describing ---- */
 
 static struct txn_lock_info describe(const struct lock_claim *claim, bool granted)
 {
@@ -489,6 +574,29 @@ static struct txn_lock_info describe(const struct lock_claim *claim, bool grante
                                   .owner = claim->owner->id,
                                   .held_since = claim->held_since,
                                   .node_id = claim->owner->waiter.node_id};
+}
+
+static struct txn_lock_info describe_packed(const struct lock_owner *owner, const struct packed_lock *lock)
+{
+    return (struct txn_lock_info){.key = lock->key,
+                                  .granted = true,
+                                  .mode = lock->mode,
+                                  .owner = owner->id,
+                                  .held_since = lock->since,
+                                  .node_id = owner->waiter.node_id};
+}
+
+struct description {
+    const struct lock_owner *owner;
+    bool (*each)(void *ctx, struct txn_lock_info *info);
+    void *ctx;
+};
+
+static bool pass_description(void *ctx, const struct packed_lock *lock)
+{
+    const struct description *description = ctx;
+    struct txn_lock_info info = describe_packed(description->owner, lock);
+    return description->each(description->ctx, &info);
 }
 
 void lock_owner_describe(const struct lock_table *t, const struct lock_owner *owner,
@@ -504,21 +612,47 @@ void lock_owner_describe(const struct lock_table *t, const struct lock_owner *ow
         struct txn_lock_info info = describe(CONTAINER_OF(k, struct lock_claim, in_owner), true);
         if (info.mode != LOCK_NONE && !each(ctx, &info)) return;
     }
+    packed_locks_each(&owner->packed, BYTES_LIT(""), BYTES_LIT(""), pass_description,
+                      &(struct description){owner, each, ctx});
 }
 
-void lock_owner_each_grant(const struct lock_owner *owner, void (*each)(void *ctx, struct txn_lock_info *info),
-                           void *ctx)
+struct grant_listing {
+    const struct lock_owner *owner;
+    void (*each)(void *ctx, struct txn_lock_info *info);
+    void *ctx;
+    size_t room; /* for packed locks */
+};
+
+static void list_grants(const struct grant_listing *listing, struct txn_lock_info lock, const uint64_t *granted_under)
 {
+    for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= lock.mode; mode++) {
+        if (mode != lock.mode && granted_under[mode] == granted_under[mode + 1]) continue;
+        struct txn_lock_info info = lock;
+        info.mode = mode;
+        info.savepoint = granted_under[mode];
+        listing->each(listing->ctx, &info);
+    }
+}
+
+static bool list_packed_grants(void *ctx, const struct packed_lock *lock)
+{
+    struct grant_listing *listing = ctx;
+    if (listing->room == 0 || packed_lock_is_span(lock)) return false;
+    listing->room--;
+    list_grants(listing, describe_packed(listing->owner, lock), lock->granted_under);
+    return true;
+}
+
+bool lock_owner_each_grant(const struct lock_owner *owner, size_t packed_max,
+                           void (*each)(void *ctx, struct txn_lock_info *info), void *ctx)
+{
+    struct grant_listing listing = {owner, each, ctx, packed_max};
+    bool is_whole = packed_locks_each(&owner->packed, BYTES_LIT(""), BYTES_LIT(""), list_packed_grants, &listing);
     for (struct link *k = list_first(&owner->claims); k != NULL; k = list_next(&owner->claims, k)) {
         const struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
-        for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= claim->held; mode++) {
-            if (mode != claim->held && claim->granted_under[mode] == claim->granted_under[mode + 1]) continue;
-            struct txn_lock_info info = describe(claim, true);
-            info.mode = mode;
-            info.savepoint = claim->granted_under[mode];
-            each(ctx, &info);
-        }
+        list_grants(&listing, describe(claim, true), claim->granted_under);
     }
+    return is_whole;
 }
 
 void lock_owner_each_range(const struct lock_table *t, const struct lock_owner *owner,

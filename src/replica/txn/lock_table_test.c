@@ -9,14 +9,18 @@
 
 #include "replica/txn/lock_table.h"
 
-#define OWNERS 3
+#define OWNERS     3
+#define CLAIMS_MAX 8u
 
 static struct lock_table table;
 static struct lock_owner owners[OWNERS];
+static size_t packed_bytes;
 
 static int set_up(void **state)
 {
     lock_table_init(&table, 1);
+    table.claims_max = CLAIMS_MAX;
+    table.packed_budget = table.history_budget = &packed_bytes;
     for (size_t i = 0; i < OWNERS; i++) lock_owner_join(&table, &owners[i], i + 1);
     return 0;
 }
@@ -109,25 +113,48 @@ static void test_a_lock_counts_from_its_last_grant(void **state)
     assert_false(held(0, "k", LOCK_UPDATE, 100));
 }
 
-static void test_a_lock_that_was_not_kept_counts_until_another_gets_it(void **state)
+static void test_a_lock_that_was_not_listed_counts_until_another_gets_it(void **state)
 {
-    for (uint32_t i = 0; i < LOCKS_PER_OWNER_MAX; i++) assert_true(lock_at(0, bytes_of(&i, sizeof i), 100));
-    assert_true(lock_at(0, BYTES_LIT("a"), 200));
-    assert_true(lock_at(0, BYTES_LIT("b"), 200));
-    assert_true(lock_at(1, BYTES_LIT("b"), 300));
-    assert_true(lock_at(1, BYTES_LIT("c"), 300));
+    lock_table_vouch_for(&table, owners[0].id, 200);
+    assert_true(lock_at(1, BYTES_LIT("b"), 300) && lock_at(1, BYTES_LIT("c"), 300));
     release_all(1);
     assert_true(lock_at(0, BYTES_LIT("c"), 400));
-    assert_true(held(0, "a", LOCK_UPDATE, 200));
-    assert_false(held(0, "a", LOCK_UPDATE, 50));
-    assert_false(held(0, "b", LOCK_UPDATE, 200));
-    assert_true(held(0, "c", LOCK_UPDATE, 400));
+    assert_true(held(0, "a", LOCK_UPDATE, 200) && held(0, "c", LOCK_UPDATE, 400));
+    assert_false(held(0, "a", LOCK_UPDATE, 50) || held(0, "b", LOCK_UPDATE, 200));
 }
 
 static struct lock_request range_of(const char *lo, const char *hi, hlc_t now)
 {
     return (struct lock_request){
         .key = bytes_str(lo), .range_hi = bytes_str(hi), .is_range = true, .mode = LOCK_EXCLUSIVE, .now = now};
+}
+
+static void test_a_packed_lock_acts_as_any_other(void **state)
+{
+    struct lock_request around = range_of("j", "l", 300), beside = range_of("l", "m", 300);
+    assert_true(lock_at(0, BYTES_LIT("k"), 100));
+    assert_false(lock(1, "k", LOCK_UPDATE, true));
+    for (uint32_t i = 0; i < 3 * CLAIMS_MAX; i++) assert_true(lock_at(0, bytes_of(&i, sizeof i), 200));
+    assert_in_range(owners[0].claim_count, 1, CLAIMS_MAX);
+    assert_false(lock(1, "k", LOCK_UPDATE, true) || lock_acquire(&table, &owners[2], &around, NULL));
+    assert_true(lock_acquire(&table, &owners[2], &beside, NULL));
+    assert_false(held(0, "k", LOCK_UPDATE, 99) || held(0, "k", LOCK_EXCLUSIVE, 100));
+    struct lock_request upgrade = {.key = BYTES_LIT("k"), .mode = LOCK_EXCLUSIVE, .now = 400};
+    assert_true(lock_acquire(&table, &owners[0], &upgrade, NULL));
+    assert_true(held(0, "k", LOCK_EXCLUSIVE, 100));
+    release_all(0);
+    assert_true(link_linked(&owners[1].in_woken));
+    assert_int_equal(packed_bytes, 0);
+}
+
+static void test_a_span_does_not_vouch_for_a_lock_that_was_lost(void **state)
+{
+    struct packed_lock span = packed_lock_of(BYTES_LIT("a"), LOCK_UPDATE, 100, 0);
+    span.last = BYTES_LIT("z");
+    lock_restore(&table, &owners[0], &span, false);
+    assert_false(lock(1, "k", LOCK_SHARE, false) || held(0, "k", LOCK_UPDATE, 100));
+    assert_true(lock_at(0, BYTES_LIT("k"), 200));
+    assert_false(held(0, "k", LOCK_UPDATE, 100));
 }
 
 static bool is_before_m(const void *ctx, struct bytes key) { return bytes_compare(key, BYTES_LIT("m")) < 0; }
@@ -195,7 +222,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_holder_upgrades_ahead_of_waiters, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_range_conflicts_with_the_keys_in_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lock_counts_from_its_last_grant, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_lock_that_was_not_kept_counts_until_another_gets_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_lock_that_was_not_listed_counts_until_another_gets_it, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_a_packed_lock_acts_as_any_other, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_span_does_not_vouch_for_a_lock_that_was_lost, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_locks_that_went_with_a_split_do_not_count_after_a_merge, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_rollback_takes_back_what_its_savepoints_were_granted, set_up, tear_down),

@@ -5,10 +5,10 @@
  *
  *   admit ──► WAITING ──admit──► ANSWERED ──► the answer is given in the next turn
  *     │          ▲  │
- *     │          └──┴──► a read goes on to the replica, and its ticket is freed
+ *     │          └──┴──► a read goes on to the replica. Its ticket is freed, or READING if the read grants a lock
  *     └────────────────► LOGGING: a write goes on; its locks are released when it has been applied
  *
- * No request waits longer than POLL_NS. A transaction then asks again and keeps its place in the queue; so it can be cancelled,
+ * No request waits for a lock longer than POLL_NS. A transaction then asks again and keeps its place; so it can be cancelled,
  * and carries the probes that find deadlocks. A plain write gives up its place, which ends any deadlock that it is part of.
  *
  * Why a commit can rely on locks that live in memory. Each lock remembers the partition's time at its grant, and a commit names the
@@ -26,9 +26,8 @@
  * no advisory lock for that long, unless its predecessor has handed over a list that is marked as complete. So advisory
  * locks need no log entry, and planned changes do not stall them.
  *
- * A leader keeps 100,000 locks of one transaction. Beyond that it notes which keys it grants to others, and confirms
- * the rest. If a hand-over was logged but the change did not happen, the leader withdraws that entry before anybody
- * commits with a lock that it lists.
+ * If a hand-over was logged but the change did not happen, the leader withdraws that entry before anybody commits with a
+ * lock that it lists.
  *
  * After a hand-over, waiters ask again, and so lose only their order. Heartbeats and releases go to the range of keys
  * that a partition had, so they follow a split. */
@@ -50,13 +49,15 @@
 
 #define TICK_NS        (50 * NS_PER_MS)
 #define POLL_NS        (250 * NS_PER_MS)
-#define LEASE_NS       (2 * NS_PER_S)    /* of a transaction's locks, from when it was last heard */
+#define LATE_TICK_NS   (100 * NS_PER_MS) /* a tick that is later than this shows that the leader stood still */
 #define SUSPECT_NS     (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
 #define IDLE_NS        NS_PER_S
 #define IDLE_TICK_NS   (60 * NS_PER_S) /* of a leader that only remembers committed ranges */
 #define DRAIN_NS       (300 * NS_PER_MS)
 #define DRAIN_PAUSE_NS NS_PER_S
 #define CLAIMED_ITEMS  256u /* of a piece: later ones wait for others' locks, but take none */
+#define CLAIMS_MAX     4096u
+#define CLAIMS_FEW     2u /* in the simulator */
 #define LISTED_MAX     1000u
 #define ADVISORY_NS    (TXN_ADVISORY_LEADER_MS * NS_PER_MS)
 
@@ -72,10 +73,14 @@ struct txn_leader *leader_needed(struct replica *r)
     l = queues(r)->txn = mem_zalloc(sizeof *l);
     l->replica = r;
     lock_table_init(&l->locks, env_random_u64(r->host->env));
+    l->locks.claims_max = r->host->env->simulated ? CLAIMS_FEW : CLAIMS_MAX;
+    l->locks.packed_budget = &r->host->packed_lock_bytes;
+    l->locks.history_budget = &r->host->grant_history_bytes;
     counters_init(&l->counters, r);
     list_init(&l->waiting);
     list_init(&l->answered);
     list_init(&l->logging);
+    list_init(&l->reading);
     l->used_ns = host_now(r->host);
     l->tick_ns = l->used_ns + TICK_NS;
     l->look_ns = l->used_ns + SUSPECT_NS;
@@ -83,27 +88,17 @@ struct txn_leader *leader_needed(struct replica *r)
     return l;
 }
 
-/* ---- holders ---- */
-
-struct holder *holder_heard(struct txn_leader *l, uint64_t id)
+void leader_retry_held(struct txn_leader *l)
 {
-    struct holder *h = map_get(&l->holders, id);
-    if (h == NULL) {
-        h = mem_zalloc(sizeof *h);
-        lock_owner_join(&l->locks, &h->locks, id);
-        h->since_ns = l->used_ns;
-        map_set(&l->holders, id, h);
-    }
-    h->lease_until_ns = MAX(h->lease_until_ns, l->used_ns + LEASE_NS);
-    return h;
+    l->retries_held = true;
+    host_wake(l->replica);
 }
 
-void extend_long_lease(struct txn_leader *l, uint64_t id)
+bool has_key(const struct replica *r, struct bytes key)
 {
-    struct holder *h = map_get(&l->holders, id);
-    if (h == NULL) return;
-    h->has_long_lease = true;
-    h->lease_until_ns = MAX(h->lease_until_ns, l->used_ns + TXN_LONG_LEASE_MS * NS_PER_MS);
+    struct point at;
+    place_of(r->by, key, &at);
+    return point_in(&at, &r->lo, &r->hi);
 }
 
 bool serves_key(const struct replica *r, struct bytes key)
@@ -130,18 +125,10 @@ static void wake_if_needed(struct txn_leader *l)
     if (!list_empty(&l->locks.woken) || !list_empty(&l->answered)) host_wake(l->replica);
 }
 
-static void holder_release(struct txn_leader *l, uint64_t id)
-{
-    struct holder *h = map_remove(&l->holders, id);
-    if (h == NULL) return;
-    lock_owner_leave(&l->locks, &h->locks);
-    mem_free(h);
-}
-
 static struct bytes items_of(const struct txn_ticket *t) { return txn_items_of(t->op.opcode, t->body, &(bool){false}); }
 
 /* Whether an op that is on its way through the log relies on the owner's locks. */
-static bool is_committing(const struct txn_leader *l, uint64_t id)
+bool is_committing(const struct txn_leader *l, uint64_t id)
 {
     struct txn_item item;
     for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
@@ -154,8 +141,8 @@ static bool is_committing(const struct txn_leader *l, uint64_t id)
     return false;
 }
 
-/* Ends the locks of a transaction that has not said that it is over. */
-static void holder_revoke(struct txn_leader *l, struct holder *h)
+/* Recovery by an older binary says so too, of an attempt whose coordinator may make another. */
+static void release_aborted(struct txn_leader *l, struct holder *h)
 {
     if (is_committing(l, h->locks.id)) return;
     l->handed_outdated = l->handed_outdated || h->handed;
@@ -212,8 +199,14 @@ static void ticket_wait(struct txn_ticket *t)
 {
     if (link_linked(&t->link)) return;
     t->state = TICKET_WAITING;
-    t->leader->replica->host->stats.lock_waits++;
+    t->leader->replica->host->stats.lock_waits += !t->held_back;
     list_push_back(&t->leader->waiting, &t->link);
+}
+
+static void ticket_hold_back(struct txn_ticket *t)
+{
+    t->held_back = true;
+    ticket_wait(t);
 }
 
 static void ticket_finish(struct txn_ticket *t, enum status st)
@@ -252,16 +245,17 @@ static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
     struct ending_commit commit = {l, t->op.opcode == TXN_OP_COMMIT ? answer->number : t->header.above};
     if (committed && succeeded) lock_owner_each_range(&l->locks, &h->locks, note_committed_range, &commit);
     if (committed && succeeded) holder_release(l, t->header.owner);
-    else if (ends) holder_revoke(l, h); /* recovery may have aborted an attempt whose coordinator makes another */
+    else if (ends) release_aborted(l, h);
     else if (resolved || !succeeded) lock_release_temporary(&l->locks, &h->locks);
 }
 
-static void on_logged(struct replica_request *q, enum status st, bool maybe_executed, struct bytes result)
+static void on_passed_done(struct replica_request *q, enum status st, bool maybe_executed, struct bytes result)
 {
     struct txn_ticket *t = q->ticket;
     struct txn_leader *l = t->leader;
     struct txn_answer answer;
-    if (!is_plain(t) && st == ST_OK && txn_answer_get(result, &answer)) release_after(t, &answer);
+    if (t->state == TICKET_LOGGING && !is_plain(t) && st == ST_OK && txn_answer_get(result, &answer))
+        release_after(t, &answer);
     ticket_free(t);
     wake_if_needed(l);
     q->done(q, st, maybe_executed, result);
@@ -290,6 +284,7 @@ static bool admit_plain(struct txn_ticket *t, bool expired)
     struct plain_keys keys = {.ticket = t, .granted = true};
     op_keys(&t->op, lock_plain_key, &keys);
     if (keys.granted) return true;
+    holders_revoke_blocker(t->leader);
     if (expired || kv_spans_slots(&t->op, t->leader->replica->by)) ticket_answer(t, ST_LOCKED);
     else ticket_wait(t);
     return false;
@@ -303,13 +298,21 @@ static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_
     request->now = partition_time(t->leader->replica);
     request->savepoint = t->header.statement.savepoint;
     if (lock_acquire(&t->leader->locks, &h->locks, request, expired ? &probes : NULL)) return true;
-    if (expired || !request->wait) {
+    if (holders_revoke_blocker(t->leader)) {
+        ticket_hold_back(t);
+    } else if (expired || !request->wait) {
         ticket_locked(t, index, &probes);
     } else {
         ticket_wait(t);
         h->ticket = t;
     }
     return false;
+}
+
+static void end_wait(struct holder *h)
+{
+    h->locks.waiter.wait = 0;
+    h->locks.waiter.probes.count = 0;
 }
 
 static void refuse_malformed(struct txn_ticket *t) { ticket_answer(t, ST_INVALID); }
@@ -367,7 +370,7 @@ static void answer_table_changed(struct txn_ticket *t, struct holder *h, const s
                                 .mode = LOCK_KEY_SHARE,
                                 .now = partition_time(l->replica),
                                 .savepoint = t->header.statement.savepoint};
-    h->locks.waiter.wait = 0;
+    end_wait(h);
     lock_stop_waiting(&l->locks, &h->locks);
     bool wants_lock = t->header.flags & TXN_FLAG_OVERTAKEN && !(t->header.flags & TXN_FLAG_INSTANT);
     if (wants_lock && serves_key(l->replica, weak.key)) lock_acquire(&l->locks, &h->locks, &weak, NULL);
@@ -384,7 +387,7 @@ static void answer_table_changed(struct txn_ticket *t, struct holder *h, const s
 void extend_for_advisory(struct txn_leader *l, struct holder *h)
 {
     l->serves_advisory = true;
-    if (h != NULL) h->lease_until_ns = MAX(h->lease_until_ns, l->used_ns + ADVISORY_NS);
+    if (h != NULL) holder_renew(l, h, ADVISORY_NS);
 }
 
 /* Only ordered tables have advisory locks. */
@@ -439,7 +442,7 @@ static bool admit_lock(struct txn_ticket *t, bool expired)
         if (missed != NULL) answer_table_changed(t, h, missed);
         if (missed != NULL || !acquire_or_wait(t, h, &request, i, expired)) return false;
     }
-    h->locks.waiter.wait = 0;
+    end_wait(h);
     lock_stop_waiting(&t->leader->locks, &h->locks);
     return true;
 }
@@ -459,7 +462,7 @@ static bool admit_lock_range(struct txn_ticket *t, bool expired)
     }
     if (clip_range(&r->lo, replica_serves_to(r), &request) && !acquire_or_wait(t, h, &request, 0, expired))
         return false;
-    h->locks.waiter.wait = 0;
+    end_wait(h);
     if (t->header.flags & TXN_FLAG_CONFIRMS) return true;
     ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
     return false;
@@ -471,7 +474,10 @@ static void answer_free_locks(struct txn_ticket *t)
     struct holder *h = holder_heard(l, t->header.owner);
     struct free_locks_request request = {l->replica, &l->locks, &h->locks, partition_time(l->replica),
                                          t->header,  t->body};
-    ticket_answer(t, free_locks_answer(&request, &t->result) ? ST_OK : ST_INVALID);
+    enum status st = free_locks_answer(&request, &t->result);
+    if (st == ST_LOCKED) holders_revoke_blocker(l);
+    if (st == ST_LOCKED) ticket_hold_back(t);
+    else ticket_answer(t, st);
 }
 
 static void answer_alive(struct txn_ticket *t)
@@ -526,7 +532,7 @@ static void answer_locks(struct txn_ticket *t)
     for (struct link *k = list_first(&l->locks.owners); k != NULL && listing.count < LISTED_MAX;
          k = list_next(&l->locks.owners, k)) {
         const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
-        if (owner->id == 0 && owner->waiting == NULL) continue;
+        if (owner->is_lapsed || (owner->id == 0 && owner->waiting == NULL)) continue;
         uint64_t since_ns = owner->id != 0 ? CONTAINER_OF(owner, struct holder, locks)->since_ns : l->used_ns;
         listing.age_ms = (l->used_ns - since_ns) / NS_PER_MS;
         listing.count_of_owner = 0;
@@ -552,31 +558,37 @@ static bool must_hold_back(const struct txn_ticket *t, uint64_t now_ns)
     return now_ns < l->hold_until_ns || (t->makes_record && l->drain_until_ns != 0);
 }
 
-static bool locks_were_held(struct txn_ticket *t)
+enum confirmation { LOCKS_HELD, LOCKS_TO_BE_RECLAIMED, LOCKS_LOST };
+
+static enum confirmation check_locks(struct txn_ticket *t)
 {
     const struct txn_leader *l = t->leader;
     struct txn_item item;
     struct txn_held held;
+    if (!(t->header.flags & TXN_FLAG_CONFIRMS) || MUTATION("txn_lost_lock_unnoticed")) return LOCKS_HELD;
     for (struct reader in = reader_of(items_of(t)); txn_item_get(&in, &item);) {
         if (!txn_item_held(&item, &held)) continue;
-        const struct holder *h = map_get(&l->holders, held.owner != 0 ? held.owner : t->header.owner);
+        uint64_t owner = held.owner != 0 ? held.owner : t->header.owner;
+        const struct holder *h = map_get(&l->holders, owner);
         struct lock_request lock = {.key = item.key, .is_range = item.kind == ITEM_LOCKED_RANGE, .mode = held.mode};
         if (lock.is_range) lock.range_hi = item.value;
         t->names_others = t->names_others || held.owner != 0;
         if (h == NULL || !lock_held_since(&l->locks, &h->locks, &lock,
                                           MUTATION("txn_lock_taken_again_counts") ? UINT64_MAX : held.since))
-            return false;
+            return grace_expects(l, owner, &lock, held.since, t->came_ns) ? LOCKS_TO_BE_RECLAIMED : LOCKS_LOST;
     }
-    return true;
+    return LOCKS_HELD;
 }
 
-/* False: a lock is lost. The op is marked and goes on all the same, so that its refusal is an outcome in the log: another copy of
+/* An op that has lost a lock is marked and goes on all the same, so that its refusal is an outcome in the log: another copy of
  * it may have been applied, or still be on its way. */
-static bool confirm_locks(struct txn_ticket *t)
+static bool admit_unconfirmed(struct txn_ticket *t, enum confirmation confirmation)
 {
     struct buf header = {0};
-    if (!(t->header.flags & TXN_FLAG_CONFIRMS) || locks_were_held(t) || MUTATION("txn_lost_lock_unnoticed"))
-        return true;
+    if (confirmation == LOCKS_TO_BE_RECLAIMED) {
+        ticket_hold_back(t);
+        return false;
+    }
     t->header.flags |= TXN_FLAG_LOCK_LOST;
     txn_header_put(&t->header, &header);
     _Static_assert(TXN_FLAG_CONFIRMS >= 1 << 7 && TXN_FLAG_LOCK_LOST < 1 << 14, "the flags' varint keeps its length");
@@ -584,7 +596,16 @@ static bool confirm_locks(struct txn_ticket *t)
     if (header.n == (size_t)(t->body.p - t->op.body.p)) memcpy((uint8_t *)t->op.body.p, header.p, header.n);
     else refuse_malformed(t); /* it has varints with padding */
     buf_deinit(&header);
-    return false;
+    return t->state != TICKET_ANSWERED;
+}
+
+static bool admit_confirm(struct txn_ticket *t)
+{
+    struct txn_leader *l = t->leader;
+    if (t->header.flags & TXN_FLAG_LONG_LEASE) extend_long_lease(l, t->header.owner);
+    if (t->header.flags & TXN_FLAG_ADVISORY) extend_for_advisory(l, map_get(&l->holders, t->header.owner));
+    enum confirmation confirmation = check_locks(t);
+    return confirmation == LOCKS_HELD || admit_unconfirmed(t, confirmation);
 }
 
 /* A change that was prepared by a hand-over may not happen. The next leader must not then take over a lock that has since been
@@ -613,16 +634,16 @@ static bool admit_piece(struct txn_ticket *t)
 {
     struct txn_leader *l = t->leader;
     struct bytes items = txn_items_of(t->op.opcode, t->body, &t->makes_record);
-    t->held_back = must_hold_back(t, l->used_ns);
-    if (t->held_back) {
-        ticket_wait(t);
+    if (must_hold_back(t, l->used_ns)) {
+        ticket_hold_back(t);
         return false;
     }
     if (!withdraw_outdated_locks(l)) {
         ticket_answer(t, ST_BUSY);
         return false;
     }
-    if (!confirm_locks(t)) return t->state != TICKET_ANSWERED;
+    enum confirmation confirmation = check_locks(t);
+    if (confirmation != LOCKS_HELD) return admit_unconfirmed(t, confirmation);
     struct holder *h = holder_heard(l, t->header.owner);
     struct txn_item item, last_lock = {0};
     uint64_t index = 0;
@@ -634,10 +655,15 @@ static bool admit_piece(struct txn_ticket *t)
         if (item.kind == ITEM_LOCKED_KEY && t->names_others) last_lock = item;
         if (!txn_item_writes(item.kind) || is_lent(&last_lock, &request)) continue;
         /* After a missed commit the coordinator asks for the key's lock too, and learns of that commit then. */
-        if (missed_commit(t, item.key) == NULL && lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
+        bool has_missed_commit = missed_commit(t, item.key) != NULL;
+        if (!has_missed_commit && lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
         if (!serves_key(l->replica, item.key)) continue; /* the answer will be VERDICT_MOVED */
         lock_release_temporary(&l->locks, &h->locks);
         if (was_applied(t)) return true; /* the log answers it from the outcome window */
+        if (!has_missed_commit && holders_revoke_blocker(l)) {
+            ticket_hold_back(t);
+            return false;
+        }
         /* A status, not an outcome: the router knows whether another copy of the op may still be applied. */
         txn_answer_put(VERDICT_LOCKED, index, (struct bytes){0}, &t->result);
         ticket_answer(t, ST_LOCKED);
@@ -646,8 +672,25 @@ static bool admit_piece(struct txn_ticket *t)
     return true;
 }
 
+static bool asks_for_lock(const struct txn_ticket *t)
+{
+    return t->op.opcode == TXN_OP_LOCK || t->op.opcode == TXN_OP_LOCK_RANGE;
+}
+
+static bool needs_grant(const struct txn_ticket *t)
+{
+    return is_plain(t) || asks_for_lock(t) || t->op.opcode == TXN_OP_LOCK_FREE || op_has(t->op.opcode, OP_HAS_ITEMS);
+}
+
 static bool admit(struct txn_ticket *t, bool expired)
 {
+    t->held_back = false;
+    grace_begin_if_due(t->leader);
+    if (needs_grant(t) && !grace_allows_grants(t->leader)) {
+        if (expired && asks_for_lock(t)) ticket_verdict(t, VERDICT_BLOCKED, 0, (struct bytes){0});
+        else ticket_hold_back(t);
+        return false;
+    }
     if (is_plain(t)) return admit_plain(t, expired);
     switch (t->op.opcode) {
     case TXN_OP_READ:
@@ -658,11 +701,8 @@ static bool admit(struct txn_ticket *t, bool expired)
     case TXN_OP_COMMIT: return admit_piece(t);
     case TXN_OP_SETTLE: t->makes_record = true; return true;
     case TXN_OP_LOCK_RANGE: return admit_lock_range(t, expired);
-    case TXN_OP_CONFIRM:
-        if (t->header.flags & TXN_FLAG_LONG_LEASE) extend_long_lease(t->leader, t->header.owner);
-        if (t->header.flags & TXN_FLAG_ADVISORY)
-            extend_for_advisory(t->leader, map_get(&t->leader->holders, t->header.owner));
-        return confirm_locks(t) || t->state != TICKET_ANSWERED;
+    case TXN_OP_CONFIRM: return admit_confirm(t);
+    case TXN_OP_RECLAIM: ticket_answer(t, grace_answer_reclaim(t) ? ST_OK : ST_INVALID); return false;
     case TXN_OP_LOCK_FREE: answer_free_locks(t); return false;
     case TXN_OP_ALIVE: answer_alive(t); return false;
     case TXN_OP_LOCKS: answer_locks(t); return false;
@@ -677,19 +717,20 @@ static bool admit(struct txn_ticket *t, bool expired)
 /* The request goes on to the replica. */
 static void ticket_pass(struct txn_ticket *t)
 {
-    if (t->request->kind != REPLICA_WRITE) {
+    bool writes = t->request->kind == REPLICA_WRITE;
+    if (!writes && !asks_for_lock(t)) {
         ticket_free(t);
         return;
     }
     ticket_unlink(t);
-    t->state = TICKET_LOGGING;
+    t->state = writes ? TICKET_LOGGING : TICKET_READING;
     t->leader->records_logging += t->makes_record;
-    list_push_back(&t->leader->logging, &t->link);
-    t->request->done = on_logged;
+    list_push_back(writes ? &t->leader->logging : &t->leader->reading, &t->link);
+    t->request->done = on_passed_done;
 }
 
 /* A new leader has the locks once it has applied its first entry. One that leaves has handed them over. */
-static bool locks_are_in_transit(const struct replica *r)
+bool locks_are_in_transit(const struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
@@ -709,12 +750,12 @@ bool txn_leader_is_busy(const struct replica *r, uint16_t opcode)
     return never_written && (!r->retention_known || r->wanted_retention_ms != 0);
 }
 
-static bool needs_ticket(const struct replica *r, const struct replica_request *q)
+static bool needs_ticket(struct replica *r, const struct replica_request *q)
 {
     uint16_t opcode = q->op.n >= 3 ? get_u16(q->op.p + 1) : 0; /* model/op.h has the format */
     const struct txn_leader *l = leader_of(r);
     struct op op;
-    if (q->kind == REPLICA_WRITE) return txn_is_op(opcode) || (l != NULL && !q->own);
+    if (q->kind == REPLICA_WRITE) return txn_is_op(opcode) || (!q->own && (l != NULL || grace_is_due(r)));
     if (q->kind != REPLICA_READ) return false;
     return op_has(opcode, OP_USES_LOCKS) ||
            (l != NULL && !list_empty(&l->locks.ranges) && op_decode(q->op, &op) && txn_leader_stops_read(r, &op));
@@ -727,12 +768,8 @@ bool txn_leader_holds_back(struct replica *r, struct replica_request *q)
     struct txn_leader *l = leader_needed(r);
     struct txn_ticket *t = q->ticket = mem_alloc(sizeof *t);
     uint64_t now_ns = host_now(r->host);
-    *t = (struct txn_ticket){.leader = l,
-                             .request = q,
-                             .done = q->done,
-                             .op = op,
-                             .body = reader_of(op.body),
-                             .deadline_ns = now_ns + POLL_NS};
+    *t = (struct txn_ticket){
+        .leader = l, .request = q, .done = q->done, .op = op, .body = reader_of(op.body), .came_ns = now_ns};
     if (is_plain(t)) lock_owner_join(&l->locks, &t->plain, 0);
     else l->used_ns = now_ns;
     r->host->stats.lock_requests += op.opcode == TXN_OP_LOCK || op.opcode == TXN_OP_LOCK_FREE;
@@ -769,6 +806,26 @@ static void admit_again(struct txn_ticket *t, bool expired)
     if (st != ST_OK) q->done(q, st, false, (struct bytes){0});
 }
 
+/* Admits again the tickets that are held back, and those that have waited long enough. */
+static void retry_waiting(struct txn_leader *l, uint64_t now_ns)
+{
+    struct list due;
+    struct link *next;
+    list_init(&due);
+    l->retries_held = false;
+    for (struct link *k = list_first(&l->waiting); k != NULL; k = next) {
+        struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
+        next = list_next(&l->waiting, k);
+        if (!t->held_back && now_ns < t->came_ns + POLL_NS) continue;
+        link_remove(k);
+        list_push_back(&due, k);
+    }
+    for (struct link *k; (k = list_pop_front(&due)) != NULL;) {
+        struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
+        admit_again(t, now_ns >= t->came_ns + POLL_NS);
+    }
+}
+
 void txn_leader_turn(struct replica *r)
 {
     struct link *k;
@@ -782,41 +839,16 @@ void txn_leader_turn(struct replica *r)
         } else if ((k = list_first(&l->answered)) != NULL) {
             struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
             ticket_finish(t, t->status);
+        } else if (l->retries_held) {
+            retry_waiting(l, host_now(r->host));
         } else {
+            grace_turn(l);
             return;
         }
     }
 }
 
 /* ---- time ---- */
-
-/* Tickets wait in the order of their deadlines. One that is held back has none. */
-static void retry_waiting(struct txn_leader *l, uint64_t now_ns)
-{
-    struct list due;
-    struct link *next;
-    list_init(&due);
-    for (struct link *k = list_first(&l->waiting); k != NULL; k = next) {
-        struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
-        next = list_next(&l->waiting, k);
-        if (t->held_back ? must_hold_back(t, now_ns) : t->deadline_ns > now_ns) continue;
-        link_remove(k);
-        list_push_back(&due, k);
-    }
-    for (struct link *k; (k = list_pop_front(&due)) != NULL;)
-        admit_again(CONTAINER_OF(k, struct txn_ticket, link), true);
-}
-
-static void expire_holders(struct txn_leader *l, uint64_t now_ns)
-{
-    struct link *next;
-    for (struct link *k = list_first(&l->locks.owners); k != NULL; k = next) {
-        struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
-        next = list_next(&l->locks.owners, k);
-        if (owner->id != 0 && CONTAINER_OF(owner, struct holder, locks)->lease_until_ns <= now_ns)
-            holder_revoke(l, CONTAINER_OF(owner, struct holder, locks));
-    }
-}
 
 static bool read_directory(struct replica *r, struct buf *result, struct txn_answer *out)
 {
@@ -842,7 +874,7 @@ static void report_abandoned(struct txn_leader *l)
         for (struct reader in = reader_of(directory.rest); txn_record_get(&in, &record);) {
             /* Writing a large commit takes long, and a second resolver would only double the queue ahead of other clients. */
             bool is_written = record.state == RECORD_COMMITTED && record.flags & TXN_FLAG_EXACT;
-            if ((record.state == RECORD_PREPARED || is_written) && map_get(&l->holders, record.owner) != NULL) continue;
+            if ((record.state == RECORD_PREPARED || is_written) && holder_is_alive(l, record.owner)) continue;
             map_set(&suspects, record.attempt, l);
             if (map_get(&l->suspects, record.attempt) != NULL && options->abandoned != NULL)
                 options->abandoned(options->ctx, r->table, &r->lo, &record);
@@ -859,17 +891,19 @@ static bool is_idle(const struct txn_leader *l, uint64_t now_ns)
 {
     return now_ns >= l->used_ns + IDLE_NS && l->holders.count == 0 && l->replica->counters.transactions == 0 &&
            list_empty(&l->waiting) && list_empty(&l->answered) && l->records_logging == 0 &&
-           list_empty(&l->counters.all);
+           list_empty(&l->counters.all) && grace_is_idle(l);
 }
 
 void txn_leader_tick(struct replica *r, uint64_t now_ns)
 {
     if (txn_leader_due(r) > now_ns) return;
     struct txn_leader *l = leader_needed(r);
+    uint64_t stood_still_ns = now_ns - MIN(now_ns, l->tick_ns + LATE_TICK_NS);
     l->tick_ns = now_ns + TICK_NS;
     if (l->drain_until_ns <= now_ns) l->drain_until_ns = 0;
+    holders_tick(l, now_ns, stood_still_ns);
+    grace_tick(l, now_ns, stood_still_ns);
     retry_waiting(l, now_ns);
-    expire_holders(l, now_ns);
     committed_ranges_expire(&l->committed, now_ns);
     counters_tick(&l->counters, now_ns);
     if (now_ns >= l->look_ns) {
@@ -901,7 +935,8 @@ void txn_leader_end(struct replica *r)
     if (l == NULL) return;
     r->queues->txn = NULL;
     counters_deinit(&l->counters);
-    while ((k = list_first(&l->logging)) != NULL) ticket_free(CONTAINER_OF(k, struct txn_ticket, link));
+    while ((k = list_first(&l->logging)) != NULL || (k = list_first(&l->reading)) != NULL)
+        ticket_free(CONTAINER_OF(k, struct txn_ticket, link));
     while ((k = list_first(&l->waiting)) != NULL || (k = list_first(&l->answered)) != NULL) {
         struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
         buf_clear(&t->result);
@@ -909,6 +944,7 @@ void txn_leader_end(struct replica *r)
     }
     while ((k = list_first(&l->locks.owners)) != NULL)
         holder_release(l, CONTAINER_OF(k, struct lock_owner, in_table)->id);
+    grace_deinit(l);
     lock_table_deinit(&l->locks);
     committed_ranges_deinit(&l->committed);
     map_deinit(&l->holders);

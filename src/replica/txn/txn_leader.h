@@ -1,9 +1,9 @@
 /* txn_leader.h - what a partition's leader does for transactions outside the log.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    makes requests wait for locks, ends the locks of coordinators that have fallen silent, reports their prepared
+ * Purpose:    makes requests wait for locks, lets rivals take the locks of silent coordinators, reports their prepared
  *             records, holds the watermark for long readers, empties the directory before a split or merge, and hands the
- *             locks over in a planned change of leader.
+ *             locks over in a planned change of leader. After any change, it lets coordinators reclaim theirs.
  * Lifetime:   its state exists only on a leader that has seen a transaction within the last second, or remembers a locked
  *             range (committed_ranges.h). Other partitions pay one test of a pointer for each request.
  * Threading:  the store's shard. */
@@ -12,6 +12,7 @@
 
 #include "replica/replica.h"
 
+struct mesh_frame;
 struct txn_leader;
 
 /* True if a transaction's op has to be sent again later: a new table has yet to start keeping history, or the locks are on their
@@ -52,11 +53,16 @@ void txn_leader_note_logged(const struct replica *r, const struct entry *e);
  * call. False: commits are under way, and new ones are held back for a moment; ask again soon. */
 bool txn_leader_hand_over(struct replica *r);
 /* Every replica calls these as it applies ENTRY_LOCKS, a leader's first entry, ENTRY_SPLIT and ENTRY_MERGE. */
-void txn_leader_apply_locks(struct replica *r, struct bytes data);
+void txn_leader_apply_locks(struct replica *r, const struct entry *e);
 void txn_leader_term_begins(struct replica *r, uint64_t term);
 void txn_leader_split(struct replica *parent, struct replica *child);
 void txn_leader_merged(struct replica *left, struct replica *right); /* right may be NULL */
 /* The replica has installed a snapshot, and so may have missed the entry that made handed locks void. */
 void txn_leader_skipped_entries(struct replica *r);
+
+/* Every replica calls the first before it applies any entry, and the second before it is freed. */
+void txn_leader_note_applying(struct replica *r, uint64_t index);
+void txn_leader_forget_roster(struct replica *r);
+void txn_leader_on_roll_call_reply(struct host *h, const struct mesh_frame *f);
 
 #endif

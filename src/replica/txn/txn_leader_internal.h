@@ -1,4 +1,4 @@
-/* txn_leader_internal.h - what txn_leader.c and lock_handover.c share.
+/* txn_leader_internal.h - what the files of a leader share.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_REPLICA_TXN_LEADER_INTERNAL_H
 #define CAIRN_REPLICA_TXN_LEADER_INTERNAL_H
@@ -6,10 +6,18 @@
 #include "replica/host/host_internal.h"
 #include "replica/txn/committed_ranges.h"
 #include "replica/txn/counters.h"
+#include "replica/txn/grace.h"
 #include "replica/txn/lock_table.h"
 #include "replica/txn/txn_leader.h"
 
-#define HOLD_NS (500 * NS_PER_MS) /* how long commits are held back before a hand-over, at most */
+#define HOLD_NS        (500 * NS_PER_MS) /* how long commits are held back before a hand-over, at most */
+#define SILENCE_MAX_NS (30 * NS_PER_S)   /* for so long, a silent coordinator keeps the locks that nobody else wants */
+
+struct reclaim_progress {
+    uint64_t serial; /* of the next slice; 0: none is expected */
+    bool has_gaps;   /* a lock was refused */
+    bool has_ended;
+};
 
 /* A transaction that this leader has heard of. */
 struct holder {
@@ -19,9 +27,12 @@ struct holder {
     struct txn_ticket *ticket; /* its request that waits for a lock, if any */
     bool handed;               /* its locks are in an ENTRY_LOCKS of this leader */
     bool has_long_lease;
+    bool
+        will_reclaim; /* false: it may have begun below FEATURE_RECLAIMED_LOCKS, so a hand-over lists all that it can */
+    struct reclaim_progress reclaim;
 };
 
-enum ticket_state { TICKET_WAITING, TICKET_ANSWERED, TICKET_LOGGING };
+enum ticket_state { TICKET_WAITING, TICKET_ANSWERED, TICKET_LOGGING, TICKET_READING };
 
 struct txn_ticket {
     struct link link; /* in the leader's list for its state */
@@ -35,8 +46,8 @@ struct txn_ticket {
     struct lock_owner plain;  /* of any other */
     bool makes_record;
     bool names_others; /* its items name locks of other owners */
-    bool held_back;    /* it waits for the end of a drain or a hold, not for a lock */
-    uint64_t deadline_ns;
+    bool held_back;    /* it waits for a drain, a hand-over, a reclaim or a roster, not for a lock */
+    uint64_t came_ns;
     enum status status;
     struct buf result;
 };
@@ -46,13 +57,15 @@ struct txn_leader {
     struct lock_table locks;
     struct committed_ranges committed;
     struct counters counters;
+    struct grace grace;
     struct map holders; /* by owner id */
-    struct list waiting, answered, logging;
+    struct list waiting, answered, logging, reading;
     size_t records_logging; /* tickets in `logging` that may make a record */
     struct map suspects;    /* attempts whose record had no lease at the last look */
     uint64_t tick_ns, look_ns, used_ns;
     uint64_t drain_until_ns, drain_again_ns;
     uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
+    bool retries_held;      /* the next turn admits the tickets that are held back again */
     bool is_dormant;        /* it is kept only for `committed`, and hardly ticks until leader_needed is called */
     bool serves_advisory;   /* it has been asked for an advisory lock, or taken over from a leader that had */
     bool handed_outdated;   /* the last ENTRY_LOCKS has locks that were taken from a transaction which may go on */
@@ -66,16 +79,34 @@ static inline struct txn_leader *leader_of(const struct replica *r)
 /* ---- txn_leader.c ---- */
 
 struct txn_leader *leader_needed(struct replica *r);
-struct holder *holder_heard(struct txn_leader *l, uint64_t id);
+void leader_retry_held(struct txn_leader *l);
+bool locks_are_in_transit(const struct replica *r);
+bool is_committing(const struct txn_leader *l, uint64_t id);
+bool has_key(const struct replica *r, struct bytes key); /* also while a split or merge keeps it from serving the key */
 bool serves_key(const struct replica *r, struct bytes key);
 bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range);
 void extend_for_advisory(struct txn_leader *l, struct holder *h);
-void extend_long_lease(struct txn_leader *l, uint64_t id); /* does nothing for an unknown holder */
 void outwait_advisory_holders(struct replica *r);
+
+/* ---- holders.c ---- */
+
+struct holder *holder_heard(struct txn_leader *l, uint64_t id);
+void holder_renew(struct txn_leader *l, struct holder *h, uint64_t lease_ns);
+void extend_long_lease(struct txn_leader *l, uint64_t id); /* does nothing for an unknown holder */
+bool holder_is_alive(const struct txn_leader *l, uint64_t id);
+void holder_release(struct txn_leader *l, uint64_t id);
+/* Right after lock_acquire has failed. True: a lapsed holder was in the way, and has lost its locks; hold the request back. */
+bool holders_revoke_blocker(struct txn_leader *l);
+void holders_tick(struct txn_leader *l, uint64_t now_ns, uint64_t stood_still_ns);
+
+/* ---- grace.c ---- */
+
+bool locks_are_reclaimed(const struct replica *r);
 
 /* ---- lock_handover.c ---- */
 
 /* Logs the locks and pins. False: the entry could not be proposed. */
 bool propose_locks(struct txn_leader *l, bool may_be_last);
+bool propose_roster(struct txn_leader *l, struct bytes owners);
 
 #endif

@@ -5,9 +5,11 @@
  * that the session holds has a transaction of its own, so that it can be given up alone. The session's commits rely on it, and
  * a session that loses it is ended, as it would be by a failover of PostgreSQL. */
 #include "data/txn/advisory.h"
+#include "data/txn/deadlock.h"
 #include "sql/session/session_internal.h"
 
 enum { ADVISORY_LOCKS_MAX = 10000 };
+#define LOCK_LOST "terminating connection because its advisory lock was lost"
 
 struct advisory_lock {
     int64_t number;
@@ -56,7 +58,7 @@ static void on_lock_lost(void *ctx)
 {
     struct sql_session *session = ctx;
     struct sql_error cause;
-    sql_error_set(&cause, "57P01", "terminating connection because its advisory lock was lost");
+    sql_error_set(&cause, "57P01", LOCK_LOST);
     session->frontend->terminate(session->frontend_ctx, &cause);
 }
 
@@ -92,6 +94,7 @@ bool advisory_lock(struct sql_session *session, struct advisory_request request,
         *lock = (struct advisory_lock){.number = request.number, .pair = request.pair};
         if (!request.for_transaction) {
             lock->holder = data_session_fork(session->txn->data);
+            data_share_client(lock->holder, session->txn->data);
             txn_begin(lock->holder, (struct txn_options){0});
             txn_watch_locks(lock->holder, on_lock_lost, session);
         }
@@ -132,6 +135,18 @@ void advisory_unlock_all(struct sql_session *session)
     for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
         locks[i].shared_count = locks[i].exclusive_count = 0;
     release_unused(session);
+}
+
+bool advisory_confirm(struct sql_session *session, struct sql_error *err)
+{
+    const struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
+    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++) {
+        enum status st = locks[i].holder != NULL ? txn_confirm_advisory(locks[i].holder, &session->txn->data_error)
+                                                 : ST_OK;
+        if (st == ST_CONFLICT) return sql_fail(err, "57P01", LOCK_LOST);
+        if (st != ST_OK) return sql_txn_ok(session->txn, st, err);
+    }
+    return true;
 }
 
 void advisory_before_commit(struct sql_session *session)

@@ -163,6 +163,7 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
     struct sql_transaction *transaction = &session->transaction;
     const PgQuery__Node *node = portal->statement->node;
     source_blame(session, portal->statement->source);
+    if (!advisory_confirm(session, err)) return false;
     if (node == NULL) {
         if (execute->describe) frontend->describe(session->frontend_ctx, &portal->shape);
         frontend->complete(session->frontend_ctx, NULL);

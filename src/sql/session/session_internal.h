@@ -332,6 +332,7 @@ bool advisory_unlock(struct sql_session *session, struct advisory_request reques
 bool advisory_at(const struct sql_session *session, size_t index, struct advisory_request *out);
 /* The data session that has that lock; NULL if the session's transaction has it. */
 const struct data_session *advisory_holder(const struct sql_session *session, size_t index);
+bool advisory_confirm(struct sql_session *session, struct sql_error *err); /* before each statement */
 void advisory_before_commit(struct sql_session *session);
 void advisory_unlock_all(struct sql_session *session);
 void advisory_roll_back(struct sql_session *session, uint64_t savepoint); /* of a struct lock_mark */

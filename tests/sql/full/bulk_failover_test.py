@@ -66,14 +66,9 @@ class FailoverTest(BulkCase):
                 writes.append(pool.submit(writer, f"INSERT INTO {table} VALUES (-1, 1, 0, repeat('x', 40))"))
                 self.kill_leader()
 
-            try:
-                self.sql.copy(table, Pipe(range(ROWS), interrupt))
-                rows = ROWS
-            except self.sql.connection.OperationalError as error:
-                self.assertEqual(error.pgcode, "40001")
-                rows = 0
+            self.sql.copy(table, Pipe(range(ROWS), interrupt))
             writes[0].result()
-        self.expect_rows(table, range(-1, rows))
+        self.expect_rows(table, range(-1, ROWS))
 
     def test_statements_in_a_block(self):
         table = self.filled_table(ROWS)
@@ -87,12 +82,13 @@ class FailoverTest(BulkCase):
         for suffix in "", "_view", "_other", "_copy":
             self.expect_rows(table + suffix, range(ROWS))
 
-    def test_a_lock_that_the_client_took_is_still_confirmed(self):
+    def test_a_lock_that_the_client_took_is_reclaimed(self):
         table = self.table()
         self.sql(f"BEGIN; LOCK {table}")
         self.sql.copy(table, range(ROWS))
         self.kill_leader()
-        self.expect_error("40001", self.sql, "COMMIT")
+        self.sql("COMMIT")
+        self.expect_rows(table, range(ROWS))
 
     def test_statements_that_run_alone(self):
         """Each is slowed by a function, so that the leader dies in its middle."""

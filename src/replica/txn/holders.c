@@ -1,0 +1,109 @@
+/* holders.c - the transactions that a leader has heard of, and their leases.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A lease decides when a silent coordinator is taken for dead. That may be wrong, so a lapse by itself costs the transaction
+ * no lock:
+ *
+ *   heard ──LEASE_NS of silence──► lapsed ──a rival wants one of its locks, or SILENCE_MAX_NS──► revoked
+ *     ▲                              │
+ *     └────────── any request ───────┘
+ *
+ * A lapsed holder waits in no queue and pins no history, and recovery ends its prepared records. A leader that stood still could hear
+ * nobody, so that time does not count. */
+#include "base/cluster_version.h"
+#include "base/mem.h"
+#include "model/txn/txn_lease.h"
+#include "replica/txn/txn_leader_internal.h"
+
+#define LEASE_NS (2 * NS_PER_S)
+
+void holder_renew(struct txn_leader *l, struct holder *h, uint64_t lease_ns)
+{
+    h->lease_until_ns = MAX(h->lease_until_ns, l->used_ns + lease_ns);
+    h->locks.is_lapsed = false;
+}
+
+struct holder *holder_heard(struct txn_leader *l, uint64_t id)
+{
+    struct holder *h = map_get(&l->holders, id);
+    if (h == NULL) {
+        const struct catalog *catalog = l->replica->host->catalog;
+        h = mem_zalloc(sizeof *h);
+        lock_owner_join(&l->locks, &h->locks, id);
+        h->since_ns = l->used_ns;
+        h->will_reclaim = catalog != NULL && catalog->cluster_version >= FEATURE_RECLAIMED_LOCKS;
+        map_set(&l->holders, id, h);
+    }
+    holder_renew(l, h, LEASE_NS);
+    return h;
+}
+
+void extend_long_lease(struct txn_leader *l, uint64_t id)
+{
+    struct holder *h = map_get(&l->holders, id);
+    if (h == NULL) return;
+    h->has_long_lease = true;
+    holder_renew(l, h, TXN_LONG_LEASE_MS * NS_PER_MS);
+}
+
+bool holder_is_alive(const struct txn_leader *l, uint64_t id)
+{
+    const struct holder *h = map_get(&l->holders, id);
+    return h != NULL && !h->locks.is_lapsed;
+}
+
+void holder_release(struct txn_leader *l, uint64_t id)
+{
+    struct holder *h = map_remove(&l->holders, id);
+    if (h == NULL) return;
+    lock_owner_leave(&l->locks, &h->locks);
+    mem_free(h);
+}
+
+/* The read that answers a lock's request gives the grant its time, which must be earlier than the roster that voids it. */
+static bool is_being_granted(const struct txn_leader *l, uint64_t id)
+{
+    for (struct link *k = list_first(&l->reading); k != NULL; k = list_next(&l->reading, k))
+        if (CONTAINER_OF(k, struct txn_ticket, link)->header.owner == id) return true;
+    return false;
+}
+
+static bool revoke_locks(struct txn_leader *l, struct holder *h)
+{
+    ASSERT(h->locks.is_lapsed);
+    if (is_committing(l, h->locks.id) || is_being_granted(l, h->locks.id)) return false;
+    l->handed_outdated = l->handed_outdated || h->handed;
+    if (lock_owner_has_locks(&h->locks)) grace_note_revoked(l);
+    holder_release(l, h->locks.id);
+    return true;
+}
+
+bool holders_revoke_blocker(struct txn_leader *l)
+{
+    struct holder *h = l->locks.lapsed_blocker != 0 ? map_get(&l->holders, l->locks.lapsed_blocker) : NULL;
+    if (h == NULL || !revoke_locks(l, h)) return false;
+    leader_retry_held(l);
+    return true;
+}
+
+void holders_tick(struct txn_leader *l, uint64_t now_ns, uint64_t stood_still_ns)
+{
+    struct link *next;
+    bool any_has_lapsed = false;
+    for (struct link *k = list_first(&l->locks.owners); k != NULL; k = next) {
+        struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
+        next = list_next(&l->locks.owners, k);
+        if (owner->id == 0) continue;
+        struct holder *h = CONTAINER_OF(owner, struct holder, locks);
+        /* One that was heard since the leader woke needs no more than it has. */
+        h->lease_until_ns = MAX(h->lease_until_ns, MIN(h->lease_until_ns + stood_still_ns, now_ns + LEASE_NS));
+        if (now_ns < h->lease_until_ns) continue;
+        lock_stop_waiting(&l->locks, owner);
+        any_has_lapsed = any_has_lapsed || (!owner->is_lapsed && lock_owner_has_locks(owner));
+        owner->is_lapsed = true;
+        owner->waiter = (struct txn_waiter){.node_id = owner->waiter.node_id};
+        h->pinned = 0;
+        if (!lock_owner_has_locks(owner) || now_ns >= h->lease_until_ns + SILENCE_MAX_NS) revoke_locks(l, h);
+    }
+    if (any_has_lapsed) lock_table_wake_all(&l->locks);
+}
