@@ -24,6 +24,7 @@
 #include "sim/profile.h"
 #include "sim/scale.h"
 #include "sim/scenario/scenario.h"
+#include "sim/workload/calm.h"
 #include "sim/workload/client.h"
 #include "sim/workload/fill.h"
 #include "sim/workload/followers.h"
@@ -327,6 +328,7 @@ struct others {
     struct sim_multis *multis;
     struct sim_transactions *transactions;
     struct sim_queues *queues;
+    struct sim_calm *calm;
 };
 
 static const char *run_cluster(struct world *w, const struct run_options *o, bool clocks_right,
@@ -339,7 +341,8 @@ static const char *run_cluster(struct world *w, const struct run_options *o, boo
     sim_cluster_heal(cluster);
     if (!run_until_ready(w, cluster, 60 * NS_PER_S)) return "a node was not ready within 60 s after the faults ended";
     world_run(w, NS_PER_S);
-    const char *why = o->fill ? sim_fill_and_drop(cluster) : NULL;
+    const char *why = others->calm != NULL ? sim_calm_end(others->calm) : NULL;
+    if (why == NULL && o->fill) why = sim_fill_and_drop(cluster);
     if (why != NULL) return why;
     sim_clients_finish(clients);
     if (!run_until_finished(w, clients, 60 * NS_PER_S))
@@ -520,6 +523,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     struct others others = {streams, tables, levels, followers, locks, multis, .queues = queues};
     if (profile == PROFILE_TRANSACTIONS)
         others.transactions = sim_transactions_new(w, cluster, (enum txn_isolation)(o->seed % 3));
+    if (profile == PROFILE_CALM) others.calm = sim_calm_new(w, cluster);
     const char *violation = (o->beyond ? run_beyond : run_cluster)(w, o, clocks_right, cluster, clients, &others, &h,
                                                                    &t->histories);
     if (violation == NULL && !o->beyond && cluster_options.trace == NULL && !cluster_options.far_regions &&
@@ -579,6 +583,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     sim_followers_free(followers);
     sim_locks_free(locks);
     sim_transactions_free(others.transactions);
+    sim_calm_free(others.calm);
     sim_multis_free(multis);
     sim_queues_free(queues);
     sim_raft_trace_free(cluster_options.trace);

@@ -11,11 +11,12 @@
 const char *sim_profile_name(enum sim_profile p)
 {
     static const char *const names[PROFILE_COUNT] = {
-        "none",   "leases",    "restarts",    "pauses",    "clocks",       "expiry",       "elections", "repeats",
-        "churn",  "transfers", "members",     "damage",    "power",        "caches",       "hashes",    "watches",
-        "copies", "figure8",   "catalogs",    "snapshots", "repartitions", "splits",       "streams",   "tables",
-        "merges", "levels",    "replication", "changes",   "losses",       "async",        "locks",     "multi",
-        "paxos",  "pairs",     "survivors",   "salts",     "deals",        "transactions", "queues",    "regions"};
+        "none",    "leases",  "restarts",     "pauses",  "clocks",   "expiry",      "elections",
+        "repeats", "churn",   "transfers",    "members", "damage",   "power",       "caches",
+        "hashes",  "watches", "copies",       "figure8", "catalogs", "snapshots",   "repartitions",
+        "splits",  "streams", "tables",       "merges",  "levels",   "replication", "changes",
+        "losses",  "async",   "locks",        "multi",   "paxos",    "pairs",       "survivors",
+        "salts",   "deals",   "transactions", "queues",  "regions",  "calm"};
     return (unsigned)p < PROFILE_COUNT ? names[p] : "?";
 }
 
@@ -427,6 +428,14 @@ void sim_profile_apply(enum sim_profile p, const struct sim_cell *cell, struct w
         c->far_regions = true;
         c->nodes = rng_chance(rng, 3) ? 3 + (unsigned)rng_below(rng, 6) : 9;
         c->partitions = MIN(c->partitions, 3);
+        break;
+    case PROFILE_CALM: /* its workload causes the faults, one at a time */
+        c->nodes = MIN(c->nodes, 5);
+        c->partitions = 1;
+        c->faults = 0;
+        c->fault_every_ns = 0;
+        c->small_limits = false; /* those refuse requests */
+        k->think_ns = 400 * NS_PER_MS;
         break;
     case PROFILE_LOSSES: c->beyond_budget = true; break;
     case PROFILE_TABLES:

@@ -54,6 +54,7 @@ enum sim_profile {
     PROFILE_TRANSACTIONS, /* transactions at one isolation level (transactions.h), on tables that are split and merged */
     PROFILE_QUEUES,       /* workers that share a list and a sorted set, and run scripts (queues.h) */
     PROFILE_REGIONS, /* three distant regions are lost and cut off, while the default table's home and goal change */
+    PROFILE_CALM,    /* pauses, stalled disks and deaths of leaders, which must cause no error (calm.h) */
     PROFILE_COUNT
 };
 const char *sim_profile_name(enum sim_profile p);

@@ -10,6 +10,7 @@ if [[ -v CAIRN_TEST_QUICK ]]; then
     "$cairn" sim --seeds 16 # the full tier's sweep begins with these
 fi
 "$cairn" sim --profile transactions --seeds $((3 * rounds)) # each isolation level
+"$cairn" sim --profile calm --seeds $((3 * rounds))
 "$cairn" sim --stores 3 --seeds $((2 * rounds))
 "$cairn" sim --fill --profile none --nodes 3 --seconds 1 --seeds "$rounds"
 "$cairn" sim --profile tables --seed 74 # rows of a dropped table are swept while a worker has the engine
