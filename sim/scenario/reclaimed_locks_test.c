@@ -235,6 +235,32 @@ static bool loss_outlasts_a_second_election(uint64_t seed)
     return commit_and_end() == ST_CONFLICT;
 }
 
+/* The deposed leader is the preferred one, and gets its partition back by a transfer. */
+static enum status latecomer_commits_after_transfer(uint64_t seed, void (*between)(struct actor *a))
+{
+    begin(seed);
+    const struct sim_server *first = leader();
+    as_holder(hold_guards);
+    pause_holder(15);
+    world_pause(first->machine, 3 * NS_PER_S);
+    as_rival(between);
+    world_run(rig.w, 10 * NS_PER_S);
+    assert_ptr_equal(leader(), first);
+    as_rival(write_other_key);
+    return commit_and_end();
+}
+
+static bool loss_outlasts_a_transfer(uint64_t seed)
+{
+    return latecomer_commits_after_transfer(seed, take_guard) == ST_CONFLICT;
+}
+
+static void test_a_transfer_passes_latecomers_on(void **state)
+{
+    assert_int_equal(latecomer_commits_after_transfer(4, share_guard), ST_OK);
+    assert_true(loss_outlasts_a_transfer(4));
+}
+
 static void test_a_lock_that_a_rival_has_had_is_not_reclaimed(void **state)
 {
     for (uint64_t seed = 1; seed <= ARRAY_COUNT(thefts); seed++) assert_true(theft_outlasts_an_election(seed));
@@ -351,6 +377,7 @@ static void test_planted_bugs_are_caught(void **state)
     assert_true(caught("missed_roster_ignored", theft_outlasts_restarts, 4));
     assert_true(caught("latecomer_ignores_grants", latecomer_is_refused, 4));
     assert_true(caught("reclaim_across_two_elections", loss_outlasts_a_second_election, 4));
+    assert_true(caught("grants_not_handed_over", loss_outlasts_a_transfer, 4));
     assert_true(caught("lock_lost_in_spill", packed_locks_are_exact, 5));
     assert_true(caught("woken_holder_does_not_ask", woken_holder_learns_the_truth, 6));
 #else
@@ -365,6 +392,7 @@ int main(void)
         cmocka_unit_test(test_a_silent_holder_keeps_what_nobody_wants),
         cmocka_unit_test(test_reclaimed_locks_keep_their_savepoints),
         cmocka_unit_test(test_a_lock_that_a_rival_has_had_is_not_reclaimed),
+        cmocka_unit_test(test_a_transfer_passes_latecomers_on),
         cmocka_unit_test(test_a_large_transaction_keeps_every_lock),
         cmocka_unit_test(test_a_holder_that_wakes_asks_for_its_advisory_lock),
         cmocka_unit_test(test_planted_bugs_are_caught),

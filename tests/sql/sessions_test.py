@@ -471,7 +471,7 @@ def elections():
 
 
 def passes(name):
-    """Row locks are lost when a leader changes, as it may on a busy machine; such a run shows nothing about waiting."""
+    """Waiters line up anew when a leader changes, as it may on a busy machine; such a run shows nothing about order."""
     for _ in range(5):
         before = elections()
         if unittest.TextTestRunner(verbosity=0).run(Sessions(name)).wasSuccessful():

@@ -21,8 +21,9 @@
  * locks (lock_owner.complete_from). So neither a theft nor any number of elections lets a lost lock come back. A replica that has not
  * applied every entry, as after a restart or a snapshot, assumes that it has missed a roster which lists nobody.
  *
- * A latecomer is judged by the roster that the leader began with, and by all that the leader has granted since. Time and the roll
- * call decide only how long others wait, and so nothing depends on them for safety.
+ * A latecomer is judged by the roster that the leader began with, and by all that the leader has granted since. Leaders are soon
+ * balanced after a failure, so a planned change hands both over. If that change does not happen, a roster withdraws them before the
+ * next grant. Time and the roll call decide only how long others wait, and nothing depends on them for safety.
  *
  * Reclaimed locks may conflict with each other. The owner of one has then committed, and has yet to hear so.
  *
@@ -174,10 +175,9 @@ bool grace_allows_grants(struct txn_leader *l)
     return g->phase > GRACE_WAITING && !g->owes_roster && l->replica->applied >= g->roster_index;
 }
 
-void grace_note_revoked(struct txn_leader *l)
+void grace_owe_roster(struct txn_leader *l)
 {
-    if (logs_rosters(l->replica) && !MUTATION("reclaim_after_theft"))
-        l->grace.owes_roster = l->grace.wants_roster = true;
+    if (logs_rosters(l->replica)) l->grace.owes_roster = l->grace.wants_roster = true;
 }
 
 /* For the sake of locks that the other replicas would not let be reclaimed. */
@@ -264,6 +264,13 @@ static void call_roll(struct txn_leader *l, uint64_t now_ns)
     buf_deinit(&message);
 }
 
+static void forget_inherited(struct grace *g)
+{
+    roster_deinit(&g->inherited.basis);
+    grant_history_free(g->inherited.history);
+    g->inherited.history = NULL;
+}
+
 static void end_roll_call(struct txn_leader *l)
 {
     struct grace *g = &l->grace;
@@ -272,6 +279,7 @@ static void end_roll_call(struct txn_leader *l)
     for (size_t at = 0; map_each(&g->answers, &at, &node_id, &answer);) mem_free(answer);
     map_deinit(&g->answers);
     roster_deinit(&g->basis);
+    forget_inherited(g);
     grant_history_free(l->locks.history);
     l->locks.history = NULL;
     g->phase = GRACE_OVER;
@@ -349,7 +357,8 @@ void grace_turn(struct txn_leader *l)
 void grace_tick(struct txn_leader *l, uint64_t now_ns, uint64_t stood_still_ns)
 {
     struct grace *g = &l->grace;
-    if (l->holders.count != 0 || g->wants_roster) grace_begin_if_due(l);
+    if (now_ns >= g->inherited.until_ns) forget_inherited(g);
+    if (l->holders.count != 0 || g->wants_roster || g->inherited.history != NULL) grace_begin_if_due(l);
     if (g->phase == GRACE_NOT_BEGUN) return;
     g->began_ns = MIN(g->began_ns + stood_still_ns, now_ns);
     g->progress_ns = MIN(g->progress_ns + stood_still_ns, now_ns);
@@ -364,6 +373,32 @@ void grace_tick(struct txn_leader *l, uint64_t now_ns, uint64_t stood_still_ns)
 bool grace_is_idle(const struct txn_leader *l)
 {
     return !takes_reclaims(&l->grace) && !l->grace.wants_roster && l->replica->applied >= l->grace.roster_index;
+}
+
+/* ---- handing latecomers over: the basis lp, then the grants since as txn_lock_info ---- */
+
+uint64_t grace_put_latecomers(const struct txn_leader *l, struct buf *out)
+{
+    const struct grace *g = &l->grace;
+    bool inherits = g->inherited.history != NULL;
+    uint64_t until_ns = inherits ? g->inherited.until_ns : g->progress_ns + SILENCE_MAX_NS,
+             now_ns = host_now(l->replica->host);
+    /* Before its first roster, the log has all that the next leader needs. */
+    if (g->phase == GRACE_OVER || (!inherits && g->roster_index == 0) || now_ns >= until_ns) return 0;
+    buf_put_lp(out, buf_view(inherits ? &g->inherited.basis.parts : &g->basis.parts));
+    bool is_whole = grant_history_put(g->inherited.history, out) && grant_history_put(l->locks.history, out);
+    return is_whole ? (until_ns - now_ns) / NS_PER_MS : 0;
+}
+
+void grace_take_latecomers(struct txn_leader *l, uint64_t for_ms, struct reader in)
+{
+    struct grace *g = &l->grace;
+    if (g->phase != GRACE_NOT_BEGUN) return;
+    forget_inherited(g);
+    buf_put_bytes(&g->inherited.basis.parts, reader_lp(&in));
+    g->inherited.until_ns = host_now(l->replica->host) + MIN(for_ms * NS_PER_MS, SILENCE_MAX_NS);
+    g->inherited.history = grant_history_new(l->locks.history_budget, l->locks.keys.seed);
+    if (!MUTATION("grants_not_handed_over")) grant_history_add_all(g->inherited.history, in);
 }
 
 /* ---- reclaims ---- */
@@ -382,7 +417,10 @@ static bool may_reclaim(const struct txn_leader *l, uint64_t owner, const struct
     struct bytes end = lock->is_range ? lock->range_hi : key_after(lock->key, scratch);
     ASSERT(takes_reclaims(&l->grace));
     ASSERT((l->locks.history != NULL) == (l->grace.phase == GRACE_LATECOMERS));
-    if (!roster_allows(&l->grace.basis, owner, lock->key, end, since)) return false;
+    bool was_held_until_this_term = roster_allows(&l->grace.basis, owner, lock->key, end, since) ||
+                                    (roster_allows(&l->grace.inherited.basis, owner, lock->key, end, since) &&
+                                     !grant_history_conflicts(l->grace.inherited.history, owner, lock));
+    if (!was_held_until_this_term) return false;
     return l->locks.history == NULL || !grant_history_conflicts(l->locks.history, owner, lock) ||
            MUTATION("latecomer_ignores_grants");
 }
@@ -412,7 +450,9 @@ static bool reclaim_lock(struct txn_leader *l, struct holder *h, struct packed_l
                                    .mode = lock.mode};
     bool is_here = request.is_range ? clip_range(&r->lo, &r->hi, &request) : has_key(r, lock.key);
     if (!is_here || (!is_span && lock_held_since(&l->locks, &h->locks, &request, lock.since))) return true;
-    if (is_span && l->grace.roster_index != 0) return false;
+    if (is_span && (l->grace.roster_index != 0 ||
+                    !roster_allows(&l->grace.basis, h->locks.id, request.key, request.range_hi, lock.since)))
+        return false;
     if (!may_reclaim(l, h->locks.id, &request, lock.since, scratch)) return false;
     if (is_range) {
         lock.key = request.key;

@@ -34,6 +34,12 @@ struct grace {
     uint64_t roster_index;          /* … and this entry, the last that it has proposed, is applied */
     bool wants_roster;              /* it logs one as soon as it can */
     uint64_t members_hash;
+    /* What an earlier leader judged its latecomers by, if it has handed that over. */
+    struct {
+        struct roster basis;
+        struct grant_history *history; /* up to this leader's term; NULL: nothing was handed over */
+        uint64_t until_ns;
+    } inherited;
 };
 
 /* Whether this leader has yet to log its first roster, so that even plain writes must ask grace_allows_grants. */
@@ -43,13 +49,18 @@ void grace_deinit(struct txn_leader *l); /* back to GRACE_NOT_BEGUN */
 
 /* After false, leader_retry_held is called once the answer may be true. */
 bool grace_allows_grants(struct txn_leader *l);
-/* A transaction has lost locks without having released them. */
-void grace_note_revoked(struct txn_leader *l);
+/* The next grant could conflict with a lock that the log still allows to be reclaimed. */
+void grace_owe_roster(struct txn_leader *l);
 /* Whether a request that came at a time should wait, because a lock that it names may yet be reclaimed. */
 bool grace_expects(const struct txn_leader *l, uint64_t owner, const struct lock_request *lock, hlc_t since,
                    uint64_t came_ns);
 /* Appends the result of TXN_OP_RECLAIM to the ticket's. False: the op is malformed. */
 bool grace_answer_reclaim(struct txn_ticket *t);
+
+/* For a hand-over: what latecomers are judged by, and for how many more milliseconds. 0: there is nothing to hand over. After logging
+ * it, call grace_owe_roster. */
+uint64_t grace_put_latecomers(const struct txn_leader *l, struct buf *out);
+void grace_take_latecomers(struct txn_leader *l, uint64_t for_ms, struct reader in);
 
 void grace_turn(struct txn_leader *l); /* after the turn's answers */
 void grace_tick(struct txn_leader *l, uint64_t now_ns, uint64_t stood_still_ns);

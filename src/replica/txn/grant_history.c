@@ -108,3 +108,33 @@ bool grant_history_conflicts(const struct grant_history *history, uint64_t owner
             return true;
     return false;
 }
+
+/* No transaction has the id 0, so that stands for the others. */
+static void put_grants(const struct grants *first, bool are_ranges, struct buf *out)
+{
+    for (const struct grants *grants = first; grants != NULL; grants = grants->next) {
+        struct txn_lock_info info = {grants->key, grants->range_hi, are_ranges, .mode = grants->mode,
+                                     .owner = grants->owner};
+        txn_lock_info_put(&info, out);
+        info.mode = grants->mode_of_others;
+        info.owner = 0;
+        if (info.mode != LOCK_NONE) txn_lock_info_put(&info, out);
+    }
+}
+
+bool grant_history_put(const struct grant_history *history, struct buf *out)
+{
+    if (history == NULL) return true;
+    put_grants(history->keys, false, out);
+    put_grants(history->ranges, true, out);
+    return !history->has_overflowed;
+}
+
+void grant_history_add_all(struct grant_history *history, struct reader infos)
+{
+    struct txn_lock_info info;
+    while (txn_lock_info_get(&infos, &info))
+        grant_history_add(history, info.owner,
+                          &(struct lock_request){info.key, info.range_hi, info.is_range, info.mode});
+    if (infos.failed) forget_all(history);
+}

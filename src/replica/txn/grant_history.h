@@ -18,4 +18,8 @@ void grant_history_free(struct grant_history *history); /* NULL is fine */
 void grant_history_add(struct grant_history *history, uint64_t owner, const struct lock_request *lock);
 bool grant_history_conflicts(const struct grant_history *history, uint64_t owner, const struct lock_request *lock);
 
+/* Appends it as txn_lock_info. False: it has overflowed. NULL has no grants. */
+bool grant_history_put(const struct grant_history *history, struct buf *out);
+void grant_history_add_all(struct grant_history *history, struct reader infos);
+
 #endif

@@ -12,6 +12,7 @@
  * nobody, so that time does not count. */
 #include "base/cluster_version.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/txn/txn_lease.h"
 #include "replica/txn/txn_leader_internal.h"
 
@@ -73,7 +74,7 @@ static bool revoke_locks(struct txn_leader *l, struct holder *h)
     ASSERT(h->locks.is_lapsed);
     if (is_committing(l, h->locks.id) || is_being_granted(l, h->locks.id)) return false;
     l->handed_outdated = l->handed_outdated || h->handed;
-    if (lock_owner_has_locks(&h->locks)) grace_note_revoked(l);
+    if (lock_owner_has_locks(&h->locks) && !MUTATION("reclaim_after_theft")) grace_owe_roster(l);
     holder_release(l, h->locks.id);
     return true;
 }

@@ -9,7 +9,8 @@
  * LOCK_NONE says since when the owner has had locks that are not listed. The owner 0 has no locks; with the node_id 1
  * it is COMPLETE_LIST. With COMMITTED_RANGE, from FEATURE_TABLE_LOCKS on, it is one of committed_ranges.h: the timestamp is the
  * commit's, and the rest is lp: lo, lp: hi. With LONG_LEASE, the third number is an earlier owner that has one (txn_lease.h).
- * With ROSTER it is the entry's only record, and has the owners of roster.h in place of locks. */
+ * With ROSTER it is the entry's only record, and has the owners of roster.h in place of locks. With LATECOMERS, from
+ * FEATURE_RECLAIMED_LOCKS on, the third number and the rest are those of grace_put_latecomers. */
 #include "base/buf_array.h"
 #include "base/cluster_version.h"
 #include "base/mutation.h"
@@ -22,6 +23,7 @@
 #define COMMITTED_RANGE   2u      /* in place of a node_id */
 #define LONG_LEASE        3u      /* likewise */
 #define ROSTER            4u      /* likewise */
+#define LATECOMERS        5u      /* likewise */
 #define PACKED_LISTED_MAX 100000u /* of one owner, where nobody reclaims the rest */
 #define PACKED_LISTED_FEW 256u    /* elsewhere */
 
@@ -92,6 +94,22 @@ static void encode_committed_ranges(const struct txn_leader *l, struct buf *out)
     buf_deinit(&bounds);
 }
 
+/* False: it has added nothing. */
+static bool encode_latecomers(const struct txn_leader *l, struct buf *out)
+{
+    struct buf record = {0};
+    uint64_t for_ms = grace_put_latecomers(l, &record);
+    bool adds = for_ms != 0 && out->n + record.n <= HANDED_BYTES_MAX;
+    if (adds) {
+        buf_put_varint(out, 0);
+        buf_put_varint(out, LATECOMERS);
+        buf_put_varint(out, for_ms);
+        buf_put_lp(out, buf_view(&record));
+    }
+    buf_deinit(&record);
+    return adds;
+}
+
 static void take_committed_range(struct replica *r, const struct point *lo, hlc_t commit_ts, struct reader bounds)
 {
     struct lock_request range = {.is_range = true};
@@ -119,6 +137,8 @@ static void take_locks_of_one(struct replica *r, const struct point *lo, bool co
     struct txn_lock_info info;
     if (!in->failed && owner == 0 && node_id == COMMITTED_RANGE) take_committed_range(r, lo, pinned, locks);
     if (!in->failed && owner == 0 && node_id == LONG_LEASE) extend_long_lease(leader_needed(r), pinned);
+    if (!in->failed && owner == 0 && node_id == LATECOMERS && point_equal(lo, &r->lo))
+        grace_take_latecomers(leader_needed(r), pinned, locks);
     if (in->failed || owner == 0) return;
     struct txn_leader *l = leader_needed(r);
     l->used_ns = host_now(r->host);
@@ -175,7 +195,9 @@ bool propose_locks(struct txn_leader *l, bool may_be_last)
     marks = encode_locks(l, &data) && marks;
     if (!marks && data.n != 0 && data.p[0] == 0) data.p[1] = 0;
     encode_committed_ranges(l, &data);
+    bool has_latecomers = may_be_last && encode_latecomers(l, &data);
     bool done = data.n == 0 || split_propose(r, ENTRY_LOCKS, &data);
+    if (done && has_latecomers) grace_owe_roster(l);
     if (done && marks) r->queues->advisory_after_index = UINT64_MAX;
     buf_deinit(&data);
     return done;
@@ -275,6 +297,7 @@ void txn_leader_split(struct replica *parent, struct replica *child)
 void txn_leader_merged(struct replica *left, struct replica *right)
 {
     if (leader_of(left) != NULL) lock_table_stop_vouching(&leader_of(left)->locks);
+    forget_handed_locks(left); /* they were for a change that did not happen, of other keys */
     grace_merged(left, right);
     if (right == NULL) outwait_advisory_holders(left);
     if (right == NULL) return;

@@ -1,4 +1,4 @@
-/* reclaim_fuzz.c - arbitrary bytes as a roll call, a roster's owners, and a slice of locks that are restored.
+/* reclaim_fuzz.c - arbitrary bytes as a roll call, a roster, and a slice of locks that are restored.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/txn/txn_reclaim.h"
 #include "replica/txn/lock_table.h"
@@ -51,6 +51,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     roster_set(&roster, 100, input);
     roster_allows(&roster, size >= 8 ? get_u64(data) : 1, BYTES_LIT(""), BYTES_LIT(""), 99);
+    roster_deinit(&roster);
+    buf_put_bytes(&roster.parts, input);
+    roster_allows(&roster, 1, BYTES_LIT("a"), BYTES_LIT("b"), 99);
     roster_deinit(&roster);
     restore_slice(reclaim_slice_get(reader_of(input), &slice) ? &slice : &(struct reclaim_slice){.keys = input});
     return 0;

@@ -1,7 +1,7 @@
 /* roster.c - see roster.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The list of owners is logged: pairs of owner u64 and time u64, in ascending order. The parts exist only in memory, in the order
+ * The list of owners is logged: pairs of owner u64 and time u64, in ascending order. A hand-over may log the parts too, in the order
  * of their keys: first key lp | timestamp u64 | owners lp. The first part begins at the empty key. */
 #include "replica/txn/roster.h"
 
@@ -29,6 +29,7 @@ static bool get_part(struct reader *in, struct part *out)
     out->lo = reader_lp(in);
     out->logged_at = reader_u64(in);
     out->owners = reader_lp(in);
+    if (in->failed) *out = (struct part){.logged_at = UINT64_MAX}; /* it allows nothing */
     struct reader next = *in;
     out->hi = reader_left(&next) != 0 ? reader_lp(&next) : BYTES_LIT("");
     return true;
