@@ -9,6 +9,7 @@
 #include "data/access/logged_out.h"
 #include "data/projects.h"
 #include "wire/connection_share.h"
+#include "wire/intake.h"
 
 enum {
     READ_AHEAD_BYTES = 1 << 20, /* beyond the message that is awaited */
@@ -35,9 +36,7 @@ struct bytes connection_input(const struct connection *c)
 static void pause_or_resume(struct connection *c)
 {
     bool is_full = connection_input(c).n + c->arrived.n > c->awaited_bytes + READ_AHEAD_BYTES;
-    if (c->stream == NULL || is_full == c->is_paused) return;
-    c->is_paused = is_full;
-    (is_full ? env_stream_pause : env_stream_resume)(c->stream);
+    if (c->stream != NULL) intake_set_paused(c->intake, is_full);
 }
 
 static void append_input(struct connection *c, struct bytes data)
@@ -220,6 +219,8 @@ void connection_advance(struct connection *c)
 
 static void forget_stream(struct connection *c)
 {
+    intake_free(c->intake);
+    c->intake = NULL;
     c->stream = NULL;
     c->all->front_ends[c->protocol].open_count--;
     c->all->moved_count -= c->was_moved;
@@ -249,6 +250,7 @@ static bool offer_to_move(struct connection *c, struct bytes database, uint8_t u
 {
     ASSERT(c->is_borrowed && c->request_count == 0);
     if (c->all->move == NULL || c->was_moved || c->stream == NULL || c->output.n != 0) return false;
+    if (intake_active_ns(c->intake) != 0) return false; /* a backlog can't move */
     struct buf input = {0};
     buf_put_bytes(&input, message);
     buf_put_bytes(&input, connection_input(c));
@@ -320,7 +322,20 @@ static void on_data(struct env_stream *stream, void *ctx, struct bytes data)
     connection_advance(c);
 }
 
-static void on_drained(struct env_stream *stream, void *ctx) { connection_advance(ctx); }
+/* Has the client been sent the answers to all that was executed? A fiber may wait for input inside a request, as in COPY. */
+static bool owes_nothing(const struct connection *c)
+{
+    bool awaits_input = c->waiter != NULL && connection_input(c).n < c->awaited_bytes;
+    return c->request_count == 0 && c->output.n == 0 && (!c->is_working || awaits_input);
+}
+
+static void on_drained(struct env_stream *stream, void *ctx)
+{
+    struct connection *c = ctx;
+    const char *overflow = intake_overflow(c->intake);
+    if (overflow != NULL && owes_nothing(c)) connection_close(c, CLOSE_EVICTED, overflow);
+    else connection_advance(c);
+}
 
 static void on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text)
 {
@@ -422,7 +437,7 @@ static void open_connection(struct connections *all, enum protocol protocol, str
         backend_open(&c->backend, all->data, &backend_type, protocol, &c->principal, env_stream_peer(stream));
     env_timer_init(data_loop(all->data), &c->timer, on_timer);
     if (c->type->login_timeout_ns != 0) env_timer_start(&c->timer, c->type->login_timeout_ns);
-    env_stream_set_events(stream, &events, c);
+    c->intake = intake_new(stream, all->budget, &events, c);
     /* A certificate may have chosen a project. If that is gone, the front end tells the client that it needs a login. */
     if (c->principal.project == PROJECT_OF_LOGGED_OUT || connection_enter_project(c, NULL) == ST_OK)
         on_data(stream, c, first);

@@ -8,7 +8,8 @@
  * Threading:  the shard's loop. Only connection_wait blocks.
  * Invariants: 1. A connection is freed only when it is closed and has no fiber and no request, and only from the loop or inside
  *                connection_advance. So closing one, which the budget may do inside any call that counts memory, frees nothing.
- *             2. Unread input is bounded by the message that the front end waits for, plus 1 MiB and one read.
+ *             2. Unread input is bounded by the message that the front end waits for, plus 1 MiB and one read. More may
+ *                wait in the intake (intake.h).
  *             3. Borrowed input does not move. */
 #ifndef CAIRN_WIRE_CONNECTION_H
 #define CAIRN_WIRE_CONNECTION_H
@@ -89,11 +90,12 @@ struct connection {
     struct principal principal; /* a login changes it */
     struct buf output;
 
-    size_t output_sent; /* not 0 only while the output is being sent in pieces */
+    size_t output_sent;    /* not 0 only while the output is being sent in pieces */
+    struct intake *intake; /* NULL once it is closed */
     struct buf input;
     struct buf arrived; /* takes the stream's data while the input is borrowed */
     size_t input_at, awaited_bytes;
-    bool is_borrowed, is_paused, was_moved;
+    bool is_borrowed, was_moved;
     _Atomic unsigned *user_count; /* the one of connections.of_user that counts it; or NULL */
     size_t request_count, request_bytes;
     struct fiber *waiter;

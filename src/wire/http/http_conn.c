@@ -11,7 +11,7 @@
  *   READING --is_transfer, at the end of the headers--> TRANSFER --http_transfer_end--> READING, or DRAINING
  *
  * llhttp is fed the bytes where they lie; it pauses at the end of a message. What came behind it waits in `in`, and the
- * stream is paused, until the answer has been given: so a connection holds at most one read and one request. */
+ * intake is paused, until the answer has been given: so a connection holds at most one read and one request. */
 #include <inttypes.h>
 #include <llhttp.h>
 #include <stdio.h>
@@ -25,6 +25,7 @@
 #include "wire/http/http_internal.h"
 #include "wire/http/http_project.h"
 #include "wire/http/http_text.h"
+#include "wire/intake.h"
 
 enum {
     HEAD_MAX = 16 * 1024,      /* request line and headers */
@@ -66,9 +67,9 @@ struct http_conn {
     struct http_door *door;
     struct link link;
     struct env_stream *stream;
+    struct intake *intake;
     struct env_timer timer;
     enum conn_state state;
-    bool paused;
     bool pumping;  /* in pump: what answers does not pump again */
     bool eof;      /* the client has sent all that it will: no event comes any more */
     bool begun;    /* a byte of the request has come */
@@ -141,6 +142,7 @@ static void conn_end(struct http_conn *c)
     env_timer_stop(&c->timer);
     env_timer_stop(&c->evict_timer);
     budget_hold(d->o.budget, &c->holder, 0);
+    intake_free(c->intake);
     env_stream_close(c->stream);
     if (c->state == STREAMING) {
         ASSERT(x != NULL);
@@ -194,14 +196,6 @@ static void count_memory(struct http_conn *c)
     const struct http_transfer *t = c->transfer;
     size_t held = t != NULL ? t->held + t->received.n + t->piece.n : c->body.n;
     if (c->evicted_why == NULL) budget_hold(c->door->o.budget, &c->holder, held + env_stream_queued(c->stream));
-}
-
-static void set_paused(struct http_conn *c, bool pause)
-{
-    if (pause == c->paused || c->eof) return;
-    c->paused = pause;
-    if (pause) env_stream_pause(c->stream);
-    else env_stream_resume(c->stream);
 }
 
 /* ---- transfers ---- */
@@ -267,7 +261,7 @@ bool http_conn_has_room(const struct http_conn *c, size_t bytes)
 void http_conn_recount(struct http_conn *c)
 {
     count_memory(c);
-    set_paused(c, c->complete || c->transfer->received.n >= TRANSFER_BUFFER_BYTES);
+    intake_set_paused(c->intake, c->complete || c->transfer->received.n >= TRANSFER_BUFFER_BYTES);
 }
 
 /* ---- answers ---- */
@@ -663,8 +657,7 @@ static struct bytes parse(struct http_conn *c, struct bytes data)
 static void listen_for_end(struct http_conn *c)
 {
     buf_deinit(&c->in);
-    if (c->paused) env_stream_resume(c->stream);
-    c->paused = false;
+    intake_set_paused(c->intake, false);
 }
 
 static bool wants_input(const struct http_conn *c)
@@ -680,8 +673,7 @@ static void pump(struct http_conn *c, struct bytes data)
     while (data.n > 0 && wants_input(c)) data = parse(c, data);
     c->pumping = false;
     if (c->state == DRAINING || c->state == CLOSING || (c->state == READING && c->eof && data.n == 0)) {
-        if (c->paused) env_stream_resume(c->stream);
-        c->paused = false;
+        intake_set_paused(c->intake, false);
         conn_finish(c);
         return;
     }
@@ -698,7 +690,7 @@ static void pump(struct http_conn *c, struct bytes data)
     if (c->state == TRANSFER && c->eof && !c->complete) end_transfer_body(c, ST_CLOSED, "the client stopped sending");
     if (c->eof && c->state == READING) env_timer_start(&c->timer, LINGER_NS); /* no event will say that there is room */
     if (c->state == TRANSFER) http_conn_recount(c);
-    else set_paused(c, c->state == HANDLING || c->in.n > 0);
+    else intake_set_paused(c->intake, c->state == HANDLING || c->in.n > 0);
 }
 
 void http_conn_transfer_ended(struct http_conn *c, bool reusable)
@@ -723,7 +715,7 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
     if (c->state == HANDLING || c->in.n > 0) {
         buf_put_bytes(&c->in, data);
         if (c->state == READING) pump(c, buf_view(&c->in));
-        else if (c->state == HANDLING) set_paused(c, true); /* again, after http_client_has_hung_up */
+        else if (c->state == HANDLING) intake_set_paused(c->intake, true); /* again, after http_client_has_hung_up */
         return;
     }
     pump(c, data);
@@ -732,12 +724,19 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 static void on_drained(struct env_stream *s, void *ctx)
 {
     struct http_conn *c = ctx;
+    const char *overflow = intake_overflow(c->intake);
     count_memory(c);
-    if (c->state == STREAMING) {
+    if (overflow != NULL && c->state == TRANSFER && !c->complete) {
+        end_transfer_body(c, ST_CLOSED, overflow);
+    } else if (overflow != NULL && c->state == READING) {
+        answer_error(c, 503, overflow);
+        c->state = CLOSING;
+        conn_finish(c);
+    } else if (c->state == STREAMING && overflow == NULL) {
         env_timer_stop(&c->timer);
         c->exchange->events->room(c->exchange->ctx);
     } else if (c->state == TRANSFER) http_transfer_wake(c->transfer);
-    else if (c->state == CLOSING) conn_end(c);
+    else if (c->state == CLOSING || c->state == STREAMING) conn_end(c);
     else if (c->state == READING && c->in.n > 0) pump(c, buf_view(&c->in)); /* it waited for room */
 }
 
@@ -779,7 +778,7 @@ static void on_timer(struct env_timer *timer)
         pump(c, buf_view(&c->in));
         return;
     }
-    if (queued > 0 && now - c->quiet_since_ns < c->door->o.idle_ns) {
+    if (queued > 0 && now - MAX(c->quiet_since_ns, intake_active_ns(c->intake)) < c->door->o.idle_ns) {
         env_timer_start(&c->timer, c->eof ? LINGER_NS : c->door->o.idle_ns);
         return;
     }
@@ -830,7 +829,7 @@ void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes fi
     env_timer_init(d->o.loop, &c->evict_timer, on_evict_timer);
     c->holder.evict = on_evict;
     backend_open(&c->backend, d->o.data, &backend_type, PROTOCOL_HTTP, NULL, env_stream_peer(s));
-    env_stream_set_events(s, &conn_events, c);
+    c->intake = intake_new(s, d->o.budget, &conn_events, c);
     list_push_back(&d->conns, &c->link);
     if (d->stats.connections++ >= d->o.connections_max) {
         d->stats.refused++;
@@ -863,7 +862,7 @@ void http_describe(struct http_exchange *x, const struct http_request *r, const 
 bool http_client_has_hung_up(struct http_exchange *x)
 {
     struct http_conn *c = x->conn;
-    if (c != NULL && c->in.n == 0) set_paused(c, false);
+    if (c != NULL && c->in.n == 0) intake_set_paused(c->intake, false);
     return c == NULL || c->eof;
 }
 

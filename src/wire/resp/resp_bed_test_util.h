@@ -7,6 +7,7 @@
 
 #include "env/fake_env_test_util.h"
 #include "router/gate/fake_gate_test_util.h"
+#include "wire/intake.h"
 #include "wire/resp/resp_conn.h"
 #include "wire/resp/resp_internal.h"
 
@@ -47,7 +48,7 @@ static inline struct fake_stream *client_new(struct bed *b)
     return s;
 }
 
-static inline struct resp_conn *conn_of(struct fake_stream *s) { return s->ctx; }
+static inline struct resp_conn *conn_of(struct fake_stream *s) { return intake_context(s->ctx); }
 static inline void say(struct fake_stream *s, const char *text) { fake_receive(s, bytes_str(text)); }
 
 /* What came back since the last look. */

@@ -10,6 +10,7 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "table/place.h"
+#include "wire/intake.h"
 #include "wire/resp/resp_backend.h"
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_internal.h"
@@ -173,15 +174,20 @@ static void input_append(struct resp_conn *c, struct bytes data)
     buf_put_bytes(&c->in, data);
 }
 
-/* No more is read while the connection can't go on and enough waits. */
+/* No more input is taken while the connection can't go on and enough waits. */
 static void update_reading(struct resp_conn *c)
 {
-    if (c->eof) return;
-    bool blocked = !c->starved && c->in.n - c->in_at >= INPUT_AHEAD && !c->hang_up;
-    if (blocked == c->paused) return;
-    c->paused = blocked;
-    if (blocked) env_stream_pause(c->stream);
-    else env_stream_resume(c->stream);
+    intake_set_paused(c->intake, !c->starved && c->in.n - c->in_at >= INPUT_AHEAD && !c->hang_up);
+}
+
+/* The error takes the place of the next command's reply. */
+static void hang_up_on_overflow(struct resp_conn *c)
+{
+    const char *why = intake_overflow(c->intake);
+    if (why == NULL || !may_execute(c)) return;
+    resp_put_errorf(resp_conn_out(c), "OOM not executed, and the connection is closed: %s", why);
+    c->door->stats.errors++;
+    c->hang_up = true;
 }
 
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
@@ -265,6 +271,7 @@ void resp_conn_late(struct resp_conn *c)
         c->taken = taken;
         c->taken_ns = now;
     }
+    c->taken_ns = MAX(c->taken_ns, intake_active_ns(c->intake));
     bool much = resp_conn_unsent(c) >= d->config.output_pause;
     if ((much && now - c->taken_ns >= d->config.reader_ns) || (c->eof && now - c->taken_ns >= GONE_NS)) {
         d->stats.slow_closed++;
@@ -287,6 +294,7 @@ static void conn_turn(struct env_task *task)
         resp_conn_close(c);
         return;
     }
+    hang_up_on_overflow(c);
     run_buffered(c);
     resp_pending_advance(c);
     if (c->tracker != NULL) tracking_send(c);
@@ -338,6 +346,7 @@ void resp_conn_close(struct resp_conn *c)
         d->slot_tables = c->slots;
     }
     if (c->steps != NULL) resp_steps_lost(c->steps);
+    intake_free(c->intake);
     env_stream_close(c->stream);
     resp_pubsub_drop(c);
     tracking_detach(c);
@@ -403,7 +412,7 @@ struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struc
     resp_backend_open(c);
     d->conn_count++;
     d->stats.connections++;
-    env_stream_set_events(s, &events, c);
+    c->intake = intake_new(s, d->config.budget, &events, c);
     if (first.n != 0) on_data(s, c, first);
     return c;
 }
@@ -425,14 +434,14 @@ void resp_conn_describe(const struct resp_conn *c, struct buf *out)
         tracking_flags(c), c->database != TABLE_NO_DATABASE ? c->database : -1, resp_pubsub_count(c, TOPIC_CHANNEL),
         resp_pubsub_count(c, TOPIC_PATTERN), resp_pubsub_count(c, TOPIC_SHARD_CHANNEL),
         c->txn != NULL ? (int)resp_txn_count(c) : -1);
-    size_t unsent = resp_conn_unsent(c);
+    size_t unsent = resp_conn_unsent(c), backlog = intake_backlog_bytes(c->intake);
     buf_printf(out, "watch=%zu pending=%zu qbuf=%zu omem=%zu events=%s cmd=%s user=%s redir=%lld resp=%u",
-               c->watch_count, c->pending_count, c->in.n - c->in_at, unsent, c->paused ? "w" : "r",
-               c->last_command != NULL ? c->last_command->name : "NULL", resp_access_user(c),
-               (long long)tracking_redirect(c), c->proto);
+               c->watch_count, c->pending_count, c->in.n - c->in_at + backlog, unsent,
+               intake_is_paused(c->intake) ? "w" : "r", c->last_command != NULL ? c->last_command->name : "NULL",
+               resp_access_user(c), (long long)tracking_redirect(c), c->proto);
     /* Client libraries require these fields. Arguments stay in the input buffer, and there is no list of replies. */
     buf_printf(out, " qbuf-free=%zu argv-mem=0 multi-mem=0 obl=%zu oll=0 tot-mem=%zu", c->in.cap - c->in.n, unsent,
-               sizeof *c + c->in.cap + unsent);
+               sizeof *c + c->in.cap + backlog + unsent);
     if (c->lib_name != NULL) buf_printf(out, " lib-name=%s", c->lib_name);
     if (c->lib_ver != NULL) buf_printf(out, " lib-ver=%s", c->lib_ver);
     buf_put_u8(out, '\n');

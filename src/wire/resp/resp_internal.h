@@ -170,6 +170,7 @@ struct resp_conn {
     struct link link; /* door->conns */
     struct resp_door *door;
     struct env_stream *stream;
+    struct intake *intake;
     uint64_t id, since_ns, active_ns;
     uint8_t proto;
     uint8_t database;       /* the table's number for SELECT; TABLE_NO_DATABASE: it was chosen by its name */
@@ -182,7 +183,6 @@ struct resp_conn {
     uint8_t full;           /* likewise: enum catalog_full */
     uint64_t table_epoch;   /* the catalog's; 0: look again */
     struct demands demands; /* of the command that is being executed; after MULTI, of all that were queued */
-    bool paused;            /* the stream is */
     bool stalled;           /* the command at the front of the input waits until nothing is pending */
     bool stuffed;           /* too much output is unsent to execute more */
     bool held;              /* by CLIENT PAUSE, a flush, or the lack of a catalog or of database 0 */
