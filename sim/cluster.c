@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "model/catalog/catalog_set.h"
 #include "model/kv/kv_check.h"
+#include "node/settings.h"
 #include "replica/host/host_internal.h"
 #include "replica/serve/disk_view.h"
 #include "router/admin/repartition.h"
@@ -369,8 +370,10 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     if (options->for_filling && (c->base.limits.sweep_ns == 0 || c->base.limits.sweep_ns > 2 * NS_PER_S))
         c->base.limits.sweep_ns = NS_PER_S;
     if (options->for_filling) c->base.limits.pending_bytes_max = MAX(c->base.limits.pending_bytes_max, 1 << 20);
-    if (options->profile == PROFILE_COPIES)
+    if (options->profile == PROFILE_COPIES) {
         c->base.request_timeout_ns = 300 * NS_PER_MS; /* the gate gives up before late copies come */
+        c->base.is_given[setting_index(setting_find("request-timeout"))] = true;
+    }
     if (options->profile == PROFILE_REPARTITIONS || options->profile == PROFILE_DEALS) {
         /* Many in a run; and late requests find the former partitions gone. */
         c->base.repartition_linger_ns = rng_between(world_rng(w), 10 * NS_PER_MS, NS_PER_S);

@@ -383,11 +383,11 @@ static void test_a_commit_that_cannot_remove_its_record_makes_no_other_attempt(v
     actor_run(&g, 0, &holder, lock_a);
     actor_start(&g, 1, &writer, write_both_blindly);
     run_until_prepared(&g);
-    for (unsigned node = 0; node < g.c->count; node++) sim_disk_stall(g.c->servers[node].machine, 30 * NS_PER_S);
+    for (unsigned node = 0; node < g.c->count; node++) sim_disk_stall(g.c->servers[node].machine, 70 * NS_PER_S);
     actor_wait(&writer);
     assert_int_equal(writer.outcome, ST_UNAVAILABLE);
     assert_string_equal(writer.err.text, "a partition of the transaction did not answer in time");
-    world_run(g.w, 40 * NS_PER_S);
+    world_run(g.w, 50 * NS_PER_S);
     actor_run(&g, 1, &writer, overwrite_z);
     finish(&g);
 }

@@ -203,6 +203,8 @@ static bool kept_table_is_not_served(uint64_t seed)
     assert_non_null(strstr(b.d.at[b.meta].replies[0], "OK, but not confirmed"));
     assert_non_null(catalog_dropped_table(server(&b, b.store)->node->shards[0].catalog, table));
     assert_true(epoch_at(&b, b.stale) != UINT64_MAX);
+    /* Its peers live and its replica goes on leading, so it would wait for longer than the console does. */
+    assert_true(says(&b, "CONFIG SET request-timeout @", "5s", "OK"));
     bool good = says(&b, "GET @", b.own, "UNAVAILABLE") && says(&b, "SET @ w", b.own, "UN");
     world_free(b.d.g.w);
     return good;

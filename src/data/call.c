@@ -7,6 +7,7 @@
 #include "model/catalog/catalog.h"
 #include "model/op_table.h"
 #include "model/result.h"
+#include "router/gate/gate_patience.h"
 
 struct call_group {
     struct fiber *fiber;
@@ -144,8 +145,11 @@ static void wait_or_abandon(struct data_session *s, struct call_group *group, st
     struct error why;
     enum status st = ST_OK;
     while (group->pending != 0 && st == ST_OK) st = suspend_in_session(s, 0, &why);
-    for (struct call *c = calls; st != ST_OK && c < calls + count; c++)
-        if (c->group != NULL && may_abandon(s->data, c)) abandon(s->data, c, st, why.text);
+    for (struct call *c = calls; st != ST_OK && c < calls + count; c++) {
+        if (c->group == NULL) continue;
+        if (may_abandon(s->data, c)) abandon(s->data, c, st, why.text);
+        else gate_end_patience(s->data->gate, &c->request);
+    }
 }
 
 static void submit_after_proof(struct data *d, struct data_session *s, struct call *c, struct call_group *group)
@@ -284,18 +288,31 @@ enum status call_error(const struct call *c, struct error *err)
     }
 }
 
-enum status request_run(struct data *d, struct request *r, struct buf *out_result, struct error *err)
+/* `s` may be NULL. */
+static enum status run_request(struct data *d, struct data_session *s, struct request *r, struct buf *out_result,
+                               struct error *err)
 {
     struct call_group group = {.fiber = fiber_current()};
     struct call c = {.request = *r};
     uint64_t mark = fiber_wait_begin();
     submit(d, &c, &group);
+    if (s != NULL) wait_or_abandon(s, &group, &c, 1);
     wait_for_group(&group);
     if (group.last != NULL) fiber_wait_end(mark, call_time_kind(d, &c));
     *r = c.request;
     buf_put_bytes(out_result, buf_view(&c.result));
     buf_deinit(&c.result);
     return c.status == ST_OK ? ST_OK : error_set(err, c.status, "%s", r->err.text);
+}
+
+enum status request_run(struct data *d, struct request *r, struct buf *out_result, struct error *err)
+{
+    return run_request(d, NULL, r, out_result, err);
+}
+
+enum status session_request_run(struct data_session *s, struct request *r, struct buf *out_result, struct error *err)
+{
+    return run_request(s->data, s, r, out_result, err);
 }
 
 /* ---- every partition ---- */

@@ -356,6 +356,8 @@ void call_count_read(struct data_session *s, const struct call *c); /* for data_
 enum status call_error(const struct call *c, struct error *err);
 /* Runs one request of any kind, and waits for it; its result is appended to out_result. */
 enum status request_run(struct data *d, struct request *r, struct buf *out_result, struct error *err);
+/* The same, but it heeds a cancel and the session's deadline as session_calls_run does. */
+enum status session_request_run(struct data_session *s, struct request *r, struct buf *out_result, struct error *err);
 
 /* Calls every partition of a table with an op that has only a header, whatever splits are under way. Blocked ones are asked
  * again. */

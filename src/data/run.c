@@ -9,6 +9,7 @@
 #include "model/kv/kv.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "router/gate/gate_patience.h"
 
 #define TIMEOUT_NS (10 * NS_PER_S) /* of a request that names none: for all its attempts and waits together */
 
@@ -148,7 +149,7 @@ static enum status run_alone(struct data_session *s, uint32_t table, struct op o
                         .timeout_ns = session_timeout_ns(s),
                         .consistency = {.level = reads ? s->level : (struct level){0}, .after = s->token}};
     buf_put_bytes(&r.body, op.body);
-    st = request_run(s->data, &r, out_result, err);
+    st = session_request_run(s, &r, out_result, err);
     if (st == ST_OK) data_see(s, r.consistency.got.ts);
     buf_deinit(&r.body);
     return st;
@@ -202,7 +203,8 @@ void submitted_begin(struct submitted *submitted, struct data_session *s, unsign
     const struct request *r = submitted->request;
     backend_request_use(&submitted->listed, s, NULL, use);
     data_see(s, r->consistency.after);
-    data_set_deadline(s, submitted_timeout_ns(r) + r->body.n * NS_PER_US);
+    bool is_patient = r->timeout_ns == 0 && gate_has_patience(s->data->gate);
+    data_set_deadline(s, (is_patient ? GATE_PATIENCE_NS : submitted_timeout_ns(r)) + r->body.n * NS_PER_US);
 }
 
 void submitted_end(struct submitted *submitted, const struct data_session *s, enum status st, const struct error *err,

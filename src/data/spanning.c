@@ -8,6 +8,7 @@
 #include "data/submitted_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_span.h"
+#include "router/gate/gate_patience.h"
 
 struct spanning_try {
     struct request request; /* it has borrowed the body */
@@ -79,7 +80,7 @@ bool submit_as_spanning_op(struct submitted *submitted)
                     .opcode = r->opcode,
                     .op_flags = r->op_flags,
                     .body = r->body,
-                    .timeout_ns = submitted_timeout_ns(r),
+                    .timeout_ns = gate_has_patience(gate) ? r->timeout_ns : submitted_timeout_ns(r),
                     .consistency = {.after = r->consistency.after, .exposure = r->consistency.exposure},
                     .demands = r->demands,
                     .done = on_done},

@@ -7,6 +7,7 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "mesh/mesh_internal.h"
+#include "mesh/mesh_silence.h"
 
 static void link_connect(struct mesh_link *l);
 
@@ -343,6 +344,17 @@ static void link_tick(struct mesh_link *l)
         if (l->pings_out++ == 0) l->ping_ns = now;
     }
     env_timer_start(&l->timer, m->o.ping_ns);
+}
+
+bool mesh_is_silent(const struct mesh *m, uint64_t node_id)
+{
+    const struct mesh_peer *p = map_get(&m->peers, node_id);
+    if (p == NULL) return true;
+    const struct mesh_link *l = &p->links[MESH_URGENT];
+    uint64_t now = now_ns(l), allowed = 2 * m->o.ping_ns;
+    if (l->state == LINK_IDLE) return false;
+    if (l->state == LINK_READY) return l->pings_out != 0 && now >= MAX(l->ping_ns, l->alive_ns) + allowed;
+    return l->state == LINK_WAITING || l->failures != 0 || now + MESH_CONNECT_NS >= l->timer.due_ns + allowed;
 }
 
 static void on_timer(struct env_timer *timer)

@@ -19,6 +19,7 @@
 #include "node/settings.h"
 #include "node/shard_internal.h"
 #include "replica/host/host_configure.h"
+#include "router/gate/gate_patience.h"
 #include "wire/kafka/kafka_server.h"
 
 enum { VALUE_TEXT_BYTES = 32 };
@@ -90,6 +91,13 @@ void live_settings_put(const struct shard *s, struct json *j)
 
 /* ---- giving them to the parts of a shard ---- */
 
+void live_settings_configure_router(struct shard *s)
+{
+    struct choice timeout = choose(s, setting_find("request-timeout"));
+    gate_set_timeout(s->gate, timeout.value);
+    if (timeout.origin == FROM_DEFAULT) gate_allow_patience(s->gate);
+}
+
 static void configure_front_ends(struct shard *s)
 {
     const struct node_options *o = &s->options;
@@ -101,7 +109,7 @@ static void configure_front_ends(struct shard *s)
     if (s->sql != NULL) s->sql->options.clients_max = o->clients_max;
     port_set_clients_max(s->port, node_memory_clients_max(s));
     node_memory_set_client_cap(s->node->memory, node_client_bytes(o));
-    gate_set_timeout(s->gate, o->request_timeout_ns);
+    live_settings_configure_router(s);
 }
 
 void live_settings_for_data(const struct node_options *o, struct data_options *out)

@@ -43,6 +43,7 @@ void live_settings_end_override(struct shard *s, const struct setting *row);
  * session's user. ST_UNSUPPORTED: some node would not obey it. */
 enum status live_settings_store(struct data_session *session, const char *name, const char *value, struct error *err);
 
+void live_settings_configure_router(struct shard *s); /* call it for a new router */
 /* These fill in the fields that follow from live settings. */
 void live_settings_for_data(const struct node_options *o, struct data_options *out);
 void live_settings_for_control(const struct node_options *o, struct control_options *out);

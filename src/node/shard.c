@@ -252,6 +252,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .results = &n->results,
                                 .ctx = s};
     s->gate = gate_new(&gate);
+    live_settings_configure_router(s);
     gate_use_shared_reads(s->gate, n->shared_reads);
     list_init(&s->projects);
     open_data(s);

@@ -13,6 +13,7 @@
 #include "model/catalog/catalog_loss.h"
 #include "model/catalog/catalog_stores.h"
 #include "replica/host/host_internal.h"
+#include "replica/host/host_stall.h"
 #include "replica/txn/txn_leader.h"
 
 /* ---- members ---- */
@@ -178,6 +179,7 @@ static uint64_t rank_as_successor(const struct replica *r, const struct raft_mem
         return 0;
     if (rebuild_unfit(r, m->replica_id, now) || !raft_peer_progress(r->raft, m->replica_id, &p) || p.snapshotting)
         return 0;
+    if (r->host->liveness.disk_stalled && !stall_peer_can_write(r->host, m->store, now)) return 0;
     return peer->clock_off ? 1 : p.match + 2;
 }
 

@@ -64,7 +64,7 @@ size_t liveness_due(struct liveness *l, uint64_t now_ns, struct liveness_beat *o
                                           .sent_ns = now_ns,
                                           .asker_boot = l->options.boot_count,
                                           .limit = l->limit_wanted,
-                                          .asks = !l->disk_stalled,
+                                          .asks = !l->disk_stalled || l->leads_on,
                                           .clock_off = l->clock_off};
     }
     return n;
@@ -196,7 +196,14 @@ uint64_t liveness_wall_ms(const struct liveness *l, uint64_t now_ns)
 }
 
 void liveness_forget(struct liveness *l, hlc_t bound) { l->forgotten = MAX(l->forgotten, bound); }
-void liveness_disk_stalled(struct liveness *l, bool stalled) { l->disk_stalled = stalled; }
+
+void liveness_disk_stalled(struct liveness *l, bool stalled)
+{
+    l->disk_stalled = stalled;
+    l->leads_on = false;
+}
+
+void liveness_leads_on(struct liveness *l, bool leads_on) { l->leads_on = leads_on; }
 void liveness_clock_off(struct liveness *l, bool off) { l->clock_off = off; }
 void liveness_resting(struct liveness *l, bool resting) { l->resting = resting; }
 

@@ -16,7 +16,8 @@
  * Settings:   lease_ns is the same on all stores of a cluster, for ever: silence after a restart lasts as long as support did.
  * Invariants: 1. support given to a store never ends earlier than was promised to it (to that boot of it: a store that comes
  *             back with a higher boot count has forgotten what it held). 2. an epoch is never reused. 3. a store asks for no
- *             support while its disk is stalled. 4. the acknowledged limit never falls, and is never above the durable bound. */
+ *             support while its disk is stalled, unless it leads on. 4. the acknowledged limit never falls,
+ *             and is never above the durable bound. */
 #ifndef CAIRN_CONSENSUS_LIVENESS_H
 #define CAIRN_CONSENSUS_LIVENESS_H
 
@@ -109,7 +110,7 @@ struct liveness {
     hlc_t bound_durable; /* on our disk: at or above every limit that we acknowledged or use ourselves */
     hlc_t
         acknowledged; /* the highest limit that we acknowledged since we opened; before: the bound that was on disk then */
-    bool disk_stalled, clock_off, resting;
+    bool disk_stalled, clock_off, resting, leads_on;
     uint64_t sync_ns; /* how long the log's syncs took lately, at worst: elections allow for it */
 };
 
@@ -142,6 +143,8 @@ void liveness_see_wall(struct liveness *l, hlc_t wall, uint64_t now_ns); /* for 
 uint64_t liveness_wall_ms(const struct liveness *l, uint64_t now_ns);    /* 0: it was never told */
 void liveness_forget(struct liveness *l, hlc_t bound);                   /* see raft_past_bound */
 void liveness_disk_stalled(struct liveness *l, bool stalled);
+/* It asks for support although its disk is stalled. This holds until the next liveness_disk_stalled. */
+void liveness_leads_on(struct liveness *l, bool leads_on);
 /* The node's clock is fenced: its replicas campaign last, and its heartbeats say so. Leases use no wall clock, and go on. */
 void liveness_clock_off(struct liveness *l, bool off);
 /* Nothing is asked of this store just now: bounds are asked for further ahead. */

@@ -729,6 +729,9 @@ static enum status decide(struct commit *c, struct error *err)
         c->remedy = appends_fall_back;
         st = ST_BUSY;
     } else {
+        uint64_t now_ns = env_now_ns(c->txn->data->env);
+        /* The time until a COMMIT expired was spent waiting for the log, and does not count toward the lock timeout. */
+        if (now_ns + CLOCK_LAG_MS * NS_PER_MS >= c->void_after_ns) c->began_ns = now_ns;
         st = piece_refused(c, c->decider, buf_view(&items), &call, err);
     }
     call_deinit(&call);

@@ -159,7 +159,7 @@ static const struct sum sums[] = {
      "chunks in the cluster that lack some of their redundancy"},
     {"cairn_file_chunks_unreadable", GAUGE, AT(files.unreadable), "chunks in the cluster with too few good fragments"},
     {"cairn_file_volume_bytes", GAUGE, AT(files.volume_bytes), "volume files of all reachable nodes"},
-    {"cairn_disk_stalls_total", COUNTER, AT(hosts.stalls), "disk stalls that cost leadership"},
+    {"cairn_disk_stalls_total", COUNTER, AT(hosts.stalls), "syncs of the log that took over two seconds"},
 };
 
 static void put_sums(const struct node_report *r, struct buf *out)

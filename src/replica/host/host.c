@@ -14,6 +14,7 @@
 #include "replica/fetch/read_fetch.h"
 #include "replica/fetch/write_fetch.h"
 #include "replica/host/host_internal.h"
+#include "replica/host/host_stall.h"
 #include "replica/repair/takeover.h"
 #include "replica/shared/permits.h"
 #include "replica/txn/txn_leader.h"
@@ -22,14 +23,13 @@
 #include "table/definition.h"
 #include "table/place.h"
 
-#define QUIET_NS              (500 * NS_PER_MS) /* between ticks of a store where nothing happens: below hlc_ahead_ms */
-#define RESTING_NS            NS_PER_S          /* after so long without anything to do it rests */
-#define HURRY_NS              (10 * NS_PER_MS)  /* at least, between beats that do not wait for their time */
-#define TURN_NS               (10 * NS_PER_MS)
+#define QUIET_NS   (500 * NS_PER_MS) /* between ticks of a store where nothing happens: below hlc_ahead_ms */
+#define RESTING_NS NS_PER_S          /* after so long without anything to do it rests */
+#define HURRY_NS   (10 * NS_PER_MS)  /* at least, between beats that do not wait for their time */
+#define TURN_NS    (10 * NS_PER_MS)
 /* Replicas that have their turn, or are looked at by a tick, before the loop does something else. */
-#define TURNS_MAX             256
-#define TICKS_MAX             1024
-#define SLOW_DISK_NS_PER_BYTE 100 /* 10 MB/s: what a disk that does not stall may take longer for a large batch */
+#define TURNS_MAX  256
+#define TICKS_MAX  1024
 
 _Static_assert(REPLICA_OP_BYTES_MAX > TABLE_VALUE_MAX + (1u << 20),
                "the largest value fits in an op, with its command");
@@ -479,27 +479,10 @@ static void look_at_fitness(struct host *h)
         if (replica_leads(r)) h->options.changed(h->options.ctx, r);
 }
 
-static void look_for_stall(struct host *h, uint64_t now)
-{
-    uint64_t started = log_sync_started_ns(h->log);
-    uint64_t allowed = h->limits.stall_ns + log_sync_bytes(h->log) * SLOW_DISK_NS_PER_BYTE;
-    bool stalled = started != 0 && now > started + allowed && !MUTATION("stall_ignored");
-    if (stalled == h->liveness.disk_stalled || h->failed) return;
-    liveness_disk_stalled(&h->liveness, stalled);
-    if (stalled) {
-        h->stats.stalls++;
-        diag(DIAG_WARN, "store.stalled node=%llu store=%u ms=%llu", (unsigned long long)h->options.node_id,
-             h->options.store, (unsigned long long)((now - started) / NS_PER_MS));
-        host_step_down_all(h, "the disk stalls");
-    } else {
-        diag(DIAG_INFO, "store.unstalled node=%llu store=%u", (unsigned long long)h->options.node_id, h->options.store);
-    }
-}
-
 /* `now` is when the tick began: it tells what is due, and is never told to a raft, which may have seen a later time since. */
 static void tick_replica(struct host *h, struct replica *r, uint64_t now)
 {
-    if (raft_deadline(r->raft) <= now) admit_timer(r, now);
+    if (raft_deadline(r->raft) <= now && !h->stall.holds_timers) admit_timer(r, now);
     takeover_tick(r);
     struct raft_view view;
     raft_view(r->raft, &view);
@@ -520,6 +503,7 @@ static void tick_replica(struct host *h, struct replica *r, uint64_t now)
 static void tick(struct host *h)
 {
     uint64_t now = host_now(h);
+    uint64_t gap_ns = h->ticked_ns != 0 ? now - h->ticked_ns : 0;
     host_took(h, PACE_LOOP, now - MIN(now, h->next_tick_ns));
     h->ticked_ns = now;
     if (h->woken) h->busy_ns = now;
@@ -527,7 +511,7 @@ static void tick(struct host *h)
     struct liveness_beat beats[32];
     raise_limit(h);
     wake_held(h);
-    look_for_stall(h, now);
+    stall_tick(h, now, gap_ns > QUIET_NS + h->limits.beat_ns ? gap_ns : 0);
     space_tick(h, now);
     host_follow_grants(h);
     look_at_fitness(h);

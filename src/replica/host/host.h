@@ -63,7 +63,7 @@ struct host_limits {
     uint64_t lease_ns, drift_ns, beat_ns;
     uint64_t clock_probation_ns; /* of a step of the wall clock: longer than the failure detector takes */
     uint64_t hlc_ahead_ms;       /* how far the limit is asked ahead of now */
-    uint64_t stall_ns;           /* a sync that takes longer: give up leadership */
+    uint64_t stall_ns;           /* a sync that takes longer is a stall (host_stall.c) */
     uint64_t sweep_ns;           /* between looks for expired keys and garbage; 0: never */
     uint64_t scrub_ns;           /* between scrubs of a partition, at least; 0: never */
     uint64_t scrub_rows; /* that a store scrubs in that time or in HOST_SCRUB_NS, whichever is shorter, at most */

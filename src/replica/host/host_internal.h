@@ -491,6 +491,12 @@ struct host {
     size_t written_bytes;    /* of all lists of written_keys.h */
     struct map watched;      /* the address of a replica → its watches */
     struct host_stats stats; /* its leaders, keys, expires and damaged are kept up to date by host_share */
+    struct {
+        uint64_t sync_started_ns, sync_paused_ns; /* of the sync under way; how long the loop stood still during it */
+        uint64_t settled_ns;                      /* when, during a stall, no leader was last about to leave */
+        uint64_t timers_from_ns;
+        bool holds_timers; /* those of Raft, after a pause */
+    } stall;
 };
 
 uint64_t host_now(struct host *h);

@@ -36,7 +36,7 @@
 
 #define PATIENCE_NS NS_PER_S /* an ordinary election comes first; also the time between requests */
 
-static bool has_takeovers(const struct raft_config *c)
+bool takeover_is_possible(const struct raft_config *c)
 {
     unsigned voters = 0;
     for (unsigned i = 0; i < c->count; i++) voters += (c->members[i].roles & RAFT_VOTER) != 0;
@@ -68,7 +68,8 @@ void takeover_tick(struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (view.role != RAFT_LEADER || view.commit == view.last_index || !has_takeovers(view.config)) return;
+    if (view.role != RAFT_LEADER || view.commit == view.last_index || !takeover_is_possible(view.config)) return;
+    if (r->host->liveness.disk_stalled) return; /* it could not take over */
     for (unsigned i = 0; i < view.config->count; i++) {
         const struct raft_member *m = &view.config->members[i];
         const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
@@ -138,7 +139,7 @@ bool takeover_step(struct replica *r, const struct catalog_partition *p, const s
         raft_set_barred(r->raft, now, waits);
         host_wake(r);
     }
-    if (waits || view.leader != 0 || !view.can_vote || !has_takeovers(view.config)) return waits;
+    if (waits || view.leader != 0 || !view.can_vote || !takeover_is_possible(view.config)) return waits;
     if (r->ask_catalog_ns == 0) r->ask_catalog_ns = now + PATIENCE_NS;
     if (!has_claim(r, &view, p, t, now)) return true;
     if (p->takeover.replica_id == r->replica_id && view.config->epoch < p->takeover.epoch) {

@@ -13,6 +13,7 @@
 #include "model/catalog/catalog.h"
 #include "replica/replica.h"
 
+bool takeover_is_possible(const struct raft_config *c); /* by its mode and its number of voters */
 /* Call when the replica's role or the partition changes, and again soon while it returns true. If it fills out_ask, propose that as
  * CATALOG_TAKEOVER; the proposal may be lost. */
 bool takeover_step(struct replica *r, const struct catalog_partition *p, const struct catalog_table *t,

@@ -47,6 +47,7 @@ struct flight {
     bool near_refused;             /* … and one has refused: the leader is asked before another copy is */
     bool busy;                     /* an attempt was answered ST_BUSY */
     bool locked;                   /* the last one was answered ST_LOCKED */
+    bool is_hurried;               /* gate_end_patience */
     uint8_t misfit;                /* enum fit */
     bool abandoned;                /* `here` is with a replica, but the request was answered */
     struct op_need need;           /* if it was above the known cluster version when the request came */
@@ -129,6 +130,10 @@ void flight_here_done(struct replica_request *q, enum status st, bool maybe, str
 
 void gate_on_tick(struct env_timer *timer);
 void gate_retry_early(struct gate *g);
+
+/* ---- gate_patience.c ---- */
+
+bool flight_outwaits_deadline(const struct flight *f, uint64_t now); /* of one whose deadline has passed */
 
 /* ---- gate_version.c ---- */
 

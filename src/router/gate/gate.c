@@ -104,7 +104,9 @@ void flight_give_up(struct flight *f, const char *why)
 
 void gate_tick_within(struct gate *g, uint64_t now, uint64_t ns)
 {
-    if (g->tick.due_ns == 0 || g->tick.due_ns > now + ns) env_timer_start(&g->tick, ns);
+    if (g->tick.due_ns != 0 && g->tick.due_ns <= now + ns) return;
+    g->tick_due_ns = now + ns;
+    env_timer_start(&g->tick, ns);
 }
 
 void flight_tick_for_retry(const struct flight *f, uint64_t now)
@@ -466,7 +468,11 @@ enum status gate_config_set(struct gate *g, const char *name, const char *value,
     return g->options.config_set(g->options.ctx, name, value, err);
 }
 
-void gate_set_timeout(struct gate *g, uint64_t timeout_ns) { g->options.timeout_ns = timeout_ns; }
+void gate_set_timeout(struct gate *g, uint64_t timeout_ns)
+{
+    g->options.timeout_ns = timeout_ns;
+    g->has_patience = false;
+}
 
 void gate_stats(const struct gate *g, struct gate_stats *out) { *out = g->stats; }
 

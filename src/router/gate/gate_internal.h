@@ -23,6 +23,7 @@ struct place {
     bool doubted;                               /* the leader did not answer: requests go to the members in turn */
     uint64_t registered_term, registered_epoch; /* catalog_registered_term, as of that catalog; 0: not looked up */
     uint64_t written_ns, written_sent_ns;       /* when a write by the mesh was last answered, and when that was sent */
+    uint64_t leader_heard_ns;                   /* when it was last seen to have a leader: see gate_patience.c */
     unsigned rotate;                            /* which member to ask when nobody knows */
 };
 
@@ -43,6 +44,9 @@ struct gate {
     struct env_task answer;                /* answers what could be answered at once */
     struct list answered;                  /* flights, by queue */
     struct env_timer tick;                 /* runs while there are requests */
+    uint64_t tick_due_ns;
+    uint64_t woke_ns;  /* when a tick last came far too late; 0: never */
+    bool has_patience; /* gate_patience.h */
     bool stopped;
     const char *refusal; /* not NULL: why new requests are refused */
     /* It has heard from the metadata leader since the node started. Until then the cluster may have given this node up, and what

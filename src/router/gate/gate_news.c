@@ -4,7 +4,8 @@
 #include "base/mutation.h"
 #include "router/gate/flight_internal.h"
 
-#define NEAR_NS (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
+#define NEAR_NS        (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
+#define OVERDUE_FACTOR 4 /* past its deadline a request is repeated less often, as a stalled leader keeps every copy */
 
 /* What was sent to others than the leader of p. */
 static void take_sent_elsewhere(struct list *sent, const struct place *p, struct list *out)
@@ -105,6 +106,7 @@ void gate_on_tick(struct env_timer *timer)
     struct gate *g = CONTAINER_OF(timer, struct gate, tick);
     uint64_t now = env_now_ns(g->env);
     struct link *next;
+    if (now >= g->tick_due_ns + g->options.attempt_ns) g->woke_ns = now;
     for (struct link *k = list_first(&g->all); k != NULL; k = next) {
         struct flight *f = CONTAINER_OF(k, struct flight, all);
         next = list_next(&g->all, k);
@@ -116,7 +118,7 @@ void gate_on_tick(struct env_timer *timer)
             r->deadline_ns = MAX(r->deadline_ns, now + r->timeout_ns);
         bool late = is_due(g, now, f->request->deadline_ns);
         if (!late && f->request->timeout_ns == 0) break;
-        if (!late || is_patient(f, now)) continue;
+        if (!late || is_patient(f, now) || flight_outwaits_deadline(f, now)) continue;
         flight_give_up(f, flight_is_too_new(f)    ? GATE_VERSION_UNKNOWN
                           : f->place == NULL      ? "this node does not know the partitions yet"
                           : f->place->leader == 0 ? "the partition has no leader that this node can reach"
@@ -131,6 +133,9 @@ void gate_on_tick(struct env_timer *timer)
         /* A large one takes its time on the way and on the disks: a second copy of it would only make it later. */
         if (f->sent_ns + g->options.attempt_ns + f->op.n * SLOW_NS_PER_BYTE > now || is_patient(f, now) ||
             is_queued(f, now))
+            continue;
+        if (f->sent_ns >= f->request->deadline_ns && now < f->sent_ns + OVERDUE_FACTOR * g->options.attempt_ns &&
+            f->target == f->place->leader)
             continue;
         f->unknown = f->unknown || f->request->kind == REQUEST_WRITE;
         if (f->place->leader == f->target) f->place->doubted = true;

@@ -23,6 +23,7 @@ void gate_learn_leader(struct gate *g, struct place *p, store_addr_t leader)
 {
     p->doubted = false;
     if (p->leader == leader) return;
+    if (leader == 0) p->leader_heard_ns = env_now_ns(g->env);
     p->leader = leader;
     g->map_version++;
 }

@@ -1,0 +1,199 @@
+/* hiccup_test.c - stalled disks and pauses delay requests, and fail none while a majority lives.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "model/catalog/catalog.h"
+#include "router/gate/gate_patience.h"
+#include "sim/scenario/data_test_util.h"
+#include "sim/world/net.h"
+
+enum { NODES_MAX = 3, STALL_S = 10 };
+
+static struct {
+    struct rig g;
+    uint64_t partition;
+    unsigned leader;
+    int64_t sum;
+} now;
+
+static struct sim_node *machine(unsigned node) { return now.g.c->servers[node].machine; }
+static unsigned follower(unsigned which) { return (now.leader + which) % now.g.c->count; }
+
+static uint64_t term(void)
+{
+    struct raft_view view;
+    raft_view(host_replica(host_of(&now.g, follower(1)), now.partition)->raft, &view);
+    return view.term;
+}
+
+static void stall_all(unsigned seconds)
+{
+    for (unsigned i = 0; i < now.g.c->count; i++) sim_disk_stall(machine(i), seconds * NS_PER_S);
+}
+
+static void write_key(struct actor *a) { a->outcome = data_put(a->s, a->table, K("other"), K("1"), &a->err); }
+static void count(struct actor *a) { a->outcome = data_sequence(a->s, a->table, K("sum"), 1, &now.sum, &a->err); }
+static void commit(struct actor *a) { a->outcome = txn_commit(a->s, &a->err); }
+static void find_update(struct actor *a) { HAS("row", "new"); }
+
+static void update(struct actor *a)
+{
+    data_set_lock_timeout(a->s, NS_PER_S);
+    txn_begin(a->s, (struct txn_options){0});
+    OK(lock_key(a, "row", DATA_EXCLUSIVE, 0));
+    put(a, "row", "new");
+}
+
+static void start(uint64_t seed, unsigned nodes)
+{
+    struct actor founder = {0};
+    struct catalog_partition p;
+    now.g = (struct rig){.w = world_new(seed)};
+    now.g.c = sim_cluster_new(now.g.w, &(struct sim_cluster_options){.nodes = nodes, .shards = 1, .partitions = 1});
+    world_run(now.g.w, 5 * NS_PER_S);
+    actor_run(&now.g, 0, &founder, write_key);
+    world_run(now.g.w, 10 * NS_PER_S);
+    assert_true(catalog_each_of(cluster_catalog(now.g.c), founder.table, &(struct catalog_at){0}, &p));
+    now.partition = p.id;
+    now.leader = leader_of(&now.g, p.id);
+}
+
+static bool ends(bool good)
+{
+    rig_deinit(&now.g);
+    return good;
+}
+
+/* The COMMIT is logged before its deadline and answered late; or, if it comes after `delay_ms`, it expires and is made again. */
+static bool commits_through_stall(uint64_t seed, unsigned nodes, unsigned delay_ms)
+{
+    struct actor holder = {0}, counters[NODES_MAX] = {0};
+    start(seed, nodes);
+    uint64_t before = term();
+    actor_run(&now.g, follower(seed % 2), &holder, update);
+    stall_all(STALL_S);
+    world_run(now.g.w, delay_ms * NS_PER_MS);
+    actor_start(&now.g, follower(seed % 2), &holder, commit);
+    for (unsigned i = 0; i < nodes; i++) actor_start(&now.g, i, &counters[i], count);
+    uint64_t took_ms = delay_ms + actor_wait(&holder);
+    bool good = holder.outcome == ST_OK && took_ms < (STALL_S + 1) * 1000ull && term() == before;
+    for (unsigned i = 0; i < nodes; i++) {
+        actor_wait(&counters[i]);
+        good = good && counters[i].outcome == ST_OK;
+    }
+    if (!good) return ends(false);
+    actor_run(&now.g, 0, &counters[0], find_update);
+    actor_run(&now.g, 0, &counters[0], count);
+    return ends(now.sum == nodes + 1);
+}
+
+static bool sole_voter_stays(uint64_t seed)
+{
+    return commits_through_stall(seed, 1, 0) && commits_through_stall(seed, 1, 3000);
+}
+
+static bool leader_stays_if_all_stall(uint64_t seed)
+{
+    return commits_through_stall(seed, 3, 0) && commits_through_stall(seed, 3, 3000);
+}
+
+static bool stalled_leader_hands_locks_over(uint64_t seed)
+{
+    struct actor holder = {0};
+    start(seed, 3);
+    actor_run(&now.g, follower(1), &holder, update);
+    uint64_t before = term();
+    sim_disk_stall(machine(now.leader), STALL_S * NS_PER_S);
+    bool was_transferred = false;
+    for (int i = 0; i < 20000; i++) {
+        struct raft_view view;
+        world_run(now.g.w, NS_PER_MS / 4);
+        raft_view(host_replica(host_of(&now.g, now.leader), now.partition)->raft, &view);
+        was_transferred |= view.transferring;
+    }
+    actor_run(&now.g, follower(1), &holder, commit);
+    return ends(holder.outcome == ST_OK && term() > before && was_transferred);
+}
+
+static bool pause_of_all_changes_nothing(uint64_t seed)
+{
+    struct actor writer = {0};
+    start(seed, 3);
+    uint64_t before = term(), stalls = 0;
+    stall_all(1); /* so that a sync and a request are under way */
+    actor_start(&now.g, follower(1), &writer, count);
+    world_run(now.g.w, 100 * NS_PER_MS);
+    for (unsigned i = 0; i < 3; i++) world_pause(machine(i), STALL_S * NS_PER_S);
+    actor_wait(&writer);
+    world_run(now.g.w, 3 * NS_PER_S);
+    for (unsigned i = 0; i < 3; i++) stalls += host_of(&now.g, i)->stats.stalls;
+    return ends(writer.outcome == ST_OK && now.sum == 1 && term() == before && stalls == 0);
+}
+
+static bool fails_after(unsigned node, void (*act)(struct actor *a), uint64_t seconds)
+{
+    struct actor writer = {0};
+    actor_start(&now.g, node, &writer, act);
+    uint64_t took_ms = actor_wait(&writer);
+    return ends(writer.outcome != ST_OK && (took_ms + 500) / 1000 == seconds);
+}
+
+static bool cut_off_node_says_so(uint64_t seed)
+{
+    start(seed, 3);
+    unsigned node = follower(seed % 2);
+    for (unsigned i = 1; i < 3; i++) {
+        net_cut(machine(node), machine((node + i) % 3));
+        net_cut(machine((node + i) % 3), machine(node));
+    }
+    return fails_after(node, write_key, 5);
+}
+
+static void write_with_deadline(struct actor *a)
+{
+    data_set_deadline(a->s, 7 * NS_PER_S);
+    write_key(a);
+}
+
+static void count_with_set_timeout(struct actor *a)
+{
+    gate_set_timeout(data_gate(a->data), 5 * NS_PER_S);
+    count(a);
+}
+
+static void test_every_wait_has_its_bound(void **state)
+{
+    static const struct {
+        void (*act)(struct actor *a);
+        uint64_t seconds;
+    } cases[] = {{write_key, GATE_PATIENCE_NS / NS_PER_S}, {write_with_deadline, 7}, {count_with_set_timeout, 5}};
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        start(1, 3);
+        stall_all(100);
+        assert_true(fails_after(follower(1), cases[i].act, cases[i].seconds));
+    }
+}
+
+static void check(bool (*holds)(uint64_t seed), const char *bug)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) assert_true(holds(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught(bug, holds, 1) || caught(bug, holds, 2));
+#endif
+}
+
+static void test_a_sole_voter_stalls(void **state) { check(sole_voter_stays, "stalled_leader_always_leaves"); }
+static void test_all_disks_stall(void **state) { check(leader_stays_if_all_stall, "stalled_leader_always_leaves"); }
+static void test_the_leader_stalls(void **state)
+{
+    check(stalled_leader_hands_locks_over, "stalled_leader_drops_locks");
+}
+static void test_all_are_paused(void **state) { check(pause_of_all_changes_nothing, "election_after_pause"); }
+static void test_a_node_is_cut_off(void **state) { check(cut_off_node_says_so, "patience_without_majority"); }
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_sole_voter_stalls), cmocka_unit_test(test_all_disks_stall),
+        cmocka_unit_test(test_the_leader_stalls),   cmocka_unit_test(test_all_are_paused),
+        cmocka_unit_test(test_a_node_is_cut_off),   cmocka_unit_test(test_every_wait_has_its_bound)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,14 @@
+/* mesh_silence.h - whether a node answers this shard.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the mesh's shard. */
+#ifndef CAIRN_MESH_MESH_SILENCE_H
+#define CAIRN_MESH_MESH_SILENCE_H
+
+#include "mesh/mesh.h"
+
+/* The node can't be connected to, or has left a greeting or a ping unanswered for two periods of pings. One that nothing was sent to
+ * lately is not silent. */
+bool mesh_is_silent(const struct mesh *m, uint64_t node_id);
+
+#endif
