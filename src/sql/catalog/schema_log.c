@@ -331,6 +331,7 @@ bool schema_log_follow(struct sql_txn *txn, struct sql_error *err)
     struct catalog_key key;
     struct bytes version_key = catalog_key(&key, PREFIX_VERSION, 0);
     struct data_value current;
+    if (!sql_txn_check_attached(txn, err)) return false;
     hlc_t heard = data_guarded_changed(txn->engine->options.data, database->table);
     uint64_t sent_ns = sql_txn_clock_ns(txn);
     data_see(txn->side, MAX(heard, data_token(txn->data)));

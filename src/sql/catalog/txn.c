@@ -86,9 +86,14 @@ void sql_txn_pop(struct sql_txn *txn, struct sql_run *run)
     txn->run->irrevocable |= run->irrevocable;
 }
 
+bool sql_txn_check_attached(struct sql_txn *txn, struct sql_error *err)
+{
+    return !txn->catalog.detached || sql_fail(err, "57P03", "the database has no leader that this node can reach");
+}
+
 bool sql_txn_check_writable(struct sql_txn *txn, const char *command, struct sql_error *err)
 {
-    if (!txn->settings->read_only && !txn->historic) return true;
+    if (!txn->settings->read_only && !txn->historic) return sql_txn_check_attached(txn, err);
     sql_error_set(err, "25006", "cannot execute %s in a read-only transaction", command);
     return txn->historic ? sql_hint(err, "cairn.as_of and SET TRANSACTION SNAPSHOT allow only reading.") : false;
 }

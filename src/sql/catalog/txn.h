@@ -115,6 +115,7 @@ bool sql_txn_push(struct sql_txn *txn, struct sql_run *run, struct sql_error *er
 void sql_txn_pop(struct sql_txn *txn, struct sql_run *run);
 
 bool sql_txn_check_writable(struct sql_txn *txn, const char *command, struct sql_error *err);
+bool sql_txn_check_attached(struct sql_txn *txn, struct sql_error *err); /* 57P03: see session/detached.h */
 bool sql_txn_check_alone(struct sql_txn *txn, const char *command, struct sql_error *err);
 /* Commits what a statement has done so far, and begins its next transaction. Only for one that runs alone. */
 bool sql_txn_restart(struct sql_txn *txn, struct sql_error *err);

@@ -15,6 +15,7 @@
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/session/detached.h"
 #include "sql/session/large_object_functions.h"
 #include "sql/session/lost_locks.h"
 #include "sql/session/session_internal.h"
@@ -85,6 +86,7 @@ static enum retry_cause retry_cause_of(struct sql_session *session, uint64_t vie
 {
     const struct sql_run *run = session->txn->run;
     if (run->irrevocable) return RETRY_NEVER;
+    if (strcmp(err->sqlstate, "57P03") == 0 && detached_end(session)) return RETRY_STALE;
     if (run->conflicted) return session->settings.isolation == SQL_READ_COMMITTED ? RETRY_CONFLICT : RETRY_NEVER;
     if (!run->stale && (run->fresh || sql_error_class(err) != ERROR_OF_STATEMENT)) return RETRY_NEVER;
     struct sql_error ignored;

@@ -20,6 +20,7 @@
 #include "sql/files/column_cache.h"
 #include "sql/session/activity.h"
 #include "sql/session/blocking.h"
+#include "sql/session/detached.h"
 #include "sql/session/home_keeper.h"
 #include "sql/session/idle_segments.h"
 #include "sql/session/job_session.h"
@@ -276,9 +277,9 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
               database_open(session->txn, session->txn->names.database_name, &session->txn->database, err) &&
               listed_grants_check_connect(session->txn, true, err) && check_client_settings(session, user, err) &&
               stored_settings_apply(session, err) &&
-              (session->settings.role == NULL ||
-               privileges_check_set_role(session->txn, session->settings.role, err)) &&
-              catalog_begin_statement(session->txn, err);
+              (session->settings.role == NULL || privileges_check_set_role(session->txn, session->settings.role, err));
+    if (ok && session->txn->database->view != NULL) detached_reconsider(session); /* the shard's view spares a read */
+    ok = ok && catalog_begin_statement(session->txn, err);
     if (ok && serves_client(session)) usage_add_to_database(session->txn, USAGE_SESSIONS);
     return ok;
 }
@@ -314,6 +315,7 @@ void session_begin_message(struct sql_session *session, struct sql_error *err)
     }
     session->transaction.timed = true;
     session_apply_settings(session);
+    detached_reconsider(session);
     data_set_deadline(session->txn->data, session->settings.statement_timeout_ns);
     data_set_deadline(session->txn->side, session->settings.statement_timeout_ns);
     if (session->txn->abandoned) sql_txn_cancel(session->txn);

@@ -184,6 +184,7 @@ bool session_restart_transaction(struct sql_session *session, struct sql_error *
 bool transaction_end_in_routine(struct sql_session *session, bool commit, struct sql_error *err)
 {
     ASSERT(session->txn->bottom.alone);
+    if (!sql_txn_check_attached(session->txn, err)) return false;
     session->txn->run->irrevocable = true;
     if (!locking_cursors_store(session, err)) return false;
     if (!commit) transaction_id_abort(session->txn);
