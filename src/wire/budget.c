@@ -12,17 +12,20 @@
 #include "base/mem.h"
 #include "base/status.h"
 #include "base/units.h"
+#include "wire/admission.h"
 
 struct budget_share {
     struct budget *budget;
     struct list holders;
     struct budget_stats stats;
+    struct admission_queue admission;
     _Atomic size_t largest; /* written by its shard, read by all */
     _Atomic bool asked;     /* a request to shed is on its way */
 };
 
 struct budget {
     _Atomic size_t used, limit;
+    struct admission_counts admission;
     void (*ask)(void *ctx, uint16_t shard);
     void *ctx;
     uint16_t count;
@@ -40,6 +43,8 @@ struct budget *budget_new(size_t limit, uint16_t shards, void (*ask)(void *ctx, 
     for (uint16_t i = 0; i < shards; i++) {
         b->shares[i].budget = b;
         list_init(&b->shares[i].holders);
+        b->shares[i].admission.node = &b->admission;
+        list_init(&b->shares[i].admission.waiters);
     }
     return b;
 }
@@ -56,6 +61,7 @@ struct budget_share *budget_share(struct budget *b, uint16_t shard)
     return &b->shares[shard];
 }
 
+struct admission_queue *budget_admission_queue(struct budget_share *s) { return &s->admission; }
 void budget_set_limit(struct budget *b, size_t limit) { b->limit = limit; }
 size_t budget_limit(const struct budget_share *s) { return s != NULL ? s->budget->limit : SIZE_MAX; }
 size_t budget_used(const struct budget_share *s) { return s != NULL ? s->budget->used : 0; }

@@ -110,6 +110,15 @@ def check_limits(port):
     rows(cairn, "SET cairn.statement_memory = '4MB'")
     for sql in (endless, "SELECT cardinality(array_agg(g)) FROM generate_series(1, 1000000) g"):
         assert ask(cairn, sql).sqlstate == "53200", sql
+    # These spill: with readers that take turns, without columns, and again for each outer row.
+    wide = "WITH w AS MATERIALIZED (SELECT g, repeat(g::text, 200) v, NULL n FROM generate_series(1, {}) g)"
+    assert rows(cairn, wide.format(10000) + """SELECT count(*), sum(CASE WHEN g % 1000 = 1 THEN
+        (SELECT left(b.v, 4)::int FROM w b OFFSET a.g + 998 LIMIT 1) END)
+        FROM w a WHERE v = repeat(g::text, 200) AND n IS NULL""") == [("10000", "46000")]
+    assert rows(cairn, "WITH w AS MATERIALIZED (SELECT FROM generate_series(1, 500000)) SELECT count(*) FROM w") == [
+        ("500000",)]
+    assert rows(cairn, f"SELECT ({wide.format('top')} SELECT max(left(v, 4)::int) FROM w WHERE g > 999) "
+                       "FROM (VALUES (9000), (8000)) t (top) ORDER BY 1") == [("8000",), ("9000",)]
     assert rows(cairn, "SELECT max(g) OVER () FROM generate_series(1, 1000000) g LIMIT 1") == [("1000000",)]
     assert rows(cairn, "SELECT * FROM generate_series(1, 300000) g ORDER BY -g LIMIT 1") == [("300000",)]
 

@@ -1,10 +1,15 @@
 /* cte.c - WITH queries whose rows are kept, and recursive ones.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/exec/operator.h"
+#include "sql/catalog/txn.h"
+#include "sql/exec/row_spool.h"
+#include "sql/exec/spill.h"
 
-/* The rows of a WITH query, computed only as far as some reader has asked. */
+/* The rows of a WITH query, computed only as far as some reader has asked. Once memory is short, further rows go to the spool.
+ * The earlier ones stay, as readers' batches point at them. */
 struct cte_run {
     struct row_table *rows;
+    struct row_spool spool;
+    struct value *row; /* room for one */
     struct outer_snapshot outer;
     bool complete;
 };
@@ -12,6 +17,7 @@ struct cte_run {
 struct reader_state {
     struct exec_operator base;
     size_t position;
+    struct spool_reader spooled;
 };
 
 static struct cte_run *run_of(struct execution *execution, const struct cte *cte)
@@ -20,8 +26,52 @@ static struct cte_run *run_of(struct execution *execution, const struct cte *cte
     if (root->cte == NULL) {
         root->cte = ARENA_NEW(execution->arena, struct cte_run);
         root->cte->rows = row_table_new(execution, cte->results.count, 0);
+        root->cte->rows->memory_kind = MEMORY_SPILLABLE;
+        root->cte->spool.width = cte->results.count;
+        root->cte->row = ARENA_ARRAY(execution->arena, struct value, cte->results.count + 1);
     }
     return root->cte;
+}
+
+void exec_close_cte(struct cte_run *run) { row_spool_clear(&run->spool); }
+
+/* A recursion may never end, and must not fill the disk. */
+static bool check_recursion(struct exec_operator *root)
+{
+    size_t bytes_max = sql_txn_query_settings(exec_evaluator(root)->txn)->memory_bytes_max;
+    if (root->plan->kind != PLAN_RECURSE || root->cte->rows->counted_bytes + root->cte->spool.bytes <= bytes_max)
+        return true;
+    return sql_fail(exec_error(root), "53200", "the rows of a recursive query do not fit into cairn.statement_memory");
+}
+
+static bool spool_row(struct exec_operator *root)
+{
+    struct row_spool *spool = &root->cte->spool;
+    uint64_t before = spool->file.bytes;
+    spool->data = exec_data(root);
+    if (!row_spool_add(spool, root->cte->row, exec_error(root))) return false;
+    if (root->execution->counts != NULL)
+        root->execution->counts[root->plan->number].spilled_bytes += spool->file.bytes - before;
+    return true;
+}
+
+static bool keep_batch(struct exec_operator *root, const struct batch *in, const int *slots)
+{
+    struct cte_run *run = root->cte;
+    struct row_table *table = run->rows;
+    bool spills = run->spool.count != 0 || row_table_is_full(table);
+    for (size_t r = 0; r < in->count; r++) {
+        for (size_t c = 0; c < table->width; c++) run->row[c] = in->columns[slots[c]][r];
+        if (spills) {
+            if (!spool_row(root)) return false;
+            continue;
+        }
+        row_table_add(table, run->row, 0);
+        if (table->arena.bytes <= table->counted_bytes) continue;
+        if (!row_table_check_memory(table)) return false;
+        spills = row_table_is_full(table);
+    }
+    return row_table_check_memory(table) && check_recursion(root);
 }
 
 static bool compute_more(struct execution *execution, const struct cte *cte, size_t wanted)
@@ -30,7 +80,8 @@ static bool compute_more(struct execution *execution, const struct cte *cte, siz
     struct batch in;
     if (!exec_pull(execution, cte->finished, wanted, &in)) return false;
     run->complete = in.count == 0;
-    return (cte->modifies && cte->references == 0) || row_table_add_batch(run->rows, &in, cte->result_slots);
+    return (cte->modifies && cte->references == 0) ||
+           keep_batch(exec_operator_of(execution, cte->finished), &in, cte->result_slots);
 }
 
 bool exec_finish_cte(struct execution *execution, const struct cte *cte)
@@ -40,13 +91,17 @@ bool exec_finish_cte(struct execution *execution, const struct cte *cte)
     return true;
 }
 
+static void cte_scan_close(struct exec_operator *op) { spool_reader_clear(&((struct reader_state *)op)->spooled); }
+
 static bool cte_scan_start(struct exec_operator *op)
 {
     const struct cte *cte = op->plan->cte;
     struct cte_run *run = run_of(op->execution, cte);
     ((struct reader_state *)op)->position = 0;
+    cte_scan_close(op);
     if (cte->finished->outer.count != 0 && outer_snapshot_update(op->execution, &run->outer, cte->finished->outer)) {
         row_table_clear(run->rows);
+        row_spool_clear(&run->spool);
         run->complete = false;
         exec_rewind(op->execution, cte->finished);
     }
@@ -54,17 +109,35 @@ static bool cte_scan_start(struct exec_operator *op)
     return (!cte->modifies && cte->finished->outer.count == 0) || exec_finish_cte(op->execution, cte);
 }
 
+static bool give_spooled(struct reader_state *state, const struct cte_run *run, size_t wanted, struct batch *out)
+{
+    struct exec_operator *op = &state->base;
+    const struct value *rows;
+    size_t number = state->position - run->rows->count;
+    if (number == run->spool.count) return true;
+    if (!row_spool_read(&run->spool, &state->spooled, number, &rows, exec_error(op))) return false;
+    size_t count = out->count = MIN(wanted, state->spooled.first + state->spooled.count - number);
+    struct value *values = batch_allocate(&op->scratch, out->columns, op->plan->width, count);
+    for (size_t r = 0; r < count; r++)
+        for (size_t c = 0; c < op->plan->width; c++) values[c * count + r] = rows[r * run->spool.width + c];
+    state->position += count;
+    return true;
+}
+
 static bool cte_scan_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct cte_run *run = run_of(op->execution, op->plan->cte);
     size_t *position = &((struct reader_state *)op)->position;
-    if (*position == run->rows->count && !run->complete && !compute_more(op->execution, op->plan->cte, wanted))
+    if (*position == run->rows->count + run->spool.count && !run->complete &&
+        !compute_more(op->execution, op->plan->cte, wanted))
         return false;
+    if (*position >= run->rows->count) return give_spooled((struct reader_state *)op, run, wanted, out);
     row_table_give(run->rows, op->plan->width, position, wanted, &op->scratch, out);
     return true;
 }
 
-const struct operator_class cte_scan_operator = {sizeof(struct reader_state), cte_scan_start, cte_scan_next};
+const struct operator_class cte_scan_operator = {sizeof(struct reader_state), cte_scan_start, cte_scan_next,
+                                                 cte_scan_close};
 
 /* ---- recursion ---- */
 

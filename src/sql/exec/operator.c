@@ -56,6 +56,7 @@ void execution_deinit(struct execution *execution)
         struct exec_operator *op = execution->operators[i];
         if (op == NULL) continue;
         if (op->class->close != NULL) op->class->close(op);
+        if (op->cte != NULL) exec_close_cte(op->cte);
         arena_deinit(&op->scratch);
     }
     for (struct row_table *table = execution->tables; table != NULL; table = table->next_table) row_table_clear(table);

@@ -192,6 +192,7 @@ void scan_give_rows(struct exec_operator *op, const struct table_row *rows, size
 bool exec_run_subquery(struct evaluator *evaluator, const struct subquery *subquery, const struct value *arguments,
                        struct value *out);
 bool exec_finish_cte(struct execution *execution, const struct cte *cte); /* runs it to its end */
+void exec_close_cte(struct cte_run *run);
 /* The values of LIMIT and OFFSET; -1 for no limit. */
 bool exec_limit_values(struct exec_operator *op, int64_t *out_count, int64_t *out_offset);
 

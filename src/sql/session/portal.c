@@ -16,12 +16,18 @@
 #include "sql/catalog/table_group.h"
 #include "sql/continuous/stopped.h"
 #include "sql/exec/reach.h"
+#include "sql/exec/row_spool.h"
 #include "sql/session/locking_cursor.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/unmet_locks.h"
 #include "sql/storage/routing.h"
 
-enum { PORTALS_MAX = 1000 };
+enum { PORTALS_MAX = 1000, UNSPILLED_BYTES = 1 << 20 };
+
+struct spilled_rows {
+    struct row_spool spool;
+    struct spool_reader reader;
+};
 
 static struct portal *portal_of(struct link *link)
 {
@@ -65,6 +71,12 @@ void portal_rewind(struct portal *portal)
     portal->cursor = NULL;
     portal->batch.row_count = portal->batch_at = 0;
     buf_deinit(&portal->rows);
+    if (portal->spilled != NULL) {
+        row_spool_clear(&portal->spilled->spool);
+        spool_reader_clear(&portal->spilled->reader);
+        mem_free(portal->spilled);
+        portal->spilled = NULL;
+    }
     portal->position = portal->stored_from = portal->stored_count = 0;
     portal->state = PORTAL_READY;
 }
@@ -413,6 +425,38 @@ void portal_add_row(struct portal *portal, const struct value *values)
     portal->stored_count++;
 }
 
+uint64_t portal_stored_bytes(const struct portal *portal)
+{
+    return portal->arena.bytes + portal->rows.n + (portal->spilled != NULL ? portal->spilled->spool.bytes : 0);
+}
+
+/* A cursor may stay for hours, so most of the budget is left to what can't spill. The budget does not count `rows`, so that alone has
+ * a lower bound. The first row always stays, as SELECT INTO uses it after it has looked for a second. */
+static bool must_spill(const struct portal *portal)
+{
+    if (portal->stored_count == 0 || portal_stored_bytes(portal) < UNSPILLED_BYTES) return false;
+    for (const struct arena_budget *budget = portal->arena.budget; budget != NULL; budget = budget->parent)
+        if (budget->bytes > budget->bytes_max / 4 || portal->rows.n > budget->bytes_max / 64) return true;
+    return false;
+}
+
+bool portal_keep_row(struct sql_session *session, struct portal *portal, const struct value *values,
+                     struct sql_error *err)
+{
+    if (portal->stored_count == 0 && sql_txn_budget(session->txn) != NULL)
+        portal->arena.budget = &sql_txn_budget(session->txn)->values;
+    if (portal->spilled == NULL && !must_spill(portal)) {
+        portal_add_row(portal, values);
+        return true;
+    }
+    if (portal->spilled == NULL) {
+        portal->spilled = mem_zalloc(sizeof *portal->spilled);
+        portal->spilled->spool = (struct row_spool){data_of(session->txn->data), portal->shape.column_count};
+    }
+    portal->stored_count++;
+    return row_spool_add(&portal->spilled->spool, values, err);
+}
+
 static void take_batch_row(struct portal *portal)
 {
     for (size_t i = 0; i < portal->shape.column_count; i++)
@@ -420,28 +464,29 @@ static void take_batch_row(struct portal *portal)
     portal->batch_at++;
 }
 
-/* The session's cursors share one limit, and large ones also count against the node's budget. */
+/* The session's cursors share one limit, and what they keep in memory also counts against the node's budget. */
 static bool check_stored_bytes(struct sql_session *session, const struct portal *portal, struct sql_error *err)
 {
-    size_t bytes = portal->arena.bytes + portal->rows.n, bytes_max = session->settings.query.memory_bytes_max;
+    size_t bytes = portal_stored_bytes(portal), bytes_max = session->settings.query.memory_bytes_max;
     for (struct link *link = list_first(&session->portals); link != NULL && portal->rows.n > 0;
          link = list_next(&session->portals, link))
-        if (portal_of(link) != portal) bytes += portal_of(link)->arena.bytes + portal_of(link)->rows.n;
+        if (portal_of(link) != portal) bytes += portal_stored_bytes(portal_of(link));
     if (bytes > bytes_max)
         return sql_fail(err, "53200",
                         "the rows that cursors or a RETURNING clause must keep do not fit into cairn.statement_memory");
+    if (portal->spilled != NULL) return true;
     return arena_check(
         &(struct arena){.bytes = portal->arena.bytes, .bytes_max = bytes_max, .budget = portal->arena.budget}, 0, err);
 }
 
 static bool store_batch(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
-    if (sql_txn_budget(session->txn) != NULL) portal->arena.budget = &sql_txn_budget(session->txn)->values;
-    while (portal->batch_at < portal->batch.row_count) {
+    bool ok = true;
+    while (ok && portal->batch_at < portal->batch.row_count) {
         take_batch_row(portal);
-        portal_add_row(portal, portal->row_buffer);
+        ok = portal_keep_row(session, portal, portal->row_buffer, err);
     }
-    if (check_stored_bytes(session, portal, err)) return true;
+    if (ok && check_stored_bytes(session, portal, err)) return true;
     locking_cursor_end(portal);
     portal->state = PORTAL_FAILED;
     return false;
@@ -479,6 +524,11 @@ bool portal_step(struct sql_session *session, struct portal *portal, bool forwar
     if (forward && portal->position <= last) portal->position++;
     if (!forward && portal->position > 0) portal->position--;
     if (portal->position <= portal->stored_from || portal->position > last) return true;
+    struct spilled_rows *spilled = portal->spilled;
+    uint64_t last_in_memory = last - (spilled != NULL ? spilled->spool.count : 0);
+    if (spilled != NULL && portal->position > last_in_memory)
+        return row_spool_read(&spilled->spool, &spilled->reader, portal->position - last_in_memory - 1, &portal->row,
+                              err);
     size_t width = portal->shape.column_count;
     portal->row = width > 0
                       ? BUF_ITEMS(portal->rows, struct value) + (portal->position - portal->stored_from - 1) * width

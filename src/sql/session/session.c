@@ -321,6 +321,8 @@ void session_begin_message(struct sql_session *session, struct sql_error *err)
     if (session->txn->abandoned) sql_txn_cancel(session->txn);
 }
 
+void sql_session_begin_wait(struct sql_session *session, struct sql_error *err) { session_begin_message(session, err); }
+
 char sql_session_ready(struct sql_session *session)
 {
     enum block_state block = session->transaction.block;

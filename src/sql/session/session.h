@@ -120,6 +120,8 @@ bool sql_session_sync(struct sql_session *session, struct sql_error *err);
 
 /* Blocks. After any error: rolls an implicit transaction back, and marks an explicit one as failed. */
 void sql_session_fail(struct sql_session *session);
+/* Its next message has to wait. From now on a cancel and statement_timeout apply to its transaction's calls. */
+void sql_session_begin_wait(struct sql_session *session, struct sql_error *err);
 /* The session now waits for its client. Returns 'I' (idle), 'T' (in a transaction) or 'E' (in a failed one). */
 char sql_session_ready(struct sql_session *session);
 bool sql_session_is_idle(const struct sql_session *session); /* it waits for its client, outside a transaction */

@@ -323,8 +323,8 @@ static bool move(struct sql_session *session, struct portal *cursor, bool forwar
         if (!portal_step(session, cursor, forward, err)) return false;
         if (cursor->row == NULL) break;
         if (into == NULL) continue;
-        portal_add_row(into, cursor->row);
-        if (into->arena.bytes + into->rows.n > session->settings.query.memory_bytes_max)
+        if (!portal_keep_row(session, into, cursor->row, err)) return false;
+        if (portal_stored_bytes(into) > session->settings.query.memory_bytes_max)
             return sql_fail(err, "53200", "the rows of one FETCH do not fit into cairn.statement_memory");
     }
     return true;

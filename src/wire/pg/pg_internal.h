@@ -6,6 +6,7 @@
 #include "data/data.h"
 #include "format/pg_message.h"
 #include "sql/session/session.h"
+#include "wire/admission.h"
 #include "wire/pg/pg_server.h"
 
 struct pg_connection {
@@ -18,6 +19,7 @@ struct pg_connection {
     bool is_call;      /* … or a function call */
     bool has_streamed; /* it has started a stream of changes, whose duration is no latency */
     struct arena scratch;
+    struct admission_turn turn; /* from a large message until the session is ready again */
 };
 
 /* ---- pg_server.c ---- */

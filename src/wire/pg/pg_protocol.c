@@ -1,5 +1,6 @@
 /* pg_protocol.c - the messages that a client sends in a session.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/catalog/txn.h"
 #include "sql/session/statement_log.h"
 #include "wire/pg/pg_replication.h"
 
@@ -176,6 +177,36 @@ static bool dispatch(struct pg_connection *connection, const struct pg_message *
     }
 }
 
+struct turn_wait {
+    struct sql_session *session;
+    struct sql_error *err;
+    bool has_begun;
+};
+
+static bool may_wait(void *ctx)
+{
+    struct turn_wait *wait = ctx;
+    struct sql_txn *txn = sql_session_txn(wait->session);
+    if (!wait->has_begun) sql_session_begin_wait(wait->session, wait->err);
+    wait->has_begun = true;
+    return sql_txn_ok(txn, data_sleep(txn->data, 0, &txn->data_error), wait->err);
+}
+
+/* Text becomes a tree and a plan. Parameters are only copied a few times on their way into the log. */
+static bool await_turn(struct pg_connection *connection, const struct pg_message *message, struct sql_error *err)
+{
+    enum { TEXT_FACTOR = 64, PARAMETER_FACTOR = 8 };
+    bool is_text = message->type == 'Q' || message->type == 'P';
+    if (message->body.n < ADMISSION_BYTES_MIN || !(is_text || message->type == 'B' || message->type == 'F'))
+        return true;
+    const struct connections *all = connection->base.all;
+    const struct query_budget *budget = sql_session_txn(connection->session)->engine->options.budget;
+    if (all->budget == NULL || budget == NULL) return true;
+    struct admission_request request = {budget_admission_queue(all->budget), all->data, &budget->values,
+                                        message->body.n * (is_text ? TEXT_FACTOR : PARAMETER_FACTOR)};
+    return admission_enter(&connection->turn, request, may_wait, &(struct turn_wait){connection->session, err});
+}
+
 void pg_handle_message(struct pg_connection *connection, const struct pg_message *message)
 {
     char type = message->type;
@@ -188,7 +219,7 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
     connection->simple = type == 'Q';
     connection->is_call = type == 'F';
     arena_reset(&connection->scratch);
-    connection->skipping = !dispatch(connection, message, &err);
+    connection->skipping = !await_turn(connection, message, &err) || !dispatch(connection, message, &err);
     if (connection->skipping) {
         pg_put_error(connection, 'E', "ERROR", &err);
         statement_log_failure(connection->session, &err);
@@ -197,5 +228,6 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
     if (type != 'Q' && type != 'S' && type != 'F') return;
     connection->skipping = false;
     pg_put_ready(connection);
+    admission_leave(&connection->turn);
     connection_flush(&connection->base);
 }

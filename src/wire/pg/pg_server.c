@@ -167,6 +167,7 @@ static void on_closing(struct connection *base, enum close_cause cause, const ch
 
 static void on_deinit(struct connection *base)
 {
+    admission_leave(&pg_of(base)->turn);
     pg_replication_free(pg_of(base));
     sql_session_free(pg_of(base)->session);
     arena_deinit(&pg_of(base)->scratch);

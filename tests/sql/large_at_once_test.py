@@ -1,0 +1,72 @@
+#!/usr/bin/python3
+"""Work that does not fit in a node's memory at once queues or spills, and none of it fails."""
+# SPDX-License-Identifier: Apache-2.0
+# test-sanitizer: no, as its shadow memory would count toward the memory-limit
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import psycopg2
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from cluster import Cluster, by_tier, wait_until  # noqa: E402
+
+ROWS = "SELECT i, repeat(md5(i::text), 125) AS v FROM generate_series(1, 10000) i"  # 40 MB
+PADDING = "/*" + " " * 4_000_000 + "*/"
+
+
+def session():
+    connection = psycopg2.connect(host="127.0.0.1", port=cluster.port, user="cairn")
+    connection.autocommit = True
+    return connection.cursor()
+
+
+def ask(cursor, query):
+    cursor.execute(query)
+    return cursor.fetchall() if cursor.description else None
+
+
+def at_once(cursors, query):
+    return list(pool.map(lambda cursor: ask(cursor, query), cursors))
+
+
+def with_queries_spill():
+    query = f"""WITH w AS ({ROWS}) SELECT (SELECT sum(i) FROM w), pg_sleep(0.5),
+                (SELECT count(*) FROM w WHERE right(v, 32) = md5(i::text))"""
+    assert at_once([session() for _ in range(8)], query) == [[(50005000, "", 10000)]] * 8
+
+
+def held_cursors_spill():
+    cursors = [session() for _ in range(by_tier(12, 24))]
+    at_once(cursors, f"DECLARE c SCROLL CURSOR WITH HOLD FOR {ROWS}")
+    expected = ask(session(), ROWS)
+    assert at_once(cursors, "FETCH ABSOLUTE 9000 c") == [[expected[8999]]] * len(cursors)
+    assert ask(cursors[-1], "FETCH ALL c") == expected[9000:]
+    assert ask(cursors[-1], "FETCH BACKWARD ALL c") == expected[::-1]
+    at_once(cursors, "CLOSE c")
+
+
+def inserts_queue():
+    bystander, count = session(), by_tier(12, 40)
+    ask(bystander, "CREATE TABLE t (a int, b int, v text)")
+    insert = "INSERT INTO t VALUES " + ",".join(f"({i}, {i}, '{i:0180}')" for i in range(20_000))  # 4 MB
+    running = pool.submit(at_once, [session() for _ in range(count)], insert)
+    wait_until(lambda: ask(bystander, "SELECT length(repeat('x', 2000000))") and running.done(), "all have run")
+    running.result()
+    assert ask(bystander, "SELECT count(*) FROM t") == [(count * 20_000,)]
+
+
+def the_queue_makes_no_deadlock():
+    holder = session()
+    ask(holder, "CREATE TABLE n AS SELECT 0 AS n")
+    ask(holder, "BEGIN; UPDATE n SET n = n + 1")
+    rival = pool.submit(ask, session(), "UPDATE n SET n = n + 1 RETURNING n" + PADDING)
+    wait_until(lambda: ask(session(), "SELECT 1 FROM pg_locks WHERE NOT granted"), "the rival has its turn, and waits")
+    ask(holder, "COMMIT" + PADDING)
+    assert rival.result() == [(2,)]
+
+
+with Cluster(sys.argv[1], 1, ["--memory-limit", "1GiB"], aged=False) as cluster, ThreadPoolExecutor(41) as pool:
+    for check in (with_queries_spill, held_cursors_spill, inserts_queue, the_queue_makes_no_deadlock):
+        print(check.__name__, flush=True)
+        check()
