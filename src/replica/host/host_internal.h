@@ -494,6 +494,12 @@ struct host {
 
     struct map rosters; /* the address of an ordered table's replica → its roster (txn/grace.c) */
     size_t packed_lock_bytes, grant_history_bytes; /* of all its leaders */
+    struct {
+        uint64_t sync_started_ns, sync_paused_ns; /* of the sync under way; how long the loop stood still during it */
+        uint64_t settled_ns;                      /* when, during a stall, no leader was last about to leave */
+        uint64_t timers_from_ns;
+        bool holds_timers; /* those of Raft, after a pause */
+    } stall;
 };
 
 uint64_t host_now(struct host *h);
