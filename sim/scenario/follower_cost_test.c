@@ -162,6 +162,7 @@ static void start_cluster(uint16_t version)
     unsigned first = leader();
     world_call(world_loop(now.machine, 0), reconnect, &first);
     world_run(now.world, 250 * NS_PER_MS);
+    run((const char *const[]){TRANSFER, NULL}, 2, 4); /* both followers have their permits to write */
     run(pages[AUTOCOMMIT], CLIENTS - 1, 2 * CLIENTS); /* all are connected, and all rows in memory */
     assert_int_equal(leader(), first);
 }

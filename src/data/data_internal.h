@@ -124,6 +124,8 @@ struct guard {
     struct buf key;
     uint64_t version, sequence;
     hlc_t read_at;
+    bool only_reads;  /* see read_guards.h */
+    bool is_outdated; /* its key has changed, but after the statement's snapshot; so it is not sent */
 };
 
 /* An ITEM_RANGE or ITEM_GUARDED. */
@@ -496,8 +498,10 @@ enum status fetch_run(struct data_session *s, const struct fetch *asked,
                       struct error *err);                   /* of the keys that are not done */
 void results_keep(struct buf *results, struct buf *result); /* takes the buffer, which stays where it is in memory */
 void results_clear(struct buf *results);
-/* A partition has answered VERDICT_GUARD_CHANGED: reads the guards of the table again. ST_STALE if one has changed. */
-enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err);
+/* A partition has answered VERDICT_GUARD_CHANGED: reads the guards of the table again. ST_STALE if one has changed.
+ * read_ts is the snapshot at which the refused request reads, or 0. */
+enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, hlc_t read_ts,
+                           struct error *err);
 /* Likewise, when nothing is known of a change. */
 enum status guards_read_again(struct data_session *s, const struct table_ref *table, struct error *err);
 

@@ -8,12 +8,13 @@ The cases that have one are in interleavings/.
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import by_tier, wait_until
+from cluster import Cluster, by_tier, wait_until
 from oracle import ask, connect
 from shared_cluster import shared_cluster
 
 RELOAD = ("BEGIN; LOCK t IN EXCLUSIVE MODE; INSERT INTO kept TABLE t; DELETE FROM t; "
           "INSERT INTO t SELECT id, generation + 1, n FROM kept; DELETE FROM kept; COMMIT")
+AT_HOME = "LOCALITY REGIONAL BY TABLE IN eu"  # LOCK passes the writers of such a table until they have locked a row
 PLACEMENTS = ["", "WITH (partitioning = 'hash', partitions = 3)", "WITH (key = 'id', colocate_with = 'hashed')"]
 
 
@@ -32,7 +33,7 @@ def create(connection, placement=""):
 def behind_a_passing_lock(ports, statement):
     """The statement reads t, and is then held up elsewhere while a whole transaction with LOCK comes and goes."""
     holder, writer, locker = map(connect, ports)
-    create(holder)
+    create(holder, AT_HOME)
     rows(holder, "BEGIN; SELECT pg_advisory_xact_lock(1)")
     with ThreadPoolExecutor(1) as pool:
         answer = pool.submit(ask, writer, statement)
@@ -157,13 +158,16 @@ def main():
         ports = [node.port for node in cluster.nodes]
         rows(connect(cluster.port), "CREATE TABLE kept (id int, generation int, n int)")
         rows(connect(cluster.port), f"CREATE TABLE hashed (id int PRIMARY KEY) {PLACEMENTS[1]}")
-        check_a_lock_that_came_and_went(ports)
         for placement in PLACEMENTS:
-            check_a_statement_is_overtaken_only_once(ports, placement)
             check_writers_beside_a_stream_of_locks(ports, placement)
             check_a_statement_that_matches_nothing_waits(ports, placement)
             check_many_locks_are_released(ports, placement)
         check_a_parked_cursor_outlives_ddl(cluster.port)
+    with Cluster(sys.argv[1], 3, ["--region", "eu"], aged=False) as cluster:
+        ports = [node.port for node in cluster.nodes]
+        rows(connect(cluster.port), "CREATE TABLE kept (id int, generation int, n int)")
+        check_a_lock_that_came_and_went(ports)
+        check_a_statement_is_overtaken_only_once(ports, AT_HOME)
 
 
 if __name__ == "__main__":

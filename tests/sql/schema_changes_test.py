@@ -9,12 +9,16 @@ import psycopg2
 from cluster import Cluster, wait_until
 
 REPEATABLE = "BEGIN ISOLATION LEVEL REPEATABLE READ"
+SERIALIZABLE = "BEGIN ISOLATION LEVEL SERIALIZABLE"
+ONE_ROW = "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 7)"
+SWAP_COLUMN = "ALTER TABLE t ADD w int; UPDATE t SET w = v; ALTER TABLE t DROP v; ALTER TABLE t RENAME w TO v"
+SWAP_TABLE = "CREATE TABLE shadow AS TABLE t; DROP TABLE t; ALTER TABLE shadow RENAME TO t"
 LARGE = "INSERT INTO {} SELECT i, i FROM generate_series(1, 5000) i"
 
 
 class Session:
-    def __init__(self, schema):
-        self.connection = psycopg2.connect(host="127.0.0.1", port=cluster.port, user="u", dbname="cairn")
+    def __init__(self, schema, port=None):
+        self.connection = psycopg2.connect(host="127.0.0.1", port=port or cluster.port, user="u", dbname="cairn")
         self.connection.autocommit = True
         self(f"SET search_path = {schema}; SET cairn.bulk_threshold = '16kB'; SET lock_timeout = '20s'")
 
@@ -73,10 +77,101 @@ class OldSnapshots(Case):
         self.do("INSERT INTO t VALUES (3, 3)", "COMMIT")
         self.assertEqual(self.a("SELECT * FROM cairn.check_table('t')"), [])
         for change in "ALTER TABLE t ALTER v TYPE bigint", "TRUNCATE t":
-            self.do(f"{REPEATABLE}; TABLE t")
+            rows = self.a(f"{REPEATABLE}; TABLE t")
             self.do(change, by=self.b)
-            self.assertEqual(self.a("TABLE t"), "40001")
+            self.assertEqual(self.a("TABLE t"), rows)
+            self.assertEqual(self.a("UPDATE t SET v = 0"), "40001")
             self.do("ROLLBACK")
+
+    def test_a_name_that_has_changed_hands_is_read_as_it_was_or_refused(self):
+        self.do("CREATE TABLE log (v int)")
+        for volatility in "STABLE", "VOLATILE":
+            self.do(f"CREATE FUNCTION {volatility}_v() RETURNS int {volatility} LANGUAGE plpgsql "
+                    "AS 'DECLARE r record; BEGIN SELECT * INTO r FROM t; RETURN r.v; END'")
+        for swap in SWAP_COLUMN, SWAP_TABLE:
+            for level in REPEATABLE, SERIALIZABLE:
+                self.do(f"DROP TABLE IF EXISTS t; {ONE_ROW}", f"{level}; SELECT")
+                self.do(swap, by=self.b)
+                self.do("INSERT INTO log VALUES (0)", "SAVEPOINT s")
+                for query in "SELECT v FROM t", "SELECT stable_v()", "SELECT volatile_v()":
+                    self.assertEqual(self.a(query), [(7,)], (swap, query))
+                for write in "INSERT INTO log SELECT v FROM t", "CREATE TABLE c AS TABLE t", "DELETE FROM t":
+                    self.assertEqual(self.a(write), "40001", (swap, write))
+                    self.do("ROLLBACK TO s")
+                self.assertEqual(self.a("COMMIT"), "40001" if level == SERIALIZABLE else None)
+
+    def test_a_serializable_writer_may_read_after_harmless_ddl(self):
+        self.do(ONE_ROW, "CREATE TABLE log (v int)", f"{SERIALIZABLE}; SELECT")
+        self.do("ALTER TABLE t ADD w int", by=self.b)
+        self.do("TABLE t", "INSERT INTO log VALUES (0)", "COMMIT")
+
+    def test_own_writes_and_new_names_have_the_newest_definitions(self):
+        self.do(ONE_ROW, "CREATE SEQUENCE s", f"{REPEATABLE}; SELECT")
+        self.do("ALTER TABLE t ADD w int; CREATE TABLE later AS SELECT 1 AS n; ALTER SEQUENCE s RESTART 50", by=self.b)
+        self.assertEqual(self.a("SELECT *, nextval('s') FROM t"), [(1, 7, 50)])
+        self.assertEqual(self.a("INSERT INTO later VALUES (2); TABLE later"), [(2,)])
+        self.assertEqual(self.a("UPDATE t SET w = 3; TABLE t"), [(1, 7, 3)])
+
+    def test_rights_and_policies_are_the_newest(self):
+        grant, revoke = "GRANT SELECT ON t TO reporter", "REVOKE SELECT ON t FROM reporter"
+        secure = "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (id = 1)"
+        tighten = "ALTER POLICY p ON t USING (id = 2)"
+        self.do(f"CREATE ROLE reporter; GRANT USAGE ON SCHEMA {self.schema} TO reporter")
+        for before, changes, outcome in (
+                (grant, [revoke], "42501"), ("", [grant], [(7,)]), (grant, ["DROP TABLE t"], [(7,)]),
+                (grant, [revoke, "DROP TABLE t"], "42P01"), ("", ["ALTER TABLE t DROP v", grant], "42703"),
+                (grant, [secure, tighten], []), (f"{grant}; {secure}", [tighten], []),
+                (f"{grant}; {secure}", [SWAP_COLUMN], [(7,)]), (f"{grant}; {secure}", [tighten, SWAP_COLUMN], "40001"),
+                (f"{grant}; {secure}", [tighten, "DROP TABLE t"], "42P01")):
+            self.do(f"DROP TABLE IF EXISTS t; {ONE_ROW}; {before}", f"{REPEATABLE}; SET LOCAL ROLE reporter; SELECT")
+            self.do(*changes, by=self.b)
+            self.assertEqual(self.a("SELECT v FROM t"), outcome, (before, changes))
+            self.do("ROLLBACK")
+
+    def test_a_cursor_reads_to_its_end(self):
+        parted = "PARTITION BY RANGE (id); CREATE TABLE p PARTITION OF t DEFAULT"
+        for table, begin in ("", "BEGIN"), ("", REPEATABLE), ("WITH (partitions = 2)", "BEGIN"), (parted, "BEGIN"):
+            self.do(f"CREATE TABLE t (id int PRIMARY KEY, v int, pad text DEFAULT repeat('x', 999)) {table}",
+                    LARGE.format("t"), f"{begin}; DECLARE c CURSOR FOR SELECT v FROM t WHERE pad <> ''")
+            rows = []
+            for change in "COMMENT ON TABLE t IS 'c'", "ALTER TABLE t DROP v", "TRUNCATE t":
+                self.do(change, by=self.b)
+                rows += self.a("FETCH 1200 c")
+            self.assertEqual(self.a("SELECT count(*) FROM t"), [(0 if begin == "BEGIN" else 5000,)])
+            self.assertEqual(sorted(rows + self.a("FETCH ALL c")), [(i,) for i in range(1, 5001)])
+            self.do("COMMIT; DROP TABLE t")
+
+    def test_storage_that_is_gone_is_too_old(self):
+        unretained = self.enterContext(Cluster(cluster.binary, options=["--undo-retention", "0s"]))
+        reader, dropper = Session("public", unretained.port), Session("public", unretained.port)
+        self.do("CREATE TABLE t (id int PRIMARY KEY) WITH (partitions = 2)",
+                "INSERT INTO t VALUES (1)", f"{REPEATABLE}; TABLE t", by=reader)
+        self.do("DROP TABLE t", by=dropper)
+
+        def is_too_old():
+            outcome = reader("TABLE t")
+            self.assertIn(outcome, ([(1,)], "72000"))
+            return outcome == "72000"
+        wait_until(is_too_old, "the storage is dropped")
+
+
+class Writers(Case):
+    def test_a_deadlock_with_a_writer_that_has_locked_no_row_is_found(self):
+        self.do("CREATE TABLE t AS SELECT 1 AS v; CREATE TABLE u AS TABLE t",
+                "BEGIN; TABLE t; INSERT INTO t VALUES (2)")
+        self.do("BEGIN; ALTER TABLE u ADD w int", by=self.b)
+        with ThreadPoolExecutor() as pool:
+            altered = pool.submit(self.b, "ALTER TABLE t ADD w int")
+            locks = "SELECT mode, granted FROM pg_locks WHERE relation = 't'::regclass ORDER BY 1"
+            wait_until(lambda: self.c(locks) == [("ExclusiveLock", False), ("RowExclusiveLock", True)], "it waits")
+            self.assertEqual({self.a("INSERT INTO u VALUES (2)"), altered.result()}, {None, "40P01"})
+
+    def test_a_serializable_reader_misses_no_new_partition(self):
+        self.do("CREATE TABLE t (v int) PARTITION BY LIST (v); CREATE TABLE u (v int)",
+                f"{SERIALIZABLE}; TABLE t; INSERT INTO u VALUES (1)")
+        self.do("CREATE TABLE p PARTITION OF t FOR VALUES IN (1)",
+                f"{SERIALIZABLE}; TABLE u; INSERT INTO t VALUES (1); COMMIT", by=self.b)
+        self.assertEqual(self.a("COMMIT"), "40001")
 
 
 class LargeInserts(Case):
@@ -110,7 +205,7 @@ class LargeInserts(Case):
     def test_rows_that_a_load_has_replaced_are_not_missed(self):
         self.do("CREATE TABLE t (id int PRIMARY KEY, v int)", "INSERT INTO t VALUES (0, 0)", f"{REPEATABLE}; TABLE t")
         self.do("DELETE FROM t", LARGE.format("t"), by=self.b)
-        self.assertIn(self.a("SELECT id FROM t"), ([(0,)], "40001"))
+        self.assertEqual(self.a("SELECT id FROM t"), [(0,)])
 
     def test_writers_commit(self):
         for table in "", "PARTITION BY RANGE (id); CREATE TABLE p PARTITION OF t DEFAULT":

@@ -340,7 +340,7 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
     case VERDICT_BLOCKED:
         st = sent_any(c) && c->txn->priority >= answer->number ? ST_BUSY : wait_a_moment(c, err);
         break;
-    case VERDICT_GUARD_CHANGED: st = guards_refresh(c->session, &table, answer->number, err); break;
+    case VERDICT_GUARD_CHANGED: st = guards_refresh(c->session, &table, answer->number, 0, err); break;
     default: return call_error(call, err);
     }
     if (st == ST_OK) add_again(c, table, items);

@@ -235,7 +235,8 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
         if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, &c->answer, err);
         return st == ST_OK ? take_values(s, f, batch, c, err) : st;
     }
-    case VERDICT_GUARD_CHANGED: return guards_refresh(s, f->table, c->answer.number, err);
+    case VERDICT_GUARD_CHANGED:
+        return guards_refresh(s, f->table, c->answer.number, f->lock == LOCK_NONE ? f->read_ts : 0, err);
     case VERDICT_TABLE_LOCKED: return table_watch_await(s, f->table, c->answer.rest, err);
     case VERDICT_TABLE_CHANGED: return table_watch_restart(s, c->answer.number, err);
     case VERDICT_BLOCKED:
@@ -296,15 +297,32 @@ static bool guard_follows(struct txn *t, struct guard *guard, const struct txn_v
     if (guard->version == (now->found ? now->version : 0)) return true;
     uint64_t since = now->found ? compatible_since(now->value) : 0;
     if (since == 0 || since > guard->version || now->version > t->accepts_until) return false;
-    guard->version = now->version;
+    if (!guard->only_reads) guard->version = now->version; /* which may yet be compared with an earlier value */
     t->guards_advanced++;
     data_note_guarded(t->data, guard->table, now->version);
     return true;
 }
 
+/* For a guard whose key has changed: see read_guards.h. */
+static enum status check_guard_at(struct data_session *s, const struct table_ref *table, struct guard *guard,
+                                  hlc_t read_ts, struct error *err)
+{
+    if (guard->only_reads && read_ts != 0 && s->txn->accepts_until == COMPATIBLE_ALL) {
+        struct buf results = {0};
+        struct fetched then = {.key = buf_view(&guard->key)};
+        struct fetch f = {
+            .table = table, .keys = &then, .count = 1, .read_ts = read_ts, .unguarded = true, .results = &results};
+        enum status st = fetch_run(s, &f, err);
+        guard->is_outdated = st == ST_OK && guard_follows(s->txn, guard, &then.value);
+        results_clear(&results);
+        if (st != ST_OK || guard->is_outdated) return st;
+    }
+    return error_set(err, ST_STALE, "a concurrent transaction changed the schema");
+}
+
 /* Reads the guards that were last read before `before`, at a time that is not below `above`. */
 static enum status read_guards(struct data_session *s, const struct table_ref *table, hlc_t before, hlc_t above,
-                               struct error *err)
+                               hlc_t read_ts, struct error *err)
 {
     struct txn *t = s->txn;
     struct guard *guards = BUF_ITEMS(t->guards, struct guard);
@@ -316,27 +334,28 @@ static enum status read_guards(struct data_session *s, const struct table_ref *t
                       .results = &results};
     f.keys = mem_alloc((BUF_COUNT(t->guards, struct guard) + 1) * sizeof *f.keys);
     for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
-        if (guards[i].table == table->id && guards[i].read_at < before)
+        if (guards[i].table == table->id && !guards[i].is_outdated && guards[i].read_at < before)
             f.keys[f.count++] = (struct fetched){.key = buf_view(&guards[i].key), .index = i};
     enum status st = fetch_run(s, &f, err);
     for (const struct fetched *key = f.keys; key < f.keys + f.count && st == ST_OK; key++) {
         if (guard_follows(t, &guards[key->index], &key->value)) guards[key->index].read_at = key->read_at;
-        else st = error_set(err, ST_STALE, "a concurrent transaction changed the schema");
+        else st = check_guard_at(s, table, &guards[key->index], read_ts, err);
     }
     mem_free(f.keys);
     results_clear(&results);
     return st;
 }
 
-enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err)
+enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, hlc_t read_ts,
+                           struct error *err)
 {
     data_note_guarded(s->data, table->id, changed_at);
-    return read_guards(s, table, changed_at, changed_at, err);
+    return read_guards(s, table, changed_at, changed_at, read_ts, err);
 }
 
 enum status guards_read_again(struct data_session *s, const struct table_ref *table, struct error *err)
 {
-    return read_guards(s, table, UINT64_MAX, s->token, err);
+    return read_guards(s, table, UINT64_MAX, s->token, 0, err);
 }
 
 /* ---- data_get ---- */

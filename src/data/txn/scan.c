@@ -349,7 +349,7 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
         if (st == ST_OK) st = take_page(c, call, err);
         if (st == ST_OK && !loose) ask_ahead(s, c);
     } else if (verdict == VERDICT_GUARD_CHANGED) {
-        st = guards_refresh(s, &c->table, call->answer.number, err);
+        st = guards_refresh(s, &c->table, call->answer.number, read_ts, err);
     } else if (verdict == VERDICT_TABLE_LOCKED) {
         st = table_watch_await(s, &c->table, call->answer.rest, err);
     } else if (verdict != VERDICT_BLOCKED) {

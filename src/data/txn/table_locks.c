@@ -57,6 +57,8 @@ void table_watch_set(struct data_session *s, bool is_on)
     if (s->txn != NULL) s->txn->table_watch.is_on = is_on && gate_has_feature(s->data->gate, FEATURE_TABLE_LOCKS);
 }
 
+bool table_watch_is_on(const struct data_session *s) { return s->txn != NULL && s->txn->table_watch.is_on; }
+
 void table_watch_add(struct data_session *s, uint32_t table, struct data_range range)
 {
     struct txn *t = s->txn;

@@ -33,6 +33,7 @@ struct table_watch table_watch_begin(struct data_session *s);
 void table_watch_resume(struct data_session *s, struct table_watch outer);
 /* Whether the rules apply to the statement's further requests. At first they do not. */
 void table_watch_set(struct data_session *s, bool is_on);
+bool table_watch_is_on(const struct data_session *s);
 /* The statement will write or lock keys of this range, whose ends have at most eight bytes. The first rule passes over a range that an
  * earlier statement has named: whoever locks it may be waiting for this transaction. */
 void table_watch_add(struct data_session *s, uint32_t table, struct data_range range);

@@ -9,6 +9,7 @@
 #include "data/txn/late_options.h"
 #include "data/txn/new_keys.h"
 #include "data/txn/patch_bases.h"
+#include "data/txn/read_guards.h"
 #include "data/txn/retry.h"
 #include "data/txn/rounds.h"
 #include "data/txn/writers.h"
@@ -90,6 +91,8 @@ void txn_statement(struct data_session *s)
     if (t == NULL) return;
     if (!MUTATION("proof_outlives_statement")) buf_clear(&t->proofs);
     if (t->options.isolation != TXN_READ_COMMITTED) return;
+    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
+        BUF_ITEMS(t->guards, struct guard)[i].is_outdated = false; /* the next snapshot has the change */
     t->snapshot = t->options.as_of;
     t->names_its_reads = t->may_repeat = false;
     t->snapshot_read_from = 0;
@@ -108,29 +111,39 @@ bool txn_reads_loosely(const struct data_session *s)
 
 /* ---- guards ---- */
 
-/* Takes over the guard's key. */
-static void add_guard(struct buf *guards, struct guard guard)
+static void add_guard(struct buf *guards, struct guard guard, struct bytes key)
 {
-    for (size_t i = 0; i < BUF_COUNT(*guards, struct guard); i++) {
+    for (size_t i = BUF_COUNT(*guards, struct guard); i-- > 0;) {
         struct guard *known = &BUF_ITEMS(*guards, struct guard)[i];
         if (known->table != guard.table || known->version != guard.version ||
-            !bytes_equal(buf_view(&known->key), buf_view(&guard.key)))
+            (known->only_reads && !guard.only_reads) || !bytes_equal(buf_view(&known->key), key))
             continue;
         known->read_at = MAX(known->read_at, guard.read_at);
-        buf_deinit(&guard.key);
         return;
     }
+    guard.key = (struct buf){0};
+    buf_put_bytes(&guard.key, key);
     buf_put(guards, &guard, sizeof guard);
+}
+
+static void begin_guard(struct txn *t, struct guard guard, struct bytes key)
+{
+    ASSERT(t != NULL);
+    if (guard.version == DATA_OWN_VERSION) return;
+    guard.sequence = ++t->sequence;
+    guard.read_at = MAX(guard.read_at, 1);
+    add_guard(&t->guards, guard, key);
 }
 
 void data_guard(struct data_session *s, uint32_t table, struct bytes key, uint64_t version, hlc_t read_at)
 {
-    struct txn *t = s->txn;
-    ASSERT(t != NULL);
-    if (version == DATA_OWN_VERSION) return;
-    struct guard guard = {.table = table, .version = version, .sequence = ++t->sequence, .read_at = MAX(read_at, 1)};
-    buf_put_bytes(&guard.key, key);
-    add_guard(&t->guards, guard);
+    begin_guard(s->txn, (struct guard){.table = table, .version = version, .read_at = read_at}, key);
+}
+
+void data_guard_read(struct data_session *s, uint32_t table, struct bytes key, uint64_t version, hlc_t read_at)
+{
+    begin_guard(s->txn, (struct guard){.table = table, .version = version, .read_at = read_at, .only_reads = true},
+                key);
 }
 
 void txn_accept_compatible(struct data_session *s, hlc_t until)
@@ -141,21 +154,44 @@ void txn_accept_compatible(struct data_session *s, hlc_t until)
 /* A rollback does not undo reads, and a guarded key says where the rows that were read are stored. Once it has changed, others
  * write those rows elsewhere, and validating the old keys proves nothing. So the guards of a SERIALIZABLE read are set aside for
  * the commit. Until then they are not sent, so that a transaction that only reads does not fail for them. */
+static void set_guard_aside(struct txn *t, struct guard guard)
+{
+    guard.only_reads = guard.is_outdated = false;
+    if (guard.sequence <= t->read_sequence) add_guard(&t->read_guards, guard, buf_view(&guard.key));
+}
+
 static void set_read_guards_aside(struct txn *t, uint64_t savepoint)
 {
-    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
-        struct guard *guard = &BUF_ITEMS(t->guards, struct guard)[i];
-        if (guard->sequence <= savepoint || guard->sequence > t->read_sequence) continue;
-        add_guard(&t->read_guards, *guard);
-        guard->key = (struct buf){0};
-    }
+    const struct guard *guards = BUF_ITEMS(t->guards, struct guard);
+    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
+        if (guards[i].sequence > savepoint) set_guard_aside(t, guards[i]);
 }
 
 static void restore_read_guards(struct txn *t)
 {
-    for (size_t i = 0; i < BUF_COUNT(t->read_guards, struct guard); i++)
-        add_guard(&t->guards, BUF_ITEMS(t->read_guards, struct guard)[i]);
+    for (size_t i = 0; i < BUF_COUNT(t->read_guards, struct guard); i++) {
+        struct guard *guard = &BUF_ITEMS(t->read_guards, struct guard)[i];
+        add_guard(&t->guards, *guard, buf_view(&guard->key));
+        buf_deinit(&guard->key);
+    }
     buf_deinit(&t->read_guards);
+}
+
+void txn_end_read_guards(struct data_session *s, uint64_t savepoint)
+{
+    struct txn *t = s->txn;
+    if (t == NULL) return;
+    struct guard *guards = BUF_ITEMS(t->guards, struct guard);
+    size_t kept = 0;
+    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
+        if (!guards[i].only_reads || guards[i].sequence <= savepoint) {
+            guards[kept++] = guards[i];
+            continue;
+        }
+        if (t->options.isolation == TXN_SERIALIZABLE) set_guard_aside(t, guards[i]);
+        buf_deinit(&guards[i].key);
+    }
+    t->guards.n = kept * sizeof *guards;
 }
 
 static void drop_guards_after(struct txn *t, uint64_t sequence)
@@ -183,7 +219,7 @@ struct txn_header txn_header_for(const struct txn *t, uint32_t table, uint32_t f
     struct txn_header header = {.owner = t->owner, .attempt = t->attempt, .priority = t->priority, .flags = flags};
     for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
         const struct guard *guard = &BUF_ITEMS(t->guards, struct guard)[i];
-        if (guard->table == table && (header.guard == 0 || guard->read_at < header.guard))
+        if (guard->table == table && !guard->is_outdated && (header.guard == 0 || guard->read_at < header.guard))
             header.guard = guard->read_at;
     }
     return header;

@@ -11,7 +11,7 @@
  * version key first, as do those on several tables in a database of several partitions. So does a statement that failed, before its error is believed, and one that ended without reading
  * anything.
  *
- * A statement that only reads drops its guards when it ends, so that later DDL does not fail its transaction. At
+ * The guards of tables that a statement only reads end with it, so that later DDL does not fail its transaction. At
  * SERIALIZABLE they come back for the commit: DDL may have moved the rows to other keys, where validating the keys that
  * were read would miss a change. */
 #include "sql/catalog/catalog.h"
@@ -23,22 +23,24 @@
 #include "base/mutation.h"
 #include "data/access/draft.h"
 #include "data/txn/compatible.h"
+#include "data/txn/read_guards.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/table_locks.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/compatible_changes.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/event_trigger.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/links.h"
-#include "sql/catalog/old_snapshot.h"
-#include "sql/catalog/parent_changes.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/schema_log.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 
@@ -60,13 +62,23 @@ static void rebuild_view(struct sql_txn *txn)
     struct catalog_session *catalog = &txn->catalog;
     const struct catalog_change *changes = BUF_ITEMS(catalog->changes, struct catalog_change);
     size_t count = BUF_COUNT(catalog->changes, struct catalog_change);
+    if (catalog->pinned != NULL) return;
     set_view(txn, count == 0 ? schema_view_ref(catalog->base) : schema_view_copy(catalog->base));
     for (size_t i = 0; i < count; i++) schema_view_set(txn->names.view, changes[i].oid, changes[i].object);
+}
+
+void catalog_pin(struct sql_txn *txn, struct schema_view *view)
+{
+    if (txn->catalog.pinned == view) return;
+    txn->catalog.pinned = view;
+    if (view != NULL) set_view(txn, schema_view_ref(view));
+    else rebuild_view(txn);
 }
 
 /* A statement that changes many objects changes one view in place, and keeps only the objects that it replaced. */
 static void change_view(struct sql_txn *txn, uint32_t oid, const struct relation *object)
 {
+    catalog_pin(txn, NULL);
     if (!schema_view_is_private(txn->names.view)) set_view(txn, schema_view_copy(txn->names.view));
     const struct relation *old = schema_view_object(txn->names.view, oid);
     if (old != NULL) buf_put(&txn->catalog.replaced, &(object_pointer){object_ref(old)}, sizeof(object_pointer));
@@ -126,27 +138,42 @@ static void release_retired(struct catalog_session *catalog)
     buf_clear(&catalog->replaced);
 }
 
-void catalog_end_statement(struct sql_txn *txn) { release_retired(&txn->catalog); }
+void catalog_end_statement(struct sql_txn *txn)
+{
+    catalog_pin(txn, NULL);
+    release_retired(&txn->catalog);
+}
 
-void catalog_guard(struct sql_txn *txn, const struct relation *object)
+static void guard(struct sql_txn *txn, const struct relation *object, bool only_reads)
 {
     struct catalog_session *catalog = &txn->catalog;
     if (object->version == DATA_OWN_VERSION || !txn_active(txn->data) || MUTATION("sql_schema_not_guarded")) return;
-    if (catalog->past != NULL || table_has_home(object) || table_is_by_region(object)) return; /* see regional.h */
+    if (catalog->past != NULL) return;
+    if (snapshot_is_pinned(txn)) {
+        snapshot_note_definition(txn, object);
+        return;
+    }
     for (size_t i = 0; i < BUF_COUNT(catalog->guarded, uint32_t); i++)
         if (BUF_ITEMS(catalog->guarded, uint32_t)[i] == object->oid) return;
-    buf_put(&catalog->guarded, &object->oid, sizeof object->oid);
+    if (!only_reads) buf_put(&catalog->guarded, &object->oid, sizeof object->oid);
+    if (table_has_home(object) || table_is_by_region(object)) return; /* see regional.h */
     /* A plan may be older than the view; then nothing is known of how long its object was current. */
     hlc_t read_at = schema_view_object(catalog->base, object->oid) == object ? catalog->read_at : object->version;
     struct catalog_key key;
     if (object->placement.kind == PLACED_IN_DATABASE)
-        data_guard(txn->data, txn->database->table, catalog_key(&key, PREFIX_OBJECT, object->oid), object->version,
-                   read_at);
+        (only_reads ? data_guard_read : data_guard)(
+            txn->data, txn->database->table, catalog_key(&key, PREFIX_OBJECT, object->oid), object->version, read_at);
     for (size_t i = 0; i < object->column_count; i++) {
         if (object->columns[i].type < TYPE_FIRST_USER) continue;
         const struct relation *type = schema_object(&txn->names, type_object(object->columns[i].type));
-        if (type != NULL && (type->kind == OBJECT_ENUM || type->kind == OBJECT_COMPOSITE)) catalog_guard(txn, type);
+        if (type != NULL && (type->kind == OBJECT_ENUM || type->kind == OBJECT_COMPOSITE)) guard(txn, type, only_reads);
     }
+}
+
+void catalog_guard(struct sql_txn *txn, const struct relation *object) { guard(txn, object, false); }
+void catalog_guard_read(struct sql_txn *txn, const struct relation *object)
+{
+    guard(txn, object, txn->catalog.runs_queries);
 }
 
 struct catalog_mark catalog_mark(const struct sql_txn *txn)
@@ -256,6 +283,8 @@ static enum status check_no_new_dependents(void *ctx, hlc_t since, struct error 
 
 bool catalog_prepare_commit(struct sql_txn *txn, struct sql_error *err)
 {
+    txn_end_read_guards(txn->data, 0);
+    if (!snapshot_validate_definitions(txn, err)) return false;
     if (txn->catalog.changes.n == 0) return true;
     declare_guarded_changes(txn);
     txn_check_retaken_locks(txn->data, check_no_new_dependents, txn);
@@ -264,8 +293,10 @@ bool catalog_prepare_commit(struct sql_txn *txn, struct sql_error *err)
 
 void catalog_end_transaction(struct sql_txn *txn)
 {
+    catalog_pin(txn, NULL);
     catalog_roll_back(txn, (struct catalog_mark){0});
-    snapshot_forget_tables(txn);
+    txn->catalog.runs_queries = false;
+    snapshot_schema_forget(txn);
     if (txn->catalog.past == NULL) return;
     schema_view_unref(txn->catalog.past);
     txn->catalog.past = NULL;
@@ -276,7 +307,8 @@ void catalog_session_deinit(struct sql_txn *txn)
 {
     struct catalog_session *catalog = &txn->catalog;
     drop_changes(catalog, 0);
-    snapshot_forget_tables(txn);
+    snapshot_schema_forget(txn);
+    relation_locks_free(txn);
     release_retired(catalog);
     schema_view_unref(txn->names.view);
     schema_view_unref(catalog->past);
@@ -323,19 +355,20 @@ static bool is_stored_as(struct sql_txn *txn, const struct relation *object, con
     return now != NULL && now->version == object->version;
 }
 
+static bool lock_table(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    return catalog_lock_definition(txn, table, DATA_EXCLUSIVE, DATA_LOCK_RETAKEN, err) &&
+           (placement_is_down(txn, table) ||
+            (relation_lock_strong(txn, table, 0, err) && catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN, err)));
+}
+
 bool catalog_lock(struct sql_txn *txn, const struct relation *object, enum data_lock lock, struct sql_error *err)
 {
     if (object->version == DATA_OWN_VERSION || object->cache == NULL) return true;
-    uint32_t table = txn->database->table;
-    struct catalog_key key;
-    struct bytes object_key = catalog_key(&key, PREFIX_OBJECT, object->oid);
-    struct data_value stored;
-    enum status st = data_get(txn->data, table, &object_key, 1, lock, DATA_LATEST | DATA_LOCK_RETAKEN, &stored,
-                              &txn->data_error);
-    if (st == ST_OK && !is_stored_as(txn, object, &stored)) return sql_txn_stale(txn, err);
-    return sql_txn_ok(txn, st, err) &&
-           (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE || placement_is_down(txn, object) ||
-            catalog_lock_rows(txn, object, DATA_LOCK_RETAKEN, err));
+    if (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE)
+        return catalog_lock_definition(txn, object, lock, DATA_LOCK_RETAKEN, err);
+    return txn->run->is_concurrent ? relation_lock_between_writers(txn, object, lock_table, err)
+                                   : lock_table(txn, object, err);
 }
 
 struct data_range catalog_rows_range(struct catalog_key *key, const struct relation *table)
@@ -374,7 +407,8 @@ bool catalog_lock_weakly(struct sql_txn *txn, const struct relation *table, enum
     struct data_range rows = rows_range(&space, table, 0);
     struct data_value unused;
     uint32_t rows_table;
-    if (!placement_table(txn, table, &rows_table, err)) return false;
+    if (!relation_lock_weak(txn, table, flags & DATA_NOWAIT, err) || !placement_table(txn, table, &rows_table, err))
+        return false;
     if (lock == DATA_KEY_SHARE || gate_has_feature(data_gate(txn->engine->options.data), FEATURE_TABLE_LOCKS))
         return table_lock_taken(txn, table, flags,
                                 data_lock_weakly(txn->data, rows_table, rows, lock, flags, &txn->data_error), err);
@@ -556,7 +590,9 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
     struct catalog_session *catalog = &txn->catalog;
     const struct relation *old = schema_object(&txn->names, oid);
     if (txn->database->oid == OID_TEMPLATE_DATABASE) return sql_unsupported(err, "changing the database template1");
-    if (!claim_names(txn, old, object, err) || !change_signature(txn, old, object, err)) return false;
+    if (!snapshot_check_unpinned(txn, err) || !claim_names(txn, old, object, err) ||
+        !change_signature(txn, old, object, err))
+        return false;
     struct catalog_key key;
     struct buf stored = {0};
     if (since != 0) compatible_note_put(&stored, since);
@@ -622,11 +658,18 @@ static bool read_compatible_since(struct sql_txn *txn, const struct relation *ol
     return true;
 }
 
+static bool has_relation_locks(const struct sql_txn *txn)
+{
+    return gate_has_feature(data_gate(txn->engine->options.data), FEATURE_RELATION_LOCKS);
+}
+
 bool catalog_store(struct sql_txn *txn, struct relation *object, struct sql_error *err)
 {
     const struct relation *old = schema_object(&txn->names, object->oid);
     uint64_t since = 0;
-    if (old != NULL && parent_only_gains_indexes(old, object) &&
+    if (old != NULL &&
+        (parent_only_gains_indexes(old, object) ||
+         (has_relation_locks(txn) && !old->temporary && object_keeps_its_values(old, object))) &&
         gate_has_feature(data_gate(txn->engine->options.data), FEATURE_CATALOG_GRANTS) &&
         !read_compatible_since(txn, old, &since, err))
         return false;
@@ -641,7 +684,7 @@ bool catalog_remove(struct sql_txn *txn, const struct relation *object, struct s
     return change(txn, object->oid, NULL, 0, err);
 }
 
-/* ---- changes of grants alone ---- */
+/* ---- changes beside writers ---- */
 
 /* Otherwise they change as by DDL. That ends a move; and the markers of tables with a home stand for other objects too. */
 static bool grants_change_beside_writers(const struct sql_txn *txn, const struct relation *object)
@@ -670,6 +713,26 @@ bool catalog_store_grants(struct sql_txn *txn, struct relation *object, struct s
     /* Else DDL that stores it unchanged could give it the hash that it had before a GRANT and its REVOKE: see make_distinct. */
     object->revision += object->placement.kind != PLACED_IN_DATABASE;
     return change(txn, object->oid, object, since, err);
+}
+
+/* Other front ends keep their own definitions in comments, and a continuous view lists the partitions that it follows. */
+static bool changes_beside_writers(const struct sql_txn *txn, const struct relation *object)
+{
+    return txn->catalog.runs_queries && has_relation_locks(txn) && grants_change_beside_writers(txn, object) &&
+           !object->temporary && !(object->followed && relation_is_partitioned(object));
+}
+
+bool catalog_lock_beside_writers(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
+{
+    if (!changes_beside_writers(txn, object)) return catalog_lock(txn, object, DATA_EXCLUSIVE, err);
+    return catalog_lock(txn, object, DATA_UPDATE, err) &&
+           (object->kind != OBJECT_TABLE || catalog_lock_weakly(txn, object, DATA_UPDATE, DATA_LOCK_RETAKEN, err));
+}
+
+bool catalog_store_beside_writers(struct sql_txn *txn, struct relation *object, struct sql_error *err)
+{
+    const struct relation *old = schema_object(&txn->names, object->oid);
+    return (old != NULL && changes_beside_writers(txn, old) ? catalog_store_grants : catalog_store)(txn, object, err);
 }
 
 void catalog_announce_grants(struct sql_txn *txn)

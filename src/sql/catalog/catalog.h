@@ -105,7 +105,11 @@ struct sql_database {
     struct {
         bool is_started, is_summarizing, is_probing;
         hlc_t watched_at;
-    } ids; /* transaction_ids.c's */
+    } ids;                            /* transaction_ids.c's */
+    struct schema_view *earlier_view; /* the last that snapshot_schema.c has read; or NULL */
+    uint64_t earlier_version;
+    struct map permits; /* the oids of the tables whose weak locks need no message: see locks/ */
+    uint64_t recall_count;
 };
 
 struct database_entry {
@@ -146,11 +150,14 @@ struct catalog_session {
     hlc_t read_at;            /* of `base` */
     struct schema_view *past; /* not NULL: it takes the place of the shard's view, and nothing is guarded */
     bool detached;            /* it only reads, and gets `past` from a replica that may have no leader */
-    struct buf changes;       /* of struct catalog_change: the transaction's DDL, in order */
-    struct buf guarded;       /* of uint32_t: the objects that the transaction has guarded */
-    struct buf retired;       /* of view pointers: replaced during this statement, which may still point into them */
-    struct buf replaced;      /* of object pointers: likewise */
-    struct buf earlier;       /* old_snapshot.c's */
+    bool runs_queries;   /* the transaction's statements come from session/execute.c, which ends their read guards */
+    struct buf changes;  /* of struct catalog_change: the transaction's DDL, in order */
+    struct buf guarded;  /* of uint32_t: the objects that the transaction has guarded */
+    struct buf retired;  /* of view pointers: replaced during this statement, which may still point into them */
+    struct buf replaced; /* of object pointers: likewise */
+    struct schema_view *pinned;       /* not NULL: it is names.view, whatever `base` becomes */
+    struct snapshot_schema *snapshot; /* or NULL */
+    struct relation_locks *locks;     /* or NULL */
 };
 
 struct catalog_mark {
@@ -167,6 +174,10 @@ bool catalog_refresh(struct sql_txn *txn, struct sql_error *err);
 bool catalog_enter_past(struct sql_txn *txn, hlc_t time, struct sql_error *err);
 /* The transaction relies on this object: its reads and its commit fail if the object has changed. */
 void catalog_guard(struct sql_txn *txn, const struct relation *object);
+/* The running statement only reads it, so it has to be unchanged only up to that statement's snapshot. */
+void catalog_guard_read(struct sql_txn *txn, const struct relation *object);
+/* Names mean what they do in this view, until the statement ends. NULL returns to the newest view. */
+void catalog_pin(struct sql_txn *txn, struct schema_view *view);
 
 struct catalog_mark catalog_mark(const struct sql_txn *txn);
 void catalog_roll_back(struct sql_txn *txn, struct catalog_mark mark);

@@ -91,6 +91,8 @@ void database_free(struct sql_database *database)
 {
     database->engine->callbacks->free_statistics(database);
     schema_view_unref(database->view);
+    schema_view_unref(database->earlier_view);
+    map_deinit(&database->permits);
     schema_view_unref(database->detached_view);
     buf_deinit(&database->branch_names);
     mem_free(database);

@@ -1,4 +1,4 @@
-/* grant_changes.h - changes of an object's grants alone, which go on beside its writers.
+/* grant_changes.h - changes of an object's grants, and others that go on beside its writers.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   such a change locks no rows, and the definition that it stores is compatible (data/txn/compatible.h) with the
@@ -13,6 +13,10 @@
 bool catalog_lock_grants(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
 /* As catalog_store, for a copy that differs only in its grants from an object that was locked so. */
 bool catalog_store_grants(struct sql_txn *txn, struct relation *object, struct sql_error *err);
+/* The same two for other changes that no writer has to know of, such as a comment or a further partition. The lock is PostgreSQL's
+ * SHARE UPDATE EXCLUSIVE. */
+bool catalog_lock_beside_writers(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
+bool catalog_store_beside_writers(struct sql_txn *txn, struct relation *object, struct sql_error *err);
 /* Call it when the transaction has committed, before catalog_end_transaction. */
 void catalog_announce_grants(struct sql_txn *txn);
 

@@ -2,17 +2,19 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/old_snapshot.h"
 
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 
 /* How one committed definition looks from one snapshot. */
 struct earlier_table {
     uint32_t oid;
-    hlc_t snapshot, version;
-    const struct relation *then; /* has the indexes that can be used. NULL: the table can't be read */
+    hlc_t version;
+    const struct relation *then; /* has the indexes that can be used. NULL: no committed row can be read */
     bool own_rows_only;
 };
 
@@ -47,19 +49,34 @@ bool snapshot_predates_table(struct sql_txn *txn, const struct relation *table)
 
 /* ---- the definition at the snapshot ---- */
 
-/* Apart from the storage ids: whether the same tables hold the rows, and the planner assumes nothing new of them. */
-static bool is_alike(const struct relation *then, const struct relation *now)
+/* The planner relies on NOT NULL. */
+static bool has_newer_not_null(const struct relation *then, const struct relation *now)
 {
-    bool alike = then->placement.kind == now->placement.kind && placement_is_same(&then->placement, &now->placement) &&
-                 then->cache_id == now->cache_id && partition_count(then) == partition_count(now);
-    for (size_t i = 0; alike && i < partition_count(now); i++)
-        alike = then->partitioning->partitions[i] == now->partitioning->partitions[i];
-    for (size_t i = 0; alike && i < now->column_count; i++) {
+    for (size_t i = 0; i < now->column_count; i++) {
         int position = relation_column_by_number(then, now->columns[i].number);
-        alike = !now->columns[i].not_null ||
-                (position >= 0 ? then->columns[position].not_null : now->columns[i].missing.p != NULL);
+        if (now->columns[i].not_null &&
+            !(position >= 0 ? then->columns[position].not_null : now->columns[i].missing.p != NULL))
+            return true;
     }
-    return alike;
+    return false;
+}
+
+/* Whether the newest partitions and heirs still lead to all rows of the snapshot. A default partition may have had rows that
+ * pruning now seeks in a new one. */
+static bool keeps_children(struct sql_txn *txn, const struct relation *then, const struct relation *now)
+{
+    for (size_t i = 0; i < partition_count(then); i++) {
+        uint32_t oid = then->partitioning->partitions[i];
+        const struct relation *was = schema_view_object(txn->catalog.snapshot->view, oid),
+                              *is = schema_view_object(txn->catalog.base, oid);
+        if (was == NULL || is == NULL || partition_parent_oid(is) != now->oid ||
+            strcmp(was->partitioning->bound.shown, is->partitioning->bound.shown) != 0 ||
+            (was->partitioning->bound.is_default && partition_count(now) != partition_count(then)))
+            return false;
+    }
+    for (size_t i = 0; i < then->heirs.count; i++)
+        if (!oid_list_has(now->heirs, then->heirs.items[i])) return false;
+    return true;
 }
 
 /* Such a function may rely on rows that were committed with it. */
@@ -92,50 +109,62 @@ static enum status has_rows(struct sql_txn *txn, struct data_session *past, uint
     return st;
 }
 
-/* It reads in a session of its own, since the transaction's would show its own DDL. */
 static bool look_back(struct sql_txn *txn, const struct relation *now, struct earlier_table *out, struct sql_error *err)
 {
-    struct catalog_key space;
-    struct bytes key = catalog_key(&space, PREFIX_OBJECT, now->oid);
-    struct data_value stored;
+    hlc_t snapshot = txn_snapshot_time(txn->data);
+    const struct relation *then = schema_view_object(txn->catalog.snapshot->view, now->oid);
+    if (then == NULL) { /* as in PostgreSQL; snapshot_check_name has made sure that it stands for no other table */
+        out->own_rows_only = txn->catalog.runs_queries && !txn->historic &&
+                             txn->settings->isolation != SQL_READ_COMMITTED;
+        return true;
+    }
+    if (!definitions_agree(then, now) || !keeps_children(txn, then, now) || has_newer_not_null(then, now) ||
+        has_newer_trigger(txn, now, snapshot))
+        return true;
+    if (then->storage_id == now->storage_id) out->then = then;
+    if (out->then != NULL || then->loads == now->loads) return true;
     uint32_t rows_table;
+    bool had_rows;
     if (!placement_table(txn, now, &rows_table, err)) return false;
     struct data_session *past = data_session_fork(txn->data);
-    data_see(past, out->snapshot); /* it may be ahead of this node's clock */
-    txn_begin(past, (struct txn_options){.as_of = out->snapshot});
-    enum status st = data_get(past, txn->database->table, &key, 1, DATA_NO_LOCK, 0, &stored, &txn->data_error);
-    const struct relation *then = st == ST_OK && stored.found ? object_decode(stored.value) : NULL;
-    bool alike = then != NULL && is_alike(then, now) && !has_newer_trigger(txn, now, out->snapshot), had_rows = true;
-    if (alike && then->storage_id == now->storage_id) out->then = object_ref(then);
-    else if (alike && then->loads != now->loads) st = has_rows(txn, past, rows_table, then, &had_rows);
-    object_unref(then);
+    data_see(past, snapshot); /* it may be ahead of this node's clock */
+    txn_begin(past, (struct txn_options){.as_of = snapshot});
+    enum status st = has_rows(txn, past, rows_table, then, &had_rows);
     data_session_close(past);
-    if (st == ST_OK && !had_rows) {
-        out->then = object_ref(now);
-        out->own_rows_only = true;
-    }
+    out->own_rows_only = st == ST_OK && !had_rows;
     return st == ST_TOO_OLD || sql_txn_ok(txn, st, err);
+}
+
+static bool fail_changed(const struct relation *table, struct sql_error *err)
+{
+    return sql_fail(err, "40001", "table \"%s\" was created or altered after the snapshot of this transaction",
+                    table->name);
+}
+
+static bool load_schema(struct sql_txn *txn, const struct relation *changed, struct sql_error *err)
+{
+    return snapshot_schema_load(txn, err) || (strcmp(err->sqlstate, "72000") == 0 && fail_changed(changed, err));
 }
 
 static bool find_earlier(struct sql_txn *txn, const struct relation *table, struct earlier_table *out,
                          struct sql_error *err)
 {
     const struct relation *committed = committed_definition(txn, table);
-    struct buf *known = &txn->catalog.earlier;
-    *out = (struct earlier_table){table->oid, txn_snapshot_time(txn->data)};
-    if (committed == NULL || committed->version <= out->snapshot) {
+    *out = (struct earlier_table){table->oid};
+    if (committed == NULL || committed->version <= txn_snapshot_time(txn->data)) {
         out->then = committed != NULL ? committed : table;
         return true;
     }
+    if (!load_schema(txn, table, err)) return false;
+    struct buf *known = &txn->catalog.snapshot->earlier;
+    const struct earlier_table *all = BUF_ITEMS(*known, struct earlier_table);
+    size_t at = 0, count = BUF_COUNT(*known, struct earlier_table);
     out->version = committed->version;
-    for (size_t i = 0; i < BUF_COUNT(*known, struct earlier_table); i++) {
-        const struct earlier_table *it = &BUF_ITEMS(*known, struct earlier_table)[i];
-        if (it->oid != out->oid || it->snapshot != out->snapshot || it->version != out->version) continue;
-        *out = *it;
-        return true;
-    }
-    if (!look_back(txn, committed, out, err)) return false;
-    buf_put(known, out, sizeof *out);
+    while (at < count && (all[at].oid != out->oid || all[at].version != out->version)) at++;
+    if (at < count) *out = all[at];
+    else if (look_back(txn, committed, out, err)) buf_put(known, out, sizeof *out);
+    else return false;
+    if (out->own_rows_only) out->then = committed;
     return true;
 }
 
@@ -144,9 +173,11 @@ bool snapshot_check_table(struct sql_txn *txn, const struct relation *table, boo
 {
     struct earlier_table earlier;
     if (!find_earlier(txn, table, &earlier, err)) return false;
-    if (earlier.then == NULL)
-        return sql_fail(err, "40001", "table \"%s\" was created or altered after the snapshot of this transaction",
-                        table->name);
+    if (earlier.then == NULL) return fail_changed(table, err);
+    /* Its guard accepts a further partition, whose rows a SERIALIZABLE reader would have missed. */
+    if (relation_is_partitioned(table) && !table->partitioning->by_region &&
+        schema_view_object(txn->catalog.base, table->oid) == table)
+        snapshot_note_definition(txn, table);
     *out_own_rows_only = earlier.own_rows_only;
     if (!earlier.own_rows_only || txn->settings->isolation != SQL_SERIALIZABLE) return true;
     /* The commit would take rows that were loaded before the snapshot for unchanged. It does notice the new definition. */
@@ -174,10 +205,30 @@ bool snapshot_can_use_index(struct sql_txn *txn, const struct relation *table, c
     return false;
 }
 
-void snapshot_forget_tables(struct sql_txn *txn)
+static bool keeps_sources(const struct relation *then, const struct relation *now)
 {
-    struct buf *known = &txn->catalog.earlier;
-    for (size_t i = 0; i < BUF_COUNT(*known, struct earlier_table); i++)
-        object_unref(BUF_ITEMS(*known, struct earlier_table)[i].then);
-    buf_deinit(known);
+    struct oid_list sources = {now->depends_on, now->depends_on_count};
+    for (size_t i = 0; i < then->depends_on_count; i++)
+        if (!oid_list_has(sources, then->depends_on[i])) return false;
+    return true;
+}
+
+/* The transaction's own DDL does not count, so it goes by the committed names. */
+bool snapshot_check_name(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    if (!snapshot_is_behind_schema(txn) || snapshot_is_pinned(txn) || relation->kind == OBJECT_SEQUENCE) return true;
+    const struct relation *now = schema_view_object(txn->catalog.base, relation->oid);
+    const struct relation *namespace = now != NULL ? schema_view_object(txn->catalog.base, now->namespace_oid) : NULL;
+    if (namespace == NULL || MAX(now->version, namespace->version) <= txn_snapshot_time(txn->data)) return true;
+    if (!load_schema(txn, relation, err)) return false;
+    struct sql_names names = txn->names;
+    names.view = txn->catalog.snapshot->view;
+    names.lookups = NULL;
+    const struct relation *then = schema_find_relation(&names, namespace->name, now->name);
+    if (then == NULL && schema_find_relation(&txn->names, NULL, now->name) == relation)
+        then = schema_find_relation(&names, NULL, now->name); /* which it now hides in the search path */
+    if (then == NULL) return true;
+    bool is_same = now->kind == OBJECT_VIEW ? then->kind == OBJECT_VIEW && keeps_sources(then, now)
+                                            : then->oid == now->oid;
+    return is_same || fail_changed(relation, err);
 }

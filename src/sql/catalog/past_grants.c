@@ -14,6 +14,7 @@
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/txn.h"
 
 enum { KEY_HEAD_BYTES = 8, KEY_TAIL_BYTES = 9, READ_OBJECTS_MAX = 256 };
@@ -27,11 +28,13 @@ struct later_form {
 
 struct schema_view *grants_present_view(const struct sql_txn *txn)
 {
+    if (snapshot_is_pinned(txn)) return txn->catalog.base;
     return txn->catalog.past != NULL && !txn->catalog.detached ? txn->database->view : txn->names.view;
 }
 
 const struct relation *grants_present_form(const struct sql_txn *txn, const struct relation *object)
 {
+    if (object != NULL && snapshot_is_pinned(txn)) return snapshot_last_form(txn, object);
     if (txn->catalog.past == NULL || object == NULL) return object;
     const struct relation *now = schema_view_object(grants_present_view(txn), object->oid);
     return now != NULL && now->kind == object->kind ? now : object;

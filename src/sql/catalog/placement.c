@@ -14,9 +14,11 @@
 #include "data/clock.h"
 #include "data/homes.h"
 #include "data/txn/compatible.h"
+#include "data/txn/read_guards.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/schema_log.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/txn.h"
 
 /* A row's key begins or ends with its storage id, which is never 0. */
@@ -122,7 +124,7 @@ bool placement_table(struct sql_txn *txn, const struct relation *relation, uint3
     if (*out != 0) return true;
     enum status st = placement_find(txn->side, txn->database, &relation->placement, out, &txn->data_error);
     if (st == ST_OK) relation->cache->table = *out;
-    return st == ST_NOT_FOUND ? sql_txn_stale(txn, err) : sql_txn_ok(txn, st, err);
+    return st == ST_NOT_FOUND && txn->catalog.pinned == NULL ? sql_txn_stale(txn, err) : sql_txn_ok(txn, st, err);
 }
 
 bool placement_is_down(struct sql_txn *txn, const struct relation *relation)
@@ -178,19 +180,31 @@ static bool read_marker(struct sql_txn *txn, const struct relation *relation, ui
     return true;
 }
 
-bool placement_guard(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+static bool guard_marker(struct sql_txn *txn, const struct relation *relation, bool only_reads, struct sql_error *err)
 {
     uint32_t table;
-    if (relation->version == DATA_OWN_VERSION || !txn_active(txn->data) || txn->catalog.past != NULL) return true;
+    if (relation->version == DATA_OWN_VERSION || !txn_active(txn->data) || txn->catalog.past != NULL ||
+        snapshot_is_pinned(txn))
+        return true;
     if (!placement_table(txn, relation, &table, err)) return false;
     const struct relation_cache *cache = relation->cache;
     bool known = cache->marker_version != 0 &&
                  (!table_has_home(relation) || cache->marker_view == txn->catalog.version);
     if (!known && !read_marker(txn, relation, table, err)) return false;
     struct marker_key key;
-    data_guard(txn->data, table, marker_key(&key, relation->placement.member_id), cache->marker_version,
-               cache->marker_read_at);
+    (only_reads ? data_guard_read : data_guard)(txn->data, table, marker_key(&key, relation->placement.member_id),
+                                                cache->marker_version, cache->marker_read_at);
     return true;
+}
+
+bool placement_guard(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    return guard_marker(txn, relation, false, err);
+}
+
+bool placement_guard_read(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    return guard_marker(txn, relation, txn->catalog.runs_queries, err);
 }
 
 bool placement_confirm(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)

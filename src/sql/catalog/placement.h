@@ -34,6 +34,8 @@ enum status placement_find(struct data_session *data, const struct sql_database 
 bool placement_is_down(struct sql_txn *txn, const struct relation *relation);
 /* What catalog_guard is for other tables. */
 bool placement_guard(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
+/* The same for a table that the statement only reads: see catalog_guard_read. */
+bool placement_guard_read(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* Reads the marker of a table with a home. It fails as stale unless the session's view is as new as that. */
 bool placement_confirm(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* Rewrites that marker for a definition that stays as it is. */

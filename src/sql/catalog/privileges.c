@@ -12,6 +12,7 @@
 #include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/txn.h"
 
 static const struct access *access_of(const struct sql_txn *txn) { return session_access(txn->data); }
@@ -161,13 +162,15 @@ static unsigned stored_in(const struct sql_txn *txn, const struct relation *rela
     return privileges;
 }
 
-/* In a definition of the past, only what still holds counts: see past_grants.h. */
+/* In a definition of the past, only what still holds counts: see past_grants.h. A snapshot's definition has the newest
+ * grants, unless it may show what those were not given for. */
 static unsigned stored_on(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id, int column)
 {
     const struct relation *present = grants_present_form(txn, relation);
     unsigned then = stored_in(txn, relation, role_id, column);
     if (present == relation) return then;
     unsigned now = stored_in(txn, present, role_id, column);
+    if (snapshot_is_pinned(txn) && !definition_shows_more(relation, present)) return now;
     return (then & now) | ((then | now) & USAGE_REVOKED);
 }
 
@@ -315,6 +318,7 @@ bool privileges_role_administers(const struct sql_txn *txn, const char *role)
 bool privileges_view_under_policies(const struct sql_txn *txn, const struct relation *view,
                                     const struct relation *table)
 {
+    if (snapshot_is_pinned(txn)) table = snapshot_last_form(txn, table);
     if (!table->row_security || view->owner == NULL || privileges_role_administers(txn, view->owner)) return false;
     const struct role *owner = role_named(txn, view->owner);
     if (owner != NULL && owner->bypasses_row_security) return false;
@@ -325,6 +329,7 @@ bool privileges_view_under_policies(const struct sql_txn *txn, const struct rela
 
 bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table)
 {
+    if (snapshot_is_pinned(txn)) table = snapshot_last_form(txn, table);
     if (!table->row_security || !privileges_are_enforced(txn)) return false;
     if (data_principal(txn->data).is_node || data_principal(txn->data).is_administrators) return false;
     const struct role *role = policy_role(access_policy(access_of(txn)), current_role_id(txn));

@@ -299,6 +299,7 @@ bool schema_view_at(struct sql_txn *txn, const struct schema_view *near, hlc_t t
     struct update update = {txn, err, schema_view_copy(near)};
     struct data_session *past = data_session_fork(txn->side);
     set_original_public(update.view);
+    data_see(past, MIN(time, data_token(txn->data))); /* a snapshot may be ahead of this node's clock */
     txn_begin(past, (struct txn_options){.as_of = time});
     bool ok = update_resolve(&update, scan_objects(&update, past));
     data_session_close(past);

@@ -235,6 +235,20 @@ bool sequence_set(struct sql_txn *txn, const struct relation *sequence, int64_t 
     return true;
 }
 
+/* The counter of a sequence that was dropped or restarted since the snapshot is gone, but for its history. */
+static enum status read_sum(struct sql_txn *txn, const struct relation *sequence, struct bytes counter, int64_t *out)
+{
+    enum status st = data_counter_sum(txn->side, txn->database->table, counter, out, &txn->data_error);
+    if (st != ST_OK || *out != 0 || sequence->version > txn_snapshot_time(txn->data)) return st;
+    struct catalog_key space;
+    struct bytes key = catalog_key(&space, PREFIX_OBJECT, sequence->oid);
+    struct data_value stored;
+    st = data_get(txn->side, txn->database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &txn->data_error);
+    if (st != ST_OK || stored.version == sequence->version) return st;
+    st = data_get(txn->data, txn->database->table, &counter, 1, DATA_NO_LOCK, 0, &stored, &txn->data_error);
+    return st == ST_OK && stored.found && !bytes_to_i64(stored.value, out) ? ST_INVALID : st;
+}
+
 bool sequence_position(struct sql_txn *txn, const struct relation *sequence, struct sequence_position *out,
                        struct sql_error *err)
 {
@@ -242,7 +256,7 @@ bool sequence_position(struct sql_txn *txn, const struct relation *sequence, str
     struct catalog_key key;
     struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id);
     int64_t sum;
-    enum status st = data_counter_sum(txn->side, txn->database->table, counter, &sum, &txn->data_error);
+    enum status st = read_sum(txn, sequence, counter, &sum);
     if (st == ST_INVALID) return sql_fail(err, "XX001", "sequence \"%s\" is corrupt", sequence->name);
     if (!sql_txn_ok(txn, st, err)) return false;
     wide_int before = (wide_int)definition->origin + sum - definition->increment;

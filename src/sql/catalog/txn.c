@@ -187,6 +187,13 @@ static const char *stop_reason(struct data *data)
                                                                         : "the node is shutting down";
 }
 
+/* The Cairn table of a placed table goes with its DROP, whoever still reads it. */
+static bool fail_dropped_storage(struct sql_txn *txn, struct sql_error *err)
+{
+    if (txn->catalog.pinned == NULL) return sql_txn_stale(txn, err);
+    return sql_fail(err, "72000", "snapshot too old: a table with partitions of its own was dropped or moved since");
+}
+
 bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
 {
     if (st == ST_TOO_OLD && !txn->historic) txn->run->conflicted = true; /* a new snapshot helps */
@@ -203,7 +210,7 @@ bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
     case ST_NOT_FOUND:
         if (gate_table(data_gate(data_of(txn->data)), txn->database != NULL ? txn->database->table : UINT32_MAX) !=
             NULL)
-            return sql_txn_stale(txn, err); /* a placed table was dropped */
+            return fail_dropped_storage(txn, err);
         return sql_fail(err, "3D000", "database \"%s\" does not exist", txn->names.database_name);
     case ST_CONFLICT:
         txn->run->conflicted = true;

@@ -37,6 +37,8 @@ struct sql_run {
     hlc_t ctids_read_at;   /* not 0: its conditions have ctids that an earlier statement has read at this time */
     bool repeatable;       /* it is in its first attempt, and another would follow a conflict */
     bool shares_snapshot;  /* with the statement that it runs inside */
+    bool switched_view;    /* it has failed with the definitions of its first choice (session/definitions.h) */
+    bool is_concurrent;    /* DDL with CONCURRENTLY, behind which writers must not queue for long */
 };
 
 /* What the innermost scope of effective_role.h allows. */

@@ -1,6 +1,7 @@
 /* alter_table.c - ALTER TABLE.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/regional.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/grant_warnings.h"
@@ -276,8 +277,8 @@ static bool fail_kind(struct ddl *ddl, const struct relation *found)
                     ddl_kind_name(relation_shown_kind(found)), found->name);
 }
 
-bool alter_table_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command,
-                         bool is_only)
+static bool run_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command,
+                        bool is_only)
 {
     if (command->subtype == COMMAND(ChangeOwner)) return object_change_owner(ddl, found->oid, command->newowner);
     bool sets_options = command->subtype == COMMAND(SetRelOptions) || command->subtype == COMMAND(ResetRelOptions);
@@ -299,6 +300,10 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     if (!sets_view_default && (sets_options ? found->kind : relation_shown_kind(found)) != OBJECT_TABLE)
         return fail_kind(ddl, found);
     if (sets_options) return set_options(ddl, found->oid, command, is_only);
+    if (command->subtype == COMMAND(AttachPartition))
+        return partition_attach(ddl, found->oid, command->def->partition_cmd);
+    if (command->subtype == COMMAND(DetachPartition))
+        return partition_detach(ddl, found->oid, command->def->partition_cmd);
     struct relation *table = ddl_edit(ddl, found->oid);
     if (table == NULL) return false;
     ddl->cascade = command->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
@@ -342,14 +347,49 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     case COMMAND(ReplicaIdentity): return set_replica_identity(ddl, table, command->def->replica_identity_stmt);
     case COMMAND(AddInherit):
     case COMMAND(DropInherit): return change_parents(ddl, table->oid, command);
-    case COMMAND(AttachPartition): return partition_attach(ddl, table->oid, command->def->partition_cmd);
-    case COMMAND(DetachPartition): return partition_detach(ddl, table->oid, command->def->partition_cmd);
     default: break;
     }
     const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(&pg_query__alter_table_type__descriptor,
                                                                            (int)command->subtype);
     return sql_fail(ddl->err, "0A000", "the ALTER TABLE action %s is not supported",
                     value != NULL ? value->name + strlen("AT_") : "");
+}
+
+/* VALIDATE then reads a snapshot, which has to be newer than the constraint; and it can't search regions in one. */
+static bool concerns_no_writer(struct ddl *ddl, const struct relation *table, const PgQuery__AlterTableCmd *command)
+{
+    switch (command->subtype) {
+    case COMMAND(ValidateConstraint): {
+        const struct constraint *constraint = constraint_find(table, command->name);
+        const struct relation *parent = constraint != NULL && constraint->kind == CONSTRAINT_FOREIGN
+                                            ? ddl_object(ddl, constraint->parent_oid)
+                                            : NULL;
+        return ddl->txn->settings->isolation == SQL_READ_COMMITTED && (parent == NULL || !table_is_by_region(parent));
+    }
+    case COMMAND(SetRelOptions):
+    case COMMAND(ResetRelOptions):
+        for (size_t i = 0; i < command->def->list->n_items; i++) {
+            const char *name = command->def->list->items[i]->def_elem->defname;
+            if (strcmp(name, "fillfactor") != 0 && strncmp(name, "autovacuum_", strlen("autovacuum_")) != 0)
+                return false;
+        }
+        return true;
+    case COMMAND(SetStatistics):
+    case COMMAND(SetOptions):
+    case COMMAND(ResetOptions):
+    case COMMAND(ClusterOn):
+    case COMMAND(DropCluster): return true;
+    default: return false;
+    }
+}
+
+bool alter_table_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command,
+                         bool is_only)
+{
+    ddl->beside_writers = concerns_no_writer(ddl, found, command);
+    bool ok = run_command(ddl, found, command, is_only);
+    ddl->beside_writers = false;
+    return ok;
 }
 
 /* ---- phases ---- */
@@ -526,6 +566,9 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
                                               it.actions[i].command->subtype == COMMAND(ValidateConstraint));
     if (!(reaches_partitions ? partitions_check_nothing_pending : ddl_check_nothing_pending)(ddl, table, "ALTER TABLE"))
         return false;
+    /* Writers lock a parent before its partitions, but most actions begin with those. */
+    for (size_t i = 0; relation_is_partitioned(table) && i < it.count; i++)
+        if (it.actions[i].phase != PHASE_REST && !catalog_lock(ddl->txn, table, DATA_EXCLUSIVE, ddl->err)) return false;
     if (!is_in_written_order) return run_phases(ddl, &it);
     for (size_t i = 0; i < it.count; i++) {
         struct alteration one = {it.oid, it.recurses, .count = 1};

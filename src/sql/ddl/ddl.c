@@ -6,6 +6,7 @@
 
 #include "router/gate/gate.h"
 #include "sql/catalog/effective_role.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/database_home.h"
@@ -86,7 +87,9 @@ struct relation *ddl_edit(struct ddl *ddl, uint32_t oid)
     if (ddl->unchecked && !ddl_check_administrator(ddl)) return NULL;
     const struct relation *object = ddl_object(ddl, oid);
     if (object == NULL) sql_txn_stale(ddl->txn, ddl->err);
-    if (object == NULL || !catalog_lock(ddl->txn, object, DATA_EXCLUSIVE, ddl->err)) return NULL;
+    if (object == NULL || !(ddl->beside_writers ? catalog_lock_beside_writers(ddl->txn, object, ddl->err)
+                                                : catalog_lock(ddl->txn, object, DATA_EXCLUSIVE, ddl->err)))
+        return NULL;
     return hold(ddl, object_copy(object));
 }
 
@@ -94,12 +97,13 @@ bool ddl_store(struct ddl *ddl, struct relation *object)
 {
     extension_adopt(ddl, object);
     prove_note_change(ddl, object->oid);
-    return catalog_store(ddl->txn, object, ddl->err);
+    return (ddl->beside_writers ? catalog_store_beside_writers : catalog_store)(ddl->txn, object, ddl->err);
 }
 
 bool ddl_touch(struct ddl *ddl, uint32_t oid)
 {
-    if (ddl_object(ddl, oid) != prove_original(ddl, oid)) return true;
+    const struct relation *now = ddl_object(ddl, oid);
+    if (now != prove_original(ddl, oid) && (now == NULL || now->version == DATA_OWN_VERSION)) return true;
     struct relation *object = ddl_edit(ddl, oid);
     return object != NULL && ddl_store(ddl, object);
 }
@@ -648,6 +652,11 @@ static bool runs_own_statements(const PgQuery__Node *node)
            NODE_IS(node, ALTER_EXTENSION_STMT);
 }
 
+static bool only_describes(const PgQuery__Node *node)
+{
+    return NODE_IS(node, COMMENT_STMT) || NODE_IS(node, CREATE_STATS_STMT) || NODE_IS(node, ALTER_STATS_STMT);
+}
+
 bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql_error *err)
 {
     struct ddl ddl = ddl_begin(txn, err);
@@ -656,6 +665,7 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
     ddl.tag = out_tag;
     ddl.drops = NODE_IS(node, DROP_STMT);
     ddl.unchecked = true;
+    ddl.beside_writers = only_describes(node);
     snprintf(out_tag, COMMAND_TAG_BYTES, "%s", tag);
     bool ok = (txn->run->fresh && !database_is_cut_off(txn->database)) || catalog_refresh(txn, err);
     struct catalog_mark began = catalog_mark(txn);

@@ -30,8 +30,9 @@ struct ddl {
     struct buf dropping;  /* of uint32_t: objects that the statement drops, which therefore depend on nothing */
     uint32_t empty_table; /* the table that the statement creates, whose rows need no pass */
     bool cascade;
-    bool drops;     /* it is DROP, which the owner of an object's schema may run too */
-    bool unchecked; /* it has passed no check of owners.h yet, so only an administrator may change anything */
+    bool drops;          /* it is DROP, which the owner of an object's schema may run too */
+    bool unchecked;      /* it has passed no check of owners.h yet, so only an administrator may change anything */
+    bool beside_writers; /* no writer has to know what ddl_edit and ddl_store change now (catalog/grant_changes.h) */
     const struct relation *examined; /* whose texts text_names_object is asked about, if the object may be a routine */
     struct object_changes changes;
 };

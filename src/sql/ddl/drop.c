@@ -521,6 +521,7 @@ static void add_partitions(struct ddl *ddl, size_t first)
 bool drop_objects(struct ddl *ddl, const PgQuery__DropStmt *node)
 {
     if (node->concurrent && !sql_txn_check_alone(ddl->txn, "DROP INDEX CONCURRENTLY", ddl->err)) return false;
+    ddl->txn->run->is_concurrent = node->concurrent;
     uint32_t *oids = ARENA_ARRAY(ddl->arena, uint32_t, node->n_objects);
     ddl->cascade = node->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
     for (size_t i = 0; i < node->n_objects; i++)

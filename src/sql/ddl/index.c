@@ -298,6 +298,7 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
 {
     const struct relation *found;
     if (node->concurrent && !sql_txn_check_alone(ddl->txn, "CREATE INDEX CONCURRENTLY", ddl->err)) return false;
+    ddl->txn->run->is_concurrent = node->concurrent;
     if (!table_check_placement(ddl, node->table_space, "")) return false;
     if (!ddl_find(ddl, node->relation, 0, false, &found)) return false;
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);

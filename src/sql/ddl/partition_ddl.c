@@ -241,15 +241,33 @@ static bool check_can_attach(struct ddl *ddl, const struct relation *parent, con
     return true;
 }
 
+/* A partition that comes or goes is locked itself, and so is a default partition that loses values (prove.c). The writers of the
+ * others go on. */
+static struct relation *edit_partition_list(struct ddl *ddl, uint32_t parent_oid)
+{
+    ddl->beside_writers = true;
+    struct relation *parent = ddl_edit(ddl, parent_oid);
+    ddl->beside_writers = false;
+    return parent;
+}
+
+static bool store_partition_list(struct ddl *ddl, struct relation *parent)
+{
+    ddl->beside_writers = true;
+    bool ok = ddl_store(ddl, parent);
+    ddl->beside_writers = false;
+    return ok;
+}
+
 static bool attach(struct ddl *ddl, uint32_t parent_oid, uint32_t oid, const PgQuery__PartitionBoundSpec *bound)
 {
-    struct relation *parent = ddl_edit(ddl, parent_oid), *table = parent != NULL ? ddl_edit(ddl, oid) : NULL;
+    struct relation *parent = edit_partition_list(ddl, parent_oid), *table = parent != NULL ? ddl_edit(ddl, oid) : NULL;
     if (table == NULL || !check_can_attach(ddl, parent, table) || !partition_read_bound(ddl, parent, table, bound))
         return false;
     table->partitioning->parent_oid = parent_oid;
     uint32_t *added = OBJECT_APPEND(parent, parent->partitioning->partitions, parent->partitioning->partition_count);
     *added = oid;
-    return ddl_store(ddl, table) && ddl_store(ddl, parent) && follow_parent(ddl, parent, oid) &&
+    return ddl_store(ddl, table) && store_partition_list(ddl, parent) && follow_parent(ddl, parent, oid) &&
            partition_follow_triggers(ddl, parent, oid);
 }
 
@@ -274,11 +292,11 @@ bool partition_attach_again(struct ddl *ddl, uint32_t oid, const struct partitio
 
 static bool remove_from_parent(struct ddl *ddl, const struct relation *table)
 {
-    struct relation *parent = ddl_edit(ddl, partition_parent_oid(table));
+    struct relation *parent = edit_partition_list(ddl, partition_parent_oid(table));
     for (size_t i = parent != NULL ? partition_count(parent) : 0; i-- > 0;)
         if (parent->partitioning->partitions[i] == table->oid)
             OBJECT_REMOVE(parent->partitioning->partitions, parent->partitioning->partition_count, i);
-    return parent != NULL && ddl_store(ddl, parent);
+    return parent != NULL && store_partition_list(ddl, parent);
 }
 
 bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command)
@@ -290,6 +308,7 @@ bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__Parti
     if (partition_parent_oid(found) != parent_oid)
         return sql_fail(ddl->err, "42P01", "relation \"%s\" is not a partition of relation \"%s\"", found->name,
                         ddl_object(ddl, parent_oid)->name);
+    ddl->txn->run->is_concurrent = command->concurrent;
     struct relation *table = remove_from_parent(ddl, found) ? ddl_edit(ddl, found->oid) : NULL;
     if (table == NULL) return false;
     table->partitioning->parent_oid = 0;

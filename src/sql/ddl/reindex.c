@@ -318,6 +318,7 @@ bool reindex(struct ddl *ddl, const PgQuery__ReindexStmt *node)
     if (!read_options(ddl, node, &options) ||
         (options.concurrently && !sql_txn_check_alone(ddl->txn, "REINDEX CONCURRENTLY", ddl->err)))
         return false;
+    ddl->txn->run->is_concurrent = options.concurrently;
     if (node->relation != NULL) {
         struct rebuild rebuild;
         if (!find_target(ddl, node, &rebuild)) return false;

@@ -66,6 +66,7 @@ static bool rename_column(struct ddl *ddl, const struct relation *found, const c
 /* A primary key or unique constraint and its index have one name. */
 static bool rename_part(struct ddl *ddl, const struct relation *found, const char *from, const char *to, bool is_index)
 {
+    ddl->beside_writers = is_index;
     struct relation *table = ddl_edit(ddl, found->oid);
     if (table == NULL) return false;
     struct constraint *constraint = constraint_find(table, from);

@@ -25,7 +25,7 @@ static bool share_table(struct sql_txn *txn, const struct relation *table, bool 
                   table->version <= txn_snapshot_time(txn->data);
     struct data_range rows = range_without_marker(table, catalog_rows_range(&key, table));
     return !*out_shared ||
-           (table_attach(txn, table, &rows_table, err) &&
+           (table_attach_to_read(txn, table, &rows_table, err) &&
             sql_txn_ok(txn, txn_share_range(txn->data, rows_table, rows, out_shared, &txn->data_error), err));
 }
 

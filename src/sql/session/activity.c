@@ -10,6 +10,8 @@
 #include "scalar/func/support.h"
 #include "scalar/value/datetime.h"
 #include "sql/bind/tokens.h"
+#include "sql/catalog/locks/recall.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/distribute/survey.h"
 #include "sql/session/answers.h"
 #include "sql/session/blocking.h"
@@ -164,8 +166,25 @@ const struct function_column activity_lock_columns[] = {
     {"objsubid", TYPE_INT2}, {"pid", TYPE_INT4},          {"mode", TYPE_TEXT},
     {"granted", TYPE_BOOL},  {"transactionid", TYPE_XID}, {0}};
 
+/* Such a row has the table as its objid, and no objsubid. */
+static void put_table_locks(const struct sql_session *session, struct buf *out)
+{
+    struct shown_lock lock;
+    for (size_t i = 0; relation_lock_at(session->txn, i, &lock); i++) {
+        answer_put_number(out, session->txn->database->oid);
+        answer_put_null(out);
+        answer_put_number(out, lock.oid);
+        answer_put_null(out);
+        answer_put_number(out, session->key.process_id);
+        answer_put_text(out, bytes_str(lock.is_strong ? "ExclusiveLock" : "RowExclusiveLock"));
+        answer_put_number(out, lock.is_granted);
+        answer_put_null(out);
+    }
+}
+
 static void put_locks(const struct sql_session *session, struct buf *out)
 {
+    put_table_locks(session, out);
     struct advisory_request lock;
     for (size_t i = 0; advisory_at(session, i, &lock); i++) {
         answer_put_number(out, session->txn->database->oid);
@@ -177,6 +196,16 @@ static void put_locks(const struct sql_session *session, struct buf *out)
         answer_put_number(out, !lock.wait);
         answer_put_null(out);
     }
+}
+
+static void respond_to_recall(struct sql_engine *engine, struct bytes question, struct buf *answer)
+{
+    struct recall recall;
+    uint64_t id;
+    void *session;
+    if (!recall_receive(engine, question, &recall)) return;
+    for (size_t at = 0; map_each(&engine->registry->sessions, &at, &id, &session);)
+        recall_answer(((struct sql_session *)session)->txn, &recall, answer);
 }
 
 /* As in PostgreSQL, a transaction holds a lock on its own id, and whoever waits for one of its rows asks for that lock. */
@@ -218,6 +247,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     }
     if (kind == ASK_TO_CANCEL_BY_KEY) cancel_request_respond(engine, question);
     if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
+    if (kind == ASK_TO_RECALL) respond_to_recall(engine, bytes_of(question.p + 1, question.n - 1), answer);
     if (kind == ASK_EXPORTER) snapshots_respond(engine, question, answer);
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);
     if (kind == ASK_IDLE) idle_segments_respond(engine, question, answer);

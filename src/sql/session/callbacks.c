@@ -6,8 +6,10 @@
 #include "sql/continuous/topic_rows.h"
 #include "sql/ddl/ddl.h"
 #include "sql/distribute/service.h"
+#include "sql/distribute/survey.h"
 #include "sql/files/file_scan.h"
 #include "sql/lake/lake.h"
+#include "sql/session/answers.h"
 #include "sql/session/nested.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/usage_views.h"
@@ -148,6 +150,15 @@ static bool namespace_in_use(struct sql_txn *txn, uint32_t temporary_namespace)
     return false;
 }
 
+static void recall(struct sql_engine *engine, struct bytes question, struct buf *out)
+{
+    struct buf message = {0};
+    buf_put_u8(&message, ASK_TO_RECALL);
+    buf_put_bytes(&message, question);
+    survey_glance(engine, buf_view(&message), out);
+    buf_deinit(&message);
+}
+
 const struct sql_callbacks session_callbacks = {
     .report_duplicate = storage_report_stored_duplicate,
     .statistics = table_statistics,
@@ -164,4 +175,5 @@ const struct sql_callbacks session_callbacks = {
     .inner_close = inner_close,
     .run_script = nested_run_script,
     .sweep_usage = usage_sweep,
+    .recall = recall,
 };

@@ -9,12 +9,15 @@
 #include "scalar/expr/heavy.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/parse.h"
+#include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/user_types.h"
 #include "sql/catalog/view_triggers.h"
 #include "sql/ddl/ddl.h"
 #include "sql/files/export.h"
+#include "sql/session/definitions.h"
 #include "sql/session/session_internal.h"
 #include "sql/storage/copy_lines.h"
 #include "sql/storage/row_change.h"
@@ -370,6 +373,7 @@ static bool await_table(struct sql_txn *txn, const struct relation *table, struc
     bool needs_lock = !table->temporary &&
                       (triggers_watch_inserts(txn, table) || (!txn->run->alone && relation_primary(table) == NULL));
     bool saves_glance = needs_lock && table->cache->has_had_rows && table->placement.kind == PLACED_IN_DATABASE;
+    if (!relation_lock_weak(txn, table, 0, err)) return false;
     if (!saves_glance && !storage_await_loads(txn, table, err)) return false;
     return !needs_lock || (table_attach(txn, table, &unused, err) &&
                            catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err));
@@ -642,7 +646,9 @@ static bool check_privileges(const struct copy *copy, struct sql_error *err)
 static bool copy_table(struct copy *copy, const struct portal *portal, struct sql_error *err)
 {
     if (!catalog_refresh_for(copy->session->txn, NULL, err) ||
-        !ddl_find_relation(copy->session->txn, copy->node->relation, false, &copy->table, err))
+        (!copy->node->is_from && !definitions_choose_to_read(copy->session->txn, err)) ||
+        !ddl_find_relation(copy->session->txn, copy->node->relation, false, &copy->table, err) ||
+        (!copy->node->is_from && !snapshot_check_name(copy->session->txn, copy->table, err)))
         return false;
     if (relation_shown_kind(copy->table) != OBJECT_TABLE &&
         !(copy->node->is_from && view_has_trigger_for(copy->table, TRIGGER_INSERT))) {

@@ -10,11 +10,13 @@
 
 #include "base/mem.h"
 #include "data/txn/compatible.h"
+#include "data/txn/read_guards.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/session/definitions.h"
 #include "sql/session/large_object_functions.h"
 #include "sql/session/lost_locks.h"
 #include "sql/session/session_internal.h"
@@ -100,7 +102,11 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     const PgQuery__Node *node = portal->statement->node;
     if (!statement_is_query(node) && !utility_needs_data(node)) return run_attempt(session, portal, false, err);
     if (!portals_store_running(session, portal, false, err)) return false;
+    if (list_empty(&session->parked_portals)) txn_end_read_guards(session->txn->data, 0);
+    const struct sql_error *first_error = NULL; /* with the definitions of its first choice */
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
+        catalog_pin(session->txn, NULL);
+        session->txn->catalog.runs_queries = true;
         session->txn->run->stale = session->txn->run->conflicted = session->txn->run->read_latest = false;
         session->txn->run->overtaken = false;
         if (!(statement_takes_snapshot(node) ? transaction_enter : transaction_enter_without_snapshot)(session, err) ||
@@ -122,6 +128,12 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         portal->state = PORTAL_FAILED;
         transaction_roll_back(session, out_mark);
         enum retry_cause cause = retry_cause_of(session, view_version, err);
+        if (cause == RETRY_NEVER && definitions_switch(session->txn, portal->plan, err)) {
+            if (!session->txn->run->stale) first_error = arena_copy(&session->txn->arena, err, sizeof *err);
+            cause = RETRY_STALE;
+        } else if (cause == RETRY_NEVER && first_error != NULL && session->txn->run->stale) {
+            *err = *first_error;
+        }
         /* No lock is kept through the pause, unless the statement would else be overtaken again and again. */
         bool keeps_locks = session->txn->run->overtaken && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
         /* After a table's lock there is no rival to fall out of step with, and weak locks keep out the next. */
@@ -180,6 +192,7 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
         return sql_fail(err, "55000", "portal \"%s\" cannot be run", portal->name);
     session->engine->stats.statements += starting;
     portal->rows_wanted = execute->rows_max;
+    if (!starting) catalog_pin(session->txn, portal->view);
     bool started = !starting || start(session, portal, &mark, err);
     session->txn->run->locks_first = false;
     sequence_end_statement(session->txn);
@@ -335,7 +348,7 @@ static bool check_result_type(struct sql_session *session, struct prepared *prep
     if (!catalog_begin_statement(txn, err)) return false;
     if (prepared->checked_version == txn->catalog.version && txn->catalog.changes.n == 0) return true;
     if (!portal_plan(session, portal, false, err)) return err->routine[0] == 0;
-    prepared->checked_version = txn->catalog.version;
+    prepared->checked_version = txn->catalog.pinned == NULL ? txn->catalog.version : 0;
     return true;
 }
 

@@ -17,7 +17,9 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
+#include "data/txn/read_guards.h"
 #include "scalar/expr/eval.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/continuous/routines.h"
 #include "sql/session/session_internal.h"
 #include "sql/storage/triggers.h"
@@ -169,6 +171,10 @@ static bool start(struct sql_session *session, struct portal *portal, struct nes
         !transaction_enter(session, err))
         return false; /* after a procedure's COMMIT */
     if (!options.read_only) txn_statement(txn->data);
+    /* Its new snapshot may have rows of a partition or a label that is newer than the routine, and no guard refuses those. */
+    if (!options.read_only && txn->catalog.runs_queries && !txn->identity.rules.maintains &&
+        !catalog_begin_statement(txn, err))
+        return false;
     if (!statement_check_names(session, portal->statement, err) || !portal_plan(session, portal, true, err) ||
         !check_allowed(portal->statement->node, portal, options.read_only, err))
         return false;
@@ -176,6 +182,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct nes
         return view_routines_allow(txn, query_describe(portal->plan->query), err) &&
                portal_start(session, portal, err) &&
                (!options.stored || portal->locks_as_fetched || portal_store(session, portal, err));
+    if (utility_needs_data(portal->statement->node) && !snapshot_check_unpinned(txn, err)) return false;
     bool ok = utility_run(session, portal, err) && storage_finish_statement(txn, err);
     portal->state = PORTAL_STORED;
     const char *count = strrchr(portal->tag, ' ');
@@ -216,15 +223,18 @@ static bool run_behind_table_locks(struct sql_session *session, struct statement
     struct table_watch outer = table_watch_begin(txn->data);
     bool ok;
     for (unsigned restarts = 0; !(ok = run_attempt(session, statement, options, out, err)); restarts++) {
+        bool was_overtaken_by_ddl = txn->run->stale && txn->catalog.runs_queries && !txn->identity.rules.maintains &&
+                                    txn->database->version != txn->catalog.version;
         if (options.read_only || txn->run->irrevocable || restarts == RESTARTS_MAX ||
-            !table_watch_take_restart(txn->data))
+            !(table_watch_take_restart(txn->data) || was_overtaken_by_ddl))
             break;
         transaction_roll_back(session, &mark);
-        txn->run->conflicted = false;
+        txn->run->conflicted = txn->run->stale = false;
         txn->run->locks_first = true;
         session->engine->stats.retries++;
         table_watch_begin(txn->data);
     }
+    if (ok && (*out)->plan != NULL && (*out)->state == PORTAL_STORED) txn_end_read_guards(txn->data, mark.data);
     table_watch_resume(txn->data, outer);
     return ok;
 }

@@ -10,12 +10,15 @@
 #include "base/mem.h"
 #include "data/txn/snapshot.h"
 #include "sql/bind/variables.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/model_readers.h"
+#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/table_group.h"
 #include "sql/continuous/stopped.h"
 #include "sql/exec/reach.h"
+#include "sql/session/definitions.h"
 #include "sql/session/locking_cursor.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/unmet_locks.h"
@@ -80,6 +83,7 @@ void portal_free(struct sql_session *session, struct portal *portal)
         link_remove(&portal->link);
         session->portal_count--;
     }
+    schema_view_unref(portal->view);
     plan_unref(portal->plan);
     statement_unref(portal->statement);
     arena_deinit(&portal->arena);
@@ -107,7 +111,7 @@ static bool replan(struct sql_session *session, struct portal *portal, struct sq
 {
     plan_unref(portal->plan);
     portal->plan = NULL;
-    return statement_plan(session, portal->statement, portal->variables, &portal->plan, err);
+    return definitions_plan(session, portal->statement, portal->variables, &portal->plan, err);
 }
 
 /* A partition checks the guards of the tables that it has rows of. If it is the database's only one, then whatever the statement reads
@@ -126,7 +130,7 @@ static bool leave_check_to_first_read(struct sql_txn *txn, const struct query_de
             return false;
     }
     for (size_t i = 0; i < description->dependency_count; i++)
-        catalog_guard(txn, description->dependencies[i].relation);
+        catalog_guard_read(txn, description->dependencies[i].relation);
     return true;
 }
 
@@ -146,7 +150,9 @@ static bool plan_portal(struct sql_session *session, struct portal *portal, bool
         bool is_left = out_is_left_to_read != NULL && !database_is_cut_off(session->txn->database) &&
                        (*out_is_left_to_read = leave_check_to_first_read(session->txn, portal->plan->description));
         if (!is_left && !catalog_refresh_for(session->txn, portal->plan->description, err)) return false;
-        if (!plan_fits_view(session, portal->plan) && !replan(session, portal, err)) return false;
+        if ((snapshot_is_behind_schema(session->txn) || !plan_fits_view(session, portal->plan)) &&
+            !replan(session, portal, err))
+            return false;
     }
     const struct query_description *description = query_describe(portal->plan->query);
     if (portal->shape_hash != 0 && portal->shape_hash != result_shape_hash(description)) {
@@ -225,6 +231,8 @@ static bool snapshot_placed_tables(struct sql_session *session, struct planned_r
 static void name_ranges_read(struct sql_txn *txn, const struct relation *relation, uint32_t table)
 {
     struct catalog_key key;
+    if (relation->placement.kind == PLACED_IN_DATABASE) /* a read guard may need the definition of its snapshot */
+        txn_will_read(txn->data, table, catalog_range(&key, PREFIX_OBJECT));
     txn_will_read(txn->data, table, catalog_rows_range(&key, relation));
     for (size_t i = 0; i < relation->index_count && relation->placement.kind == PLACED_IN_DATABASE; i++)
         if (relation->indexes[i].storage_id != 0)
@@ -298,7 +306,9 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
         if (is_table && dependency->written && !session->txn->historic &&
             !storage_await_loads_in_block(session->txn, dependency->relation, err))
             return false;
-        if (is_table && !table_attach(session->txn, dependency->relation, &table, err)) return false;
+        if (is_table && !(dependency->written ? table_attach : table_attach_to_read)(session->txn, dependency->relation,
+                                                                                     &table, err))
+            return false;
         if (is_table && dependency->written) name_range_written(session->txn, dependency->relation, table);
         if (is_table && dependency->scanned && !description->point)
             name_ranges_read(session->txn, dependency->relation, table);
@@ -368,10 +378,18 @@ static bool read_variables(struct portal *portal, const struct query_description
 bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const struct query_description *description = query_describe(portal->plan->query);
-    if (!privileges_check_query(session->txn, description, err)) return false;
+    if (!privileges_check_query(session->txn, description, err) || !definitions_check(session->txn, description, err))
+        return false;
+    schema_view_unref(portal->view);
+    bool keeps_view = session->txn->run->depth == 0 && !description->writes && !description->calls_volatile;
+    portal->view = keeps_view ? schema_view_ref(session->txn->names.view) : NULL;
     struct variable_source *variables = portal->variables;
     portal->locks_as_fetched = locking_cursor_suits(session, portal);
     bool stays_idle = portal->locks_as_fetched && portal->opens_idle;
+    for (size_t i = 0; description->writes && i < description->dependency_count; i++)
+        if (description->dependencies[i].written &&
+            !relation_lock_weak(session->txn, description->dependencies[i].relation, 0, err))
+            return false;
     bool locks_tables_first = stays_idle || session->txn->run->locks_first;
     if (locks_tables_first && !unmet_locks_take_first(session->txn, description, err)) return false;
     if (!(portal->variables != NULL ? read_variables(portal, description, err)
@@ -494,7 +512,10 @@ bool portals_store_running(struct sql_session *session, const struct portal *exc
     for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link)) {
         struct portal *portal = portal_of(link);
         if (portal == except || portal->locks_as_fetched || (held_only && !portal->hold)) continue;
-        if (!portal_store(session, portal, err)) return false;
+        if (portal->state == PORTAL_RUNNING) catalog_pin(session->txn, portal->view);
+        bool ok = portal_store(session, portal, err);
+        catalog_pin(session->txn, NULL);
+        if (!ok) return false;
     }
     return true;
 }

@@ -10,6 +10,7 @@
 #include "scalar/value/xid8.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/setting_rights.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/transaction_ids.h"
 #include "sql/session/activity.h"
 #include "sql/session/background_reader.h"
@@ -63,11 +64,21 @@ static bool sequence_argument(struct call *call, struct value oid, const struct 
                     *out != NULL ? (*out)->name : index->name);
 }
 
+/* The definition of an earlier snapshot may name a counter that nobody else uses any more. */
+static bool newest_sequence_argument(struct call *call, struct value oid, const struct relation **out)
+{
+    struct sql_txn *txn = call->context->txn;
+    if (!sequence_argument(call, oid, out)) return false;
+    if (snapshot_is_pinned(txn)) *out = schema_view_object(txn->catalog.base, (*out)->oid);
+    if (*out == NULL) sql_txn_stale(txn, call->context->error);
+    return *out != NULL;
+}
+
 static bool next_value(struct call *call, const struct value *arguments, struct value *out)
 {
     const struct relation *sequence;
     *out = value_int(0);
-    return sequence_argument(call, arguments[0], &sequence) &&
+    return newest_sequence_argument(call, arguments[0], &sequence) &&
            (sequence->temporary || sql_txn_check_writable(call->context->txn, "nextval()", call->context->error)) &&
            privileges_check_sequence(call->context->txn, sequence, MAY_UPDATE, call->context->error) &&
            sequence_next(call->context->txn, sequence, &out->i, call->context->error);
@@ -88,7 +99,7 @@ static bool set_value(struct call *call, const struct value *arguments, struct v
 {
     const struct relation *sequence;
     *out = arguments[1];
-    return sequence_argument(call, arguments[0], &sequence) &&
+    return newest_sequence_argument(call, arguments[0], &sequence) &&
            (sequence->temporary || sql_txn_check_writable(call->context->txn, "setval()", call->context->error)) &&
            privileges_check_relation(call->context->txn, sequence, MAY_UPDATE, call->context->error) &&
            sequence_set(call->context->txn, sequence, arguments[1].i, call->argument_count < 3 || arguments[2].i != 0,

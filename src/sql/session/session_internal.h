@@ -128,6 +128,7 @@ struct portal {
     bool binary, scroll, hold, committed; /* of a cursor */
     size_t savepoint_depth;
     int64_t created_us;
+    struct schema_view *view; /* with which a client's query that only reads has begun, and goes on; else NULL */
 };
 
 /* What a transaction can go back to. */

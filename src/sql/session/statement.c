@@ -14,6 +14,7 @@
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/session/definitions.h"
 #include "sql/session/session_internal.h"
 
 enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000, LOOP_PARSE_BYTES_MAX = 32 << 10 };
@@ -239,6 +240,8 @@ bool plan_fits_view(struct sql_session *session, struct plan *plan)
 static uint64_t plan_settings_hash(const struct sql_session *session)
 {
     hlc_t snapshot = snapshot_is_behind_schema(session->txn) ? txn_snapshot_time(session->txn->data) : 0;
+    if (session->txn->catalog.pinned != NULL)
+        snapshot += hash_u64(session->txn->catalog.version); /* which has the rights */
     /* USAGE on a schema is checked when a statement is bound, and may come from a membership or a level. */
     uint64_t rights = hash_u64(session_access_version(session->txn->data));
     return session->settings.plan_hash + session->txn->names.temporary_namespace + snapshot + rights +
@@ -374,12 +377,12 @@ static bool plan_to_prepare(struct sql_session *session, struct statement *state
                             struct sql_error *err)
 {
     if (!catalog_begin_statement(session->txn, err)) return false;
-    if (!named && statement_plan(session, statement, NULL, out, err)) return true;
+    if (!named && definitions_plan(session, statement, NULL, out, err)) return true;
     if (!session->txn->run->fresh && !catalog_refresh_if_reachable(session->txn, err)) return false;
-    if (!session->txn->run->fresh && statement_plan(session, statement, NULL, out, err))
+    if (!session->txn->run->fresh && definitions_plan(session, statement, NULL, out, err))
         return true; /* it is cut off */
     return (session->txn->run->fresh || catalog_refresh(session->txn, err)) &&
-           statement_plan(session, statement, NULL, out, err);
+           definitions_plan(session, statement, NULL, out, err);
 }
 
 bool prepared_add(struct sql_session *session, const char *name, struct statement *statement, struct sql_error *err)

@@ -9,6 +9,8 @@
 #include "data/txn/snapshot.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
+#include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/transaction_ids.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
@@ -84,6 +86,7 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     bool covers_all = data_snapshots_cover_all_tables(data_of(session->txn->data));
     if (!(covers_all ? catalog_begin_statement : catalog_refresh)(session->txn, err)) return false;
     const struct schema_view *view = session->txn->names.view;
+    snapshot_schema_guess(session->txn);
     if (storage_snapshot_all(session->txn, err)) return true;
     /* A placed table may have been dropped since. */
     if (!catalog_refresh(session->txn, err) || view == session->txn->names.view) return false;
@@ -94,6 +97,7 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
 static bool commit_data(struct sql_session *session, struct sql_error *err)
 {
     bool ok = true, changed_schema = false;
+    catalog_pin(session->txn, NULL);
     if (txn_active(session->txn->data)) {
         /* The last statement has ended, unless it is all of its transaction. */
         if (!session->txn->run->alone) table_watch_set(session->txn->data, false);
@@ -197,6 +201,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
     for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
     if (!transaction_enter_without_snapshot(session, err)) return false;
+    session->txn->catalog.runs_queries = true;
     txn_accept_compatible(session->txn->data, COMPATIBLE_ALL); /* the routine's next statement refreshes the view */
     return catalog_begin_statement(session->txn, err);
 }
@@ -243,6 +248,7 @@ void transaction_release_locks(struct sql_session *session, const struct savepoi
     if (savepoint->locks.savepoint == 0 || !txn_active(session->txn->data)) return;
     buf_clear(&session->txn->storage->awaited);
     advisory_roll_back(session, savepoint->locks.savepoint);
+    relation_locks_release(session->txn, &savepoint->locks);
     txn_release_locks(session->txn->data, &savepoint->locks);
 }
 
@@ -259,7 +265,9 @@ void sql_session_fail(struct sql_session *session)
     const struct savepoint *savepoints = BUF_ITEMS(session->transaction.savepoints, struct savepoint);
     size_t depth = BUF_COUNT(session->transaction.savepoints, struct savepoint);
     if (depth == 0) abort_data(session);
-    else if (txn_active(session->txn->data)) txn_release_locks_soon(session->txn->data, &savepoints[depth - 1].locks);
+    if (depth == 0 || !txn_active(session->txn->data)) return;
+    relation_locks_release(session->txn, &savepoints[depth - 1].locks);
+    txn_release_locks_soon(session->txn->data, &savepoints[depth - 1].locks);
 }
 
 bool sql_session_sync(struct sql_session *session, struct sql_error *err)

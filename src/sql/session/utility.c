@@ -8,6 +8,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/routine.h"
@@ -15,6 +16,7 @@
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/connection_limits.h"
+#include "sql/session/definitions.h"
 #include "sql/session/event_triggers.h"
 #include "sql/session/listen.h"
 #include "sql/session/locking_cursor.h"
@@ -335,6 +337,7 @@ static bool run_fetch(struct sql_session *session, struct portal *portal, const 
 {
     struct portal *cursor = find_cursor(session, node->portalname, err), *into = node->ismove ? NULL : portal;
     if (cursor == NULL) return false;
+    if (session->txn->run->depth == 0) catalog_pin(session->txn, cursor->view);
     int64_t distance = node->how_many;
     uint64_t moved = 0;
     bool one_row = node->direction == PG_QUERY__FETCH_DIRECTION__FETCH_ABSOLUTE ||
@@ -438,8 +441,9 @@ static bool lock_table(struct sql_txn *txn, const struct relation *table, const 
         buf_put(locked, &(struct locked_table){table->oid, table->version}, sizeof(struct locked_table));
     if (!lock_access(txn, table, node->mode, flags, err)) return false;
     if (node->mode != LOCK_MODE_ACCESS_SHARE &&
-        !(node->mode < LOCK_MODE_SHARE ? catalog_lock_weakly(txn, table, weak, flags, err)
-                                       : catalog_lock_rows(txn, table, flags, err)))
+        !(node->mode < LOCK_MODE_SHARE
+              ? catalog_lock_weakly(txn, table, weak, flags, err)
+              : relation_lock_strong(txn, table, flags, err) && catalog_lock_rows(txn, table, flags, err)))
         return false;
     for (size_t i = 0; with_partitions && i < partition_count(table); i++) {
         const struct relation *partition = partition_at(&txn->names, table, i);
@@ -486,10 +490,14 @@ static bool run_lock(struct sql_session *session, struct portal *portal, const P
     struct buf locked = {0};
     if (session->txn->run->alone) return sql_fail(err, "25P01", "LOCK TABLE can only be used in transaction blocks");
     struct lock_mark before = txn_mark_locks(session->txn->data);
-    bool ok = catalog_refresh(session->txn, err) && lock_named_tables(session, node, &locked, err) &&
-              check_still_defined(session->txn, &locked, err);
+    bool only_names = node->mode == LOCK_MODE_ACCESS_SHARE && (session->settings.read_only || session->txn->historic);
+    bool ok = catalog_refresh(session->txn, err) && (!only_names || definitions_choose_to_read(session->txn, err)) &&
+              lock_named_tables(session, node, &locked, err) && check_still_defined(session->txn, &locked, err);
     buf_deinit(&locked);
-    if (!ok && session->txn->run->stale) txn_release_locks(session->txn->data, &before);
+    if (!ok && session->txn->run->stale) {
+        relation_locks_release(session->txn, &before);
+        txn_release_locks(session->txn->data, &before);
+    }
     if (!ok) return false;
     if (node->mode == LOCK_MODE_ACCESS_EXCLUSIVE)
         sql_txn_notice(

@@ -159,7 +159,7 @@ static bool fill_page(struct bucket_cursor *cursor, struct run *run, struct sql_
     uint32_t table;
     run->count = run->next = 0;
     if (run->ended) return true;
-    if (!table_attach(txn, scan->table, &table, err)) return false;
+    if (!table_attach_to_read(txn, scan->table, &table, err)) return false;
     struct arena previous = run->arena; /* the range's bound lies there */
     run->arena = (struct arena){0};
     run->page = arena_alloc(&run->arena, run->page_size * sizeof *run->page);

@@ -167,3 +167,15 @@ bool storage_build_index_online(struct sql_txn *txn, const struct relation *tabl
     progress_begin(txn, PROGRESS_INDEX, table, index);
     return online_pass(txn, table, add_missing_entries, index, err) || index_not_created(err);
 }
+
+/* Every writer tests a constraint from the moment at which it is added as NOT VALID. So one later snapshot has all rows that may break it. */
+bool scan_open_to_prove(struct sql_txn *txn, const struct relation *table, struct table_scan **out,
+                        struct sql_error *err)
+{
+    if (table->version == DATA_OWN_VERSION) return scan_open_locked(txn, table, out, err);
+    ASSERT(txn->settings->isolation == SQL_READ_COMMITTED);
+    data_see(txn->data, table->version);
+    if (!storage_snapshot_all(txn, err) || !scan_check_snapshot(txn, table, err)) return false;
+    *out = scan_open(txn, &(struct table_scan_options){.relation = table}, DATA_BACKGROUND);
+    return true;
+}

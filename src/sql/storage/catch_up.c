@@ -22,6 +22,7 @@
 #include "data/changes/versions.h"
 #include "data/changes/wakeup.h"
 #include "sql/catalog/build_holds.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/placement.h"
 #include "sql/storage/storage_internal.h"
 
@@ -213,6 +214,8 @@ static bool run_round(struct build *b)
 static bool catch_up(struct build *b)
 {
     struct sql_txn *txn = b->txn;
+    if (!relation_await_writers(txn, b->table, b->err))
+        return false; /* else the last round would have all that time to catch up */
     for (unsigned round = 0;; round++) {
         uint64_t began_ns = sql_txn_clock_ns(txn);
         if (round == ROUNDS_MAX) return give_up(b, "the table changes too fast");

@@ -1065,19 +1065,60 @@ bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)
     return triggers_are_deferred(txn, table_oid);
 }
 
+/* Notes only the rows whose parents the snapshot lacks. So it locks no parent, unless the validation is about to fail. */
+static bool note_orphans(struct sql_txn *txn, const struct reference *reference, const struct table_row *rows,
+                         size_t count, struct buf *notes, struct sql_error *err)
+{
+    typedef const struct relation *relation_pointer;
+    struct arena arena = {0};
+    struct buf key = {0};
+    relation_pointer *parents = ARENA_ARRAY(&arena, relation_pointer, count); /* NULL: the row is dealt with */
+    struct bytes *keys = ARENA_ARRAY(&arena, struct bytes, count), *asked = ARENA_ARRAY(&arena, struct bytes, count);
+    struct data_value *found = ARENA_ARRAY(&arena, struct data_value, count);
+    bool ok = true;
+    for (size_t i = 0; ok && i < count; i++) {
+        enum parent_need need;
+        ok = foreign_parent_key(txn, reference->child, reference->constraint, rows[i].values, &arena, &parents[i], &key,
+                                &need, err) &&
+             (need != PARENT_IMPOSSIBLE || note_child(txn, reference, rows[i].values, notes, err));
+        if (ok && need == PARENT_NEEDED) keys[i] = arena_bytes(&arena, buf_view(&key));
+        else parents[i] = NULL;
+    }
+    for (size_t first = 0; ok && first < count; first++) {
+        const struct relation *parent = parents[first];
+        size_t asked_count = 0;
+        uint32_t rows_table;
+        if (parent == NULL) continue;
+        for (size_t i = first; i < count; i++)
+            if (parents[i] == parent) asked[asked_count++] = keys[i];
+        ok = table_attach_to_read(txn, parent, &rows_table, err) && scan_check_snapshot(txn, parent, err) &&
+             storage_get(txn, asked, asked_count, DATA_NO_LOCK, DATA_KEYS_ONLY, found, err);
+        for (size_t i = first, at = 0; ok && i < count; i++) {
+            if (parents[i] != parent) continue;
+            parents[i] = NULL;
+            ok = found[at++].found || note_child(txn, reference, rows[i].values, notes, err);
+        }
+    }
+    buf_deinit(&key);
+    arena_deinit(&arena);
+    return ok;
+}
+
 bool storage_validate_foreign(struct sql_txn *txn, const struct relation *table, const struct constraint *foreign,
                               struct sql_error *err)
 {
     struct reference reference;
     if (!reference_of(txn, table, foreign, &reference)) return sql_txn_stale(txn, err);
     struct table_scan *scan;
-    if (!catalog_lock(txn, table, DATA_EXCLUSIVE, err) || !scan_open_locked(txn, table, &scan, err)) return false;
-    bool ok = true;
+    if (!scan_open_to_prove(txn, table, &scan, err)) return false;
+    bool ok = true, has_writers = table->version != DATA_OWN_VERSION;
     for (size_t count = 1; ok && count > 0;) {
         const struct table_row *rows;
         struct buf notes = {0};
         ok = table_scan_next(scan, &rows, &count, err);
-        for (size_t i = 0; ok && i < count; i++) ok = note_child(txn, &reference, rows[i].values, &notes, err);
+        if (ok && has_writers) ok = note_orphans(txn, &reference, rows, count, &notes, err);
+        for (size_t i = 0; ok && !has_writers && i < count; i++)
+            ok = note_child(txn, &reference, rows[i].values, &notes, err);
         if (!ok) buf_clear(&notes);
         ok = run_notes(txn, notes, true, err) && ok;
     }

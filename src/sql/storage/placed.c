@@ -5,6 +5,8 @@
  * is stored, the storage id comes last, so that partition boundaries outlast a TRUNCATE and agree between tables. A table
  * with a home keeps its keys as the database's table would. */
 #include "data/txn/snapshot.h"
+#include "data/txn/table_locks.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/table_group.h"
@@ -19,9 +21,10 @@ static void note_placed(struct sql_txn *txn, uint32_t storage_id, uint32_t table
         buf_put(&txn->storage->placed, &placed, sizeof placed);
 }
 
-bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table, struct sql_error *err)
+static bool attach(struct sql_txn *txn, const struct relation *relation, bool only_reads, uint32_t *out_table,
+                   struct sql_error *err)
 {
-    catalog_guard(txn, relation);
+    (only_reads ? catalog_guard_read : catalog_guard)(txn, relation);
     if (!placement_table(txn, relation, out_table, err)) return false;
     if (relation->placement.kind == PLACED_IN_DATABASE) return true;
     for (size_t i = 0; i < BUF_COUNT(txn->storage->left_out, uint32_t); i++)
@@ -32,7 +35,19 @@ bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t
     for (size_t i = 0; i < relation->index_count; i++)
         if (rotated ? relation->indexes[i].local_id != 0 : !relation->indexes[i].primary)
             note_placed(txn, relation->indexes[i].storage_id, *out_table, rotated);
-    return placement_guard(txn, relation, err);
+    return (only_reads ? placement_guard_read : placement_guard)(txn, relation, err);
+}
+
+bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table, struct sql_error *err)
+{
+    if (table_watch_is_on(txn->data) || txn->storage->streaming) relation_lock_note(txn, relation);
+    return attach(txn, relation, false, out_table, err);
+}
+
+bool table_attach_to_read(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table,
+                          struct sql_error *err)
+{
+    return attach(txn, relation, true, out_table, err);
 }
 
 bool storage_snapshot(struct sql_txn *txn, const struct relation *const *objects, size_t count, struct sql_error *err)

@@ -171,7 +171,7 @@ bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *opti
     ASSERT(options->share == NULL);
     scan->txn = txn;
     scan->backward = options->backward;
-    catalog_guard(txn, options->relation);
+    catalog_guard_read(txn, options->relation);
     if (!prune_partitions(&txn->names, options, &scan->scratch, &tables, &count)) return sql_txn_stale(txn, err);
     scan->missing = SIZE_MAX;
     if (count > 1 && is_search(options)) return open_search(scan, *options, tables, count, err);

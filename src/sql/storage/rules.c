@@ -382,7 +382,7 @@ static bool prove_rows(const struct rules *rules, struct sql_error *err)
 {
     struct table_scan *scan;
     struct arena scratch = {0};
-    if (!scan_open_locked(rules->txn, rules->table, &scan, err)) return false;
+    if (!scan_open_to_prove(rules->txn, rules->table, &scan, err)) return false;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {
         const struct table_row *rows;
@@ -401,9 +401,10 @@ bool rules_prove(const struct rules *rules, struct sql_error *err)
 {
     const struct relation *table = rules->table;
     bool reads_rows = false;
-    ASSERT(rules->count == 0 || table->version == DATA_OWN_VERSION); /* so its writers have committed, or never will */
     for (size_t i = 0; i < rules->count; i++) {
         const struct rule *rule = &rules->items[i];
+        /* Its writers have committed or never will, unless they obey the rule already. */
+        ASSERT(table->version == DATA_OWN_VERSION || rule->kind == RULE_CHECK || rule->kind == RULE_FOREIGN_KEY);
         reads_rows |= rule->kind != RULE_DEFERRABLE_KEY && rule->kind != RULE_FOREIGN_KEY;
         if (rule->kind == RULE_DEFERRABLE_KEY && !test_key(rules, rule, DATA_LATEST, NULL, NULL, err)) return false;
     }

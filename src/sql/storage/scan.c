@@ -60,6 +60,7 @@ struct table_scan {
     bool locks_if_free;
     bool placed;        /* the spans hold the stored keys of a placed table */
     uint32_t table;     /* that has the spans; 0 until the first read */
+    bool only_reads;    /* it serves a query, and not a constraint or a lock */
     bool own_rows_only; /* see snapshot_check_table */
     bool only_read;     /* table_scan_set_only_read */
     const bool *wanted;
@@ -284,7 +285,8 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     scan->locks_if_free = options->locks_if_free && txn->settings->isolation != SQL_SERIALIZABLE;
     scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
     scan->rows_hint = (size_t)options->rows_hint;
-    if (relation->kind != OBJECT_VIRTUAL) catalog_guard(txn, relation);
+    scan->only_reads = options->authorized && !options->will_lock;
+    if (relation->kind != OBJECT_VIRTUAL) (scan->only_reads ? catalog_guard_read : catalog_guard)(txn, relation);
     if (options->system_key != NULL) scan->computed.lookup = lookup_of(&scan->arena, options);
     else if (relation->kind == OBJECT_VIRTUAL && options->wanted != NULL && relation->column_count > 0)
         scan->computed.lookup.wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
@@ -590,11 +592,16 @@ static bool open_spans(struct table_scan *scan, struct sql_error *err)
     return sql_txn_ok(scan->txn, data_cursors_start(cursors, opened, &scan->txn->data_error), err);
 }
 
+static bool attach_scan(struct table_scan *scan, struct sql_error *err)
+{
+    return (scan->only_reads ? table_attach_to_read : table_attach)(scan->txn, scan->relation, &scan->table, err);
+}
+
 /* At most `room`. It may give none although there are more. */
 static bool next_entries(struct table_scan *scan, size_t room, struct entries *out, struct sql_error *err)
 {
     struct sql_txn *txn = scan->txn;
-    if (scan->table == 0 && !table_attach(txn, scan->relation, &scan->table, err)) return false;
+    if (scan->table == 0 && !attach_scan(scan, err)) return false;
     if (scan->terms != NULL) return next_found_rows(scan, out, err);
     if (scan->extents != NULL) return next_searched_entries(scan, room, out, err);
     if (scan->cursor == NULL && scan->spans[scan->next_span].single) return next_single_keys(scan, out, err);
@@ -839,7 +846,7 @@ bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql
             (alike_count != 0 && !start_alike(scan, alike[0])))
             continue;
         ASSERT(scan->table == 0);
-        if (!table_attach(scan->txn, scan->relation, &scan->table, err)) return false;
+        if (!attach_scan(scan, err)) return false;
         alike[alike_count++] = scan;
     }
     return alike_count == 0 || (alike[0]->spans[0].single ? start_single_keys : start_ranges)(alike, alike_count, err);

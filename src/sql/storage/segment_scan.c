@@ -114,7 +114,7 @@ static bool add_relations(struct segment_scan *scan, struct table_scan_options o
     const struct relation *relation = options.relation, **partitions;
     size_t count;
     if (!sql_check_stack(err) || !scan_check_snapshot(scan->txn, relation, err)) return false;
-    catalog_guard(scan->txn, relation);
+    catalog_guard_read(scan->txn, relation);
     if (!relation_is_partitioned(relation)) {
         object_ref(relation);
         buf_put(&scan->relations, (const void *)&relation, sizeof(relation_pointer));
@@ -225,9 +225,10 @@ static bool begin_table(struct segment_scan *scan, struct sql_error *err)
     scan->relation = relation;
     scan->all = catalog_rows_range(&scan->all_key, relation);
     scan->next_range = 0;
-    if (!table_attach(txn, relation, &scan->rows_table, err)) return false;
+    if (!table_attach_to_read(txn, relation, &scan->rows_table, err)) return false;
     if (!scan->only_prepares) count_reading(scan, relation, 1, 0);
-    if ((txn->historic && !may_serve_past(scan)) || txn->run->read_latest) return true;
+    bool is_replaced = txn->catalog.pinned != NULL && schema_view_object(txn->catalog.base, relation->oid) != relation;
+    if (((txn->historic || is_replaced) && !may_serve_past(scan)) || txn->run->read_latest) return true;
     if (table_is_global(relation)) return true; /* only its leader could say that a segment is current */
     uint64_t now = column_cache_clock(txn->engine->column_cache);
     struct segment_table *table = scan->table = segment_table_of(
@@ -248,7 +249,7 @@ bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, st
     if (txn_snapshot_time(txn->data) != 0 || txn->historic || relation_is_partitioned(relation) ||
         table_is_global(relation))
         return true;
-    if (!table_attach(txn, relation, &rows_table, err)) return false;
+    if (!table_attach_to_read(txn, relation, &rows_table, err)) return false;
     struct segment_table *table = segment_table_of(txn, rows_table, relation, (struct bytes){0});
     uint64_t now_ns = sql_txn_clock_ns(txn);
     bool is_due = table->watched_ns == 0 || now_ns > table->watched_ns + WATCH_AGAIN_NS;

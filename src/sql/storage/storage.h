@@ -70,6 +70,9 @@ struct storage_session {
 
 /* Guards a table's definition, and finds the Cairn table that has its rows. Call it before using their keys. */
 bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table, struct sql_error *err);
+/* The same if the statement neither locks nor writes its rows: see catalog_guard_read. */
+bool table_attach_to_read(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table,
+                          struct sql_error *err);
 /* Takes the transaction's snapshot, if it has none, over the database's table and those of these objects. */
 bool storage_snapshot(struct sql_txn *txn, const struct relation *const *objects, size_t count, struct sql_error *err);
 bool storage_uses_table_that_is_down(const struct sql_txn *txn);       /* a placed one, in part at least */

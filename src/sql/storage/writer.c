@@ -3,9 +3,12 @@
 #include "base/mem.h"
 #include "data/changes/changes.h"
 #include "scalar/value/scalar.h"
+#include "sql/catalog/compatible_changes.h"
 #include "sql/catalog/exclusions.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/across.h"
 #include "sql/storage/cached_table.h"
@@ -42,12 +45,14 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
                                   struct sql_error *err)
 {
     const struct table_expressions *expressions;
+    if (!snapshot_check_unpinned(txn, err)) return false;
     if (relation->kind == OBJECT_VIEW && relation->trigger_count > 0) { /* see catalog/view_triggers.h */
         catalog_guard(txn, relation);
         *out = mem_copy(&(struct table_writer){.txn = txn, .table = relation}, sizeof **out);
         return true;
     }
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "\"%s\" is not a table", relation->name);
+    if (!txn->identity.rules.maintains && !relation_lock_weak(txn, relation, 0, err)) return false;
     if (!table_expressions(txn, relation, &expressions, err) || !cached_table_mark(txn, relation, err)) return false;
     uint32_t rows_table;
     if (!table_attach(txn, relation, &rows_table, err)) return false;
@@ -83,10 +88,16 @@ static bool await_load(struct table_writer *parent, const struct relation **part
     const struct schema_view *view = txn->names.view;
     bool is_copy = txn->run->irrevocable && txn->storage->streaming;
     if (!(is_copy ? load_await : storage_await_loads_in_block)(txn, *partition, err)) return false;
-    if (!is_copy && txn->names.view == view) return true;
-    *partition = schema_object(&txn->names, (*partition)->oid);
-    bool same_parent = schema_object(&txn->names, parent->oid) == parent->table;
-    return (*partition != NULL && same_parent) || sql_txn_stale(txn, err);
+    const struct relation *routed_to = *partition;
+    const struct relation *newest_parent = schema_object(&txn->names, parent->oid);
+    if (!is_copy && txn->names.view == view &&
+        (newest_parent == parent->table || !relation_is_partitioned(parent->table) ||
+         (newest_parent != NULL && newest_parent->version == DATA_OWN_VERSION)))
+        return true;
+    *partition = schema_object(&txn->names, routed_to->oid);
+    return (*partition != NULL &&
+            (newest_parent == parent->table || partition_takes_same_rows(routed_to, *partition, parent->table))) ||
+           sql_txn_stale(txn, err);
 }
 
 bool writer_of_partition(struct table_writer *parent, const struct relation *partition, struct table_writer **out,

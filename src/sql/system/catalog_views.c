@@ -63,8 +63,10 @@ static struct column pg_locks_columns[] = {
     C(11, virtualtransaction, TEXT), C(12, pid, INT4), C(13, mode, TEXT), C(14, granted, BOOL), C(15, fastpath, BOOL),
     C(16, waitstart, TIMESTAMPTZ)};
 QUERY(12211, pg_locks, pg_locks_columns,
-    "SELECT CASE WHEN transactionid IS NULL THEN database END AS database, classid, objid, objsubid, pid, mode, granted, "
-    "transactionid, CASE WHEN transactionid IS NULL THEN 'advisory' ELSE 'transactionid' END locktype, false fastpath "
+    "SELECT CASE WHEN transactionid IS NULL THEN database END AS database, classid, objsubid, pid, mode, granted, "
+    "CASE WHEN objsubid IS NULL THEN objid END relation, CASE WHEN objsubid IS NOT NULL THEN objid END objid, "
+    "transactionid, CASE WHEN transactionid IS NOT NULL THEN 'transactionid' WHEN objsubid IS NULL THEN 'relation' "
+    "ELSE 'advisory' END locktype, false fastpath "
     "FROM pg_lock_status()");
 
 static struct column pg_policies_columns[] = {

@@ -1,6 +1,6 @@
-/* parent_changes.c - see parent_changes.h.
+/* compatible_changes.c - see compatible_changes.h.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/catalog/parent_changes.h"
+#include "sql/catalog/compatible_changes.h"
 
 #include "base/buf_array.h"
 #include "sql/catalog/object.h"
@@ -34,5 +34,25 @@ bool parent_only_gains_indexes(const struct relation *old, const struct relation
     bool is_same = bytes_equal(buf_view(&before), buf_view(&after));
     buf_deinit(&before);
     buf_deinit(&after);
+    return is_same;
+}
+
+/* A row stores the order of its label, which never changes, and no label is ever dropped. For sequences see sequence.c. */
+bool object_keeps_its_values(const struct relation *old, const struct relation *changed)
+{
+    return old->kind == OBJECT_ENUM || (old->kind == OBJECT_SEQUENCE && old->storage_id == changed->storage_id);
+}
+
+bool partition_takes_same_rows(const struct relation *old, const struct relation *changed,
+                               const struct relation *parent)
+{
+    bool is_same = partition_parent_oid(old) != 0 && partition_parent_oid(changed) == partition_parent_oid(old) &&
+                   !old->partitioning->bound.is_default &&
+                   strcmp(old->partitioning->bound.shown, changed->partitioning->bound.shown) == 0 &&
+                   changed->column_count == parent->column_count;
+    for (size_t i = 0; is_same && i < parent->column_count; i++) {
+        const struct column *made = &parent->columns[i], *stored = &changed->columns[i];
+        is_same = made->type == stored->type && made->typmod == stored->typmod && strcmp(made->name, stored->name) == 0;
+    }
     return is_same;
 }
