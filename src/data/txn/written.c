@@ -50,7 +50,7 @@ static enum status ask_partition(struct asking *a, struct error *err)
         a->at = call.request.seen_hi;
         st = take_list(a, call.answer.rest, err);
     } else if (verdict == VERDICT_GUARD_CHANGED) {
-        st = guards_refresh(s, &a->table, call.answer.number, err);
+        st = guards_refresh(s, &a->table, call.answer.number, a->ask.read_ts, err);
     } else if (verdict != VERDICT_BLOCKED) {
         st = call_error(&call, err);
     }
