@@ -129,6 +129,7 @@ struct portal {
     size_t savepoint_depth;
     int64_t created_us;
     struct spilled_rows *spilled; /* the last of the stored rows, once memory has been short; else NULL */
+    struct schema_view *view;     /* with which a client's query that only reads has begun, and goes on; else NULL */
 };
 
 /* What a transaction can go back to. */
