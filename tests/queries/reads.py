@@ -5,6 +5,7 @@ from typing import Any
 
 from oracle import ask
 
+Rows = list[tuple[str | None, ...]]
 RATIO_MAX = 20
 ROWS_IGNORED = 500  # reading so few costs less than the round trips of a better plan
 
@@ -23,6 +24,23 @@ def count_reads(connection: Any, sql: str) -> int | None:
     answer = ask(connection, f"BEGIN; EXPLAIN (ANALYZE, FORMAT JSON) {sql}")
     ask(connection, "ROLLBACK")
     return None if answer.sqlstate else rows_read(json.loads(answer.rows[0][0] or "")[0]["Plan"])
+
+
+def run(connection: Any, sql: str) -> Rows:
+    answer = ask(connection, sql)
+    assert answer.sqlstate is None, (sql[:1000], answer)
+    return answer.rows
+
+
+def count_table_reads(cairn: Any, *statements: str) -> tuple[int, Rows]:
+    """Also counts what no plan shows: the reads of functions, cursors and foreign keys. Returns all rows too."""
+    def total() -> int:
+        return int(run(cairn, """SELECT (SELECT sum(seq_tup_read) FROM pg_stat_user_tables) +
+                                        (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes)""")[0][0] or 0)
+
+    before = total()
+    rows = [row for sql in statements for row in run(cairn, sql)]
+    return total() - before, rows
 
 
 def reads_too_much(postgres: Any, cairn: Any, sql: str) -> bool | None:

@@ -7,6 +7,7 @@
 #include "sql/bind/immutable.h"
 #include "sql/catalog/editions.h"
 #include "sql/catalog/effective_role.h"
+#include "sql/plan/implied.h"
 #include "sql/plan/planner.h"
 
 struct row_expression {
@@ -14,6 +15,7 @@ struct row_expression {
     bool
         has_default_style; /* it is immutable, or earlier releases took it to be, and so may have built an index on it */
     const struct expr *expr;
+    struct expr *logical; /* the same, with column ids in place of slots */
     struct column_set columns;
     size_t column_count; /* of the relation */
     enum edition_use edition_use;
@@ -69,7 +71,7 @@ static bool bind_expression(struct sql_txn *txn, const PgQuery__Node *node,
     bool *used = ARENA_ARRAY(arena, bool, result->column_count);
     for (size_t i = 0; i < expr->columns.count; i++) used[expr->columns.ids[i]] = true;
     /* As in PostgreSQL, a part that constants rule out does not keep the whole from being immutable. */
-    const struct expr *simple = expr_simplify(&builder, expr);
+    const struct expr *simple = result->logical = expr_simplify(&builder, expr);
     result->has_default_style = (simple->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0;
     bool immutable = bound_expr_is_immutable(simple);
     result->description = (struct row_expression_description){expr->type,
@@ -126,6 +128,19 @@ bool row_expression_parse(struct sql_txn *txn, const char *text, const struct ro
 const struct row_expression_description *row_expression_describe(const struct row_expression *expression)
 {
     return &expression->description;
+}
+
+bool row_expression_holds_if_not_null(struct sql_txn *txn, const struct row_expression *condition, const int *columns,
+                                      size_t count, bool *out, struct sql_error *err)
+{
+    struct arena arena = {0};
+    struct builder builder;
+    struct column_list ids = {0};
+    builder_init(&builder, &txn->context, &arena, err);
+    column_list_add_all(&arena, &ids, columns, count);
+    *out = premises_imply(&builder, (struct premises){.not_null = column_set_of(&arena, ids)}, condition->logical);
+    arena_deinit(&arena);
+    return !builder.failed;
 }
 
 static bool evaluate(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,

@@ -50,6 +50,9 @@ bool row_expression_parse(struct sql_txn *txn, const char *text, const struct ro
 const struct row_expression_description *row_expression_describe(const struct row_expression *expression);
 bool row_expression_needs_session(
     const struct row_expression *expression); /* as a user's function does; NULL does not */
+/* Whether the planner can prove it for every row that has no NULL at these positions. */
+bool row_expression_holds_if_not_null(struct sql_txn *txn, const struct row_expression *condition, const int *columns,
+                                      size_t count, bool *out, struct sql_error *err);
 /* `row` has a value for each column of the relation. The result may point into the row, the expression or `scratch`. */
 bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
                          struct arena *scratch, struct value *out, struct sql_error *err);

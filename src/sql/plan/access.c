@@ -14,6 +14,7 @@
 #include "sql/catalog/txn.h"
 #include "sql/catalog/vector_index.h"
 #include "sql/plan/extents.h"
+#include "sql/plan/implied.h"
 #include "sql/plan/inverted.h"
 #include "sql/plan/nearest.h"
 #include "sql/plan/planner_internal.h"
@@ -273,33 +274,18 @@ static void merge_partitions(const struct request *request, struct path *path)
     if (!scan->merges) path->ordered = 0;
 }
 
-/* A lookup join finds no row by a NULL. */
-static bool is_join_key(const struct request *request, struct expr *column)
-{
-    for (size_t i = 0; i < request->join_keys.count; i++)
-        if (is_key(request, request->join_keys.items[i], column)) return true;
-    return false;
-}
-
-/* A partial index can be used if the conditions imply its predicate, or exclude the NULLs that it excludes. */
 static bool predicate_holds(const struct request *request, struct expr *predicate)
 {
     struct builder *builder = request->planner->builder;
-    struct expr_list parts = {0};
-    split_condition(builder, predicate, &parts);
-    for (size_t i = 0; i < parts.count; i++) {
-        struct expr *part = parts.items[i];
-        bool not_null = part->kind == EXPR_NOT && part->args[0]->kind == EXPR_IS_NULL &&
-                        part->args[0]->args[0]->kind == EXPR_COLUMN;
-        if ((part->flags & EXPR_LATE) != 0) return false;
-        bool holds = expr_list_has(builder, request->filter, part) ||
-                     (not_null && (rejects_nulls(builder, request->conditions, part->columns) ||
-                                   is_join_key(request, part->args[0]->args[0])));
-        for (size_t c = 0; c < request->conditions.count && !holds; c++)
-            holds = condition_implies(builder, request->conditions.items[c], part);
-        if (!holds) return false;
+    if (predicate == NULL) return true;
+    struct premises premises = {{request->conditions.items, request->conditions.count}};
+    expr_list_add_all(builder, &premises.conditions, request->filter);
+    for (size_t i = 0; i < request->join_keys.count; i++) { /* a lookup join finds no row by a NULL */
+        const struct expr *key = expr_strip_casts(request->join_keys.items[i]);
+        if (key->kind == EXPR_COLUMN)
+            premises.not_null = column_set_union(builder->arena, premises.not_null, key->columns);
     }
-    return true;
+    return premises_imply(builder, premises, predicate);
 }
 
 static bool is_readable(const struct request *request, const struct index *index)

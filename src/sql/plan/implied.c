@@ -1,5 +1,7 @@
 /* implied.c - what a scan's conditions imply: bounds that an index can use, and the predicate of a partial index.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/plan/implied.h"
+
 #include "scalar/value/array.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/row_types.h"
@@ -159,5 +161,32 @@ bool condition_implies(struct builder *builder, struct expr *condition, struct e
         struct claim one = {given.subject, given.comparison, array_at(given.constant, i), EXPR_CALL};
         if (!one.constant.null && !claim_implies(builder, one, predicate)) return false;
     }
+    return true;
+}
+
+static bool part_follows(struct builder *builder, struct premises premises, struct expr *part)
+{
+    if (!builder_step(builder)) return false;
+    if (expr_list_has(builder, premises.conditions, part)) return true;
+    for (size_t i = 0; i < premises.conditions.count; i++)
+        if (condition_implies(builder, premises.conditions.items[i], part)) return true;
+    if (part->kind == EXPR_AND || part->kind == EXPR_OR) {
+        bool deciding = part->kind == EXPR_OR;
+        for (size_t i = 0; i < part->arg_count; i++)
+            if (part_follows(builder, premises, part->args[i]) == deciding) return deciding;
+        return !deciding;
+    }
+    return part->kind == EXPR_NOT && part->args[0]->kind == EXPR_IS_NULL &&
+           expr_strip_casts(part->args[0]->args[0])->kind == EXPR_COLUMN &&
+           (column_set_within(part->columns, premises.not_null) ||
+            rejects_nulls(builder, premises.conditions, part->columns));
+}
+
+bool premises_imply(struct builder *builder, struct premises premises, struct expr *predicate)
+{
+    struct expr_list parts = {0};
+    split_condition(builder, predicate, &parts);
+    for (size_t i = 0; i < parts.count; i++)
+        if ((parts.items[i]->flags & EXPR_LATE) != 0 || !part_follows(builder, premises, parts.items[i])) return false;
     return true;
 }

@@ -554,47 +554,95 @@ static bool has_parents_equality(const struct reference *reference, const struct
     return key->sort_key_version == collator_version() && strcmp(key->sort_locale, parent->sort_locale) == 0;
 }
 
-/* An index of the child that begins with the foreign key's columns. order[k] says which of them its key k is. */
-static const struct index *child_index(struct batch *batch, const struct reference *reference, size_t *order)
+/* How the children in one table are found. */
+struct child_search {
+    const struct relation *table;
+    const struct index *index;    /* NULL: all rows are read */
+    size_t key_count;             /* its leading keys that are columns of the foreign key */
+    size_t order[INDEX_KEYS_MAX]; /* which of those columns each is */
+};
+
+static bool key_finds_column(const struct reference *reference, const struct index *parent_index, size_t column,
+                             const struct index_key *key)
 {
-    const struct index *parent_index = schema_index(&batch->txn->names, reference->constraint->index_oid, NULL);
-    for (size_t n = 0; n < reference->child->index_count; n++) {
-        const struct index *index = &reference->child->indexes[n];
-        size_t matched = 0;
-        uint64_t used = 0;
-        for (size_t k = 0; k < MIN(index->key_count, reference->count); k++) {
-            for (size_t i = 0; i < reference->count; i++) {
-                if (index->inverted || index_is_of_vectors(index) || index->keys[k].form != FORM_PLAIN) break;
-                if (index->keys[k].column != reference->constraint->columns[i] || (used >> i & 1) != 0) continue;
-                if (!has_parents_equality(reference, parent_index, i, &index->keys[k])) continue;
-                uint32_t type = index->keys[k].type, parent_type = reference->parent_types[i];
-                if (type != parent_type &&
-                    (type_representation(type) != type_representation(parent_type) || type_category(type) == 'D'))
-                    continue;
-                used |= UINT64_C(1) << i;
-                order[k] = i;
-                matched++;
-                break;
-            }
-        }
-        if (placement_leading_keys(reference->child, index) > matched) continue;
-        if (matched == reference->count && index->valid && index->predicate_sql == NULL) return index;
-    }
-    return NULL;
+    uint32_t parent_type = reference->parent_types[column];
+    return key->form == FORM_PLAIN && key->column == reference->constraint->columns[column] &&
+           has_parents_equality(reference, parent_index, column, key) &&
+           (key->type == parent_type ||
+            (type_representation(key->type) == type_representation(parent_type) && type_category(key->type) != 'D'));
 }
 
-/* A scan that has at least the children of the batch's keys. */
-static struct table_scan *scan_children(struct batch *batch, const struct reference *reference, unsigned flags)
+static void match_leading_keys(struct batch *batch, struct child_search *search)
 {
-    size_t order[INDEX_KEYS_MAX] = {0};
-    struct table_scan_options options = {.relation = reference->child, .index = child_index(batch, reference, order)};
-    struct table_range *ranges = ARENA_ARRAY(&batch->arena, struct table_range, batch->count);
-    for (size_t i = 0; options.index != NULL && i < batch->count; i++) {
-        struct value *equal = ARENA_ARRAY(&batch->arena, struct value, reference->count);
-        for (size_t k = 0; k < reference->count; k++) equal[k] = batch->keys[i].values[order[k]];
-        ranges[options.range_count++] = (struct table_range){.equal = equal, .equal_count = reference->count};
+    const struct reference *reference = &batch->reference;
+    const struct index *parent_index = schema_index(&batch->txn->names, reference->constraint->index_oid, NULL);
+    for (uint64_t used = 0; search->key_count < search->index->key_count;) {
+        const struct index_key *key = &search->index->keys[search->key_count];
+        size_t i = 0;
+        while (i < reference->count && ((used >> i & 1) != 0 || !key_finds_column(reference, parent_index, i, key)))
+            i++;
+        if (i == reference->count) return;
+        used |= UINT64_C(1) << i;
+        search->order[search->key_count++] = i;
     }
-    options.ranges = ranges;
+}
+
+/* Whether a child keeps its place in the search for as long as it keeps its own key and its parent's. */
+static bool moves_only_by_key(const struct child_search *search)
+{
+    return search->index == NULL || search->index->primary || search->index->key_count == search->key_count;
+}
+
+/* All that is known of a child is that its columns equal a key. So `parent_id IS NOT NULL` holds, and `deleted_at IS NULL` does not. */
+static bool has_all_children(struct batch *batch, const struct child_search *search, bool *out, struct sql_error *err)
+{
+    const struct reference *reference = &batch->reference;
+    const struct table_expressions *bound;
+    *out = search->index->predicate_sql == NULL;
+    if (*out || reference->nulls_are_equal) return true;
+    return table_expressions(batch->txn, search->table, &bound, err) &&
+           row_expression_holds_if_not_null(batch->txn,
+                                            bound->indexes[search->index - search->table->indexes].predicate,
+                                            reference->constraint->columns, reference->count, out, err);
+}
+
+/* Takes the index that begins with most of the foreign key's columns. With only some of them it finds other parents' children too,
+ * so it serves only if the commit need not validate those (see search_table). */
+static bool choose_search(struct batch *batch, const struct relation *table, struct child_search *out,
+                          struct sql_error *err)
+{
+    *out = (struct child_search){table};
+    for (size_t i = 0; i < table->index_count; i++) {
+        const struct index *index = &table->indexes[i];
+        if (!index->valid || index->inverted || index_is_of_vectors(index)) continue;
+        struct child_search search = {table, index};
+        match_leading_keys(batch, &search);
+        bool serves = search.key_count > out->key_count && search.key_count >= placement_leading_keys(table, index) &&
+                      (search.key_count == batch->reference.count || moves_only_by_key(&search));
+        if (serves && !has_all_children(batch, &search, &serves, err)) return false;
+        if (serves) *out = search;
+    }
+    return true;
+}
+
+/* A scan that has at least the children of the batch's keys, each once. */
+static struct table_scan *scan_children(struct batch *batch, const struct child_search *search, unsigned flags)
+{
+    struct table_range *ranges = ARENA_ARRAY(&batch->arena, struct table_range, batch->count);
+    struct table_scan_options options = {search->table, search->index, ranges};
+    struct bytes_map seen = {0};
+    for (size_t i = 0; search->index != NULL && i < batch->count; i++) {
+        struct value *equal = ARENA_ARRAY(&batch->arena, struct value, search->key_count);
+        for (size_t k = 0; k < search->key_count; k++) equal[k] = batch->keys[i].values[search->order[k]];
+        if (search->key_count < batch->reference.count) { /* different keys may agree in these columns */
+            buf_clear(&batch->key);
+            index_put_keys(search->table, search->index, equal, search->key_count, &batch->key);
+            if (bytes_map_get(&seen, buf_view(&batch->key)) != NULL) continue;
+            bytes_map_add(&seen, arena_bytes(&batch->arena, buf_view(&batch->key)), equal);
+        }
+        ranges[options.range_count++] = (struct table_range){.equal = equal, .equal_count = search->key_count};
+    }
+    bytes_map_deinit(&seen);
     return scan_open(batch->txn, &options, DATA_LATEST | flags);
 }
 
@@ -769,10 +817,10 @@ static bool lock_unique_keys(struct batch *batch, struct sql_error *err)
                        ARENA_ARRAY(&batch->arena, struct data_value, batch->count), err);
 }
 
-static bool scan_and_visit(struct batch *batch, const struct reference *reference, unsigned flags,
+static bool scan_and_visit(struct batch *batch, const struct child_search *search, unsigned flags,
                            struct table_writer *writer, struct sql_error *err)
 {
-    struct table_scan *scan = scan_children(batch, reference, flags);
+    struct table_scan *scan = scan_children(batch, search, flags);
     struct arena scratch = {0};
     bool ok = true;
     batch->search_again = false;
@@ -789,22 +837,20 @@ static bool scan_and_visit(struct batch *batch, const struct reference *referenc
 /* While the batch's keys are locked, nobody else gives a row one of them. But the search reads the newest rows page by page, so it
  * could miss a row that moves. If the rows' own keys are all that can move them, following.h tells whether any have, and the search
  * runs again. Otherwise the commit validates what was read, and so fails if anybody writes there until then. */
-static bool search_table(struct batch *batch, const struct reference *reference, struct table_writer *writer,
+static bool search_table(struct batch *batch, const struct relation *table, struct table_writer *writer,
                          struct sql_error *err)
 {
     struct sql_txn *txn = batch->txn;
-    size_t order[INDEX_KEYS_MAX];
-    const struct relation *table = reference->child;
-    const struct index *index = child_index(batch, reference, order);
+    struct child_search search;
+    if (!choose_search(batch, table, &search, err)) return false;
     bool can_tell = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3 &&
-                    txn->settings->isolation != SQL_SERIALIZABLE &&
-                    (index == NULL || index->primary || index->key_count == reference->count);
+                    txn->settings->isolation != SQL_SERIALIZABLE && moves_only_by_key(&search);
     hlc_t before = 0, after = 0;
     if (can_tell && !following_last_change(txn, table, &after, err)) return false;
     for (unsigned searches = 1;; searches++) {
         can_tell = can_tell && searches < SEARCHES_MAX;
         before = after;
-        if (!scan_and_visit(batch, reference, can_tell ? 0u : DATA_VALIDATE, writer, err) ||
+        if (!scan_and_visit(batch, &search, can_tell ? 0u : DATA_VALIDATE, writer, err) ||
             (can_tell && !following_last_change(txn, table, &after, err)))
             return false;
         if (batch->search_again && !can_tell) return sql_txn_ok(txn, ST_CONFLICT, err);
@@ -823,9 +869,7 @@ static bool visit_table(struct batch *batch, const struct relation *table, struc
             if (!visit_table(batch, partition_at(&batch->txn->names, table, i), writer, err)) return false;
         return true;
     }
-    struct reference reference = batch->reference;
-    reference.child = table;
-    return search_table(batch, &reference, writer, err);
+    return search_table(batch, table, writer, err);
 }
 
 /* As in PostgreSQL, the action is a statement of the child's owner. Its AFTER triggers join those of the statement that caused it. */
