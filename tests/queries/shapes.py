@@ -29,6 +29,7 @@ def schema(orders: int) -> list[str]:
         "CREATE INDEX ON orders (created)",
         "CREATE INDEX ON orders (status)",
         "CREATE INDEX ON orders (coupon)",
+        "CREATE INDEX ON orders (upper(note))",
         "CREATE INDEX ON orders (note) WHERE total = 5",
         """CREATE TABLE jobs (id int PRIMARY KEY, queue int, priority int, state text, urgent bool, run_at timestamp,
            day date)""",
@@ -153,6 +154,21 @@ SHAPES = [
     Shape("one value in all partitions", "SELECT * FROM events WHERE user_id = 7", 5),
     Shape("a range of partitions", "SELECT kind, count(*) FROM events WHERE at >= $1 AND at < $2 GROUP BY 1", 500,
           (b"20", b"480")),
+    Shape("nested ORs", "SELECT * FROM orders WHERE user_id = 7 OR (total > 5 AND (created = 9 OR coupon = 400))"),
+    Shape("the better of two ORs",
+          "SELECT * FROM orders WHERE (id < 2000 OR created < 99) AND (user_id = 7 OR created = 9)"),
+    Shape("many ranges that overlap",
+          "SELECT * FROM orders WHERE " + " OR ".join(f"id BETWEEN {i // 2 * 99} AND {i // 2 * 99 + i % 3}"
+                                                      for i in range(80))),
+    Shape("a long list of pairs", "SELECT * FROM jobs WHERE (queue, priority) IN (" +
+          ", ".join(f"({i % 10}, {i * 7 % 100})" for i in range(60)) + ", (1, 7), (2, NULL))", 60),
+    Shape("a list before a join key", """SELECT u.id, j.id FROM users u
+          JOIN jobs j ON j.priority = u.team AND j.queue IN (1, 2, 3) WHERE u.id <= 4""", 20),
+    Shape("a join on an indexed expression",
+          "SELECT u.id, o.id FROM users u JOIN orders o ON upper(o.note) = 'NOTE ' || u.id WHERE u.id <= 60"),
+    Shape("rows by ctid", "SELECT * FROM orders WHERE ctid IN (SELECT ctid FROM orders WHERE user_id = 7)", 20),
+    Shape("partitions' rows by ctid", """SELECT * FROM events
+          WHERE ctid = ANY (ARRAY(SELECT ctid FROM events WHERE user_id = 7)) AND user_id + 0 = 7""", 10),
     Shape("a regular expression with a prefix", "SELECT * FROM users WHERE email ~ '^u777@'", 20),
 ]
 

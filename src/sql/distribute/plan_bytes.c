@@ -192,6 +192,7 @@ static void transfer_scan(struct transfer *transfer, struct plan *plan)
     ARRAY(scan->keys, scan->key_count, struct scan_key);
     for (size_t i = 0; i < scan->key_count; i++) {
         NUMBER(scan->keys[i].kind);
+        transfer->in.failed |= scan->keys[i].kind == SCAN_KEY_PAIRED; /* plan/shippable.c */
         NUMBER(scan->keys[i].join_key);
         transfer_expr(transfer, &scan->keys[i].value);
     }

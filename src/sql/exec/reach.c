@@ -195,7 +195,7 @@ static bool find_bucket(struct walk *walk, const struct table_use *use, uint32_t
     const struct scan *scan = use->by_scan;
     const struct relation *table = use->table;
     struct value values[INDEX_KEYS_MAX];
-    if (scan == NULL || !table_is_in_group(table) || scan->term_count != 0) return false;
+    if (scan == NULL || !table_is_in_group(table) || scan->term_count != 0 || scan->by_row_key) return false;
     if (scan->index != NULL && !scan->index->primary && scan->index->local_id == 0) return false;
     for (size_t i = 0; i < table->placement.key_count; i++) {
         size_t at = scan->index != NULL ? placement_key_position(table, scan->index, i) : i;

@@ -72,15 +72,16 @@ static bool compute_keys(struct scan_state *state, struct value **out, size_t *o
     struct exec_operator *op = &state->base;
     const struct scan *scan = op->plan->scan;
     struct value fixed[INDEX_KEYS_MAX];
-    size_t count = 1;
+    size_t combinations = 1, join_rows = 1;
     for (size_t k = 0; k < scan->key_count; k++) {
         const struct scan_key *key = &scan->keys[k];
         fixed[k] = value_null();
         if (key->value != NULL && !expr_eval_once(exec_evaluator(op), key->value, &op->scratch, &fixed[k]))
             return false;
-        if (key->kind == SCAN_KEY_ANY) count *= fixed[k].null ? 0 : array_count(fixed[k]);
-        if (key->kind == SCAN_KEY_JOIN) count = state->join_key_rows;
+        if (key->kind == SCAN_KEY_ANY) combinations *= fixed[k].null ? 0 : array_count(fixed[k]);
+        if (key->kind == SCAN_KEY_JOIN) join_rows = state->join_key_rows;
     }
+    size_t count = combinations * join_rows;
     if (!arena_check(&op->scratch, count * (scan->key_count * sizeof **out + sizeof(struct table_range)),
                      exec_error(op)))
         return false;
@@ -88,12 +89,15 @@ static bool compute_keys(struct scan_state *state, struct value **out, size_t *o
     *out_count = 0;
     for (size_t i = 0; i < count; i++) {
         bool possible = true;
-        for (size_t k = 0, rest = i; k < scan->key_count; k++) { /* every combination of the lists' values */
+        for (size_t k = 0, rest = i / join_rows, at = 0; k < scan->key_count; k++) {
             const struct scan_key *key = &scan->keys[k];
-            tuple[k] = key->kind == SCAN_KEY_ANY    ? array_at(fixed[k], rest % array_count(fixed[k]))
-                       : key->kind == SCAN_KEY_JOIN ? state->join_keys[key->join_key][i]
+            if (key->kind == SCAN_KEY_ANY) { /* every combination of the lists' values */
+                at = rest % array_count(fixed[k]);
+                rest /= array_count(fixed[k]);
+            }
+            tuple[k] = key->kind == SCAN_KEY_ANY || key->kind == SCAN_KEY_PAIRED ? array_at(fixed[k], at)
+                       : key->kind == SCAN_KEY_JOIN ? state->join_keys[key->join_key][i % join_rows]
                                                     : fixed[k];
-            if (key->kind == SCAN_KEY_ANY) rest /= array_count(fixed[k]);
             possible &= !tuple[k].null || key->kind == SCAN_KEY_NULL;
         }
         tuple += possible ? scan->key_count : 0;
@@ -107,8 +111,8 @@ static bool compute_keys(struct scan_state *state, struct value **out, size_t *o
 static bool order_ranges(struct exec_operator *op, struct table_range *ranges, size_t *count)
 {
     const struct scan *scan = op->plan->scan;
-    struct row_order order[INDEX_KEYS_MAX];
-    for (size_t k = 0; k < scan->key_count; k++)
+    struct row_order order[INDEX_KEYS_MAX] = {{0, REPR_BYTES}}; /* that of rows' keys */
+    for (size_t k = 0; !scan->by_row_key && k < scan->key_count; k++)
         order[k] = (struct row_order){(int)k, type_representation(index_key_stored_type(&scan->index->keys[k])),
                                       scan->index->keys[k].descending != scan->backward};
     struct row_table tuples = {op->execution, .count = *count,
@@ -172,6 +176,15 @@ static uint64_t first_rows(const struct scan *scan, size_t wanted)
     return scan->rows_expected > 2 * (double)wanted ? (uint64_t)MIN(scan->rows_expected * 1.1, FIRST_ROWS_MAX) : wanted;
 }
 
+static void take_ranges_as_row_keys(struct arena *arena, struct table_scan_options *options)
+{
+    struct bytes *keys = ARENA_ARRAY(arena, struct bytes, options->range_count);
+    for (size_t i = 0; i < options->range_count; i++) keys[i] = value_view(options->ranges[i].equal[0]);
+    options->row_keys = keys;
+    options->row_key_count = options->range_count;
+    options->range_count = 0;
+}
+
 /* Gives NULL if no row can match, or if it has opened a scan of segments instead. */
 static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan **out)
 {
@@ -223,9 +236,10 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
                                              scan->high_inclusive,
                                              scan->not_null};
         }
-        if (count > 1 && scan->index != NULL && !order_ranges(op, ranges, &count)) return false;
+        if (count > 1 && (scan->index != NULL || scan->by_row_key) && !order_ranges(op, ranges, &count)) return false;
         options.ranges = ranges;
         options.range_count = count;
+        if (scan->by_row_key) take_ranges_as_row_keys(&op->scratch, &options);
     }
     if (!table_scan_open(exec_evaluator(op)->txn, &options, out, exec_error(op))) return false;
     if (extents.keys != NULL) table_scan_narrow(*out, &extents);

@@ -24,9 +24,10 @@
 #define COST_RANGE_LOOKUP     30.0   /* a scan for one row of a join, which opens an iterator of its own */
 #define COST_NAME_SEARCH      100.0  /* a pass over the names of all objects */
 #define COST_CACHED_SCAN      8000.0 /* asking for the changes, and the risk that segments must be made first */
-#define COST_COMPUTED_KEY     0.2    /* an index's expression or search operator, for a row of a segment */
 #define ROWS_WORTH_CACHING    10000.0
-#define RANGES_OF_LISTS_MAX   256.0 /* for the combinations of several IN lists */
+#define FEW_RANGES            256.0 /* are asked for together */
+#define JOINED_RANGES_MAX     32.0  /* for each row of a batch of a lookup join */
+#define ROW_KEYS_ASSUMED      100.0 /* in a list of unknown length */
 #define ROWS_WORTH_VALUES     200.0 /* reading fewer costs less than planning again */
 /* Statistics know nothing of terms, and an index is made for searches that find little. */
 #define TERMS_SELECTIVITY_MAX 0.01
@@ -42,8 +43,9 @@ struct request {
 struct path {
     struct scan scan;
     struct scan_key keys[INDEX_KEYS_MAX];
-    struct expr_list used; /* the conditions that narrow the scan */
-    bool single_values;    /* each key has one value, which is not NULL */
+    struct expr_list used;  /* the conditions that narrow the scan */
+    struct expr *last_list; /* that of the last SCAN_KEY_ANY, or NULL */
+    bool single_values;     /* each key has one value, which is not NULL */
     bool uses_join;
     size_t ordered; /* as in struct plan */
     double rows_read, skipped, cost;
@@ -103,33 +105,73 @@ static double list_size(const struct expr *list)
     return list->kind == EXPR_ARRAY && list->number == 0 ? fmax(1, (double)list->arg_count) : INFINITY;
 }
 
-/* Takes one value if there is one, else a join key, else a list. Several lists are taken only if they are short. */
+/* How many combinations the lists among the keys have. */
+static double range_count(const struct path *path)
+{
+    double count = 1;
+    for (size_t k = 0; k < path->scan.key_count; k++)
+        if (path->keys[k].kind == SCAN_KEY_ANY) count *= list_size(path->keys[k].value);
+    return count;
+}
+
+/* Whether both lists come from the same `(a, b) IN ((1, 2), (3, 4))`. Their values are then in the order of its rows. */
+static bool are_paired(const struct request *request, const struct expr *first, const struct expr *second)
+{
+    struct builder *builder = request->planner->builder;
+    for (size_t i = 0; i < request->conditions.count; i++) {
+        struct expr_list lists = implied_lists(builder, request->conditions.items[i]);
+        if (expr_list_has(builder, lists, first) && expr_list_has(builder, lists, second)) return true;
+    }
+    return false;
+}
+
+/* A further list multiplies the ranges. That pays while they cost less than the rows that the scan would read without it. */
+static bool is_worth_ranges(const struct request *request, const struct path *path, const struct expr *list)
+{
+    struct planner *planner = request->planner;
+    double ranges = range_count(path) * list_size(list);
+    if (request->join_keys.count != 0) return !path->uses_join && ranges <= JOINED_RANGES_MAX;
+    if (path->last_list == NULL || ranges <= FEW_RANGES) return true;
+    const struct index *index = path->scan.index;
+    bool is_whole_key = index != NULL && index->unique && path->scan.key_count + 1 == index->key_count;
+    double rows = estimate_table_rows(planner, path->scan.relation) *
+                  estimate_selectivity(planner, path->used, request->logical->outputs);
+    planner->wants_values |= isinf(ranges) && rows >= ROWS_WORTH_VALUES; /* they tell the lengths of the lists */
+    return ranges * (is_whole_key ? COST_KEY_FETCH : COST_RANGE_LOOKUP) < rows && fits_in_memory(planner, ranges);
+}
+
+/* The ranges that a key makes of each earlier one. */
+static double fanout_of(struct scan_key key)
+{
+    return key.kind == SCAN_KEY_ANY ? list_size(key.value) : key.kind == SCAN_KEY_PAIRED ? 1 : 0;
+}
+
+/* Takes one value if there is one, else a join key, else the shortest list. */
 static bool match_equal_key(const struct request *request, struct expr *key, struct path *path)
 {
     struct scan_key *chosen = &path->keys[path->scan.key_count], found;
     struct expr *source = NULL;
-    double ranges = 0; /* that the earlier lists make */
-    for (size_t k = 0; k < path->scan.key_count; k++)
-        if (path->keys[k].kind == SCAN_KEY_ANY) ranges = fmax(ranges, 1) * list_size(path->keys[k].value);
-    for (size_t i = 0; i < request->conditions.count && (source == NULL || chosen->kind == SCAN_KEY_ANY); i++) {
-        if (!gives_key_value(request, request->conditions.items[i], key, &found) ||
-            (found.kind == SCAN_KEY_ANY &&
-             ((ranges != 0 && ranges * list_size(found.value) > RANGES_OF_LISTS_MAX) || request->join_keys.count != 0)))
+    for (size_t i = 0; i < request->conditions.count && (source == NULL || fanout_of(*chosen) != 0); i++) {
+        struct expr *condition = request->conditions.items[i];
+        if (!gives_key_value(request, condition, key, &found)) continue;
+        if (found.kind == SCAN_KEY_ANY && path->last_list != NULL && are_paired(request, path->last_list, condition))
+            found.kind = SCAN_KEY_PAIRED;
+        if ((source != NULL && fanout_of(found) > fanout_of(*chosen)) ||
+            (found.kind == SCAN_KEY_ANY && !is_worth_ranges(request, path, found.value)))
             continue;
-        source = request->conditions.items[i];
+        source = condition;
         *chosen = found;
     }
-    if (source != NULL) {
-        expr_list_add(request->planner->builder, &path->used, source);
-        path->single_values &= chosen->kind == SCAN_KEY_EQUAL;
-        return true;
-    }
-    for (size_t i = 0; i < request->join_keys.count; i++) {
+    for (size_t i = 0; i < request->join_keys.count && (source == NULL || fanout_of(*chosen) != 0); i++) {
         if (!is_key(request, request->join_keys.items[i], key)) continue;
         *chosen = (struct scan_key){SCAN_KEY_JOIN, .join_key = i};
         return path->uses_join = true;
     }
-    return false;
+    if (source == NULL) return false;
+    expr_list_add(request->planner->builder, &path->used, source);
+    path->single_values &= chosen->kind == SCAN_KEY_EQUAL;
+    if (chosen->kind == SCAN_KEY_ANY) path->last_list = source;
+    return true;
 }
 
 static bool match_prefix(const struct request *request, const struct expr *condition, struct expr *key,
@@ -355,6 +397,23 @@ static bool match_partition_key(const struct request *request, struct path *path
     return path->single_values;
 }
 
+/* `ctid = …`. The statistics have nothing on that column, and need not: each value names one row. */
+static bool match_row_key(const struct request *request, struct path *path)
+{
+    const struct plan *logical = request->logical;
+    const struct relation *relation = logical->scan->relation;
+    *path = (struct path){.scan = *logical->scan};
+    if (relation->kind != OBJECT_TABLE ||
+        !match_equal_key(request, expr_column(request->planner->builder, logical->produces.ids[relation->column_count]),
+                         path))
+        return false;
+    path->scan.by_row_key = true;
+    path->scan.key_count = 1;
+    path->rows_read = isinf(range_count(path)) ? ROW_KEYS_ASSUMED : range_count(path);
+    path->cost = path->rows_read * COST_KEY_FETCH + (path->uses_join ? 0 : COST_ROUND_TRIP);
+    return path->keys[0].kind != SCAN_KEY_NULL && path->uses_join == (request->join_keys.count != 0);
+}
+
 static bool match_system_key(const struct request *request, const struct system_key *key, struct path *path)
 {
     const struct scan *logical = request->logical->scan;
@@ -446,6 +505,17 @@ static bool will_be_cached(const struct planner *planner, const struct relation 
            2 * rows * row_bytes <= cluster_bytes;
 }
 
+/* If all values of the keys are equally common. */
+static double rows_of_ranges(const struct request *request, const struct path *path)
+{
+    const struct scan *scan = &path->scan;
+    double table_rows = estimate_table_rows(request->planner, scan->relation), each = table_rows;
+    for (size_t k = 0; k < scan->key_count; k++)
+        each /= estimate_distinct(request->planner, scan->index_exprs[scan->index - scan->relation->indexes].keys[k],
+                                  table_rows);
+    return range_count(path) * estimate_clamp(each);
+}
+
 static void estimate_path(const struct request *request, struct path *path, double result_rows)
 {
     struct planner *planner = request->planner;
@@ -454,7 +524,9 @@ static void estimate_path(const struct request *request, struct path *path, doub
     double rows = table_rows * estimate_selectivity(planner, path->used, request->logical->outputs);
     for (size_t k = 0; k < path->scan.key_count; k++)
         if (path->keys[k].kind == SCAN_KEY_JOIN)
-            rows /= estimate_distinct(planner, request->join_keys.items[path->keys[k].join_key], table_rows);
+            rows /= estimate_key_distinct(planner, request->join_keys.items[path->keys[k].join_key], table_rows);
+    for (size_t k = 0; k < path->scan.key_count; k++) /* its list has counted as if each value met each other one */
+        if (path->keys[k].kind == SCAN_KEY_PAIRED) rows = fmin(rows, rows_of_ranges(request, path));
     bool inverted = path->scan.term_count != 0 && index == NULL;
     struct extent_estimate search = {0};
     if (path->scan.term_count != 0 && index != NULL) {
@@ -470,7 +542,7 @@ static void estimate_path(const struct request *request, struct path *path, doub
         row_cost = COST_COVERED_ROW;
     path->cost = path->rows_read * row_cost + search.cost;
     if (path->uses_join && reads_one_row(path)) path->cost = COST_KEY_FETCH + row_cost - 1;
-    else path->cost += path->uses_join ? COST_RANGE_LOOKUP : COST_ROUND_TRIP;
+    else path->cost += path->uses_join ? range_count(path) * COST_RANGE_LOOKUP : COST_ROUND_TRIP;
     if (index != NULL) /* each bucket is asked in turn */
         path->cost += (placement_buckets_read(path->scan.relation, index, path->scan.key_count) - 1) * COST_ROUND_TRIP;
     /* A table that is small now may not stay so while the plan is cached, and a small index scan costs little. */
@@ -574,6 +646,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
         path.ordered = goal.order.count;
         return plan_of_path(&request, &path, 1);
     }
+    if (match_row_key(&request, &path)) return plan_of_path(&request, &path, path.rows_read);
     double selectivity = estimate_selectivity(planner, request.conditions, logical->outputs);
     double rows = estimate_clamp(estimate_table_rows(planner, relation) * selectivity);
     estimate_path(&request, &best, rows);

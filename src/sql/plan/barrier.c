@@ -6,7 +6,7 @@
  * is put inside a CASE on the barrier. The others stay as they are, and indexes can serve them. */
 #include "sql/plan/planner_internal.h"
 
-static bool is_leakproof(struct builder *builder, struct expr *expr, struct column_set columns)
+bool condition_is_leakproof(struct builder *builder, struct expr *expr, struct column_set columns)
 {
     if (!column_set_overlaps(expr->columns, columns)) return (expr->flags & EXPR_VOLATILE) == 0;
     if (expr_strip_casts(expr)->kind == EXPR_COLUMN) return true;
@@ -14,7 +14,7 @@ static bool is_leakproof(struct builder *builder, struct expr *expr, struct colu
                 expr->kind == EXPR_IS_NULL || expr->kind == EXPR_IS_TRUE ||
                 ((expr->kind == EXPR_CALL || expr->kind == EXPR_ANY) && expr->function->comparison != COMPARE_NONE);
     for (size_t i = 0; safe && i < expr->arg_count; i++)
-        safe = builder_step(builder) && is_leakproof(builder, expr->args[i], columns);
+        safe = builder_step(builder) && condition_is_leakproof(builder, expr->args[i], columns);
     return safe;
 }
 
@@ -26,7 +26,8 @@ struct expr_list conditions_with_barrier(struct builder *builder, const struct p
     struct expr *barrier = join_conditions(builder, all);
     for (size_t i = 0; i < conditions.count; i++)
         expr_list_add(builder,
-                      barrier == NULL || is_leakproof(builder, conditions.items[i], scan->outputs) ? &all : &guarded,
+                      barrier == NULL || condition_is_leakproof(builder, conditions.items[i], scan->outputs) ? &all
+                                                                                                             : &guarded,
                       conditions.items[i]);
     if (guarded.count == 0) return all;
     struct expr *args[] = {barrier, join_conditions(builder, guarded),

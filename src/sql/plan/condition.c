@@ -143,14 +143,29 @@ static struct expr *compare_as_dates(struct builder *builder, struct expr *condi
     return condition;
 }
 
+/* Without the arms that are never true, as that of `(2, NULL)` in a list of pairs. No index would serve them. */
+static struct expr *possible_arms(struct builder *builder, struct expr *either)
+{
+    struct expr_list kept = {0};
+    for (size_t i = 0; i < either->arg_count; i++) {
+        struct expr *arm = either->args[i]; /* expr_simplify puts a NULL last */
+        if (!expr_is_null(arm->kind == EXPR_AND ? arm->args[arm->arg_count - 1] : arm) ||
+            (arm->flags & EXPR_VOLATILE) != 0)
+            expr_list_add(builder, &kept, arm);
+    }
+    return kept.count == either->arg_count ? either : expr_combine(builder, EXPR_OR, kept);
+}
+
 void split_condition(struct builder *builder, struct expr *condition, struct expr_list *out)
 {
     if (condition == NULL) return;
     struct expr_list parts = {0};
     expr_split(builder, EXPR_AND, expr_simplify(builder, condition), &parts);
     for (size_t i = 0; i < parts.count; i++) {
-        if (parts.items[i]->kind == EXPR_OR) split_alternatives(builder, parts.items[i], out);
-        else expr_list_add(builder, out, compare_as_dates(builder, parts.items[i]));
+        struct expr *part = parts.items[i]->kind == EXPR_OR ? possible_arms(builder, parts.items[i]) : parts.items[i];
+        if (part != parts.items[i] && builder_step(builder)) split_condition(builder, part, out);
+        else if (part->kind == EXPR_OR) split_alternatives(builder, part, out);
+        else expr_list_add(builder, out, compare_as_dates(builder, part));
     }
 }
 

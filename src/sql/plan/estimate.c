@@ -11,6 +11,7 @@
 
 #define TABLE_ROWS_MIN        10.0 /* a table that is empty now will not stay so while its plans are cached */
 #define DEFAULT_DISTINCT      200.0
+#define VALUES_OF_A_KEY       4.0 /* of a column, for which an index's expression gives the same result */
 #define DEFAULT_LIST          10.0
 #define RANGE_FRACTION        0.3
 #define BETWEEN_FRACTION      0.005 /* lie between two bounds that are not known */
@@ -127,6 +128,18 @@ double estimate_distinct(struct planner *planner, struct expr *expr, double rows
     if (statistics.columns == NULL || statistics.columns[column->position].distinct < 1)
         return fmin(rows, fmin(statistics.rows, DEFAULT_DISTINCT));
     return fmin(rows, statistics.columns[column->position].distinct);
+}
+
+/* Statistics know nothing of expressions. One that is worth an index is taken to keep most values of its columns apart. */
+double estimate_key_distinct(struct planner *planner, struct expr *key, double table_rows)
+{
+    double distinct = estimate_distinct(planner, key, table_rows);
+    if (stored_column(planner, key) != NULL || key->type == TYPE_BOOL) return distinct;
+    for (size_t i = 0; i < key->columns.count; i++) {
+        struct expr *column = expr_column(planner->builder, key->columns.ids[i]);
+        distinct = fmax(distinct, estimate_distinct(planner, column, table_rows) / VALUES_OF_A_KEY);
+    }
+    return distinct;
 }
 
 static double null_fraction(struct planner *planner, struct expr *expr)

@@ -75,9 +75,9 @@ static void add_index_condition(struct printer *printer, const struct plan *plan
                                 const struct expr *value, const char *end)
 {
     const struct scan *scan = plan->scan;
-    if (scan->system_key != NULL) {
+    if (scan->index == NULL) {
         add_item(printer, " AND ", NULL);
-        buf_printf(&printer->text, "%s", scan->system_key->column);
+        buf_printf(&printer->text, "%s", scan->by_row_key ? "ctid" : scan->system_key->column);
     } else {
         const struct index *index = key < scan->index->key_count ? scan->index : relation_primary(scan->relation);
         add_item(printer, " AND ",
@@ -114,15 +114,16 @@ static void print_index_conditions(struct printer *printer, const struct plan *p
     static const char *const relations[] = {[SCAN_KEY_EQUAL] = "= ",
                                             [SCAN_KEY_ANY] = "= ANY (",
                                             [SCAN_KEY_NULL] = "IS NULL",
-                                            [SCAN_KEY_JOIN] = "= join key"};
+                                            [SCAN_KEY_JOIN] = "= join key",
+                                            [SCAN_KEY_PAIRED] = "= PAIRED ("};
     const struct scan *scan = plan->scan;
-    bool has_index = scan->index != NULL || scan->system_key != NULL;
+    bool has_index = scan->index != NULL || scan->system_key != NULL || scan->by_row_key;
     for (size_t i = 0; !has_index && i < scan->key_count; i++) add_item(printer, ", ", scan->keys[i].value);
     end_property(printer, "Partition Key");
     if (!has_index) return;
     for (size_t i = 0; i < scan->key_count; i++)
         add_index_condition(printer, plan, i, relations[scan->keys[i].kind], scan->keys[i].value,
-                            scan->keys[i].kind == SCAN_KEY_ANY ? ")" : "");
+                            scan->keys[i].kind == SCAN_KEY_ANY || scan->keys[i].kind == SCAN_KEY_PAIRED ? ")" : "");
     if (scan->low != NULL)
         add_index_condition(printer, plan, scan->key_count, scan->low_inclusive ? ">= " : "> ", scan->low, "");
     if (scan->high != NULL)
@@ -218,6 +219,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
         if (scan_is_nearest(plan->scan)) return plan->scan->nearest.index != NULL ? "Vector Index Scan" : "Vector Scan";
         if (scan_is_cached(plan->scan)) return "Cached Scan";
         if (plan->scan->system_key != NULL) return "Catalog Scan";
+        if (plan->scan->by_row_key) return "Tid Scan";
         if (plan->scan->term_count != 0 && plan->scan->index == NULL) return "Inverted Index Scan";
         if (index_covers(plan->scan->relation, plan->scan->index, plan->scan->wanted))
             return plan->scan->backward ? "Index Only Scan Backward" : "Index Only Scan";

@@ -95,6 +95,13 @@ static bool groups_filterable_rows(const struct plan *plan)
     return is_filterable(plan);
 }
 
+static bool has_computed_key(struct expr_list keys)
+{
+    for (size_t i = 0; i < keys.count; i++)
+        if (expr_strip_casts(keys.items[i])->kind != EXPR_COLUMN) return true;
+    return false;
+}
+
 static void consider_lookup(struct planner *planner, double left_rows, const struct join_side *right,
                             struct join_choice *choice)
 {
@@ -103,7 +110,7 @@ static void consider_lookup(struct planner *planner, double left_rows, const str
     struct expr_list conditions = {0}, keys = {0};
     for (; scan->kind == PLAN_FILTER && !scan->is_volatile; scan = scan->inputs[0])
         split_condition(builder, scan->filter, &conditions);
-    if (scan->kind != PLAN_SCAN || !scan_has_keys(scan->scan)) return;
+    if (scan->kind != PLAN_SCAN) return;
     expr_list_add_all(builder, &conditions, right->conditions);
     for (size_t i = 1; i < choice->keys.count; i += 2) expr_list_add(builder, &keys, choice->keys.items[i]);
     struct plan *lookup = plan_scan(planner, scan, conditions, keys, (struct goal){0});
@@ -114,7 +121,9 @@ static void consider_lookup(struct planner *planner, double left_rows, const str
     if (has_segments) left_rows += fmax(0, left_rows - FEW_LOOKUPS) * (COLD_LOOKUP_FACTOR - 1);
     double cost = COST_ROUND_TRIP + left_rows * lookup->cost +
                   (planner->settings->nested_loop_disabled ? 2 * COST_DISABLED : 0);
-    if (cost >= choice->cost) return;
+    /* Segments have no computed key, and a hash join would compute it for each row. */
+    double unseen = has_segments && has_computed_key(keys) ? right->physical->rows * COST_COMPUTED_KEY : 0;
+    if (cost >= choice->cost + unseen) return;
     choice->method = JOIN_LOOKUP;
     choice->right = lookup;
     choice->cost = cost;

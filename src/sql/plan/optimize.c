@@ -8,8 +8,6 @@
 
 #define SUBSTITUTED_SIZE_MAX 500    /* nodes of a condition that is moved below a projection */
 #define KEPT_ROWS_MAX        100000 /* of a table that a correlated subquery keeps in memory without a key */
-#define COST_WORTH_DIVIDING  200.0  /* of an index scan, beyond which the alternatives of an OR are tried */
-#define ALTERNATIVES_MAX     32     /* of an OR that is read through several indexes */
 #define ATTEMPTS_MAX         64
 #define UNKNOWN_LIMIT        100.0
 #define ROWS_OF_A_SET        100.0
@@ -88,8 +86,12 @@ struct plan *apply_conditions(struct planner *planner, struct plan *physical, st
     return add_filter(planner, plan != NULL ? plan : add_filter(planner, physical, each, false), once, true);
 }
 
-static bool uses_outer_key(const struct scan *scan)
+static bool uses_outer_key(const struct plan *plan)
 {
+    const struct scan *scan = plan->scan;
+    for (size_t i = 0; i < plan->input_count; i++)
+        if (uses_outer_key(plan->inputs[i])) return true;
+    if (scan == NULL) return false;
     for (size_t i = 0; i < scan->key_count; i++)
         if (scan->keys[i].value != NULL && scan->keys[i].value->columns.count != 0) return true;
     for (size_t i = 0; i < scan->term_count; i++)
@@ -98,55 +100,21 @@ static bool uses_outer_key(const struct scan *scan)
            (scan->high != NULL && scan->high->columns.count != 0);
 }
 
-static bool reads_all_rows(const struct scan *scan) { return scan->index == NULL && scan->system_key == NULL; }
-
-/* a = 1 OR b = 2 as one scan for each alternative, which leaves out the rows of those before it. The scans give the
- * same columns in the same order, so they keep their ids. NULL if it costs more than `cost_max`. */
-static struct plan *scan_alternatives(struct planner *planner, const struct plan *logical, struct expr_list conditions,
-                                      size_t chosen, double cost_max)
-{
-    struct builder *builder = planner->builder;
-    const struct expr *either = conditions.items[chosen];
-    struct plan model = {.kind = PLAN_APPEND,
-                         .produces = logical->produces,
-                         .inputs = ARENA_ARRAY(builder->arena, struct plan *, either->arg_count)};
-    struct expr_list before = {0};
-    for (size_t i = 0; i < conditions.count; i++)
-        if (i != chosen) expr_list_add(builder, &before, conditions.items[i]);
-    for (size_t a = 0; a < either->arg_count; a++) {
-        struct expr_list own = {before.items, before.count};
-        expr_split(builder, EXPR_AND, either->args[a], &own);
-        struct plan *scan = model.inputs[model.input_count++] = plan_scan(planner, logical, own, no_conditions,
-                                                                          no_goal);
-        model.rows += scan->rows;
-        model.cost += scan->cost;
-        if ((reads_all_rows(scan->scan) && scan->scan->term_count == 0) || model.cost >= cost_max) return NULL;
-        for (size_t c = 0; c < model.produces.count; c++)
-            expr_list_add(builder, &model.exprs, expr_column(builder, model.produces.ids[c]));
-        expr_list_add(builder, &before,
-                      expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_TRUE, either->args[a])));
-    }
-    return plan_make(builder, &model, NULL, NULL);
-}
-
 static struct plan *optimize_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                   struct goal goal)
 {
     struct plan *direct = plan_scan(planner, logical, conditions, no_conditions, goal);
-    bool is_costly = reads_all_rows(direct->scan) || direct->cost > COST_WORTH_DIVIDING;
-    for (size_t i = 0; i < MIN(conditions.count, ALTERNATIVES_MAX) && is_costly && !direct->is_volatile; i++) {
-        if (conditions.items[i]->kind != EXPR_OR || conditions.items[i]->arg_count > ALTERNATIVES_MAX ||
-            !builder_step(planner->builder))
-            continue;
-        struct plan *scans = scan_alternatives(planner, logical, conditions, i, direct->cost);
-        if (scans != NULL) return scans;
-    }
+    struct plan *divided = plan_alternatives(planner, logical, direct);
+    /* Without a key from the outer row, the scans would read the same rows in each run. */
+    if (divided != direct && (direct->outer.count == 0 || planner->no_kept_rows || uses_outer_key(divided)))
+        return divided;
     if (direct->outer.count == 0 || planner->no_kept_rows) return direct;
-    bool indexed = uses_outer_key(direct->scan);
+    direct = divided;
+    bool indexed = uses_outer_key(direct);
     if (indexed && (planner->runs < RUNS_WORTH_KEEPING || goal.rows != 0 || goal.order.count != 0)) return direct;
     struct expr_list correlated = {0}, local = {0};
     split_correlated(planner->builder, conditions, logical->outputs, &correlated, &local);
-    struct plan *kept = plan_scan(planner, logical, local, no_conditions, no_goal);
+    struct plan *kept = plan_alternatives(planner, logical, plan_scan(planner, logical, local, no_conditions, no_goal));
     struct plan *probe = probe_kept_rows(planner, kept, correlated);
     if (probe == NULL) return direct;
     if (!indexed) { /* without a key, a run that finds nothing passes over all rows either way */

@@ -111,9 +111,10 @@ struct index_exprs {
 
 /* How a scan gets the value of one of the leading keys of its index. */
 struct scan_key {
-    enum { SCAN_KEY_EQUAL, SCAN_KEY_ANY, SCAN_KEY_NULL, SCAN_KEY_JOIN } kind;
-    struct expr *value; /* EQUAL: the value. ANY: an array of values */
-    size_t join_key;    /* JOIN: which key of the lookup join above */
+    enum { SCAN_KEY_EQUAL, SCAN_KEY_ANY, SCAN_KEY_NULL, SCAN_KEY_JOIN, SCAN_KEY_PAIRED } kind;
+    /* EQUAL: the value. ANY: an array of values. PAIRED: an array with the one value for each of those of the last ANY before it. */
+    struct expr *value;
+    size_t join_key; /* JOIN: which key of the lookup join above */
 };
 
 /* A tree of conditions that inverted indexes can answer, listed with each node before its children. */
@@ -167,6 +168,7 @@ struct scan {
     bool point;                  /* it reads one whole primary key */
     bool exact;                  /* the filter says no more than the keys do */
     bool will_lock, will_delete; /* see table_scan_options */
+    bool by_row_key;             /* it has no index, and its one key is the row's own: ctid */
     const bool *wanted;
     struct term_condition *terms; /* only rows that may pass these are read. With `index`, a plain list (extents.h) */
     size_t term_count;

@@ -12,6 +12,7 @@
 #define COST_ROUND_TRIP    20.0
 #define COST_KEY_FETCH     3.0  /* one of many whole keys that are fetched together */
 #define COST_CACHED_ROW    0.02 /* a row of a column segment */
+#define COST_COMPUTED_KEY  0.2  /* an index's expression or search operator, for a row of a segment */
 #define COST_OPERATOR      0.1  /* a row that passes an operator */
 #define COST_KEPT_ROW      0.3  /* a row that is hashed or sorted */
 #define COST_RUN           20.0 /* one run of a correlated plan, besides what its operators cost */
@@ -119,7 +120,8 @@ void propagate_equalities(struct builder *builder, struct expr_list *conditions,
 void estimate_note_source(struct planner *planner, const struct plan *logical); /* before its columns are asked about */
 bool estimate_is_sampled(struct planner *planner, const struct expr *column);   /* of a source */
 double estimate_table_rows(struct planner *planner, const struct relation *relation);
-double estimate_distinct(struct planner *planner, struct expr *expr, double rows); /* among so many rows */
+double estimate_distinct(struct planner *planner, struct expr *expr, double rows);          /* among so many rows */
+double estimate_key_distinct(struct planner *planner, struct expr *key, double table_rows); /* of an index's key */
 /* The fraction of rows that pass. Columns that are not `own` count as constants. */
 double estimate_selectivity(struct planner *planner, struct expr_list conditions, struct column_set own);
 double estimate_clamp(double rows);
@@ -137,6 +139,11 @@ bool scan_has_keys(const struct scan *scan); /* an index, or what a system relat
  * NULL unless an index can use one of them, and its cost and rows are for one left row. */
 struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                        struct expr_list join_keys, struct goal goal);
+
+/* ---- alternatives.c ---- */
+
+/* `whole` is what plan_scan has made of `logical`. Returns it, or several scans that cost less together. */
+struct plan *plan_alternatives(struct planner *planner, const struct plan *logical, struct plan *whole);
 
 /* ---- named_columns.c ---- */
 
@@ -248,6 +255,8 @@ struct plan *search_joins(struct planner *planner, struct join_side *sides, size
 
 /* ---- barrier.c ---- */
 
+/* Whether it can neither fail on a value of these columns nor pass one on. */
+bool condition_is_leakproof(struct builder *builder, struct expr *expr, struct column_set columns);
 /* What a scan must check: its barrier, if it has one, and these conditions. */
 struct expr_list conditions_with_barrier(struct builder *builder, const struct plan *scan, struct expr_list conditions);
 

@@ -58,11 +58,16 @@ static void judge(void *context, struct expr **place)
     verdict->shippable = verdict->shippable && expr_is_shippable(verdict->builder, *place);
 }
 
+/* The keys of a join are one list together. */
 static size_t count_lists(const struct scan *scan)
 {
     size_t count = 0;
-    for (size_t k = 0; k < scan->key_count; k++) count += scan->keys[k].kind == SCAN_KEY_ANY;
-    return count;
+    bool joins = false;
+    for (size_t k = 0; k < scan->key_count; k++) {
+        count += scan->keys[k].kind == SCAN_KEY_ANY || scan->keys[k].kind == SCAN_KEY_PAIRED;
+        joins |= scan->keys[k].kind == SCAN_KEY_JOIN;
+    }
+    return count + joins;
 }
 
 bool operator_is_shippable(struct builder *builder, struct plan *plan)
@@ -77,8 +82,8 @@ bool operator_is_shippable(struct builder *builder, struct plan *plan)
     if (scan_is_nearest(plan->scan) && plan->scan->nearest.column < 0) return false;
     /* The message that carries a plan has no room for these, or a node of an earlier version would misread them. */
     if (plan->presorted.count != 0 ||
-        (plan->kind == PLAN_SCAN &&
-         (plan->scan->not_null || scan_bounds_row_key(plan->scan) || count_lists(plan->scan) > 1)))
+        (plan->kind == PLAN_SCAN && (plan->scan->not_null || plan->scan->by_row_key ||
+                                     scan_bounds_row_key(plan->scan) || count_lists(plan->scan) > 1)))
         return false;
     for (size_t i = 0; i < plan->call_count; i++) {
         const struct plan_call *call = &plan->calls[i];

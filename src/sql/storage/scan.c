@@ -261,6 +261,17 @@ static bool add_span_of_each_bucket(struct table_scan *scan, const struct table_
     return count != 0;
 }
 
+/* The keys may come from a client, who must not reach the rows of another table, or the entries of an index. */
+static void add_spans_of_rows(struct table_scan *scan, const struct bytes *keys, size_t count)
+{
+    scan->counting = NOT_COUNTED; /* as in PostgreSQL */
+    for (size_t i = 0; i < count; i++) {
+        if (i % 1024 == 1023) fiber_yield();
+        if (keys[i].n > PREFIX_BYTES && keys[i].n <= DATA_KEY_MAX && get_be32(keys[i].p) == scan->relation->storage_id)
+            add_span(scan, (struct span){.range.lo = arena_bytes(&scan->arena, keys[i]), .single = true});
+    }
+}
+
 static struct system_lookup lookup_of(struct arena *arena, const struct table_scan_options *options)
 {
     struct value *values = ARENA_ARRAY(arena, struct value, options->range_count);
@@ -305,6 +316,10 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
                                                         : 1; /* as PostgreSQL: one for each key */
     scan->placed = placement_rotates_keys(&relation->placement) && scan->through == NULL;
     if (scan->placed && relation->placement.replicas == PLACEMENT_ALL_NODES) scan->flags |= DATA_NEARBY;
+    if (options->row_keys != NULL) {
+        add_spans_of_rows(scan, options->row_keys, options->row_key_count);
+        return scan;
+    }
     if (index_has_buckets(options->index)) prepare_buckets(scan, options);
     if (options->limit_count != 0 && options->index != NULL && !scan->placed && scan->buckets.index == NULL)
         scan->skipping = skipping_of(options, &scan->arena);

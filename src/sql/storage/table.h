@@ -61,7 +61,7 @@ struct table_scan_options {
     /* The privileges were checked for the statement as a whole, which may read a table through a view or a foreign key
      * without a grant on it. Otherwise the scan needs one. */
     bool authorized;
-    const struct bytes *row_keys; /* not NULL: in place of an index, the rows to read, as index entries name them */
+    const struct bytes *row_keys; /* not NULL: in place of an index, the rows to read. Other bytes find nothing */
     size_t row_key_count;
     bool index_only; /* the rows need not be read if the index covers the wanted columns (catalog/covering.h) */
     /* Not NULL: of all rows, only those that it finds need to be read. Used only to open. */

@@ -1,0 +1,141 @@
+/* alternatives.c - reads the rows that satisfy an OR through an index for each of its arms.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * access.c finds the best scan for an AND. An OR among its parts divides that into one AND for each arm, which may have an OR in turn.
+ * A row may satisfy several arms, and must come once. So each scan leaves out the rows of the arms before it; or, as that takes
+ * quadratic work, the rows of many arms are made distinct by their keys.
+ *
+ * A table's policies are an OR like any other. The conditions have passed barrier.c first, so one that could reveal a row lies inside
+ * a CASE on the whole barrier, where no division reaches it. */
+#include <math.h>
+
+#include "sql/plan/planner_internal.h"
+
+#define COST_WORTH_DIVIDING 200.0 /* of an index scan */
+#define FEW_ARMS            32
+/* The search may plan as many nodes of expressions as the undivided scan costs, within these bounds. */
+#define EFFORT_MIN          20000.0
+#define EFFORT_MAX          200000.0
+
+struct division {
+    struct planner *planner;
+    const struct plan *logical; /* without its barrier */
+    double effort_left;
+};
+
+/* The conditions from `first` up to `end` may be divided. The others have had their turn further out. */
+struct conjunction {
+    struct expr_list conditions;
+    size_t first, end;
+};
+
+static struct plan *divide_best(struct division *division, struct conjunction all, struct plan *whole);
+
+static bool reads_all_rows(const struct plan *plan)
+{
+    const struct scan *scan = plan->scan;
+    return scan != NULL && scan->index == NULL && scan->system_key == NULL && scan->term_count == 0 &&
+           !scan->by_row_key;
+}
+
+/* An earlier arm may guard a later one against an error, as in `b = 0 OR (a = 1 AND 10 / b > 2)`. */
+static bool arms_stand_alone(const struct division *division, const struct expr *either)
+{
+    for (size_t a = 0; a < either->arg_count; a++)
+        if (either->args[a]->kind == EXPR_AND &&
+            !condition_is_leakproof(division->planner->builder, either->args[a], division->logical->outputs))
+            return false;
+    return true;
+}
+
+/* NULL if no index serves it. */
+static struct plan *scan_arm(struct division *division, struct expr_list before, struct expr *arm,
+                             struct expr_list after)
+{
+    struct builder *builder = division->planner->builder;
+    struct conjunction own = {{before.items, before.count}, .first = before.count};
+    split_condition(builder, arm, &own.conditions);
+    own.end = own.conditions.count;
+    expr_list_add_all(builder, &own.conditions, after);
+    for (size_t i = 0; i < own.conditions.count; i++) division->effort_left -= own.conditions.items[i]->size;
+    if (division->effort_left < 0 || !builder_step(builder)) return NULL;
+    struct plan *plan = plan_scan(division->planner, division->logical, own.conditions, (struct expr_list){0},
+                                  (struct goal){0});
+    plan = divide_best(division, own, plan);
+    return reads_all_rows(plan) ? NULL : plan;
+}
+
+static struct plan *distinct_by_key(struct builder *builder, struct plan *rows)
+{
+    struct column_list key = {0};
+    column_list_add(builder->arena, &key, rows->produces.ids[rows->produces.count - 1]);
+    struct plan *plan = plan_unique(builder, rows, key);
+    plan->rows = rows->rows;
+    plan->cost = rows->cost + rows->rows * COST_KEPT_ROW;
+    return plan;
+}
+
+/* The scans give the same columns in the same order, so they keep their ids. NULL unless it costs less than `cost_max`. */
+static struct plan *divide(struct division *division, struct expr_list conditions, size_t chosen, double cost_max)
+{
+    struct builder *builder = division->planner->builder;
+    const struct expr *either = conditions.items[chosen];
+    bool by_keys = either->arg_count > FEW_ARMS && division->logical->scan->relation->kind == OBJECT_TABLE &&
+                   arms_stand_alone(division, either);
+    struct expr_list implied = implied_lists(builder, either), before = {0}, after = {0}, columns = {0};
+    for (size_t i = 0; i < conditions.count; i++)
+        if (i != chosen && !expr_list_has(builder, implied, conditions.items[i]))
+            expr_list_add(builder, i < chosen ? &before : &after, conditions.items[i]);
+    struct plan model = {.kind = PLAN_APPEND,
+                         .produces = division->logical->produces,
+                         .inputs = ARENA_ARRAY(builder->arena, struct plan *, either->arg_count)};
+    for (size_t c = 0; c < model.produces.count; c++)
+        expr_list_add(builder, &columns, expr_column(builder, model.produces.ids[c]));
+    for (size_t a = 0; a < either->arg_count; a++) {
+        struct plan *scan = model.inputs[model.input_count++] = scan_arm(division, before, either->args[a], after);
+        if (scan == NULL || model.cost + scan->cost >= cost_max) return NULL;
+        model.rows += scan->rows;
+        model.cost += scan->cost;
+        expr_list_add_all(builder, &model.exprs, columns);
+        division->effort_left -= (double)columns.count;
+        if (!by_keys)
+            expr_list_add(builder, &before,
+                          expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_TRUE, either->args[a])));
+    }
+    struct plan *rows = plan_make(builder, &model, NULL, NULL);
+    return by_keys ? distinct_by_key(builder, rows) : rows;
+}
+
+/* The cost of a scan leaves out its filter, which matters if that is long. */
+static double cost_of_filter(const struct division *division, const struct plan *whole, const struct expr *either)
+{
+    if (!reads_all_rows(whole) || either->arg_count <= FEW_ARMS) return 0;
+    return estimate_table_rows(division->planner, whole->scan->relation) * (1 - whole->skipped) *
+           (double)either->arg_count * COST_CACHED_ROW;
+}
+
+static struct plan *divide_best(struct division *division, struct conjunction all, struct plan *whole)
+{
+    struct plan *best = whole;
+    for (size_t i = all.first; i < all.end && division->effort_left > 0; i++) {
+        const struct expr *either = all.conditions.items[i];
+        if (either->kind != EXPR_OR || (!reads_all_rows(best) && best->cost <= COST_WORTH_DIVIDING)) continue;
+        struct plan *divided = divide(division, all.conditions, i, best->cost + cost_of_filter(division, best, either));
+        if (divided != NULL) best = divided;
+    }
+    return best;
+}
+
+struct plan *plan_alternatives(struct planner *planner, const struct plan *logical, struct plan *whole)
+{
+    if (whole->is_volatile || whole->scan->point) return whole;
+    struct scan unguarded = *logical->scan;
+    struct plan table = *logical;
+    struct conjunction all = {0};
+    unguarded.barrier = NULL; /* the filter has it */
+    table.scan = &unguarded;
+    expr_split(planner->builder, EXPR_AND, whole->filter, &all.conditions);
+    all.end = all.conditions.count;
+    return divide_best(&(struct division){planner, &table, fmin(fmax(whole->cost, EFFORT_MIN), EFFORT_MAX)}, all,
+                       whole);
+}
