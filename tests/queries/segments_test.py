@@ -92,6 +92,33 @@ def changing_tables(reader, old, writer):
             reader.both(QUERIES[0].format(table))
 
 
+def own_writes(reader, other, all_fit):
+    """A transaction's writes are laid over the segments, for its own scans alone."""
+    rng = random.Random(2)
+    for table, options in [("own", ""), ("own_hashed", " WITH (partitions = 3)")]:
+        other.both(f"CREATE TABLE {table} ({COLUMNS})", options)
+        other.both(f"INSERT INTO {table} {ROWS.format(1, 900)}")
+        other.both(f"CREATE FUNCTION {table}_write() RETURNS int LANGUAGE sql "
+                   f"AS 'UPDATE {table} SET kind = 99 WHERE id % 100 = 0 AND id < 700; SELECT 1'")
+        reader.own("SET cairn.distribute = never")
+        for isolation in ["READ COMMITTED", "REPEATABLE READ"]:
+            reader.compare(table)
+            reader.both(f"BEGIN ISOLATION LEVEL {isolation}")
+            for step in range(4):
+                reader.both(f"{random_change(rng, table)}; SAVEPOINT s; {random_change(rng, table)}")
+                other.both(f"UPDATE {table} SET kind = {step} WHERE id = {800 + step}")
+                reader.both(QUERIES[0].format(table))
+                reader.both("ROLLBACK TO s")
+                reader.both(QUERIES[2].format(table))
+                other.both(QUERIES[0].format(table))
+            assert not all_fit or reader.rows_from_cache(table) > 600
+            reader.both(f"SELECT sum(kind) FROM {table} WHERE (SELECT {table}_write()) = 1")
+            reader.compare(table)
+            reader.both("ROLLBACK")
+            reader.both(QUERIES[0].format(table))
+        other.both(f"DROP TABLE {table}")
+
+
 def narrowed_subqueries(pair):
     """The subquery groups only the rows of the outer rows that pass, and a join's keys spare the scan most rows."""
     pair.both("CREATE TABLE kinds AS SELECT g AS kind, g % 3 AS class FROM generate_series(0, 8) g")
@@ -149,6 +176,7 @@ def main():
             assert cluster.nodes[0].metric("cairn_column_cache_bytes") == 0
             for pair in (reader, old):
                 pair.own("SET cairn.cache_tables = always")
+            own_writes(reader, old, all_fit=budget > 1 << 20)
             changing_tables(reader, old, writer)
             assert 0 < cached_bytes(reader) <= budget
             wait_until(lambda: cached_bytes(reader) <= cluster.nodes[0].metric("cairn_column_cache_bytes") <= budget,

@@ -16,6 +16,7 @@
 #include "data/txn/follower_reads.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/snapshot.h"
+#include "data/txn/written.h"
 #include "table/global.h"
 
 #define FIRST_PAGE_ROWS   256u
@@ -644,23 +645,42 @@ hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, c
     return 0;
 }
 
+/* Appends the keys that the transaction has written in the range. False in *out_fit if they are more than `count_max`. */
+static enum status list_own_keys(struct data_cursor *c, struct data_range range, size_t count_max, struct buf *out_keys,
+                                 bool *out_fit, struct error *err)
+{
+    set_key(&c->page_lo, range.lo);
+    set_key(&c->page_hi, range.hi);
+    struct write_set_iterator *it = iterate_own(c);
+    struct key_state own;
+    enum status st;
+    for (size_t count = 0; (st = write_set_next(it, &own, err)) == ST_OK;) {
+        if (own.write.kind == 0) continue;
+        if (count++ == count_max || out_keys->n >= OWN_BYTES_MAX) break;
+        buf_put_lp(out_keys, bytes_of(own.key.p + TXN_KEY_PREFIX, own.key.n - TXN_KEY_PREFIX));
+    }
+    write_set_iterator_free(it);
+    *out_fit = st == ST_NOT_FOUND;
+    return *out_fit ? ST_OK : st;
+}
+
 enum status txn_share_range(struct data_session *s, uint32_t table, struct data_range range, bool *out_shared,
                             struct error *err)
+{
+    return txn_share_unwritten(s, table, range, NULL, out_shared, err);
+}
+
+enum status txn_share_unwritten(struct data_session *s, uint32_t table, struct data_range range,
+                                struct buf *out_own_keys, bool *out_shared, struct error *err)
 {
     struct txn *t = s->txn;
     struct data_cursor *c = data_scan(s, table, range, 0, 0);
     enum status st = txn_table(t, table, &c->table, err);
-    struct key_state own = {0};
-    if (st == ST_OK && t->wrote) {
-        set_key(&c->page_lo, range.lo);
-        set_key(&c->page_hi, range.hi);
-        struct write_set_iterator *it = iterate_own(c);
-        while (own.write.kind == 0 && (st = write_set_next(it, &own, err)) == ST_OK) continue;
-        write_set_iterator_free(it);
-        if (st == ST_NOT_FOUND) st = ST_OK;
-    }
+    bool fit = true;
+    if (st == ST_OK && t->wrote)
+        st = list_own_keys(c, range, out_own_keys != NULL ? OWN_ROWS_MAX : 0, out_own_keys, &fit, err);
     /* Other sessions know nothing of the snapshot's doubts. */
-    *out_shared = own.write.kind == 0 && st == ST_OK && !snapshot_has_gap(t, t->snapshot, &c->table, range) &&
+    *out_shared = fit && st == ST_OK && !snapshot_has_gap(t, t->snapshot, &c->table, range) &&
                   !snapshot_missed_leaders(t);
     data_cursor_close(c);
     if (st != ST_OK || !*out_shared || t->options.isolation != TXN_SERIALIZABLE || t->options.as_of != 0) return st;

@@ -92,7 +92,7 @@ enum status data_written(struct data_session *s, const struct data_written *requ
     if (s->txn == NULL || s->level.kind != LEVEL_STRONG || !data_lists_written(s->data)) return ST_OK;
     enum status st = session_table(s, request->table, TABLE_READ, &a.table, err);
     if (st == ST_OK) st = txn_need_snapshot(s, &a.table, err);
-    if (st == ST_OK) st = txn_share_range(s, request->table, request->range, &shared, err);
+    if (st == ST_OK) st = txn_share_unwritten(s, request->table, request->range, request->out_own_keys, &shared, err);
     if (st == ST_OK && shared) st = ask_partitions(&a, request, err);
     *out = a.outcome;
     return txn_end_call(s, false, st, err);

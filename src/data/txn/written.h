@@ -16,6 +16,8 @@ struct data_written {
         watched;             /* the leaders list its keys from the first call on. Callers must agree on these ranges */
     struct data_range range; /* a part of it */
     hlc_t copy_ts;           /* as of which the caller has that part; 0: it is about to make a copy at the snapshot */
+    /* Not NULL: a few writes of the transaction's own do not make the range private. Their keys are appended here, each lp. */
+    struct buf *out_own_keys;
 };
 
 enum written_outcome {
@@ -31,6 +33,9 @@ bool data_lists_written(const struct data *d); /* from cluster version 3. Does n
  * Unless the outcome is WRITTEN_PRIVATE, a SERIALIZABLE transaction counts as having read the range. */
 enum status data_written(struct data_session *s, const struct data_written *request, struct buf *out_keys,
                          enum written_outcome *out, struct error *err);
+/* As txn_share_range, for the range without a few keys that the transaction has written; see data_written.out_own_keys. */
+enum status txn_share_unwritten(struct data_session *s, uint32_t table, struct data_range range,
+                                struct buf *out_own_keys, bool *out_shared, struct error *err);
 /* Has the leaders list the keys of the range from now on, so that the lists reach back to the session's next snapshot. It may fail
  * without a word. */
 void data_watch_writes(struct data_session *s, uint32_t table, struct data_range watched);

@@ -84,6 +84,8 @@ struct segment_scan {
     struct cached_segment *segment;
     struct buf changes;        /* change_pointer: the segment's, at the snapshot */
     struct arena change_arena; /* those that the segment has not taken over */
+    bool
+        has_own_changes; /* some are the transaction's own writes, so none may reach the segment, which other scans share */
 };
 
 static void set_key(struct buf *to, struct bytes key)
@@ -277,8 +279,15 @@ static bool ask_written(struct segment_scan *scan, struct data_range range, hlc_
                         enum written_outcome *out, struct sql_error *err)
 {
     struct sql_txn *txn = scan->txn;
-    struct data_written request = {scan->rows_table, scan->all, range, copy_ts};
-    if (!sql_txn_ok(txn, data_written(txn->data, &request, out_keys, out, &txn->data_error), err)) return false;
+    struct buf own = {0};
+    bool overlays = copy_ts != 0 && scan->derived == NULL; /* a new segment must have only committed rows */
+    struct data_written request = {scan->rows_table, scan->all, range, copy_ts, overlays ? &own : NULL};
+    enum status st = data_written(txn->data, &request, out_keys, out, &txn->data_error);
+    scan->has_own_changes = own.n != 0;
+    buf_put_bytes(out_keys, buf_view(&own));
+    buf_deinit(&own);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    if (scan->has_own_changes && *out == WRITTEN_UNKNOWN) *out = WRITTEN_PRIVATE; /* a comparison would see them too */
     txn->schema_checked |= *out != WRITTEN_PRIVATE;
     return true;
 }
@@ -550,7 +559,7 @@ static bool is_due_for_folding(struct segment_scan *scan)
     const struct cached_segment *segment = scan->segment;
     size_t rows = segment->columns.row_count;
     bool is_kept = cache_item_is_listed(&segment->item) || (segment->stored != NULL && segment->stored->table != NULL);
-    if (!is_kept || segment->as_of != snapshot_of(scan)) return false;
+    if (!is_kept || scan->has_own_changes || segment->as_of != snapshot_of(scan)) return false;
     if (segment->change_total > rows / 4 + 8 || segment->arena.bytes > draft_bytes_max(scan)) return true;
     return segment->change_total > rows / 16 + 4 && scan->folds++ < FOLDS_PER_SCAN;
 }
@@ -585,11 +594,12 @@ static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, s
     arena_reset(&scan->scratch);
     struct data_value *found = ARENA_ARRAY(&scan->scratch, struct data_value, count);
     struct table_row *rows = ARENA_ARRAY(&scan->scratch, struct table_row, count);
-    enum status st = data_get(txn->data, scan->rows_table, keys, count, DATA_NO_LOCK, 0, found, &txn->data_error);
+    enum status st = data_get(txn->data, scan->rows_table, keys, count, DATA_NO_LOCK, storage_read_flags(txn, 0), found,
+                              &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     for (size_t i = 0; i < count; i++) {
         struct value *values = NULL;
-        ASSERT(found[i].version != DATA_OWN_VERSION);
+        ASSERT(scan->has_own_changes || found[i].version != DATA_OWN_VERSION);
         if (found[i].found && !row_decode(scan->relation, found[i].value, scan->derived != NULL ? NULL : columns->has,
                                           &scan->scratch, &values, err))
             return false;
@@ -610,7 +620,7 @@ static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, s
 static void leave_changes(struct segment_scan *scan, size_t new_count)
 {
     struct cached_segment *segment = scan->segment;
-    if (snapshot_of(scan) <= segment->as_of) return;
+    if (scan->has_own_changes || snapshot_of(scan) <= segment->as_of) return;
     set_key(&segment->changes, buf_view(&scan->changes));
     buf_clear(&segment->stale_keys);
     segment->as_of = snapshot_of(scan);
@@ -720,7 +730,7 @@ static bool read_segment(struct segment_scan *scan, struct cached_segment *segme
     if (!catch_up(scan, &outcome, err)) return false;
     if (segment->columns.bytes != bytes_before) cached_segment_recount(segment, scan->used_before);
     struct bytes hi = lower_end(buf_view(&segment->hi), buf_view(&scan->end));
-    if (outcome == WRITTEN_UNKNOWN && snapshot_of(scan) >= segment->as_of) {
+    if (outcome == WRITTEN_UNKNOWN && !scan->has_own_changes && snapshot_of(scan) >= segment->as_of) {
         /* A table that changes too much between its scans is not worth packing each time. */
         if (segment->hits == 0) scan->table->builds_from = scan->table->scans + SCANS_AFTER_WASTE;
         drop_segment(segment);
