@@ -169,6 +169,7 @@ bool bind_statement(struct builder *builder, const PgQuery__Node *node, const st
     }
     struct binder binder = {builder, builder->arena, .statement = out, .no_parameters = options->no_parameters};
     binder.variables = options->variables;
+    binder.inlining = options->inlining;
     binder.is_stored = options->variables != NULL && options->variables->of_stored_text;
     binder.enforces_policies = !options->describe_only;
     struct bound_query query;

@@ -421,8 +421,11 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
         if (scope->sets.items[i].level != 0)
             return bind_fail(binder, scope->sets.items[i].location, "0A000",
                              "set-returning functions must appear at top level of FROM");
-    struct plan_mapper mapper = {builder,
-                                 bind_plan_sets(binder, plan_one_row(builder), scope->sets, syntax->ordinality != 0)};
+    bool is_lone_set = syntax->n_functions == 1 && scope->sets.count == 1 && !syntax->ordinality && typmods[0] == NULL;
+    struct plan_mapper mapper = {builder, is_lone_set ? bind_inlined_set(binder, scope->sets.items) : NULL};
+    if (builder->failed) return NULL;
+    if (mapper.input == NULL)
+        mapper.input = bind_plan_sets(binder, plan_one_row(builder), scope->sets, syntax->ordinality != 0);
     struct column_list produced = mapper.input->produces;
     scope->sets = (struct pending_calls){0};
     for (size_t i = 0; i < syntax->n_functions; i++)

@@ -28,6 +28,7 @@ static const struct record_shape *shape_with_collations(struct binder *binder, c
 
 static struct expr *variable_parameter(struct binder *binder, struct variable_use use, int location)
 {
+    if (binder->inlined_call != NULL) return bind_inlined_argument(binder, &use);
     struct bound_statement *statement = binder->statement;
     struct query_description *description = &statement->description;
     size_t at = 0;

@@ -52,6 +52,11 @@ static struct expr *value_subquery(struct binder *binder, enum subquery_kind kin
     return make_subquery(binder, subquery, (struct expr_list){0}, model);
 }
 
+struct expr *bind_kept_value(struct binder *binder, struct expr *value)
+{
+    return value_subquery(binder, SUBQUERY_SCALAR, plan_one_row(binder->builder), value, value->location);
+}
+
 struct expr *bind_row_subquery(struct binder *binder, const PgQuery__SubLink *syntax)
 {
     struct bound_query query;

@@ -193,6 +193,8 @@ struct binder {
     bool without_recipes;                /* it binds a part of an index that lacks uses_recipes */
     const struct record_shape **records; /* see COLLATION_FIRST_RECORD */
     size_t record_count;
+    struct inlining *inlining;               /* NULL: all calls stay calls */
+    const struct inlined_call *inlined_call; /* whose body it binds, or NULL */
 };
 
 /* A bound SELECT or RETURNING. Each result is a column that the plan gives. */
@@ -311,6 +313,17 @@ struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, st
 
 struct expr *bind_sublink(struct binder *binder, const PgQuery__SubLink *syntax);
 struct expr *bind_row_subquery(struct binder *binder, const PgQuery__SubLink *syntax); /* its one row, as a record */
+
+/* `(SELECT value)`, which is computed again only when its columns have changed. */
+struct expr *bind_kept_value(struct binder *binder, struct expr *value);
+
+/* ---- inlining.c, routine_body.c ---- */
+
+/* The rows of a call in FROM. NULL without an error if it must stay a call. */
+struct plan *bind_inlined_set(struct binder *binder, const struct pending_call *pending);
+struct expr *bind_inlined_argument(struct binder *binder, const struct variable_use *use);
+struct variable_source *routine_parameters(struct binder *binder,
+                                           const struct relation *object); /* $1 has the number 1 */
 
 /* ---- bind_routine.c ---- */
 

@@ -76,6 +76,14 @@ static bool find_parameter(struct variable_source *source, const char *const *na
 
 static const struct relation *find_no_table(struct variable_source *source, const char *name) { return NULL; }
 
+struct variable_source *routine_parameters(struct binder *binder, const struct relation *object)
+{
+    struct parameters *parameters = ARENA_NEW(binder->arena, struct parameters);
+    *parameters = (struct parameters){
+        {VARIABLE_CONFLICT_COLUMN, find_parameter, NULL, find_no_table}, object, &binder->builder->txn->names};
+    return &parameters->source;
+}
+
 /* ---- statements ---- */
 
 struct body_resolver {

@@ -79,7 +79,9 @@ struct query_options {
     size_t parameter_count;
     bool no_parameters;                /* $1 is an error (simple protocol, views) */
     bool describe_only;                /* binds but does not plan (CREATE VIEW): the query can't be opened */
+    bool of_cursor;                    /* its first rows should come soon, and may be all that are fetched */
     struct variable_source *variables; /* for a statement inside a routine (sql/bind/variables.h); else NULL */
+    struct inlining *inlining;         /* set by query_prepare (sql/bind/inlining.h). NULL: all calls stay calls */
 };
 
 enum row_lock_mode {

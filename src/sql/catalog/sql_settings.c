@@ -232,6 +232,7 @@ static void derive(struct sql_settings *settings)
                           query->nested_loop_disabled,
                           query->table_scan_disabled,
                           query->index_scan_disabled,
+                          has_value(settings, "cairn.rewrites", "off"),
                           (uint8_t)settings->extra_float_digits,
                           settings->style.dates,
                           settings->style.date_order,

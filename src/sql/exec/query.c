@@ -7,8 +7,10 @@
 #include "env/fiber_times.h"
 #include "sql/bind/bind.h"
 #include "sql/bind/bind_xmin.h"
+#include "sql/bind/inlining.h"
 #include "sql/bind/tokens.h"
 #include "sql/catalog/model_readers.h"
+#include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/operator.h"
@@ -22,6 +24,7 @@ struct query {
     size_t references;
     struct bound_statement statement;
     struct query_description description; /* differs from the statement's for EXPLAIN */
+    struct inlining inlining;
     struct finished_plan plan;
     struct column_info *columns;
     size_t column_count;
@@ -32,6 +35,7 @@ struct query_cursor {
     struct arena arena;
     struct query *query;
     struct execution execution;
+    bool has_begun;
     const struct value **columns;
     /* A statement that changes rows, or EXPLAIN, runs to its end first; then these rows are given. */
     struct row_table *results;
@@ -152,7 +156,7 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
     if (!bind_statement(builder, node, options, statement) || !bind_check_xmin(statement, builder->error)) return false;
     if (values != NULL && !take_values(builder, &statement->description, values)) return false;
     if (!options->describe_only && !plan_finish(builder, statement->plan, statement->results, statement->modifying_ctes,
-                                                statement->modifying_cte_count, &query->plan))
+                                                statement->modifying_cte_count, options->of_cursor, &query->plan))
         return false;
     query->description = statement->description;
     query->description.point = query->plan.point && !statement->needs_snapshot;
@@ -174,18 +178,36 @@ bool query_wants_values(const struct query *query)
     return query->plan.wants_values && query->description.parameter_count != 0 && !query->description.reads_files;
 }
 
-bool query_prepare_for(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
-                       const struct query_values *values, struct query **out, struct sql_error *err)
+/* Gives a query after a failure too. */
+static bool try_prepare(struct sql_txn *txn, const PgQuery__Node *statement, struct query_options options,
+                        const struct query_values *values, bool inlines, struct query **out, struct sql_error *err)
 {
-    struct query *query = mem_zalloc(sizeof *query);
+    struct query *query = *out = mem_zalloc(sizeof *query);
     query->references = 1;
     arena_init(&query->arena, PREPARE_BYTES_MAX);
+    options.inlining = inlines ? &query->inlining : NULL;
     struct builder builder;
     builder_init(&builder, &txn->context, &query->arena, err);
     bool was_preparing = txn->preparing;
     txn->preparing = true;
-    bool ok = prepare(&builder, statement, options, values, query);
+    bool ok = prepare(&builder, statement, &options, values, query);
     txn->preparing = was_preparing;
+    /* A function that lacks a grant stays a call, which fails only if it is made. */
+    return ok && (query->inlining.count == 0 || privileges_check_query(txn, &query->description, err));
+}
+
+bool query_prepare_for(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
+                       const struct query_values *values, struct query **out, struct sql_error *err)
+{
+    /* A plan for values runs under the general plan's description, so it must read no table that this lacks. */
+    bool inlines = values != NULL ? CONTAINER_OF(values->description, struct query, description)->inlining.count != 0
+                                  : !options->describe_only;
+    struct query *query;
+    bool ok = try_prepare(txn, statement, *options, values, inlines, &query, err);
+    if (!ok && query->inlining.count != 0 && values == NULL && sql_error_is_of_values(err)) { /* see inlining.h */
+        query_unref(query);
+        ok = try_prepare(txn, statement, *options, NULL, false, &query, err);
+    }
     if (!ok) {
         query_unref(query);
         return false;
@@ -334,6 +356,8 @@ bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql
     execution->evaluator.context = *sql_txn_context(execution->evaluator.txn);
     execution->evaluator.context.arena = NULL;
     execution->evaluator.context.error = err;
+    if (!cursor->has_begun && !inlining_check_execute(execution->evaluator.txn, &query->inlining, err)) return false;
+    cursor->has_begun = true;
     if (cursor->results == NULL && (description->kind != QUERY_SELECT || query->statement.modifying_cte_count != 0)) {
         cursor->results = row_table_new(execution, description->column_count, 0);
         bool ok = description->kind == QUERY_EXPLAIN

@@ -13,8 +13,9 @@
 #include "sql/storage/pruning.h"
 #include "sql/storage/segment_scan.h"
 
-#define FIRST_ROWS_MAX   1000.0
-#define LIMIT_VALUES_MAX 4096 /* a longer list is left to the filter */
+#define FIRST_ROWS_MAX    1000.0
+#define ONE_PAGE_ROWS_MAX 4000.0 /* more are better read ahead, by a worker */
+#define LIMIT_VALUES_MAX  4096   /* a longer list is left to the filter */
 
 struct scan_state {
     struct exec_operator base;
@@ -172,7 +173,10 @@ bool scan_compute_limits(struct exec_operator *op, struct table_scan_options *op
 /* If a filter or a grouping needs more rows than were asked for, the first round trip should bring them. */
 static uint64_t first_rows(const struct scan *scan, size_t wanted)
 {
-    if (wanted >= BATCH_ROWS) return 0;
+    if (wanted >= BATCH_ROWS) /* a large LIMIT or OFFSET */
+        return scan->exact && scan->rows_expected >= BATCH_ROWS && scan->rows_expected <= ONE_PAGE_ROWS_MAX
+                   ? (uint64_t)scan->rows_expected + 1
+                   : 0;
     return scan->rows_expected > 2 * (double)wanted ? (uint64_t)MIN(scan->rows_expected * 1.1, FIRST_ROWS_MAX) : wanted;
 }
 

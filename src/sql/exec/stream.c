@@ -141,15 +141,27 @@ static bool give_ties(struct limit_state *state, struct batch *out)
     return true;
 }
 
+/* The next rows behind the OFFSET. They are asked for together with those before it, so that a scan reads both as one page. */
+static bool pass_after_offset(struct limit_state *state, size_t wanted, struct batch *out)
+{
+    struct exec_operator *op = &state->base;
+    size_t skipped;
+    do {
+        skipped = (size_t)MIN(state->to_skip, BATCH_ROWS);
+        if (!pass_input(op, MIN(skipped + wanted, BATCH_ROWS), out)) return false;
+        skipped = MIN(skipped, out->count);
+        state->to_skip -= (int64_t)skipped;
+        out->count -= skipped;
+    } while (skipped != 0 && out->count == 0);
+    for (size_t c = 0; skipped != 0 && c < op->plan->width; c++) out->columns[c] += skipped;
+    return true;
+}
+
 static bool limit_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct limit_state *state = (struct limit_state *)op;
-    for (; state->to_skip > 0; state->to_skip -= (int64_t)out->count) {
-        if (!pass_input(op, (size_t)MIN(state->to_skip, BATCH_ROWS), out)) return false;
-        if (out->count == 0) return true;
-    }
     if (state->remaining == 0) return state->last_row == NULL || give_ties(state, out);
-    if (!pass_input(op, (size_t)MIN(state->remaining, (int64_t)wanted), out)) return false;
+    if (!pass_after_offset(state, (size_t)MIN(state->remaining, (int64_t)wanted), out)) return false;
     state->remaining -= (int64_t)out->count;
     if (state->remaining == 0 && state->last_row != NULL) {
         struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->plan->width);

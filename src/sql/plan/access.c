@@ -404,8 +404,8 @@ static bool match_row_key(const struct request *request, struct path *path)
     const struct relation *relation = logical->scan->relation;
     *path = (struct path){.scan = *logical->scan};
     if (relation->kind != OBJECT_TABLE ||
-        !match_equal_key(request, expr_column(request->planner->builder, logical->produces.ids[relation->column_count]),
-                         path))
+        !match_equal_key(
+            request, expr_column(request->planner->builder, logical->produces.ids[logical->produces.count - 1]), path))
         return false;
     path->scan.by_row_key = true;
     path->scan.key_count = 1;
@@ -466,6 +466,17 @@ static bool reads_one_row(const struct path *path)
 {
     return path->scan.index != NULL && path->scan.index->unique &&
            path->scan.key_count == path->scan.index->key_count && path->single_values;
+}
+
+bool scan_gives_one_row(struct planner *planner, const struct plan *logical, struct expr_list conditions)
+{
+    const struct relation *relation = logical->scan->relation;
+    struct request request = {planner, logical, conditions, .filter = conditions};
+    struct path path;
+    if (relation_is_partitioned(relation)) return false; /* a partition may lack its parent's index */
+    for (size_t i = 0; i < relation->index_count; i++)
+        if (relation->indexes[i].unique && match_index(&request, i, &path) && reads_one_row(&path)) return true;
+    return false;
 }
 
 /* How many of its rows must be read to find the goal's. A sort of the remaining keys needs all ties of the last one. */
@@ -554,6 +565,10 @@ static void estimate_path(const struct request *request, struct path *path, doub
     path->cost -= path->rows_read * row_cost * path->skipped;
     double read = path->rows_read * (1 - path->skipped);
     path->scan.caching = choose_caching(planner, &path->scan, read);
+    /* A segment is made whole before it gives a row, and saves little if each row goes to the client. */
+    if (planner->of_cursor && path->skipped != 0 && request->filter.count == 0 &&
+        path->scan.caching == CACHED_WHEN_REPEATED)
+        path->scan.caching = NOT_CACHED;
     if (path->scan.caching != NOT_CACHED && will_be_cached(planner, path->scan.relation, table_rows))
         path->cost -= fmax(0, read * (1 - COST_CACHED_ROW) - COST_CACHED_SCAN);
     if (path->ordered == request->goal.order.count) return;
@@ -579,7 +594,9 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
     plan->scan->exact = path->scan.term_count == 0 && request->filter.count <= path->used.count;
     for (size_t i = 0; i < request->filter.count && plan->scan->exact; i++)
         plan->scan->exact = expr_list_has(builder, path->used, request->filter.items[i]);
-    plan->scan->rows_expected = path->skipped != 0 ? path->rows_read * (1 - path->skipped) : 0;
+    plan->scan->rows_expected = path->skipped != 0 && !request->planner->of_cursor
+                                    ? path->rows_read * (1 - path->skipped)
+                                    : 0;
     plan->filter = join_conditions(builder, request->filter);
     plan->scan->merges &= path->ordered != 0;
     find_column_tests(builder, plan, request->conditions, path->used);

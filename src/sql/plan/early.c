@@ -157,17 +157,19 @@ static struct plan *optimize_extreme(struct planner *planner, const struct plan 
     return with_input(planner, &alone, limit_rows(planner, input, 1));
 }
 
-static bool has_only_extremes(const struct plan *logical)
+static bool has_only_extremes(struct builder *builder, const struct plan *logical)
 {
     if (logical->keys.count != 0 || logical->grouping_sets != NULL || logical->call_count > EXTREMES_MAX) return false;
-    const struct plan *input = logical->inputs[0], *source = input->kind == PLAN_FILTER ? input->inputs[0] : input;
-    unsigned flags = input->kind == PLAN_FILTER ? input->filter->flags : 0;
+    const struct plan *source = merge_cte(builder, logical->inputs[0]);
+    unsigned flags = logical->is_volatile ? EXPR_VOLATILE : 0;
+    for (; source->kind == PLAN_FILTER || source->kind == PLAN_MAP; source = merge_cte(builder, source->inputs[0]))
+        if (source->filter != NULL) flags |= source->filter->flags;
     for (size_t i = 0; i < logical->call_count; i++) {
         const struct plan_call *call = &logical->calls[i];
         const char *name = (call->resolved.function->flags & FUNCTION_ROUTINE) == 0 ? call->resolved.function->name
                                                                                     : "";
         if ((strcmp(name, "min") != 0 && strcmp(name, "max") != 0) || call->filter != NULL || call->args.count != 1 ||
-            !column_set_overlaps(call->args.items[0]->columns, source->outputs))
+            !column_set_overlaps(call->args.items[0]->columns, logical->inputs[0]->outputs))
             return false;
         flags |= call->args.items[0]->flags;
     }
@@ -267,7 +269,7 @@ static bool groups_differ_already(struct builder *builder, const struct plan *un
 struct plan *optimize_groups(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
                              struct goal goal)
 {
-    struct plan *plan = has_only_extremes(logical) ? optimize_extremes(planner, logical) : NULL;
+    struct plan *plan = has_only_extremes(planner->builder, logical) ? optimize_extremes(planner, logical) : NULL;
     if (plan != NULL) return plan;
     struct expr_list all = *conditions;
     plan = group_input(planner, logical, conditions, (struct goal){0});

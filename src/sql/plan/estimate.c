@@ -105,6 +105,17 @@ static const struct column_info *stored_column(struct planner *planner, struct e
     return info != NULL && info->relation != NULL ? info : NULL;
 }
 
+void estimate_note_renaming(struct planner *planner, const struct plan *map)
+{
+    struct column_info *columns = planner->builder->columns;
+    for (size_t i = 0; i < map->exprs.count; i++) {
+        const struct expr *value = map->exprs.items[i];
+        if (value->kind != EXPR_COLUMN || columns[value->number].relation == NULL) continue;
+        columns[map->produces.ids[i]].relation = columns[value->number].relation;
+        columns[map->produces.ids[i]].position = columns[value->number].position;
+    }
+}
+
 double estimate_distinct(struct planner *planner, struct expr *expr, double rows)
 {
     const struct column_info *column = stored_column(planner, expr);

@@ -1,7 +1,11 @@
 /* finish.c - the planner's last pass: drops unused columns, and turns column ids into positions in batches.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <stdlib.h>
+
 #include "sql/catalog/txn.h"
 #include "sql/plan/planner_internal.h"
+
+#define ROWS_FETCHED_WHOLE 1000.0 /* a cursor's first batch has about so many */
 
 struct finisher {
     struct planner planner;
@@ -37,7 +41,7 @@ static void finish_cte(struct finisher *finisher, struct cte *cte)
 {
     if (cte->result_slots != NULL) return;
     if (cte->finished == NULL)
-        cte->finished = optimize(&finisher->planner, cte->plan, (struct expr_list){0}, (struct goal){0});
+        cte->finished = optimize_query(&finisher->planner, cte->plan, cte->results, (struct goal){0});
     cte->finished = finish_query(finisher, cte->finished, cte->results, &cte->result_slots);
     struct finished_plan *out = finisher->out;
     out->ctes = arena_grow(finisher->builder->arena, out->ctes, out->cte_count, sizeof cte);
@@ -54,7 +58,7 @@ static struct expr *finish_subquery(void *context, struct expr *expr)
     double enclosing_runs = finisher->runs, runs = finisher->planner.runs;
     finisher->runs = subquery->outer.count != 0 ? runs : 1;
     finisher->planner.runs = finisher->runs;
-    struct plan *physical = optimize(&finisher->planner, subquery->plan, (struct expr_list){0}, goal);
+    struct plan *physical = optimize_query(&finisher->planner, subquery->plan, subquery->results, goal);
     subquery->finished = finish_query(finisher, physical, subquery->results, &subquery->result_slots);
     finisher->runs = enclosing_runs;
     finisher->planner.runs = runs;
@@ -134,8 +138,7 @@ static void clear_slots(struct finisher *finisher, struct column_list columns)
     for (size_t i = 0; i < columns.count; i++) finisher->slot_of[columns.ids[i]] = 0;
 }
 
-/* Of a projection or a UNION ALL. */
-static void drop_unused_columns(struct builder *builder, struct plan *plan, struct column_set required)
+void drop_unused_columns(struct builder *builder, struct plan *plan, struct column_set required)
 {
     struct column_list produces = {0};
     struct expr_list exprs = {0};
@@ -254,14 +257,32 @@ static struct plan *finish(struct finisher *finisher, struct plan *plan, struct 
     return plan;
 }
 
+bool plan_may_rewrite(const struct builder *builder)
+{
+    return strcmp(sql_settings_get(builder->txn->settings, "cairn.rewrites", NULL), "on") == 0;
+}
+
+/* Plans the statement again, as if a LIMIT took the share of its rows that a cursor is expected to fetch. */
+static struct plan *plan_first_rows(struct planner *planner, struct plan *whole)
+{
+    double share = strtod(sql_settings_get(planner->builder->txn->settings, "cursor_tuple_fraction", NULL), NULL);
+    if (share >= 1 || whole->rows < ROWS_FETCHED_WHOLE) return whole;
+    planner->of_cursor = true;
+    struct plan *plan = optimize(planner, planner->statement, (struct expr_list){0},
+                                 (struct goal){.rows = estimate_clamp(share * whole->rows)});
+    planner->of_cursor = false;
+    return plan;
+}
+
 bool plan_finish(struct builder *builder, const struct plan *logical, struct column_list results,
-                 struct cte *const *always_run, size_t always_run_count, struct finished_plan *out)
+                 struct cte *const *always_run, size_t always_run_count, bool of_cursor, struct finished_plan *out)
 {
     *out = (struct finished_plan){0};
     struct finisher finisher = {{builder, sql_txn_query_settings(builder->txn)}, builder, out, .runs = 1};
-    finisher.planner.statement = logical;
+    finisher.planner.statement = logical = drop_unused_joins(&finisher.planner, logical, results);
     finisher.planner.results = results;
     struct plan *physical = optimize(&finisher.planner, logical, (struct expr_list){0}, (struct goal){0});
+    if (of_cursor) physical = plan_first_rows(&finisher.planner, physical);
     out->root = finish_query(&finisher, physical, results, &out->result_slots);
     for (size_t i = 0; i < always_run_count; i++) finish_cte(&finisher, always_run[i]);
     const struct plan *below = out->root;

@@ -16,6 +16,11 @@ struct lateral_plan {
     struct lateral_plan *next;
 };
 
+struct projection {
+    const struct plan *logical;
+    const struct projection *next; /* above it */
+};
+
 /* Which argument of a condition is a key of the right side, equal to something of the left; or -1. */
 static int right_key_of(const struct expr *condition, struct column_set left, struct column_set right)
 {
@@ -102,17 +107,44 @@ static bool has_computed_key(struct expr_list keys)
     return false;
 }
 
-static void consider_lookup(struct planner *planner, double left_rows, const struct join_side *right,
-                            struct join_choice *choice)
+static bool substitute_all(struct builder *builder, const struct plan *map, struct expr_list *exprs)
+{
+    struct expr_list below = {0};
+    for (size_t i = 0; i < exprs->count; i++) {
+        expr_list_add(builder, &below, substitute_columns(builder, exprs->items[i], map->produces, map->exprs.items));
+        if (below.items[i] == NULL) return false;
+    }
+    *exprs = below;
+    return true;
+}
+
+/* Moves a projection of the right side behind the join. There it must give NULLs for a left row without a partner. */
+static bool postpone_projection(struct builder *builder, enum join_kind kind, const struct plan *map,
+                                struct join_choice *choice)
+{
+    for (size_t i = 0; kind == JOIN_LEFT && i < map->exprs.count; i++)
+        if (map->exprs.items[i]->kind != EXPR_COLUMN || !column_set_has(map->outputs, map->exprs.items[i]->number))
+            return false;
+    if (kind != JOIN_SEMI && kind != JOIN_ANTI)
+        choice->projections = arena_copy(builder->arena, &(struct projection){map, choice->projections},
+                                         sizeof(struct projection));
+    return substitute_all(builder, map, &choice->keys) && substitute_all(builder, map, &choice->rest);
+}
+
+static void consider_lookup(struct planner *planner, enum join_kind kind, double left_rows,
+                            const struct join_side *right, struct join_choice *choice)
 {
     struct builder *builder = planner->builder;
-    const struct plan *scan = right->logical;
-    struct expr_list conditions = {0}, keys = {0};
-    for (; scan->kind == PLAN_FILTER && !scan->is_volatile; scan = scan->inputs[0])
-        split_condition(builder, scan->filter, &conditions);
-    if (scan->kind != PLAN_SCAN) return;
-    expr_list_add_all(builder, &conditions, right->conditions);
-    for (size_t i = 1; i < choice->keys.count; i += 2) expr_list_add(builder, &keys, choice->keys.items[i]);
+    const struct plan *scan = merge_cte(builder, right->logical);
+    struct expr_list conditions = {right->conditions.items, right->conditions.count}, keys = {0};
+    struct join_choice by_lookup = *choice;
+    for (; scan != NULL && scan->kind != PLAN_SCAN; scan = peel(builder, scan, &conditions))
+        if (scan->kind == PLAN_MAP && !postpone_projection(builder, kind, scan, &by_lookup)) return;
+    if (scan == NULL) return;
+    for (size_t i = 0; by_lookup.keys.items != choice->keys.items && i < conditions.count; i++)
+        if (!is_repeatable(builder, conditions.items[i]))
+            return; /* a view's own plan may make a join of its subquery */
+    for (size_t i = 1; i < by_lookup.keys.count; i += 2) expr_list_add(builder, &keys, by_lookup.keys.items[i]);
     struct plan *lookup = plan_scan(planner, scan, conditions, keys, (struct goal){0});
     if (lookup == NULL) return;
     /* Beside a scan of segments it counts that each of many lookups reads a block of rows. */
@@ -124,6 +156,7 @@ static void consider_lookup(struct planner *planner, double left_rows, const str
     /* Segments have no computed key, and a hash join would compute it for each row. */
     double unseen = has_segments && has_computed_key(keys) ? right->physical->rows * COST_COMPUTED_KEY : 0;
     if (cost >= choice->cost + unseen) return;
+    *choice = by_lookup;
     choice->method = JOIN_LOOKUP;
     choice->right = lookup;
     choice->cost = cost;
@@ -175,7 +208,7 @@ static void consider_lateral(struct planner *planner, enum join_kind kind, doubl
     struct expr_list pushed = {0}, rest = {0};
     for (size_t i = 0; i < conditions.count; i++) {
         bool moves = column_set_overlaps(conditions.items[i]->columns, logical->outputs) &&
-                     (conditions.items[i]->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) == 0;
+                     is_repeatable(planner->builder, conditions.items[i]);
         expr_list_add(planner->builder, moves ? &pushed : &rest, conditions.items[i]);
     }
     if (pushed.count == 0 || (one_is_enough && rest.count != 0)) return;
@@ -235,7 +268,7 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
             choice.cost = fmin(choice.cost, (right->physical->cost + right_rows * COST_KEPT_ROW) / planner->runs +
                                                 left_rows * COST_OPERATOR);
         if (choice.keys.count != 0 && planner->settings->hash_join_disabled) choice.cost += COST_DISABLED;
-        if (choice.keys.count != 0 && kind != JOIN_FULL) consider_lookup(planner, left_rows, right, &choice);
+        if (choice.keys.count != 0 && kind != JOIN_FULL) consider_lookup(planner, kind, left_rows, right, &choice);
     }
     choice.cost += pairs * COST_OPERATOR;
     if (!lateral && kind != JOIN_FULL) consider_lateral(planner, kind, left_rows, right, conditions, &choice);
@@ -267,6 +300,15 @@ static bool should_swap(const struct plan *left, const struct plan *right)
     return left->rows * 2 < right->rows;
 }
 
+static struct plan *project(struct planner *planner, struct plan *plan, const struct projection *projections)
+{
+    for (; projections != NULL; projections = projections->next) {
+        plan = with_input(planner, projections->logical, plan);
+        plan->ordered = plan->inputs[0]->ordered;
+    }
+    return plan;
+}
+
 struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan *left, struct join_choice choice,
                        bool keep_order)
 {
@@ -281,7 +323,7 @@ struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan
                          .ordered = keep_order && kind != JOIN_FULL ? left->ordered : 0};
     if (keep_order || choice.method != JOIN_HASH || kind == JOIN_SEMI || kind == JOIN_ANTI ||
         !should_swap(left, choice.right))
-        return plan_make(planner->builder, &model, left, choice.right);
+        return project(planner, plan_make(planner->builder, &model, left, choice.right), choice.projections);
     model.exprs = (struct expr_list){0};
     for (size_t i = 0; i < choice.keys.count; i++)
         expr_list_add(planner->builder, &model.exprs, choice.keys.items[i ^ 1]);

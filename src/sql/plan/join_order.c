@@ -188,11 +188,12 @@ static bool join_subquery(struct region *region, const struct expr *condition, s
     if (column_set_overlaps(subquery->outer, region->columns))
         return add_existence(region, JOIN_SEMI, subquery->plan, equalities, out_conditions);
     if (column_set_overlaps(subquery->plan->outputs, region->columns)) return false; /* the same subquery twice */
+    const struct plan *rows = drop_unused_joins(region->planner, subquery->plan, subquery->results);
     if (takes_other_form(region)) {
-        add_semi_join(region, JOIN_SEMI, subquery->plan, equalities);
+        add_semi_join(region, JOIN_SEMI, rows, equalities);
         return true;
     }
-    add_member(region, plan_unique(builder, subquery->plan, subquery->results));
+    add_member(region, plan_unique(builder, (struct plan *)rows, subquery->results));
     expr_list_add_all(builder, out_conditions, equalities);
     return true;
 }

@@ -128,7 +128,25 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
 
 /* ---- moving expressions below the operator that computes their columns ---- */
 
+/* A subquery without operands and outer columns runs once in a statement, wherever it stands. */
+static bool has_varying_subquery(struct builder *builder, const struct expr *expr)
+{
+    if ((expr->flags & EXPR_HAS_SUBQUERY) == 0) return false;
+    bool varies = !builder_step(builder) ||
+                  (expr->kind == EXPR_SUBQUERY && (expr->arg_count != 0 || expr->subquery->is_volatile));
+    for (size_t i = 0; !varies && i < expr->arg_count; i++) varies = has_varying_subquery(builder, expr->args[i]);
+    return varies;
+}
+
+bool is_repeatable(struct builder *builder, const struct expr *expr)
+{
+    if ((expr->flags & EXPR_VOLATILE) != 0) return false;
+    return (expr->flags & EXPR_HAS_SUBQUERY) == 0 ||
+           (!has_varying_subquery(builder, expr) && plan_may_rewrite(builder));
+}
+
 struct substitution {
+    struct builder *builder;
     struct column_list columns;
     struct expr *const *values;
     bool refused;
@@ -141,16 +159,30 @@ static struct expr *substitute_column(void *context, struct expr *expr)
     int at = expr->kind == EXPR_COLUMN ? column_list_find(substitution->columns, expr->number) : -1;
     if (at < 0) return NULL;
     struct expr *value = substitution->values[at];
-    substitution->refused |= (value->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) != 0;
+    substitution->refused |= !is_repeatable(substitution->builder, value);
     return value;
 }
 
 struct expr *substitute_columns(struct builder *builder, struct expr *expr, struct column_list columns,
                                 struct expr *const *values)
 {
-    struct substitution substitution = {columns, values};
+    struct substitution substitution = {builder, columns, values};
     struct expr *result = expr_rewrite(builder, expr, substitute_column, &substitution);
     return substitution.refused || (result->size > expr->size && result->size > SUBSTITUTED_SIZE_MAX) ? NULL : result;
+}
+
+const struct plan *peel(struct builder *builder, const struct plan *logical, struct expr_list *conditions)
+{
+    struct expr_list below = {0};
+    if ((logical->kind != PLAN_FILTER && logical->kind != PLAN_MAP) || logical->is_volatile) return NULL;
+    split_condition(builder, logical->filter, &below); /* inner conditions may guard the outer ones against errors */
+    for (size_t i = 0; i < conditions->count; i++) {
+        struct expr *moved = substitute_columns(builder, conditions->items[i], logical->produces, logical->exprs.items);
+        if (moved == NULL) return NULL;
+        expr_list_add(builder, &below, moved);
+    }
+    *conditions = below;
+    return merge_cte(builder, logical->inputs[0]);
 }
 
 struct plan *with_input(struct planner *planner, const struct plan *logical, struct plan *input)
@@ -184,6 +216,7 @@ static struct plan *optimize_map(struct planner *planner, const struct plan *log
     }
     struct plan *plan = with_input(planner, logical, optimize(planner, logical->inputs[0], below, wish));
     plan->ordered = plan->inputs[0]->ordered;
+    estimate_note_renaming(planner, logical);
     return apply_conditions(planner, plan, above);
 }
 
@@ -259,7 +292,7 @@ static struct plan *optimize_set_operation(struct planner *planner, const struct
     struct expr_list moving = {0}, above = {0};
     for (size_t i = 0; i < conditions->count; i++) {
         bool moves = logical->kind != PLAN_RECURSE && logical->compared.count == 0 &&
-                     (conditions->items[i]->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) == 0;
+                     is_repeatable(builder, conditions->items[i]);
         expr_list_add(builder, moves ? &moving : &above, conditions->items[i]);
     }
     *conditions = above;
@@ -283,9 +316,14 @@ static struct plan *optimize_set_operation(struct planner *planner, const struct
     return plan;
 }
 
-/* A WITH query that is read once, and is free of side effects, is planned as a subquery in FROM would be. */
-static const struct plan *merge_cte(struct builder *builder, const struct plan *scan)
+static bool is_mergeable(const struct plan *plan)
 {
+    return plan->kind == PLAN_CTE_SCAN && plan->cte->references == 1 && !plan->cte->materialized;
+}
+
+const struct plan *merge_cte(struct builder *builder, const struct plan *scan)
+{
+    if (!is_mergeable(scan)) return scan;
     struct plan rename = {.kind = PLAN_MAP, .produces = scan->produces};
     for (size_t i = 0; i < scan->produces.count; i++)
         expr_list_add(builder, &rename.exprs, expr_column(builder, scan->cte->results.ids[i]));
@@ -298,7 +336,7 @@ static struct plan *optimize_leaf(struct planner *planner, const struct plan *lo
     plan->rows = logical->kind == PLAN_VALUES ? (double)logical->row_count : ROWS_OF_A_ROUND;
     if (logical->kind == PLAN_CTE_SCAN) {
         struct cte *cte = logical->cte;
-        if (cte->finished == NULL) cte->finished = optimize(planner, cte->plan, no_conditions, no_goal);
+        if (cte->finished == NULL) cte->finished = optimize_query(planner, cte->plan, cte->results, no_goal);
         plan->rows = cte->finished->rows;
     }
     if (logical->kind == PLAN_SOURCE) plan->rows = estimate_clamp(logical->source->rows);
@@ -334,8 +372,7 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
         return optimize_scan(planner, logical, conditions, goal);
     case PLAN_MAP: return optimize_map(planner, logical, conditions, goal);
     case PLAN_CTE_SCAN:
-        if (logical->cte->references == 1 && !logical->cte->materialized)
-            return optimize_map(planner, merge_cte(builder, logical), conditions, goal);
+        if (is_mergeable(logical)) return optimize_map(planner, merge_cte(builder, logical), conditions, goal);
         plan = optimize_leaf(planner, logical);
         break;
     case PLAN_SOURCE:
@@ -362,4 +399,10 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
     case PLAN_EXCHANGE: ASSERT(!"only a physical plan has exchanges");
     }
     return apply_conditions(planner, plan, conditions);
+}
+
+struct plan *optimize_query(struct planner *planner, const struct plan *logical, struct column_list results,
+                            struct goal goal)
+{
+    return optimize(planner, drop_unused_joins(planner, logical, results), no_conditions, goal);
 }

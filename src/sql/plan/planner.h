@@ -24,7 +24,9 @@ struct finished_plan {
 
 /* The `always_run` WITH queries are planned even if nothing reads them. */
 bool plan_finish(struct builder *builder, const struct plan *logical, struct column_list results,
-                 struct cte *const *always_run, size_t always_run_count, struct finished_plan *out);
+                 struct cte *const *always_run, size_t always_run_count, bool of_cursor, struct finished_plan *out);
+
+bool plan_may_rewrite(const struct builder *builder); /* cairn.rewrites */
 
 /* For an expression without subqueries, over a batch whose slots are the column ids. */
 struct expr *plan_finish_expr(struct builder *builder, struct expr *expr);

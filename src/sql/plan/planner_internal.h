@@ -46,6 +46,7 @@ struct planner {
     size_t laterals;                /* plans that join sides have remembered */
     double runs;                    /* how often the subquery that is being planned will run; 0 if not known */
     bool no_kept_rows; /* a correlated plan may not keep a table between runs, whose filling its cost leaves out */
+    bool of_cursor;    /* the goal's rows are a guess at how many will be fetched */
     bool guessed;      /* an estimate depends on a parameter's value */
     bool wants_values; /* and so may the choice of an index */
 };
@@ -68,6 +69,9 @@ struct goal {
 /* A physical plan for the rows of `logical` that satisfy the conditions, which are in normal form. */
 struct plan *optimize(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                       struct goal goal);
+/* The same for a whole subquery or WITH query, of which only these columns are read. */
+struct plan *optimize_query(struct planner *planner, const struct plan *logical, struct column_list results,
+                            struct goal goal);
 struct plan *apply_conditions(struct planner *planner, struct plan *physical, struct expr_list conditions);
 /* A copy of an operator with one input, which it passes row by row. */
 struct plan *with_input(struct planner *planner, const struct plan *logical, struct plan *input);
@@ -78,6 +82,12 @@ struct column_set key_columns(struct builder *builder, struct sort_keys keys, si
 /* Puts the values in place of the columns. NULL if one must not be computed twice, or the result is too large. */
 struct expr *substitute_columns(struct builder *builder, struct expr *expr, struct column_list columns,
                                 struct expr *const *values);
+/* Whether it may be computed in several places: it is not volatile, and any subquery in it is as good as a parameter. */
+bool is_repeatable(struct builder *builder, const struct expr *expr);
+/* A WITH query that is read once, and is free of side effects, as a subquery in FROM. Any other plan is returned as it is. */
+const struct plan *merge_cte(struct builder *builder, const struct plan *scan);
+/* Takes a filter or a projection off the top of a logical plan, and puts the conditions in terms of its input. NULL if it can't. */
+const struct plan *peel(struct builder *builder, const struct plan *logical, struct expr_list *conditions);
 /* Ask before planning a subtree in a further way: nested subtrees would otherwise take exponential time. */
 bool may_plan_again(struct planner *planner);
 
@@ -119,6 +129,8 @@ void propagate_equalities(struct builder *builder, struct expr_list *conditions,
 
 void estimate_note_source(struct planner *planner, const struct plan *logical); /* before its columns are asked about */
 bool estimate_is_sampled(struct planner *planner, const struct expr *column);   /* of a source */
+void estimate_note_renaming(struct planner *planner,
+                            const struct plan *map); /* copies of columns get their statistics */
 double estimate_table_rows(struct planner *planner, const struct relation *relation);
 double estimate_distinct(struct planner *planner, struct expr *expr, double rows);          /* among so many rows */
 double estimate_key_distinct(struct planner *planner, struct expr *key, double table_rows); /* of an index's key */
@@ -139,6 +151,15 @@ bool scan_has_keys(const struct scan *scan); /* an index, or what a system relat
  * NULL unless an index can use one of them, and its cost and rows are for one left row. */
 struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                        struct expr_list join_keys, struct goal goal);
+
+/* Whether a unique index lets at most one row pass, for given values of the columns of other tables. */
+bool scan_gives_one_row(struct planner *planner, const struct plan *logical, struct expr_list conditions);
+
+/* ---- unused_joins.c, finish.c ---- */
+
+const struct plan *drop_unused_joins(struct planner *planner, const struct plan *logical, struct column_list results);
+void drop_unused_columns(struct builder *builder, struct plan *plan,
+                         struct column_set required); /* of a projection or a UNION ALL */
 
 /* ---- alternatives.c ---- */
 
@@ -178,6 +199,7 @@ struct join_choice {
     struct plan *right;
     double rows, cost; /* the cost does not include that of the left side */
     double fanout;     /* rows for each left row; rather too few, since it tells how soon a LIMIT is reached */
+    const struct projection *projections; /* that lay above the scan of a lookup, and now follow the join */
 };
 
 /* `left_columns` may include columns of tables that are joined later. */

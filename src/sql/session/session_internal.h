@@ -26,6 +26,7 @@ struct statement {
     uint32_t *declared_types;
     size_t declared_count;
     bool no_parameters;
+    bool of_cursor;    /* as in query_options */
     struct plan *plan; /* or NULL */
     uint64_t query_id; /* statement_stats.c; 0 until it first runs */
 };

@@ -273,6 +273,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
     struct query_options options = {.parameter_types = statement->declared_types,
                                     .parameter_count = statement->declared_count,
                                     .no_parameters = statement->no_parameters,
+                                    .of_cursor = statement->of_cursor,
                                     .variables = variables};
     struct query *query;
     struct sql_names *names = &session->txn->names;
@@ -323,6 +324,7 @@ bool portal_query(struct sql_session *session, const struct portal *portal, stru
     if (query_wants_values(portal->plan->query) && plan_is_current(session, portal->plan)) {
         struct query_options options = {.parameter_types = statement->declared_types,
                                         .parameter_count = statement->declared_count,
+                                        .of_cursor = statement->of_cursor,
                                         .variables = variables};
         struct query_values values = {query_describe(portal->plan->query), portal->parameters};
         struct sql_error error;
