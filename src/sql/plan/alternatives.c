@@ -48,6 +48,16 @@ static bool arms_stand_alone(const struct division *division, const struct expr 
     return true;
 }
 
+/* A scan computes its keys first, so what guards those is checked before it, as in `setting <> '' AND a = setting::int`. */
+static struct plan *guard(struct planner *planner, struct plan *scan, struct expr_list conditions)
+{
+    struct expr_list fixed = {0};
+    for (size_t i = 0; i < conditions.count; i++)
+        if (!column_set_overlaps(conditions.items[i]->columns, scan->outputs))
+            expr_list_add(planner->builder, &fixed, conditions.items[i]);
+    return apply_conditions(planner, scan, fixed);
+}
+
 /* NULL if no index serves it. */
 static struct plan *scan_arm(struct division *division, struct expr_list before, struct expr *arm,
                              struct expr_list after)
@@ -62,7 +72,7 @@ static struct plan *scan_arm(struct division *division, struct expr_list before,
     struct plan *plan = plan_scan(division->planner, division->logical, own.conditions, (struct expr_list){0},
                                   (struct goal){0});
     plan = divide_best(division, own, plan);
-    return reads_all_rows(plan) ? NULL : plan;
+    return reads_all_rows(plan) ? NULL : guard(division->planner, plan, own.conditions);
 }
 
 static struct plan *distinct_by_key(struct builder *builder, struct plan *rows)
