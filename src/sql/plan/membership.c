@@ -72,9 +72,7 @@ struct expr *hash_existence(void *context, struct expr *expr)
     struct builder *builder = planner->builder;
     if ((expr->flags & EXPR_HAS_SUBQUERY) == 0) return expr;
     const struct subquery *subquery = expr->subquery;
-    if (expr->kind != EXPR_SUBQUERY || subquery->kind != SUBQUERY_EXISTS || subquery->is_volatile ||
-        !passes_columns_as_they_are(expr))
-        return NULL;
+    if (expr->kind != EXPR_SUBQUERY || subquery->kind != SUBQUERY_EXISTS || subquery->is_volatile) return NULL;
     const struct plan *filter = strip_for_existence(subquery->plan);
     struct expr_list conditions = {0};
     struct membership in;
@@ -91,11 +89,16 @@ struct expr *hash_existence(void *context, struct expr *expr)
         return NULL;
 
     const struct expr *equality = in.equalities.items[0];
+    /* The subquery's outer columns may have become expressions, on its way below a projection. */
+    struct column_list outer = {0};
+    column_list_add_all(builder->arena, &outer, subquery->outer.ids, subquery->outer.count);
+    struct expr *operand = substitute_columns(builder, equality->args[0], outer, expr->args);
+    if (operand == NULL) return NULL;
     struct resolved_call equal = {equality->function, TYPE_BOOL,
                                   arena_copy(builder->arena, equality->argument_types, 2 * sizeof(uint32_t))};
     struct subquery any = {SUBQUERY_ANY, in.plan, in.columns, .operand_count = 1,
                            .operators = arena_copy(builder->arena, &equal, sizeof equal)};
     struct expr model = *expr;
     model.subquery = arena_copy(builder->arena, &any, sizeof any);
-    return expr_test(builder, EXPR_IS_TRUE, expr_make(builder, &model, equality->args, 1));
+    return expr_test(builder, EXPR_IS_TRUE, expr_make(builder, &model, &operand, 1));
 }
