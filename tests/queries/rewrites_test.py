@@ -27,6 +27,10 @@ SCHEMA = f"""
     INSERT INTO person SELECT g, 'p' || g FROM generate_series(1, 1000) g;
     CREATE TABLE log AS SELECT generate_series(1, 2000) n;
     CREATE FUNCTION me() RETURNS int LANGUAGE sql STABLE AS $$SELECT current_setting('app.me')::int$$;
+    CREATE FUNCTION is_mine(who bigint) RETURNS bool LANGUAGE sql STABLE AS 'SELECT who = public.me()';
+    CREATE FUNCTION is_known(who int) RETURNS bool LANGUAGE sql STABLE RETURN EXISTS (SELECT FROM person WHERE id = $1);
+    CREATE FUNCTION is_first(n int) RETURNS bool LANGUAGE sql IMMUTABLE RETURN n + 0 = 1;
+    CREATE INDEX ON person (is_first(id));
     CREATE FUNCTION id_of(text) RETURNS int LANGUAGE sql STABLE AS 'SELECT id FROM person WHERE name = $1';
     CREATE FUNCTION tasks(after int = -1) RETURNS SETOF task LANGUAGE sql STABLE STRICT
         AS 'SELECT * FROM task WHERE due + 0 > after';
@@ -37,14 +41,18 @@ SCHEMA = f"""
         LEFT JOIN (SELECT author, count(*) n FROM task GROUP BY 1) s ON s.author = p.id
         LEFT JOIN person o ON o.id = t.author;
     GRANT ALL ON task, person TO member; ALTER TABLE task ENABLE ROW LEVEL SECURITY;
-    CREATE POLICY written ON task USING (author = me());
+    CREATE POLICY written ON task USING (is_mine(author));
     CREATE POLICY assigned ON task USING (assignee = (SELECT me()));
+    CREATE POLICY guarded ON task USING (current_setting('app.x', true) IS NOT NULL
+        AND id = current_setting('app.x')::int);
     SET app.me = 7;
     ANALYZE"""
 # Statements, the rows that they give, and how many they may read.
 COUNTED = [
     ("SELECT * FROM tasks() WHERE author = 7", 5, 5),
     ("SELECT * FROM tasks() ORDER BY due DESC LIMIT 3", 3, 40),
+    ("SELECT * FROM task WHERE is_mine(author) AND is_known(author)", 5, 10),
+    ("SET LOCAL enable_seqscan = off; SELECT * FROM person WHERE is_first(id)", 1, 1),
     ("SELECT * FROM tasks(NULL)", 0, 0),
     ("SELECT * FROM tasks(id_of('p1')) WHERE id <= 50", 50, 51),
     ("SELECT * FROM person p, others(p) o WHERE p.id = 1 AND o.author = 7", 5, 6),
@@ -113,7 +121,7 @@ class WrappingGenerator(Generator):
                 f"CREATE VIEW {name}_joined AS SELECT l.id, l.a, r.b + 1 b, l.s, l.c FROM {name} l "
                 f"LEFT JOIN {right} r ON {on}",
                 f"ALTER TABLE {name} ENABLE ROW LEVEL SECURITY",
-                f"CREATE POLICY one ON {name} USING (a = public.me() OR {self.condition(own, 0)})",
+                f"CREATE POLICY one ON {name} USING (public.is_mine(a) OR {self.condition(own, 0)})",
                 f"CREATE POLICY two ON {name} USING (b < 5 AND ({self.condition(own, 0)} OR id < 20))"]
 
     def wrapped_table(self, small, outer):

@@ -544,7 +544,10 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
         binder->statement->needs_snapshot = true;
     if (call->resolved.function->kind == FUNCTION_SET)
         return within_domain(binder, call, bind_set_call(binder, pending));
-    if (is_routine && call->resolved.function->kind == FUNCTION_SCALAR) return bind_routine_result(binder, call);
+    if (is_routine && call->resolved.function->kind == FUNCTION_SCALAR) {
+        struct expr *inlined = bind_inlined_condition(binder, call);
+        return inlined != NULL || binder->builder->failed ? inlined : bind_routine_result(binder, call);
+    }
     if (call->resolved.function->kind != FUNCTION_AGGREGATE)
         return within_domain(binder, call,
                              bind_typed_call(binder, EXPR_CALL, &call->resolved, call->args.items, call->args.count));

@@ -12,7 +12,7 @@ struct relation;
 bool bound_expr_is_immutable(const struct expr *expr);
 
 /* PostgreSQL replaces the call of a SQL function by its body if that is one expression. The body's volatility then
- * counts, whatever the function declares. Cairn keeps the call, and only takes over that it is immutable. */
+ * counts, whatever the function declares. Cairn mostly keeps the call (inlining.h), and takes over that it is immutable. */
 bool routine_body_is_immutable(struct binder *caller, const struct relation *object);
 
 #endif

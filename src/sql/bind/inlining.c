@@ -1,4 +1,4 @@
-/* inlining.c - puts the body of a set-returning SQL function in the place of its call.
+/* inlining.c - puts the body of a SQL function in the place of its call.
  * SPDX-License-Identifier: Apache-2.0
  *
  * A call of a STABLE function reads at its statement's snapshot, with the current user's rights, policies and search_path. So does a
@@ -44,9 +44,8 @@ static bool is_like_a_view(const struct routine *routine)
         if (type_is_polymorphic(parameter->type) || parameter->type == TYPE_RECORD || parameter->domain != -1)
             return false;
     }
-    return routine->language == LANGUAGE_SQL && routine->volatility != ROUTINE_VOLATILE && !routine->security_definer &&
-           routine->setting_count == 0 && routine->result != TYPE_VOID && routine->result_domain == -1 &&
-           strlen(routine->body) <= BODY_BYTES_MAX;
+    return routine->language == LANGUAGE_SQL && !routine->security_definer && routine->setting_count == 0 &&
+           routine->result != TYPE_VOID && routine->result_domain == -1 && strlen(routine->body) <= BODY_BYTES_MAX;
 }
 
 /* Jobs and maintenance change to an owner for each call (catalog/effective_role.h). */
@@ -56,22 +55,31 @@ static bool calls_keep_the_role(const struct sql_txn *txn)
            !role_scopes_calls(txn);
 }
 
-/* The SELECT that may stand for the call, or NULL. */
-static const PgQuery__Node *body_to_inline(struct binder *binder, const struct relation *function,
-                                           struct expr_list arguments)
+/* The routine, if its body may stand for the call; else NULL. */
+static const struct relation *function_to_inline(struct binder *binder, const struct plan_call *call)
 {
     struct sql_txn *txn = binder->builder->txn;
+    const struct function *called = call->resolved.function;
+    if (binder->inlining == NULL || binder->inlining->count == CALLS_MAX || binder->builder->failed ||
+        (called->flags & (FUNCTION_ROUTINE | FUNCTION_VOLATILE)) != FUNCTION_ROUTINE)
+        return NULL;
+    const struct relation *function = schema_object(&txn->names, (uint32_t)called->variant);
     for (const struct inlined_call *outer = binder->inlined_call; outer != NULL; outer = outer->outer)
         if (outer->function == function) return NULL;
-    for (size_t i = 0; i < arguments.count; i++)
-        if ((arguments.items[i]->flags & EXPR_VOLATILE) != 0) return NULL;
-    if (binder->inlining->count == CALLS_MAX || !is_like_a_view(function->routine) || !calls_keep_the_role(txn) ||
-        !plan_may_rewrite(binder->builder))
-        return NULL;
+    for (size_t i = 0; i < call->args.count; i++)
+        if ((call->args.items[i]->flags & EXPR_VOLATILE) != 0) return NULL;
+    bool may = is_like_a_view(function->routine) && calls_keep_the_role(txn) && plan_may_rewrite(binder->builder) &&
+               privileges_check_execute(txn, function, ARENA_NEW(binder->arena, struct sql_error));
+    return may ? function : NULL;
+}
+
+/* NULL if the body is anything else. */
+static const PgQuery__Node *only_select(struct binder *binder, const struct relation *function)
+{
+    struct sql_txn *txn = binder->builder->txn;
     struct sql_error *ignored = ARENA_NEW(binder->arena, struct sql_error); /* the call will raise it */
     PgQuery__ParseResult *parsed;
-    if (!privileges_check_execute(txn, function, ignored) ||
-        !sql_parse(bytes_str(function->routine->body), binder->arena, &parsed, ignored) || parsed->n_stmts != 1)
+    if (!sql_parse(bytes_str(function->routine->body), binder->arena, &parsed, ignored) || parsed->n_stmts != 1)
         return NULL;
     const PgQuery__Node *body = parsed->stmts[0]->stmt;
     if (!NODE_IS(body, SELECT_STMT) || !sql_check_qualified_names(body, sql_txn_database(txn), ignored)) return NULL;
@@ -116,13 +124,19 @@ struct expr *bind_inlined_argument(struct binder *binder, const struct variable_
     return give_up(binder);
 }
 
-/* ---- the body and its results ---- */
+/* ---- bodies ---- */
 
-static bool bind_body(struct binder *binder, const struct inlined_call *call, const PgQuery__Node *body,
-                      struct bound_query *out)
+/* A binder that sees nothing of the statement but the arguments. */
+static struct binder *enter_body(struct binder *binder, const struct relation *function, const struct plan_call *call)
 {
-    struct query_description *description = &binder->statement->description;
-    const struct query_description before = *description;
+    struct inlining *inlining = binder->inlining;
+    inlining->functions = arena_grow(binder->arena, inlining->functions, inlining->count,
+                                     sizeof(const struct relation *));
+    inlining->functions[inlining->count++] = function;
+    struct inlined_call inlined = {function, .outer = binder->inlined_call};
+    for (size_t i = 0; i < call->args.count; i++)
+        expr_list_add(binder->builder, &inlined.arguments,
+                      as_parameter(binder, call->args.items[i], call->resolved.function->collation));
     struct binder inner = {binder->builder,
                            binder->arena,
                            .statement = binder->statement,
@@ -130,22 +144,36 @@ static bool bind_body(struct binder *binder, const struct inlined_call *call, co
                            .no_files = true,
                            .enforces_policies = true,
                            .policies = binder->policies,
-                           .variables = routine_parameters(binder, call->function),
-                           .is_stored = call->function->routine->body_resolved,
+                           .variables = routine_parameters(binder, function),
+                           .is_stored = function->routine->body_resolved,
                            .records = binder->records,
                            .record_count = binder->record_count,
-                           .inlining = binder->inlining,
-                           .inlined_call = call};
+                           .inlining = inlining,
+                           .inlined_call = arena_copy(binder->arena, &inlined, sizeof inlined)};
+    return arena_copy(binder->arena, &inner, sizeof inner);
+}
+
+/* Columns that the body has made refer to these. */
+static void leave_body(struct binder *binder, const struct binder *inner)
+{
+    binder->records = inner->records;
+    binder->record_count = inner->record_count;
+}
+
+/* ---- sets ---- */
+
+static bool bind_reading_query(struct binder *inner, const PgQuery__Node *select, struct bound_query *out)
+{
+    struct query_description *description = &inner->statement->description;
+    const struct query_description before = *description;
     description->writes = description->calls_volatile = false;
-    if (!bind_query(&inner, body, (struct select_options){0}, out) || binder->builder->failed) return false;
+    if (!bind_query(inner, select, (struct select_options){0}, out) || inner->builder->failed) return false;
     if (out->plan->is_volatile || description->writes || description->calls_volatile ||
         description->ctid_uses != before.ctid_uses)
-        give_up(binder);
+        give_up(inner);
     description->writes = before.writes;
     description->calls_volatile = before.calls_volatile;
-    binder->records = inner.records;
-    binder->record_count = inner.record_count;
-    return !binder->builder->failed;
+    return !inner->builder->failed;
 }
 
 /* A body may give each row as one value, as `SELECT t FROM t` does. */
@@ -193,24 +221,82 @@ static struct plan *project_results(struct binder *binder, const struct pending_
 struct plan *bind_inlined_set(struct binder *binder, const struct pending_call *pending)
 {
     struct builder *builder = binder->builder;
-    const struct function *called = pending->call.resolved.function;
-    struct inlining *inlining = binder->inlining;
-    if (inlining == NULL || builder->failed || (called->flags & FUNCTION_ROUTINE) == 0) return NULL;
-    struct inlined_call call = {schema_object(&builder->txn->names, (uint32_t)called->variant),
-                                .outer = binder->inlined_call};
-    const PgQuery__Node *syntax = body_to_inline(binder, call.function, pending->call.args);
-    if (syntax == NULL) return NULL;
-    inlining->functions = arena_grow(binder->arena, inlining->functions, inlining->count,
-                                     sizeof(const struct relation *));
-    inlining->functions[inlining->count++] = call.function;
-
-    for (size_t i = 0; i < pending->call.args.count; i++)
-        expr_list_add(builder, &call.arguments, as_parameter(binder, pending->call.args.items[i], called->collation));
+    const struct relation *function = function_to_inline(binder, &pending->call);
+    const PgQuery__Node *select = function != NULL ? only_select(binder, function) : NULL;
+    if (select == NULL) return NULL;
+    struct binder *inner = enter_body(binder, function, &pending->call);
     struct bound_query body;
-    if (builder->failed || !bind_body(binder, &call, syntax, &body)) return NULL;
-    for (size_t i = 0; call.function->routine->strict && i < call.arguments.count; i++)
-        body.plan = plan_filter(
-            builder, body.plan,
-            expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_NULL, call.arguments.items[i])));
-    return project_results(binder, pending, call.function->routine, body);
+    if (builder->failed || !bind_reading_query(inner, select, &body)) return NULL;
+    leave_body(binder, inner);
+    struct expr_list arguments = inner->inlined_call->arguments;
+    for (size_t i = 0; function->routine->strict && i < arguments.count; i++)
+        body.plan = plan_filter(builder, body.plan,
+                                expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_NULL, arguments.items[i])));
+    return project_results(binder, pending, function->routine, body);
+}
+
+/* ---- conditions ---- */
+
+static bool mentions(const char *text, const char *name) { return text != NULL && strstr(text, name) != NULL; }
+
+static bool may_have_index_on(const struct relation *table, const char *function_name)
+{
+    for (size_t i = 0; i < table->index_count; i++) {
+        const struct index *index = &table->indexes[i];
+        if (mentions(index->predicate_sql, function_name)) return true;
+        for (size_t k = 0; k < index->key_count; k++)
+            if (mentions(index->keys[k].expression_sql, function_name)) return true;
+    }
+    return false;
+}
+
+/* An index may serve the body of such a call. One on the call itself must still find it, and so must ON CONFLICT. */
+static bool tests_stored_columns(struct binder *binder, const struct plan_call *call)
+{
+    const char *clause = binder->scope->clause.name;
+    if (call->resolved.result_type != TYPE_BOOL || clause == NULL ||
+        (strcmp(clause, "WHERE") != 0 && strcmp(clause, "JOIN/ON") != 0 && strcmp(clause, "POLICY") != 0))
+        return false;
+    bool has_column = false;
+    for (size_t i = 0; i < call->args.count; i++) {
+        struct column_set columns = call->args.items[i]->columns;
+        for (size_t c = 0; c < columns.count; c++, has_column = true) {
+            const struct relation *table = binder->builder->columns[columns.ids[c]].relation;
+            if (table == NULL || may_have_index_on(table, call->resolved.function->name)) return false;
+        }
+        if (may_be_costly(binder->builder, call->args.items[i])) return false;
+    }
+    return has_column;
+}
+
+/* A part that names no column may guard a later one, which a scan would compute first, for its key. */
+static bool may_have_guard(struct builder *builder, struct expr *condition)
+{
+    struct expr_list parts = {0};
+    expr_split(builder, EXPR_AND, condition, &parts);
+    for (size_t i = 0; i + 1 < parts.count; i++)
+        if (parts.items[i]->columns.count == 0) return true;
+    return false;
+}
+
+struct expr *bind_inlined_condition(struct binder *binder, const struct plan_call *call)
+{
+    struct builder *builder = binder->builder;
+    const struct relation *function = tests_stored_columns(binder, call) ? function_to_inline(binder, call) : NULL;
+    const PgQuery__Node *select = function != NULL && !function->routine->strict ? only_select(binder, function) : NULL;
+    const PgQuery__Node *syntax = select != NULL ? select_only_expression(select->select_stmt) : NULL;
+    if (syntax == NULL) return NULL;
+    struct binder *inner = enter_body(binder, function, call);
+    if (builder->failed) return NULL;
+    struct query_description before = binder->statement->description;
+    inner->scope = ARENA_NEW(binder->arena, struct scope);
+    struct expr *body = bind_in_clause(inner, syntax, (struct clause){"WHERE", .no_subqueries = true});
+    leave_body(binder, inner);
+    if (!builder->failed && body->type == TYPE_BOOL && (body->flags & EXPR_VOLATILE) == 0 &&
+        !may_have_guard(builder, body))
+        return body;
+    /* A body with a subquery is common, and has named no table yet. So only this call stays one. */
+    if (builder->failed && strcmp(builder->error->sqlstate, "0A000") == 0) builder->failed = false;
+    binder->statement->description = before;
+    return NULL;
 }

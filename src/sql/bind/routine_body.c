@@ -186,6 +186,16 @@ bool routine_body_resolve_again(struct sql_context *context, const struct relati
 
 enum { INSPECTED_BODIES_MAX = 16, INSPECTED_BODY_BYTES_MAX = 16384 };
 
+const PgQuery__Node *select_only_expression(const PgQuery__SelectStmt *select)
+{
+    size_t listed = select->n_from_clause + select->n_group_clause + select->n_sort_clause + select->n_window_clause +
+                    select->n_distinct_clause + select->n_locking_clause;
+    bool has_clauses = listed != 0 || select->where_clause != NULL || select->having_clause != NULL ||
+                       select->with_clause != NULL || select->into_clause != NULL || select->limit_count != NULL ||
+                       select->limit_offset != NULL;
+    return select->n_target_list == 1 && !has_clauses ? select->target_list[0]->res_target->val : NULL;
+}
+
 /* The expression of `SELECT expression`, or NULL if the body is anything else. */
 static const PgQuery__Node *only_expression(const char *body, struct arena *arena, struct sql_error *err)
 {
@@ -193,13 +203,7 @@ static const PgQuery__Node *only_expression(const char *body, struct arena *aren
     if (strlen(body) > INSPECTED_BODY_BYTES_MAX || !sql_parse(bytes_str(body), arena, &parsed, err) ||
         parsed->n_stmts != 1 || !NODE_IS(parsed->stmts[0]->stmt, SELECT_STMT))
         return NULL;
-    const PgQuery__SelectStmt *select = parsed->stmts[0]->stmt->select_stmt;
-    size_t listed = select->n_from_clause + select->n_group_clause + select->n_sort_clause + select->n_window_clause +
-                    select->n_distinct_clause + select->n_locking_clause;
-    bool has_clauses = listed != 0 || select->where_clause != NULL || select->having_clause != NULL ||
-                       select->with_clause != NULL || select->into_clause != NULL || select->limit_count != NULL ||
-                       select->limit_offset != NULL;
-    return select->n_target_list == 1 && !has_clauses ? select->target_list[0]->res_target->val : NULL;
+    return select_only_expression(parsed->stmts[0]->stmt->select_stmt);
 }
 
 static bool could_be_inlined(const struct routine *routine)

@@ -84,3 +84,15 @@ SELECT count(*) FROM item LEFT JOIN (SELECT a FROM partner GROUP BY GROUPING SET
 SELECT count(*) FROM item LEFT JOIN (SELECT a FROM partner ORDER BY a FETCH FIRST ROW WITH TIES) g ON true;
 SELECT id FROM item LEFT JOIN partner ON d = id ORDER BY id FOR UPDATE OF item;
 ROLLBACK;
+CREATE FUNCTION unpriced(n numeric) RETURNS bool LANGUAGE sql STABLE AS 'SELECT n IS NULL OR n > 2';
+SELECT id FROM item WHERE unpriced(price) ORDER BY id;
+SELECT id FROM item WHERE NOT unpriced(price + id) ORDER BY id;
+ALTER FUNCTION unpriced STRICT;
+SELECT id FROM item WHERE unpriced(price) ORDER BY id;
+CREATE FUNCTION summed(n int) RETURNS bool LANGUAGE sql STABLE AS 'SELECT sum(n) = 2';
+SELECT id FROM item WHERE summed(id);
+CREATE FUNCTION cheap(i item) RETURNS bool LANGUAGE sql STABLE AS 'SELECT i.price < 2';
+SELECT id FROM item WHERE item.cheap;
+CREATE FUNCTION odd(n int) RETURNS bool LANGUAGE sql IMMUTABLE AS 'SELECT n % 2 = 1';
+CREATE UNIQUE INDEX ON partner (b) WHERE odd(a);
+INSERT INTO partner VALUES (1, 5), (3, 5) ON CONFLICT (b) WHERE odd(a) DO NOTHING;
