@@ -8,8 +8,6 @@
 
 #define SUBSTITUTED_SIZE_MAX 500    /* nodes of a condition that is moved below a projection */
 #define KEPT_ROWS_MAX        100000 /* of a table that a correlated subquery keeps in memory without a key */
-#define COST_WORTH_DIVIDING  200.0  /* of an index scan, beyond which the alternatives of an OR are tried */
-#define ALTERNATIVES_MAX     32     /* of an OR that is read through several indexes */
 #define ATTEMPTS_MAX         64
 #define UNKNOWN_LIMIT        100.0
 #define ROWS_OF_A_SET        100.0
@@ -88,8 +86,12 @@ struct plan *apply_conditions(struct planner *planner, struct plan *physical, st
     return add_filter(planner, plan != NULL ? plan : add_filter(planner, physical, each, false), once, true);
 }
 
-static bool uses_outer_key(const struct scan *scan)
+static bool uses_outer_key(const struct plan *plan)
 {
+    const struct scan *scan = plan->scan;
+    for (size_t i = 0; i < plan->input_count; i++)
+        if (uses_outer_key(plan->inputs[i])) return true;
+    if (scan == NULL) return false;
     for (size_t i = 0; i < scan->key_count; i++)
         if (scan->keys[i].value != NULL && scan->keys[i].value->columns.count != 0) return true;
     for (size_t i = 0; i < scan->term_count; i++)
@@ -98,55 +100,21 @@ static bool uses_outer_key(const struct scan *scan)
            (scan->high != NULL && scan->high->columns.count != 0);
 }
 
-static bool reads_all_rows(const struct scan *scan) { return scan->index == NULL && scan->system_key == NULL; }
-
-/* a = 1 OR b = 2 as one scan for each alternative, which leaves out the rows of those before it. The scans give the
- * same columns in the same order, so they keep their ids. NULL if it costs more than `cost_max`. */
-static struct plan *scan_alternatives(struct planner *planner, const struct plan *logical, struct expr_list conditions,
-                                      size_t chosen, double cost_max)
-{
-    struct builder *builder = planner->builder;
-    const struct expr *either = conditions.items[chosen];
-    struct plan model = {.kind = PLAN_APPEND,
-                         .produces = logical->produces,
-                         .inputs = ARENA_ARRAY(builder->arena, struct plan *, either->arg_count)};
-    struct expr_list before = {0};
-    for (size_t i = 0; i < conditions.count; i++)
-        if (i != chosen) expr_list_add(builder, &before, conditions.items[i]);
-    for (size_t a = 0; a < either->arg_count; a++) {
-        struct expr_list own = {before.items, before.count};
-        expr_split(builder, EXPR_AND, either->args[a], &own);
-        struct plan *scan = model.inputs[model.input_count++] = plan_scan(planner, logical, own, no_conditions,
-                                                                          no_goal);
-        model.rows += scan->rows;
-        model.cost += scan->cost;
-        if ((reads_all_rows(scan->scan) && scan->scan->term_count == 0) || model.cost >= cost_max) return NULL;
-        for (size_t c = 0; c < model.produces.count; c++)
-            expr_list_add(builder, &model.exprs, expr_column(builder, model.produces.ids[c]));
-        expr_list_add(builder, &before,
-                      expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_TRUE, either->args[a])));
-    }
-    return plan_make(builder, &model, NULL, NULL);
-}
-
 static struct plan *optimize_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                   struct goal goal)
 {
     struct plan *direct = plan_scan(planner, logical, conditions, no_conditions, goal);
-    bool is_costly = reads_all_rows(direct->scan) || direct->cost > COST_WORTH_DIVIDING;
-    for (size_t i = 0; i < MIN(conditions.count, ALTERNATIVES_MAX) && is_costly && !direct->is_volatile; i++) {
-        if (conditions.items[i]->kind != EXPR_OR || conditions.items[i]->arg_count > ALTERNATIVES_MAX ||
-            !builder_step(planner->builder))
-            continue;
-        struct plan *scans = scan_alternatives(planner, logical, conditions, i, direct->cost);
-        if (scans != NULL) return scans;
-    }
+    struct plan *divided = plan_alternatives(planner, logical, direct);
+    /* Without a key from the outer row, the scans would read the same rows in each run. */
+    if (divided != direct && (direct->outer.count == 0 || planner->no_kept_rows || uses_outer_key(divided)))
+        return divided;
     if (direct->outer.count == 0 || planner->no_kept_rows) return direct;
-    bool indexed = uses_outer_key(direct->scan);
+    direct = divided;
+    bool indexed = uses_outer_key(direct);
     if (indexed && (planner->runs < RUNS_WORTH_KEEPING || goal.rows != 0 || goal.order.count != 0)) return direct;
     struct expr_list correlated = {0}, local = {0};
     split_correlated(planner->builder, conditions, logical->outputs, &correlated, &local);
-    struct plan *kept = plan_scan(planner, logical, local, no_conditions, no_goal);
+    struct plan *kept = plan_alternatives(planner, logical, plan_scan(planner, logical, local, no_conditions, no_goal));
     struct plan *probe = probe_kept_rows(planner, kept, correlated);
     if (probe == NULL) return direct;
     if (!indexed) { /* without a key, a run that finds nothing passes over all rows either way */
@@ -160,7 +128,25 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
 
 /* ---- moving expressions below the operator that computes their columns ---- */
 
+/* A subquery without operands and outer columns runs once in a statement, wherever it stands. */
+static bool has_varying_subquery(struct builder *builder, const struct expr *expr)
+{
+    if ((expr->flags & EXPR_HAS_SUBQUERY) == 0) return false;
+    bool varies = !builder_step(builder) ||
+                  (expr->kind == EXPR_SUBQUERY && (expr->arg_count != 0 || expr->subquery->is_volatile));
+    for (size_t i = 0; !varies && i < expr->arg_count; i++) varies = has_varying_subquery(builder, expr->args[i]);
+    return varies;
+}
+
+bool is_repeatable(struct builder *builder, const struct expr *expr)
+{
+    if ((expr->flags & EXPR_VOLATILE) != 0) return false;
+    return (expr->flags & EXPR_HAS_SUBQUERY) == 0 ||
+           (!has_varying_subquery(builder, expr) && plan_may_rewrite(builder));
+}
+
 struct substitution {
+    struct builder *builder;
     struct column_list columns;
     struct expr *const *values;
     bool refused;
@@ -173,16 +159,30 @@ static struct expr *substitute_column(void *context, struct expr *expr)
     int at = expr->kind == EXPR_COLUMN ? column_list_find(substitution->columns, expr->number) : -1;
     if (at < 0) return NULL;
     struct expr *value = substitution->values[at];
-    substitution->refused |= (value->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) != 0;
+    substitution->refused |= !is_repeatable(substitution->builder, value);
     return value;
 }
 
 struct expr *substitute_columns(struct builder *builder, struct expr *expr, struct column_list columns,
                                 struct expr *const *values)
 {
-    struct substitution substitution = {columns, values};
+    struct substitution substitution = {builder, columns, values};
     struct expr *result = expr_rewrite(builder, expr, substitute_column, &substitution);
     return substitution.refused || (result->size > expr->size && result->size > SUBSTITUTED_SIZE_MAX) ? NULL : result;
+}
+
+const struct plan *peel(struct builder *builder, const struct plan *logical, struct expr_list *conditions)
+{
+    struct expr_list below = {0};
+    if ((logical->kind != PLAN_FILTER && logical->kind != PLAN_MAP) || logical->is_volatile) return NULL;
+    split_condition(builder, logical->filter, &below); /* inner conditions may guard the outer ones against errors */
+    for (size_t i = 0; i < conditions->count; i++) {
+        struct expr *moved = substitute_columns(builder, conditions->items[i], logical->produces, logical->exprs.items);
+        if (moved == NULL) return NULL;
+        expr_list_add(builder, &below, moved);
+    }
+    *conditions = below;
+    return merge_cte(builder, logical->inputs[0]);
 }
 
 struct plan *with_input(struct planner *planner, const struct plan *logical, struct plan *input)
@@ -216,6 +216,7 @@ static struct plan *optimize_map(struct planner *planner, const struct plan *log
     }
     struct plan *plan = with_input(planner, logical, optimize(planner, logical->inputs[0], below, wish));
     plan->ordered = plan->inputs[0]->ordered;
+    estimate_note_renaming(planner, logical);
     return apply_conditions(planner, plan, above);
 }
 
@@ -291,7 +292,7 @@ static struct plan *optimize_set_operation(struct planner *planner, const struct
     struct expr_list moving = {0}, above = {0};
     for (size_t i = 0; i < conditions->count; i++) {
         bool moves = logical->kind != PLAN_RECURSE && logical->compared.count == 0 &&
-                     (conditions->items[i]->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) == 0;
+                     is_repeatable(builder, conditions->items[i]);
         expr_list_add(builder, moves ? &moving : &above, conditions->items[i]);
     }
     *conditions = above;
@@ -315,9 +316,14 @@ static struct plan *optimize_set_operation(struct planner *planner, const struct
     return plan;
 }
 
-/* A WITH query that is read once, and is free of side effects, is planned as a subquery in FROM would be. */
-static const struct plan *merge_cte(struct builder *builder, const struct plan *scan)
+static bool is_mergeable(const struct plan *plan)
 {
+    return plan->kind == PLAN_CTE_SCAN && plan->cte->references == 1 && !plan->cte->materialized;
+}
+
+const struct plan *merge_cte(struct builder *builder, const struct plan *scan)
+{
+    if (!is_mergeable(scan)) return scan;
     struct plan rename = {.kind = PLAN_MAP, .produces = scan->produces};
     for (size_t i = 0; i < scan->produces.count; i++)
         expr_list_add(builder, &rename.exprs, expr_column(builder, scan->cte->results.ids[i]));
@@ -330,7 +336,7 @@ static struct plan *optimize_leaf(struct planner *planner, const struct plan *lo
     plan->rows = logical->kind == PLAN_VALUES ? (double)logical->row_count : ROWS_OF_A_ROUND;
     if (logical->kind == PLAN_CTE_SCAN) {
         struct cte *cte = logical->cte;
-        if (cte->finished == NULL) cte->finished = optimize(planner, cte->plan, no_conditions, no_goal);
+        if (cte->finished == NULL) cte->finished = optimize_query(planner, cte->plan, cte->results, no_goal);
         plan->rows = cte->finished->rows;
     }
     if (logical->kind == PLAN_SOURCE) plan->rows = estimate_clamp(logical->source->rows);
@@ -366,8 +372,7 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
         return optimize_scan(planner, logical, conditions, goal);
     case PLAN_MAP: return optimize_map(planner, logical, conditions, goal);
     case PLAN_CTE_SCAN:
-        if (logical->cte->references == 1 && !logical->cte->materialized)
-            return optimize_map(planner, merge_cte(builder, logical), conditions, goal);
+        if (is_mergeable(logical)) return optimize_map(planner, merge_cte(builder, logical), conditions, goal);
         plan = optimize_leaf(planner, logical);
         break;
     case PLAN_SOURCE:
@@ -394,4 +399,10 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
     case PLAN_EXCHANGE: ASSERT(!"only a physical plan has exchanges");
     }
     return apply_conditions(planner, plan, conditions);
+}
+
+struct plan *optimize_query(struct planner *planner, const struct plan *logical, struct column_list results,
+                            struct goal goal)
+{
+    return optimize(planner, drop_unused_joins(planner, logical, results), no_conditions, goal);
 }
