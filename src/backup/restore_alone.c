@@ -13,6 +13,7 @@
 #include "base/buf_array.h"
 #include "document/collection.h"
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/predefined_roles.h"
@@ -110,6 +111,18 @@ static void choose_with_partitions(struct restore *r, const struct object_survey
     }
 }
 
+/* A table may inherit from this one by several paths. */
+static void choose_with_heirs(struct restore *r, const struct object_survey *survey, const struct relation *table,
+                              struct map *chosen)
+{
+    if (map_set(chosen, table->oid, chosen) != NULL) return;
+    choose_with_partitions(r, survey, table, 0);
+    for (size_t i = 0; table->heirs.count != 0 && i < BUF_COUNT(survey->objects, object_pointer); i++) {
+        const struct relation *other = BUF_ITEMS(survey->objects, object_pointer)[i];
+        if (oid_list_has(other->inherits, table->oid)) choose_with_heirs(r, survey, other, chosen);
+    }
+}
+
 enum status alone_choose_sql_table(struct restore *r, const char *database_table)
 {
     const struct restore_options *options = r->options;
@@ -121,7 +134,9 @@ enum status alone_choose_sql_table(struct restore *r, const char *database_table
     if (st == ST_OK && table == NULL)
         st = error_set(&r->run->err, ST_NOT_FOUND, "the backup has no table '%.80s.%.80s' in the database '%.80s'",
                        options->schema, options->table, options->name);
-    if (st == ST_OK) choose_with_partitions(r, &survey, table, 0);
+    struct map chosen = {0};
+    if (st == ST_OK) choose_with_heirs(r, &survey, table, &chosen);
+    map_deinit(&chosen);
     sort_ids(&r->ids);
     for (size_t i = 0; i < BUF_COUNT(survey.objects, object_pointer); i++)
         object_unref(BUF_ITEMS(survey.objects, object_pointer)[i]);

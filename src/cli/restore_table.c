@@ -1,8 +1,8 @@
 /* restore_table.c - the part of `cairn backup restore --database … --table …` that speaks SQL.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Queries of the scratch database's catalogs give the statements that make the table again. Each partition is made and filled as
- * a table of its own, and attached afterwards. */
+ * Queries of the scratch database's catalogs give the statements that make the table again. Each partition or child is made and
+ * filled as a table of its own, and attached afterwards. */
 #include "cli/restore_table.h"
 
 #include <inttypes.h>
@@ -16,10 +16,12 @@
 
 enum { COPY_BYTES = 256 << 10 };
 
-/* These follow a first query, `asked`. `named` has the table, its partitions, and their indexes and sequences, with the names that they
+/* These follow a first query, `asked`. `named` has the table, its partitions or children, and their indexes and sequences, with the names that they
  * get: `t` has the tables among them, `s` the sequences and `i` the indexes. */
 static const char PARTS[] =
-    ", tree(oid, parent, level) AS (SELECT oid, 0::oid, 0 FROM asked UNION ALL "
+    ", inherited AS (SELECT * FROM pg_inherits WHERE inhparent NOT IN (SELECT partrelid FROM pg_partitioned_table)), "
+    "family(oid) AS (SELECT oid FROM asked UNION SELECT inhrelid FROM inherited JOIN family ON inhparent = family.oid), "
+    "tree(oid, parent, level) AS (SELECT oid, 0::oid, 0 FROM family UNION ALL "
     "  SELECT inhrelid, inhparent, level + 1 FROM pg_inherits JOIN tree ON inhparent = tree.oid "
     "  JOIN pg_partitioned_table ON partrelid = inhparent), "
     "owned AS (SELECT objid AS oid, refobjid AS owner, refobjsubid AS attnum, deptype FROM pg_depend "
@@ -109,7 +111,14 @@ static const char *const AFTER_ROWS[] = {
     "SELECT format('COMMENT ON %s %s%s IS %L', CASE objsubid WHEN 0 THEN 'TABLE' ELSE 'COLUMN' END, path, "
     "  '.' || quote_ident(attname), description) FROM pg_description JOIN t ON t.oid = objoid "
     "  LEFT JOIN pg_attribute ON (attrelid, attnum) = (objoid, objsubid) WHERE classoid = 'pg_class'::regclass",
+
+    "SELECT format('ALTER TABLE %s INHERIT %s', t.path, p.path) FROM inherited JOIN t ON t.oid = inhrelid "
+    "  JOIN t p ON p.oid = inhparent ORDER BY inhrelid, inhseqno",
 };
+
+static const char MISSING_PARENTS[] =
+    "SELECT path, inhparent::regclass FROM inherited JOIN t ON t.oid = inhrelid "
+    "  WHERE inhparent NOT IN (SELECT oid FROM t) AND NOT is_copy ORDER BY 1, inhseqno";
 
 static const char FOREIGN_KEYS[] =
     "SELECT format('ALTER TABLE %s ADD CONSTRAINT %I %s', path, conname, pg_get_constraintdef(c.oid)), conname "
@@ -244,6 +253,14 @@ static enum status add_foreign_keys(struct copier *c)
     return st;
 }
 
+static enum status warn_of_parents(struct copier *c)
+{
+    enum status st = ask_catalogs(c, MISSING_PARENTS);
+    for (const char *child; st == ST_OK && (child = next_value(c)) != NULL;)
+        cli_error("the table %s no longer inherits from %s, which is not restored with it", child, next_value(c));
+    return st;
+}
+
 /* ---- owners and grants ---- */
 
 void table_restore_take_grant(void *t, const struct restored_grant *grant)
@@ -316,6 +333,7 @@ enum status table_restore_copy(const struct table_restore *t, struct error *err)
     if (st == ST_OK) st = copy_rows(&c);
     if (st == ST_OK) st = run_statements(&c, AFTER_ROWS, ARRAY_COUNT(AFTER_ROWS));
     if (st == ST_OK) st = add_foreign_keys(&c);
+    if (st == ST_OK) st = warn_of_parents(&c);
     if (st == ST_OK) st = give_rights(&c);
     if (st == ST_OK) st = sql_client_query(c.target, "COMMIT", NULL, err);
     else error_prefix(err, st, "nothing was restored: ");

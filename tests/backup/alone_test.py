@@ -36,6 +36,14 @@ INSERT INTO "Odd shop"."a.b" (n, v) SELECT i, repeat('x', (i = 3)::int * 300000)
 CREATE TABLE spread (k int PRIMARY KEY, v float8) WITH (partitioning = 'hash', partitions = 2);
 CREATE INDEX ON spread (v) WITH (local);
 INSERT INTO spread SELECT i, 1.0 / i FROM generate_series(1, 100) i;
+CREATE TABLE animals (id serial PRIMARY KEY, legs int CHECK (legs >= 0));
+CREATE TABLE swimmers (depth int) INHERITS (animals);
+CREATE TABLE fliers () INHERITS (animals);
+CREATE TABLE ducks () INHERITS (fliers, swimmers);
+INSERT INTO animals (legs) VALUES (4);
+INSERT INTO swimmers (legs, depth) VALUES (0, 100);
+INSERT INTO ducks (legs, depth) VALUES (2, 1);
+GRANT SELECT ON ducks TO clerk;
 ALTER TABLE orders OWNER TO keeper;
 ALTER TABLE "Odd shop".rest OWNER TO clerk;
 GRANT SELECT, TRUNCATE ON orders TO clerk WITH GRANT OPTION;
@@ -44,7 +52,7 @@ GRANT USAGE ON SEQUENCE orders_id_seq TO clerk;
 GRANT SELECT ON "Odd shop"."a.b" TO PUBLIC;
 GRANT INSERT, DELETE ON spread TO clerk;
 """
-TABLES = {"orders": "orders", "Odd shop.a.b": '"Odd shop"."a.b"', "public.spread": "spread"}
+TABLES = {"orders": "orders", "Odd shop.a.b": '"Odd shop"."a.b"', "public.spread": "spread", "animals": "animals"}
 OURS = "(SELECT oid FROM pg_class WHERE oid >= 16384 AND relname NOT LIKE 'customers%')"
 DEFINITIONS = [
     "SELECT oid::regclass::text, relkind, relrowsecurity, pg_get_expr(relpartbound, oid) "
@@ -92,12 +100,14 @@ def check_tables(old, new, restore):
     for restored, source in zip(definitions(new), definitions(old)):
         assert restored == source, set(restored) ^ set(source)
     assert shop(new, "INSERT INTO orders DEFAULT VALUES RETURNING id > 3000, number > 3006, n") == [(True, True, 6)]
+    shop(new, "DROP TABLE ducks")
+    assert "public.ducks no longer inherits from public.fliers" in cairn(new, *one, "ducks")
 
     for name, table in TABLES.items():
         cairn(old, *one, name, "--as", "past")
         copy = '"Odd shop".past' if "Odd" in name else "past"
         assert rows(old, copy) == rows(old, table)
-        shop(old, f"DROP TABLE {copy}")
+        shop(old, f"DROP TABLE {copy} CASCADE")
     for node in old, new:
         assert sql(node, "SELECT datname FROM pg_database WHERE datname LIKE 'restoring%'") == []
 

@@ -97,6 +97,17 @@ def check_an_update(sql, before):
         assert fails(sql, f"SELECT * FROM cairn.past({arguments})") == code, arguments
 
 
+def check_a_parent(sql):
+    """It has the children that it had then, each once, wherever their columns are."""
+    run(sql, "CREATE TABLE parent (a int, b text); CREATE TABLE empty () INHERITS (parent);"
+             "CREATE TABLE turned (c int, b text, a int); ALTER TABLE turned INHERIT parent;"
+             "CREATE TABLE twice () INHERITS (empty, turned); INSERT INTO parent VALUES (1, 'p');"
+             "INSERT INTO turned VALUES (0, 't', 2); INSERT INTO twice VALUES (3, 'w')")
+    then = run(sql, "SELECT clock_timestamp()::text")[0][0]
+    run(sql, "DELETE FROM parent; DROP TABLE twice; CREATE TABLE newer () INHERITS (parent)")
+    assert run(sql, f"SELECT * FROM cairn.past(NULL::parent, '{then}') ORDER BY a") == [(1, "p"), (2, "t"), (3, "w")]
+
+
 def check_a_drop(sql, port, orders, definition):
     run(sql, "BEGIN; CALL cairn.undo('orders'); ROLLBACK")
     assert undo(port, "shop.orders").stdout == "shop.orders is back.\n"
@@ -252,6 +263,7 @@ def main():
         check_collections(sql, port, carts)
         check_a_database(sql, port, still_open)
         check_refusals(sql)
+        check_a_parent(sql)
         run(sql, "SELECT cairn.set_retention('0'), cairn.set_retention('0'), cairn.set_retention('1 second')")
         wait_until(lambda: fails(sql, f"SELECT * FROM cairn.past(NULL::log, '{before}')") == "72000", "history goes")
 

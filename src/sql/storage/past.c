@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/schema_log.h"
 #include "sql/storage/storage_internal.h"
@@ -147,7 +148,10 @@ bool past_copy_rows(struct sql_txn *txn, struct sql_txn *past, const struct rela
 struct kept_scan {
     int64_t id; /* 0: the place is free */
     struct sql_txn *past;
-    struct table_scan *scan;
+    struct oid_list family; /* the table as it was, and those that inherited from it then */
+    size_t next_member;
+    struct table_scan *scan; /* of one of them */
+    const int *positions;    /* of the table's columns in that one */
     const struct table_row *rows;
     size_t rows_left, column_count;
     int *sources; /* for each column of the present, its position then, or -1 */
@@ -194,6 +198,17 @@ static bool has_same_type(struct sql_txn *txn, struct sql_txn *past, const struc
            (type_now->kind == OBJECT_ENUM || type_now->version == type_then->version);
 }
 
+static bool open_next_member(struct kept_scan *kept, struct sql_error *err)
+{
+    struct sql_txn *past = kept->past;
+    const struct relation *member = schema_object(&past->names, kept->family.items[kept->next_member++]);
+    kept->positions = heir_positions(&past->arena, schema_object(&past->names, kept->family.items[0]), member);
+    ASSERT(kept->positions != NULL); /* both definitions are of one moment */
+    table_scan_close(kept->scan);
+    kept->scan = NULL;
+    return open_scan(past, member, &kept->scan, err);
+}
+
 static bool kept_scan_start(struct sql_txn *txn, struct kept_scan *kept, const struct relation *now,
                             struct sql_error *err)
 {
@@ -215,7 +230,8 @@ static bool kept_scan_start(struct sql_txn *txn, struct kept_scan *kept, const s
             return sql_hint(err, "Read the table as it was with cairn.as_of.");
         }
     }
-    return open_scan(past, then, &kept->scan, err);
+    kept->family = table_family(&past->names, &past->arena, then);
+    return open_next_member(kept, err);
 }
 
 bool past_scan_open(struct sql_txn *txn, const struct relation *table, hlc_t time, int64_t *out_id,
@@ -240,16 +256,18 @@ bool past_scan_next(struct sql_txn *txn, int64_t id, const struct value **out, s
         if (txn->storage->kept_scans->at[i].id == id) kept = &txn->storage->kept_scans->at[i];
     if (kept == NULL)
         return sql_fail(err, "54000", "a transaction can have at most %d scans of cairn.past open", KEPT_SCANS_MAX);
-    if (kept->rows_left == 0 &&
-        (!sql_txn_poll(txn, err) || !table_scan_next(kept->scan, &kept->rows, &kept->rows_left, err)))
-        return false;
+    while (kept->rows_left == 0) {
+        if (!sql_txn_poll(txn, err) || !table_scan_next(kept->scan, &kept->rows, &kept->rows_left, err)) return false;
+        if (kept->rows_left != 0 || kept->next_member == kept->family.count) break;
+        if (!open_next_member(kept, err)) return false;
+    }
     *out = kept->rows_left != 0 ? kept->values : NULL;
     if (*out == NULL) {
         kept_scan_close(kept);
         return true;
     }
     for (size_t i = 0; i < kept->column_count; i++)
-        kept->values[i] = kept->sources[i] >= 0 ? kept->rows->values[kept->sources[i]] : value_null();
+        kept->values[i] = kept->sources[i] >= 0 ? kept->rows->values[kept->positions[kept->sources[i]]] : value_null();
     kept->rows++;
     kept->rows_left--;
     return true;
