@@ -74,6 +74,33 @@ def databases():
     check("42501", "app", "CREATE DATABASE late", database="shop")
 
 
+def dump(user, *options):
+    text = subprocess.check_output(["pg_dump", "-h", "127.0.0.1", "-p", str(cluster.port), "-U", user, *options, "shop"],
+                                   text=True, env=os.environ | {"PGPASSWORD": PASSWORD})
+    return [line for line in text.splitlines() if not line.startswith("\\")]
+
+
+def dumps():
+    check(None, "root", "CREATE ROLE guest", "CREATE ROLE usher IN ROLE guest", "ALTER ROLE guest SET app.secret = 'x'",
+          f"CREATE USER keeper PASSWORD '{PASSWORD}'", "ALTER TABLE t OWNER TO app",
+          f"CREATE USER copier PASSWORD '{PASSWORD}' IN ROLE pg_read_all_data", "GRANT SELECT ON t TO guest, keeper",
+          "CREATE SCHEMA kept AUTHORIZATION keeper", "SET ROLE keeper", "CREATE TABLE kept.k (a serial)",
+          "CREATE FUNCTION kept.f() RETURNS int RETURN 1", "GRANT EXECUTE ON FUNCTION kept.f TO guest",
+          "GRANT USAGE ON SCHEMA kept TO guest", "GRANT SELECT, UPDATE (a) ON kept.k TO guest WITH GRANT OPTION",
+          "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO usher", "SET ROLE guest",
+          "GRANT SELECT ON kept.k TO usher", "RESET ROLE", "CREATE POLICY p ON t TO usher USING (true)",
+          database="shop")
+    whole = dump("root")
+    assert "GRANT SELECT ON TABLE public.t TO guest;" in whole, whole
+    for user in "app", "copier":
+        assert dump(user) == whole, set(dump(user)) ^ set(whole)
+    assert dump("keeper", "--schema=kept") == dump("root", "--schema=kept")
+    check([], "app", "SELECT 1 FROM pg_roles WHERE rolconfig IS NOT NULL UNION ALL SELECT 1 FROM pg_db_role_setting "
+                     "UNION ALL SELECT 1 FROM pg_auth_members", database="shop")
+    check([], "keeper", "SELECT 1 FROM pg_roles WHERE rolname = 'guest'", database="shop")
+    check(None, "root", "ALTER ROLE guest RESET ALL")
+
+
 def roles():
     check(None, "root", f"CREATE USER maker CREATEROLE PASSWORD '{PASSWORD}'",
           "GRANT CONNECT ON DATABASE postgres TO maker", "CREATE ROLE exempt BYPASSRLS",
@@ -137,5 +164,6 @@ def limits():
 with Cluster(sys.argv[1]) as cluster:
     check(None, "root", f"CREATE USER root SUPERUSER PASSWORD '{PASSWORD}'")
     databases()
+    dumps()
     roles()
     limits()

@@ -3,6 +3,8 @@
  *
  * An administrator, or a user with CREATEROLE, sees all of them.
  * Any other user sees itself and the roles that it belongs to, as it may not list users.
+ * But a dump must name every owner and grantee. So an administrator of the database, and a user who may read the whole cluster, see the
+ * other roles too, without their settings and memberships.
  * The connected user has OID_USER, also in a cluster without users, where it is no role of the policy. */
 #include "data/access/access.h"
 #include "data/access/role_options.h"
@@ -24,6 +26,7 @@ struct shown_role {
     const char *name;
     bool is_administrator, can_log_in, bypasses_row_security, inherits_nothing;
     struct password_expiry expiry;
+    bool is_stranger; /* it is shown only for dumps */
 };
 
 struct shown_roles {
@@ -51,6 +54,22 @@ static void show(struct arena *arena, const struct policy *policy, const struct 
                                                        role->expiry};
 }
 
+static bool holds_on_database(struct sql_txn *txn, unsigned privileges)
+{
+    struct sql_error ignored;
+    return privileges_check_database(txn, privileges, &ignored);
+}
+
+static void show_strangers(struct arena *arena, const struct policy *policy, struct shown_roles *roles)
+{
+    const struct shown_roles own = *roles;
+    for (size_t i = 0; i < policy->role_count; i++) {
+        if (role_with_id(own, policy->roles[i].id) != NULL) continue;
+        show(arena, policy, &policy->roles[i], roles);
+        roles->items[roles->count - 1].is_stranger = true;
+    }
+}
+
 /* Does not yield, as the policy may change then. */
 static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
 {
@@ -64,8 +83,11 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
     const struct role *own = policy_role_named(policy, bytes_str(sql_txn_user(txn)));
     sees_all = sees_all || role_has_option(policy, data_principal(txn->data).role_id, ROLE_OPTION_CREATEROLE) ||
                role_has_option(policy, txn->identity.login.role_id, ROLE_OPTION_CREATEROLE);
+    bool sees_strangers = !sees_all &&
+                          (holds_on_database(txn, MAY_ADMINISTER) || privileges_check_cluster(txn, MAY_READ, &ignored));
     struct shown_roles roles = {
-        ARENA_ARRAY(arena, struct shown_role, (sees_all ? policy->role_count : ROLE_REACH_MAX) + 2), 2};
+        ARENA_ARRAY(arena, struct shown_role, (sees_all || sees_strangers ? policy->role_count : ROLE_REACH_MAX) + 2),
+        2};
     roles.items[0] = (struct shown_role){OID_DATABASE_OWNER, 0, "pg_database_owner"};
     roles.items[1] = (struct shown_role){OID_USER,
                                          own != NULL ? own->id : 0,
@@ -85,6 +107,7 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
             if (group != NULL && role_with_id(roles, group->id) == NULL) show(arena, policy, group, &roles);
         }
     }
+    if (sees_strangers) show_strangers(arena, policy, &roles);
     return roles;
 }
 
@@ -198,6 +221,12 @@ static bool is_shown(struct system_scan *scan, const struct stored_grant *grant)
            (*grant->role_name == 0 || role_oid(&scan->context, grant->role_name) != 0);
 }
 
+static bool is_of_stranger(struct system_scan *scan, const struct stored_grant *grant)
+{
+    const struct shown_role *role = role_with_id(shown_roles(scan->txn, scan->context.arena), grant->role_id);
+    return role != NULL && role->is_stranger;
+}
+
 /* Entries that belong to one row of pg_default_acl or pg_db_role_setting. */
 static bool share_row(const struct default_entry *a, const struct default_entry *b)
 {
@@ -236,6 +265,7 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
         bool routine = object_kind == OBJECT_ROUTINE;
         size_t count = 0;
         if (done[i] || !is_shown(scan, &first->grant) || default_is_connection_limit(first)) continue;
+        if (kind == DEFAULT_SETTINGS && is_of_stranger(scan, &first->grant)) continue;
         bool is_public = routine && first->scope == 0;
         unsigned own = privileges_all_on(object_kind);
         for (size_t k = i; k < list.count; k++) {
@@ -328,6 +358,8 @@ static void row_grants(struct system_scan *scan, const char *column, const struc
     if (all == 0 || !changed) return;
     const char *owner = role_name(&scan->context, relation_owner_oid(scan, object));
     if (owner == NULL) owner = "pg_database_owner"; /* as for every owner that the user does not see */
+    /* Whoever can dump the object gets all its grants. They name roles by text, so pg_roles need not list those. */
+    bool sees_all = holds_on_database(scan->txn, MAY_READ) || (privileges_held(scan->txn, object) & MAY_OWN) != 0;
     struct acl acl = {0};
     if (object->routine != NULL && !restricted) acl_add(arena, &acl, "", MAY_EXECUTE, owner);
     if (number == 0) acl_add(arena, &acl, owner, of_owner != NULL ? of_owner->privileges : all, owner);
@@ -337,8 +369,11 @@ static void row_grants(struct system_scan *scan, const char *column, const struc
         acl_add(arena, &acl, of_policy->role, of_policy->privileges, owner);
     for (size_t i = 0; i < object->grant_count && sql_keep_going(&scan->context); i++) {
         const struct stored_grant *grant = &object->grants[i];
-        if (grant == of_owner || grant->column != number || !is_shown(scan, grant)) continue;
-        bool sees_grantor = grant->grantor != NULL && role_oid(&scan->context, grant->grantor) != 0;
+        if (grant == of_owner || grant->column != number || !privileges_role_exists(scan->txn, grant)) continue;
+        if (!sees_all && !is_shown(scan, grant)) continue;
+        bool sees_grantor = grant->grantor != NULL &&
+                            ((sees_all && privileges_role_id(scan->txn, grant->grantor) != 0) ||
+                             role_oid(&scan->context, grant->grantor) != 0);
         acl_add(arena, &acl, grant->role_name, grant->privileges, sees_grantor ? grant->grantor : owner);
     }
     struct value *items = ARENA_ARRAY(arena, struct value, acl.count);
@@ -422,7 +457,7 @@ bool pg_roles_rows(struct system_scan *scan)
         row_text(scan, "rolpassword", "********");
         if (role->expiry.is_set) row_int(scan, "rolvaliduntil", role->expiry.timestamp);
         row_int(scan, "rolbypassrls", role->is_administrator || role->bypasses_row_security);
-        row_role_settings(scan, "rolconfig", settings, role->name);
+        if (!role->is_stranger) row_role_settings(scan, "rolconfig", settings, role->name);
         row_int(scan, "oid", role->oid);
         row_end(scan);
     }
@@ -445,7 +480,7 @@ bool pg_user_rows(struct system_scan *scan)
         row_int(scan, "usebypassrls", role->is_administrator || role->bypasses_row_security);
         row_text(scan, "passwd", "********");
         if (role->expiry.is_set) row_int(scan, "valuntil", role->expiry.timestamp);
-        row_role_settings(scan, "useconfig", settings, role->name);
+        if (!role->is_stranger) row_role_settings(scan, "useconfig", settings, role->name);
         row_end(scan);
     }
     return !scan->failed;
@@ -457,7 +492,7 @@ bool pg_auth_members_rows(struct system_scan *scan)
     uint64_t own_id = roles.items[1].id;
     for (const struct shown_role *role = roles.items; role < roles.items + roles.count; role++) {
         /* Adding a row may yield, so the grants are looked up anew for each. */
-        for (size_t g = 0, count;; g++) {
+        for (size_t g = 0, count; !role->is_stranger; g++) {
             const struct grant *grants = policy_grants_of(grants_policy(scan->txn), role->id, &count);
             if (g >= count) break;
             uint64_t group = grants[g].object_id;
