@@ -5,6 +5,7 @@
 #include "data/txn/counter.h"
 
 #include "data/data_internal.h"
+#include "data/txn/writers.h"
 #include "model/txn/txn_counter.h"
 
 struct drawn {
@@ -35,6 +36,8 @@ static enum status ask_once(struct data_session *s, uint32_t table_id, const str
         data_see(s, c.answer.number);
     } else if (c.status == ST_OK && c.answer.verdict == VERDICT_BLOCKED) {
         st = ST_BUSY;
+    } else if (c.status == ST_OK && c.answer.verdict == VERDICT_CONFLICT) {
+        st = error_set(err, ST_STALE, "the counter is being replaced");
     } else if (c.status != ST_OK || c.answer.verdict != VERDICT_REFUSED) {
         st = call_error(&c, err);
     }
@@ -51,14 +54,20 @@ static enum status ask(struct data_session *s, uint32_t table, struct txn_draw d
     return st;
 }
 
+static enum status add(struct data_session *s, uint32_t table, struct txn_draw draw, int64_t *out_sum,
+                       struct error *err)
+{
+    struct drawn drawn;
+    enum status st = ask(s, table, draw, &drawn, err);
+    if (st != ST_OK) return st;
+    *out_sum = drawn.sum;
+    return drawn.is_kept ? ST_OK : data_sequence(s, table, draw.key, draw.amount, out_sum, err);
+}
+
 enum status data_counter_draw(struct data_session *s, uint32_t table, struct bytes key, int64_t delta, int64_t step,
                               int64_t *out_sum, struct error *err)
 {
-    struct drawn drawn;
-    enum status st = ask(s, table, (struct txn_draw){key, DRAW_ADD, delta, step}, &drawn, err);
-    if (st != ST_OK) return st;
-    *out_sum = drawn.sum;
-    return drawn.is_kept ? ST_OK : data_sequence(s, table, key, delta, out_sum, err);
+    return add(s, table, (struct txn_draw){key, DRAW_ADD, delta, step}, out_sum, err);
 }
 
 static enum status read_key(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,
@@ -103,4 +112,38 @@ void data_counter_settle(struct data_session *s, uint32_t table, struct bytes ke
     struct error ignored;
     struct drawn drawn;
     ask_once(s, table, &(struct txn_draw){key, DRAW_SETTLE}, &drawn, &ignored);
+}
+
+/* ---- pauses ---- */
+
+enum status data_counter_draw_unless_paused(struct data_session *s, uint32_t table, struct bytes key, int64_t delta,
+                                            int64_t step, int64_t *out_sum, struct error *err)
+{
+    return add(s, table, (struct txn_draw){key, DRAW_ADD, delta, step, DRAW_UNLESS_PAUSED}, out_sum, err);
+}
+
+static enum status lock_pause_key(struct data_session *s, uint32_t table, struct bytes counter, enum data_lock lock,
+                                  unsigned flags, struct data_value *out, struct error *err)
+{
+    struct buf space = {0};
+    txn_pause_key_put(counter, &space);
+    struct bytes key = buf_view(&space);
+    enum status st = data_get(s, table, &key, 1, lock, flags | DATA_LATEST, out, err);
+    buf_deinit(&space);
+    return st;
+}
+
+enum status data_counter_pause(struct data_session *s, uint32_t table, struct bytes key, struct error *err)
+{
+    struct data_value unused;
+    return lock_pause_key(s, table, key, DATA_EXCLUSIVE, DATA_LOCK_UNCONFIRMED, &unused, err);
+}
+
+enum status data_counter_await(struct data_session *s, uint32_t table, struct bytes key, bool *out_waited,
+                               struct error *err)
+{
+    struct data_value found;
+    enum status st = lock_pause_key(s, table, key, DATA_KEY_SHARE, DATA_LOCK_NOT_KEPT | DATA_SKIP_LOCKED, &found, err);
+    *out_waited = st == ST_OK && found.skipped;
+    return *out_waited ? lock_pause_key(s, table, key, DATA_KEY_SHARE, DATA_LOCK_NOT_KEPT, &found, err) : st;
 }

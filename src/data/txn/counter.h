@@ -21,4 +21,14 @@ void data_counter_give_back(struct data_session *s, uint32_t table, struct bytes
 /* Has the key get the exact sum, for a caller that will copy it. That may fail while others draw, and the copy then has a gap. */
 void data_counter_settle(struct data_session *s, uint32_t table, struct bytes key);
 
+/* ---- pauses: for a transaction that replaces the counter. A failover may end one early ---- */
+
+/* As data_counter_draw, but ST_STALE while the counter is paused. */
+enum status data_counter_draw_unless_paused(struct data_session *s, uint32_t table, struct bytes key, int64_t delta,
+                                            int64_t step, int64_t *out_sum, struct error *err);
+/* These two run in the session's open transaction, so a deadlock through them is detected. A pause lasts as long as a lock does. */
+enum status data_counter_pause(struct data_session *s, uint32_t table, struct bytes key, struct error *err);
+enum status data_counter_await(struct data_session *s, uint32_t table, struct bytes key, bool *out_waited,
+                               struct error *err);
+
 #endif

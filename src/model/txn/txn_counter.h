@@ -6,6 +6,9 @@
  * Body:       after the header: key lp, action u8, amount u64, step u64, state u64.
  * Answer:     VERDICT_OK: the number is when it was read; the rest is the sum u64 and the state u64 afterwards.
  *             VERDICT_REFUSED: the leader can't keep this counter now. Add to the key instead, which also names any error.
+ *             VERDICT_CONFLICT: the counter is paused, and nothing was drawn.
+ * Pauses:     a transaction pauses a counter by locking its pause key. That stops only a DRAW_ADD whose state is DRAW_UNLESS_PAUSED.
+ *             Nodes of 0.4.0 neither send nor heed that state.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_TXN_COUNTER_H
 #define CAIRN_MODEL_TXN_COUNTER_H
@@ -19,6 +22,15 @@ enum draw_action {
     DRAW_SETTLE,    /* answers once the key has the exact sum; while others draw, that need not happen */
     DRAW_ACTIONS
 };
+
+enum { DRAW_UNLESS_PAUSED = 1 };
+
+/* No key lies between the two, so they are in one partition. It is only locked, and never written. */
+static inline void txn_pause_key_put(struct bytes counter, struct buf *out)
+{
+    buf_put_bytes(out, counter);
+    buf_put_u8(out, 0);
+}
 
 struct txn_draw {
     struct bytes key;

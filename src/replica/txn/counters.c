@@ -203,7 +203,18 @@ static struct counter *counter_for(struct counters *cs, struct bytes key, struct
     return c;
 }
 
-enum status counters_answer(struct counters *cs, const struct op *op, struct buf *result, size_t result_at)
+static bool meets_pause(const struct lock_table *locks, const struct txn_draw *draw)
+{
+    if (draw->action != DRAW_ADD || draw->state != DRAW_UNLESS_PAUSED) return false;
+    struct buf key = {0};
+    txn_pause_key_put(draw->key, &key);
+    bool is_paused = lock_key_is_claimed(locks, buf_view(&key));
+    buf_deinit(&key);
+    return is_paused;
+}
+
+enum status counters_answer(struct counters *cs, const struct lock_table *locks, const struct op *op,
+                            struct buf *result, size_t result_at)
 {
     struct reader body = reader_of(op->body);
     struct txn_header header;
@@ -217,7 +228,10 @@ enum status counters_answer(struct counters *cs, const struct op *op, struct buf
     struct counter *c = counter_for(cs, draw.key, value);
     /* Only the answer to its write tells whether a new version is its own. */
     bool is_in_doubt = c != NULL && c->is_writing && c->version != (value.found ? value.version : 0);
-    enum txn_verdict verdict = c == NULL ? VERDICT_REFUSED : is_in_doubt ? VERDICT_BLOCKED : act(c, &draw);
+    enum txn_verdict verdict = meets_pause(locks, &draw) ? VERDICT_CONFLICT
+                               : c == NULL               ? VERDICT_REFUSED
+                               : is_in_doubt             ? VERDICT_BLOCKED
+                                                         : act(c, &draw);
     result->n = result_at;
     if (verdict == VERDICT_BLOCKED) return ST_LOCKED;
     uint8_t rest[16];

@@ -10,6 +10,7 @@
 
 #include "base/bytes_map.h"
 #include "replica/replica.h"
+#include "replica/txn/lock_table.h"
 
 struct counters {
     struct replica *replica;
@@ -24,7 +25,8 @@ void counters_deinit(struct counters *cs);
 
 /* Replaces the result of a TXN_OP_DRAW that has just run on the leader's applied rows, which begins at result_at. ST_LOCKED: it has
  * to wait for an entry, and must then be run again. */
-enum status counters_answer(struct counters *cs, const struct op *op, struct buf *result, size_t result_at);
+enum status counters_answer(struct counters *cs, const struct lock_table *locks, const struct op *op,
+                            struct buf *result, size_t result_at);
 void counters_tick(struct counters *cs, uint64_t now_ns);
 /* Has every key get its exact sum. False: writes are under way, so ask again soon. Draws wait until counters_resume, or for pause_ns. */
 bool counters_settle(struct counters *cs, uint64_t pause_ns);

@@ -394,6 +394,8 @@ static void release(struct lock_table *t, struct lock_owner *owner, bool tempora
     wake_ranges(t);
 }
 
+bool lock_key_is_claimed(const struct lock_table *t, struct bytes key) { return bytes_map_get(&t->keys, key) != NULL; }
+
 void lock_release_temporary(struct lock_table *t, struct lock_owner *owner) { release(t, owner, true); }
 
 /* It visits only the claims of those savepoints, so a loop of exception blocks costs what it locks. */

@@ -54,7 +54,8 @@ struct lock_request {
 };
 
 void lock_table_init(struct lock_table *t, uint64_t seed);
-void lock_table_deinit(struct lock_table *t); /* every owner must have left */
+void lock_table_deinit(struct lock_table *t);                           /* every owner must have left */
+bool lock_key_is_claimed(const struct lock_table *t, struct bytes key); /* held or waited for; ranges do not count */
 
 void lock_owner_join(struct lock_table *t, struct lock_owner *owner, uint64_t id);
 void lock_owner_leave(struct lock_table *t, struct lock_owner *owner); /* releases all that it holds */

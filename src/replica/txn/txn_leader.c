@@ -922,7 +922,8 @@ enum status txn_leader_finish_read(struct replica *r, const struct op *op, struc
 {
     if (op->opcode == TXN_OP_WRITTEN) recent_writes_answer(r, op, result, result_at);
     if (op->opcode != TXN_OP_DRAW || !replica_leads(r)) return ST_OK;
-    return counters_answer(&leader_needed(r)->counters, op, result, result_at);
+    struct txn_leader *l = leader_needed(r);
+    return counters_answer(&l->counters, &l->locks, op, result, result_at);
 }
 
 bool txn_leader_settle_counters(struct replica *r)

@@ -210,6 +210,8 @@ struct sequence_position {
 };
 bool sequence_position(struct sql_txn *txn, const struct relation *sequence, struct sequence_position *out,
                        struct sql_error *err);
+/* For a sequence that gets a new counter: nextval and setval in other sessions wait until the transaction ends. */
+bool sequence_pause(struct sql_txn *txn, const struct relation *sequence, struct sql_error *err);
 /* For a sequence that is about to be dropped: undo will read its counter's key as of now. */
 void sequence_settle(struct sql_txn *txn, const struct relation *sequence);
 /* What sequence_next last gave this session: for one sequence, or for any if it is NULL. */

@@ -7,7 +7,8 @@
  *
  * ALTER SEQUENCE keeps the counter, so sessions with the old and the new
  * definition never take the same value. It makes a new one only for RESTART, a change of direction, or a sequence that
- * has passed its end. */
+ * has passed its end. After RESTART both counters could give the same value, so the old one is paused until that transaction
+ * ends. */
 #include <inttypes.h>
 
 #include "data/txn/counter.h"
@@ -123,8 +124,9 @@ static enum status send_delta(const struct counter_call *call, int64_t delta, in
 {
     struct catalog_key key;
     if (call->source.table != 0) return sequence_block_take(call->session, &call->source, delta, out_sum, err);
-    return data_counter_draw(call->session, call->database->table, catalog_key(&key, PREFIX_SEQUENCE, call->storage_id),
-                             delta, call->source.increment, out_sum, err);
+    return data_counter_draw_unless_paused(call->session, call->database->table,
+                                           catalog_key(&key, PREFIX_SEQUENCE, call->storage_id), delta,
+                                           call->source.increment, out_sum, err);
 }
 
 /* The deltas of one write have one sign, so each call's sum lies between the counter's old and new values. */
@@ -180,6 +182,36 @@ static enum status add(struct sql_txn *txn, const struct sequence_block *source,
     return st;
 }
 
+/* ---- waiting for a new counter ---- */
+
+bool sequence_pause(struct sql_txn *txn, const struct relation *sequence, struct sql_error *err)
+{
+    struct catalog_key key;
+    struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id);
+    return sequence->temporary ||
+           sql_txn_ok(txn, data_counter_pause(txn->data, txn->database->table, counter, &txn->data_error), err);
+}
+
+static bool await_pause(struct sql_txn *txn, const struct relation *sequence, bool *out_waited, struct sql_error *err)
+{
+    struct catalog_key key;
+    struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id);
+    return sql_txn_ok(txn, data_counter_await(txn->data, txn->database->table, counter, out_waited, &txn->data_error),
+                      err);
+}
+
+/* After a pause. Its transaction may have changed more than the sequence, so a statement that can start again does. */
+static bool find_again(struct sql_txn *txn, const struct relation **sequence, struct sql_error *err)
+{
+    uint32_t oid = (*sequence)->oid, storage_id = (*sequence)->storage_id;
+    if (!catalog_refresh(txn, err)) return false;
+    const struct relation *now = schema_object(&txn->names, oid);
+    if (now == NULL || (now->storage_id != storage_id && !txn->run->irrevocable && txn->run->depth == 0))
+        return sql_txn_stale(txn, err);
+    *sequence = now;
+    return true;
+}
+
 /* ---- values ---- */
 
 static enum status put(struct sql_txn *txn, struct bytes key, int64_t sum)
@@ -188,22 +220,45 @@ static enum status put(struct sql_txn *txn, struct bytes key, int64_t sum)
     return data_put(txn->side, txn->database->table, key, bytes_of(text, i64_to_text(sum, text)), &txn->data_error);
 }
 
+/* Gives the session its next block. ST_STALE: the counter is paused. A call that has had its turn behind one pause heeds no other,
+ * which may be its own transaction's, left by an undone attempt. */
+static enum status take_block(struct sql_txn *txn, const struct relation *sequence, struct sequence_use *use,
+                              bool had_turn)
+{
+    struct catalog_key key;
+    int64_t count = use->keeps_block ? sequence->sequence.cache : MIN(MAX(use->taken * 4 - 4, 1), BLOCK_VALUES_MAX);
+    int64_t delta, sum = 0;
+    if (__builtin_mul_overflow(count, use->increment, &delta)) delta = use->increment;
+    enum status st = had_turn && use->source.table == 0
+                         ? data_counter_draw(txn->side, txn->database->table,
+                                             catalog_key(&key, PREFIX_SEQUENCE, use->storage_id), delta, use->increment,
+                                             &sum, &txn->data_error)
+                         : add(txn, &use->source, delta, &sum);
+    if (st == ST_OK) {
+        use->end_sum = sum;
+        use->next_sum = sum - delta;
+    }
+    use->first_sum = use->next_sum;
+    return st;
+}
+
 bool sequence_next(struct sql_txn *txn, const struct relation *sequence, int64_t *out, struct sql_error *err)
 {
     struct sequence_block source;
-    if (!sequence_block_find(txn, sequence, &source, err)) return false;
-    struct sequence_use *use = use_of(txn, sequence);
-    if (use->next_sum == use->end_sum) {
+    struct sequence_use *use;
+    enum status st = ST_OK;
+    for (bool had_turn = false, waited;; had_turn = true) {
+        if (!sequence_block_find(txn, sequence, &source, err)) return false;
+        use = use_of(txn, sequence);
+        if (use->next_sum != use->end_sum) break;
         use->source = source;
-        int64_t count = use->keeps_block ? sequence->sequence.cache : MIN(MAX(use->taken * 4 - 4, 1), BLOCK_VALUES_MAX),
-                delta;
-        if (__builtin_mul_overflow(count, use->increment, &delta)) delta = use->increment;
-        enum status st = add(txn, &source, delta, &use->end_sum);
-        if (st != ST_OK) use->first_sum = use->end_sum = use->next_sum;
-        if (st == ST_INVALID) return exhausted(sequence, err);
-        if (!sql_txn_ok(txn, st, err)) return false;
-        use->first_sum = use->next_sum = use->end_sum - delta;
+        st = take_block(txn, sequence, use, had_turn);
+        if (st != ST_STALE || had_turn) break;
+        if (!await_pause(txn, sequence, &waited, err) || !find_again(txn, &sequence, err)) return false;
     }
+    if (st == ST_INVALID) return exhausted(sequence, err);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    if (source.table == 0) catalog_guard(txn, sequence);
     if (use->taken == 0) use->first_sum = use->next_sum;
     if (!value_at(&sequence->sequence, use->next_sum, out)) return exhausted(sequence, err);
     use->next_sum += use->increment;
@@ -217,6 +272,10 @@ bool sequence_next(struct sql_txn *txn, const struct relation *sequence, int64_t
 bool sequence_set(struct sql_txn *txn, const struct relation *sequence, int64_t value, bool called,
                   struct sql_error *err)
 {
+    bool waited = false;
+    if (!sequence->temporary && sequence->version != DATA_OWN_VERSION && !await_pause(txn, sequence, &waited, err))
+        return false;
+    if (waited && !find_again(txn, &sequence, err)) return false;
     const struct sequence *definition = &sequence->sequence;
     wide_int sum = (wide_int)value - definition->origin + (called ? definition->increment : 0);
     if (value < definition->min || value > definition->max || sum != (int64_t)sum)

@@ -45,9 +45,7 @@ bool sequence_block_find(struct sql_txn *txn, const struct relation *sequence, s
     const struct relation *owner = owner_of(txn, sequence),
                           *holder = owner != NULL ? regional_nearest(txn, owner) : NULL;
     if (!describe(txn, sequence, holder, out, err)) return false;
-    if (out->table != 0) return placement_guard(txn, holder, err);
-    catalog_guard(txn, sequence);
-    return true;
+    return out->table == 0 || placement_guard(txn, holder, err);
 }
 
 static enum status read_sums(struct data_session *data, const struct sequence_block *block, enum data_lock lock,

@@ -17,7 +17,7 @@ struct sequence_block {
     int64_t size; /* the sum of the increments of a new block */
 };
 
-/* Finds the block that this node uses, and guards the table that has it; or else the sequence. */
+/* Finds the block that this node uses, and guards the table that has it. */
 bool sequence_block_find(struct sql_txn *txn, const struct relation *sequence, struct sequence_block *out,
                          struct sql_error *err);
 /* As data_sequence on the counter. */

@@ -217,7 +217,7 @@ bool alter_sequence(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *options
     const struct relation *old = ddl_object(ddl, oid);
     struct sequence *sequence = &object->sequence;
     if (!apply_numbers(ddl, sequence, &sorted, false) || !apply_owner(ddl, object, sorted.owned_by)) return false;
-    if (sorted.restart != NULL) return store_with_new_counter(ddl, object);
+    if (sorted.restart != NULL) return sequence_pause(ddl->txn, old, ddl->err) && store_with_new_counter(ddl, object);
     bool counts_alike = sequence->increment == old->sequence.increment && sequence->min == old->sequence.min &&
                         sequence->max == old->sequence.max && sequence->cycle == old->sequence.cycle;
     return counts_alike ? ddl_store(ddl, object) : continue_sequence(ddl, old, object);
@@ -226,7 +226,7 @@ bool alter_sequence(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *options
 bool restart_sequence(struct ddl *ddl, uint32_t oid)
 {
     struct relation *object = ddl_edit(ddl, oid);
-    if (object == NULL) return false;
+    if (object == NULL || !sequence_pause(ddl->txn, object, ddl->err)) return false;
     sequence_settle(ddl->txn, object); /* undo goes on from the stored number */
     object->sequence.origin = object->sequence.start;
     return store_with_new_counter(ddl, object);
