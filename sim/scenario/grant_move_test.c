@@ -4,9 +4,8 @@
 #include "base/tier_test_util.h"
 #include "data/access/draft.h"
 #include "data/access/implied_connect.h"
-#include "sim/scenario/task_test_util.h"
+#include "sim/scenario/sql_task_test_util.h"
 #include "sql/catalog/database_registry.h"
-#include "sql/session/session.h"
 
 enum { SEEDS = 20, HUNT_SEEDS = 10, ROUNDS = 3, TABLES = 6 };
 
@@ -15,44 +14,6 @@ enum fate { REVOKED, ROLLED_BACK, LEFT_ALONE, FATE_COUNT };
 
 static bool is_revoked[TABLES]; /* its REVOKE was acknowledged */
 static unsigned audits;
-
-struct client {
-    struct sql_session *session;
-    char answer[40];
-};
-
-static void ignore_description(void *ctx, const struct sql_result_shape *shape) {}
-static void ignore_tag(void *ctx, const char *tag) {}
-static void ignore_notice(void *ctx, const char *severity, const struct sql_error *notice) {}
-
-static bool keep_text(void *ctx, const struct sql_result_shape *shape, const struct value *row, struct sql_error *err)
-{
-    struct client *client = ctx;
-    struct bytes text = value_view(row[0]);
-    snprintf(client->answer, sizeof client->answer, "%.*s", (int)text.n, text.p);
-    return true;
-}
-
-/* In a session of its own, on the task's node. */
-static __attribute__((format(printf, 3, 4))) enum status run_sql(struct data_session *s, struct client *client,
-                                                                 const char *format, ...)
-{
-    static const struct sql_frontend frontend = {
-        .describe = ignore_description, .row = keep_text, .complete = ignore_tag, .notice = ignore_notice};
-    const struct sim_server *server = now.rig.c->servers;
-    while (server->node == NULL || server->node->shards[0].data != data_of(s)) server++;
-    char text[300];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    struct sql_error err;
-    client->session = sql_session_new(server->node->shards[0].sql, &frontend, client);
-    bool ok = sql_session_start(client->session, "cairn", "cairn", &err) &&
-              sql_session_query(client->session, bytes_str(text), &err);
-    sql_session_free(client->session);
-    return ok ? ST_OK : ST_UNAVAILABLE;
-}
 
 /* Puts the grants into the policy, as the restore of an older backup does. */
 static enum status plant(struct data_session *s, uint32_t unused, struct error *err)

@@ -22,11 +22,18 @@ void data_set_principal(struct data_session *s, struct principal principal)
 
 enum status data_authorize(struct data_session *s, struct access_object object, unsigned privileges, struct error *err)
 {
-    /* A transaction that takes its own CONNECT away must still be able to end. */
-    const struct access *access = privileges == MAY_CONNECT ? data_access(s->data) : session_access(s);
+    /* A transaction that takes its own CONNECT away must still be able to end. An owner may be a role that it has just created. */
+    bool is_of_login = privileges == MAY_CONNECT && !s->principal.is_lent;
+    const struct access *access = is_of_login ? data_access(s->data) : session_access(s);
     enum status st = access_check(access, s->principal, object, privileges, err);
     if (st == ST_OK) s->authorized = true;
     return st;
+}
+
+void session_share_authorization(const struct data_session *s, struct data_session *helper)
+{
+    ASSERT(helper->data == s->data);
+    helper->authorized = s->authorized;
 }
 
 enum status data_authorize_any(struct data_session *s, struct access_object object, unsigned privileges,

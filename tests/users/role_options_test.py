@@ -4,6 +4,8 @@
 import os
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import psycopg2
@@ -75,8 +77,8 @@ def databases():
 
 
 def dump(user, *options):
-    text = subprocess.check_output(["pg_dump", "-h", "127.0.0.1", "-p", str(cluster.port), "-U", user, *options, "shop"],
-                                   text=True, env=os.environ | {"PGPASSWORD": PASSWORD})
+    command = ["pg_dump", "-h", "127.0.0.1", "-p", str(cluster.port), "-U", user, *options, "shop"]
+    text = subprocess.check_output(command, text=True, env=os.environ | {"PGPASSWORD": PASSWORD})
     return [line for line in text.splitlines() if not line.startswith("\\")]
 
 
@@ -124,6 +126,58 @@ def connect(user):
         return str(error)
 
 
+def begin(user, statements):
+    connection = connect(user)
+    connection.cursor().execute(statements)
+    return connection
+
+
+def rollbacks():
+    everything = "SELECT r.*, (SELECT count(*) FROM pg_auth_members) FROM pg_roles r ORDER BY oid"
+    check(None, "root", f"CREATE USER u PASSWORD '{PASSWORD}'", "GRANT CONNECT ON DATABASE postgres TO u")
+    before = run("root", everything)
+    options = ("SUPERUSER", "NOLOGIN", "PASSWORD 'x'", "VALID UNTIL '2001-01-01'", "BYPASSRLS", "NOINHERIT", "CREATEDB",
+               "CREATEROLE", "CONNECTION LIMIT 0")
+    for change in [*(f"ALTER ROLE u {option}" for option in options), "DROP ROLE u", "CREATE ROLE v ROLE u"]:
+        session = begin("root", change)
+        check([(1,)], "u", "SELECT 1")
+        check(before, "root", everything)
+        session.rollback()
+        session.close()
+        check("22012", "root", f"{change}; SELECT 1 / 0")
+        check(before, "root", f"BEGIN; SAVEPOINT s; {change}; ROLLBACK TO s; COMMIT",
+              f"DO $$ BEGIN {change}; RAISE 'x'; EXCEPTION WHEN raise_exception THEN END $$", everything)
+
+
+def commits():
+    # A new role is of use at once, and keeps what it was given although another is created before it commits.
+    session = begin("root", f"""CREATE USER v PASSWORD '{PASSWORD}' VALID UNTIL '2999-01-01';
+        GRANT CONNECT ON DATABASE postgres TO v; CREATE SCHEMA v AUTHORIZATION v; SET LOCAL ROLE v;
+        CREATE FUNCTION v.f() RETURNS text SECURITY DEFINER RETURN current_user::text;
+        CREATE TABLE v.t (a serial, b text);
+        RESET ROLE; INSERT INTO v.t (b) VALUES (v.f()); CREATE INDEX ON v.t (lower(b));
+        CREATE ROLE brief; DROP ROLE IF EXISTS brief; DROP ROLE u; CREATE ROLE u IN ROLE v""")
+    check(None, "root", "CREATE ROLE between_them")
+    check("55P03", "root", "SET lock_timeout = 50", "CREATE ROLE v")
+    with ThreadPoolExecutor() as pool:
+        second = pool.submit(run, "root", "DO $$ BEGIN CREATE ROLE v; EXCEPTION WHEN duplicate_object THEN END $$")
+        wait_until(lambda: run("root", "SELECT 1 FROM pg_locks WHERE NOT granted"), "the second creator waits")
+        session.commit()
+        assert second.result() is None
+    session.close()
+    wait_until(lambda: not isinstance(connect("v"), str), "every shard knows the user")
+    check([(1, "v")], "v", "TABLE v.t")
+    check([("u", False, True)], "root",
+          "SELECT rolname, rolcanlogin, pg_has_role(oid, 'v', 'member') FROM pg_roles WHERE rolname IN ('u', 'brief')")
+
+    session = begin("maker", "ALTER ROLE v PASSWORD 'known to maker'")
+    check(None, "root", "ALTER ROLE v SUPERUSER")
+    with suppress(psycopg2.errors.InsufficientPrivilege):
+        session.commit()
+    session.close()
+    check([(1,)], "v", "SELECT 1")
+
+
 def admitted(user):
     """A session that has just ended may still be counted."""
     return wait_until(lambda: not isinstance(connection := connect(user), str) and connection, f"{user} is let in")
@@ -166,4 +220,6 @@ with Cluster(sys.argv[1]) as cluster:
     databases()
     dumps()
     roles()
+    rollbacks()
+    commits()
     limits()

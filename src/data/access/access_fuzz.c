@@ -1,8 +1,18 @@
-/* access_fuzz.c - stored policies, verifiers and SCRAM messages from arbitrary bytes.
+/* access_fuzz.c - stored policies and drafts, verifiers and SCRAM messages from arbitrary bytes.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "data/access/policy.h"
+#include "data/access/stored_draft.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_draft(struct bytes input)
+{
+    struct stored_draft draft;
+    struct policy policy = {0};
+    struct error ignored;
+    if (stored_draft_decode(input, &draft)) (void)!drafted_apply(&draft.items, &policy, &ignored);
+    buf_deinit(&draft.items);
+    policy_deinit(&policy);
+}
 
 static void try_policy(struct bytes input)
 {
@@ -28,6 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct scram bound = {SCRAM_SHA512, SCRAM_BINDING_CHOSEN, BYTES_LIT("hash")};
     struct buf out = {0};
     try_policy(input);
+    try_draft(input);
     (void)scram_verifier_parse(input, &parsed);
     (void)scram_server_first(&first, &verifier, random, input, &out);
     (void)scram_server_first(&final, &verifier, random, BYTES_LIT("n,,n=,r=x"), &out);

@@ -47,8 +47,9 @@ enum status access_authorize(const struct access *access, struct principal princ
                              const struct policy_change *changes, size_t count, struct error *err);
 void access_copy_policy(const struct access *access, struct policy *out);
 enum status access_encode_policy(const struct policy *policy, struct buf *out, struct error *err); /* ST_TOO_LARGE */
-enum status access_write(struct access *access, struct principal principal, const struct policy_change *changes,
-                         size_t count, struct error *err); /* blocks */
+/* Blocks. Replaces the project's policy by what `edit` makes of a copy. That is called again if another change came first. */
+enum status access_edit(struct access *access, enum status (*edit)(struct policy *policy, void *ctx, struct error *err),
+                        void *ctx, struct error *err);
 /* `by` is NULL if the user is not known. */
 void access_log_changes(const char *by, enum status outcome, const struct policy_change *changes, size_t count);
 

@@ -171,6 +171,31 @@ enum status access_edit_projects(struct access *access,
     return st == ST_OK ? compare_and_set(access->of_default, edit, ctx, err) : st;
 }
 
+struct project_edit {
+    uint32_t project;
+    enum status (*edit)(struct policy *policy, void *ctx, struct error *err);
+    void *ctx;
+};
+
+static enum status edit_own_project(struct policy *policy, void *ctx, struct error *err)
+{
+    const struct project_edit *e = ctx;
+    if (e->project == PROJECT_DEFAULT) return e->edit(policy, e->ctx, err);
+    struct project *project = policy_project(policy, e->project);
+    if (!project_has_servers(project)) return error_set(err, ST_STOPPED, "the project was dropped or reset");
+    struct buf encoded = {0};
+    enum status st = e->edit(&project->policy, e->ctx, err);
+    if (st == ST_OK) st = access_encode_policy(&project->policy, &encoded, err);
+    buf_deinit(&encoded);
+    return st;
+}
+
+enum status access_edit(struct access *access, enum status (*edit)(struct policy *policy, void *ctx, struct error *err),
+                        void *ctx, struct error *err)
+{
+    return compare_and_set(access, edit_own_project, &(struct project_edit){access->project, edit, ctx}, err);
+}
+
 struct user_changes {
     const struct access *access;
     struct principal principal;
@@ -182,21 +207,7 @@ static enum status apply_user_changes(struct policy *policy, void *ctx, struct e
 {
     const struct user_changes *u = ctx;
     enum status st = access_authorize(u->access, u->principal, u->changes, u->count, err);
-    if (st != ST_OK) return st;
-    if (u->access->project == PROJECT_DEFAULT) return policy_apply(policy, u->changes, u->count, err);
-    struct project *project = policy_project(policy, u->access->project);
-    if (!project_has_servers(project)) return error_set(err, ST_STOPPED, "the project was dropped or reset");
-    struct buf encoded = {0};
-    st = policy_apply(&project->policy, u->changes, u->count, err);
-    if (st == ST_OK) st = access_encode_policy(&project->policy, &encoded, err);
-    buf_deinit(&encoded);
-    return st;
-}
-
-enum status access_write(struct access *access, struct principal principal, const struct policy_change *changes,
-                         size_t count, struct error *err)
-{
-    return compare_and_set(access, apply_user_changes, &(struct user_changes){access, principal, changes, count}, err);
+    return st == ST_OK ? policy_apply(policy, u->changes, u->count, err) : st;
 }
 
 static const char *const verbs[] = {"create",    "drop",    "login",    "password",   "grant",
@@ -286,7 +297,8 @@ enum status access_change(struct access *access, struct principal principal, con
         if (changes[i].password.sha512.exists) /* from a backup */
             st = gate_require_version(data_gate(access->data), FEATURE_SCRAM_SHA512, "SCRAM-SHA-512", err);
     if (st == ST_OK) st = access_catch_up(access, err);
-    if (st == ST_OK) st = access_write(access, principal, changes, count, err);
+    if (st == ST_OK)
+        st = access_edit(access, apply_user_changes, &(struct user_changes){access, principal, changes, count}, err);
     access_log_changes(is_known ? (const char *)by.p : NULL, st, changes, count);
     buf_deinit(&by);
     return st;

@@ -6,54 +6,25 @@
 #include "base/buf_array.h"
 #include "base/mem.h"
 #include "data/access/access_internal.h"
+#include "data/access/role_options.h"
+#include "data/access/stored_draft.h"
 #include "data/data_internal.h"
 
 enum { DRAFTED_MAX = 4 * GRANTS_MAX };
-
-struct drafted {
-    struct policy_change change;
-    enum draft_kind kind;
-    uint64_t role_id, group_id; /* a role that is dropped meanwhile takes the change with it */
-    const char *by;             /* for the audit log; or NULL */
-};
 
 struct access_draft {
     struct arena arena;
     struct buf items;    /* of struct drafted */
     struct access *view; /* the shard's policy of view->epoch with the changes; NULL: it has to be made */
     uint64_t version;
+    struct buf stored;
 };
 
-static const struct drafted *items_of(const struct access_draft *draft)
-{
-    return BUF_ITEMS(draft->items, struct drafted);
-}
+static struct drafted *items_of(const struct access_draft *draft) { return BUF_ITEMS(draft->items, struct drafted); }
 
 size_t access_draft_mark(const struct data_session *s)
 {
     return s->draft != NULL ? BUF_COUNT(s->draft->items, struct drafted) : 0;
-}
-
-static uint64_t id_of(const struct policy *policy, const char *name)
-{
-    const struct role *role = policy_role_named(policy, bytes_str(name));
-    return role != NULL ? role->id : 0;
-}
-
-static bool has_its_roles(const struct policy *policy, const struct drafted *item)
-{
-    return policy_role(policy, item->role_id) != NULL &&
-           (item->group_id == 0 || policy_role(policy, item->group_id) != NULL);
-}
-
-/* Appends a struct policy_change for each item that changes the policy. */
-static void list_changes(const struct data_session *s, struct buf *out)
-{
-    for (size_t i = 0; i < access_draft_mark(s); i++) {
-        const struct drafted *item = &items_of(s->draft)[i];
-        if (item->kind != DRAFT_AUDIT && has_its_roles(&s->data->access->policy, item))
-            buf_put(out, &item->change, sizeof item->change);
-    }
 }
 
 /* ---- the session's view ---- */
@@ -80,11 +51,7 @@ static enum status update_view(const struct data_session *s, struct error *err)
     view->locked = shared->locked;
     view->epoch = shared->epoch;
     access_copy_policy(shared, &view->policy);
-    struct buf changes = {0};
-    list_changes(s, &changes);
-    enum status st = policy_apply(&view->policy, BUF_ITEMS(changes, struct policy_change),
-                                  BUF_COUNT(changes, struct policy_change), err);
-    buf_deinit(&changes);
+    enum status st = drafted_apply(&draft->items, &view->policy, err);
     if (st != ST_OK) forget_view(draft);
     return st;
 }
@@ -109,18 +76,49 @@ static const char *copy_text(struct access_draft *draft, const char *text)
     return text != NULL ? arena_strdup(&draft->arena, text) : NULL;
 }
 
+/* 0 unless the session's role of that name is a committed one. */
+static uint64_t committed_id(const struct data_session *s, const char *name)
+{
+    const struct role *role = policy_role_named(&s->draft->view->policy, bytes_str(name));
+    return role != NULL && policy_role(&s->data->access->policy, role->id) != NULL ? role->id : 0;
+}
+
+/* Before the view has the change. */
 static void append(struct data_session *s, enum draft_kind kind, struct policy_change change)
 {
-    struct access *shared = s->data->access;
     struct access_draft *draft = s->draft;
-    ASSERT(change.verb == POLICY_GRANT || change.verb == POLICY_REVOKE);
     change.role = copy_text(draft, change.role);
     change.label = copy_text(draft, change.label);
     change.object.name = copy_text(draft, change.object.name);
-    struct drafted item = {change, kind, id_of(&shared->policy, change.role),
-                           change.object.type == ON_ROLE ? id_of(&shared->policy, change.object.name) : 0,
-                           copy_text(draft, access_audited_name(shared, s->principal))};
+    struct drafted item = {change, kind, committed_id(s, change.role),
+                           change.object.type == ON_ROLE ? committed_id(s, change.object.name) : 0,
+                           copy_text(draft, access_audited_name(draft->view, s->principal))};
+    item.is_delegated = kind == DRAFT_CHANGE && (item.role_id != s->principal.role_id || item.group_id != 0) &&
+                        (access_privileges(draft->view, s->principal, (struct access_object){ON_CLUSTER}) &
+                         MAY_ADMINISTER) == 0;
     buf_put(&draft->items, &item, sizeof item);
+}
+
+static enum status take_role_id(struct policy *policy, void *out_id, struct error *err)
+{
+    *(uint64_t *)out_id = ++policy->last_role_id;
+    return ST_OK;
+}
+
+/* The transaction may store a new role's id with its objects, so that id is set aside at once, and stays unused after a rollback. */
+static enum status reserve_ids(struct data_session *s, size_t mark, struct error *err)
+{
+    enum status st = ST_OK;
+    for (size_t i = mark; st == ST_OK && i < access_draft_mark(s); i++) {
+        struct policy_change *change = &items_of(s->draft)[i].change;
+        if (change->verb != POLICY_CREATE_ROLE) continue;
+        st = access_edit(s->data->access, take_role_id, &change->object.id, err);
+        change->has_reserved_id = true;
+        forget_view(s->draft);
+    }
+    return st == ST_OUTCOME_UNKNOWN
+               ? error_set(err, ST_UNAVAILABLE, "the catalog did not answer, so the role got no id")
+               : st;
 }
 
 enum status access_draft_add(struct data_session *s, enum draft_kind kind, const struct policy_change *changes,
@@ -134,14 +132,15 @@ enum status access_draft_add(struct data_session *s, enum draft_kind kind, const
     if (s->draft == NULL) s->draft = mem_zalloc(sizeof *s->draft);
     enum status st = update_view(s, err);
     if (st == ST_OK && kind == DRAFT_CHANGE) st = access_authorize(s->draft->view, s->principal, changes, count, err);
+    for (size_t i = 0; st == ST_OK && i < count; i++) append(s, kind, changes[i]);
     if (st == ST_OK && kind != DRAFT_AUDIT) st = policy_apply(&s->draft->view->policy, changes, count, err);
+    if (st == ST_OK) st = reserve_ids(s, mark, err);
     if (st != ST_OK) {
         if (kind == DRAFT_CHANGE) access_log_changes(access_audited_name(shared, s->principal), st, changes, count);
         access_draft_roll_back(s, mark);
         if (s->draft != NULL) forget_view(s->draft);
         return st;
     }
-    for (size_t i = 0; i < count; i++) append(s, kind, changes[i]);
     s->draft->version = ++shared->last_draft_version;
     return ST_OK;
 }
@@ -155,6 +154,7 @@ void access_draft_roll_back(struct data_session *s, size_t mark)
     draft->version = ++s->data->access->last_draft_version;
     if (mark != 0) return;
     buf_deinit(&draft->items);
+    buf_deinit(&draft->stored);
     arena_deinit(&draft->arena);
     mem_free(draft);
     s->draft = NULL;
@@ -162,32 +162,71 @@ void access_draft_roll_back(struct data_session *s, size_t mark)
 
 /* ---- committing ---- */
 
+bool access_draft_changes_policy(const struct data_session *s)
+{
+    for (size_t i = 0; i < access_draft_mark(s); i++)
+        if (items_of(s->draft)[i].kind != DRAFT_AUDIT) return true;
+    return false;
+}
+
+bool access_draft_creates_role(const struct data_session *s)
+{
+    for (size_t i = 0; i < access_draft_mark(s); i++)
+        if (items_of(s->draft)[i].change.verb == POLICY_CREATE_ROLE) return true;
+    return false;
+}
+
+/* Else a user with CREATEROLE could set a role's password, and commit once that role has become an administrator. */
+static enum status check_delegated(const struct data_session *s, struct error *err)
+{
+    for (size_t i = 0; i < access_draft_mark(s); i++) {
+        const struct drafted *item = &items_of(s->draft)[i];
+        if (item->is_delegated && !createrole_allows(&s->data->access->policy, &item->change))
+            return error_set(err, ST_DENIED, "CREATEROLE no longer allows the change of role \"%s\"",
+                             item->change.role);
+    }
+    return ST_OK;
+}
+
 enum status access_draft_check(struct data_session *s, struct error *err)
 {
-    bool changes_policy = false;
-    for (size_t i = 0; i < access_draft_mark(s); i++) changes_policy |= items_of(s->draft)[i].kind != DRAFT_AUDIT;
-    if (!changes_policy) return ST_OK;
+    if (!access_draft_changes_policy(s)) return ST_OK;
     struct buf encoded = {0};
     enum status st = access_catch_up(s->data->access, err);
     if (st == ST_OK) st = update_view(s, err);
+    if (st == ST_OK) st = check_delegated(s, err);
     if (st == ST_OK) st = access_encode_policy(&s->draft->view->policy, &encoded, err);
     buf_deinit(&encoded);
     return st;
 }
 
+struct bytes access_draft_store(struct data_session *s)
+{
+    ASSERT(s->draft->stored.n == 0);
+    stored_draft_encode(s->data->access, &s->draft->items, &s->draft->stored);
+    return access_draft_stored(s);
+}
+
+struct bytes access_draft_stored(const struct data_session *s)
+{
+    return s->draft != NULL ? buf_view(&s->draft->stored) : BYTES_LIT("");
+}
+
+static enum status apply_items(struct policy *policy, void *items, struct error *err)
+{
+    return drafted_apply(items, policy, err);
+}
+
 enum status access_draft_apply(struct data_session *s, struct error *err)
 {
-    struct buf changes = {0};
-    list_changes(s, &changes);
-    enum status st = changes.n == 0
-                         ? ST_OK
-                         : access_write(s->data->access, PRINCIPAL_NODE, BUF_ITEMS(changes, struct policy_change),
-                                        BUF_COUNT(changes, struct policy_change), err);
-    buf_deinit(&changes);
-    for (size_t i = 0; i < access_draft_mark(s); i++) {
-        const struct drafted *item = &items_of(s->draft)[i];
-        if (item->kind != DRAFT_UPKEEP)
-            access_log_changes(item->by, item->kind == DRAFT_AUDIT ? ST_OK : st, &item->change, 1);
+    struct access *access = s->data->access;
+    if (s->draft == NULL) return ST_OK;
+    if (s->draft->stored.n != 0) {
+        struct error refusal;
+        enum status st = stored_draft_end(access, access_draft_stored(s), &refusal, err);
+        return st != ST_OK || refusal.status == ST_OK ? st : error_set(err, ST_CONFLICT, "%s", refusal.text);
     }
+    enum status st = access_draft_changes_policy(s) ? access_edit(access, apply_items, &s->draft->items, err) : ST_OK;
+    drafted_audit(&s->draft->items, st);
     return st;
 }

@@ -282,16 +282,22 @@ bool is_role_name(const char *name)
            strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.@$+") == length;
 }
 
-static enum status create_role(struct policy *policy, const char *name, uint64_t wished_id, struct error *err)
+static enum status create_role(struct policy *policy, const struct policy_change *change, struct error *err)
 {
+    const char *name = change->role;
+    /* A restore passes the id that the role had. */
+    uint64_t id = change->has_reserved_id ? change->object.id : MAX(policy->last_role_id + 1, change->object.id);
+    if (id == 0 || policy_role(policy, id) != NULL)
+        return error_set(err, ST_INVALID, "the id of role \"%s\" is taken", name);
     if (policy_role_named(policy, bytes_str(name)) != NULL)
         return error_set(err, ST_EXISTS, "role \"%s\" already exists", name);
     if (policy->role_count == ROLES_MAX)
         return error_set(err, ST_TOO_LARGE, "a cluster has at most %d users and roles", ROLES_MAX);
     policy->roles = mem_realloc(policy->roles, (policy->role_count + 1) * sizeof *policy->roles);
     struct role *role = &policy->roles[policy->role_count++];
-    policy->last_role_id = MAX(policy->last_role_id + 1, wished_id);
-    *role = (struct role){.id = policy->last_role_id};
+    for (; role > policy->roles && role[-1].id > id; role--) role[0] = role[-1];
+    policy->last_role_id = MAX(policy->last_role_id, id);
+    *role = (struct role){.id = id};
     snprintf(role->name, sizeof role->name, "%s", name);
     return ST_OK;
 }
@@ -451,8 +457,7 @@ static enum status apply_one(struct policy *policy, const struct policy_change *
     if (!is_role_name(change->role))
         return error_set(err, ST_INVALID, "the name of a user or role has 1 to %d letters, digits and _ - . @ $ +",
                          ROLE_NAME_MAX);
-    if (change->verb == POLICY_CREATE_ROLE) /* a restore passes the id that the role had */
-        return create_role(policy, change->role, change->object.id, err);
+    if (change->verb == POLICY_CREATE_ROLE) return create_role(policy, change, err);
     const struct role *found = policy_role_named(policy, bytes_str(change->role));
     if (found == NULL) return error_set(err, ST_NOT_FOUND, "role \"%s\" does not exist", change->role);
     struct role *role = &policy->roles[found - policy->roles];

@@ -108,15 +108,17 @@ struct access_key {
 struct policy {
     uint64_t last_role_id;
     char cluster_key[CLUSTER_KEY_LENGTH + 1]; /* by which nodes without TLS know each other */
-    struct role *roles;                       /* by id */
-    struct grant *grants;                     /* by role, type, name and object id */
+    uint32_t drafts_ended; /* the number of the last stored draft that was applied or refused (draft.h) */
+    struct role *roles;    /* by id */
+    struct grant *grants;  /* by role, type, name and object id */
     struct access_key *keys;
     size_t role_count, grant_count, key_count;
     /* Only the default project's policy has these: see project.h. */
     struct project *projects; /* by id */
     size_t project_count;
     uint32_t last_project_id;
-    bool is_of_project; /* its grants "on the cluster" cover only that project */
+    bool is_of_project;      /* its grants "on the cluster" cover only that project */
+    uint16_t drafts_refused; /* it wraps around */
 };
 
 void policy_deinit(struct policy *policy);
@@ -136,6 +138,7 @@ bool policy_administers(const struct policy *policy, uint64_t role_id); /* the c
  * if there is none. */
 const struct role *policy_share_holder(const struct policy *policy, uint64_t user_id);
 
+/* These numbers are stored. */
 enum policy_verb {
     POLICY_CREATE_ROLE,
     POLICY_DROP_ROLE,
@@ -158,6 +161,7 @@ struct policy_change {
     const char *role;
     bool can_log_in;                /* SET_LOGIN */
     bool may_unlock;                /* DROP_ROLE: it may be the last user */
+    bool has_reserved_id;           /* CREATE_ROLE: object.id was set aside for it, by raising last_role_id */
     struct scram_verifier password; /* SET_PASSWORD */
     struct access_object object;    /* GRANT, REVOKE */
     const char *label;              /* GRANT on a relation */
@@ -169,6 +173,10 @@ struct policy_change {
 
 /* ST_EXISTS and ST_NOT_FOUND are about roles and keys. ST_CONFLICT: no administrator would be left. */
 enum status policy_apply(struct policy *policy, const struct policy_change *changes, size_t count, struct error *err);
+
+/* For the changes that SQL makes, which are none of keys or shares. The texts of a decoded change point into the input. */
+void policy_change_encode(const struct policy_change *change, struct buf *out);
+bool policy_change_decode(struct reader *in, struct policy_change *out);
 
 /* "read", "write", "admin" and "monitor" as sets of privileges; 0 for another word. */
 unsigned privileges_named(const char *word);

@@ -1,7 +1,8 @@
 /* policy_format.c - the policy as the catalog stores it.
  * SPDX-License-Identifier: Apache-2.0
  *
- *   format u8 (1) | last role id u64 | lp cluster key | role count u32 | grant count u32 | key count u32
+ *   format u8 (1, or 2 once a draft has ended) | in format 2: drafts ended u32 | drafts refused u16
+ *   last role id u64 | lp cluster key | role count u32 | grant count u32 | key count u32
  *   each role:  id u64 | lp name | flags u8 | with a share: its five fields, as varints
  *               | iterations u32 | if not 0: lp salt | stored key 32 | server key 32
  *               | with SHA-512: stored key 64 | server key 64 | with an expiry: its timestamp u64
@@ -18,7 +19,7 @@
 #include "base/mem.h"
 #include "data/access/project.h"
 
-enum { POLICY_FORMAT = 1 };
+enum { POLICY_FORMAT = 1, POLICY_FORMAT_WITH_DRAFTS = 2 /* FEATURE_ROLE_DRAFTS */ };
 enum {
     ROLE_LOGS_IN = 1,
     /* from CLUSTER_VERSION_3: */ ROLE_BYPASSES_ROW_SECURITY = 2,
@@ -62,7 +63,11 @@ static void put_role(const struct role *role, struct buf *out)
 
 static void put_users(const struct policy *policy, struct buf *out)
 {
-    buf_put_u8(out, POLICY_FORMAT);
+    buf_put_u8(out, policy->drafts_ended != 0 ? POLICY_FORMAT_WITH_DRAFTS : POLICY_FORMAT);
+    if (policy->drafts_ended != 0) {
+        buf_put_u32(out, policy->drafts_ended);
+        buf_put_u16(out, policy->drafts_refused);
+    }
     buf_put_u64(out, policy->last_role_id);
     buf_put_lp(out, bytes_str(policy->cluster_key));
     buf_put_u32(out, (uint32_t)policy->role_count);
@@ -180,7 +185,12 @@ static bool get_key(struct reader *in, struct access_key *out)
 
 static bool get_users(struct reader *in, struct policy *out)
 {
-    bool valid = reader_u8(in) == POLICY_FORMAT;
+    uint8_t format = reader_u8(in);
+    bool valid = format == POLICY_FORMAT || format == POLICY_FORMAT_WITH_DRAFTS;
+    if (format == POLICY_FORMAT_WITH_DRAFTS) {
+        out->drafts_ended = reader_u32(in);
+        out->drafts_refused = reader_u16(in);
+    }
     out->last_role_id = reader_u64(in);
     valid = valid && get_text(in, out->cluster_key, sizeof out->cluster_key);
     out->role_count = reader_u32(in);
@@ -245,4 +255,63 @@ bool policy_decode(struct bytes encoded, struct policy *out)
     if (get_users(&in, out) && (reader_left(&in) == 0 || get_projects(&in, out)) && reader_done(&in)) return true;
     policy_deinit(out);
     return false;
+}
+
+/* ---- one change ----
+ *
+ *   verb u8 | flags u8, as of a role | object type u8 | privileges u8 | object id u64 | lp role | lp object name | lp label
+ *   | the password and the expiry, as of a role
+ *
+ * Each text ends with a zero byte. A new role always has a reserved id. */
+
+static void put_terminated(const char *text, struct buf *out)
+{
+    if (text == NULL) text = "";
+    buf_put_lp(out, bytes_of(text, strlen(text) + 1));
+}
+
+static bool get_terminated(struct reader *in, const char **out)
+{
+    struct bytes text = reader_lp(in);
+    *out = (const char *)text.p;
+    return !in->failed && text.n != 0 && text.p[text.n - 1] == 0;
+}
+
+static bool is_stored_verb(unsigned verb)
+{
+    return verb <= POLICY_SET_EXPIRY && verb != POLICY_ADD_KEY && verb != POLICY_DROP_KEY && verb != POLICY_SET_SHARE;
+}
+
+void policy_change_encode(const struct policy_change *change, struct buf *out)
+{
+    ASSERT(is_stored_verb(change->verb) && (change->verb != POLICY_CREATE_ROLE || change->has_reserved_id));
+    buf_put_u8(out, (uint8_t)change->verb);
+    buf_put_u8(out, (change->can_log_in ? ROLE_LOGS_IN : 0) | (change->password.sha512.exists ? ROLE_HAS_SHA512 : 0) |
+                        (change->expiry.is_set ? ROLE_HAS_EXPIRY : 0));
+    buf_put_u8(out, (uint8_t)change->object.type);
+    buf_put_u8(out, (uint8_t)change->privileges);
+    buf_put_u64(out, change->object.id);
+    put_terminated(change->role, out);
+    put_terminated(change->object.name, out);
+    put_terminated(change->label, out);
+    put_password(&change->password, out);
+    if (change->expiry.is_set) buf_put_u64(out, (uint64_t)change->expiry.timestamp);
+}
+
+bool policy_change_decode(struct reader *in, struct policy_change *out)
+{
+    uint8_t verb = reader_u8(in), flags = reader_u8(in), type = reader_u8(in), privileges = reader_u8(in);
+    if (!is_stored_verb(verb) || type >= OBJECT_TYPE_COUNT ||
+        (verb == POLICY_GRANT && type != ON_ROLE && privileges == 0))
+        return false;
+    *out = (struct policy_change){.verb = (enum policy_verb)verb,
+                                  .can_log_in = (flags & ROLE_LOGS_IN) != 0,
+                                  .has_reserved_id = verb == POLICY_CREATE_ROLE,
+                                  .object = {(enum object_type)type, .id = reader_u64(in)},
+                                  .privileges = privileges};
+    if (!get_terminated(in, &out->role) || !get_terminated(in, &out->object.name) || !get_terminated(in, &out->label) ||
+        !get_password(in, (flags & ROLE_HAS_SHA512) != 0, &out->password))
+        return false;
+    if ((flags & ROLE_HAS_EXPIRY) != 0) out->expiry = (struct password_expiry){true, (int64_t)reader_u64(in)};
+    return !in->failed;
 }

@@ -9,8 +9,8 @@
 
 #include "sql/catalog/schema.h"
 
-/* These numbers are stored. The last four are no such lists: see files/outside.c, branch_names.c, past_grants.c and
- * database_comment.c. */
+/* These numbers are stored. The last five are no such lists: see files/outside.c, branch_names.c, past_grants.c,
+ * database_comment.c and role_drafts.c. */
 enum default_kind {
     DEFAULT_PRIVILEGES,
     DEFAULT_SETTINGS,
@@ -18,7 +18,8 @@ enum default_kind {
     DEFAULT_OUTSIDE_BUCKETS,
     DEFAULT_BRANCH_NAMES,
     DEFAULT_REVOCATIONS,
-    DEFAULT_COMMENT
+    DEFAULT_COMMENT,
+    DEFAULT_ROLE_DRAFT
 };
 
 /* PUBLIC may call a new routine by default, so there an entry for all roles says that it may not. */

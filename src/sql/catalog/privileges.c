@@ -26,7 +26,8 @@ bool privileges_connect(struct sql_txn *txn, struct sql_error *err)
     struct access_object database = {ON_DATABASE, txn->names.database_name};
     struct error refusal;
     enum status st = data_authorize(txn->data, database, MAY_CONNECT, &refusal);
-    return allowed(st == ST_OK ? data_authorize(txn->side, database, MAY_CONNECT, &refusal) : st, &refusal, err);
+    if (st == ST_OK) session_share_authorization(txn->data, txn->side);
+    return allowed(st, &refusal, err);
 }
 
 /* ---- roles ---- */

@@ -8,6 +8,7 @@
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/predefined_roles.h"
+#include "sql/catalog/role_drafts.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl_internal.h"
@@ -186,15 +187,22 @@ bool grants_apply(struct sql_txn *txn, struct relation *object, struct stored_gr
 }
 
 /* DROP ROLE leaves its grants in place, so short-lived users would fill an object. Ids are never used again, but a node may not yet know
- * the newest, and a restore brings its roles last. A grant with an option stays, as others may rest on it. */
+ * the newest, and a restore brings its roles last. A grant with an option stays, as others may rest on it. The id of a role
+ * that a transaction creates is taken before the role appears, so a missing role is believed only after catching up. */
 static void remove_grants_of_dropped_roles(struct sql_txn *txn, struct relation *object)
 {
-    const struct policy *policy = grants_policy(txn);
+    const uint64_t last_id = grants_policy(txn)->last_role_id;
+    bool has_caught_up = false;
+    struct error ignored;
     unsigned kept = MAY_OWN | grant_options_for(privileges_possible_on(object->kind));
     for (size_t i = data_is_being_restored(data_of(txn->data)) ? 0 : object->grant_count; i-- > 0;) {
         const struct stored_grant *grant = &object->grants[i];
-        if (grant->role_id != 0 && grant->role_id <= policy->last_role_id && (grant->privileges & kept) == 0 &&
-            policy_role(policy, grant->role_id) == NULL)
+        if (grant->role_id == 0 || grant->role_id > last_id || (grant->privileges & kept) != 0 ||
+            policy_role(grants_policy(txn), grant->role_id) != NULL)
+            continue;
+        if (!has_caught_up && role_drafts_catch_up(data_of(txn->data), &ignored) != ST_OK) return;
+        has_caught_up = true;
+        if (policy_role(grants_policy(txn), grant->role_id) == NULL)
             OBJECT_REMOVE(object->grants, object->grant_count, i);
     }
 }

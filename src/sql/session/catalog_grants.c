@@ -10,6 +10,7 @@
 #include "data/access/implied_connect.h"
 #include "data/sweeper.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/role_drafts.h"
 #include "sql/ddl/listed_changes.h"
 #include "sql/session/background_reader.h"
 #include "sql/session/embedded.h"
@@ -116,6 +117,7 @@ static bool move_all(void *ctx, uint64_t now_ms)
     struct sql_engine *engine = ctx;
     struct arena arena = {0};
     struct buf databases = {0};
+    role_drafts_sweep(engine->options.data);
     list_databases(policy_of(engine), 0, true, &arena, &databases);
     for (size_t i = 0; i < BUF_COUNT(databases, name_pointer) && sweeper_may_run(engine->options.data); i++)
         move_database(engine, BUF_ITEMS(databases, name_pointer)[i]);

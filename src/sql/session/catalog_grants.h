@@ -9,7 +9,8 @@
 struct sql_engine;
 
 /* Starts the sweep that moves them out of the policy whenever it has some: after an upgrade, or the restore of an older backup. It
- * keeps no state, so any node can go on with it. Call it on one shard of each node. */
+ * keeps no state, so any node can go on with it. It also ends the drafts that failed nodes have left (role_drafts.h). Call it on
+ * one shard of each node. */
 void catalog_grants_start_moving(struct sql_engine *engine);
 
 struct listed_grant {

@@ -12,6 +12,7 @@
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/project_scope.h"
+#include "sql/catalog/role_drafts.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/user_types.h"
@@ -212,7 +213,7 @@ static bool drop_roles(struct role_statement *statement, const PgQuery__DropRole
     for (size_t i = 0; i < node->n_roles; i++) {
         const char *role = role_name(statement, node->roles[i]->role_spec);
         if (role == NULL || !check_owns_nothing(statement, role)) return false;
-        if (node->missing_ok && policy_role_named(access_policy(statement->access), bytes_str(role)) == NULL)
+        if (node->missing_ok && privileges_role_id(statement->session->txn, role) == 0)
             sql_txn_notice(statement->session->txn, "NOTICE", "00000", "role \"%s\" does not exist, skipping", role);
         else if (!add(statement, (struct policy_change){.verb = POLICY_DROP_ROLE, .role = role})) return false;
     }
@@ -1044,12 +1045,21 @@ static bool read_statement(struct role_statement *statement, PgQuery__Node *node
     }
 }
 
-/* CREATE, ALTER and DROP of roles and databases take effect at once, with the grants that are part of them. */
+static bool drafts_roles(const struct sql_txn *txn)
+{
+    return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ROLE_DRAFTS);
+}
+
+/* CREATE and DROP DATABASE take effect at once, with the grants that are part of them. So does a change of a role that is all of its
+ * transaction and sets no connection limit, and below FEATURE_ROLE_DRAFTS any. */
 static bool waits_for_commit(const struct role_statement *statement, const PgQuery__Node *node)
 {
     const struct policy_change *changes = BUF_ITEMS(statement->changes, struct policy_change);
     bool waits = statement->is_transactional && node->node_case != PG_QUERY__NODE__NODE_CREATEDB_STMT &&
                  node->node_case != PG_QUERY__NODE__NODE_DROPDB_STMT;
+    const struct sql_txn *txn = statement->session->txn;
+    bool is_whole = txn->run->alone && txn->run->depth == 0 && statement->limited_role == NULL;
+    if (!is_whole && drafts_roles(txn)) return waits;
     for (size_t i = 0; waits && i < BUF_COUNT(statement->changes, struct policy_change); i++)
         waits = (changes[i].verb == POLICY_GRANT || changes[i].verb == POLICY_REVOKE) &&
                 (node->node_case != PG_QUERY__NODE__NODE_ALTER_ROLE_STMT || changes[i].object.type == ON_ROLE);
@@ -1065,7 +1075,11 @@ static bool change_policy(struct role_statement *statement, const PgQuery__Node 
     struct error cause;
     enum status st;
     if (count == 0) return true;
-    if (waits_for_commit(statement, node)) {
+    bool waits = waits_for_commit(statement, node);
+    if (changes[0].verb == POLICY_CREATE_ROLE && drafts_roles(txn) &&
+        !role_drafts_lock_name(txn, changes[0].role, statement->err))
+        return false;
+    if (waits) {
         st = statement->has_caught_up ? ST_OK : access_catch_up(statement->access, &cause);
         if (st == ST_OK) st = access_draft_add(txn->data, DRAFT_CHANGE, changes, count, &cause);
         return st == ST_OK || failed(statement, st, &cause);
@@ -1137,19 +1151,29 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
 bool roles_before_commit(struct sql_session *session, struct sql_error *err)
 {
     struct error cause;
+    uint32_t table;
+    if (!role_drafts_lock(session->txn, &table, err)) return false;
     enum status st = access_draft_check(session->txn->data, &cause);
-    return st == ST_OK || failed(&(struct role_statement){.err = err}, st, &cause);
+    if (st != ST_OK) return failed(&(struct role_statement){.err = err}, st, &cause);
+    return table == 0 || role_drafts_store(session->txn, table, err);
 }
 
 bool roles_after_commit(struct sql_session *session, struct sql_error *err)
 {
     struct error cause;
-    if (access_draft_apply(session->txn->data, &cause) == ST_OK) return true;
+    bool is_stored = access_draft_stored(session->txn->data).n != 0;
+    enum status st = access_draft_apply(session->txn->data, &cause);
+    if (st == ST_OK && is_stored) role_drafts_sweep(data_of(session->txn->data));
+    if (st == ST_OK) return true;
     session->txn->run->irrevocable = true;
+    if (is_stored && st != ST_CONFLICT)
+        return sql_fail(err, "40003",
+                        "the transaction has committed, but its changes of roles may take effect only later: %s",
+                        cause.text);
     sql_error_set(err, "40003",
-                  "the transaction has committed, but its grants of roles and on databases may be lost: %s",
+                  "the transaction has committed, but its changes of roles and grants on databases may be lost: %s",
                   cause.text);
-    return sql_hint(err, "Run its GRANT and REVOKE statements again.");
+    return sql_hint(err, "Run those statements again.");
 }
 
 /* All other statements check for themselves. DDL that forgets to is for administrators: see `unchecked` in struct ddl. */

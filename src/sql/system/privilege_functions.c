@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "data/access/draft.h"
 #include "data/access/prefix_grants.h"
 #include "scalar/func/support.h"
 #include "sql/bind/qualified.h"
@@ -172,7 +173,7 @@ static bool find_object(struct question *question)
 /* Of this database, by SET ROLE. */
 static bool can_become_administrator(struct sql_txn *txn, const char *user)
 {
-    const struct access *access = data_access(txn->engine->options.data);
+    const struct access *access = session_access(txn->data);
     const struct policy *policy = access != NULL ? access_policy(access) : NULL;
     for (size_t i = 0; policy != NULL && i < policy->grant_count; i++) {
         const struct grant *grant = &policy->grants[i];
