@@ -3,6 +3,7 @@
 #include "document/aggregate.h"
 
 #include "data/txn/snapshot.h"
+#include "document/early_match.h"
 #include "document/geo_query.h"
 #include "document/spool.h"
 
@@ -111,7 +112,7 @@ static struct selection take_selection(struct collection *collection, struct bso
 
 struct selection aggregate_selection(struct collection *collection, struct bson stages)
 {
-    struct bson_field rest = bson_fields(stages);
+    struct bson_field rest = bson_fields(pipeline_match_early(collection->context, stages));
     return take_selection(collection, &rest);
 }
 
@@ -254,7 +255,7 @@ static void run_on_selection(struct collection *collection, struct selection sel
 void aggregate_run(struct collection *collection, struct bson stages, struct spool *results)
 {
     struct doc_context *context = collection->context;
-    struct bson_field rest = bson_fields(stages), counted;
+    struct bson_field rest = bson_fields(pipeline_match_early(context, stages)), counted;
     struct bson given = take_stage(&rest, "$documents"), near = bson_get(bson_first(stages).value, "$geoNear");
     if (!doc_ok(context)) return;
     if (given.type != BSON_MISSING) {

@@ -6,6 +6,7 @@
  * first segment runs inside a scan, whose documents another read would invalidate. So there a $lookup is a sink too, which
  * only keeps the documents for the next segment. */
 #include "base/mem.h"
+#include "document/early_match.h"
 #include "document/group.h"
 #include "document/oplog_diff.h"
 #include "document/spool.h"
@@ -254,6 +255,7 @@ static void run_lookup(struct stage *stage)
     if (*local == '$' || *foreign == '$')
         doc_fail(context, DOC_BAD_VALUE, "the fields of $lookup are written without '$'");
     if (stages.type != BSON_MISSING) pipeline_check(context, stages);
+    stages = pipeline_match_early(context, stages);
     mark_output(stage);
     for (size_t i = 0; stage->source != NULL && has_input(stage, i); i++) {
         struct bson document = stage->input.entries[i].value;
