@@ -338,6 +338,7 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
     struct value *row = new_column(evaluator, expr->arg_count);
     struct seen_rows seen = seen_rows_for(evaluator, c);
     bool is_call = expr->kind == EXPR_CALL;
+    bool sizes_count = is_call ? (expr->function->flags & FUNCTION_CONSTANT_TIME) == 0 : expr->kind != EXPR_SUBSCRIPT;
     evaluator->context.too_heavy = may_stop ? &too_heavy : NULL;
     const struct outer_rows *enclosing = evaluator->outer_rows;
     struct outer_rows outer = {.count = c->count};
@@ -354,6 +355,7 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
             row[a] = c->args[a][c->next];
             bytes += row[a].n;
         }
+        if (!sizes_count) bytes = 0;
         if (may_stop && bytes > HEAVY_INPUT_BYTES) break;
         ok = is_call ? reuse_result(seen, c) || function_call(&call, row, &c->out[c->next])
                      : compute_row(evaluator, expr, &call, row, &c->out[c->next]);

@@ -37,6 +37,8 @@ enum function_flag {
     /* It costs far more than a hash of its first argument, and equal arguments give the same result. So a batch computes it once
      * for each distinct row. */
     FUNCTION_COSTLY = 1 << 14,
+    FUNCTION_CONSTANT_TIME = 1 << 15, /* whatever the size of its arguments */
+    FUNCTION_APPENDS = 1 << 16, /* to the array that is its first argument: an element, or those of another array */
 };
 
 /* Set on an operator that means no more than value_compare_as on its arguments, which share a representation. Such an

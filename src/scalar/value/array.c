@@ -5,6 +5,8 @@
  * a record; the bytes of the parts. A slot is a struct value with an offset in place of its pointer. */
 #include "scalar/value/array.h"
 
+#include "base/status.h"
+#include "scalar/value/array_edit.h"
 #include "scalar/value/scalar.h"
 
 struct header {
@@ -244,6 +246,91 @@ bool array_assign(struct sql_context *context, uint32_t element_type, struct val
     elements[position] = element;
     return array_make_shaped(context, &shape, elements, out);
 }
+
+/* ---- changes in place ---- */
+
+enum { SPARE_ONE_IN = 4, SPARE_SLOTS_MIN = 16 };
+
+static struct value array_in(const struct buf *array) { return value_bytes(buf_view(array)); }
+
+static void store_part(struct buf *array, size_t position, struct value part)
+{
+    struct value slot = part.null ? value_null() : part;
+    if (slot.n != 0) {
+        slot.i = (int64_t)array->n;
+        buf_put(array, part.p, part.n);
+    }
+    memcpy(array->p + slot_offset(position), &slot, sizeof slot);
+}
+
+/* Lays the array out anew if it lacks slots, or has many unused bytes. Either takes a number of changes in proportion to its size. */
+static void make_room(struct buf *array, struct array_room *room, size_t slots)
+{
+    struct value old = array_in(array);
+    struct header header = header_of(old);
+    if (slots <= MAX(room->slots, header.count) && room->unused_bytes <= array->n / SPARE_ONE_IN) return;
+    struct buf copy = {0};
+    room->slots = slots + slots / SPARE_ONE_IN + SPARE_SLOTS_MIN;
+    size_t spare_bytes = (room->slots - header.count) * sizeof(struct value);
+    buf_put(&copy, old.p, slot_offset(header.count) + 2 * sizeof(int32_t) * header.dimensions);
+    memset(buf_extend(&copy, spare_bytes), 0, spare_bytes);
+    for (size_t i = 0; i < header.count; i++) store_part(&copy, i, array_at(old, i));
+    room->unused_bytes = 0;
+    room->copied_bytes += copy.n;
+    buf_deinit(array);
+    *array = copy;
+}
+
+/* Stores elements from a position on. A one-dimensional array grows to hold them, with NULL in any gap. */
+static bool store_elements(struct buf *array, struct array_room *room, size_t first, const struct value *elements,
+                           size_t count)
+{
+    struct header header = header_of(array_in(array));
+    struct array_shape shape = array_shape(array_in(array));
+    size_t old_count = header.count, new_count = MAX(old_count, first + count);
+    size_t added_bytes = (new_count - old_count) * sizeof(struct value);
+    for (size_t i = 0; i < count; i++) {
+        added_bytes += elements[i].null ? 0 : elements[i].n;
+        header.depth = (uint16_t)MAX(header.depth, depth_of(header.element_type, elements[i]) + 1);
+    }
+    if (header.depth > VALUE_NESTING_MAX || array->n + added_bytes > VALUE_BYTES_MAX / 2 ||
+        shape.lower[0] + (int64_t)new_count > INT32_MAX)
+        return false;
+    make_room(array, room, new_count);
+    if (new_count > old_count) {
+        ASSERT(header.dimensions == 1);
+        const int32_t bounds[] = {(int32_t)new_count, shape.lower[0]};
+        memcpy(array->p + slot_offset(new_count), bounds, sizeof bounds);
+        for (size_t i = old_count; i < new_count; i++) store_part(array, i, value_null());
+    }
+    header.count = (uint32_t)new_count;
+    memcpy(array->p, &header, sizeof header);
+    for (size_t i = 0; i < count; i++) {
+        room->unused_bytes += array_at(array_in(array), first + i).n;
+        store_part(array, first + i, elements[i]);
+    }
+    room->copied_bytes += added_bytes;
+    return true;
+}
+
+bool array_edit_assign(struct buf *array, struct array_room *room, const int32_t *subscripts, size_t count,
+                       struct value element)
+{
+    struct array_shape shape = array_shape(array_in(array));
+    size_t position;
+    if (count == 1 && shape.dimensions == 1 && subscripts[0] >= shape.lower[0])
+        position = (size_t)((int64_t)subscripts[0] - shape.lower[0]);
+    else if (!position_of(&shape, subscripts, count, &position)) return false;
+    return store_elements(array, room, position, &element, 1);
+}
+
+bool array_edit_append(struct buf *array, struct array_room *room, const struct value *elements, size_t count)
+{
+    struct header header = header_of(array_in(array));
+    return header.dimensions == 1 && store_elements(array, room, header.count, elements, count);
+}
+
+/* ---- records ---- */
 
 static struct bytes field_name(const char *const *names, size_t position, char spare[24])
 {

@@ -259,8 +259,8 @@ static bool run_sql_body(struct routine_frame *frame)
     struct query_column column = {0};
     frame->statement_number = 1;
     if (compiled->statement_count == 1 && !type_is_row(frame->result_type.type) &&
-        !nested_evaluate(frame->txn, compiled->statements[0], &frame->source, enter_source, frame->scratch, &column,
-                         &value.value, frame->err))
+        !nested_evaluate(frame->txn, compiled->statements[0], &frame->source, enter_source, NULL, frame->scratch,
+                         &column, &value.value, frame->err))
         return false;
     value.type = column.type;
     if (value.type != TYPE_NONE)

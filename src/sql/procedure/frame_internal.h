@@ -4,7 +4,7 @@
 #define CAIRN_SQL_PROCEDURE_FRAME_INTERNAL_H
 
 #include "base/map.h"
-#include "scalar/value/array.h"
+#include "scalar/value/array_edit.h"
 #include "sql/catalog/txn.h"
 #include "sql/procedure/program.h"
 #include "sql/session/nested.h"
@@ -35,6 +35,7 @@ struct variable {
     struct value value;
     struct buf memory;           /* the value's bytes, once it has been assigned */
     struct buf field_collations; /* of a record without a layout: those of the row that it was assigned */
+    struct array_room room;      /* of an array in `memory` */
 };
 
 /* A session's parsed form of a routine, with its plans. A trigger's function has one for each trigger. */
@@ -133,6 +134,8 @@ bool variable_declare(struct routine_frame *frame, int number); /* and gives it 
 bool frame_convert(struct routine_frame *frame, struct typed_value from, struct full_type to, struct value *out);
 bool frame_to_text(struct routine_frame *frame, struct typed_value from, const char **out); /* NULL for NULL */
 bool variable_assign(struct routine_frame *frame, int number, struct typed_value value);
+bool variable_is_editable_array(const struct variable *variable);
+bool variable_append(struct routine_frame *frame, const struct nested_append *append, struct value added);
 bool target_assign(struct routine_frame *frame, const struct target *target, struct typed_value value);
 bool targets_assign_row(struct routine_frame *frame, const struct target *targets, struct typed_value row);
 bool target_is_row(const struct routine_frame *frame, const struct target *target);
@@ -151,6 +154,7 @@ bool frame_record(struct routine_frame *frame, const struct portal *portal, cons
                   struct typed_value *out);
 /* Opens the rows of FOR, RETURN QUERY or OPEN. */
 bool frame_open_rows(struct routine_frame *frame, const struct step *step, struct portal **out);
+bool run_assign_step(struct routine_frame *frame, const struct step *step);
 bool run_sql_step(struct routine_frame *frame, const struct step *step);
 bool run_fetch_step(struct routine_frame *frame, const struct step *step);
 bool frame_find_cursor(struct routine_frame *frame, int variable, struct portal **out);

@@ -248,13 +248,11 @@ static bool end_transaction(struct routine_frame *frame, bool commit)
 
 static enum flow run_step(struct routine_frame *frame, const struct step *step)
 {
-    struct typed_value value;
     struct portal *cursor;
     bool holds;
     switch (step->kind) {
     case STEP_BLOCK: return run_block(frame, step);
-    case STEP_ASSIGN:
-        return flow_of(frame_evaluate(frame, step->value, &value) && target_assign(frame, step->into, value));
+    case STEP_ASSIGN: return flow_of(run_assign_step(frame, step));
     case STEP_IF:
     case STEP_CASE: return run_branches(frame, step);
     case STEP_LOOP:

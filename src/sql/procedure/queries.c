@@ -71,14 +71,15 @@ static bool read_lone_value(struct routine_frame *frame, struct portal *portal, 
            (row == NULL || sql_fail(frame->err, "21000", "query returned more than one row"));
 }
 
-static bool evaluate_by_plan(struct routine_frame *frame, const struct sql_text *text, struct typed_value *out)
+static bool evaluate_by_plan(struct routine_frame *frame, const struct sql_text *text, struct nested_append *append,
+                             struct typed_value *out)
 {
     struct statement *statement;
     struct portal *portal = NULL;
     struct query_column column;
     if (!frame_statement(frame, text, &statement) ||
-        !nested_evaluate(frame->txn, statement, &frame->source, enter_source, frame->scratch, &column, &out->value,
-                         frame->err))
+        !nested_evaluate(frame->txn, statement, &frame->source, enter_source, append, frame->scratch, &column,
+                         &out->value, frame->err))
         return frame->err->position != 0 && fail_in(frame, text->text, text->added_bytes);
     out->type = column.type;
     out->field_collations = column.field_collations;
@@ -93,13 +94,26 @@ static bool evaluate_by_plan(struct routine_frame *frame, const struct sql_text 
 
 bool frame_evaluate(struct routine_frame *frame, const struct sql_text *text, struct typed_value *out)
 {
-    return formula_compute(frame, text, out) || evaluate_by_plan(frame, text, out);
+    return formula_compute(frame, text, out) || evaluate_by_plan(frame, text, NULL, out);
 }
 
 bool frame_evaluate_as(struct routine_frame *frame, const struct sql_text *text, uint32_t type, struct value *out)
 {
     struct typed_value value;
     return frame_evaluate(frame, text, &value) && frame_convert(frame, value, (struct full_type){type, -1}, out);
+}
+
+bool run_assign_step(struct routine_frame *frame, const struct step *step)
+{
+    const struct target *target = step->into;
+    struct nested_append append = {target->variable};
+    struct typed_value value;
+    bool may_append = target->field == NULL && target->subscripts == NULL &&
+                      variable_is_editable_array(&frame->variables[target->variable]);
+    if (!(may_append ? evaluate_by_plan(frame, step->value, &append, &value)
+                     : frame_evaluate(frame, step->value, &value)))
+        return false;
+    return append.function != NULL ? variable_append(frame, &append, value.value) : target_assign(frame, target, value);
 }
 
 bool frame_record(struct routine_frame *frame, const struct portal *portal, const struct value *row,

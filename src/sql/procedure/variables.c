@@ -287,13 +287,25 @@ bool frame_convert(struct routine_frame *frame, struct typed_value from, struct 
 
 /* ---- assigning ---- */
 
+/* After the variable's memory, which had `old_bytes`, has been written. */
+static bool take_memory(struct routine_frame *frame, struct variable *variable, size_t old_bytes)
+{
+    size_t *bytes = &frame->txn->routines->variable_bytes, copied = variable->room.copied_bytes;
+    *bytes += variable->memory.n - old_bytes;
+    variable->room.copied_bytes = 0;
+    variable->value.p = variable->memory.p;
+    variable->value.n = (uint32_t)variable->memory.n;
+    if (*bytes > frame->txn->settings->query.memory_bytes_max)
+        return sql_fail(frame->err, "53200", "the variables of routines do not fit into cairn.statement_memory");
+    return sql_work(&frame->context, copied);
+}
+
 static bool keep(struct routine_frame *frame, struct variable *variable, struct value value)
 {
     struct buf *memory = &variable->memory;
-    size_t *bytes = &frame->txn->routines->variable_bytes;
+    size_t old_bytes = memory->n;
     variable->value = value;
     if (value.n == 0) return true;
-    *bytes += value.n - memory->n;
     if ((uintptr_t)value.p - (uintptr_t)memory->p < memory->n) { /* it is a part of the old value */
         memmove(memory->p, value.p, value.n);
         memory->n = value.n;
@@ -301,10 +313,8 @@ static bool keep(struct routine_frame *frame, struct variable *variable, struct 
         buf_clear(memory);
         buf_put(memory, value.p, value.n);
     }
-    variable->value.p = memory->p;
-    if (*bytes > frame->txn->settings->query.memory_bytes_max)
-        return sql_fail(frame->err, "53200", "the variables of routines do not fit into cairn.statement_memory");
-    return sql_work(&frame->context, value.n);
+    variable->room = (struct array_room){.copied_bytes = value.n};
+    return take_memory(frame, variable, old_bytes);
 }
 
 bool variable_assign(struct routine_frame *frame, int number, struct typed_value value)
@@ -322,8 +332,36 @@ bool variable_assign(struct routine_frame *frame, int number, struct typed_value
     return frame_convert(frame, value, variable->is, &value.value) && keep(frame, variable, value.value);
 }
 
+/* A parameter's value is still its caller's, and a domain has to check the whole array. */
+bool variable_is_editable_array(const struct variable *variable)
+{
+    return variable->value.n != 0 && variable->value.p == variable->memory.p && type_is_array(variable->is.type) &&
+           !modifier_is_domain(variable->is.typmod);
+}
+
+bool variable_append(struct routine_frame *frame, const struct nested_append *append, struct value added)
+{
+    struct variable *variable = &frame->variables[append->variable];
+    size_t old_bytes = variable->memory.n;
+    bool is_array = append->type == variable->is.type;
+    if (is_array && (added.null || array_count(added) == 0)) return true;
+    if (!frame_convert(frame, (struct typed_value){append->type, added},
+                       (struct full_type){append->type, variable->is.typmod}, &added))
+        return false;
+    if ((!is_array || array_shape(added).dimensions == 1) &&
+        array_edit_append(&variable->memory, &variable->room,
+                          is_array ? array_elements(frame->scratch, added, 0) : &added,
+                          is_array ? array_count(added) : 1))
+        return take_memory(frame, variable, old_bytes);
+    const uint32_t types[] = {variable->is.type, append->type};
+    struct call call = {&frame->context, append->function, types, ARRAY_COUNT(types), variable->is.type};
+    struct value whole;
+    return function_call(&call, (struct value[]){variable->value, added}, &whole) && keep(frame, variable, whole);
+}
+
+/* Unless it has changed the variable in place, *value becomes the new array. */
 static bool assign_element(struct routine_frame *frame, const struct target *target, struct field array,
-                           struct typed_value *value)
+                           struct typed_value *value, bool *out_in_place)
 {
     int32_t subscripts[ARRAY_DIMENSIONS_MAX];
     size_t count = 0;
@@ -345,6 +383,11 @@ static bool assign_element(struct routine_frame *frame, const struct target *tar
     if (!frame_convert(frame, *value, full_type_of(frame, type, modifier_of_element(array.typmod), frame->scratch),
                        &element))
         return false;
+    struct variable *variable = &frame->variables[target->variable];
+    size_t old_bytes = variable->memory.n;
+    *out_in_place = variable_is_editable_array(variable) &&
+                    array_edit_assign(&variable->memory, &variable->room, subscripts, count, element);
+    if (*out_in_place) return take_memory(frame, variable, old_bytes);
     value->type = array.type;
     return array_assign(&frame->context, type, array.value, subscripts, count, element, &value->value);
 }
@@ -355,7 +398,9 @@ bool target_assign(struct routine_frame *frame, const struct target *target, str
     struct field field = {0, variable->is.type, variable->is.typmod, variable->value};
     if (target->field != NULL && !require_field(frame, target->variable, target->field, &field, frame->err))
         return false;
-    if (target->subscripts != NULL && !assign_element(frame, target, field, &value)) return false;
+    bool in_place = false;
+    if (target->subscripts != NULL && !assign_element(frame, target, field, &value, &in_place)) return false;
+    if (in_place) return true;
     if (target->field == NULL) return variable_assign(frame, target->variable, value);
     const struct record_shape *shape =
         &(variable->is.layout != NULL ? variable->is.layout : layout_of_record(variable->value, frame->scratch))->shape;

@@ -107,9 +107,18 @@ static bool plan_expression(struct sql_session *session, struct statement *state
     return true;
 }
 
+static bool appends_to(const struct expr *expr, const struct variable_use *uses, int variable)
+{
+    if (expr->kind != EXPR_CALL || (expr->function->flags & FUNCTION_APPENDS) == 0 ||
+        expr->args[0]->kind != EXPR_PARAMETER)
+        return false;
+    const struct variable_use *array = &uses[expr->args[0]->number];
+    return array->number == variable && array->field == NULL && array->type == expr->type;
+}
+
 bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
-                     bool (*prepare)(struct variable_source *variables), struct arena *arena,
-                     struct query_column *out_column, struct value *out, struct sql_error *err)
+                     bool (*prepare)(struct variable_source *variables), struct nested_append *append,
+                     struct arena *arena, struct query_column *out_column, struct value *out, struct sql_error *err)
 {
     struct plan *plan;
     struct value *parameters;
@@ -124,7 +133,13 @@ bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct va
         evaluator.context.error = err;
         ok = !description->calls_routines || prepare(variables);
         bool may_mark = description->calls_routines && !txn->storage->marked;
-        ok = ok && expr_eval_once(&evaluator, plan->expression, arena, out);
+        const struct expr *expr = plan->expression;
+        if (append != NULL && appends_to(expr, description->variables, append->variable)) {
+            append->function = expr->function;
+            append->type = expr->argument_types[1];
+            expr = expr->args[1];
+        }
+        ok = ok && expr_eval_once(&evaluator, expr, arena, out);
         if (ok) *out = value_copy(arena, *out);
         /* A function that writes has left a mark, which would hide its writes from the next statement. */
         if (ok && may_mark && txn->storage->marked) ok = storage_finish_statement(txn, err);

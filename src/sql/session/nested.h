@@ -26,11 +26,18 @@ void nested_release(struct statement *statement); /* NULL is fine */
 const PgQuery__Node *nested_syntax(const struct statement *statement);
 bool nested_send_notices(struct sql_txn *txn, struct sql_error *err); /* waits for a client that reads slowly */
 
+/* If an expression only appends to the array in this variable, nested_evaluate gives what it appends, and sets the other fields. */
+struct nested_append {
+    int variable;
+    const struct function *function;
+    uint32_t type; /* that of the array, or of an element */
+};
+
 /* Computes `SELECT expression` if that needs no executor; else out_column->type is TYPE_NONE. Before it calls a user's
  * function, it calls `prepare`. */
 bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
-                     bool (*prepare)(struct variable_source *variables), struct arena *arena,
-                     struct query_column *out_column, struct value *out, struct sql_error *err);
+                     bool (*prepare)(struct variable_source *variables), struct nested_append *append,
+                     struct arena *arena, struct query_column *out_column, struct value *out, struct sql_error *err);
 /* What nested_evaluate last computed, if that depends on no user's object; else NULL. Valid until the statement is used again. */
 const struct expr *nested_built_in_expression(struct sql_txn *txn, const struct statement *statement,
                                               const struct variable_use **out_variables);
