@@ -230,7 +230,7 @@ bool query_resolve_type(struct sql_txn *txn, const PgQuery__TypeName *name, uint
 
 /* ---- running ---- */
 
-struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const struct value *parameters)
+struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const struct value *parameters, bool borrows)
 {
     ASSERT(query->plan.root != NULL);
     struct query_cursor *cursor = mem_zalloc(sizeof *cursor);
@@ -239,7 +239,7 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
     execution_init(&cursor->execution, txn, &query->plan, query->column_count, &cursor->arena);
     struct value *copies = ARENA_ARRAY(&cursor->arena, struct value, query->description.parameter_count);
     for (size_t i = 0; i < query->description.parameter_count; i++)
-        copies[i] = value_copy(&cursor->arena, parameters[i]);
+        copies[i] = borrows ? parameters[i] : value_copy(&cursor->arena, parameters[i]);
     cursor->execution.evaluator.parameters = copies;
     cursor->execution.row_by_row = query->description.calls_volatile;
     cursor->columns = ARENA_ARRAY(&cursor->arena, const struct value *, query->description.column_count);

@@ -48,8 +48,8 @@ struct query_batch {
 
 struct query_cursor;
 
-/* Does no work yet. There is one parameter for each of parameter_types; they are copied. */
-struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const struct value *parameters);
+/* Does no work yet. There is one parameter for each of parameter_types; their bytes are copied, unless it `borrows` them. */
+struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const struct value *parameters, bool borrows);
 /* A SELECT then computes and locks no further rows, as with LIMIT. A statement that changes rows still runs to its end. */
 void query_limit(struct query_cursor *cursor, uint64_t rows_max);
 /* The next rows, valid until the next call; row_count is 0 at the end. A statement that changes rows makes all its

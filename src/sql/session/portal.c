@@ -382,7 +382,9 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     struct query *query;
     if (!portal_query(session, portal, variables, &query, err)) return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
-    portal->cursor = query_open(session->txn, query, portal->parameters);
+    /* A routine has copied the rows that it wants before it changes a variable, unless they are locked as it fetches them. */
+    portal->cursor = query_open(session->txn, query, portal->parameters,
+                                variables != NULL && !portal->locks_as_fetched);
     bool sampled = statement_stats_sample_plan(session, query, err);
     query_unref(query);
     if (portal->first_row_only) query_limit(portal->cursor, 1);
