@@ -14,6 +14,7 @@
 #include "sql/catalog/slots.h"
 #include "sql/replication/row_changes.h"
 #include "sql/storage/row.h"
+#include "sql/storage/row_stamp.h"
 
 #define HOLD_NAME "dynamodb-streams"
 #define WINDOW_MS (UINT64_C(24) * 3600 * 1000)
@@ -302,7 +303,9 @@ static bool add_record(struct page *page, hlc_t ts, const struct relation *table
     page->full = page->left == 0 || page->request->body.n >= RECORDS_BYTES;
     if (page->full) return false;
     page->place = (struct place){ts, ts == page->place.ts ? page->place.read + 1 : 1};
-    if ((ts == page->start.ts && page->place.read <= page->start.read) || bytes_equal(before, after)) return true;
+    if ((ts == page->start.ts && page->place.read <= page->start.read) ||
+        bytes_equal(row_without_stamp(before), row_without_stamp(after)))
+        return true;
     struct arena_mark mark = arena_mark(&page->request->arena);
     bool ok = answer_record(page, table, before, after);
     arena_release(&page->request->arena, mark);

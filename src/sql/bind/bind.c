@@ -158,11 +158,11 @@ static enum query_kind kind_of(const PgQuery__Node *node)
     return NODE_IS(node, DELETE_STMT) ? QUERY_DELETE : QUERY_SELECT;
 }
 
-bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
-                    struct bound_statement *out)
+static bool bind_whole(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                       bool has_stamps, struct bound_statement *out)
 {
-    *out = (struct bound_statement){
-        .description = {.kind = kind_of(node), .parameter_count = options->parameter_count}};
+    *out = (struct bound_statement){.description = {.kind = kind_of(node), .parameter_count = options->parameter_count},
+                                    .has_stamps = has_stamps};
     for (size_t i = 0; i < options->parameter_count; i++) {
         out->parameter_types = arena_grow(builder->arena, out->parameter_types, i, sizeof(uint32_t));
         out->parameter_types[i] = options->parameter_types[i] == TYPE_UNKNOWN ? TYPE_NONE : options->parameter_types[i];
@@ -187,6 +187,18 @@ bool bind_statement(struct builder *builder, const PgQuery__Node *node, const st
     out->description.parameter_types = out->parameter_types;
     out->description.dependencies = out->dependencies;
     return true;
+}
+
+bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                    struct bound_statement *out)
+{
+    return bind_whole(builder, node, options, false, out);
+}
+
+bool bind_statement_with_stamps(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                                struct bound_statement *out)
+{
+    return bind_whole(builder, node, options, true, out);
 }
 
 struct query_description stored_query_describe(const struct sql_context *context, const char *text, struct arena *arena)

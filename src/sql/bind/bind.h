@@ -17,8 +17,9 @@ struct bound_statement {
     size_t modifying_cte_count;
     uint32_t *grouped_tables; /* see bind_groups_by_key; an oid may repeat */
     size_t grouped_table_count;
-    bool needs_snapshot; /* even for one key: it must know whether a row that it locks has changed */
-    bool compares_xmin;  /* bind_xmin.h */
+    bool needs_snapshot;         /* even for one key: it must know whether a row that it locks has changed */
+    bool compares_xmin;          /* bind_xmin.h */
+    bool names_xmin, has_stamps; /* likewise */
 
     /* The arrays behind the description. */
     uint32_t *parameter_types;
@@ -27,6 +28,8 @@ struct bound_statement {
 
 bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
                     struct bound_statement *out);
+bool bind_statement_with_stamps(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                                struct bound_statement *out);
 
 /* Whether a view's own query groups by the table's primary key and shows columns that only this key determines. Such a
  * view can't be bound without the key. No files are read, so a view over files may be missed. */

@@ -5,6 +5,7 @@
 #include "sql/bind/bind_declared.h"
 #include "sql/bind/bind_heirs.h"
 #include "sql/bind/bind_policy.h"
+#include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/owned_calls.h"
 #include "sql/bind/variables.h"
@@ -114,6 +115,8 @@ struct plan *bind_scan(struct binder *binder, struct from_item *item)
         .relation = relation, .alias = item->name, .index_exprs = bind_index_exprs(binder, item)};
     if (model.scan->index_exprs == NULL) return NULL;
     model.produces = bind_result_ids(binder, item->columns);
+    const struct expr *stamp = bind_new_stamp(binder, item);
+    if (stamp != NULL) column_list_add(binder->arena, &model.produces, stamp->number);
     int key = builder_add_column(binder->builder, (struct column_info){"key", item->name, TYPE_BYTEA, -1});
     column_list_add(binder->arena, &model.produces, key);
     bind_depend_on(binder, relation)->scanned = true;

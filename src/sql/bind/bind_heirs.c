@@ -27,12 +27,14 @@ static struct plan *bind_member(struct binder *binder, const struct from_item *i
     return scan;
 }
 
-/* In the order of the item's scan, where the key is last. */
+/* In the order of the item's scan, where a stamp and the key follow the columns. */
 static struct expr *member_column(struct builder *builder, const struct from_item *member, size_t position)
 {
     struct column_list own = member->scan->produces;
-    return position < member->columns.count ? member->columns.items[position].value
-                                            : expr_column(builder, own.ids[own.count - 1]);
+    return position < member->columns.count
+               ? member->columns.items[position].value
+               : expr_column(builder,
+                             own.ids[member->scan->scan->relation->column_count + position - member->columns.count]);
 }
 
 struct plan *bind_heirs(struct binder *binder, struct from_item *item)

@@ -6,6 +6,7 @@
 #include "sql/bind/bind_heirs.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/bind_rows.h"
+#include "sql/bind/bind_xmin.h"
 #include "sql/bind/owned_calls.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
@@ -624,6 +625,7 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
                           ? insertion.row[i]
                           : bind_default(binder, insertion.holder, &insertion.relation->columns[i]));
     add_written_item(binder, syntax->relation, table);
+    table->stamp = bind_new_stamp(binder, table);
     if (binder->builder->failed ||
         (syntax->on_conflict_clause != NULL && !bind_on_conflict(binder, syntax->on_conflict_clause, table, &insert)))
         return false;
@@ -633,6 +635,7 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
         column_list_add(binder->arena, &insert.produces, id);
         table->xmax = expr_column(binder->builder, id);
     }
+    if (table->stamp != NULL) column_list_add(binder->arena, &insert.produces, table->stamp->number);
     bool reads = returning_reads(binder, table, syntax->returning_list, syntax->n_returning_list) ||
                  (syntax->on_conflict_clause != NULL && syntax->on_conflict_clause->infer != NULL);
     bind_require_new_row(binder, table, POLICY_INSERT, reads, insert.targets);

@@ -4,6 +4,7 @@
 #include "router/gate/gate.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/bind_rows.h"
+#include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/similar_columns.h"
 #include "sql/bind/variables.h"
@@ -155,8 +156,9 @@ static struct expr *row_of_item(struct binder *binder, const struct from_item *i
                                       bind_row(binder, fields));
     if (row == NULL || !item->nullable) return row;
     /* A stored row has a key even if all its columns are NULL. */
-    struct expr *presence = item->scan != NULL ? expr_column(builder, item->scan->produces.ids[fields.count])
-                                               : item->presence;
+    struct expr *presence = item->scan != NULL
+                                ? expr_column(builder, item->scan->produces.ids[item->scan->produces.count - 1])
+                                : item->presence;
     ASSERT(presence != NULL);
     struct expr *args[] = {expr_test(builder, EXPR_IS_NULL, presence), expr_constant(builder, row->type, value_null()),
                            row};
@@ -180,14 +182,12 @@ static struct expr *whole_row(struct binder *binder, const struct from_item *ite
     return row_of_item(binder, item, fields, location);
 }
 
-/* Applications use xmin to see whether a row has changed since they read it, also in RETURNING, where no commit has a number yet.
- * A hash of the row tells them that. */
 static struct expr *row_version(struct binder *binder, const struct from_item *item, int location)
 {
     struct named_columns fields = {0};
     use_all_columns(binder, item, location, &fields);
     struct expr *row = row_of_item(binder, item, fields, location);
-    return row != NULL ? bind_plain_call(binder, "pg_row_version", &row, 1, location) : NULL;
+    return row != NULL ? bind_xmin(binder, item, row, location) : NULL;
 }
 
 static struct expr *system_column(struct binder *binder, const struct from_item *item, const char *qualifier,

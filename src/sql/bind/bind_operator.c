@@ -62,12 +62,6 @@ bool bind_check_row_values(struct binder *binder, const struct expr *left, const
     return true;
 }
 
-static bool is_xmin(const struct expr *expr)
-{
-    while (expr->kind == EXPR_CAST) expr = expr->args[0];
-    return expr->kind == EXPR_CALL && strcmp(expr->function->name, "pg_row_version") == 0;
-}
-
 /* `left` is NULL for a prefix operator. */
 static bool resolve_operator(struct binder *binder, const char *name, struct expr **left, struct expr **right,
                              int location, struct resolved_call *out)
@@ -83,7 +77,7 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
         return false;
     }
     if (!bind_check_added_function(binder, out->function, location)) return false;
-    if (left != NULL && is_xmin(*left) && is_xmin(*right))
+    if (left != NULL && expr_is_xmin(*left) && expr_is_xmin(*right))
         return bind_false(binder, location, "0A000", "comparing the xmin of two rows is not supported");
     if (left != NULL && !bind_check_row_values(binder, *left, *right, location)) return false;
     if (left != NULL) *left = bind_coerce(binder, *left, out->argument_types[0], -1, CAST_IMPLICIT);

@@ -4,6 +4,7 @@
 #include "scalar/value/added_types.h"
 #include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
+#include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/txn.h"
@@ -202,10 +203,7 @@ struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, 
     if (expr != NULL && expr->type == TYPE_PG_LSN && type == TYPE_BYTEA) /* as when LSNs were text */
         expr = bind_coerce(binder, expr, TYPE_TEXT, -1, CAST_IMPLICIT);
     if (expr == NULL) return NULL;
-    const struct expr *source = expr;
-    while (source->kind == EXPR_CAST) source = source->args[0];
-    if (source->kind == EXPR_CALL && type_category(type) == 'N' &&
-        strcmp(source->function->name, "pg_row_version") == 0)
+    if (type_category(type) == 'N' && expr_is_xmin(expr))
         return bind_unsupported(binder, location,
                                 "xmin as a number, unless a statement compares it with a transaction's id,");
     if (!can_coerce(expr, type, CAST_EXPLICIT))

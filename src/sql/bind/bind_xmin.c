@@ -1,10 +1,34 @@
-/* bind_xmin.c - `xmin::text::bigint < id`, and the other comparisons.
+/* bind_xmin.c - the system column xmin, and its comparisons.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/bind_xmin.h"
 
 #include "sql/bind/binder_internal.h"
 
 enum { NAME_PARTS_MAX = 4 };
+
+struct expr *bind_new_stamp(struct binder *binder, const struct from_item *item)
+{
+    if (!binder->statement->has_stamps || item->relation->kind != OBJECT_TABLE) return NULL;
+    return expr_column(binder->builder,
+                       builder_add_column(binder->builder, (struct column_info){"stamp", item->name, TYPE_XID, -1}));
+}
+
+struct expr *bind_xmin(struct binder *binder, const struct from_item *item, struct expr *row, int location)
+{
+    struct expr *stamp = item->stamp, *hash = bind_plain_call(binder, "pg_row_version", &row, 1, location);
+    binder->statement->names_xmin |= item->relation->kind == OBJECT_TABLE;
+    if (item->scan != NULL && plan_scans_stamps(item->scan))
+        stamp = expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 2]);
+    if (stamp == NULL || hash == NULL) return hash;
+    return expr_node(binder->builder, EXPR_COALESCE, TYPE_XID, (struct expr *[]){stamp, hash}, 2);
+}
+
+bool expr_is_xmin(const struct expr *expr)
+{
+    while (expr->kind == EXPR_CAST) expr = expr->args[0];
+    if (expr->kind == EXPR_COALESCE && expr->arg_count == 2 && expr->args[0]->kind == EXPR_COLUMN) expr = expr->args[1];
+    return expr->kind == EXPR_CALL && strcmp(expr->function->name, "pg_row_version") == 0;
+}
 
 static bool is_comparison(const char *name)
 {
@@ -26,8 +50,7 @@ static bool is_system_xmin(struct binder *binder, const PgQuery__Node *column)
     const PgQuery__Node *last = column->column_ref->fields[column->column_ref->n_fields - 1];
     if (!NODE_IS(last, STRING) || strcmp(last->string->sval, "xmin") != 0) return false;
     const struct expr *bound = bind_expr(binder, column);
-    while (bound != NULL && bound->kind == EXPR_CAST) bound = bound->args[0];
-    return bound != NULL && bound->kind == EXPR_CALL && strcmp(bound->function->name, "pg_row_version") == 0;
+    return bound != NULL && expr_is_xmin(bound);
 }
 
 /* The reference to the system column, if the node casts that to a number. */
@@ -54,7 +77,7 @@ static bool is_made_of_own_id(const PgQuery__Node *node)
            strcmp(name, "txid_current") == 0 || strcmp(name, "txid_current_if_assigned") == 0;
 }
 
-/* As an xid or as text, xmin is a hash of the row, which would never equal the id. */
+/* As an xid or as text, xmin would never equal the id. */
 static bool refuse_hash_beside_id(struct binder *binder, const PgQuery__AExpr *syntax, struct expr **out)
 {
     if (!(is_system_xmin(binder, without_casts(syntax->lexpr)) && is_made_of_own_id(syntax->rexpr)) &&

@@ -1,7 +1,10 @@
-/* bind_xmin.h - `xmin::text::bigint < id`, and the other comparisons.
+/* bind_xmin.h - the system column xmin, and its comparisons.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose: a row stores no transaction id, so its xmin is a hash. But the time of its commit tells on which side of an id it lies. */
+ * Purpose: a row's xmin is its stamp (storage/row_stamp.h), or without one a hash of its values. A scan is bound before the names that
+ *          read it, so a statement that turns out to name xmin is bound again, with scans that produce stamps. Others pay nothing.
+ * Order:   neither has one. But the time of a row's commit tells on which side of a transaction's id it lies, which answers
+ *          `xmin::text::bigint < id`. Other orderings are refused. */
 #ifndef CAIRN_SQL_BIND_BIND_XMIN_H
 #define CAIRN_SQL_BIND_BIND_XMIN_H
 
@@ -11,11 +14,19 @@
 
 struct binder;
 struct bound_statement;
+struct builder;
 struct expr;
+struct from_item;
+
+struct expr *bind_new_stamp(struct binder *binder, const struct from_item *item); /* a column; NULL if it gets none */
+struct expr *bind_xmin(struct binder *binder, const struct from_item *item, struct expr *row, int location);
+bool expr_is_xmin(const struct expr *expr); /* perhaps under casts */
 
 /* False if it is no such comparison. Otherwise *out is NULL after an error. */
 bool bind_xmin_comparison(struct binder *binder, const char *name, const PgQuery__AExpr *syntax, struct expr **out);
 /* The comparison reads the snapshot, so it would miss that a row has changed while the statement waited for its lock. */
 bool bind_check_xmin(const struct bound_statement *statement, struct sql_error *err);
+/* xmin_order.c. For a statement that was bound without stamps. */
+bool bind_check_xmin_order(struct builder *builder, const struct bound_statement *statement);
 
 #endif

@@ -40,7 +40,8 @@ struct from_item {
     const struct relation *relation; /* or NULL */
     const struct plan *scan;         /* if it is a stored table */
     uint32_t row_oid;                /* of a function: the object whose rows it returns, or 0 */
-    struct expr *xmax; /* in RETURNING of INSERT: 0 for a row that was inserted, 1 for one that was updated */
+    struct expr *xmax;  /* in RETURNING of INSERT: 0 for a row that was inserted, 1 for one that was updated */
+    struct expr *stamp; /* of the table of an INSERT, which has no scan (bind_xmin.h); or NULL */
     struct from_item
         *view; /* of a table that is changed through a view: that, with columns computed from the table's */
     struct column *view_defaults;       /* the table's columns, with the defaults of the views above it; or NULL */

@@ -113,7 +113,7 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
 {
     const struct plan_target *target = &op->plan->targets[target_index];
     struct batch *batch = locked->batch;
-    size_t count = batch->count, kept_count = 0, column_count = target->relation->column_count;
+    size_t count = batch->count, kept_count = 0, column_count = target_width(target);
     enum row_lock_outcome *outcomes = ARENA_ARRAY(&op->scratch, enum row_lock_outcome, count);
     uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, count);
     for (size_t r = 0; r < count; r++)

@@ -6,6 +6,9 @@
 #include "sql/exec/operator.h"
 #include "sql/storage/locking.h"
 
+/* The columns in which an operator keeps a locked row: those of its table, and its stamp if the scan has that. */
+static inline size_t target_width(const struct plan_target *target) { return target->columns.count - 1; }
+
 /* The next rows of the input that are locked and still qualify, with the newest values in the columns of each target; none at the
  * end. *out_rows are those of the last target. An operator that changes rows gets each row once. */
 bool lock_next_rows(struct exec_operator *op, size_t wanted, struct batch *out, const struct table_row **out_rows);

@@ -9,6 +9,7 @@
 #include "sql/storage/across.h"
 #include "sql/storage/routing.h"
 #include "sql/storage/row_change.h"
+#include "sql/storage/row_stamp.h"
 
 /* One of the target's requirements, as storage calls it. */
 struct plan_condition {
@@ -22,7 +23,26 @@ struct modify_state {
     struct table_writer *writer;
     struct plan_condition insert_policy, update_policy, check_option;
     struct batch judged; /* the one row that those are computed on */
+    struct value stamp;  /* of the rows that it writes */
+    int stamp_slot;      /* -1: the plan has none */
 };
+
+static int stamp_slot_of(const struct plan *plan)
+{
+    const struct plan_target *target = &plan->targets[0];
+    size_t width = target->relation->column_count,
+           before = plan->on_conflict == CONFLICT_UPDATE ? 2 * width + 1 : width;
+    size_t all = plan->kind == PLAN_INSERT ? plan->produces.count : target_width(target);
+    return all > before ? target->first_slot + (int)before : -1;
+}
+
+static void show_stamp(struct modify_state *state, struct batch *written)
+{
+    if (state->stamp_slot < 0) return;
+    struct value *stamps = batch_allocate(&state->base.scratch, written->columns + state->stamp_slot, 1,
+                                          written->count);
+    for (size_t r = 0; r < written->count; r++) stamps[r] = state->stamp;
+}
 
 static bool require_of_row(const struct row_condition *base, const struct value *row, struct sql_error *err)
 {
@@ -69,6 +89,9 @@ static bool modify_start(struct exec_operator *op)
     state->check_option = (struct plan_condition){{require_of_row}, state, target->check_option};
     state->judged = (struct batch){ARENA_ARRAY(op->execution->arena, const struct value *, plan->width), 1};
     if (!table_writer_open_authorized(txn, target->relation, &state->writer, exec_error(op))) return false;
+    state->stamp = row_stamp_value(table_writer_stamp(state->writer));
+    state->stamp_slot = stamp_slot_of(plan);
+    if (state->stamp_slot >= 0) state->judged.columns[state->stamp_slot] = &state->stamp;
     table_writer_skip(state->writer, ROW_STEP_NULLS_OF_DOMAINS);
     writer_set_random_column(state->writer, reach_random_column(txn, plan));
     return table_writer_begin(state->writer, events, target->assigned, exec_error(op));
@@ -105,7 +128,7 @@ static bool show_locked_row(struct exec_operator *op, struct merged_rows *merged
     struct value *values;
     if (!row_as_seen_in(exec_evaluator(op)->txn, table, row, &op->scratch, &values, exec_error(op))) return false;
     merged->keys[r] = row->values != NULL ? value_bytes(row->key) : value_null();
-    for (size_t c = 0; c < table->column_count; c++)
+    for (size_t c = 0; c < target_width(op->plan->targets); c++)
         merged->own[c * merged->batch.count + r] = values != NULL ? values[c] : value_null();
     return true;
 }
@@ -193,10 +216,10 @@ static bool lock_merged_batch(struct exec_operator *op, const struct batch *in, 
         ARENA_ARRAY(&op->scratch, enum row_lock_outcome, count),
         arena_copy(&op->scratch, columns[target->key_slot], count * sizeof(struct value)),
         arena_copy(&op->scratch, columns[chosen_slot], count * sizeof(struct value)),
-        batch_allocate(&op->scratch, columns + target->first_slot, target->relation->column_count, count)};
+        batch_allocate(&op->scratch, columns + target->first_slot, target_width(target), count)};
     columns[target->key_slot] = out->keys;
     columns[chosen_slot] = out->chosen;
-    for (size_t i = 0; i < target->relation->column_count * count; i++) out->own[i] = value_null();
+    for (size_t i = 0; i < target_width(target) * count; i++) out->own[i] = value_null();
     if (!expr_eval(exec_evaluator(op), merge_expr(plan, MERGE_EVENT), &out->batch, &op->scratch, &events) ||
         !lock_merged(op, out, events, TRIGGER_UPDATE) || !lock_merged(op, out, events, TRIGGER_DELETE))
         return false;
@@ -279,6 +302,7 @@ static bool change_batch(struct modify_state *state, struct batch *batch, const 
     }
     if (count != batch->count) batch_gather(&op->scratch, batch->columns, plan->width, kept, count, batch->columns);
     batch->count = count;
+    if (row != NULL) show_stamp(state, batch);
     return true;
 }
 
@@ -316,6 +340,7 @@ static bool update_conflicting(struct modify_state *state, const struct table_ro
         both.columns[first + c] = &existing->values[c];
         both.columns[first + width + c] = &excluded[c];
     }
+    if (state->stamp_slot >= 0) both.columns[state->stamp_slot] = &existing->values[width];
     if (plan->filter != NULL && !expr_eval(exec_evaluator(op), plan->filter, &both, &op->scratch, &passes))
         return false;
     if (passes != NULL && !value_is_true(*passes)) return true;
@@ -380,6 +405,7 @@ static bool insert_next(struct exec_operator *op, size_t wanted, struct batch *o
             out->count++;
         }
     }
+    show_stamp(state, out);
     count_changes(op, out->count);
     return true;
 }

@@ -172,6 +172,12 @@ static uint64_t first_rows(const struct scan *scan, size_t wanted)
     return scan->rows_expected > 2 * (double)wanted ? (uint64_t)MIN(scan->rows_expected * 1.1, FIRST_ROWS_MAX) : wanted;
 }
 
+/* An index has none. */
+static bool reads_stamps(const struct plan *plan)
+{
+    return plan_scans_stamps(plan) && plan->scan->wanted[plan->scan->relation->column_count];
+}
+
 /* Gives NULL if no row can match, or if it has opened a scan of segments instead. */
 static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan **out)
 {
@@ -186,7 +192,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
                                          .locks_if_free = true,
                                          .will_delete = scan->will_delete,
                                          .authorized = true,
-                                         .index_only = true,
+                                         .index_only = !reads_stamps(op->plan),
                                          .system_key = scan->system_key,
                                          .ordered = scan->merges,
                                          .constant_keys = scan->constant_keys};

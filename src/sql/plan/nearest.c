@@ -119,8 +119,9 @@ static unsigned choose_effort(struct planner *planner, const struct plan *plan, 
 static bool may_read_segments(struct planner *planner, const struct plan *plan)
 {
     const struct relation *table = plan->scan->relation;
+    for (size_t c = table->column_count; plan->filter != NULL && c < plan->produces.count; c++)
+        if (column_set_has(plan->filter->columns, plan->produces.ids[c])) return false;
     return table->kind == OBJECT_TABLE && planner->settings->cache_tables != CACHE_NEVER &&
-           (plan->filter == NULL || !column_set_has(plan->filter->columns, plan->produces.ids[table->column_count])) &&
            !snapshot_predates_table(planner->builder->txn, table);
 }
 
@@ -196,7 +197,7 @@ void plan_locking_nearest_search(struct planner *planner, struct plan *limit, co
     if (cost == 0) return;
     struct sort_key *keys = ARENA_ARRAY(builder->arena, struct sort_key, sort->keys.count + 1);
     memcpy(keys, sort->keys.items, sort->keys.count * sizeof *keys);
-    keys[sort->keys.count].column = expr_column(builder, scan->produces.ids[scan->scan->relation->column_count]);
+    keys[sort->keys.count].column = expr_column(builder, scan->produces.ids[scan->produces.count - 1]);
     sort->keys = (struct sort_keys){keys, sort->keys.count + 1};
     expr_list_add(builder, &sort->exprs, count);
     expr_list_add(builder, &sort->exprs, offset);

@@ -13,12 +13,12 @@
 #include "sql/catalog/description.h"
 
 enum plan_kind {
-    PLAN_SCAN,      /* produces the table's columns and then the row's key, for rows that pass the filter */
-    PLAN_VALUES,    /* exprs: row_count rows, one after another */
-    PLAN_FILTER,    /* with `once`, the filter reads no input and is computed before it */
-    PLAN_MAP,       /* exprs: one for each produced column */
-    PLAN_EXPAND,    /* calls: set-returning functions, run side by side for each row; perhaps an ordinality, last */
-    PLAN_JOIN,      /* exprs: pairs of a left and a right key that must be equal; filter: the other conditions */
+    PLAN_SCAN,   /* produces the table's columns, perhaps the row's stamp, and its key, for rows that pass the filter */
+    PLAN_VALUES, /* exprs: row_count rows, one after another */
+    PLAN_FILTER, /* with `once`, the filter reads no input and is computed before it */
+    PLAN_MAP,    /* exprs: one for each produced column */
+    PLAN_EXPAND, /* calls: set-returning functions, run side by side for each row; perhaps an ordinality, last */
+    PLAN_JOIN,   /* exprs: pairs of a left and a right key that must be equal; filter: the other conditions */
     PLAN_AGGREGATE, /* gives the keys, a column for each call, and with grouping sets the number of the set */
     PLAN_WINDOW,    /* keys: partition_count of the partition, then those of the order, by which the input is sorted */
     PLAN_SORT,      /* exprs: none, or LIMIT and OFFSET, beyond which no row is needed */
@@ -36,7 +36,7 @@ enum plan_kind {
     PLAN_UPDATE,
     PLAN_DELETE,
     /* exprs: the new row, then for ON CONFLICT DO UPDATE the updated row, whose condition is the filter. Produces the
-     * stored row, then for DO UPDATE the row `excluded` and xmax. */
+     * stored row, then for DO UPDATE the row `excluded` and xmax, and perhaps the stamp. */
     PLAN_INSERT,
     PLAN_SOURCE, /* produces the columns of `source` */
     /* Moves its input's rows between workers. exprs: what a shuffle hashes; keys: the order that a gather keeps. */
@@ -298,6 +298,12 @@ struct plan {
     struct column_list layout;
     int *picks;
 };
+
+/* Only the scans of a statement that names xmin produce stamps (bind/bind_xmin.h). */
+static inline bool plan_scans_stamps(const struct plan *plan)
+{
+    return plan->kind == PLAN_SCAN && plan->produces.count == plan->scan->relation->column_count + 2;
+}
 
 /* Copies the model and derives its properties. `second` may be NULL, and so may `first`. */
 struct plan *plan_make(struct builder *builder, const struct plan *model, struct plan *first, struct plan *second);

@@ -235,6 +235,7 @@ struct savepoint transaction_savepoint(struct sql_session *session)
 {
     struct savepoint savepoint = transaction_mark(session);
     if (txn_active(session->txn->data)) savepoint.locks = txn_mark_locks(session->txn->data);
+    session->txn->storage->stamp = 0;
     return savepoint;
 }
 
@@ -358,6 +359,7 @@ static bool leave_savepoint(struct sql_session *session, const char *name, bool 
     size_t depth = BUF_COUNT(session->transaction.savepoints, struct savepoint);
     while (depth > 0 && strcmp(savepoints[depth - 1].name, name) != 0) depth--;
     if (depth == 0) return sql_fail(err, "3B001", "savepoint \"%s\" does not exist", name);
+    session->txn->storage->stamp = 0;
     portals_leave_savepoint(session, depth, roll_back);
     if (roll_back) {
         transaction_roll_back(session, &savepoints[depth - 1]);

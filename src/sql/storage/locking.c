@@ -163,10 +163,11 @@ bool table_row_differs(struct sql_txn *txn, const struct relation *relation, con
     if (*out) return true;
     if (!row_decode(table, arena_bytes(arena, stored.value), columns, arena, &before, err)) return false;
     struct buf old = {0}, new = {0};
-    for (size_t i = 0; i < table->column_count; i++) {
+    for (size_t i = 0; i <= table->column_count; i++) {
         if (!columns[i]) continue;
-        value_encode(table->columns[i].type, before[i], &old);
-        value_encode(table->columns[i].type, row->values[i], &new);
+        uint32_t type = i < table->column_count ? table->columns[i].type : TYPE_XID; /* the stamp */
+        value_encode(type, before[i], &old);
+        value_encode(type, row->values[i], &new);
     }
     *out = !bytes_equal(buf_view(&old), buf_view(&new));
     buf_deinit(&old);

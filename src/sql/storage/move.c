@@ -12,6 +12,7 @@
 
 #include "base/mutation.h"
 #include "sql/storage/online.h"
+#include "sql/storage/row_stamp.h"
 #include "sql/storage/storage_internal.h"
 
 enum { HIDDEN_KEY_BYTES = 12 };
@@ -47,6 +48,7 @@ static bool write_row(struct sql_txn *txn, const struct relation *copy, const st
     if (!key_in_copy(txn, copy, source, scratch, &row.key, err)) return false;
     if (adds) {
         buf_clear(&scratch->key);
+        row_stamp_put(row_stamp_current(txn), &scratch->key);
         row_encode(copy, row.values, &scratch->key);
         if (!pending_add(txn, row.key, buf_view(&scratch->key), false, err)) return false;
     } else {

@@ -29,6 +29,7 @@ bool row_as_seen_in(struct sql_txn *txn, const struct relation *named, const str
     if (positions == NULL) return sql_txn_stale(txn, err);
     *out = ARENA_ARRAY(arena, struct value, named->column_count + 1);
     for (size_t i = 0; i < named->column_count; i++) (*out)[i] = row->values[positions[i]];
+    (*out)[named->column_count] = row->values[holder->column_count]; /* the stamp */
     return true;
 }
 

@@ -19,6 +19,7 @@
 #include "sql/catalog/zone_rules.h"
 #include "sql/storage/buckets.h"
 #include "sql/storage/copy_lines.h"
+#include "sql/storage/row_stamp.h"
 #include "sql/storage/storage_internal.h"
 
 typedef const struct row_expression *expression_pointer;
@@ -104,8 +105,9 @@ void row_encode(const struct relation *table, const struct value *values, struct
 bool row_decode(const struct relation *table, struct bytes stored, const bool *wanted, struct arena *arena,
                 struct value **out, struct sql_error *err)
 {
-    struct value *values = arena_alloc(arena, table->column_count * sizeof *values);
-    struct reader in = reader_of(stored);
+    struct value *values = arena_alloc(arena, (table->column_count + 1) * sizeof *values);
+    values[table->column_count] = row_stamp_value(row_stamp_of(stored));
+    struct reader in = reader_of(row_without_stamp(stored));
     uint64_t last = reader_varint(&in);
     bool ok = true;
     int next_number = 1;

@@ -34,7 +34,8 @@ bool index_key_values(struct sql_txn *txn, const struct relation *table, const s
                       struct sql_error *err);
 
 void row_encode(const struct relation *table, const struct value *values, struct buf *out);
-/* The values may point into `stored`. `wanted` may be NULL. */
+/* The values may point into `stored`. `wanted` may be NULL. One more value follows those of the columns: the row's stamp
+ * (row_stamp.h), or NULL. */
 bool row_decode(const struct relation *table, struct bytes stored, const bool *wanted, struct arena *arena,
                 struct value **out, struct sql_error *err);
 

@@ -66,6 +66,7 @@ struct storage_session {
     struct buf left_out;  /* of oids: the placed tables that its snapshot does not cover */
     struct write_sampling sampling;
     struct kept_scans *kept_scans; /* see past.c; NULL: there were none */
+    uint32_t stamp;                /* row_stamp.h; 0: the next writer draws one */
 };
 
 /* Guards a table's definition, and finds the Cairn table that has its rows. Call it before using their keys. */

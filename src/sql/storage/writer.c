@@ -1,7 +1,9 @@
 /* writer.c - opens and closes the writer of a table, and stores a changed row with its index entries.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
 #include "base/mem.h"
 #include "data/changes/changes.h"
+#include "router/gate/gate.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/privileges.h"
@@ -12,6 +14,7 @@
 #include "sql/storage/following.h"
 #include "sql/storage/journaling.h"
 #include "sql/storage/move.h"
+#include "sql/storage/row_stamp.h"
 #include "sql/storage/writer_internal.h"
 
 static bool has_keys_to_check(struct sql_txn *txn, const struct relation *relation)
@@ -56,6 +59,7 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
     *writer = (struct table_writer){.txn = txn, .table = relation, .expressions = expressions, .oid = relation->oid};
     if (!relation_spans_tables(relation)) /* whose partitions and heirs skip all that it skips */
         table_writer_skip(writer, needless_steps(txn, relation));
+    writer->stamp = row_stamp_current(txn);
     partition_guard_ancestors(txn, relation);
     *out = writer;
     return true;
@@ -102,6 +106,7 @@ bool writer_of_partition(struct table_writer *parent, const struct relation *par
         return false;
     map_set(&parent->partitions, partition->oid, *out);
     table_writer_skip(*out, parent->skipped_steps);
+    (*out)->stamp = parent->stamp;
     (*out)->rewriting = parent->rewriting;
     (*out)->only_copies = parent->only_copies;
     (*out)->random_column = parent->random_column;
@@ -157,11 +162,28 @@ void table_writer_close(struct table_writer *writer)
 
 /* ---- storing a row ---- */
 
+/* With the shard's suffix, it is unique in the cluster. */
+static uint64_t next_row_id(struct sql_engine *engine)
+{
+    return engine->last_row_id = MAX(engine->last_row_id + 1, env_wall_ms(engine->env) << 20);
+}
+
+uint32_t row_stamp_current(struct sql_txn *txn)
+{
+    enum { RESERVED_IDS = 3 }; /* by PostgreSQL */
+    if (txn->storage->stamp == NO_STAMP && gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ROW_STAMPS)) {
+        uint64_t hash = hash_u64(hash_u64(next_row_id(txn->engine)) + txn->engine->row_id_suffix);
+        txn->storage->stamp = (uint32_t)(RESERVED_IDS + hash % (UINT32_MAX - RESERVED_IDS));
+    }
+    return txn->storage->stamp;
+}
+
+uint32_t table_writer_stamp(const struct table_writer *writer) { return writer->stamp; }
+
 /* The key of a row of a table without a primary key rises with time, so that a scan gives rows about as they came. */
 static void put_hidden_key(struct sql_engine *engine, struct buf *out)
 {
-    engine->last_row_id = MAX(engine->last_row_id + 1, env_wall_ms(engine->env) << 20);
-    buf_put_be64(out, engine->last_row_id);
+    buf_put_be64(out, next_row_id(engine));
     buf_put_be32(out, engine->row_id_suffix);
 }
 
@@ -297,8 +319,9 @@ static bool add_new_row(struct table_writer *writer, const struct row_change *ch
 {
     bool has_primary = relation_primary(writer->table) != NULL, replaces = false;
     buf_clear(&writer->row);
+    row_stamp_put(writer->stamp, &writer->row);
     row_encode(writer->table, change->values, &writer->row);
-    if (writer->row.n > ROW_BYTES_MAX)
+    if (row_without_stamp(buf_view(&writer->row)).n > ROW_BYTES_MAX)
         return sql_fail(err, "54000", "row is too big: size %zu, maximum size %d", writer->row.n, ROW_BYTES_MAX);
     if (change->old == NULL && has_primary && !replaces_row(writer, &replaces, err)) return false;
     struct bytes key = buf_view(&writer->row_key);

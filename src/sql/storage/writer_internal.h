@@ -25,6 +25,7 @@ struct table_writer {
     struct arena values;                         /* of the last table_insert or table_update */
     struct entry_scratch scratch;                /* for one step */
     struct buf row_key, row;
+    uint32_t stamp; /* row_stamp.h */
     int64_t net_rows;
     uint64_t changed_rows;
     uint32_t oid;                        /* of the table, which may be gone when the writer is closed */

@@ -1,0 +1,95 @@
+-- xmin changes with every write of a row, and each way of reading the row gives the same.
+CREATE TABLE plain (id int PRIMARY KEY, v int);
+CREATE INDEX ON plain (v);
+CREATE TABLE parted (id int PRIMARY KEY, v int) PARTITION BY RANGE (id);
+CREATE TABLE low PARTITION OF parted FOR VALUES FROM (0) TO (3);
+CREATE TABLE high PARTITION OF parted DEFAULT;
+CREATE TABLE parent (id int, v int);
+CREATE TABLE child (w text, PRIMARY KEY (id)) INHERITS (parent);
+CREATE TABLE seen (id int, version xid);
+
+WITH w AS (INSERT INTO plain SELECT n, n FROM generate_series(1, 6) n RETURNING id, xmin) INSERT INTO seen TABLE w;
+SELECT count(DISTINCT xmin::text) FROM plain;
+UPDATE plain SET v = v WHERE id = 1;
+INSERT INTO plain AS t VALUES (1, 1), (2, 2) ON CONFLICT (id) DO UPDATE SET v = t.v WHERE t.xmin IN (SELECT version FROM seen) RETURNING id, xmin IN (SELECT version FROM seen);
+DELETE FROM plain WHERE id = 3 RETURNING xmin IN (SELECT version FROM seen);
+INSERT INTO plain VALUES (3, 3);
+MERGE INTO plain t USING seen s ON t.id = s.id AND t.xmin = version WHEN MATCHED AND s.id <= 4 THEN UPDATE SET v = v;
+SELECT s.id, t.xmin = version FROM seen s LEFT JOIN plain t ON t.id = s.id AND t.id < 6 ORDER BY 1;
+SELECT id, xmin IN (SELECT version FROM seen) FROM plain WHERE v = 5 GROUP BY id, xmin;
+SELECT id, xmin IN (SELECT version FROM seen) FROM plain ORDER BY id FOR UPDATE;
+WITH w AS (UPDATE plain t SET id = t.id + 10 WHERE id = 1 OR xmin IN (SELECT version FROM seen) RETURNING id, xmin) INSERT INTO seen TABLE w;
+SELECT id FROM plain t JOIN seen USING (id) WHERE t.xmin = version ORDER BY 1;
+TRUNCATE seen;
+
+INSERT INTO parted SELECT n, n FROM generate_series(1, 6) n;
+INSERT INTO seen SELECT id, xmin FROM parted;
+SELECT count(DISTINCT xmin::text) FROM parted;
+UPDATE parted SET v = v WHERE id = 1;
+INSERT INTO parted AS t VALUES (1, 1), (2, 2) ON CONFLICT (id) DO UPDATE SET v = t.v WHERE t.xmin IN (SELECT version FROM seen) RETURNING id;
+DELETE FROM parted WHERE id = 3 RETURNING xmin IN (SELECT version FROM seen);
+INSERT INTO parted VALUES (3, 3);
+MERGE INTO parted t USING seen s ON t.id = s.id AND t.xmin = version WHEN MATCHED AND s.id <= 4 THEN UPDATE SET v = v;
+SELECT s.id, t.xmin = version FROM seen s LEFT JOIN parted t ON t.id = s.id AND t.id < 6 ORDER BY 1;
+SELECT id, xmin IN (SELECT version FROM seen) FROM parted WHERE v = 5 GROUP BY id, xmin;
+SELECT id, xmin IN (SELECT version FROM seen) FROM parted ORDER BY id FOR UPDATE;
+WITH w AS (UPDATE parted t SET id = t.id + 10 WHERE id = 1 OR xmin IN (SELECT version FROM seen) RETURNING id, xmin) INSERT INTO seen TABLE w;
+SELECT id FROM parted t JOIN seen USING (id) WHERE t.xmin = version ORDER BY 1;
+TRUNCATE seen;
+
+WITH w AS (INSERT INTO child SELECT n, n FROM generate_series(1, 6) n RETURNING id, xmin) INSERT INTO seen TABLE w;
+SELECT count(DISTINCT xmin::text) FROM parent;
+UPDATE parent SET v = v WHERE id = 1;
+INSERT INTO child AS t VALUES (1, 1), (2, 2) ON CONFLICT (id) DO UPDATE SET v = t.v WHERE t.xmin IN (SELECT version FROM seen) RETURNING id, xmin IN (SELECT version FROM seen);
+DELETE FROM parent WHERE id = 3 RETURNING xmin IN (SELECT version FROM seen);
+INSERT INTO child VALUES (3, 3);
+MERGE INTO parent t USING seen s ON t.id = s.id AND t.xmin = version WHEN MATCHED AND s.id <= 4 THEN UPDATE SET v = v;
+SELECT s.id, t.xmin = version FROM seen s LEFT JOIN parent t ON t.id = s.id AND t.id < 6 ORDER BY 1;
+SELECT id, xmin IN (SELECT version FROM seen) FROM parent WHERE v = 5 GROUP BY id, xmin;
+SELECT id, xmin IN (SELECT version FROM seen) FROM parent ORDER BY id FOR UPDATE;
+WITH w AS (UPDATE parent t SET id = t.id + 10 WHERE id = 1 OR xmin IN (SELECT version FROM seen) RETURNING id, xmin) INSERT INTO seen TABLE w;
+SELECT id FROM parent t JOIN seen USING (id) WHERE t.xmin = version ORDER BY 1;
+TRUNCATE seen;
+
+CREATE VIEW versioned AS SELECT id, v, xmin AS version FROM plain WHERE xmin IS NOT NULL WITH CHECK OPTION;
+CREATE VIEW unchanged AS SELECT id FROM versioned JOIN seen USING (id, version);
+BEGIN;
+WITH w AS (UPDATE plain SET v = 7 WHERE id = 2 RETURNING id, xmin) INSERT INTO seen TABLE w;
+UPDATE plain SET v = 8 WHERE id = 2;
+TABLE unchanged;
+SAVEPOINT s;
+UPDATE plain SET v = v WHERE id = 2;
+TABLE unchanged;
+ROLLBACK TO s;
+COMMIT;
+ALTER TABLE plain ADD w int DEFAULT 1;
+TABLE unchanged;
+CREATE TABLE bare ();
+INSERT INTO bare DEFAULT VALUES RETURNING xmin IS NULL;
+ALTER TABLE bare ADD a int DEFAULT 4;
+SELECT a, xmin IS NULL FROM bare;
+SELECT count(*) FROM (SELECT xmin::text::xid8 AS x FROM plain ORDER BY xmin::text) s WHERE x <> '1';
+-- accepted
+INSERT INTO versioned (id) VALUES (20) RETURNING version;
+UPDATE versioned SET v = 1 RETURNING version;
+CREATE EXTENSION vector;
+CREATE TABLE points (id int PRIMARY KEY, at vector(2));
+CREATE INDEX ON points USING hnsw (at vector_l2_ops);
+WITH w AS (INSERT INTO points SELECT n, ARRAY[n, n] FROM generate_series(1, 2000) n RETURNING id, xmin) INSERT INTO seen TABLE w;
+DO $$ BEGIN FOR i IN 1..3 LOOP
+    ASSERT (SELECT xmin FROM points WHERE id > 3 ORDER BY at <-> '[9,9]' LIMIT 1) = (SELECT version FROM seen WHERE id = 9);
+    ASSERT (SELECT count(*) FROM points p JOIN seen USING (id) WHERE p.xmin = version) = 2000;
+END LOOP; END $$;
+CREATE TABLE spread (id int PRIMARY KEY) WITH (partitioning = 'hash', partitions = 3);
+INSERT INTO spread SELECT id FROM points;
+DO $$ BEGIN ASSERT (SELECT count(DISTINCT xmin::text) FROM spread) = 1; END $$;
+-- refused
+SELECT id FROM plain WHERE xmin::text::xid8 < pg_snapshot_xmin(pg_current_snapshot());
+SELECT id FROM (SELECT id, xmin AS x FROM plain) s WHERE x::text::xid8 < pg_snapshot_xmin(pg_current_snapshot());
+WITH s AS MATERIALIZED (SELECT xmin::text AS x FROM plain UNION SELECT '1') SELECT FROM s WHERE x::bigint + 1 BETWEEN 5 AND 9;
+SELECT id FROM versioned ORDER BY version::text::bigint;
+SELECT rank() OVER (ORDER BY xmin::text::xid8) FROM plain;
+SELECT max(xmin::text::xid8) FROM plain;
+SELECT pg_visible_in_snapshot((SELECT xmin FROM plain LIMIT 1)::text::xid8, pg_current_snapshot());
+SELECT id FROM versioned WHERE version = (SELECT pg_current_xact_id()::xid);
+DELETE FROM plain WHERE xmin::text::xid8 < ALL (SELECT '9'::xid8);
