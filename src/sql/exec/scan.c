@@ -40,6 +40,12 @@ void scan_set_join_keys(struct execution *execution, const struct plan *scan, co
 
 struct segment_rows *scan_segment_rows(struct exec_operator *op) { return &((struct scan_state *)op)->segment; }
 
+/* The entries of an index have no stamps. */
+static bool reads_stamps(const struct plan *plan)
+{
+    return plan_scans_stamps(plan) && plan->scan->wanted[plan->scan->relation->column_count];
+}
+
 static void end_run(struct exec_operator *op)
 {
     struct scan_state *state = (struct scan_state *)op;
@@ -170,12 +176,6 @@ static uint64_t first_rows(const struct scan *scan, size_t wanted)
 {
     if (wanted >= BATCH_ROWS) return 0;
     return scan->rows_expected > 2 * (double)wanted ? (uint64_t)MIN(scan->rows_expected * 1.1, FIRST_ROWS_MAX) : wanted;
-}
-
-/* An index has none. */
-static bool reads_stamps(const struct plan *plan)
-{
-    return plan_scans_stamps(plan) && plan->scan->wanted[plan->scan->relation->column_count];
 }
 
 /* Gives NULL if no row can match, or if it has opened a scan of segments instead. */
