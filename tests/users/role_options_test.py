@@ -4,6 +4,8 @@
 import os
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import psycopg2
@@ -74,6 +76,33 @@ def databases():
     check("42501", "app", "CREATE DATABASE late", database="shop")
 
 
+def dump(user, *options):
+    command = ["pg_dump", "-h", "127.0.0.1", "-p", str(cluster.port), "-U", user, *options, "shop"]
+    text = subprocess.check_output(command, text=True, env=os.environ | {"PGPASSWORD": PASSWORD})
+    return [line for line in text.splitlines() if not line.startswith("\\")]
+
+
+def dumps():
+    check(None, "root", "CREATE ROLE guest", "CREATE ROLE usher IN ROLE guest", "ALTER ROLE guest SET app.secret = 'x'",
+          f"CREATE USER keeper PASSWORD '{PASSWORD}'", "ALTER TABLE t OWNER TO app",
+          f"CREATE USER copier PASSWORD '{PASSWORD}' IN ROLE pg_read_all_data", "GRANT SELECT ON t TO guest, keeper",
+          "CREATE SCHEMA kept AUTHORIZATION keeper", "SET ROLE keeper", "CREATE TABLE kept.k (a serial)",
+          "CREATE FUNCTION kept.f() RETURNS int RETURN 1", "GRANT EXECUTE ON FUNCTION kept.f TO guest",
+          "GRANT USAGE ON SCHEMA kept TO guest", "GRANT SELECT, UPDATE (a) ON kept.k TO guest WITH GRANT OPTION",
+          "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO usher", "SET ROLE guest",
+          "GRANT SELECT ON kept.k TO usher", "RESET ROLE", "CREATE POLICY p ON t TO usher USING (true)",
+          database="shop")
+    whole = dump("root")
+    assert "GRANT SELECT ON TABLE public.t TO guest;" in whole, whole
+    for user in "app", "copier":
+        assert dump(user) == whole, set(dump(user)) ^ set(whole)
+    assert dump("keeper", "--schema=kept") == dump("root", "--schema=kept")
+    check([], "app", "SELECT 1 FROM pg_roles WHERE rolconfig IS NOT NULL UNION ALL SELECT 1 FROM pg_db_role_setting "
+                     "UNION ALL SELECT 1 FROM pg_auth_members", database="shop")
+    check([], "keeper", "SELECT 1 FROM pg_roles WHERE rolname = 'guest'", database="shop")
+    check(None, "root", "ALTER ROLE guest RESET ALL")
+
+
 def roles():
     check(None, "root", f"CREATE USER maker CREATEROLE PASSWORD '{PASSWORD}'",
           "GRANT CONNECT ON DATABASE postgres TO maker", "CREATE ROLE exempt BYPASSRLS",
@@ -95,6 +124,58 @@ def connect(user):
         return psycopg2.connect(host="127.0.0.1", port=cluster.port, user=user, password=PASSWORD, dbname="postgres")
     except psycopg2.OperationalError as error:
         return str(error)
+
+
+def begin(user, statements):
+    connection = connect(user)
+    connection.cursor().execute(statements)
+    return connection
+
+
+def rollbacks():
+    everything = "SELECT r.*, (SELECT count(*) FROM pg_auth_members) FROM pg_roles r ORDER BY oid"
+    check(None, "root", f"CREATE USER u PASSWORD '{PASSWORD}'", "GRANT CONNECT ON DATABASE postgres TO u")
+    before = run("root", everything)
+    options = ("SUPERUSER", "NOLOGIN", "PASSWORD 'x'", "VALID UNTIL '2001-01-01'", "BYPASSRLS", "NOINHERIT", "CREATEDB",
+               "CREATEROLE", "CONNECTION LIMIT 0")
+    for change in [*(f"ALTER ROLE u {option}" for option in options), "DROP ROLE u", "CREATE ROLE v ROLE u"]:
+        session = begin("root", change)
+        check([(1,)], "u", "SELECT 1")
+        check(before, "root", everything)
+        session.rollback()
+        session.close()
+        check("22012", "root", f"{change}; SELECT 1 / 0")
+        check(before, "root", f"BEGIN; SAVEPOINT s; {change}; ROLLBACK TO s; COMMIT",
+              f"DO $$ BEGIN {change}; RAISE 'x'; EXCEPTION WHEN raise_exception THEN END $$", everything)
+
+
+def commits():
+    # A new role is of use at once, and keeps what it was given although another is created before it commits.
+    session = begin("root", f"""CREATE USER v PASSWORD '{PASSWORD}' VALID UNTIL '2999-01-01';
+        GRANT CONNECT ON DATABASE postgres TO v; CREATE SCHEMA v AUTHORIZATION v; SET LOCAL ROLE v;
+        CREATE FUNCTION v.f() RETURNS text SECURITY DEFINER RETURN current_user::text;
+        CREATE TABLE v.t (a serial, b text);
+        RESET ROLE; INSERT INTO v.t (b) VALUES (v.f()); CREATE INDEX ON v.t (lower(b));
+        CREATE ROLE brief; DROP ROLE IF EXISTS brief; DROP ROLE u; CREATE ROLE u IN ROLE v""")
+    check(None, "root", "CREATE ROLE between_them")
+    check("55P03", "root", "SET lock_timeout = 50", "CREATE ROLE v")
+    with ThreadPoolExecutor() as pool:
+        second = pool.submit(run, "root", "DO $$ BEGIN CREATE ROLE v; EXCEPTION WHEN duplicate_object THEN END $$")
+        wait_until(lambda: run("root", "SELECT 1 FROM pg_locks WHERE NOT granted"), "the second creator waits")
+        session.commit()
+        assert second.result() is None
+    session.close()
+    wait_until(lambda: not isinstance(connect("v"), str), "every shard knows the user")
+    check([(1, "v")], "v", "TABLE v.t")
+    check([("u", False, True)], "root",
+          "SELECT rolname, rolcanlogin, pg_has_role(oid, 'v', 'member') FROM pg_roles WHERE rolname IN ('u', 'brief')")
+
+    session = begin("maker", "ALTER ROLE v PASSWORD 'known to maker'")
+    check(None, "root", "ALTER ROLE v SUPERUSER")
+    with suppress(psycopg2.errors.InsufficientPrivilege):
+        session.commit()
+    session.close()
+    check([(1,)], "v", "SELECT 1")
 
 
 def admitted(user):
@@ -137,5 +218,8 @@ def limits():
 with Cluster(sys.argv[1]) as cluster:
     check(None, "root", f"CREATE USER root SUPERUSER PASSWORD '{PASSWORD}'")
     databases()
+    dumps()
     roles()
+    rollbacks()
+    commits()
     limits()

@@ -154,6 +154,9 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
     if (explains && node->node_case == PG_QUERY__NODE__NODE_SELECT_STMT && node->select_stmt->into_clause != NULL)
         return sql_unsupported(builder->error, "EXPLAIN of SELECT INTO");
     if (!bind_statement(builder, node, options, statement) || !bind_check_xmin(statement, builder->error)) return false;
+    if (statement->names_xmin && !options->describe_only &&
+        !(bind_check_xmin_order(builder, statement) && bind_statement_with_stamps(builder, node, options, statement)))
+        return false;
     if (values != NULL && !take_values(builder, &statement->description, values)) return false;
     if (!options->describe_only && !plan_finish(builder, statement->plan, statement->results, statement->modifying_ctes,
                                                 statement->modifying_cte_count, options->of_cursor, &query->plan))
@@ -252,7 +255,7 @@ bool query_resolve_type(struct sql_txn *txn, const PgQuery__TypeName *name, uint
 
 /* ---- running ---- */
 
-struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const struct value *parameters)
+struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const struct value *parameters, bool borrows)
 {
     ASSERT(query->plan.root != NULL);
     struct query_cursor *cursor = mem_zalloc(sizeof *cursor);
@@ -261,7 +264,7 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
     execution_init(&cursor->execution, txn, &query->plan, query->column_count, &cursor->arena);
     struct value *copies = ARENA_ARRAY(&cursor->arena, struct value, query->description.parameter_count);
     for (size_t i = 0; i < query->description.parameter_count; i++)
-        copies[i] = value_copy(&cursor->arena, parameters[i]);
+        copies[i] = borrows ? parameters[i] : value_copy(&cursor->arena, parameters[i]);
     cursor->execution.evaluator.parameters = copies;
     cursor->execution.row_by_row = query->description.calls_volatile;
     cursor->columns = ARENA_ARRAY(&cursor->arena, const struct value *, query->description.column_count);

@@ -41,6 +41,12 @@ void scan_set_join_keys(struct execution *execution, const struct plan *scan, co
 
 struct segment_rows *scan_segment_rows(struct exec_operator *op) { return &((struct scan_state *)op)->segment; }
 
+/* The entries of an index have no stamps. */
+static bool reads_stamps(const struct plan *plan)
+{
+    return plan_scans_stamps(plan) && plan->scan->wanted[plan->scan->relation->column_count];
+}
+
 static void end_run(struct exec_operator *op)
 {
     struct scan_state *state = (struct scan_state *)op;
@@ -203,7 +209,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
                                          .locks_if_free = true,
                                          .will_delete = scan->will_delete,
                                          .authorized = true,
-                                         .index_only = true,
+                                         .index_only = !reads_stamps(op->plan),
                                          .system_key = scan->system_key,
                                          .ordered = scan->merges,
                                          .constant_keys = scan->constant_keys};
