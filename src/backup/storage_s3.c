@@ -137,6 +137,9 @@ static enum status list_page(struct s3_storage *s3, struct storage_name wanted, 
         if (strcmp(e->name, "NextContinuationToken") == 0 && e->text[0] != 0)
             buf_put(token, e->text, strlen(e->text) + 1);
     }
+    const char *truncated = st == ST_OK ? s3_xml_child_text(root, "IsTruncated") : NULL;
+    if (truncated != NULL && strcmp(truncated, "true") == 0 && token->n == 0)
+        st = error_set(err, ST_IO, "%s: a listing is incomplete, and names no next page", s3->storage.location);
     s3_xml_free(root);
     buf_deinit(&answer);
     return st;

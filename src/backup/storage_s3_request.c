@@ -4,6 +4,7 @@
  * Every request may be repeated. A failure that may pass gets six attempts in about six seconds, so a wrong endpoint is reported
  * soon. Attempts go on for the client's whole patience if the service says that it is busy, or if it has worked before. That
  * patience counts from the service's last proper answer, so the clean-up after a failure does not wait as long again. */
+#include <ctype.h>
 #include <stdio.h>
 
 #include "backup/aws/signature.h"
@@ -82,21 +83,57 @@ static enum outcome outcome_of(int status, const char *code)
     return status == 401 || status == 403 || may_be_token ? OUTCOME_KEYS_REFUSED : OUTCOME_FINAL;
 }
 
+/* Leaves out the XML declaration, and the white space with which S3 keeps a slow request's connection alive. */
+static struct bytes from_root(struct bytes body)
+{
+    bool is_in_declaration = false;
+    for (; body.n != 0; body = bytes_of(body.p + 1, body.n - 1)) {
+        if (body.n >= 2 && memcmp(body.p, "<?", 2) == 0) is_in_declaration = true;
+        if (!is_in_declaration && !isspace(body.p[0])) break;
+        if (body.p[0] == '>') is_in_declaration = false;
+    }
+    return body;
+}
+
+/* A service that has sent its status can report a failure only in the body, and a proxy may answer with a page of its own. No object
+ * of a backup begins like either. A user's file may, but a range of it comes with the status 206. */
+static bool has_succeeded(const struct sending *s)
+{
+    static const char *const failures[] = {"<error", "<html", "<!doctype"};
+    const struct s3_fetch *fetch = s->call->fetch;
+    if (s->call->status / 100 != 2) return false;
+    if (fetch != NULL && fetch->key[0] != 0 && (s->call->status == 206 || fetch->headers[0] == 0)) return true;
+    struct bytes root = from_root(buf_view(s->answer));
+    for (size_t i = 0; root.n != 0 && i < ARRAY_COUNT(failures); i++)
+        if (bytes_equal_nocase(bytes_of(root.p, MIN(root.n, strlen(failures[i]))), failures[i])) return false;
+    return true;
+}
+
+/* The status that a failure in the body of a success stands for. */
+static int status_of_code(const char *code)
+{
+    if (s3_is_among(code, "AccessDenied InvalidAccessKeyId SignatureDoesNotMatch ExpiredToken")) return 403;
+    if (s3_is_among(code, "NoSuchKey NoSuchBucket")) return 404;
+    return strcmp(code, "PreconditionFailed") == 0 ? 412 : 500;
+}
+
 static enum outcome read_refusal(struct sending *s)
 {
     struct s3_element *error = NULL;
-    int status = s->call->status;
-    (void)s3_xml_parse(buf_view(s->answer), "Error", 0, &error, NULL);
+    int sent_status = s->call->status;
+    (void)s3_xml_parse(from_root(buf_view(s->answer)), "Error", 0, &error, NULL);
     const char *code = error != NULL ? s3_xml_child_text(error, "Code") : NULL;
     const char *message = error != NULL ? s3_xml_child_text(error, "Message") : NULL;
     if (code == NULL) code = "";
+    if (sent_status / 100 == 2) s->call->status = status_of_code(code);
+    int status = s->call->status;
     enum outcome outcome = outcome_of(status, code);
     bool lacks_keys = outcome == OUTCOME_KEYS_REFUSED && s->s3->keychain != NULL && s->keys.id == NULL;
     enum status st = strcmp(code, "NoSuchKey") == 0            ? ST_NOT_FOUND
                      : status == 412                           ? ST_CONFLICT
                      : status == 403 && s->call->fetch != NULL ? ST_DENIED
                                                                : ST_IO;
-    error_set(&s->err, st, "%s: HTTP status %d %s: %s%s", s->s3->storage.location, status, code,
+    error_set(&s->err, st, "%s: HTTP status %d %s: %s%s", s->s3->storage.location, sent_status, code,
               message != NULL ? message : "the answer is not one of S3",
               lacks_keys ? " (the request was not signed: no variable, profile, container or instance has keys)" : "");
     s3_xml_free(error);
@@ -141,7 +178,7 @@ static enum outcome attempt(struct sending *s)
     buf_clear(s->answer);
     enum status st = take_keys(s);
     if (st == ST_OK) st = exchange(s);
-    if (st == ST_OK) return s->call->status / 100 == 2 ? OUTCOME_FINAL : read_refusal(s);
+    if (st == ST_OK) return has_succeeded(s) ? OUTCOME_FINAL : read_refusal(s);
     s->err.status = ST_IO;
     return st == ST_UNAVAILABLE || st == ST_TIMEOUT ? OUTCOME_TRANSIENT : OUTCOME_FINAL;
 }
