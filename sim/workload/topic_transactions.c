@@ -88,6 +88,7 @@ static bool insist(struct client *client, int16_t call, struct kafka_partition p
     while (!client->ledger->stops) {
         uint64_t patience_ns = below(client, 10) == 0 ? below(client, 5 * NS_PER_MS) : KAFKA_PATIENCE_NS;
         int error = try_request(client->kafka, request, partition, patience_ns, out_offset);
+        if (call == KAFKA_TXN_OFFSET_COMMIT && error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) continue;
         switch (error) {
         case KAFKA_OK: return true;
         case NO_ANSWER:

@@ -10,8 +10,9 @@
  * connection, and the client is told to send it again. A client does so only if it still waits for the answer. A late request is the
  * last on its connection, and the client can't have gone on without another connection being named. So it never counts.
  *
- * Offsets come on a connection of their own, under the same rule. A client may give them up and abort, so an abort names no
- * connection for them. A late batch is either known by its sequence number, or its client has given it up and taken a new epoch. */
+ * Offsets may come on a connection of their own, under the same rule. A client may give them up and abort, and they may still be on
+ * their way then, but not on the abort's own connection, whose requests run in order. So the abort of a transaction with a group names
+ * that connection for offsets. A late batch is either known by its sequence number, or its client has given it up and taken a new epoch. */
 #include "topic/transaction.h"
 
 #include <stdio.h>
@@ -87,6 +88,8 @@ static enum status end_parts(struct change *change, enum transaction_ending endi
         struct topic topic = topic_of(change, &part);
         struct topic_log log = {s, &topic, (uint32_t)part.partition};
         bool is_torn = reader_left(&in) == 0 && ending == ENDING_FENCE && MUTATION("fence_commits_last_partition");
+        if (part.partition == PART_IS_GROUP && ending == ENDING_ABORT)
+            row->offsets_connection = change->call->connection;
         st = part.partition == PART_IS_GROUP
                  ? pending_offsets_end(s, change->table, part.name, row->producer.id, ending == ENDING_COMMIT, err)
                  : log_end_transaction(&log, row->producer.id, is_torn ? ENDING_COMMIT : ending, err);
@@ -95,7 +98,6 @@ static enum status end_parts(struct change *change, enum transaction_ending endi
     row->parts = BYTES_LIT("");
     row->state = ending == ENDING_COMMIT ? TRANSACTION_COMMITTED : TRANSACTION_ABORTED;
     row->since_ms = change->now_ms;
-    if (ending == ENDING_ABORT) row->offsets_connection = NO_CONNECTION;
     return st;
 }
 

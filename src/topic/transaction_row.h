@@ -10,7 +10,7 @@
 
 /* These numbers are stored. An end is one commit, so there is no state between open and ended. */
 enum transaction_state { TRANSACTION_EMPTY, TRANSACTION_OPEN, TRANSACTION_COMMITTED, TRANSACTION_ABORTED };
-enum { ANY_CONNECTION, NO_CONNECTION, FIRST_CONNECTION };
+enum { ANY_CONNECTION, NO_CONNECTION /* in the rows of 0.4.0 */, FIRST_CONNECTION };
 
 struct producer_epoch {
     int64_t id; /* negative: none */

@@ -73,9 +73,9 @@ class Writer:
     def write(self, topic: str, value: str, key: bytes | None = None, partition: int = 0) -> int:
         return self.add(topic, partition) or self.append(topic, value, key, partition)
 
-    def send_offset(self, group: str, topic: str, offset: int) -> int:
+    def send_offset(self, group: str, topic: str, offset: int, through: Connection | None = None) -> int:
         return (ask(self.client, 25, 2, self.name, self.producer, group)[0] or
-                ask(self.client, 28, 0, self.name, group, self.producer, 1, topic, 1, 0, 0, offset, "")[0])
+                ask(through or self.client, 28, 0, self.name, group, self.producer, 1, topic, 1, 0, 0, offset, "")[0])
 
     def end(self, commits: bool, through: Connection | None = None) -> int:
         return ask(through or self.client, 26, 2, self.name, self.producer, bytes([commits]))[0]

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import subprocess
 import sys
+from pathlib import Path
 
 import confluent_kafka
 import psycopg2
@@ -86,6 +87,24 @@ def offsets_wait_for_the_end():
     of_stranger = [b"\0", compact("offsets"), compact("readers"), writer.producer, 1, compact("stranger"), b"\0\2",
                    compact("mixed"), b"\2", 0, 0, 9, -1, b"\1\0\0\0"]
     assert ask(client, 28, 3, *of_stranger, error_at=-5)[0] == 25
+
+
+def offsets_follow_an_abort():
+    writer, other = Writer(client, "aborting"), Connection(cluster.nodes[0].port)
+    succeed(writer.send_offset("after", "mixed", 1, other), writer.end(False), writer.send_offset("after", "mixed", 2))
+    assert writer.send_offset("after", "mixed", 1, other) == 3  # as a late one of the aborted transaction would come
+    succeed(writer.end(True))
+    assert stable_offset(client, "after", "mixed") == (0, 2)
+
+
+def kafkajs_commits_and_aborts():
+    """With several groups, some have another coordinator than the producer."""
+    client.create("js")
+    groups = [f"js{number}" for number in range(4)]
+    subprocess.run(["node", Path(__file__).with_name("kafkajs_transactions.mjs"), f"127.0.0.1:{cluster.port}", "js",
+                    *groups], check=True)
+    assert [stable_offset(client, group, "js") for group in groups] == [(0, 2)] * len(groups)
+    shows("js", *"2" * len(groups))
 
 
 def abandoned_ones_time_out():
@@ -184,7 +203,8 @@ with Cluster(sys.argv[1], 3, PATIENT, aged=False) as cluster:
     run(session, "SELECT cairn.create_topic('first')")
     for check in (readers_see_only_commits, stray_requests_are_refused, offsets_wait_for_the_end,
                   abandoned_ones_time_out, upkeep_spares_open_ones, watermarks_wait_for_open_ones,
-                  librdkafka_commits_and_aborts, topics_are_created_on_request):
+                  offsets_follow_an_abort, kafkajs_commits_and_aborts, librdkafka_commits_and_aborts,
+                  topics_are_created_on_request):
         print(check.__name__, flush=True)
         check()
     for node in cluster.nodes:

@@ -46,6 +46,9 @@ int16_t kafka_verdict_error(const struct kafka_message *message, enum transactio
     bool knows_fenced = message->call != KAFKA_TXN_OFFSET_COMMIT &&
                         message->version >= (message->call == KAFKA_INIT_PRODUCER_ID ? 4 : 2);
     if (verdict == VERDICT_FENCED && knows_fenced) return KAFKA_PRODUCER_FENCED;
+    /* Not all clients of the first versions repeat this call for a coordinator that is loading. They do for a topic that it lacks. */
+    if (verdict == VERDICT_SEND_AGAIN && message->call == KAFKA_TXN_OFFSET_COMMIT && message->version < 2)
+        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return errors[verdict];
 }
 
