@@ -124,6 +124,8 @@ static bool check(struct import_run *run)
     if (im->replica.stream != NULL && backlog < BACKLOG_BYTES_ADVISED)
         say("note: an interrupted import can resume only within the source's repl-backlog-size, which is %s",
             cli_bytes(backlog, size));
+    if (redis_has_lost_master(info))
+        say("note: the source is a replica that has lost its master, so it may lack the newest writes");
     if (redis_info_number(info, "maxmemory") != 0)
         say("note: the source's maxmemory and maxmemory-policy are not copied");
     return redis_check_snapshot(im);
@@ -231,6 +233,7 @@ static bool settle(struct import_run *run)
     if (im->now.phase == REDIS_COPYING)
         return import_fail(run, "the copy is not complete: let a run without --cutover finish it");
     if (!may_go_on(im) || (im->path == NULL && !redis_count_writes(im, &im->writes))) return false;
+    if (im->path == NULL && !redis_await_master(im)) return false;
     if (im->path == NULL) redis_pause(im->loop, QUIET_NS);
     return check_no_writers(im) && await_follower(im) && take_over(im) && catch_up_or_give_up(im) &&
            check_no_writers(im) && redis_take_snapshot(im, false) && redis_check_snapshot(im) &&
@@ -240,7 +243,10 @@ static bool settle(struct import_run *run)
 static bool compare(struct import_run *run) { return redis_compare(run->state); }
 static bool cut_over(struct import_run *run)
 {
-    return check_no_writers(run->state) && redis_enter(run->state, REDIS_CUT_OVER);
+    struct redis_import *im = run->state;
+    /* A replica that has lost its master during the comparison would not have shown a writer. */
+    if (im->path == NULL && !(redis_open_source(im) && redis_await_master(im))) return false;
+    return check_no_writers(im) && redis_enter(im, REDIS_CUT_OVER);
 }
 
 static bool end(struct import_run *run)

@@ -57,7 +57,8 @@ struct redis_import {
     uint64_t selected; /* in Cairn */
     size_t passed_over;
     bool is_owner, is_superseded, has_gap;
-    struct buf command; /* the one that is being put together */
+    bool is_asked_for_offset; /* by the source, since the stream was last idle */
+    struct buf command;       /* the one that is being put together */
 
     FILE *spool;
     struct rdb_file snapshot;
@@ -108,6 +109,8 @@ bool redis_info_next_database(const char **info, uint64_t *out);
 bool redis_open_source(struct redis_import *im);
 bool redis_check_commands(struct redis_import *im); /* refuses the writes in use that Cairn lacks */
 bool redis_count_writes(struct redis_import *im, uint64_t *out);
+bool redis_has_lost_master(const char *info);
+bool redis_await_master(struct redis_import *im); /* fails for a replica that does not hear from its master */
 
 /* ---- snapshot.c ---- */
 

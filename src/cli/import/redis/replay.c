@@ -194,6 +194,7 @@ static bool apply(struct replay *r)
     if (r->argc == 2 && has_word(r, 0, "select") && bytes_to_u64(r->argv[1], &im->now.database)) return true;
     for (const struct rule *rule = rules; replay == queue && rule < rules + ARRAY_COUNT(rules); rule++)
         if (r->argc >= rule->words_min && has_word(r, 0, rule->name)) replay = rule->replay;
+    if (has_word(r, 0, "replconf")) im->is_asked_for_offset = true;
     if (replay == NULL) return true;
     if (r->database >= TABLE_DATABASES)
         return has_word(r, 0, "flushall") ? replay(r) : pass_over(r, "Cairn has the databases 0 to 15");

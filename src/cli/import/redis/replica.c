@@ -5,6 +5,14 @@
 #define IDLE_NS        (250 * NS_PER_MS)
 #define ACKNOWLEDGE_NS (250 * NS_PER_MS)
 
+/* FAILOVER makes a master of the first replica that acknowledges exactly the source's offset. That offset always lies between two
+ * commands, so this one names a byte inside of a command. WAIT still counts what Cairn has committed, because it appends a request for
+ * acknowledgements to the writes that it waits for. Sentinel picks only a replica that it can reach, and this one announces no port. */
+static void acknowledge_before(struct redis_link *link, uint64_t offset)
+{
+    redis_send(link, "REPLCONF ACK %u", MAX(offset, UINT64_C(2)) - 1);
+}
+
 /* A source that refuses REPLCONF refuses PSYNC too, or would drop a replica that can't acknowledge. */
 bool redis_ask_to_follow(struct redis_import *im, const struct redis_record *from, struct bytes *out)
 {
@@ -20,14 +28,14 @@ bool redis_ask_to_follow(struct redis_import *im, const struct redis_record *fro
     if (!redis_link_line(link, out)) return false;
     if (from != NULL) redis_send(link, "PSYNC %b %u", bytes_str(from->origin), from->offset + 1);
     else redis_send(link, "PSYNC ? -1");
+    acknowledge_before(link, 0); /* a new replica counts as being at 0, where a new master is too */
     return redis_link_line(link, out);
 }
 
-/* The source's WAIT counts this replica, so it is told only what Cairn has committed. */
 static void acknowledge(struct env_timer *timer)
 {
     struct redis_import *im = CONTAINER_OF(timer, struct redis_import, acknowledger);
-    redis_send(&im->replica, "REPLCONF ACK %u", im->committed.phase == REDIS_FOLLOWING ? im->committed.offset : 0);
+    acknowledge_before(&im->replica, im->committed.phase == REDIS_FOLLOWING ? im->committed.offset : 0);
     env_timer_start(timer, ACKNOWLEDGE_NS);
 }
 
@@ -70,6 +78,21 @@ static bool commit_progress(struct redis_import *im)
     return true;
 }
 
+/* A source that shuts down asks for the exact offset, and would wait ten seconds for it. */
+static bool let_source_shut_down(struct redis_import *im)
+{
+    const char *info;
+    struct arena_mark mark = arena_mark(&im->run->arena);
+    im->is_asked_for_offset = false;
+    if (!redis_link_open(&im->source, im->run, im->loop, &im->source_server) ||
+        !redis_info(&im->source, "server", &info))
+        return false;
+    if (strstr(info, "\nshutdown_in_milliseconds:") != NULL)
+        redis_send(&im->replica, "REPLCONF ACK %u", im->committed.offset);
+    arena_release(&im->run->arena, mark);
+    return true;
+}
+
 bool redis_follow_to(struct redis_import *im, uint64_t offset)
 {
     if (!resume(im)) return false;
@@ -78,8 +101,10 @@ bool redis_follow_to(struct redis_import *im, uint64_t offset)
         char left[32];
         if (offset != UINT64_MAX && import_progress_is_due(im->run))
             say("catching up: %s of the source's log", cli_bytes(offset - im->now.offset, left));
-        if (!redis_link_poll(&im->replica, im->now.offset != im->committed.offset ? 0 : IDLE_NS)) {
+        bool is_committed = im->now.offset == im->committed.offset;
+        if (!redis_link_poll(&im->replica, is_committed ? IDLE_NS : 0)) {
             if (!commit_progress(im)) return false;
+            if (is_committed && im->is_asked_for_offset && !let_source_shut_down(im)) return false;
         } else if (!redis_link_reply(&im->replica, &command) || !redis_replay(im, command)) {
             return false;
         }

@@ -6,6 +6,7 @@
 #include "wire/resp/command.h"
 
 enum { SOURCE_VERSION_MIN = 7 }; /* earlier ones replicate relative expiries */
+enum { MASTER_SILENT_S_MAX = 25, LOOKS_PER_S = 4 };
 
 bool redis_info(struct redis_link *link, const char *section, const char **out)
 {
@@ -45,6 +46,31 @@ bool redis_open_source(struct redis_import *im)
         return import_fail(im->run, "the source is a Sentinel: give the address of its master");
     return redis_info_number(info, "cluster_enabled") == 0 ||
            import_fail(im->run, "the source is a node of Redis Cluster, which cannot be imported");
+}
+
+/* ---- a source that is a replica ---- */
+
+bool redis_has_lost_master(const char *info) { return strstr(info, "\nmaster_link_status:down") != NULL; }
+
+/* A link that is "up" may have been silent for a minute, or lead to a replica that has lost its own master. But the first master of a
+ * chain puts a PING into the stream every ten seconds, behind all of its writes. So the offset has to move. */
+bool redis_await_master(struct redis_import *im)
+{
+    uint64_t first_offset = 0;
+    for (int looks = 0; looks < MASTER_SILENT_S_MAX * LOOKS_PER_S; looks++) {
+        const char *info;
+        if (!redis_info(&im->source, "replication", &info)) return false;
+        if (strstr(info, "\nrole:slave") == NULL) return true;
+        if (redis_has_lost_master(info)) break;
+        uint64_t offset = redis_info_number(info, "slave_repl_offset");
+        if (looks == 0) first_offset = offset;
+        if (offset != first_offset) return true;
+        if (looks == LOOKS_PER_S) say("the source is a replica: waiting until it hears from its master");
+        redis_pause(im->loop, NS_PER_S / LOOKS_PER_S);
+    }
+    return import_fail(im->run,
+                       "the source is a replica that does not hear from its master, so it may lack the newest writes. "
+                       "Mend that link; or, if the master is gone for good, run REPLICAOF NO ONE at the source");
 }
 
 /* ---- commands ---- */
