@@ -22,6 +22,7 @@
 #include <stdio.h>
 
 #include "backup/aws/keychain.h"
+#include "backup/schedule/key_watch.h"
 #include "backup/segment.h"
 #include "backup/server_internal.h"
 #include "backup/task.h"
@@ -44,9 +45,11 @@ struct backup_service {
     struct aws_keychain *keychain;
     unsigned tasks;
     bool watches_schedule;
+    struct key_watch key_watch;
 };
 
 bool *service_watches_schedule(struct backup_service *service) { return &service->watches_schedule; }
+struct key_watch *service_key_watch(struct backup_service *service) { return &service->key_watch; }
 
 struct backup_service *backup_service_new(const struct backup_service_options *options)
 {

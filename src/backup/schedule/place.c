@@ -38,6 +38,7 @@ static void log_note(const char *text)
 
 struct key_reading {
     struct scheduled_place *place;
+    struct backup_key *out;
     struct error *err;
     enum status status;
 };
@@ -54,12 +55,40 @@ static void read_key(void *ctx)
     enum status st = env_file_open_plain(env_loop_env(place->options.loop), path, ENV_READ, &file, reading->err);
     if (st == ST_OK) st = env_file_size(file, &size, reading->err);
     if (st == ST_OK && size <= sizeof text) st = env_file_read(file, 0, text, size, reading->err);
-    if (st == ST_OK && (size > sizeof text || !backup_key_parse(bytes_of(text, size), &place->key)))
+    if (st == ST_OK && (size > sizeof text || !backup_key_parse(bytes_of(text, size), reading->out)))
         st = error_set(reading->err, ST_INVALID,
                        "%s must hold 64 hexadecimal digits, as `openssl rand -hex 32` prints them", path);
     env_file_close(file);
     OPENSSL_cleanse(text, sizeof text);
     reading->status = st;
+}
+
+static enum status load_key(struct scheduled_place *place, struct backup_key *out, struct error *err)
+{
+    struct key_reading reading = {place, out, err};
+    if (!fiber_offload(place->options.worker, read_key, &reading))
+        return error_set(err, ST_STOPPED, "the node is stopping");
+    return reading.status;
+}
+
+static enum status wrong_key(const struct scheduled_place *place, struct error *err)
+{
+    return error_set(err, ST_DENIED, "%s does not hold the key that the schedule was set with",
+                     place->schedule.texts[SCHEDULE_KEY_FILE]);
+}
+
+enum status scheduled_place_check_key_file(struct scheduled_place *place, struct error *err)
+{
+    struct backup_key in_file;
+    if (place->options.key == NULL) return ST_OK;
+    enum status st = load_key(place, &in_file, err);
+    if (st != ST_OK && st != ST_STOPPED) {
+        err->status = ST_DENIED;
+        st = error_prefix(err, ST_DENIED, "the schedule's key file: ");
+    }
+    if (st == ST_OK && CRYPTO_memcmp(&in_file, &place->key, sizeof in_file) != 0) st = wrong_key(place, err);
+    OPENSSL_cleanse(&in_file, sizeof in_file);
+    return st;
 }
 
 enum status scheduled_place_open(struct scheduled_place *place, struct error *err)
@@ -86,10 +115,8 @@ enum status scheduled_place_open(struct scheduled_place *place, struct error *er
     options->storage = NULL;
     if (st == ST_OK) st = service_open_place(place->service, place->data, patient, options, place->directory, err);
     if (st != ST_OK || schedule->texts[SCHEDULE_KEY_FILE][0] == 0) return st;
-    struct key_reading reading = {place, err};
     options->key = &place->key;
-    if (!fiber_offload(options->worker, read_key, &reading)) return error_set(err, ST_STOPPED, "the node is stopping");
-    return reading.status;
+    return load_key(place, &place->key, err);
 }
 
 void scheduled_place_close(struct scheduled_place *place)
@@ -144,20 +171,26 @@ static enum status try_writing(struct scheduled_place *place, struct error *err)
     return st == ST_NOT_FOUND ? ST_OK : st; /* a backup has removed it while it was written */
 }
 
-enum status scheduled_place_check_mark(struct scheduled_place *place, struct error *err)
+enum status scheduled_place_read_mark(struct scheduled_place *place, bool *out_has_other_key, struct error *err)
 {
     struct backup_run run = scheduled_place_impatient_run(place);
     struct buf content = {0};
     char text[BACKUP_NAME_BYTES];
     enum status st = repository_get_object(&run, mark_name(place->schedule.id, text), &content);
     buf_deinit(&content);
-    if (st == ST_OK) return try_writing(place, err);
-    if (st == ST_DENIED && place->options.key != NULL && strstr(run.err.text, text) != NULL)
-        return error_set(err, st, "%s does not hold the key that the schedule was set with",
-                         place->schedule.texts[SCHEDULE_KEY_FILE]);
+    *out_has_other_key = st == ST_DENIED && place->options.key != NULL && strstr(run.err.text, text) != NULL;
+    if (st == ST_OK) return ST_OK;
+    if (*out_has_other_key) return wrong_key(place, err);
     if (st != ST_NOT_FOUND) return error_set(err, st, "%s", run.err.text);
     return error_set(err, st, "the place is not shared, not mounted or was emptied: %s lacks " BLOCKS "/%s",
                      place->options.place.location, text);
+}
+
+enum status scheduled_place_check_mark(struct scheduled_place *place, struct error *err)
+{
+    bool has_other_key;
+    enum status st = scheduled_place_read_mark(place, &has_other_key, err);
+    return st == ST_OK ? try_writing(place, err) : st;
 }
 
 void scheduled_place_remove_mark(struct scheduled_place *place, uint64_t schedule_id)

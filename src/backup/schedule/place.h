@@ -33,9 +33,13 @@ enum status scheduled_place_open(struct scheduled_place *place, struct error *er
 void scheduled_place_close(struct scheduled_place *place);
 struct backup_run scheduled_place_run(struct scheduled_place *place);
 struct backup_run scheduled_place_impatient_run(struct scheduled_place *place);
+/* ST_DENIED: the key file no longer holds the key that the place was opened with. */
+enum status scheduled_place_check_key_file(struct scheduled_place *place, struct error *err);
 
 enum status scheduled_place_write_mark(struct scheduled_place *place, struct error *err);
-/* Reads the mark, and tries that this node may write. ST_NOT_FOUND: this is not the schedule's place. */
+/* ST_NOT_FOUND: this is not the schedule's place. It sets the result after an error too. */
+enum status scheduled_place_read_mark(struct scheduled_place *place, bool *out_has_other_key, struct error *err);
+/* Reads the mark, and tries that this node may write. */
 enum status scheduled_place_check_mark(struct scheduled_place *place, struct error *err);
 void scheduled_place_remove_mark(struct scheduled_place *place, uint64_t schedule_id);
 

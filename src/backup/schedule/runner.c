@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/schedule/key_watch.h"
 #include "backup/schedule/place.h"
 #include "backup/schedule/policy.h"
 #include "base/diag.h"
@@ -128,22 +129,30 @@ static void note_attempt(struct term *term, enum backup_activity activity, const
     record_attempt(&run, activity, err != NULL ? cause : NULL);
 }
 
-/* Nothing can be done in a place that can't be used. */
-static void note_unusable_place(struct term *term, const struct error *err)
+static void note_blocked_step(struct term *term, const struct error *err)
 {
     struct backup_record record;
     catalog_backup_record(catalog_of(term->runner), &record);
     enum schedule_step step = step_of(term->runner, &record);
     if (step != STEP_NONE) note_attempt(term, step == STEP_VERIFY ? ACTIVITY_VERIFICATION : ACTIVITY_BACKUP, err);
-    if (record.schedule.archives) note_attempt(term, ACTIVITY_ARCHIVE, err);
 }
 
+/* Nothing can be done in a place that can't be used. */
+static void note_unusable_place(struct term *term, const struct error *err)
+{
+    note_blocked_step(term, err);
+    if (term->place.schedule.archives) note_attempt(term, ACTIVITY_ARCHIVE, err);
+}
+
+/* With a key that only its memory has, a node must not call a backup verified, or remove an older one. It goes on archiving, so that
+ * there is no gap once the file is back. */
 static bool check_place(struct term *term)
 {
     struct error err = {0};
     enum status st = scheduled_place_check_mark(&term->place, &err);
-    term->has_failed_trial = st != ST_OK;
     if (st != ST_OK) note_unusable_place(term, &err);
+    else if ((st = scheduled_place_check_key_file(&term->place, &err)) != ST_OK) note_blocked_step(term, &err);
+    term->has_failed_trial = st != ST_OK;
     if (st == ST_NOT_FOUND) term->is_over = true;
     return st == ST_OK;
 }
@@ -366,6 +375,7 @@ void backup_watch_schedule(struct backup_service *service, struct data *data, st
                            const struct catalog *catalog)
 {
     bool *is_watched = service_watches_schedule(service);
+    key_watch_start(service, data, catalog);
     if (*is_watched || data_stopping(data) || catalog_backup_schedule_id(catalog) == 0) return;
     struct runner *runner = mem_alloc(sizeof *runner);
     *runner = (struct runner){service, data, files, env_loop_env(data_loop(data))};

@@ -61,6 +61,15 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
         {"BackupDamaged", "critical", 0, "A verification has found damage in a backup or in the archive.",
          "'cairn status' names the object. Check the storage, make a backup, and run 'cairn backup verify' again. A "
          "schedule does the last two by itself."},
+    [ALERT_BACKUP_KEY_LOST] =
+        {"BackupKeyLost", "critical", 2,
+         "The schedule's key file on the node is missing or has another key. No backup can be restored without the original key.",
+         "Before any node restarts, put the original file back, from another node or from your copy. If there is none, run "
+         "'cairn backup schedule set' now, with a new key file and a new place."},
+    [ALERT_PROJECT_FILLS_DISK] =
+        {"ProjectFillsDisk", "warning", 0,
+         "A project's history is filling the node's disk. The project loses that history, and its writes may be refused.",
+         "Have it rewrite less, and end its old transactions and unused replication slots; or enlarge the disk."},
     [ALERT_ARCHIVE_LAGGING] =
         {"ArchiveLagging", "critical", 2,
          "The archive is over a minute behind, so recent writes could not be restored.",

@@ -38,6 +38,8 @@ enum alert_kind {
     ALERT_BACKUP_FAILING,
     ALERT_BACKUP_DAMAGED,
     ALERT_ARCHIVE_LAGGING,
+    ALERT_BACKUP_KEY_LOST,
+    ALERT_PROJECT_FILLS_DISK,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))

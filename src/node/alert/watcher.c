@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/schedule/key_watch.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -183,6 +184,7 @@ static void inspect_counters(struct alerts *alerts)
     if (data_holds_are_in_danger(s->data) || data_dropped_tables_are_large(s->data))
         alerts->faults |= ALERT_BIT(ALERT_HOLD_GROWING);
     remember(alerts, ALERT_HOLD_GROWING, data_holds_given_way(s->data));
+    if (service_key_watch(s->backups)->is_key_lost) alerts->faults |= ALERT_BIT(ALERT_BACKUP_KEY_LOST);
     if (s->options.tls != NULL && tls_context_overdue_ms(s->options.tls) < env_wall_ms(s->node->env))
         alerts->faults |= ALERT_BIT(ALERT_CERTIFICATE_EXPIRING);
     if (crash_last_report().restarted_ms + CRASH_RECENT_MS > env_wall_ms(s->node->env))
