@@ -15,17 +15,19 @@
 #include "data/changes/holds.h"
 #include "data/clock.h"
 #include "data/projects.h"
+#include "data/shares.h"
 #include "node/project/lifecycle.h"
 #include "router/admin/table_change.h"
 #include "sim/scenario/task_test_util.h"
 
 #define BUCKET "same"
 enum { ROUNDS = 5, SEEDS = 6, FILLING_KEYS = 300, FILLING_BYTES = 4000, RESERVE_BYTES = 4 << 20 };
+enum { REWRITTEN_KEYS = 50, ROOM_BYTES = 4 * RESERVE_BYTES };
 
 static struct {
     uint32_t id, survivor; /* of this round's project, and of one that is never dropped */
     bool is_open;
-    unsigned undone;
+    unsigned undone, refusals;
 } state;
 
 static const struct policy *policy_of(struct data_session *s) { return access_policy(data_access(data_of(s))); }
@@ -314,6 +316,49 @@ static void a_dropped_project_yields_to_full_disks(void **unused)
     assert_true(end_after(30));
 }
 
+/* As a client would, in a table that the default retention covers. */
+static enum status rewrite(struct blob_client *c, uint32_t id)
+{
+    uint64_t value[FILLING_BYTES / sizeof(uint64_t)];
+    uint32_t table;
+    enum status st = data_internal_table(c->session, "sql.99", &table, &c->err);
+    share_enter_job(data_of(c->session));
+    for (unsigned key = 0; st == ST_OK && key < REWRITTEN_KEYS; key++) {
+        for (size_t i = 0; i < ARRAY_COUNT(value); i++) value[i] = rng_next(&now.rng);
+        st = data_put(c->session, table, bytes_of(&key, sizeof key), bytes_of(value, sizeof value), &c->err);
+    }
+    share_leave_job(data_of(c->session));
+    state.refusals += st == ST_QUOTA;
+    return st;
+}
+
+static enum status rewrite_survivor(struct data_session *s, uint32_t unused, struct error *err)
+{
+    return in_project(s, state.survivor, rewrite);
+}
+
+/* Only one disk is small, so the other nodes have to obey its restrictions, and all writes together are twice its room. */
+static bool run_beside_small_disk(uint64_t seed)
+{
+    begin(seed);
+    insist_on(create);
+    insist_on(write_own);
+    insist_on(drop);
+    struct sim_server *small = &now.rig.c->servers[2];
+    sim_disk_options(small->machine)->capacity_bytes = sim_disk_used(small->machine) + ROOM_BYTES;
+    for (unsigned bytes = 0; bytes < 2 * ROOM_BYTES; bytes += REWRITTEN_KEYS * FILLING_BYTES)
+        insist_on(rewrite_survivor);
+    if (small->node->shards[0].hosts[0]->space.full_since_ns != 0) FIND("one project has filled the disk");
+    if (state.refusals == 0) FIND("no write was refused");
+    insist_on(undo);
+    if (!state.is_open) FIND("the dropped project is gone");
+    insist_on(check_open_ones);
+    insist_on(purge);
+    return end_after(30);
+}
+
+static void a_project_pays_for_its_own_history(void **unused) { assert_true(run_beside_small_disk(1)); }
+
 static enum status build_slowly(struct data_session *s, uint32_t unused, struct error *err)
 {
     enum status st = build_and_abandon(s, 0, err);
@@ -341,6 +386,7 @@ static void planted_bugs_are_caught(void **unused)
         while (seed <= SEEDS && !caught(bugs[i], run_seed, seed)) seed++;
         if (seed > SEEDS) fail_msg("%s was not caught", bugs[i]);
     }
+    assert_true(caught("project_fills_disk", run_beside_small_disk, 1));
 #else
     skip();
 #endif
@@ -350,6 +396,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_project_is_whole_or_gone),
                                        cmocka_unit_test(a_dropped_project_yields_to_full_disks),
+                                       cmocka_unit_test(a_project_pays_for_its_own_history),
                                        cmocka_unit_test(an_unfinished_project_lasts_as_long_as_its_builder),
                                        cmocka_unit_test(planted_bugs_are_caught)};
     if (argc == 1) return cmocka_run_group_tests(tests, NULL, NULL);

@@ -47,6 +47,7 @@ struct data_shard {
         uint64_t full_since_ns, full_ns; /* when this node's disk became full, and when it last was; 0: never */
         uint64_t shorten_ns;             /* when holds may be halved again */
         uint64_t count;                  /* of holds that it has shortened, and dropped tables that it has given up */
+        bool spares_when_short, spares_when_full; /* see data_spare_neighbours */
     } giving_way;
     struct {
         bool are_watched, are_large;
@@ -78,6 +79,7 @@ struct data {
     struct unchanged_batch *unchanged; /* the questions that have yet to be sent; NULL: none */
     struct key_habits *habits;         /* guess.h; NULL: no program has read a key */
     bool stopping;
+    uint64_t spilled_bytes; /* in this project's temporary files on this shard */
 };
 
 struct data_session {
@@ -303,6 +305,7 @@ enum status table_ref_for_backup(struct data *d, uint32_t table, struct table_re
 enum status session_permit_backup(struct data_session *s, uint32_t table, struct error *err);
 /* For how long this node's disk has been full of rows. 0: it is not, or something else has filled it, which holds can't help. */
 uint64_t data_disk_full_for_ns(struct data *d);
+unsigned data_restricted(struct data *d); /* as catalog_restricted, for this project and now */
 /* Where a key lies; and the partition that has a point, by this node's map, which may lag: the whole table if it has none. */
 static inline struct point table_point(const struct table_ref *table, struct bytes key)
 {

@@ -17,6 +17,7 @@
 #include "data/bulk/transfer.h"
 #include "data/data_internal.h"
 #include "env/fiber_share.h"
+#include "model/catalog/catalog_space.h"
 
 #define LONG_STATEMENT_NS    (100 * NS_PER_MS)
 #define NOTED_PART           64 /* of the limit: a smaller change of the stored bytes is not worth a write of the catalog */
@@ -272,6 +273,12 @@ static enum status check_storage(struct data *d, struct share *share, uint64_t b
 {
     uint64_t stored = 0, limit = share != NULL ? share->limits.stored_bytes : 0;
     char shown[32];
+    if (share != NULL && policy_of(d)->project_count != 0 && (data_restricted(d) & RESTRICTED_WRITES)) {
+        share->refusals++;
+        return error_set(
+            err, ST_QUOTA,
+            "this project's history has nearly filled a disk: only deletes and drops are accepted until that space is back");
+    }
     if (limit == 0) return ST_OK;
     struct share_holder holder = share_holder_of(d, share->role_id);
     note_use(share);

@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "data/access/project.h"
 #include "data/data_internal.h"
 #include "env/descriptors.h"
 #include "env/fiber_away.h"
@@ -30,6 +31,7 @@ struct file_job {
     size_t size;
     enum status status;
     struct error *err;
+    bool yields_to_neighbours;
 };
 
 static enum status create(struct env *env, const char *dir, struct env_file **out, struct error *err)
@@ -43,22 +45,25 @@ static enum status create(struct env *env, const char *dir, struct env_file **ou
 }
 
 /* A part of the reserve is theirs, as reads and large deletes have to go on while the disk is full. */
-static enum status check_room(struct spill_place place, size_t bytes, struct error *err)
+static enum status check_room(const struct file_job *job)
 {
+    struct spill_place place = job->place;
     uint64_t free_bytes;
     const struct disk_space *disk = place.data != NULL ? place.data->shard->options.disk : NULL;
     if (disk == NULL || !disk_is_short(disk) || env_disk_free(place.env, place.dir, &free_bytes, NULL) != ST_OK)
         return ST_OK;
     bool frees_space = place.adds_data != NULL && !*place.adds_data;
-    if (disk_available(disk, free_bytes) >= (frees_space ? disk_last_bytes(disk) : disk_notes_above(disk)) + bytes)
-        return ST_OK;
-    return error_set(err, ST_DISK_FULL, "the disk is full");
+    uint64_t kept = frees_space                 ? disk_last_bytes(disk)
+                    : job->yields_to_neighbours ? disk_project_spills_above(disk)
+                                                : disk_notes_above(disk);
+    if (disk_available(disk, free_bytes) >= kept + job->size) return ST_OK;
+    return error_set(job->err, ST_DISK_FULL, "the disk is full");
 }
 
 static void write_job(void *ctx)
 {
     struct file_job *job = ctx;
-    job->status = check_room(job->place, job->size, job->err);
+    job->status = check_room(job);
     if (job->status == ST_OK && *job->file == NULL)
         job->status = create(job->place.env, job->place.dir, job->file, job->err);
     if (job->status == ST_OK) job->status = env_file_write(*job->file, job->offset, job->bytes, job->size, job->err);
@@ -70,9 +75,19 @@ static void read_job(void *ctx)
     job->status = env_file_read(*job->file, job->offset, job->bytes, job->size, job->err);
 }
 
+/* On the loop. A project that spills little is not what fills the disk, so its queries go on. */
+static void charge_project(struct data *d, struct file_job *job)
+{
+    const struct disk_space *disk = d->shard->options.disk;
+    d->spilled_bytes += job->size;
+    job->yields_to_neighbours = disk != NULL && d->spilled_bytes > disk->reserve_bytes / 4 && d->access != NULL &&
+                                access_cluster_policy(d->access)->project_count != 0;
+}
+
 static enum status run_job(void (*run)(void *ctx), struct file_job *job)
 {
     struct env_worker *away = fiber_return_to_loop();
+    if (run == write_job && job->place.data != NULL) charge_project(job->place.data, job);
     uint64_t mark = fiber_wait_begin();
     bool ran = fiber_offload(job->place.worker, run, job);
     fiber_wait_end(mark, TIME_DISK);
@@ -111,9 +126,11 @@ static void close_in_background(void *closing)
 void spill_file_close(struct spill_place place, struct spill_file *file)
 {
     struct closing closing = {place.worker, file->file};
+    uint64_t bytes = file->bytes;
     *file = (struct spill_file){0};
-    if (closing.file == NULL) return;
+    if (closing.file == NULL && bytes == 0) return;
     struct env_worker *away = fiber_return_to_loop();
+    if (place.data != NULL) place.data->spilled_bytes -= MIN(place.data->spilled_bytes, bytes);
     if (place.data == NULL) close_on_worker(closing);
     else if (place.data->stopping) env_file_close(closing.file);
     else data_spawn(place.data, close_in_background, mem_copy(&closing, sizeof closing));

@@ -7,6 +7,7 @@
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
 #include "data/data_internal.h"
+#include "model/catalog/catalog_space.h"
 #include "router/gate/gate.h"
 #include "store/disk_space.h"
 
@@ -82,7 +83,8 @@ static enum status await_pass(const struct sweep *sweep, const struct sweep_sour
         uint64_t step_ns = source->erases ? MIN(left_ns, PRESSED_PERIOD_NS) : left_ns;
         st = data_sleep(sweep->session, step_ns, err);
         left_ns -= step_ns;
-    } while (st == ST_OK && left_ns != 0 && !disk_is_pressed(d->shard->options.disk, env_now_ns(d->env)));
+    } while (st == ST_OK && left_ns != 0 && !disk_is_pressed(d->shard->options.disk, env_now_ns(d->env)) &&
+             !(data_restricted(d) & RESTRICTED_HISTORY));
     return st;
 }
 

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog_hold.h"
+#include "model/catalog/catalog_space.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
@@ -212,7 +213,13 @@ static void look_for_locks(struct replica *r)
 
 /* ---- history ---- */
 
-static bool is_pressed(const struct replica *r) { return disk_is_pressed(r->host->options.disk, host_now(r->host)); }
+static bool is_pressed(const struct replica *r)
+{
+    const struct host *h = r->host;
+    if (disk_is_pressed(h->options.disk, host_now(r->host))) return true;
+    const struct catalog_table *table = h->catalog != NULL ? catalog_table_of_rows(h->catalog, r->table) : NULL;
+    return table != NULL && (space_restricted(h, definition_project(&table->is)) & RESTRICTED_HISTORY);
+}
 
 /* Users have chosen the history of their own tables. That of an internal table gives way to a full disk. */
 static uint64_t kept_ms(const struct replica *r)

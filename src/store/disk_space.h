@@ -58,6 +58,25 @@ static inline uint64_t disk_last_bytes(const struct disk_space *disk)
     return MIN(disk->reserve_bytes / 8, DISK_HEADROOM_BYTES_MAX);
 }
 
+/* In a cluster with projects, one that fills the disk is stopped before its neighbours are. Below these amounts of available space it
+ * loses its large temporary files, then its history, and then its writes. */
+static inline uint64_t disk_margin(const struct disk_space *disk)
+{
+    return disk->reserve_bytes + disk->engine_bytes / 64;
+}
+static inline uint64_t disk_project_spills_above(const struct disk_space *disk)
+{
+    return disk_full_below(disk) + 2 * disk_margin(disk);
+}
+static inline uint64_t disk_project_history_above(const struct disk_space *disk)
+{
+    return disk_full_below(disk) + disk_margin(disk) / 2 * 3;
+}
+static inline uint64_t disk_project_writes_above(const struct disk_space *disk)
+{
+    return disk_full_below(disk) + disk_margin(disk);
+}
+
 /* Space comes back only through compactions, which need room themselves. So it counts as short long before the disk is full. */
 static inline bool disk_is_short(const struct disk_space *disk)
 {

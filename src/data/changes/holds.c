@@ -20,6 +20,8 @@
  *   full for 10 s        windows keep only the last seconds
  *   full for 20 s        slots and the archive are lost, if they are behind and keep much, or keep what was dropped
  *
+ * If one project has filled the disk, its holds take these steps first, and the others wait (node/project/space_policy.h).
+ *
  * A position that moves, or a hold that is lost, lets the watermarks pass. A reader from before is then refused, so it meets no gap. */
 #include "data/changes/holds.h"
 
@@ -41,23 +43,25 @@
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_project.h"
 #include "model/catalog/catalog_project_hold.h"
+#include "model/catalog/catalog_space.h"
 #include "model/result.h"
 #include "model/view/version_log.h"
 #include "store/disk_space.h"
 
-#define LOOK_EVERY_NS   (3 * NS_PER_S)
-#define UNMEASURED_MS   10000u     /* a hold that is younger is not measured */
-#define NOTED_BYTES     (1u << 20) /* less growth is not worth a write of the catalog */
-#define STARTING_MAX_MS 600000u    /* after which its maker is taken to be gone */
-#define WINDOW_STEPS    32u
-#define SHORTEST_MS     60000u /* a retention that reaches back less is not shortened for space */
-#define HALVE_EVERY_NS  (10 * NS_PER_S)
-#define LOG_EVERY_NS    (60 * NS_PER_S)
-#define WINDOWS_GO_NS   (10 * NS_PER_S)
-#define READERS_GO_NS   (20 * NS_PER_S)
-#define COSTLY_SHARE    64u               /* of the reserve: a reader's hold that keeps less is not lost for its size */
-#define FULL_SETTING    "disk-full-until" /* until this time of the wall clock, readers give way to drops */
-#define DEFAULT_HOLD    "retention"
+#define LOOK_EVERY_NS     (3 * NS_PER_S)
+#define UNMEASURED_MS     10000u     /* a hold that is younger is not measured */
+#define NOTED_BYTES       (1u << 20) /* less growth is not worth a write of the catalog */
+#define STARTING_MAX_MS   600000u    /* after which its maker is taken to be gone */
+#define WINDOW_STEPS      32u
+#define SHORTEST_MS       60000u /* a retention that reaches back less is not shortened for space */
+#define HALVE_EVERY_NS    (10 * NS_PER_S)
+#define LOG_EVERY_NS      (60 * NS_PER_S)
+#define WINDOWS_GO_NS     (10 * NS_PER_S)
+#define READERS_GO_NS     (20 * NS_PER_S)
+#define ALL_READERS_GO_NS (30 * NS_PER_S)
+#define COSTLY_SHARE      64u /* of the reserve: a reader's hold that keeps less is not lost for its size */
+#define FULL_SETTING      "disk-full-until" /* until this time of the wall clock, readers give way to drops */
+#define DEFAULT_HOLD      "retention"
 
 const struct catalog *data_holds(struct data *d) { return gate_catalog(d->gate); }
 
@@ -98,7 +102,8 @@ bool data_is_held_before(struct data *d, uint32_t table_id, hlc_t time)
     struct catalog_hold hold;
     for (size_t at = 0; table != NULL && catalog_next_hold(c, &at, &hold);) {
         bool gives_way = hold_is_retention(&hold) && is_short_of_tables;
-        if (hold.state != HOLD_LOST && hold.position < time && !gives_way && catalog_hold_covers(c, &hold, table))
+        if (hold.state != HOLD_LOST && catalog_hold_position_for(c, &hold, table) < time && !gives_way &&
+            catalog_hold_covers(c, &hold, table))
             return true;
     }
     return false;
@@ -527,6 +532,11 @@ static bool may_be_lost(struct data *d, const struct catalog_hold *hold)
            age_of(d, hold->position) >= UNMEASURED_MS;
 }
 
+static bool is_costly_reader(struct data *d, const struct catalog_hold *hold)
+{
+    return may_be_lost(d, hold) && hold->bytes > d->shard->options.disk->reserve_bytes / COSTLY_SHARE;
+}
+
 static void lose(struct data_session *s, const struct catalog_hold *hold)
 {
     struct catalog_hold lost = *hold;
@@ -571,16 +581,60 @@ static void lose_costly_readers(struct data_session *s)
     struct error err;
     char until[24];
     for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);)
-        if (may_be_lost(d, &hold) && hold.bytes > d->shard->options.disk->reserve_bytes / COSTLY_SHARE) lose(s, &hold);
+        if (is_costly_reader(d, &hold)) lose(s, &hold);
     snprintf(until, sizeof until, "%llu", data_wall_ms(d) + 3 * LOOK_EVERY_NS / NS_PER_MS);
     if (data_holds_are_in_danger(d)) (void)!data_set_setting(s, FULL_SETTING, until, &err);
+}
+
+/* The size of a hold leaves out long values, which the version log only names. So in the end any reader goes that has unread changes,
+ * although its project has written nothing for that long. */
+static bool is_in_projects_way(struct data_session *s, struct catalog_hold hold, uint64_t refused_ns)
+{
+    struct error ignored;
+    if (refused_ns > READERS_GO_NS && is_costly_reader(s->data, &hold)) return true;
+    return refused_ns > ALL_READERS_GO_NS && may_be_lost(s->data, &hold) &&
+           age_of(s->data, hold.position) > refused_ns / NS_PER_MS && data_hold_measure(s, &hold, &ignored) == ST_OK &&
+           hold.bytes != 0;
+}
+
+void data_restrict_holds(struct data_session *s, uint32_t project, uint64_t keeps_from_ms, uint64_t refused_ns)
+{
+    struct data *d = s->data;
+    struct catalog_hold hold;
+    struct error err;
+    ASSERT(d->project == PROJECT_DEFAULT);
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);) {
+        struct catalog_hold next = hold;
+        if (!hold_names_table(&hold) || hold_project(hold.name) != project || hold.state != HOLD_ACTIVE) continue;
+        if (hold_is_retention(&hold)) move_position(&next, hlc_from_ms(keeps_from_ms));
+        else if (hold.window_ms != 0 && refused_ns > WINDOWS_GO_NS)
+            move_position(&next, hlc_from_ms(data_wall_ms(d) - UNMEASURED_MS));
+        else if (is_in_projects_way(s, hold, refused_ns)) lose(s, &hold);
+        if (next.position != hold.position) (void)!replace(s, &hold, &next, &err);
+    }
+}
+
+void data_spare_neighbours(struct data *d, bool when_short, bool when_full)
+{
+    d->shard->giving_way.spares_when_short = when_short;
+    d->shard->giving_way.spares_when_full = when_full;
+}
+
+void data_note_given_way(struct data *d) { d->shard->giving_way.count++; }
+
+unsigned data_restricted(struct data *d)
+{
+    const struct catalog *c = data_holds(d);
+    /* Each write asks, so the clock is read only if there is a restriction that may have lapsed. */
+    return catalog_restricted(c, d->project, 0) != 0 ? catalog_restricted(c, d->project, data_wall_ms(d)) : 0;
 }
 
 uint64_t data_disk_full_for_ns(struct data *d)
 {
     uint64_t now_ns = env_now_ns(d->env);
     const struct disk_space *disk = d->shard->options.disk;
-    bool is_full = disk->full_stores != 0 && disk->engine_bytes > disk->reserve_bytes / COSTLY_SHARE;
+    bool is_full = disk->full_stores != 0 && disk->engine_bytes > disk->reserve_bytes / COSTLY_SHARE &&
+                   !d->shard->giving_way.spares_when_full;
     if (is_full && d->shard->giving_way.full_since_ns == 0) d->shard->giving_way.full_since_ns = now_ns;
     if (is_full) d->shard->giving_way.full_ns = now_ns;
     if (now_ns > d->shard->giving_way.full_ns + DISK_RECOVERY_NS) d->shard->giving_way.full_since_ns = 0;
@@ -597,7 +651,8 @@ static void give_way(struct data_session *s, struct windows_of_kind *retentions,
         shorten_windows(s, retentions, 0, true);
         if (full_ns > WINDOWS_GO_NS) shorten_windows(s, streams, UNMEASURED_MS, true);
         if (full_ns > READERS_GO_NS && disk->full_stores != 0) lose_costly_readers(s);
-    } else if (disk_is_short(disk) && now_ns >= d->shard->giving_way.shorten_ns) {
+    } else if (disk_is_short(disk) && !d->shard->giving_way.spares_when_short &&
+               now_ns >= d->shard->giving_way.shorten_ns) {
         if (shorten_windows(s, retentions, SHORTEST_MS, false) ||
             (disk_is_filling(disk) && shorten_windows(s, streams, SHORTEST_MS, false)))
             d->shard->giving_way.shorten_ns = now_ns + HALVE_EVERY_NS;

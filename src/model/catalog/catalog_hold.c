@@ -10,6 +10,7 @@
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_op_internal.h"
 #include "model/catalog/catalog_project_hold.h"
+#include "model/catalog/catalog_space.h"
 #include "model/result.h"
 
 static void hold_put(const struct catalog_hold *h, struct buf *out)
@@ -128,7 +129,8 @@ struct held catalog_held(const struct catalog *c, const struct catalog_table *ta
     for (size_t at = 0; table != NULL && catalog_next_hold(c, &at, &hold);) {
         if (hold.state == HOLD_LOST || !catalog_hold_covers(c, &hold, table)) continue;
         held.need = MAX(held.need, hold.need);
-        held.position = MIN(held.position, hold.position);
+        hlc_t position = catalog_hold_position_for(c, &hold, table);
+        held.position = MIN(held.position, position);
     }
     return held;
 }

@@ -24,6 +24,7 @@
 #include "node/alert/alert.h"
 #include "node/alert/disk_trend.h"
 #include "node/alert/lag.h"
+#include "node/project/space_keeper.h"
 
 enum { HISTORY_MAX = 256, HOT_KEY_RATE_MIN = 1000, HOT_KEY_PERMILLE = 500, RESERVES_WANTED = 4 };
 enum { ROUND_TRIPS_EVERY = 3, DISK_FREE_PERCENT = 10 };
@@ -184,6 +185,7 @@ static void inspect_counters(struct alerts *alerts)
     if (data_holds_are_in_danger(s->data) || data_dropped_tables_are_large(s->data))
         alerts->faults |= ALERT_BIT(ALERT_HOLD_GROWING);
     remember(alerts, ALERT_HOLD_GROWING, data_holds_given_way(s->data));
+    if (space_keeper_takes_history(s)) alerts->faults |= ALERT_BIT(ALERT_PROJECT_FILLS_DISK);
     if (service_key_watch(s->backups)->is_key_lost) alerts->faults |= ALERT_BIT(ALERT_BACKUP_KEY_LOST);
     if (s->options.tls != NULL && tls_context_overdue_ms(s->options.tls) < env_wall_ms(s->node->env))
         alerts->faults |= ALERT_BIT(ALERT_CERTIFICATE_EXPIRING);
@@ -354,6 +356,8 @@ static void update(struct alerts *alerts, const struct finding *findings, size_t
         }
         alert->finding = findings[i];
         lags_describe(alerts->lags, findings[i].kind, alert->detail, sizeof alert->detail);
+        if (findings[i].kind == ALERT_PROJECT_FILLS_DISK)
+            space_keeper_describe(s, findings[i].node, alert->detail, sizeof alert->detail);
         alert->silenced = is_silenced(s->catalog, &findings[i], wall_ms);
         if (alert->starts_ms == 0 && now - alert->found_ns >= alert_rules[findings[i].kind].hold_s * NS_PER_S) {
             alert->starts_ms = wall_ms;

@@ -15,6 +15,7 @@
 #include "blob/files/scope.h"
 #include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
+#include "data/changes/project_holds.h"
 #include "data/clock.h"
 #include "data/project_tables.h"
 #include "data/projects.h"
@@ -90,9 +91,10 @@ static void expire(struct purger *p)
     while (st == ST_OK && !expiry.is_early && find_due(p, policy_of(p), &expiry.is_early) != NULL) {
         st = access_edit_projects(data_access(p->data), expire_one, &expiry, &p->client.err);
         project_audit(NULL, st, "purge", expiry.name);
-        if (st == ST_OK && expiry.is_early)
-            diag(DIAG_WARN, "project.given_up project=%s why=\"a disk is full, or there are too many tables\"",
-                 expiry.name);
+        if (st != ST_OK || !expiry.is_early) continue;
+        data_note_given_way(p->data);
+        diag(DIAG_WARN, "project.given_up project=%s why=\"a disk is full, or there are too many tables\"",
+             expiry.name);
     }
 }
 

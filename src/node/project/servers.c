@@ -15,6 +15,7 @@
 #include "job/topology/topology.h"
 #include "node/project/purger.h"
 #include "node/project/served.h"
+#include "node/project/space_keeper.h"
 #include "node/shard_internal.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/catalog.h"
@@ -229,6 +230,7 @@ static void start_purger(struct served_project *p)
 {
     if (p->runs_purger || access_policy(data_access(p->data))->last_project_id == 0) return;
     p->runs_purger = true;
+    space_keeper_start(p->shard);
     project_purger_start(p->data);
 }
 

@@ -9,6 +9,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog_space.h"
 #include "replica/host/host_internal.h"
 #include "table/place.h"
 
@@ -83,7 +84,10 @@ static void steer_compactions(struct host *h)
     struct host_reclaim *reclaim = &h->space.reclaim;
     const struct disk_space *disk = h->options.disk;
     const struct engine_stats *engine = &h->space.engine;
-    uint64_t available = space_available(h), spare = available - MIN(available, disk_full_below(disk));
+    /* Beside a project that fills the disk, a compaction must leave the room that is kept for its neighbours. */
+    bool keeps_margin = disk_is_short(disk) && space_restricted(h, ANY_PROJECT) != 0;
+    uint64_t kept = keeps_margin ? disk_project_writes_above(disk) : disk_full_below(disk);
+    uint64_t available = space_available(h), spare = available - MIN(available, kept);
     uint64_t needed = MIN(engine->disk_bytes, COMPACTION_BYTES_MAX);
     bool all_fit = spare >= MIN(disk->engine_bytes, disk->stores * COMPACTION_BYTES_MAX), fits = spare >= needed;
     bool is_running = engine->compactions_running != 0;

@@ -8,6 +8,7 @@
 #include "replica/host/host_space.h"
 
 #include "base/diag.h"
+#include "model/catalog/catalog_space.h"
 #include "replica/host/host_internal.h"
 
 #define MEASURE_NS        (250 * NS_PER_MS)
@@ -32,6 +33,11 @@ uint64_t space_for_reclaiming(const struct host *h)
     if (env_disk_free(h->env, h->options.dir, &free_bytes, NULL) != ST_OK) return UINT64_MAX;
     uint64_t available = disk_available(h->options.disk, free_bytes);
     return available - MIN(available, last_bytes);
+}
+
+unsigned space_restricted(const struct host *h, uint32_t project)
+{
+    return catalog_restricted(h->catalog, project, env_wall_ms(h->env));
 }
 
 /* The sums are unsigned, and wrap around to what is right. */
@@ -128,7 +134,8 @@ void space_tick(struct host *h, uint64_t now_ns)
     resize(h);
     publish(&h->options.disk->owed_bytes, &space->owed_bytes, owed_bytes(h, &log));
     set_room(h, judge(h));
-    if (space_is_full(h)) space->recovers_until_ns = now_ns + DISK_RECOVERY_NS;
+    bool awaits_project = disk_is_short(h->options.disk) && (space_restricted(h, ANY_PROJECT) & RESTRICTED_HISTORY);
+    if (space_is_full(h) || awaits_project) space->recovers_until_ns = now_ns + DISK_RECOVERY_NS;
     if (space_is_full(h) || now_ns < space->full_peer_until_ns)
         h->options.disk->pressed_until_ns = now_ns + DISK_RECOVERY_NS;
     if (!h->failed) reclaim_tick(h, now_ns);

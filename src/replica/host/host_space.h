@@ -68,6 +68,7 @@ bool space_is_full(const struct host *h);
 uint64_t space_available(const struct host *h);
 /* What may be written by work that gives more space back than it takes. It measures afresh, so call it on a worker. */
 uint64_t space_for_reclaiming(const struct host *h);
+unsigned space_restricted(const struct host *h, uint32_t project); /* as catalog_restricted, now */
 void space_deinit(struct host *h);
 
 /* ---- host_space_admit.c ---- */
