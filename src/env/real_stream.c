@@ -479,9 +479,9 @@ enum tls_state tls_stream_state(const struct env_stream *s)
     return encrypted ? tls_session_state(stream_of(s)->tls) : TLS_PLAIN;
 }
 
-size_t tls_stream_certificate_hash(const struct env_stream *s, uint8_t out[TLS_CERTIFICATE_HASH_BYTES_MAX])
+void tls_stream_certificate_hashes(const struct env_stream *s, struct buf *out)
 {
-    return tls_stream_state(s) >= TLS_ENCRYPTED ? tls_session_certificate_hash(stream_of(s)->tls, out) : 0;
+    if (tls_stream_state(s) >= TLS_ENCRYPTED) tls_session_certificate_hashes(stream_of(s)->tls, out);
 }
 
 const struct tls_user *tls_stream_user(const struct env_stream *s)

@@ -8,6 +8,7 @@
  *             check each other's host names, because all nodes have the same rights. Clients do check them.
  * Users:      any other valid certificate names a user, by its one common name. A node's directory may also hold
  *             users-ca.crt, with authorities that vouch for users and never for nodes.
+ * Proxies:    it may also hold proxies.crt, with the certificates of proxies that end clients' TLS. Only channel binding uses them.
  * Public:     a node may have a second certificate, of a public authority, for the clients that ask for one of its names
  *             (SNI). Nodes ask for no name, so they never see it.
  * Threading:  a context may be used and reloaded from any thread. */
@@ -20,6 +21,7 @@
 #define TLS_CERTIFICATE_FILE     "tls.crt"
 #define TLS_KEY_FILE             "tls.key"
 #define TLS_USERS_AUTHORITY_FILE "users-ca.crt"
+#define TLS_PROXIES_FILE         "proxies.crt"
 #define TLS_NODE_UNIT            "cairn-node"
 
 struct tls_context;
@@ -67,10 +69,10 @@ void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes 
 enum tls_state { TLS_PLAIN, TLS_HANDSHAKING, TLS_ENCRYPTED, TLS_FROM_NODE };
 enum tls_state tls_stream_state(const struct env_stream *s); /* of any stream, simulated ones too */
 
-enum { TLS_CERTIFICATE_HASH_BYTES_MAX = 64 };
-/* For channel binding: the hash of the certificate that this server has presented (RFC 5929, 4.1). Returns its size, or 0 without
- * TLS, or if the certificate's signature has no hash, as with Ed25519. */
-size_t tls_stream_certificate_hash(const struct env_stream *s, uint8_t out[TLS_CERTIFICATE_HASH_BYTES_MAX]);
+/* For channel binding: appends the hashes (RFC 5929, 4.1) of the certificates that the client may have seen, each lp. They are the one
+ * that this server has presented, and those of proxies.crt. Appends nothing without TLS, or if the signature of the former has no
+ * hash, as with Ed25519. */
+void tls_stream_certificate_hashes(const struct env_stream *s, struct buf *out);
 
 struct tls_user {
     char name[65];     /* the common name */

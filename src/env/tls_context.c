@@ -14,9 +14,9 @@
 #include "env/tls_internal.h"
 #include "env/watched_file.h"
 
-enum file { AUTHORITY, CERTIFICATE, KEY, USERS_AUTHORITY, FILE_COUNT };
+enum file { AUTHORITY, CERTIFICATE, KEY, USERS_AUTHORITY, PROXIES, FILE_COUNT };
 static const char *const file_names[FILE_COUNT] = {TLS_AUTHORITY_FILE, TLS_CERTIFICATE_FILE, TLS_KEY_FILE,
-                                                   TLS_USERS_AUTHORITY_FILE};
+                                                   TLS_USERS_AUTHORITY_FILE, TLS_PROXIES_FILE};
 
 struct files {
     struct buf content[FILE_COUNT];
@@ -27,7 +27,8 @@ struct tls_context {
     char directory[400]; /* empty: the system's authorities */
     enum tls_role role;
     pthread_mutex_t mutex;
-    SSL_CTX *current; /* under the mutex */
+    SSL_CTX *current;        /* under the mutex */
+    struct buf proxy_hashes; /* likewise */
     _Atomic uint64_t expiry_ms, overdue_ms;
     uint8_t seen[SHA256_DIGEST_LENGTH]; /* of the files as they were read last, valid or not */
     bool is_early;                      /* those files were refused because a certificate is not valid yet */
@@ -91,6 +92,18 @@ bool tls_certificate_user(const X509 *certificate, struct tls_user *out)
     return is_name;
 }
 
+bool tls_certificate_put_hash(X509 *certificate, struct buf *out)
+{
+    uint8_t hash[EVP_MAX_MD_SIZE];
+    int kind = NID_undef;
+    unsigned size = 0;
+    if (X509_get_signature_info(certificate, &kind, NULL, NULL, NULL) != 1) return false;
+    const EVP_MD *digest = kind == NID_md5 || kind == NID_sha1 ? EVP_sha256() : EVP_get_digestbynid(kind);
+    if (digest == NULL || X509_digest(certificate, digest, hash, &size) != 1) return false;
+    buf_put_lp(out, bytes_of(hash, size));
+    return true;
+}
+
 /* With users-ca.crt, the handshake has used a store of all authorities. The context's own store has only ca.crt. */
 bool tls_peer_has_node_authority(SSL *connection)
 {
@@ -125,7 +138,7 @@ static bool has_only_file(const struct tls_context *context)
 static void files_read(const struct tls_context *context, struct files *out, uint8_t digest[SHA256_DIGEST_LENGTH])
 {
     uint8_t digests[FILE_COUNT][SHA256_DIGEST_LENGTH] = {0};
-    *out = (struct files){.error = {ENOENT, ENOENT, ENOENT, ENOENT}};
+    *out = (struct files){.error = {ENOENT, ENOENT, ENOENT, ENOENT, ENOENT}};
     bool is_file = has_only_file(context);
     size_t count = context->directory[0] == 0 ? 0 : context->role == TLS_CLIENT || is_file ? 1 : FILE_COUNT;
     for (size_t i = 0; i < count; i++) {
@@ -176,6 +189,18 @@ static enum status load_users_authorities(SSL_CTX *ssl, const struct files *file
     SSL_CTX_set0_verify_cert_store(ssl, all);
     enum status st = load_authorities(NULL, all, files, AUTHORITY, err);
     return st == ST_OK ? load_authorities(ssl, all, files, USERS_AUTHORITY, err) : st;
+}
+
+static enum status load_proxies(const struct files *files, struct buf *out_hashes, struct error *err)
+{
+    if (files->error[PROXIES] == ENOENT) return ST_OK;
+    BIO *in = file_reader(files, PROXIES, err);
+    if (files->error[PROXIES] != 0) return ST_INVALID;
+    for (X509 *proxy; in != NULL && (proxy = PEM_read_bio_X509(in, NULL, NULL, "")) != NULL; X509_free(proxy))
+        tls_certificate_put_hash(proxy, out_hashes);
+    BIO_free(in);
+    if (out_hashes->n != 0) return ST_OK;
+    return error_set(err, ST_INVALID, TLS_PROXIES_FILE " holds no PEM certificate that a channel can be bound to");
 }
 
 static enum status load_identity(SSL_CTX *ssl, const struct files *files, struct error *err)
@@ -330,6 +355,8 @@ static enum status install(struct tls_context *context, const struct files *file
     if (st == ST_OK && context->role == TLS_NODE) st = check_node_certificate(ssl, &expiry, &context->is_early, err);
     if (st == ST_OK && context->role == TLS_PUBLIC)
         st = check_public_certificate(ssl, &expiry, &context->is_early, err);
+    struct buf proxy_hashes = {0};
+    if (st == ST_OK && context->role == TLS_NODE) st = load_proxies(files, &proxy_hashes, err);
     ERR_clear_error();
     if (st != ST_OK) {
         SSL_CTX_free(ssl);
@@ -338,6 +365,8 @@ static enum status install(struct tls_context *context, const struct files *file
     pthread_mutex_lock(&context->mutex);
     SSL_CTX *previous = context->current;
     context->current = ssl;
+    buf_deinit(&context->proxy_hashes);
+    context->proxy_hashes = proxy_hashes;
     context->expiry_ms = expiry.at_ms;
     context->overdue_ms = expiry.overdue_ms;
     pthread_mutex_unlock(&context->mutex);
@@ -378,6 +407,7 @@ void tls_context_close(struct tls_context *context)
     if (context == NULL) return;
     tls_context_close(context->public);
     SSL_CTX_free(context->current);
+    buf_deinit(&context->proxy_hashes);
     pthread_mutex_destroy(&context->mutex);
     mem_free(context);
 }
@@ -404,6 +434,13 @@ bool tls_context_user(struct tls_context *context, struct tls_user *out)
     bool is_user = certificate != NULL && tls_certificate_user(certificate, out);
     pthread_mutex_unlock(&context->mutex);
     return is_user;
+}
+
+void tls_context_proxy_hashes(struct tls_context *context, struct buf *out)
+{
+    pthread_mutex_lock(&context->mutex);
+    buf_put_bytes(out, buf_view(&context->proxy_hashes));
+    pthread_mutex_unlock(&context->mutex);
 }
 
 SSL *tls_context_new_connection(struct tls_context *context)

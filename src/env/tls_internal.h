@@ -17,6 +17,8 @@ struct ssl_st *tls_context_new_connection(struct tls_context *context);
 struct ssl_ctx_st *tls_context_offer_public(struct tls_context *context, struct ssl_st *connection);
 enum tls_role tls_context_role(const struct tls_context *context);
 struct tls_context *tls_context_for_connections(void);
+void tls_context_proxy_hashes(struct tls_context *context, struct buf *out); /* appends each, lp */
+bool tls_certificate_put_hash(struct x509_st *certificate, struct buf *out); /* lp; false: it has none */
 bool tls_certificate_is_node(const struct x509_st *certificate);
 bool tls_certificate_user(const struct x509_st *certificate, struct tls_user *out); /* false: it is no user's */
 bool tls_peer_has_node_authority(struct ssl_st *connection); /* of a peer that the handshake has verified */
@@ -36,7 +38,7 @@ void tls_session_end(struct tls_session *session, struct buf *wire);
 size_t tls_session_waiting(const struct tls_session *session); /* bytes that wait for the handshake */
 enum tls_state tls_session_state(const struct tls_session *session);
 const struct tls_user *tls_session_user(const struct tls_session *session);
-size_t tls_session_certificate_hash(const struct tls_session *session, uint8_t out[TLS_CERTIFICATE_HASH_BYTES_MAX]);
+void tls_session_certificate_hashes(const struct tls_session *session, struct buf *out);
 const char *tls_session_failure(const struct tls_session *session); /* NULL: none */
 
 #endif

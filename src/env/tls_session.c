@@ -18,6 +18,7 @@ struct tls_session {
     struct buf *wire;      /* where OpenSSL writes, during a call */
     struct buf waiting;    /* written before the handshake ended */
     struct tls_user *user; /* NULL unless the client has presented a user's certificate */
+    struct buf proxy_hashes;
     char failure[160];
 };
 
@@ -82,6 +83,7 @@ void tls_session_free(struct tls_session *session)
     SSL_free(session->ssl);
     SSL_CTX_free(session->public);
     buf_deinit(&session->waiting);
+    buf_deinit(&session->proxy_hashes);
     mem_free(session->user);
     mem_free(session);
 }
@@ -130,6 +132,7 @@ struct tls_session *tls_session_accept(struct tls_context *context)
 {
     struct tls_session *session = session_new(context);
     session->public = tls_context_offer_public(context, session->ssl);
+    tls_context_proxy_hashes(context, &session->proxy_hashes);
     SSL_set_accept_state(session->ssl);
     return session;
 }
@@ -197,15 +200,10 @@ size_t tls_session_waiting(const struct tls_session *session) { return session->
 const struct tls_user *tls_session_user(const struct tls_session *session) { return session->user; }
 enum tls_state tls_session_state(const struct tls_session *session) { return session->state; }
 
-size_t tls_session_certificate_hash(const struct tls_session *session, uint8_t out[TLS_CERTIFICATE_HASH_BYTES_MAX])
+void tls_session_certificate_hashes(const struct tls_session *session, struct buf *out)
 {
-    _Static_assert(TLS_CERTIFICATE_HASH_BYTES_MAX >= EVP_MAX_MD_SIZE, "any hash fits");
-    X509 *certificate = SSL_get_certificate(session->ssl);
-    int hash = NID_undef;
-    unsigned size = 0;
-    if (certificate == NULL || X509_get_signature_info(certificate, &hash, NULL, NULL, NULL) != 1) return 0;
-    const EVP_MD *digest = hash == NID_md5 || hash == NID_sha1 ? EVP_sha256() : EVP_get_digestbynid(hash);
-    return digest != NULL && X509_digest(certificate, digest, out, &size) == 1 ? size : 0;
+    X509 *own = SSL_get_certificate(session->ssl);
+    if (own != NULL && tls_certificate_put_hash(own, out)) buf_put_bytes(out, buf_view(&session->proxy_hashes));
 }
 
 const char *tls_session_failure(const struct tls_session *session)

@@ -1,14 +1,18 @@
 """VALID UNTIL ends a password in every protocol; SCRAM binds its channel, and has SHA-512 for Kafka."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import contextlib
 import json
 import os
+import select
 import socket
+import ssl
 import struct
 import subprocess
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import cassandra.auth
 import cassandra.cluster
@@ -139,6 +143,45 @@ def scram_answer(client, mechanism, header, channel=b""):
         return ask(b"p", b"c=%s,%s,p=%s" % (base64.b64encode(header + channel), nonce, base64.b64encode(bytes(32))))
 
 
+def relay_once(listener, client, certificate):
+    """A proxy that ends a PostgreSQL client's TLS, and has its own to the node."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(f"{certificate}/tls.crt", f"{certificate}/tls.key")
+    front, back = listener.accept()[0], socket.create_connection((client.node.host, client.node.port))
+    back.sendall(front.recv(8))
+    front.sendall(back.recv(1))
+    with context.wrap_socket(front, server_side=True) as front, contextlib.suppress(OSError), \
+            client.tls.wrap_socket(back, server_hostname=client.node.host) as back:
+        while data := (ready := select.select([front, back], [], [])[0][0]).recv(1 << 16):
+            (back if ready is front else front).sendall(data)
+
+
+def check_proxies(node, root):
+    def log_in(port, binding, password=root.password):
+        target = f"host={node.host} port={port} user=root dbname=cairn sslmode=require channel_binding={binding}"
+        return run("psql", "-XAtwc", "SELECT 1", target, PGPASSWORD=password)
+
+    def through(proxy, *login):
+        with socket.create_server((node.host, 0)) as listener, ThreadPoolExecutor() as threads:
+            relay = threads.submit(relay_once, listener, root, f"certs/{proxy}")
+            answer = log_in(listener.getsockname()[1], *login)
+            relay.result()
+        return answer
+
+    run(CAIRN, "cert", "old", "renewed", "unlisted")
+    listed = Path("certs/node/proxies.crt")
+    has("proxies.crt", through("old", "prefer"))
+    listed.write_text("no certificate")
+    wait_until(lambda: "proxies.crt holds no" in node.log.read_text(), "the log names the bad file")
+    listed.write_text(Path("certs/old/tls.crt").read_text() + Path("certs/renewed/tls.crt").read_text())
+    wait_until(lambda: through("renewed", "prefer") == "1\n", "the node knows its proxies")
+    assert through("old", "require") == log_in(node.port, "require") == "1\n"
+    has("authentication failed", through("old", "prefer", "wrong"))
+    has("channel binding check failed", through("unlisted", "prefer"))
+    listed.unlink()
+    wait_until(lambda: "channel binding check failed" in through("old", "prefer"), "the node has forgotten them")
+
+
 def check_channel_binding(node, root):
     target = f"host={node.host} port={node.port} user=root dbname=cairn sslmode=require channel_binding="
     for mode in ("require", "disable"):
@@ -164,5 +207,5 @@ with tempfile.TemporaryDirectory() as directory:
         run(CAIRN, "user", "create", "root", "--role", "admin", "--password-stdin", "--address", only.address,
             "--tls", "certs/node", stdin=password_of("root"))
         administrator = Client(only, "root", AUTHORITY).wait_known()
-        for check in (check_expiry, check_sha512, check_channel_binding):
+        for check in (check_expiry, check_sha512, check_proxies, check_channel_binding):
             check(only, administrator)

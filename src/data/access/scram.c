@@ -113,7 +113,7 @@ void scram_deinit(struct scram *exchange)
 {
     buf_deinit(&exchange->transcript);
     buf_deinit(&exchange->nonce);
-    buf_deinit(&exchange->channel);
+    buf_deinit(&exchange->channels);
 }
 
 static void record(struct scram *exchange, struct bytes message)
@@ -143,6 +143,24 @@ bool scram_read_user(struct bytes message, char *out, size_t size)
     return at < message.n && message.p[at] == ',';
 }
 
+static void allow_channel(struct scram *exchange, struct bytes header, struct bytes certificate_hash)
+{
+    struct buf channel = {0}, encoded = {0};
+    buf_put_bytes(&channel, header);
+    buf_put_bytes(&channel, certificate_hash);
+    base64_encode(buf_view(&channel), &encoded);
+    buf_put_lp(&exchange->channels, buf_view(&encoded));
+    buf_deinit(&channel);
+    buf_deinit(&encoded);
+}
+
+static bool is_allowed_channel(const struct scram *exchange, struct bytes channel)
+{
+    for (struct reader in = reader_of(buf_view(&exchange->channels)); reader_left(&in) != 0;)
+        if (bytes_equal(reader_lp(&in), channel)) return true;
+    return false;
+}
+
 /* The flag "y" says that the client would bind the channel, but has seen no offer. If one was made, somebody between the two has
  * removed it (RFC 5802, 6). */
 static enum status take_header(struct scram *exchange, struct bytes *message)
@@ -154,11 +172,10 @@ static enum status take_header(struct scram *exchange, struct bytes *message)
                   : !would_bind && !bytes_equal(flag, BYTES_LIT("n")))
         return ST_INVALID;
     if (would_bind && exchange->binding == SCRAM_BINDING_DECLINED) return ST_CONFLICT;
-    struct buf channel = {0};
-    buf_put(&channel, whole.p, whole.n - message->n);
-    if (is_chosen) buf_put_bytes(&channel, exchange->certificate_hash);
-    base64_encode(buf_view(&channel), &exchange->channel);
-    buf_deinit(&channel);
+    struct bytes header = bytes_of(whole.p, whole.n - message->n);
+    if (!is_chosen) allow_channel(exchange, header, BYTES_LIT(""));
+    for (struct reader in = reader_of(exchange->certificate_hashes); is_chosen && reader_left(&in) != 0;)
+        allow_channel(exchange, header, reader_lp(&in));
     return ST_OK;
 }
 
@@ -196,7 +213,7 @@ enum status scram_server_final(struct scram *exchange, const struct scram_verifi
     if (!take(&rest, "p=", ',', &proof) || rest.n != 0 || !get_key(proof, hash, key) ||
         !bytes_equal(nonce, buf_view(&exchange->nonce)))
         return ST_INVALID;
-    if (!bytes_equal(binding, buf_view(&exchange->channel)))
+    if (!is_allowed_channel(exchange, binding))
         return exchange->binding == SCRAM_BINDING_CHOSEN ? ST_CONFLICT : ST_INVALID;
     record(exchange, bytes_of(message.p, proof_at - 1));
     mask_with_signature(exchange, stored_key, key);

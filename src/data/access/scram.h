@@ -49,11 +49,12 @@ struct scram {
     /* A server may set these three before the first step. */
     enum scram_hash hash;
     enum scram_binding binding;
-    struct bytes certificate_hash; /* with SCRAM_BINDING_CHOSEN; the first step copies it */
+    struct bytes
+        certificate_hashes; /* with SCRAM_BINDING_CHOSEN: those to accept, each lp; the first step copies them */
 
     struct buf transcript; /* the RFC's AuthMessage */
     struct buf nonce;
-    struct buf channel;                /* what the client's last message must have as "c=" */
+    struct buf channels;               /* what the client's last message may have as "c=", each lp */
     uint8_t expected[SCRAM_KEY_BYTES]; /* the server's signature, on the client */
 };
 void scram_deinit(struct scram *exchange);

@@ -35,31 +35,27 @@ static bool check_step(enum status st, struct sql_error *err)
 {
     if (st != ST_CONFLICT) return st != ST_INVALID || malformed(err);
     sql_error_set(err, "28000", "SCRAM channel binding check failed");
-    return sql_hint(
-        err, "Something between client and node ends TLS. If that is your proxy, give the nodes --no-channel-binding.");
+    return sql_hint(err, "Something between client and node ends TLS. If that is your proxy, put its certificate into "
+                         "the nodes' " TLS_PROXIES_FILE ", or give them --no-channel-binding.");
 }
 
 /* Leaves the server's signature in `reply`, if the client has proved that it knows the password. */
 static bool exchange(struct pg_connection *connection, struct scram *scram, const struct scram_verifier *verifier,
                      struct buf *reply, struct sql_error *err)
 {
-    uint8_t random[SCRAM_NONCE_BYTES], hash[TLS_CERTIFICATE_HASH_BYTES_MAX];
+    uint8_t random[SCRAM_NONCE_BYTES];
     struct bytes answer;
     env_random(env_loop_env(data_loop(connection->base.all->data)), random, sizeof random);
-    bool may_bind = access_binds_channels(data_access(connection->base.all->data));
-    size_t hash_size = may_bind ? tls_stream_certificate_hash(connection->base.stream, hash) : 0;
-    struct bytes offer = hash_size != 0 ? BYTES_LIT(BOUND_MECHANISM "\0" MECHANISM "\0\0")
-                                        : BYTES_LIT(MECHANISM "\0\0");
+    bool may_bind = scram->certificate_hashes.n != 0;
+    struct bytes offer = may_bind ? BYTES_LIT(BOUND_MECHANISM "\0" MECHANISM "\0\0") : BYTES_LIT(MECHANISM "\0\0");
     if (!ask(connection, SASL_BEGIN, offer, &answer, err)) return false;
     struct reader in = reader_of(answer);
     const char *chosen = pg_read_string(&in);
-    bool binds = hash_size != 0 && strcmp(chosen, BOUND_MECHANISM) == 0;
+    bool binds = may_bind && strcmp(chosen, BOUND_MECHANISM) == 0;
     struct bytes first = reader_bytes(&in, reader_be32(&in));
     if ((!binds && strcmp(chosen, MECHANISM) != 0) || !reader_done(&in)) return malformed(err);
-    if (hash_size != 0) scram->binding = binds ? SCRAM_BINDING_CHOSEN : SCRAM_BINDING_DECLINED;
-    scram->certificate_hash = bytes_of(hash, hash_size);
+    if (may_bind) scram->binding = binds ? SCRAM_BINDING_CHOSEN : SCRAM_BINDING_DECLINED;
     enum status st = scram_server_first(scram, verifier, random, first, reply);
-    scram->certificate_hash = (struct bytes){0};
     if (!check_step(st, err) || !ask(connection, SASL_CONTINUE, buf_view(reply), &answer, err)) return false;
     buf_clear(reply);
     return check_step(scram_server_final(scram, verifier, answer, reply), err);
@@ -70,11 +66,13 @@ static bool check_password(struct pg_connection *connection, struct access *acce
 {
     struct scram_verifier verifier;
     struct scram scram = {0};
-    struct buf reply = {0};
+    struct buf reply = {0}, hashes = {0};
     struct error refusal;
     char peer[64];
     snprintf(peer, sizeof peer, "%s", env_stream_peer(connection->base.stream));
     access_find_verifier(access, bytes_str(user), &verifier);
+    if (access_binds_channels(access)) tls_stream_certificate_hashes(connection->base.stream, &hashes);
+    scram.certificate_hashes = buf_view(&hashes);
     bool ok = exchange(connection, &scram, &verifier, &reply, err), proven = reply.n != 0;
     if (ok) {
         enum status st = access_login_finish_scram(access, &(struct login){"postgresql", peer, bytes_str(user)}, &scram,
@@ -87,6 +85,7 @@ static bool check_password(struct pg_connection *connection, struct access *acce
     }
     if (ok) put_authentication(connection, SASL_FINAL, buf_view(&reply));
     scram_deinit(&scram);
+    buf_deinit(&hashes);
     buf_deinit(&reply);
     return ok;
 }
