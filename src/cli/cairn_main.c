@@ -39,7 +39,7 @@ static const struct cli_command commands[] = {
      "Clients, HTTP (/status.json, /metrics, /health) and other nodes all use the one port.\n"
      "SIGINT and SIGTERM stop the node cleanly.",
      serve_main, serve_help},
-    {"init", "[--wait TIME] [--if-needed] [--address HOST:PORT]",
+    {"init", "[--wait TIME] [--if-needed] [--found-only] [--address HOST:PORT]",
      "founds the cluster of new nodes that were all started with --join",
      "Run it once. It founds a cluster only if every node in the --join list answers that it is empty.", init_main,
      init_help},

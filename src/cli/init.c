@@ -1,6 +1,7 @@
 /* init.c - cairn init: founds the cluster of nodes that were all started with --join.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "cli/escape.h"
@@ -15,13 +16,15 @@
 static struct {
     const char *address;
     uint64_t wait_ns;
-    bool if_needed;
+    bool if_needed, found_only;
 } options = {DEFAULT_ADDRESS, 10 * NS_PER_S};
 static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT",
      "address of a node in the --join list [" DEFAULT_ADDRESS "]"},
     {"wait", CLI_DURATION, &options.wait_ns, "TIME", "how long to wait for nodes that do not answer yet [10s]"},
     {"if-needed", CLI_FLAG, &options.if_needed, NULL, "also succeeds if the node serves in a cluster that exists"},
+    {"found-only", CLI_FLAG, &options.found_only, NULL,
+     "does not wait until the other nodes vote; also by CAIRN_FOUND_ONLY=yes"},
 };
 
 void init_help(void)
@@ -77,9 +80,17 @@ static bool await_voters(struct env *env, uint64_t nodes)
     if (!formed)
         cli_error(
             "the cluster exists, but would not survive the loss of the node at %s: %s. The other nodes keep trying to join: "
-            "see their logs, and cairn status",
+            "see their logs, and cairn status. With --found-only or CAIRN_FOUND_ONLY=yes, cairn init does not wait for them",
             options.address, err.text);
     return formed;
+}
+
+/* Scripts for 0.3.0 take success to mean "founded", and those for 0.4.0 "survives its founder". While the others have not joined, no
+ * exit code suits both. The default is the one that loses no data, and the variable serves a script that can't be changed. */
+static bool only_founds(void)
+{
+    const char *variable = getenv("CAIRN_FOUND_ONLY");
+    return options.found_only || (variable != NULL && strcmp(variable, "yes") == 0);
 }
 
 int init_main(int argc, char **argv)
@@ -88,13 +99,16 @@ int init_main(int argc, char **argv)
     struct env *env = env_real_new();
     uint64_t nodes = 0;
     int status = ask(env, "POST", "/api/init", options.wait_ns, &nodes);
+    bool awaits_voters = status == 200 && !only_founds();
     if (status == 200)
-        printf("founded the cluster at %s: waiting until the other nodes have joined, and vote\n", options.address);
+        printf("founded the cluster at %s: %s\n", options.address,
+               awaits_voters ? "waiting until the other nodes have joined, and vote"
+                             : "the other nodes join by themselves, and cairn status says when it is healthy");
     fflush(stdout);
     bool may_serve = status == 200 || (status == 409 && options.if_needed);
     bool done = may_serve && ask(env, "GET", "/health", READY_NS, NULL) == 200;
-    if (done && status == 200) done = await_voters(env, nodes);
-    if (done && status == 200) printf("the cluster is ready: every partition has all its voters\n");
+    if (done && awaits_voters) done = await_voters(env, nodes);
+    if (done && awaits_voters) printf("the cluster is ready: every partition has all its voters\n");
     env_real_free(env);
     return done ? EXIT_OK : EXIT_FAILED;
 }
