@@ -175,9 +175,6 @@ static void test_the_leader(void **state)
     for (uint64_t seed = 11; seed <= 18; seed++) {
         struct rig g;
         rig_init(&g, seed);
-        /* A snapshot would give a follower the damage, too, and the two would then outvote the sound replica. */
-        for (unsigned i = 0; i < g.c->count; i++) host_of(&g, i)->limits.keep_entries_bytes = 256 << 10;
-        world_run(g.w, NS_PER_S);
         rebuilt(&g, true, false);
         rig_deinit(&g);
     }

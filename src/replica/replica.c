@@ -26,7 +26,7 @@
 
 #define REPLAY_MAX 64u /* entries that a member without anything is given from the log's beginning */
 
-enum { APPLIED_CONFIG = 1, APPLIED_LED = 2 }; /* what follows in an applied row */
+enum { APPLIED_CONFIG = 1, APPLIED_LED = 2, APPLIED_COPY = 4 }; /* the bits of an applied row */
 
 #define APPLIED_FORMAT         1
 #define APPLIED_FORMAT_HISTORY 2 /* with retention and watermark: only once the partition has had history */
@@ -54,7 +54,7 @@ void keep_point(struct kept_point *k, const struct point *p)
  *   81      …     the points (replica_encode_slots)
  *   then    16    only with format 2: retention ms, watermark; u64 each
  *   then    1     bits: 1 a configuration follows; 2 the last term in which this replica led follows before it, u64 (of
- *                 asynchronous tables)
+ *                 asynchronous tables); 4, from FEATURE_CHECKED_COPIES, it is a copy (repair/scrub_verdict.h)
  *   then    …     configuration as of the applied index */
 void replica_encode_applied(const struct replica *r, struct buf *out)
 {
@@ -77,7 +77,8 @@ void replica_encode_applied(const struct replica *r, struct buf *out)
     }
     /* A new member that is fed from the log's beginning has none until it applies its first one. */
     bool led = loss_keeps_led(r);
-    buf_put_u8(out, (uint8_t)((r->applied_config.n != 0 ? APPLIED_CONFIG : 0) | (led ? APPLIED_LED : 0)));
+    buf_put_u8(out, (uint8_t)((r->applied_config.n != 0 ? APPLIED_CONFIG : 0) | (led ? APPLIED_LED : 0) |
+                              (r->is_copy ? APPLIED_COPY : 0)));
     if (led) buf_put_u64(out, r->led_last);
     buf_put_bytes(out, buf_view(&r->applied_config));
 }
@@ -123,6 +124,7 @@ static bool load_applied(struct replica *r, struct bytes row)
     r->last_ts = r->applied_ts;
     uint8_t more = reader_u8(&in);
     bool has_config = (more & APPLIED_CONFIG) != 0;
+    r->is_copy = (more & APPLIED_COPY) != 0;
     r->led_last = more & APPLIED_LED ? reader_u64(&in) : 0;
     if (in.failed || !has_config) return reader_done(&in);
     struct raft_config config;

@@ -59,8 +59,8 @@ static bool has_moment(const struct replica *source, const struct txn_clone *op)
            source->counters.watermark <= op->moment;
 }
 
-/* The source may have been split since the op was sent. */
-static bool has_source(const struct replica *r, const struct txn_clone *op)
+/* The source may have been split since the op was sent. The clone of a copy is no witness either (repair/scrub_verdict.h). */
+static bool find_source(struct replica *r, const struct txn_clone *op)
 {
     for (struct reader in = reader_of(op->ranges); reader_left(&in) != 0;) {
         struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
@@ -69,6 +69,7 @@ static bool has_source(const struct replica *r, const struct txn_clone *op)
         while (point_compare(&at, &r->hi) < 0 && (hi.n == 0 || bytes_compare(point_unit(&at), hi) < 0)) {
             const struct replica *source = host_replica_at(r->host, op->source, &at);
             if (!has_moment(source, op)) return MUTATION("clone_without_its_source");
+            if (source->is_copy) scrub_note_copied_rows(r);
             at = source->hi;
         }
     }
@@ -81,7 +82,7 @@ static bool may_begin(struct replica *r, const struct entry *e, const struct txn
     uint64_t now_ns = host_now(r->host);
     bool has_room = now_ns >= r->host->space.flush_ns &&
                     (op->ranges.n == 0 || space_has_room_for(r->host, op->bytes_max));
-    if (has_room && has_source(r, op)) return !ingest_must_wait(r);
+    if (has_room && find_source(r, op)) return !ingest_must_wait(r);
     if (qs->clone_index != e->index) qs->clone_waits_ns = now_ns;
     qs->clone_index = e->index;
     if (op->ranges.n != 0 && now_ns >= qs->clone_waits_ns + PATIENCE_NS)

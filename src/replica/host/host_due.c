@@ -113,7 +113,7 @@ void due_update(struct replica *r, uint64_t now)
     if (r->jobs != 0 || r->receive != NULL || snapshot_sends(r) || replica_waits(r)) due = MIN(due, now + h->tick_ns);
     if (replica_leads(r)) {
         if (h->limits.sweep_ns != 0 && replica_sweeps(r)) due = MIN(due, r->sweep_ns);
-        if (h->limits.scrub_ns != 0 && !r->stopped) due = MIN(due, r->scrub_at_ns);
+        if (h->limits.scrub_ns != 0 && !r->stopped) due = MIN(due, r->scrub_wanted ? now + h->tick_ns : r->scrub_at_ns);
         due = MIN(due, replica_news_due(r));
     }
     due = MIN(due, MIN(MIN(rebuild_due(r), merge_due(r)), MIN(r->await_check_ns, r->acks_due_ns)));

@@ -23,6 +23,7 @@
 #include "replica/host/host_space.h"
 #include "replica/load/demand.h"
 #include "replica/repair/pace.h"
+#include "replica/repair/scrub_verdict.h"
 #include "replica/txn/recent_deletes.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
@@ -57,11 +58,6 @@ struct flight {
 struct snapshot_send;
 struct snapshot_receive;
 struct near;
-
-/* What a replica says of its rows as of an entry. */
-struct scrub_report {
-    uint64_t replica_id, index, hash, rows;
-};
 
 struct replica_share {
     uint64_t leaders, keys, expires, damaged;
@@ -232,7 +228,10 @@ struct replica {
     unsigned jobs;                    /* under way with a pointer to this replica: free only at 0 */
     uint16_t behind;                  /* bits, by the order in `followers`: voters that keep answers waiting (acks.c) */
     uint8_t admit_state, admit_class; /* the enums of these names */
-    uint16_t scrub_count, watched_count;
+    uint16_t scrub_count : 14;
+    bool scrub_wanted : 1; /* as the leader, it does not wait for scrub_at_ns */
+    bool is_copy : 1;      /* it has rows from a snapshot that no scrub has confirmed. In the applied row, too */
+    uint16_t watched_count;
     uint32_t due_at;         /* its place in host.due */
     uint8_t wanted_hold : 7; /* enum hold_need, as the catalog said last */
     bool only_marked : 1;    /* while split_index is set: all of those that are not durable are lone MARKs */
@@ -311,7 +310,7 @@ struct replica {
     struct near *near;   /* not a leader's alone; NULL: nobody asked for such reads */
     uint64_t change_retry_ns, transfer_retry_ns;
     uint64_t sweep_ns, scrub_at_ns;
-    uint64_t scrub_index;         /* of the scrub whose reports are gathered; 0: none */
+    uint64_t scrub_index;         /* of the scrub whose reports or verdict it awaits; 0: none */
     struct scrub_report *scrub;   /* NULL: none */
     uint64_t born_ns;             /* when it campaigned to be the first leader of a new group; 0: not, or long ago */
     struct point *barrier;        /* a SPLIT is in the log: nothing is served or proposed from here on; NULL: none */
@@ -770,6 +769,9 @@ void scrub_send(struct host *h, store_addr_t to_store, struct replica *r, uint64
 bool scrub_apply(struct replica *r, const struct entry *e); /* false: not now, the entry stays to be applied */
 void scrub_on_frame(struct host *h, const struct mesh_frame *f);
 void scrub_tick(struct replica *r);
+bool scrub_checks_copies(const struct host *h);  /* the cluster has FEATURE_CHECKED_COPIES */
+bool scrub_counts_keys(const struct replica *r); /* counters.keys must be the number of its heads */
+void scrub_note_copied_rows(struct replica *r);  /* it has got rows that no scrub has confirmed */
 /* request.c */
 void request_on_frame(struct host *h, const struct mesh_frame *f);
 void request_tick(struct host *h, uint64_t now); /* tells other nodes' gates what is being worked at */
@@ -780,6 +782,7 @@ void snapshot_start(struct replica *r, uint64_t to); /* for a member that was ju
 void snapshot_on_chunk(struct host *h, const struct mesh_frame *f);
 void snapshot_on_ack(struct host *h, const struct mesh_frame *f);
 void snapshot_tick(struct replica *r, uint64_t now);
+void snapshot_end_doubts(struct replica *r, uint64_t index); /* at that entry, a witness had the same rows */
 void snapshot_abort_all(struct replica *r);
 void snapshot_free_all(struct replica *r); /* at the end, when the engine is closed */
 

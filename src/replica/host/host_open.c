@@ -590,6 +590,7 @@ struct replica *host_add_child(struct host *h, const struct replica_spec *spec, 
     r->plan_epoch = begins->plan_epoch;
     r->gained = begins->gained;
     r->split_ts = begins->split_ts;
+    r->is_copy = begins->is_copy;
     replica_set_applied_config(r, spec->first_config);
     windows_deinit(&r->windows);
     r->windows = begins->windows;

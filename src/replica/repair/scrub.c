@@ -3,14 +3,18 @@
  *
  * The leader proposes an ENTRY_SCRUB now and then. Where it is applied, each replica takes a snapshot of its rows and hashes
  * them on a worker, without the history rows that nobody can see any more; followers send theirs to whoever led that term.
- * The leader waits for all members it knows of, or a while, and compares: those that differ from a majority are told so.
+ * The leader waits for all members it knows of, or a while, and compares: those whose rows are wrong (scrub_verdict.h) are told so.
  * They are fenced, and rebuilt (rebuild.c).
  * MESH_SCRUB: partition u64 | from u64 | to u64 (replica ids) | index u64 | hash u64 | rows u64 | verdict u8 (0 a report, 1 it
- *             differs, 2 the sender is fenced at index and wants a snapshot, 3 it is fenced and wants none, 4 and 5 are of
- *             merges, with the plan's epoch as index (merge.c)) */
+ *             differs, 2 the sender is fenced at index and wants a snapshot, 3 it is fenced and wants none, 4 to 6 are of
+ *             merges, with the plan's epoch as index (merge.c))
+ * From FEATURE_CHECKED_COPIES, a report may end with flags u8 (enum scrub_flag), and there are the verdicts 7, its rows are confirmed,
+ * and 8, it is to scrub as soon as it leads. */
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "model/catalog/catalog.h"
 #include "replica/host/host_internal.h"
 #include "store/rows/history.h"
 #include "table/place.h"
@@ -35,11 +39,38 @@ struct scrub_job {
     uint64_t ticket, seen;           /* seen: rows, also those skipped */
     uint64_t leader;                 /* replica id; 0: unknown */
     store_addr_t leader_store;
+    int64_t keys_left; /* the counter of keys, less the heads that were seen */
+    bool counts_keys, is_copy;
     enum status status;
     struct error err;
 };
 
-enum { REPORT, DIFFERS, WANTS_ROWS, FENCED };
+enum { REPORT, DIFFERS, WANTS_ROWS, FENCED, CONFIRMED = MERGE_FLUSHED + 1, SCRUB_NEXT };
+
+bool scrub_checks_copies(const struct host *h)
+{
+    return h->catalog != NULL && h->catalog->cluster_version >= FEATURE_CHECKED_COPIES;
+}
+
+/* That is kv invariant 6, which does not hold while a partition has parts of keys. */
+bool scrub_counts_keys(const struct replica *r)
+{
+    return scrub_checks_copies(r->host) && r->table != TABLE_CATALOG && r->counters.handover.state != HANDOVER_TAKING;
+}
+
+static void await_scrub(struct replica *r, uint64_t index)
+{
+    mem_free(r->scrub);
+    r->scrub = NULL;
+    r->scrub_count = 0;
+    r->scrub_index = index;
+}
+
+void scrub_note_copied_rows(struct replica *r)
+{
+    r->is_copy = true;
+    await_scrub(r, 0); /* one that is under way has not seen them */
+}
 
 void scrub_send(struct host *h, store_addr_t to_store, struct replica *r, uint64_t to, const struct scrub_report *p,
                 uint8_t verdict)
@@ -53,6 +84,7 @@ void scrub_send(struct host *h, store_addr_t to_store, struct replica *r, uint64
     buf_put_u64(b, p->hash);
     buf_put_u64(b, p->rows);
     buf_put_u8(b, verdict);
+    if (verdict == REPORT && p->flags != 0) buf_put_u8(b, p->flags);
     mesh_send(h->mesh, store_addr_node(to_store), store_addr_store(to_store), MESH_URGENT, MESH_SCRUB, buf_view(b));
 }
 
@@ -62,52 +94,149 @@ static void stop_differing(struct replica *r)
     replica_fence(r, "scrub: its rows differ from those of the other replicas");
 }
 
-/* How many reports, the leader's own included, say the same as this one? */
-static unsigned same_as(const struct replica *r, const struct scrub_report *p)
+/* The next entry's applied row stores this. If a crash comes first, the next scrub confirms it again. */
+static void become_witness(struct replica *r) { r->is_copy = false; }
+
+/* ---- the leader compares ---- */
+
+static const struct scrub_report *report_of(const struct replica *r, uint64_t replica_id)
 {
-    unsigned n = 0;
-    for (size_t i = 0; i < r->scrub_count; i++) n += r->scrub[i].hash == p->hash && r->scrub[i].rows == p->rows;
-    return n;
+    for (size_t i = 0; i < r->scrub_count; i++)
+        if (r->scrub[i].replica_id == replica_id) return &r->scrub[i];
+    return NULL;
 }
 
+/* It first drops the reports of those who are no members any more. */
+static struct scrub_verdict weigh_reports(struct replica *r, const struct raft_config *config)
+{
+    uint16_t kept = 0;
+    for (size_t i = 0; i < r->scrub_count; i++)
+        if (raft_config_find(config, r->scrub[i].replica_id) != NULL) r->scrub[kept++] = r->scrub[i];
+    r->scrub_count = kept;
+    return scrub_verdict(r->scrub, kept, config->count);
+}
+
+static bool is_wrong(const struct scrub_report *p, struct scrub_verdict verdict)
+{
+    return p != NULL && verdict.right != NULL && !scrub_reports_agree(p, verdict.right);
+}
+
+static void tell(struct replica *r, const struct raft_config *config, const struct scrub_report *p, uint8_t verdict)
+{
+    scrub_send(r->host, raft_config_find(config, p->replica_id)->store, r, p->replica_id, p, verdict);
+}
+
+/* Fenced replicas can't lead, and vote for no shorter log than theirs. If they were half of the voters, the partition might never get
+ * a leader again. */
+static bool leaves_electable(const struct replica *r, const struct raft_config *config, struct scrub_verdict verdict)
+{
+    unsigned voters = 0, fenced = 0;
+    for (size_t i = 0; i < config->count; i++) {
+        uint64_t id = config->members[i].replica_id;
+        if (config->members[i].roles == RAFT_LEARNER) continue;
+        voters++;
+        fenced += is_wrong(report_of(r, id), verdict) || rebuild_unfit(r, id, host_now(r->host));
+    }
+    return 2 * fenced < voters;
+}
+
+/* A transfer brings its successor's log up to date. That one then scrubs, and fences the others. */
+static void give_way(struct replica *r, const struct raft_config *config, struct scrub_verdict verdict)
+{
+    struct error no_voter;
+    for (const struct scrub_report *p = r->scrub; p < r->scrub + r->scrub_count; p++) {
+        if (is_wrong(p, verdict) || raft_transfer(r->raft, host_now(r->host), p->replica_id, &no_voter) != ST_OK)
+            continue;
+        tell(r, config, p, SCRUB_NEXT);
+        host_wake(r);
+        return;
+    }
+}
+
+/* Without a verdict it names every replica, so that people can see which ones agree. False if all do. */
+static bool log_mismatches(const struct replica *r, struct scrub_verdict verdict)
+{
+    bool any = false;
+    for (size_t i = 1; i < r->scrub_count; i++) any |= !scrub_reports_agree(&r->scrub[0], &r->scrub[i]);
+    for (size_t i = 0; any && i < r->scrub_count; i++) {
+        const struct scrub_report *p = &r->scrub[i];
+        if (verdict.right != NULL && !is_wrong(p, verdict)) continue;
+        diag(DIAG_ERROR,
+             "scrub.mismatch partition=%llu replica=%llu index=%llu rows=%llu hash=%016llx reports=%zu copy=%d",
+             (unsigned long long)r->partition_id, (unsigned long long)p->replica_id, (unsigned long long)p->index,
+             (unsigned long long)p->rows, (unsigned long long)p->hash, (size_t)r->scrub_count,
+             (p->flags & SCRUB_IS_COPY) != 0);
+    }
+    return any;
+}
+
+static void announce(struct replica *r, const struct raft_config *config, struct scrub_verdict verdict)
+{
+    for (size_t i = 0; i < r->scrub_count; i++) {
+        const struct scrub_report *p = &r->scrub[i];
+        bool is_own = p->replica_id == r->replica_id;
+        if (is_wrong(p, verdict)) {
+            if (!is_own) tell(r, config, p, DIFFERS);
+        } else if (verdict.confirms && (p->flags & SCRUB_IS_COPY) != 0) {
+            if (is_own) become_witness(r);
+            else tell(r, config, p, CONFIRMED);
+        }
+    }
+    if (is_wrong(report_of(r, r->replica_id), verdict)) stop_differing(r);
+}
+
+/* A difference that fences nobody is counted here, so that it raises the alert too. */
 static void judge(struct replica *r)
 {
     struct raft_view view;
-    bool own = false;
     raft_view(r->raft, &view);
-    bool outvoted = false; /* by most of all members: what only some of them say fences nobody */
-    for (size_t k = 0; k < r->scrub_count; k++) outvoted |= 2 * same_as(r, &r->scrub[k]) > view.config->count;
-    for (size_t i = 0; i < r->scrub_count; i++) {
-        const struct scrub_report *p = &r->scrub[i];
-        if (2 * same_as(r, p) > r->scrub_count) continue; /* with the majority */
-        diag(DIAG_ERROR, "scrub.mismatch partition=%llu replica=%llu index=%llu rows=%llu hash=%016llx reports=%zu",
-             (unsigned long long)r->partition_id, (unsigned long long)p->replica_id, (unsigned long long)p->index,
-             (unsigned long long)p->rows, (unsigned long long)p->hash, (size_t)r->scrub_count);
-        const struct raft_member *m = raft_config_find(view.config, p->replica_id);
-        if (!outvoted) continue;
-        if (p->replica_id == r->replica_id) own = true;
-        else if (m != NULL) scrub_send(r->host, m->store, r, p->replica_id, p, DIFFERS);
-    }
+    struct scrub_verdict verdict = weigh_reports(r, view.config);
+    bool gives_way = is_wrong(report_of(r, r->replica_id), verdict) && scrub_checks_copies(r->host) &&
+                     !leaves_electable(r, view.config, verdict);
+    if (log_mismatches(r, verdict) && (verdict.right == NULL || gives_way)) r->host->stats.scrub_mismatches++;
+    if (gives_way) give_way(r, view.config, verdict);
+    else announce(r, view.config, verdict);
     r->host->stats.scrubs++;
-    mem_free(r->scrub);
-    r->scrub = NULL;
-    r->scrub_count = 0;
-    r->scrub_index = 0;
-    if (own) stop_differing(r);
+    await_scrub(r, 0);
 }
 
-/* Where no rows are those of most members (two of two that differ, say) it is reported, and left to people. */
+static bool has_witness(const struct replica *r, const struct scrub_report *own)
+{
+    for (const struct scrub_report *p = r->scrub; p < r->scrub + r->scrub_count; p++)
+        if (p != own && (p->flags & SCRUB_IS_COPY) == 0 && scrub_reports_agree(p, own)) return true;
+    return false;
+}
+
+/* A member that is fenced or waits for a snapshot never reports, and a wrong replica should not serve for a whole round because of
+ * that. But a wrong leader waits unless it is being copied: it has to learn who else is wrong, so that no such one succeeds it. */
+static bool is_urgent(const struct replica *r, const struct scrub_report *own, struct scrub_verdict so_far)
+{
+    if (is_wrong(own, so_far)) return snapshot_sends(r);
+    for (size_t i = 0; i < r->scrub_count; i++)
+        if (is_wrong(&r->scrub[i], so_far)) return true;
+    return false;
+}
+
 static void add_report(struct replica *r, const struct scrub_report *p)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (view.role != RAFT_LEADER || p->index != r->scrub_index || r->scrub_count == RAFT_MEMBERS_MAX) return;
-    for (size_t i = 0; i < r->scrub_count; i++)
-        if (r->scrub[i].replica_id == p->replica_id) return;
+    if (view.role != RAFT_LEADER || p->index != r->scrub_index || report_of(r, p->replica_id) != NULL) return;
     r->scrub = mem_realloc(r->scrub, (r->scrub_count + 1u) * sizeof *r->scrub);
     r->scrub[r->scrub_count++] = *p;
-    if (r->scrub_count == view.config->count) judge(r);
+    struct scrub_verdict so_far = weigh_reports(r, view.config);
+    const struct scrub_report *own = report_of(r, r->replica_id);
+    if (own != NULL && has_witness(r, own)) snapshot_end_doubts(r, own->index);
+    if (r->scrub_count == view.config->count) {
+        judge(r);
+    } else if (own != NULL && is_urgent(r, own, so_far)) {
+        r->scrub_wanted = !is_wrong(own, so_far); /* for those who have not reported */
+        judge(r);
+        host_wake(r);
+    }
 }
+
+/* ---- each replica hashes ---- */
 
 /* Goes on in the present range, until it ends or the bytes are used up. */
 static enum status hash_range(struct scrub_job *s, size_t *bytes_left)
@@ -125,6 +254,7 @@ static enum status hash_range(struct scrub_job *s, size_t *bytes_left)
         if (history_skip(&s->skip, key, value)) continue;
         s->range_hash = engine_checksum_row(s->range_hash, key, value);
         s->row_count++;
+        s->keys_left -= key.n > HISTORY_SPACE_AT && key.p[HISTORY_SPACE_AT] == SPACE_HEAD;
     }
     buf_clear(&s->at);
     if (engine_iter_valid(it)) {
@@ -171,7 +301,8 @@ static void done(struct env_job *job)
     }
     r->jobs--;
     engine_snapshot_release(h->engine, s->snapshot);
-    struct scrub_report p = {r->replica_id, s->index, s->hash, s->row_count};
+    struct scrub_report p = {r->replica_id, s->index, s->hash, s->row_count, s->is_copy ? SCRUB_IS_COPY : 0};
+    if (s->counts_keys) p.flags |= s->keys_left == 0 ? SCRUB_COUNT_FITS : SCRUB_COUNT_IS_OFF;
     if (h->closing || r->dropped || r->stopped) {
         /* nobody asks any more */
     } else if (s->status == ST_CORRUPT || s->status == ST_IO) {
@@ -202,13 +333,15 @@ bool scrub_apply(struct replica *r, const struct entry *e)
                             .snapshot = engine_snapshot_take_of(h->engine, r->table),
                             .skip = {r->counters.watermark, {SPACE_HISTORY, SPACE_ELEMENT_HISTORY}},
                             .index = e->index,
+                            .keys_left = r->counters.keys,
+                            .counts_keys = scrub_counts_keys(r),
+                            .is_copy = r->is_copy,
                             .leader = e->term == view.term ? view.leader : 0,
                             .leader_store = view.leader_store};
     row_ranges_init(&s->rows, r->table, &r->lo, &r->hi);
-    if (s->leader == r->replica_id) {
-        r->scrub_index = e->index;
-        r->scrub_count = 0;
-    } else if (h->limits.scrub_ns != 0) { /* if it becomes the leader, it goes on with this round */
+    await_scrub(r, e->index);
+    if (s->leader != r->replica_id && h->limits.scrub_ns != 0) {
+        /* if it becomes the leader, it goes on with this round */
         uint64_t now = host_now(h), round = round_ns(h, now);
         r->scrub_at_ns = now + round;
         r->scrub_round_bits = bits_of(round) & 63;
@@ -228,6 +361,7 @@ void scrub_on_frame(struct host *h, const struct mesh_frame *f)
     p.hash = reader_u64(&in);
     p.rows = reader_u64(&in);
     uint8_t verdict = reader_u8(&in);
+    if (verdict == REPORT && reader_left(&in) != 0) p.flags = reader_u8(&in);
     struct replica *r = host_replica(h, partition);
     if (!reader_done(&in) || r == NULL || r->replica_id != to || r->stopped) return;
     if (verdict == MERGE_READY || verdict == MERGE_CLOSED || verdict == MERGE_FLUSHED) {
@@ -236,6 +370,11 @@ void scrub_on_frame(struct host *h, const struct mesh_frame *f)
         add_report(r, &p);
     } else if (verdict == WANTS_ROWS || verdict == FENCED) {
         rebuild_asked(r, p.replica_id, p.index, verdict == WANTS_ROWS);
+    } else if (verdict == CONFIRMED) {
+        if (p.index == r->scrub_index) become_witness(r);
+    } else if (verdict == SCRUB_NEXT) {
+        r->scrub_wanted = true;
+        host_wake(r);
     } else if (verdict == DIFFERS) {
         struct raft_view view;
         raft_view(r->raft, &view);
@@ -265,25 +404,28 @@ void scrub_tick(struct replica *r)
     uint64_t index, term;
     uint64_t now = host_now(h); /* afresh: the raft may have seen a later time in this very tick */
     if (h->limits.scrub_ns == 0 || r->stopped || r->into != 0) return;
-    if (now < r->scrub_at_ns) return;
+    if (now < r->scrub_at_ns && !r->scrub_wanted) return;
     /* A new replica draws its time, so that not all scrub at once. So does one whose store has outgrown the time that it had:
      * otherwise all that a load has written would be read within the short round of the empty store. */
     uint64_t round = round_ns(h, now);
     uint8_t round_bits = bits_of(round);
     bool grown = round_bits > r->scrub_round_bits;
     r->scrub_round_bits = round_bits & 63;
-    if (grown) {
+    if (grown && !r->scrub_wanted) {
         r->scrub_at_ns = now + env_random_u64(h->env) % round;
         if (now < r->scrub_at_ns) return;
     }
     /* Who has not answered by the next time is left out. */
     if (r->scrub_index != 0 && r->scrub_count > 1) judge(r);
-    r->scrub_index = 0;
+    await_scrub(r, 0);
+    if (r->stopped) return;
+    now = host_now(h); /* a verdict may have told the raft a later time */
     r->scrub_at_ns = now + round;
     hlc_see(&h->clock, raft_hlc_floor(r->raft)); /* a configuration's entry may have raised it */
     hlc_t ts = MAX(h->clock.last, r->last_ts) + 1;
     if (ts > raft_hlc_limit(r->raft, now)) return;
     if (raft_propose(r->raft, now, ENTRY_SCRUB, ts, (struct bytes){0}, &index, &term) != ST_OK) return;
+    r->scrub_wanted = false;
     hlc_see(&h->clock, ts);
     host_wake(r);
 }

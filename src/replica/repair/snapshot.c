@@ -15,6 +15,9 @@
  * Refusal:  after each further snapshot that a member refuses, the leader waits twice as long, up to REFUSED_MAX_NS.
  * Clones:   a new replica of a clone shares the blocks that its relatives on the store have (relatives.h). So it refuses a snapshot until
  *           its parent has had one, as waiting could take the last of the sender's slots. Among clones, one waits while another writes.
+ * Damage:   a sender that has read more or fewer keys than its counter says holds the last chunk back, and asks for a scrub, which
+ *           fences it if its rows are wrong. If nobody can be compared with it for long, the copy is finished: these may be the only
+ *           rows left. Damage within a row does get copied, so the receiver is no witness at first (scrub_verdict.h).
  * Pace:     how fast chunks are sent, and taken in, is decided by pace.h and repair_rate.h.
  * Chunk:    partition u64 | from u64 | to u64 (replica ids) | snapshot id u64 | sequence u32 | flags u8 | in the first:
  *           header | rows: lp key, lp value, …
@@ -62,7 +65,8 @@ enum ack_status { ACK_OK, ACK_FAILED, ACK_INSTALLED, ACK_LOST };
 #define PATIENCE_MAX_NS (120 * NS_PER_S)
 #define REFUSED_MAX_NS  (16 * NS_PER_S)
 #define ELECTION_NS     (IDLE_NS / 2) /* a clone waits this long for its parent to get a leader */
-#define CATCH_UP_FACTOR 4             /* times as long as its copy took, the log is kept for a replica */
+#define DOUBT_FACTOR    10 /* times as long as its copy took, a sender waits for a scrub, which rests between rows */
+#define CATCH_UP_FACTOR 4  /* times as long as its copy took, the log is kept for a replica */
 
 struct chunk {
     struct link link;
@@ -111,8 +115,10 @@ struct snapshot_send {
     bool is_paced; /* the chunk at hand */
     bool joins;    /* it does not vote yet: people may want it to rest */
     uint64_t active_ns, probed_ns, begun_ns;
-    uint64_t bytes, keys, chunk_keys; /* sent; in the chunk */
-    uint64_t keys_all;                /* of the partition, as of the snapshot */
+    uint64_t bytes, keys, chunk_keys;                           /* sent; in the chunk */
+    uint64_t keys_all;                                          /* of the partition, as of the snapshot */
+    uint64_t doubt_until_ns;                                    /* the last chunk waits until then */
+    enum { COUNT_IGNORED, COUNT_EXPECTED, COUNT_IS_OFF } count; /* whether keys_all were read; the job may write it */
     struct {
         uint64_t ns, bytes;
     } marks[2]; /* the older one first */
@@ -313,7 +319,9 @@ static void send_run(struct env_job *job)
     buf_put_u8(&s->chunk, s->sequence != 0 ? 0 : s->history ? CHUNK_FIRST | CHUNK_HISTORY : CHUNK_FIRST);
     if (s->sequence == 0) buf_put_bytes(&s->chunk, buf_view(&s->header));
     while (!s->failed && s->range < s->rows.n && s->chunk.n < h->limits.snapshot_chunk_bytes) read_range(s);
-    s->read_all = s->range == s->rows.n;
+    if (s->range < s->rows.n) return;
+    if (s->count == COUNT_EXPECTED && s->keys + s->chunk_keys != s->keys_all) s->count = COUNT_IS_OFF;
+    s->read_all = s->count != COUNT_IS_OFF; /* otherwise the last chunk is a further one, without rows */
     if (s->read_all) s->chunk.p[flags_at] |= CHUNK_LAST;
 }
 
@@ -372,11 +380,30 @@ static void send_probe(struct snapshot_send *s)
     s->probed_ns = host_now(h);
 }
 
+static void begin_doubt(struct snapshot_send *s)
+{
+    struct replica *r = s->replica;
+    uint64_t now = host_now(r->host), keys = s->keys + s->chunk_keys;
+    diag(DIAG_WARN, "snapshot.doubted partition=%llu index=%llu keys=%llu expected=%llu",
+         (unsigned long long)r->partition_id, (unsigned long long)s->index, (unsigned long long)keys,
+         (unsigned long long)s->keys_all);
+    s->count = COUNT_IGNORED;
+    s->doubt_until_ns = now + MIN(MAX(DOUBT_FACTOR * (now - s->begun_ns), IDLE_NS), HELD_NS);
+    r->scrub_wanted = true;
+}
+
+void snapshot_end_doubts(struct replica *r, uint64_t index)
+{
+    for (struct snapshot_send *s = r->sends; s != NULL; s = s->next)
+        if (s->index <= index) s->doubt_until_ns = 0;
+}
+
 static void send_done(struct env_job *job)
 {
     struct snapshot_send *s = CONTAINER_OF(job, struct snapshot_send, job);
     s->job_running = false;
     s->replica->jobs--;
+    if (s->count == COUNT_IS_OFF) begin_doubt(s);
     if (s->failed || s->replica->dropped || s->replica->host->closing) send_end(s, false);
     else send_chunk(s);
 }
@@ -389,6 +416,7 @@ static void send_next(struct snapshot_send *s)
     if (s->joins && r->copies_held) return; /* snapshot_tick tries again */
     struct raft_view view;
     uint64_t now = host_now(h);
+    if (now < s->doubt_until_ns) return; /* likewise */
     raft_view(r->raft, &view);
     s->is_paced = pace_may(&h->copies_out, now);
     if (!s->is_paced && !repair_is_too_slow(h, view.config, s->to, s->bytes - s->marks[0].bytes, now - s->marks[0].ns))
@@ -469,6 +497,8 @@ void snapshot_start(struct replica *r, uint64_t to)
                                 .begun_ns = host_now(h),
                                 .active_ns = host_now(h)};
     s->marks[0].ns = s->marks[1].ns = s->begun_ns;
+    if (scrub_counts_keys(r) && h->limits.scrub_ns != 0 && !MUTATION("snapshot_is_not_counted"))
+        s->count = COUNT_EXPECTED;
     list_init(&s->unacked);
     row_ranges_init(&s->rows, r->table, &r->lo, &r->hi);
     put_header(r, &s->header);
@@ -537,6 +567,7 @@ struct snapshot_receive {
     struct raft_config config;
     struct windows windows;
     struct buf applied_key, applied_row;
+    bool is_copy; /* as that row says */
     struct row_ranges rows;
 };
 
@@ -797,6 +828,7 @@ static void installed(struct snapshot_receive *s)
     r->split_ts = s->split_ts;
     r->split_index = 0; /* what was written before is durable since the file was taken in */
     r->by_snapshot = false;
+    if (s->is_copy) scrub_note_copied_rows(r);
     replica_set_applied_config(r, &s->config);
     r->durable_applied = s->index;
     r->bytes = s->bytes;
@@ -966,6 +998,7 @@ static void encode_new_applied(struct snapshot_receive *s)
                             .into = s->into,
                             .split_ts = s->split_ts,
                             .windows = {.forgotten = s->windows.forgotten, .generation = s->index}};
+    as_of.is_copy = s->is_copy = scrub_checks_copies(s->replica->host);
     keep_point(&as_of.mark, &s->mark);
     replica_set_applied_config(&as_of, &s->config);
     replica_encode_applied(&as_of, &s->applied_row);

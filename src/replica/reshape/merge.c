@@ -331,6 +331,7 @@ static void unite(struct replica *r, const struct entry *e, struct replica *righ
     for (size_t i = 0; windows_each(&r->windows, &i, &session);) map_set(&queues(r)->windows_dirty, session, r);
     windows_evict(&r->windows, replica_forgot_session, r);
     if (r->split_ts == 0 || (right->split_ts != 0 && right->split_ts < r->split_ts)) r->split_ts = right->split_ts;
+    if (right->is_copy) scrub_note_copied_rows(r);
 }
 
 /* right is NULL if nobody has them. */

@@ -508,6 +508,7 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
     struct replica begins = {.applied_ts = MAX(r->applied_ts, e->ts),
                              .split_ts = r->split_ts != 0 ? r->split_ts : e->ts,
                              .counters = *counters,
+                             .is_copy = r->is_copy,
                              .plan_epoch = s->epoch,
                              .gained = s->epoch};
     if (MUTATION("split_without_windows")) windows_init(&begins.windows, r->windows.sessions_max);
