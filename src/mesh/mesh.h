@@ -41,6 +41,8 @@ struct mesh;
 /* Before that, a node that has a cluster key sends these 8 bytes and the key. The port takes both off. */
 #define MESH_KEY_MAGIC "CAIRNKEY"
 #define MESH_KEY_BYTES 32
+#define MESH_KEY_REFUSAL \
+    "this cluster has users: start the node with the --cluster-key that 'cairn user cluster-key' prints"
 
 enum mesh_lane { MESH_URGENT, MESH_BULK, MESH_FILES, MESH_LANES };
 

@@ -92,6 +92,7 @@ struct mesh_link {
     uint64_t ping_ns;     /* when a ping was sent while none was out */
     unsigned pings_out;   /* unanswered */
     bool used;            /* since the last ping */
+    bool was_refused;     /* by the peer, since it was last READY */
     uint64_t used_ns;     /* last message */
     size_t tick_queued;
 };

@@ -161,14 +161,13 @@ static void link_close(struct mesh_link *l, enum link_state next)
 }
 
 /* Every end that was not asked for. The queue is dropped; the next attempt comes after a while. */
-static void link_fail(struct mesh_link *l, bool mismatch, const char *why)
+static void link_end(struct mesh_link *l, bool mismatch, bool is_news, const char *why)
 {
     struct mesh *m = l->peer->mesh;
     bool was_ready = l->state == LINK_READY;
     ASSERT(l->state == LINK_CONNECTING || l->state == LINK_GREETING || was_ready);
     bool maybe_stale = mismatch && strstr(why, MESH_OTHER_NODE) != NULL && l->misdirected++ < MESH_MISDIRECTED_MAX;
-    if (maybe_stale ? l->misdirected == 1
-                    : mismatch || was_ready || l->failures == 0) /* not for each further attempt */
+    if (maybe_stale ? l->misdirected == 1 : mismatch || was_ready || is_news) /* not for each further attempt */
         diag(mismatch ? DIAG_ERROR : DIAG_WARN,
              "mesh.%s node=%" PRIu64 " shard=%u peer=%" PRIu64 " lane=%s address=%s why=\"%s\"",
              mismatch    ? "refused"
@@ -184,6 +183,18 @@ static void link_fail(struct mesh_link *l, bool mismatch, const char *why)
     env_timer_start(&l->timer, wait / 2 + jitter);
 }
 
+static void link_fail(struct mesh_link *l, bool mismatch, const char *why)
+{
+    link_end(l, mismatch, l->failures == 0, why);
+}
+
+/* The peer's own reason is logged even if earlier attempts have failed for another, as while the peer was starting. */
+static void link_refused(struct mesh_link *l, bool mismatch, const char *why)
+{
+    link_end(l, mismatch, !l->was_refused, why);
+    l->was_refused = true;
+}
+
 /* ---- what comes back ---- */
 
 static void link_ready(struct mesh_link *l)
@@ -195,6 +206,7 @@ static void link_ready(struct mesh_link *l)
              m->o.node_id, m->o.shard, l->peer->node_id, lane_name(l), l->peer->address, l->failures);
     }
     l->state = LINK_READY;
+    l->was_refused = false;
     l->peer->other_cluster = false;
     l->failures = l->misdirected = 0;
     l->ready_ns = l->tick_ns = l->alive_ns = now_ns(l);
@@ -228,7 +240,7 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
         char text[700];
         if (mesh_refuse_decode(f->body, &why, text, sizeof text) != ST_OK)
             link_fail(l, false, "a refusal that makes no sense");
-        else link_fail(l, why != MESH_REFUSED_FAULT, text);
+        else link_refused(l, why != MESH_REFUSED_FAULT, text);
         if (why == MESH_REFUSED_FENCED && m->o.fenced != NULL) m->o.fenced(m->o.ctx, text);
         return false;
     }

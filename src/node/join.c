@@ -599,7 +599,12 @@ static void on_join_answer(void *ctx, const struct mesh_frame *f, const char *wh
 static void on_who_answer(void *ctx, const struct mesh_frame *f, const char *why_not)
 {
     struct node *n = ctx;
-    (void)why_not; /* who can't be asked now refuses later, if there is a reason to */
+    /* Who can't be asked now refuses later, if there is a reason to. But a node without a catalog gets no further than this. */
+    if (why_not != NULL && strstr(why_not, MESH_KEY_REFUSAL) != NULL &&
+        strstr(n->join_text, MESH_KEY_REFUSAL) == NULL) {
+        snprintf(n->join_text, sizeof n->join_text, "%s", MESH_KEY_REFUSAL);
+        diag(DIAG_WARN, "node.lacks_key why=\"%s\"", why_not);
+    }
     n->asks_out--;
     if (n->stopping) return;
     if (f != NULL && f->kind == MESH_WHO_REPLY && !n->fenced) {

@@ -247,9 +247,7 @@ static void hand_over_peer(struct port *p, struct env_stream *s, struct bytes fi
         return;
     }
     struct buf answer = {0};
-    mesh_refuse_put(
-        &answer, MESH_REFUSED_FAULT,
-        "this cluster has users: start the node with the --cluster-key that 'cairn user cluster-key' prints");
+    mesh_refuse_put(&answer, MESH_REFUSED_FAULT, MESH_KEY_REFUSAL);
     say(p, s, "it lacks the cluster key");
     refuse(s, buf_view(&answer));
     buf_deinit(&answer);

@@ -2,6 +2,7 @@
 """The logins of real clients on a secure cluster of three nodes, and users on a cluster without TLS."""
 # SPDX-License-Identifier: Apache-2.0
 import os
+import re
 import socket
 import tempfile
 import urllib.request
@@ -222,6 +223,26 @@ def cluster_without_tls():
         assert early.call("GET", "k") == "v"
 
 
+def a_missing_key_is_named():
+    """Also if the others could not be reached at first, and by a node that has lost its copy of the catalog."""
+    with Cluster(CAIRN, nodes=3) as cluster:
+        first, second, third = cluster.nodes
+        third.stop()
+        create_user(Client(first, None), "root", "--role", "admin")
+        wait_until(lambda: b"root" in (first.directory / "catalog").read_bytes(), "it will know the user at its start")
+        first.stop()
+        second.kill()
+        third.log.write_text("")
+        third.start()
+        wait_until(lambda: re.search("mesh.unreachable .* peer=1 ", third.log.read_text()), "an attempt has failed")
+        first.start()
+        wait_until(lambda: "--cluster-key" in third.log.read_text(), "the refusal is logged too")
+        third.kill()
+        (third.directory / "catalog").unlink()
+        third.start()
+        wait_until(lambda: "node.lacks_key" in third.log.read_text(), "the node says why it gets no catalog")
+
+
 def beyond_loopback_it_is_locked_from_the_start():
     """LOCALHOST is loopback, but in capitals the node takes it for a name of somewhere else."""
     cluster = Cluster(CAIRN, nodes=0, options=["--tls", "certs/node"])
@@ -242,4 +263,5 @@ with tempfile.TemporaryDirectory() as scratch:
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     secure_cluster()
     cluster_without_tls()
+    a_missing_key_is_named()
     beyond_loopback_it_is_locked_from_the_start()
