@@ -176,6 +176,20 @@ class Sessions(unittest.TestCase):
             self.a("COMMIT")
             self.b("COMMIT")
 
+    def test_serializable_remembers_ranges_across_a_rollback_to(self):
+        """The other's row is new, so only the range can notice it."""
+        read = "count(*) FROM t WHERE id > 100"
+        for key, reads in enumerate((f"SELECT {read}; SAVEPOINT s; ROLLBACK TO s",
+                                     f"SAVEPOINT s; SELECT {read}; ROLLBACK TO s",
+                                     f"DO 'BEGIN PERFORM {read}; RAISE SQLSTATE ''22012''; "
+                                     "EXCEPTION WHEN division_by_zero THEN END'"), 101):
+            self.a(f"BEGIN ISOLATION LEVEL SERIALIZABLE; {reads}")
+            self.b("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT v FROM t WHERE id = 1;"
+                   f"INSERT INTO t VALUES ({key}, 0); COMMIT")
+            with self.subTest(reads), self.fails("40001"):
+                self.a("UPDATE t SET v = v + 1 WHERE id = 1; COMMIT")
+            self.a("ROLLBACK")
+
     def test_serializable_refuses_two_versions_of_one_row(self):
         self.a("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT 1")
         self.b("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT v FROM t WHERE id = 1; UPDATE t SET v = 1 WHERE id = 2;"

@@ -454,6 +454,8 @@ void txn_rollback_to(struct data_session *s, uint64_t savepoint)
     if (t->journal.entries != NULL && !MUTATION("journal_not_rolled_back"))
         write_set_roll_back(t->journal.entries, savepoint, t->sequence);
     if (t->options.isolation == TXN_SERIALIZABLE) set_read_guards_aside(t, savepoint);
+    /* The ranges that were read stay, as the client has seen their rows. */
+    if (MUTATION("rollback_forgets_read_ranges")) t->ranges.n = 0;
     drop_guards_after(t, savepoint);
     deferred_roll_back(t, savepoint);
     table_watch_roll_back(t, savepoint);
