@@ -50,12 +50,15 @@ static bool has_expired(const struct topic *topic, const struct topic_head *head
             (kept_bytes >= 0 && head->bytes - head->oldest_bytes >= (uint64_t)kept_bytes));
 }
 
-/* Looking at the first batch writes the head, which fails the topic's SERIALIZABLE readers. Until something has been removed, that can
- * wait, because the first batch is also the first dirty one. */
+/* To note the first batch's age and size writes the head, which fails the topic's SERIALIZABLE readers. Until something has been
+ * removed, that can wait: the first batch is also the first dirty one, whose age the head has. Its size matters only while the
+ * partition is less than one batch over retention.bytes, and is then read at each pass. */
+static bool is_untouched(const struct topic_head *head) { return head->start == 0 && head->compacted == 0; }
+
 static bool needs_trimming(const struct topic *topic, const struct topic_head *head, uint64_t now_ms)
 {
     struct topic_head known = *head;
-    if (head->oldest_ms == 0 && head->start == 0 && head->compacted == 0) known.oldest_ms = head->dirty_ms;
+    if (head->oldest_ms == 0 && is_untouched(head)) known.oldest_ms = head->dirty_ms;
     return head->bytes != 0 && (known.oldest_ms == 0 || has_expired(topic, &known, now_ms));
 }
 
@@ -91,7 +94,7 @@ static enum status trim(struct data_session *s, void *ctx, struct error *err)
     data_cursor_close(cursor);
     if (st == ST_OK && releases) st = log_release_attached(task->log, 0, head.trimmed, err);
     if (task->has_more) head.oldest_ms = 0;
-    return st == ST_OK ? log_put_head(task->log, &head, err) : st;
+    return st == ST_OK && !is_untouched(&head) ? log_put_head(task->log, &head, err) : st;
 }
 
 static bool trim_batch(void *ctx, uint64_t now_ms)

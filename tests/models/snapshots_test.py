@@ -332,10 +332,10 @@ def test_a_file_loses_no_update(c):
 
 
 def test_serializable_has_no_write_skew(c):
+    c.kafka.create("claims")
     run(c.a, "SELECT cairn.put_file('/steps/claims/0', 0), cairn.insert_document('walk', 'claims', '{}')")
-    for distribute, topic in ("never", "first_claims"), ("always", "claims"):
-        c.kafka.create(topic)  # soon after a first record, retention notes its age in the head, and both could fail
-        for source, write in ((records(topic), f"produce('{topic}', 1, '{{}}')"),
+    for distribute in "never", "always":
+        for source, write in ((records("claims"), "produce('claims', 1, '{}')"),
                               ("cairn.entries('default', 'claim:*')", "set_key('default', 'claim:{}', 1)"),
                               ("read_stream('claims') AS s (n int)",
                                "add_to_stream('default', 'claims', '{{\"n\": 1}}')"),
@@ -346,14 +346,27 @@ def test_serializable_has_no_write_skew(c):
                 run(sql, f"SET LOCAL cairn.distribute = {distribute}; SELECT count(*) FROM {source}")
             assert [commits(sql, f"SELECT cairn.{write.format(distribute + name)}")
                     for sql, name in ((c.a, "a"), (c.b, "b"))] == [True, False], source
-        begin(c.a, SERIALIZABLE)
-        run(c.a, f"SET LOCAL cairn.distribute = {distribute}; SELECT count(*) FROM {records(topic)}")
-        run(c.b, f"SELECT cairn.produce('{topic}', 1, 1)")
-        assert not commits(c.a, f"SELECT cairn.produce('{topic}', 1, 1)")
     begin(c.a, SERIALIZABLE)  # but a consumer relies only on the records before its offset
     count = value(c.a, f"count(*) FROM {records('claims')}")
     run(c.b, "SELECT cairn.produce('claims', 1, 1)")
     assert commits(c.a, f"SELECT cairn.commit_offset('judges', 'claims', 0, 0, {count})")
+
+
+def test_retention_fails_no_reader_of_a_new_topic(c):
+    def await_retention():
+        run(c.b, "SELECT cairn.produce('fleeting', 1, 1)")
+        wait_until(lambda: value(c.b, f"count(*) FROM {records('fleeting')}") == 0, "retention has made a pass")
+
+    topics = {"fresh": {}, "bounded": {"retention.bytes": "1"}}
+    for topic, settings in (topics | {"fleeting": {"retention.ms": "1"}}).items():
+        c.kafka.create(topic, 1, settings)
+    for topic in topics:
+        run(c.b, f"SELECT cairn.produce('{topic}', 1, 1)")
+    begin(c.a, SERIALIZABLE)
+    assert [value(c.a, f"count(*) FROM {records(topic)}") for topic in topics] == [1, 1]
+    for _ in range(2):  # the first may have passed the other topics before
+        await_retention()
+    assert commits(c.a, "SELECT cairn.set_key('default', 'counted', 3)")
 
 
 def test_a_first_read_after_the_history_is_gone(c):
