@@ -87,11 +87,8 @@ enum cluster_feature {
     FEATURE_MORE_SQL_OBJECTS = CLUSTER_VERSION_5, /* users' range types, statistics objects, cube, MAINTAIN */
 
     FEATURE_RECLAIMED_LOCKS = CLUSTER_VERSION_6, /* coordinators reclaim their locks after an election */
-    FEATURE_LOCK_RUNS = CLUSTER_VERSION_6,       /* a leader keeps and hands over every lock of a large transaction */
     FEATURE_SESSION_PROBES = CLUSTER_VERSION_6,  /* deadlock probes name sessions */
     FEATURE_RELATION_LOCKS = CLUSTER_VERSION_6,  /* each relation has a lock and an epoch */
-    FEATURE_COMMIT_OUTCOMES = CLUSTER_VERSION_6, /* a coordinator asks for the outcome of an unanswered commit */
-    FEATURE_STALLED_DISKS = CLUSTER_VERSION_6,   /* nodes tell each other that their disks stall */
     FEATURE_ROW_STAMPS = CLUSTER_VERSION_6,      /* a SQL row carries its xmin */
     FEATURE_ROLE_DRAFTS = CLUSTER_VERSION_6,     /* changes of roles commit with their transaction */
     FEATURE_CHECKED_COPIES = CLUSTER_VERSION_6,  /* a replica's damage does not spread by its snapshots */
