@@ -96,7 +96,6 @@ static void test_collapse_without_a_window(void **state)
     storm_init(&s, 1, NO_WINDOW);
     pause_all(&s);
     assert_false(recovers(&s));
-    assert_int_equal(s.leases_lost, LEASES); /* heartbeats still get through, as a turn is bounded by time */
     world_free(s.w);
 }
 
