@@ -68,7 +68,7 @@ rises() { # NAME BY
     echo "$1 did not rise by $2" >&2
     return 1
 }
-# Under load the cluster moves and splits partitions by itself, and it makes one change of a partition at a time.
+# Expected error: under load the cluster moves and splits partitions by itself, and a partition has one change at a time.
 split() { # PARTITION
     local said end=$((SECONDS + 120))
     until said=$("$cairn" partition split "$1" --address "127.0.0.1:$base" 2>&1); do

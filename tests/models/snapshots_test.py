@@ -44,6 +44,7 @@ def error_of(sql, statement):
 def commits(sql, statement):
     """Ends the open transaction with the statement. False after a conflict."""
     outcome = fails(sql, f"{statement}; COMMIT")
+    # Expected error: the callers stage conflicts, and check the result.
     assert outcome in (None, "40001"), (statement, outcome)
     if outcome is not None:
         run(sql, "ROLLBACK")

@@ -239,6 +239,7 @@ def test_racing_consumers_take_each_record_once(c):
     def consume(sql, number):
         while (start := run(sql, "SELECT cairn.committed_offset('loaders', 'input', 0)")[0][0]) < 30:
             end = min(start + number + 1, 30)
+            # Expected error: another consumer has taken these records.
             assert fails(sql, f"""BEGIN ISOLATION LEVEL {LEVELS[number]}; INSERT INTO taken SELECT _value::int
                 FROM read_topic('input') AS t (_offset bigint, _value text) WHERE _offset BETWEEN {start} AND {end - 1};
                 SELECT cairn.commit_offset('loaders', 'input', 0, {start}, {end}); COMMIT""") in (None, "40001")

@@ -101,7 +101,7 @@ def follow_remedies_under_writes(node):
         rebuilding = pool.submit(follow_remedies, node)
         while not rebuilding.done():
             for table in TABLES:
-                assert sql(node, f"INSERT INTO {table} VALUES (gen_random_uuid(), 5)") in ([], "55000", "40001")
+                assert sql(node, f"INSERT INTO {table} VALUES (gen_random_uuid(), 5)") in ([], "55000")
         rebuilding.result()
 
 

@@ -208,8 +208,7 @@ def check_rebuilds(port):
 
 
 def main():
-    # The quick tier's one node loses no lock to a change of leaders, however busy the machine is.
-    with Postgres() as peer, Cluster(sys.argv[1], by_tier(1, 3), aged=by_tier(False, True)) as cluster:
+    with Postgres() as peer, Cluster(sys.argv[1], 3) as cluster:
         postgres, cairn = connect(peer.port), connect(cluster.port)
         agree(postgres, cairn, """CREATE EXTENSION btree_gist; CREATE EXTENSION cube;
             CREATE TYPE floatrange AS RANGE (subtype = float8); CREATE TYPE uuidrange AS RANGE (subtype = uuid)""")

@@ -11,9 +11,6 @@ from cluster import Cluster
 from oracle import ask, connect
 
 ROWS = 5000
-# The indexes have 40 entries for each row. An aged cluster would split them into over a hundred partitions, and on a
-# busy machine the commit that writes to all of those starves the nodes' heartbeats, and so loses its locks.
-OPTIONS = ["--split-keys", "30000"]
 SCHEMA = f"""
 CREATE EXTENSION pg_trgm;
 CREATE TABLE plain AS SELECT g AS id, ARRAY[0, 1 + g % 2, 10 + g % 31, 100 + g % 997] AS tags,
@@ -72,7 +69,7 @@ def check_little_is_read(connection):
 
 def main():
     chance = random.Random(int(sys.argv[2]) if len(sys.argv) > 2 else 1)
-    with Cluster(sys.argv[1], 3, OPTIONS) as cluster:
+    with Cluster(sys.argv[1], 3) as cluster:
         first, second, third = (connect(node.port) for node in cluster.nodes)
         for statement in SCHEMA.split(";\n"):
             rows(first, statement)

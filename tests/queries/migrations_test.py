@@ -5,7 +5,6 @@ that they do not meet in PostgreSQL, but for those that the list names; and thos
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-cluster: default
-# test-tier: ci
 import ctypes
 import ctypes.util
 import io

@@ -134,6 +134,7 @@ class Author:
             return False
         if answer.sqlstate == "23503" and self.others_with_locks(session):  # Cairn waits for one that adds the parent
             return False
+        # Expected error: this is PostgreSQL's answer.
         if (waited or answer.sqlstate == "40001") and any(column == "u" for column, _ in statement.keys):
             return False  # Cairn neither waits for an update that keeps the key, nor conflicts with it
         errors = statement.errors | ({"42501"} if session in self.roles else set())

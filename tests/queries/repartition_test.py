@@ -7,7 +7,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import WITHOUT_UNDO, Cluster, wait_until
-from oracle import Answer, ask, connect
+from oracle import ask, connect
 
 ROWS = 1500
 MOVES = [("SET (partitions = 3)", "{partitioning=hash,partitions=3,key=id}"),
@@ -15,21 +15,11 @@ MOVES = [("SET (partitions = 3)", "{partitioning=hash,partitions=3,key=id}"),
          ("SET (colocate_with = 'base')", "{partitioning=hash,partitions=2,key=id,colocate_with=public.base}"),
          ("SET (partitioning = 'group', partitions = 3)", "{partitioning=group,partitions=3,key=id}"),
          ("RESET (partitioning)", None)]
-conflicts: list[Answer] = []
 
 
 def rows(connection, sql):
     answer = ask(connection, sql)
     assert answer.sqlstate is None, f"{sql}: {answer}"
-    return answer.rows
-
-
-def client_rows(connection, sql):
-    """An election on a busy machine costs a client its locks. The moves themselves must cause no error."""
-    while (answer := ask(connection, sql)).sqlstate == "40001" and len(conflicts) < 3:
-        conflicts.append(answer)
-        ask(connection, "ROLLBACK")
-    assert answer.sqlstate is None, f"{sql}: {answer}, after {conflicts}"
     return answer.rows
 
 
@@ -46,24 +36,24 @@ def write(connection, parity, stop):
             return balances
         one, other = rng.sample(sorted(balances), 2)
         if rng.random() < 0.6:
-            client_rows(connection, f"BEGIN; UPDATE account SET balance = balance - 1 WHERE id = {one};"
-                                    f"UPDATE account SET balance = balance + 1 WHERE id = {other}; COMMIT")
+            rows(connection, f"BEGIN; UPDATE account SET balance = balance - 1 WHERE id = {one};"
+                             f"UPDATE account SET balance = balance + 1 WHERE id = {other}; COMMIT")
             balances[one] -= 1
             balances[other] += 1
         elif rng.random() < 0.5:  # to a key that the move has passed
-            client_rows(connection, f"UPDATE account SET id = {fresh} WHERE id = {one}")
+            rows(connection, f"UPDATE account SET id = {fresh} WHERE id = {one}")
             balances[fresh] = balances.pop(one)
         else:
-            client_rows(connection, f"WITH gone AS (DELETE FROM account WHERE id = {one} RETURNING *) "
-                                    f"INSERT INTO account SELECT {fresh}, balance, name FROM gone")
+            rows(connection, f"WITH gone AS (DELETE FROM account WHERE id = {one} RETURNING *) "
+                             f"INSERT INTO account SELECT {fresh}, balance, name FROM gone")
             balances[fresh] = balances.pop(one)
 
 
 def read(connection, stop):
     while not stop.is_set():
-        totals = client_rows(connection, "SELECT count(*), sum(balance) FROM account")
+        totals = rows(connection, "SELECT count(*), sum(balance) FROM account")
         assert totals == [(str(ROWS), str(10 * ROWS))]
-        assert len(client_rows(connection, "SELECT id FROM account WHERE name = 'n77'")) == 1
+        assert len(rows(connection, "SELECT id FROM account WHERE name = 'n77'")) == 1
 
 
 def check_clients_go_on(nodes, cairn):

@@ -66,6 +66,7 @@ def is_conflict(error: Exception) -> bool:
     """Whether a transaction has lost to another and did nothing, which its client is expected to bear."""
     if isinstance(error, pymongo.errors.OperationFailure):
         return bool(error.code == 112)
+    # Expected error: the clients compete for rows.
     return getattr(error, "pgcode", None) in ("40001", "40P01")
 
 

@@ -130,14 +130,15 @@ class BulkTest(BulkCase):
         self.assertEqual(after_load(fresh, "SELECT id FROM {} WHERE name = -5"), [(5,)])
         self.assertEqual(after_load(fresh, "INSERT INTO {} VALUES (5)"), "23505")
         self.assertEqual(after_load(fresh, "DELETE FROM {} WHERE id = 5 RETURNING id"), [(5,)])
-        self.assertIn(after_load(f"BEGIN; {count}", count), ([(ROWS,)], "40001"))
-        self.assertIn(after_load(f"BEGIN; {count}", "INSERT INTO {} VALUES (-1, -5)"), ("23505", "40001"))
-        self.assertIn(after_load(f"BEGIN ISOLATION LEVEL REPEATABLE READ; {count}", count), ([(0,)], "40001"))
+        self.assertEqual(after_load(f"BEGIN; {count}", count), [(ROWS,)])
+        self.assertEqual(after_load(f"BEGIN; {count}", "INSERT INTO {} VALUES (-1, -5)"), "23505")
+        self.assertEqual(after_load(f"BEGIN ISOLATION LEVEL REPEATABLE READ; {count}", count), [(0,)])
         self.sql("CREATE TABLE sorts (id int PRIMARY KEY); INSERT INTO sorts SELECT generate_series(0, 6)")
         for before in fresh, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE sorts":
             other("DELETE FROM sorts WHERE id = -1")
+            # Expected error: the load conflicts with the DELETE of an older snapshot.
             self.assertIn(after_load(before, "DELETE FROM sorts WHERE id = 3", "kind int REFERENCES sorts"),
-                          ("23503", "40001"))
+                          ["23503"] + ["40001"] * (before != fresh))
             self.sql(f"DROP TABLE t{BulkCase.count}")
 
         # Write skew: each side finds empty the table that the other fills.

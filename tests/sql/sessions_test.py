@@ -480,20 +480,8 @@ class Sessions(unittest.TestCase):
         self.assertEqual((failed.returncode, "42P01" in failed.stderr), (1, True))
 
 
-def elections():
-    return sum(node.log.read_text(errors="replace").count("role=leader") for node in cluster.nodes)
-
-
 def passes(name):
-    """Waiters line up anew when a leader changes, as it may on a busy machine; such a run shows nothing about order."""
-    for _ in range(5):
-        before = elections()
-        if unittest.TextTestRunner(verbosity=0).run(Sessions(name)).wasSuccessful():
-            return True
-        if elections() == before:
-            break
-        print(f"a leader changed during {name}: running it again")
-    return False
+    return unittest.TextTestRunner(verbosity=0).run(Sessions(name)).wasSuccessful()
 
 
 # Two shards on any machine, so that clients meet on different ones.

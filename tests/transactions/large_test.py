@@ -13,13 +13,8 @@ TOTAL = ROWS * (ROWS + 1) // 2
 
 class Large(unittest.TestCase):
     def sql(self, statement):
-        """Repeats a statement that a change of leader has failed."""
-        while True:
-            try:
-                self.cursor.execute(statement)
-                return self.cursor.fetchone() if self.cursor.description else self.cursor.rowcount
-            except psycopg2.errors.SerializationFailure:
-                self.cursor.execute("ROLLBACK")
+        self.cursor.execute(statement)
+        return self.cursor.fetchone() if self.cursor.description else self.cursor.rowcount
 
     def setUp(self):
         connection = psycopg2.connect(host="127.0.0.1", port=cluster.port, user="u", dbname="cairn")

@@ -44,8 +44,7 @@ def attempt(kind, sql, statement):
     try:
         sql.execute(statement)
     except psycopg2.Error as error:
-        lost_locks = kind == "commit" and error.pgcode == "40001"  # after a stall of two seconds, on a loaded machine
-        assert lost_locks or (error.pgcode or "").startswith("53"), (kind, error.pgcode, error)
+        assert (error.pgcode or "").startswith("53"), (kind, error.pgcode, error)
         count(kind, error.pgcode)
         return False
     count(kind, "done")

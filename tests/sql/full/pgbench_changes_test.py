@@ -50,6 +50,7 @@ def kill_under_load(cluster, victim, witness):
         wait_until(lambda: history(witness) > before + 20, "the load runs")
         seen = history(witness)
         victim.kill()
+        # Expected error: a node has just been killed.
         run("pgbench", witness, "-n", "-t", "5", "--max-tries", "100")
     finally:
         for load in loads:

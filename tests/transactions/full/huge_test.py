@@ -21,13 +21,8 @@ def connect(node):
 
 
 def sql(cursor, statement):
-    """Repeats a statement that a change of leader has failed."""
-    while True:
-        try:
-            cursor.execute(statement)
-            return cursor.fetchone() if cursor.description else cursor.rowcount
-        except psycopg2.errors.SerializationFailure:
-            pass
+    cursor.execute(statement)
+    return cursor.fetchone() if cursor.description else cursor.rowcount
 
 
 def peak_mib(node):
