@@ -288,7 +288,7 @@ struct expr *bind_inlined_condition(struct binder *binder, const struct plan_cal
     if (syntax == NULL) return NULL;
     struct binder *inner = enter_body(binder, function, call);
     if (builder->failed) return NULL;
-    struct query_description before = binder->statement->description;
+    bool calls_volatile = binder->statement->description.calls_volatile;
     inner->scope = ARENA_NEW(binder->arena, struct scope);
     struct expr *body = bind_in_clause(inner, syntax, (struct clause){"WHERE", .no_subqueries = true});
     leave_body(binder, inner);
@@ -297,6 +297,6 @@ struct expr *bind_inlined_condition(struct binder *binder, const struct plan_cal
         return body;
     /* A body with a subquery is common, and has named no table yet. So only this call stays one. */
     if (builder->failed && strcmp(builder->error->sqlstate, "0A000") == 0) builder->failed = false;
-    binder->statement->description = before;
+    binder->statement->description.calls_volatile = calls_volatile;
     return NULL;
 }

@@ -20,6 +20,7 @@
 struct division {
     struct planner *planner;
     const struct plan *logical; /* without its barrier */
+    struct expr *barrier;
     double effort_left;
 };
 
@@ -71,6 +72,7 @@ static struct plan *scan_arm(struct division *division, struct expr_list before,
     if (division->effort_left < 0 || !builder_step(builder)) return NULL;
     struct plan *plan = plan_scan(division->planner, division->logical, own.conditions, (struct expr_list){0},
                                   (struct goal){0});
+    plan->scan->barrier = division->barrier; /* so that no later pass takes a condition out of its filter */
     plan = divide_best(division, own, plan);
     return reads_all_rows(plan) ? NULL : guard(division->planner, plan, own.conditions);
 }
@@ -146,6 +148,7 @@ struct plan *plan_alternatives(struct planner *planner, const struct plan *logic
     table.scan = &unguarded;
     expr_split(planner->builder, EXPR_AND, whole->filter, &all.conditions);
     all.end = all.conditions.count;
-    return divide_best(&(struct division){planner, &table, fmin(fmax(whole->cost, EFFORT_MIN), EFFORT_MAX)}, all,
-                       whole);
+    return divide_best(
+        &(struct division){planner, &table, logical->scan->barrier, fmin(fmax(whole->cost, EFFORT_MIN), EFFORT_MAX)},
+        all, whole);
 }

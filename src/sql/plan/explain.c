@@ -115,7 +115,7 @@ static void print_index_conditions(struct printer *printer, const struct plan *p
                                             [SCAN_KEY_ANY] = "= ANY (",
                                             [SCAN_KEY_NULL] = "IS NULL",
                                             [SCAN_KEY_JOIN] = "= join key",
-                                            [SCAN_KEY_PAIRED] = "= PAIRED ("};
+                                            [SCAN_KEY_PAIRED] = "= ANY ("};
     const struct scan *scan = plan->scan;
     bool has_index = scan->index != NULL || scan->system_key != NULL || scan->by_row_key;
     for (size_t i = 0; !has_index && i < scan->key_count; i++) add_item(printer, ", ", scan->keys[i].value);

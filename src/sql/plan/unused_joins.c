@@ -74,6 +74,9 @@ static struct plan *prune(struct pruning *pruning, const struct plan *logical, s
 {
     struct builder *builder = pruning->planner->builder;
     if (!builder_step(builder)) return plan_one_row(builder);
+    /* Only its own columns, or each part of a long UNION would copy those of all the others. */
+    needed = column_set_minus(builder->arena, logical->outputs,
+                              column_set_minus(builder->arena, logical->outputs, needed));
     if (is_unused_join(pruning->planner, logical, needed)) {
         pruning->dropped++;
         return prune(pruning, logical->inputs[0], needed);
@@ -83,7 +86,7 @@ static struct plan *prune(struct pruning *pruning, const struct plan *logical, s
     needed = column_set_union(builder->arena, needed, columns_read(builder->arena, plan));
     for (size_t i = plan->input_count; i-- > 0;) { /* a lateral input reads the one before it */
         plan->inputs[i] = prune(pruning, plan->inputs[i], needed);
-        needed = column_set_union(builder->arena, needed, plan->inputs[i]->outer);
+        if (plan->kind == PLAN_JOIN) needed = column_set_union(builder->arena, needed, plan->inputs[i]->outer);
     }
     if (plan->kind == PLAN_MAP && plan->exprs.count == 0) return plan->inputs[0];
     plan_derive(builder, plan);
