@@ -85,7 +85,8 @@ def one_round(run: Run, systems: Sequence[System], redundancy: str, scale: float
         is_small = size == 4 * KIB
         for method in ("PUT", "GET"):
             run.take_turns(Work(f"{method.capitalize()} of {name}, {redundancy}",
-                                PER_SECOND if is_small else MIB_PER_SECOND, 2 if is_small else 1), systems, transfer)
+                                PER_SECOND if is_small else MIB_PER_SECOND, 2 if is_small else 1), systems, transfer,
+                           repeatable=method == "GET")
 
 
 def main() -> None:

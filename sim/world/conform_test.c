@@ -1,5 +1,6 @@
 /* conform_test.c - the simulated environment behaves as the kernel does: one table of tests runs on both, and what each saw must
  * be the same, word for word.
+ * test-retry: no, it checks invariants or a model
  * SPDX-License-Identifier: Apache-2.0
  *
  * A test writes down what happens (statuses, values, the order of events), never times, texts of errors or how data was cut.

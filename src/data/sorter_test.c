@@ -1,4 +1,5 @@
 /* sorter_test.c - the order that a sort gives with any number of runs and passes, and what it makes of a damaged file.
+ * test-retry: no, it checks invariants or a model
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/sorter.h"
 

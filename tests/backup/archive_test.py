@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """An archive of three nodes gives all models and files as they were at a chosen second, also after kills."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import random
 import secrets
 import shutil

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A backup of three nodes under load, with data of every kind, is restored into one node. Damaged ones are refused."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import json
 import random
 import re

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A backup has the keys as they were at its moment, although all are deleted or changed before they are read."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-tier: quick
 import random
 import signal

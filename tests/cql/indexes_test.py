@@ -1,5 +1,6 @@
 """SAI and SASI indexes give what a filter gives, in its order; their analyzers, LIKE, and bad definitions."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import random
 import subprocess
 import sys

@@ -3,6 +3,7 @@
 The optional second argument is the number of seeds.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-cluster: aged
 import sys
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The fault scenarios of the quick tier: a kill and a power cut of real nodes under a checked load.
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-build: release faults_load faults_powercut
 # test-cases: yes
 set -euo pipefail

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """SQL reads topics, offsets, keys, documents and files at the moment at which it reads its rows."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import struct
 import subprocess
 import sys

@@ -1,5 +1,6 @@
 """With a query budget of 1 MiB, sorts, groups, lookups, candidates and results spill, and no answer changes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import os
 import random
 import re

@@ -1,5 +1,6 @@
 """A large UPDATE or DELETE reads its rows once, and still finds those that change between its scan and its locks."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import sys
 from concurrent.futures import ThreadPoolExecutor
 

@@ -3,6 +3,7 @@
 It has one node, whose tables do not split, because a range that is changing its leader may be read as rows.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import collections
 import random
 import re

@@ -4,6 +4,7 @@
 Usage: skipping_test.py CAIRN [SEED]
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import random
 import sys
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Each query of shapes.py keeps its answer, and reads at most twice its rows, however it or its tables are wrapped."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import re
 import sys
 

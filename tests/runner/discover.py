@@ -50,6 +50,7 @@ class Test:
     source: Path | None = None
     final: str | None = None  # why it never gets a second try
     seed_arguments: tuple[str, ...] = ()  # with which it runs the seed SEED
+    crashes: bool = False  # it crashes a process on purpose
     # The rest describes one run of the test.
     quick: bool = False  # it does the quick tier's amount of work
     seed: int | None = None
@@ -78,8 +79,10 @@ def read_directives(path: Path, known: dict[str, tuple[str, ...]]) -> dict[str, 
     for name, value in directives.items():
         if name not in known or (known[name] and value not in known[name]):
             sys.exit(f"{path}: there is no directive 'test-{name}: {value}' for this kind of test: see tests/README.md")
-        if name in ("sanitizer", "rotation", "retry") and not value.startswith("no, "):
+        if name in ("sanitizer", "rotation") and not value.startswith("no, "):
             sys.exit(f"{path}: write 'test-{name}: no, ' and the reason")
+        if name == "retry" and not value.startswith(("no, ", "yes, ")):
+            sys.exit(f"{path}: write 'test-retry: no, ' or 'test-retry: yes, ' and the reason")
     return directives
 
 
@@ -98,7 +101,10 @@ def aged(cluster: str) -> str:
 def why_never_retried(source: Path, directives: dict[str, str]) -> str | None:
     """Any failure of a test that has a peer may be a difference from that peer."""
     if "retry" in directives:
-        return directives["retry"].removeprefix("no, ")
+        answer, reason = directives["retry"].split(", ", 1)
+        return reason if answer == "no" else None
+    if source.suffix in (".sh", ".mjs"):
+        return "its log may not show a crash"
     return "it compares with a peer" if STARTS_PEER.search(source.read_text()) else None
 
 
@@ -154,7 +160,7 @@ def cases_of(script: Path) -> list[str]:
 def tests_of_script(script: Path) -> list[Test]:
     directives = read_directives(script, {"build": (), "kind": (COMPUTE, ALONE), "cases": ("yes",), "tier": (QUICK,),
                                           "cluster": CLUSTERS, "replaces": (), "sanitizer": (), "rotation": (),
-                                          "retry": (), "seed": ()})
+                                          "retry": (), "seed": (), "crashes": ("yes",)})
     preset, *targets = directives.get("build", "release").split()
     if preset != "none":
         targets.append("cairn")
@@ -165,7 +171,7 @@ def tests_of_script(script: Path) -> list[Test]:
                   (INTERPRETERS[script.suffix], str(script), BINARY, *case), ROOT, directives.get("kind", REAL_TIME),
                   folders[0], directives.get("cluster"), tuple(directives.get("replaces", "").split()),
                   rotates="rotation" not in directives, source=script, final=why_never_retried(script, directives),
-                  seed_arguments=tuple(directives.get("seed", "").split()))
+                  seed_arguments=tuple(directives.get("seed", "").split()), crashes="crashes" in directives)
              for case in ([[case] for case in cases_of(script)] if "cases" in directives else [[]])]
     if tier != FULL and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
         return [*(replace(test, tiers=test.tiers - {CI}) for test in tests),

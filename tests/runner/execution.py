@@ -29,7 +29,7 @@ EXIT_SKIPPED = 77
 HANG_SECONDS = 3600  # only ends a test that hangs: far above what any test needs on a busy machine
 GRACE_SECONDS = 15  # for a script to unmount and clean up after SIGTERM
 REPEATED_FAILURES, REPEATED_LINES = 3, 12
-TELLTALE = re.compile(r"error:|FAILED|Assert|ERROR:|WARNING: ThreadSanitizer|SUMMARY:|not ok|RESULT fail")
+TELLTALE = re.compile(r"CRASH: |error:|FAILED|Assert|ERROR:|WARNING: ThreadSanitizer|SUMMARY:|not ok|RESULT fail")
 
 
 def log_of(name: str) -> Path:
@@ -200,6 +200,9 @@ class Runner:
         else:
             code = self.run_with_ports(test, command, {})
         seconds = time.monotonic() - began
+        if code in (0, EXIT_SKIPPED) and not test.crashes and b"\nCRASH: " in log_of(test.label).read_bytes():
+            write_log(test.label, "FAILED: the test has taken a crash for an ordinary exit\n", "a")
+            code = 1
         self.report(test.label, code, seconds)
         with self.lock:
             if self.stopping or code == EXIT_SKIPPED:  # a test that is told to stop may end with 0

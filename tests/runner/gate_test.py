@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Planted failures meet the gate and the hunt: which get a second try, and what is recorded."""
 # SPDX-License-Identifier: Apache-2.0
+# test-crashes: yes
 import contextlib
 import io
 import os
@@ -86,6 +87,7 @@ class Gate(Planted):
 
     def test_a_fault_that_shows_once_fails_the_gate(self):
         for test in (self.planted("node", NODE_CRASH), self.planted("command", COMMAND_CRASH),
+                     self.planted("unnoticed", COMMAND_CRASH.replace("== 0", "!= 0")),
                      self.planted("itself", "os.abort()"), self.planted("deterministic", kind=COMPUTE),
                      self.planted("sanitizer", "sys.exit('WARNING: ThreadSanitizer: data race')"),
                      self.planted("checker", "sys.exit('RESULT fail the checks of the load failed')"),

@@ -1,5 +1,6 @@
 """pg_dump runs beside random migrations. Each dump must restore to a state that the database had."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-cluster: default
 import random
 import subprocess

@@ -1,5 +1,6 @@
 """Concurrent calls of nextval, which share writes: each value once, no gaps, and in the order of time across nodes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-cluster: default
 import sys
 from concurrent.futures import ThreadPoolExecutor

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Wherever a system relation can be looked up by a column, each of its values finds the rows that a whole scan has."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 # test-cluster: default
 import subprocess
 import sys

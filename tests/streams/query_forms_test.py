@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Continuous views with users' functions, joins in any order, LATERAL and the clock equal their queries."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import sys
 from collections import Counter
 from typing import Any, Sequence

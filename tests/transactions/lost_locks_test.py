@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Rivals take the locks of a paused session: it cannot commit, and one that held an advisory lock is ended."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import os
 import select
 import signal

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A small change to a wide row or document logs little. Every reader gets the whole row, and nothing is left behind."""
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import hashlib
 import json
 import random

@@ -2,6 +2,7 @@
 """Three nodes with users and TLS say what is wrong: a disk, a certificate, readers that lag, and a crash. The bundle
 for a report has all of that, and no secrets or values."""
 # SPDX-License-Identifier: Apache-2.0
+# test-crashes: yes
 import datetime
 import json
 import math

@@ -4,6 +4,7 @@
 The routes and commands come from the server or its source, so one that has no entry here fails the test.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it checks invariants or a model
 import re
 import uuid
 from pathlib import Path

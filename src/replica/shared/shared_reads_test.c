@@ -1,4 +1,5 @@
 /* shared_reads_test.c - threads read a real store while it applies, evicts, splits and changes its terms. For ThreadSanitizer.
+ * test-retry: no, it checks invariants or a model
  * SPDX-License-Identifier: Apache-2.0 */
 #include "replica/shared/shared_reads.h"
 

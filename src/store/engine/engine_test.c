@@ -1,4 +1,5 @@
 /* engine_test.c - what both engines promise, once for each.
+ * test-retry: no, it checks invariants or a model
  * SPDX-License-Identifier: Apache-2.0 */
 #include <setjmp.h>
 #include <stdarg.h>

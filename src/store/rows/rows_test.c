@@ -1,4 +1,5 @@
 /* rows_test.c - the table of newest rows: against a naive model, and its races one by one.
+ * test-retry: no, it checks invariants or a model
  * SPDX-License-Identifier: Apache-2.0 */
 #include <setjmp.h>
 #include <stdarg.h>
