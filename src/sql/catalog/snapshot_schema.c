@@ -89,6 +89,7 @@ void snapshot_schema_forget(struct sql_txn *txn)
     if (schema == NULL) return;
     for (size_t at = 0; map_each(&schema->read, &at, &oid, &object);) object_unref(object);
     map_deinit(&schema->read);
+    map_deinit(&schema->unread);
     buf_deinit(&schema->earlier);
     later_grants_deinit(&schema->dropped);
     schema_view_unref(schema->view);
@@ -206,7 +207,7 @@ static bool has_index_storage(const struct relation *table, uint32_t storage_id)
 }
 
 /* Whether a writer with the definition `now` changes keys that a reader with `then` validates. */
-static bool has_same_keys(const struct relation *then, const struct relation *now)
+static bool has_same_keys(const struct sql_txn *txn, const struct relation *then, const struct relation *now)
 {
     bool is_same = now != NULL && definitions_agree(then, now) && then->storage_id == now->storage_id &&
                    then->namespace_oid == now->namespace_oid && strcmp(then->name, now->name) == 0 &&
@@ -216,7 +217,8 @@ static bool has_same_keys(const struct relation *then, const struct relation *no
         is_same = then->partitioning->partitions[i] == now->partitioning->partitions[i];
     for (size_t i = 0; is_same && i < then->heirs.count; i++) is_same = then->heirs.items[i] == now->heirs.items[i];
     for (size_t i = 0; is_same && i < then->index_count; i++)
-        is_same = !then->indexes[i].valid || has_index_storage(now, then->indexes[i].storage_id);
+        is_same = !then->indexes[i].valid || has_index_storage(now, then->indexes[i].storage_id) ||
+                  map_get(&txn->catalog.snapshot->unread, then->indexes[i].storage_id) != NULL;
     return is_same;
 }
 
@@ -225,6 +227,11 @@ void snapshot_note_definition(struct sql_txn *txn, const struct relation *object
     if (txn->settings->isolation != SQL_SERIALIZABLE || txn->historic || object->oid < OID_FIRST_USER) return;
     struct map *read = &schema_of(txn)->read;
     if (map_get(read, object->oid) == NULL) map_set(read, object->oid, (void *)object_ref(object));
+}
+
+void snapshot_note_unread_index(struct sql_txn *txn, const struct index *index)
+{
+    map_set(&schema_of(txn)->unread, index->storage_id, txn);
 }
 
 static bool validate_definition(struct sql_txn *txn, const struct relation *then, struct sql_error *err)
@@ -238,9 +245,9 @@ static bool validate_definition(struct sql_txn *txn, const struct relation *then
     if (stored.version == then->version) return true;
     const struct relation *committed = schema_view_object(txn->catalog.base, then->oid);
     if (committed != schema_view_object(txn->names.view, then->oid)) /* the transaction has locked and changed it */
-        return has_same_keys(then, committed) || sql_txn_stale(txn, err);
+        return has_same_keys(txn, then, committed) || sql_txn_stale(txn, err);
     const struct relation *now = stored.found ? object_decode(stored.value) : NULL;
-    bool holds = has_same_keys(then, now);
+    bool holds = has_same_keys(txn, then, now);
     object_unref(now);
     return holds || sql_txn_stale(txn, err);
 }

@@ -23,6 +23,7 @@ struct snapshot_schema {
 
     struct map read;    /* by oid, with references: the definitions that the commit validates */
     struct buf earlier; /* old_snapshot.c's */
+    struct map unread;  /* the storage ids of their indexes that no query of the transaction can use */
 };
 
 /* The transaction is about to take its snapshot, so the shard's view is most likely that snapshot's. */
@@ -58,6 +59,8 @@ bool snapshot_has_newest_policies(struct sql_txn *txn, const struct relation *ta
 
 /* The transaction has read rows by this definition, and no guard tells if others now store them elsewhere. */
 void snapshot_note_definition(struct sql_txn *txn, const struct relation *object);
+/* No query of the transaction can use this index, so its entries may move. */
+void snapshot_note_unread_index(struct sql_txn *txn, const struct index *index);
 /* Before the commit. If the transaction has written, it fails with 40001 in that case. */
 bool snapshot_validate_definitions(struct sql_txn *txn, struct sql_error *err);
 

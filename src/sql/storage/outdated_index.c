@@ -3,7 +3,9 @@
 #include "sql/storage/outdated_index.h"
 
 #include "sql/catalog/editions.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/snapshot_schema.h"
 #include "sql/storage/storage_internal.h"
 
 static uint32_t corrections_of(const struct row_expression *expression)
@@ -24,5 +26,21 @@ bool index_needs_rebuild(struct sql_txn *txn, const struct relation *table, cons
     uint32_t corrections = corrections_of(bound->predicate);
     for (size_t i = 0; i < index->key_count; i++) corrections |= corrections_of(bound->keys[i]);
     *out = index_has_other_edition(txn, table, index, corrections);
+    return true;
+}
+
+bool table_hold_off_rebuilds(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    if (!txn->catalog.runs_queries || txn->settings->isolation != SQL_SERIALIZABLE || txn->settings->read_only)
+        return true;
+    for (size_t i = 0; i < table->index_count; i++) {
+        const struct index *index = &table->indexes[i];
+        bool is_due = false;
+        if (!index_needs_rebuild(txn, table, index, &is_due, err) && sql_error_class(err) != ERROR_OF_STATEMENT)
+            return false;
+        if (!is_due) continue; /* also if it can't be bound */
+        snapshot_note_unread_index(txn, index);
+        if (!relation_lock_weak(txn, table, 0, err)) return false;
+    }
     return true;
 }

@@ -9,4 +9,8 @@
 bool index_needs_rebuild(struct sql_txn *txn, const struct relation *table, const struct index *index, bool *out,
                          struct sql_error *err);
 
+/* Before a read of the table. A SERIALIZABLE transaction can fail if a definition that it has read changes, and nobody has asked for
+ * the automatic rebuild. So while one is due, such a reader takes a writer's weak lock, for which each step of the rebuild waits. */
+bool table_hold_off_rebuilds(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
+
 #endif

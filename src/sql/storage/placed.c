@@ -10,6 +10,7 @@
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/table_group.h"
+#include "sql/storage/outdated_index.h"
 #include "sql/storage/storage_internal.h"
 
 static void note_placed(struct sql_txn *txn, uint32_t storage_id, uint32_t table, bool rotated)
@@ -47,7 +48,7 @@ bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t
 bool table_attach_to_read(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table,
                           struct sql_error *err)
 {
-    return attach(txn, relation, true, out_table, err);
+    return table_hold_off_rebuilds(txn, relation, err) && attach(txn, relation, true, out_table, err);
 }
 
 bool storage_snapshot(struct sql_txn *txn, const struct relation *const *objects, size_t count, struct sql_error *err)

@@ -175,6 +175,7 @@ bool relation_lock_weak(struct sql_txn *txn, const struct relation *table, unsig
     if (map_get(&database->permits, table->oid) != NULL || is_entry_unreachable(txn))
         hold(txn, table->oid, RELATION_WEAK);
     else if (!enter(txn, table, flags, err)) return false;
+    if (txn->catalog.pinned != NULL) return true; /* a reader, whose definitions the commit validates */
     const struct relation *newest = schema_view_object(database->view, table->oid);
     if (newest != NULL && newest->version == table->version) return true;
     return txn->run->irrevocable || sql_txn_stale(txn, err); /* the guard tells whether the change matters */
