@@ -1077,7 +1077,7 @@ static bool note_orphans(struct sql_txn *txn, const struct reference *reference,
     struct data_value *found = ARENA_ARRAY(&arena, struct data_value, count);
     bool ok = true;
     for (size_t i = 0; ok && i < count; i++) {
-        enum parent_need need;
+        enum parent_need need = PARENT_IMPOSSIBLE;
         ok = foreign_parent_key(txn, reference->child, reference->constraint, rows[i].values, &arena, &parents[i], &key,
                                 &need, err) &&
              (need != PARENT_IMPOSSIBLE || note_child(txn, reference, rows[i].values, notes, err));
