@@ -20,17 +20,6 @@ def connect(node):
     return MongoClient(f"mongodb://{node.address}", serverSelectionTimeoutMS=120000, connectTimeoutMS=120000)
 
 
-def until_not_aborted(check, *arguments):
-    """The cluster may move a leader at any time, which can abort a transaction."""
-    for _ in range(5):
-        try:
-            return check(*arguments)
-        except OperationFailure as error:
-            if not error.has_error_label("TransientTransactionError"):
-                raise
-    return check(*arguments)
-
-
 def check_refusals(db):
     db.c.insert_one({})
     for name, action in [
@@ -181,11 +170,11 @@ def main():
         same(clients[2].list_database_names(), [])
         cluster_checks.start_expiry(clients[2].expiring)
         cluster_checks.check_repeated_writes(clients)
-        until_not_aborted(cluster_checks.check_commits_elsewhere, clients)
+        cluster_checks.check_commits_elsewhere(clients)
         cluster_checks.check_changed_definitions(clients)
         cluster_checks.check_read_preferences(clients)
         cluster_checks.check_sql(clients[0], cluster.nodes[1])
-        until_not_aborted(check_transactions, clients[0], clients[1])
+        check_transactions(clients[0], clients[1])
         check_concurrent_upserts(clients)
         check_bad_messages(cluster.nodes[0])
         hosts = ",".join(node.address for node in cluster.nodes)
