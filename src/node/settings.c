@@ -8,17 +8,8 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/sanitizer.h"
 #include "base/units.h"
 #include "wire/networks.h"
-
-/* A lease must outlast the longest loop iteration, which AddressSanitizer makes several times longer. All nodes of a cluster need
- * the same lease, so such a node must not join plain ones. */
-#ifdef WITH_ASAN
-enum { BUILD_SLOWDOWN = 4 };
-#else
-enum { BUILD_SLOWDOWN = 1 };
-#endif
 
 #define KIB                  1024ull
 #define MIB                  (KIB * KIB)
@@ -446,7 +437,6 @@ void settings_default(struct settings *s)
 {
     *s = (struct settings){0};
     node_options_default(&s->node);
-    s->node.limits.lease_ns *= BUILD_SLOWDOWN;
     s->node.stores = 0;                                                    /* as many as shards */
     s->node.limits.rows_bytes_max = s->node.limits.engine_cache_bytes = 0; /* from --memory */
     snprintf(s->dir, sizeof s->dir, "%s", s->node.dir);
