@@ -6,13 +6,14 @@ import re
 import shutil
 import subprocess
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import psycopg2
 from cluster import Cluster, Node, wait_until
 from copies import redirect
 from dump import CLUSTER_QUERIES, Part, dump_part, mongo_client, rows_of, sql_session
-from steps import Outcome, login_variables, must_run, run_step
+from steps import Outcome, login_of, login_variables, must_run, run_step, with_login
 from trial import FIRST, SECOND, Trial, add_node, found, log_in
 from workload import Workload
 
@@ -21,6 +22,8 @@ MISTAKES = ('cairn sql --address $address "DROP TABLE notes CASCADE; UPDATE publ
             'cairn sql --address $address "DROP DATABASE press"', "redis default FLUSHDB", "kafka delete bells",
             """mongo shop '{"dropDatabase": 1}'""", f"http DELETE /replicated/{SECOND}/large",
             'cql "TRUNCATE meters.hits"', """dynamo DeleteTable '{"TableName": "ranked"}'""")
+# A project can't have these tables, nor assign tenants.
+CLUSTER_TABLES = r"cairn table (?:salt|create(?=.*(?:replication (?:primary|multi)|round-robin|salted))) (\S+)"
 BRANCH_KINDS = {"database": "database", "MongoDB database": "mongo-database", "key-value table": "table",
                 "bucket": "bucket", "topic": "topic"}
 
@@ -174,6 +177,34 @@ def branch(trial: Trial, cluster: Cluster) -> None:
     trial.use(first, translate)
     trial.compare_parts(second, {part: part.name for part in copies}, "parent")  # no write has reached it
     trial.check_indexes(first)
+
+
+def for_project(workload: Workload) -> Workload:
+    absent: dict[Part, str | None] = {Part("table", named[1]): None for _, step in workload.lines
+                                      if (named := re.match(CLUSTER_TABLES, step))}
+    return replace(workload, lines=[(verb, step) for verb, step in workload.lines
+                                    if redirect(step, absent) and not step.startswith("cairn table assign ")])
+
+
+def branch_project(trial: Trial, cluster: Cluster) -> None:
+    """The workloads run in a project, whose branch has all under the same names."""
+    parent, child = ([with_login(node, f"app~{name}") for node in cluster.nodes] for name in ("origin", "offshoot"))
+    trial.workloads = [for_project(workload) for workload in trial.workloads if not workload.needs_cluster]
+    must_run(cluster.nodes[0], "project origin")
+    fill(trial, parent[0])
+    outcome = run_when_repartitioned(cluster.nodes[1], "project offshoot origin")
+    assert not outcome.failed, outcome
+    with sql_session(child[0]) as query:  # a branch has no passwords
+        for step in (step for workload in trial.workloads for step in workload.steps("setup")):
+            if step.startswith("login "):
+                query("ALTER USER {} PASSWORD '{}'".format(*login_of(step.split()[1])))
+    trial.say("branched the project")
+
+    trial.compare_dump(child[2])
+    trial.compare_answers(child[2])
+    trial.use(child[0])
+    trial.compare_parts(parent[1], {part: part.name for part in trial.dump}, "parent")  # no write has reached it
+    trial.check_indexes(child[0])
 
 
 # ---- undo ----

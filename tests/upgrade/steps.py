@@ -199,9 +199,21 @@ def is_in_project(step: str) -> bool:
     return re.match(r"(until |denied )*as \S+~", step) is not None
 
 
-def run_as(node: Node, user: str, step: str) -> Outcome:
+def with_login(node: Node, user: str) -> Node:
     client = copy.copy(node)
     client.login = login_of(user)
+    return client
+
+
+def project_of(node: Node) -> str:
+    return node.login[0].partition("~")[2] if node.login else ""
+
+
+def run_as(node: Node, user: str, step: str) -> Outcome:
+    """A client of a project stays in it."""
+    client = with_login(node, user)
+    if project := project_of(node):
+        client.login = f"{user}~{project}", login_of(user)[1]
     return run_step(client, step)
 
 

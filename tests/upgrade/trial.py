@@ -124,6 +124,7 @@ class Trial:
     def __init__(self, operation: str, workloads: list[Workload]) -> None:
         self.operation = operation
         self.workloads = workloads
+        self.has_all = workloads == all_workloads(has_users=True)
         self.deviations = [deviation for workload in all_workloads(has_users=True)
                            for deviation in workload.deviations if operation in deviation.operations]
         self.findings: list[Finding] = []
@@ -261,7 +262,7 @@ class Trial:
             unexplained = [finding for finding in unexplained if finding not in explained]
             if explained:
                 print(f"{deviation.verdict}: {deviation.workload}: {deviation.reason} ({len(explained)})")
-            elif deviation.verdict != "sometimes" and self.workloads == all_workloads(has_users=True):
+            elif deviation.verdict != "sometimes" and self.has_all:
                 complaints.append(f"{deviation.workload}.txt lists what no longer happens: {deviation.reason}")
         complaints += [f"{finding.workload or 'dump'}: {finding.text[:1000]}" for finding in unexplained]
         assert not complaints, f"{self.operation}:\n" + "\n".join(complaints)

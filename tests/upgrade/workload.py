@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROUNDS = ("engine", "log")  # where the data of a round lies when the nodes are killed
-OPERATIONS = ("backup", "second", "branch", "undo-database", "undo-table", "move", "rebuild", "full-disk", "upgrade")
+OPERATIONS = ("backup", "second", "branch", "branch-project", "undo-database", "undo-table", "move", "rebuild",
+              "full-disk", "upgrade")
 # For the nodes that run workloads. It is no option, as an earlier release would refuse that.
 os.environ["CAIRN_EXTENSION_DIR"] = str(Path(__file__).resolve().with_name("extensions"))
 
@@ -28,6 +29,7 @@ class Workload:
     refusal: str  # what an older cluster answers
     needs_regions: bool
     needs_users: bool
+    needs_cluster: bool  # it does what no project may
     lines: list[tuple[str, str]]  # verb, step
     deviations: list[Deviation]
 
@@ -52,7 +54,7 @@ def read_workload(path: Path) -> Workload:
             version = int(rest)
         elif verb == "refusal":
             refusal = rest
-        elif text in ("needs regions", "needs users"):
+        elif text in ("needs regions", "needs users", "needs cluster"):
             needs.add(rest)
         elif verb in ("refused", "differs", "sometimes", "failing"):
             deviations.append(read_deviation(path, text))
@@ -64,7 +66,8 @@ def read_workload(path: Path) -> Workload:
         else:
             assert verb in ("", "#"), f"{path}: '{verb}' is no verb of a workload"
     assert version != 0, f"{path} does not name its cluster version"
-    return Workload(path.stem, version, refusal, "regions" in needs, "users" in needs, lines, deviations)
+    return Workload(path.stem, version, refusal, "regions" in needs, "users" in needs, "cluster" in needs, lines,
+                    deviations)
 
 
 def all_workloads(has_users: bool = False) -> list[Workload]:
