@@ -113,11 +113,10 @@ def logged(cluster, event):
     return {line.split("index=")[1].split()[0].split(".")[-1].strip('"') for line in lines}
 
 
-def check_answers(cursor, corrected, may_conflict=False):
-    """As at any change of its table's definition, a scan that calls a routine can fail with 40001."""
+def check_answers(cursor, corrected):
     for _, query, before, after in QUERIES:
         found = run(cursor, query)
-        assert found == (after if corrected else before) or (may_conflict and found == "40001"), (query, found)
+        assert found == (after if corrected else before), (query, found)
 
 
 def check_mixed(cluster):
@@ -151,9 +150,8 @@ def check_rebuilding(cluster):
     cursor = connect(node)
 
     def has_settled():
-        check_answers(cursor, corrected=True, may_conflict=True)
-        assert run(cursor, "INSERT INTO words VALUES (9, 'किताब')", "DELETE FROM words WHERE id = 9") in (None, "40001")
-        assert run(cursor, "DELETE FROM words WHERE id = 9") in (None, "40001")
+        check_answers(cursor, corrected=True)
+        assert run(cursor, "INSERT INTO words VALUES (9, 'किताब')", "DELETE FROM words WHERE id = 9") is None
         rebuilt = logged(cluster, "sql.index_rebuilt")
         return logged(cluster, "sql.index_not_rebuilt") and len(rebuilt) >= len(REBUILT) + 2
     wait_until(has_settled, "the indexes are rebuilt")
