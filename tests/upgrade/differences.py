@@ -12,13 +12,14 @@ from typing import Callable, Iterator, Sequence
 
 LIST = Path(__file__).resolve().parent / "differences.toml"
 LINES_MAX = 12  # of the text that one difference replaces
+HANGS = "(it hangs)"  # such an edit is made from the first run on
 
 
 @dataclass(frozen=True)
 class Difference:
     reason: str
     tests: list[str]
-    fails: str  # what the output of each of these tests has without the edit
+    fails: str  # what the output of each of these tests has without the edit, or HANGS
     file: str
     old: str
     new: str
@@ -52,7 +53,7 @@ def problem_of(tree: Path, differences: Sequence[Difference], run: Callable[[], 
     """Runs one test until it has shown each of its differences, and has then passed with all their edits.
 
     `run` returns the test's output if it fails. One run may show several differences."""
-    shown: list[Difference] = []
+    shown = [each for each in differences if each.fails == HANGS]
     while True:
         with edited(tree, shown):
             output = run()

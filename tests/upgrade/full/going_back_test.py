@@ -45,8 +45,6 @@ class Binaries:
         self.cluster, self.fault = cluster, fault
 
     def replace(self, node, binary, orderly=True):
-        # While 0.3.0 stops, it answers 404 for files that exist, which the soak's clients take for a loss.
-        orderly = orderly and not (node.binary == OLD and self.fault is not nullcontext)
         with self.fault():
             process, node.process = node.process, None  # so that the soak's watcher does not take its end for a crash
             process.send_signal(signal.SIGTERM if orderly else signal.SIGKILL)
