@@ -13,7 +13,6 @@ import cluster_checks
 from cluster import Cluster, wait_until
 from language import CHECKS, CHECKS_WITHOUT_MONGOD, fails, same
 from pymongo import MongoClient
-from pymongo.errors import OperationFailure
 
 
 def connect(node):

@@ -38,7 +38,8 @@ UNRECORDED_SECONDS = 4
 # Runs in the release's tree. A test that needs other programs than cairn would need that tree to be built.
 LIST_TESTS = """import json, discover
 print(json.dumps({test.name: test.command for test in discover.script_tests()
-                  if discover.QUICK in test.tiers and (test.preset, test.targets) == ("release", ("cairn",))}))"""
+                  if getattr(discover, "PLAIN", discover.QUICK) in test.tiers
+                  and (test.preset, test.targets) == ("release", ("cairn",))}))"""
 
 
 def commands_of(tree: Path) -> dict[str, list[str]]:
