@@ -172,6 +172,7 @@ bool relation_lock_weak(struct sql_txn *txn, const struct relation *table, unsig
 {
     const struct sql_database *database = txn->database;
     if (!needs_weak_lock(txn, table)) return true;
+    if (!sql_txn_check_attached(txn, err)) return false; /* the shard may have no definitions to compare with */
     if (map_get(&database->permits, table->oid) != NULL || is_entry_unreachable(txn))
         hold(txn, table->oid, RELATION_WEAK);
     else if (!enter(txn, table, flags, err)) return false;
