@@ -92,6 +92,18 @@ class KeptLocks(unittest.TestCase):
         self.assertEqual(update.result(PATIENCE_SECONDS), 10)
         self.assertEqual(self.sql("SELECT sum(n) FROM t"), ROWS + 10)
 
+    def test_ddl_goes_on_waiting_for_a_writer_that_has_locked_no_row(self):
+        writer, migration = map(self.session, self.followers)
+        waiters = "SELECT 1 FROM cairn.locks WHERE NOT granted"
+        writer("BEGIN; UPDATE t SET n = 1 WHERE n = 7")
+        alter = pool.submit(migration, "ALTER TABLE t ALTER n TYPE text")
+        wait_until(lambda: self.sql(waiters), "the migration waits")
+        self.kill_leader()
+        wait_until(lambda: alter.done() or self.sql(waiters), "the migration has asked the new leader")
+        writer("INSERT INTO t VALUES (6, 7); COMMIT")
+        alter.result(PATIENCE_SECONDS)
+        self.assertEqual(self.sql("SELECT n FROM t WHERE id = 6"), "7")
+
     def test_a_deadlock_of_sessions_has_one_victim(self):
         def take_and_leave(session, lock):
             try:

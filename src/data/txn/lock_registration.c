@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/data_internal.h"
+#include "data/txn/reclaim.h"
 
 /* A request that arrives after the transaction's end leaves a lock, which lasts until its lease is over. */
 struct lock_registration {
@@ -35,6 +36,7 @@ struct lock_registration *lock_registration_new(struct data_session *s, uint32_t
         .owner = t->owner, .flags = TXN_FLAG_NOWAIT | TXN_FLAG_KEYS_ONLY | (savepoint != 0 ? TXN_FLAG_STATEMENT : 0)};
     header.statement.savepoint = savepoint;
     heartbeat_add_site(t, &table, &at);
+    reclaim_note_registration(t, &table, key, savepoint);
     t->waits++; /* only a transaction that has asked for a lock is listed */
     struct lock_registration *registration = mem_zalloc(sizeof *registration);
     call_init(&registration->call, &to, TXN_OP_LOCK, header);

@@ -44,15 +44,17 @@ struct reclaim {
 
 /* ---- remembering ---- */
 
-uint64_t reclaim_count(struct txn *t)
+static struct grants *grants_of(struct txn *t)
 {
     if (t->grants == NULL) {
         t->grants = mem_zalloc(sizeof *t->grants);
         t->grants->are_kept = gate_has_feature(t->data->gate, FEATURE_RECLAIMED_LOCKS);
         list_init(&t->grants->reclaims);
     }
-    return t->grants->reclaim_count;
+    return t->grants;
 }
+
+uint64_t reclaim_count(struct txn *t) { return grants_of(t)->reclaim_count; }
 
 static size_t table_count(const struct txn *t)
 {
@@ -79,6 +81,14 @@ void reclaim_note_grant(struct txn *t, const struct fetch *f, const struct fetch
     if (!t->grants->are_kept || !f->table->internal || f->flags & TXN_FLAG_INSTANT) return;
     struct packed_lock lock = packed_lock_of(key->key, f->lock, key->read_at, t->savepoint);
     packed_locks_add(keys_of(t, f->table->id), &lock);
+}
+
+/* It gets the latest possible time, which no roster voids and which confirms nothing. A span keeps the earliest of its times. */
+void reclaim_note_registration(struct txn *t, const struct table_ref *table, struct bytes key, uint64_t savepoint)
+{
+    if (!grants_of(t)->are_kept || !table->internal) return;
+    struct packed_lock lock = packed_lock_of(key, LOCK_KEY_SHARE, UINT64_MAX, savepoint);
+    packed_locks_add(keys_of(t, table->id), &lock);
 }
 
 void reclaim_forget_since(struct txn *t, uint64_t savepoint)
