@@ -4,6 +4,7 @@
 # test-cases: yes
 import os
 import re
+import subprocess
 import sys
 import tomllib
 from pathlib import Path
@@ -41,6 +42,12 @@ def slot_size_omits_long_values():
         (size,), = wait_until(lambda: run(sql, "SELECT bytes FROM cairn.holds WHERE name <> 'retention' AND bytes > 0"),
                               "the slot has been measured")
         assert size >= 2**20, f"the slot is said to keep {size} bytes"
+
+
+def stalled_move_ends_advisory_locks():
+    # The seed must begin a move just after the disks stall. If it no longer does, look for another.
+    result = subprocess.run([CAIRN, "sim", "--profile", "calm", "--seed", "20"], capture_output=True, text=True)
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
 def new_cluster_lacks_undo():
