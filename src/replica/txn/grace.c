@@ -233,6 +233,15 @@ static bool has_fallen_silent(const struct host *h, const struct catalog_node *n
     return heard_ns != 0 && heard_ns + h->limits.lease_ns <= now_ns + h->limits.beat_ns;
 }
 
+/* A write to a table with a home must not wait for another region, so the nodes there reclaim as latecomers. */
+static bool is_away_from_home(const struct replica *r, const struct catalog_node *node)
+{
+    const struct catalog_table *table = table_of(r);
+    const struct catalog_node *own = catalog_node(r->host->catalog, r->host->options.node_id);
+    return table != NULL && table->is.home.region[0] != 0 && own != NULL &&
+           strcmp(own->site.region, node->site.region) != 0;
+}
+
 static bool is_awaited(const struct txn_leader *l, const struct catalog_node *node, uint64_t now_ns)
 {
     const struct grace *g = &l->grace;
@@ -240,7 +249,7 @@ static bool is_awaited(const struct txn_leader *l, const struct catalog_node *no
     uint64_t rtt_ns;
     if (map_get(&g->answers, node->id) != NULL) return now_ns < g->progress_ns + PROGRESS_NS;
     return reaches(h, node, &rtt_ns) && now_ns < g->began_ns + ANSWER_NS + MIN(rtt_ns, ANSWER_NS) &&
-           !has_fallen_silent(h, node, now_ns);
+           !has_fallen_silent(h, node, now_ns) && !is_away_from_home(l->replica, node);
 }
 
 static void call_roll(struct txn_leader *l, uint64_t now_ns)
