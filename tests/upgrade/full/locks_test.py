@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""A transaction with more locks than 0.4.0 keeps outlasts the upgrade of their leader. Afterwards, locks are reclaimed."""
+"""A transaction with more locks than 0.4.0 keeps outlasts the upgrade of their leader. Afterwards, locks are
+reclaimed."""
 # SPDX-License-Identifier: Apache-2.0
 # test-rotation: no, it builds an earlier release
 import sys
