@@ -2,6 +2,7 @@
 """Each function asserts the right behaviour for an entry of faults.toml, and must fail with that entry's symptom."""
 # SPDX-License-Identifier: Apache-2.0
 # test-cases: yes
+import http.client
 import os
 import re
 import subprocess
@@ -16,6 +17,7 @@ if sys.argv[1] == "--cases":
     print(*(name for name, fault in FAULTS.items() if "symptom" in fault))
     sys.exit()
 
+import pymongo  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
 
 CAIRN, NAME = sys.argv[1:]
@@ -30,6 +32,69 @@ def xmin_ordered_through_a_routine():
             run(sql, f"INSERT INTO t VALUES ({number})")
         query = "SELECT count(*) FROM t WHERE widened(xmin) < pg_snapshot_xmin(pg_current_snapshot())"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
+
+
+def lagging_partition_counts_as_late():
+    with Cluster(CAIRN) as cluster:
+        sql = connect(cluster.port)
+        run(sql, "SELECT cairn.create_topic('clicks', 2)")
+        run(sql, """CREATE MATERIALIZED VIEW counts WITH (continuous, watermark = '1 minute') AS
+            SELECT window_start, count(*) FROM read_topic('clicks') AS c (_value timestamp), tumble(_value, '1 minute')
+            GROUP BY 1""")
+        for partition in 0, 1:
+            run(sql, f"""SELECT cairn.produce('clicks', NULL, seen, partition => {partition})
+                FROM generate_series(timestamp '2020-01-01 00:00', '2020-01-01 00:59', '1 minute') seen""")
+            wait_until(lambda: run(sql, "SELECT input_rows FROM cairn.continuous_views") == [(60 * (partition + 1),)],
+                       "the view has read them")
+        assert (found := run(sql, "SELECT sum(count) FROM counts")) == [(120,)], f"the view has counted {found}"
+
+
+def refresh_forgets_trimmed_entries():
+    with Cluster(CAIRN) as cluster:
+        sql, add = connect(cluster.port), """SELECT cairn.add_to_stream('default', 'sales', '{"n": 1}', 1)"""
+        run(sql, add)
+        run(sql, """CREATE MATERIALIZED VIEW total WITH (continuous) AS
+            SELECT sum(n) FROM read_stream('sales') AS s (n int)""")
+        run(sql, add)
+        wait_until(lambda: run(sql, "TABLE total") == [(2,)], "the view has read both entries")
+        sql.notices.clear()
+        if not fails(sql, "REFRESH MATERIALIZED VIEW total") and not sql.notices:
+            assert (found := run(sql, "TABLE total")) == [(2,)], f"the sum has become {found}"
+
+
+def plain_node_stores_encrypted_objects():
+    with Cluster(CAIRN, 0, aged=False) as cluster:
+        key, secret = cluster.directory / "key", "QZJXKVWY"  # compression leaves it as it is
+        key.write_text(os.urandom(32).hex())
+        encrypted, plain = cluster.new_node(), cluster.new_node()
+        encrypted.options += ["--encryption-key-file", str(key)]
+        encrypted.start()
+        encrypted.wait_ready()
+        assert encrypted.http("PUT", "/secrets")[0] == 200
+        upload = http.client.HTTPConnection(encrypted.address)
+        upload.request("PUT", "/secrets/file", secret, {"x-amz-server-side-encryption": "AES256"})
+        assert upload.getresponse().status == 200
+        for node in plain, cluster.new_node():
+            node.start()
+            node.wait_ready()
+        cluster.wait_healthy()
+        plain.stop()
+        found = subprocess.run(["grep", "-rqF", secret, plain.directory]).returncode == 0
+        assert not found, "it has the object in plain text"
+
+
+def mongorestore_omits_users():
+    with Cluster(CAIRN) as cluster:
+        admin = pymongo.MongoClient(cluster.nodes[0].address).admin
+        admin.tempusers.insert_one({"_id": "admin.clerk", "user": "clerk", "db": "admin", "roles": []})
+        if admin.command("_mergeAuthzCollections", tempUsersCollection="admin.tempusers", check=False)["ok"]:
+            assert admin.command("usersInfo")["users"], "the user is missing"
+
+
+def function_notation_casts_the_row():
+    with Cluster(CAIRN) as cluster:
+        found = run(connect(cluster.port), "CREATE TABLE t AS SELECT 1 AS id, 'a' AS name; SELECT name(t) FROM t")
+        assert found == [("a",)], f"it has given {found}"
 
 
 def slot_size_omits_long_values():

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""A test tolerates or avoids a fault only by naming an entry of known_faults/faults.toml, and each entry has a test."""
+"""A test tolerates or avoids a fault only by naming an entry of known_faults/faults.toml, and each entry has a test.
+
+The manual lists the same faults. With --rewrite, this updates that list.
+"""
 # SPDX-License-Identifier: Apache-2.0
 # test-tier: quick
 # test-build: none
@@ -47,4 +50,11 @@ for name, fault in FAULTS.items():
         found.append(f"faults.toml: '{name}' needs `fault`, and either `symptom` or `shown_by`")
     elif "shown_by" in fault and name not in NAMED.findall(texts.get(fault["shown_by"], "")):
         found.append(f"faults.toml: {fault['shown_by']} does not name '{name}'")
+page = ROOT / "docs/reference/differences.md"
+before, _, after = re.split(r"(?<=<!-- faults -->\n)(.*)(?=<!-- end -->)", page.read_text(), maxsplit=1, flags=re.S)
+wanted = before + "".join(f"- {fault['fault']}\n" for fault in FAULTS.values()) + after
+if "--rewrite" in sys.argv:
+    page.write_text(wanted)
+elif page.read_text() != wanted:
+    found.append(f"{page.name} differs from faults.toml: run tests/lint/known_faults_test.py --rewrite")
 sys.exit("\n".join(found) or 0)
