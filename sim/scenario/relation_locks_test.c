@@ -1,5 +1,8 @@
 /* relation_locks_test.c - writers that lock no row, and retry nothing, beside LOCK TABLE and DDL through other nodes.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Two things must hold whatever fails: no row appears in a table while it is locked, and no writer commits what it has computed from
+ * rows that a locker has replaced since. The procedures assert both. */
 #include "base/mutation.h"
 #include "base/tier_test_util.h"
 #include "sim/scenario/rig_test_util.h"
@@ -8,21 +11,30 @@
 enum { NODES = 3, WRITERS = 6, CLIENTS = WRITERS + 1 };
 
 static const char schema[] =
-    "CREATE TABLE events (n int); CREATE TABLE other (id int PRIMARY KEY); INSERT INTO events VALUES (0);"
+    "CREATE TABLE events (n int, generation int); INSERT INTO events VALUES (0, 0);"
     "CREATE PROCEDURE roll_up() LANGUAGE plpgsql AS $$ DECLARE counted bigint; BEGIN LOCK events IN SHARE MODE;"
     "  counted = count(*) FROM events; PERFORM pg_sleep(0.1);"
-    "  ASSERT counted = (SELECT count(*) FROM events), 'a row was committed into a locked table'; END $$";
+    "  IF counted <> (SELECT count(*) FROM events) THEN INSERT INTO violations VALUES ('a row came under a lock'); END IF;"
+    "  END $$;"
+    "CREATE PROCEDURE renew() LANGUAGE plpgsql AS $$ BEGIN LOCK events IN SHARE ROW EXCLUSIVE MODE;"
+    "  INSERT INTO violations SELECT 'a stale row' FROM events HAVING count(DISTINCT generation) > 1;"
+    "  UPDATE events SET generation = generation + 1; END $$;"
+    "CREATE TABLE violations (what text)";
 
-/* After its SELECT, the INSERT has no reason to send a request. */
-static const char writer[] = "BEGIN; TABLE other; INSERT INTO events (n) VALUES (1); SELECT pg_sleep(0.05); COMMIT";
+/* A table without a key, so that the INSERT locks no row. */
+static const char writer[] = "BEGIN; INSERT INTO events (n, generation) SELECT 1, max(generation) FROM events;"
+                             "SELECT pg_sleep(0.05); COMMIT";
 
 static const char *const migrations[] = {
-    "ALTER TABLE events ADD extra int",
+    "ALTER TABLE events ADD IF NOT EXISTS extra int",
     "CALL roll_up()",
-    "CREATE INDEX CONCURRENTLY ON events (extra)",
+    "CREATE INDEX CONCURRENTLY ON events (n)",
+    "CALL renew()",
     "COMMENT ON TABLE events IS 'kept'",
+    "SET LOCAL cairn.locks = postgresql; CALL roll_up()",
     "ALTER TABLE events ALTER n TYPE bigint USING n + 0",
-    "ALTER TABLE events DROP extra",
+    "SET LOCAL cairn.locks = postgresql; CALL renew()",
+    "ALTER TABLE events DROP IF EXISTS extra",
 };
 
 static struct run {
@@ -31,16 +43,17 @@ static struct run {
     struct rng rng;
     struct pg_client clients[CLIENTS]; /* the first runs `statement` */
     const char *statement;             /* NULL once it has ended */
-    bool writers_run;
-    unsigned commits, conflicts;
+    const char *writer;                /* NULL: the writers rest */
+    bool has_faults;
+    unsigned commits, errors;
     uint64_t last_number;
 } now;
 
-static bool is_wanted(struct pg_client *pg) { return pg == now.clients ? now.statement != NULL : now.writers_run; }
+static bool is_wanted(struct pg_client *pg) { return (pg == now.clients ? now.statement : now.writer) != NULL; }
 
 static void choose(struct pg_client *pg)
 {
-    snprintf(pg->request, sizeof pg->request, "%s", pg == now.clients ? now.statement : writer);
+    snprintf(pg->request, sizeof pg->request, "%s", pg == now.clients ? now.statement : now.writer);
 }
 
 static void on_row(struct pg_client *pg, struct bytes value)
@@ -54,11 +67,13 @@ static void on_succeeded(struct pg_client *pg)
     else now.commits++;
 }
 
+/* The first client sends its statement again. */
 static void on_error(struct pg_client *pg, const char *sqlstate, const char *message)
 {
-    if (pg == now.clients || strcmp(sqlstate, "40001") != 0)
-        fail_msg("%s %s, after: %s", sqlstate, message, pg->request);
-    now.conflicts++;
+    bool is_allowed = now.has_faults ? strcmp(sqlstate, "XX000") != 0
+                                     : pg != now.clients && strcmp(sqlstate, "40001") == 0;
+    if (!is_allowed) fail_msg("%s %s, after: %s", sqlstate, message, pg->request);
+    now.errors++;
 }
 
 static void clients_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
@@ -74,51 +89,124 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
 static void run(const char *statement)
 {
     now.statement = statement;
-    for (int i = 0; i < 1400 && now.statement != NULL; i++) world_run(now.world, 10 * NS_PER_MS);
+    for (int i = 0; i < (now.has_faults ? 30000 : 1400) && now.statement != NULL; i++)
+        world_run(now.world, 10 * NS_PER_MS);
     assert_null(now.statement);
 }
 
-/* Returns how many writers have failed. Whatever became of them, the table must have exactly the rows of those that committed. */
-static unsigned migrate_beside_writers(uint64_t seed)
+static void begin(uint64_t seed, uint32_t faults)
 {
     memset(&now, 0, sizeof now);
     now.world = world_new(seed);
-    now.cluster = sim_cluster_new(now.world,
-                                  &(struct sim_cluster_options){.nodes = NODES, .shards = 2, .partitions = 1});
+    struct sim_cluster_options options = {.nodes = NODES, .shards = 2, .partitions = 1, .faults = faults};
+    options.fault_every_ns = faults != 0 ? 2 * NS_PER_S : 0;
+    now.cluster = sim_cluster_new(now.world, &options);
     rng_init(&now.rng, seed);
     world_run(now.world, 5 * NS_PER_S);
     world_start(world_node_new(now.world, "10.9.0.1"), 1, clients_main, NULL);
     run(schema);
-    now.writers_run = true;
-    for (size_t i = 0; i < 3 * ARRAY_COUNT(migrations); i++) {
-        world_run(now.world, rng_below(&now.rng, 300) * NS_PER_MS);
-        run(migrations[i % ARRAY_COUNT(migrations)]);
-    }
-    now.writers_run = false;
-    world_run(now.world, 3 * NS_PER_S);
+}
+
+struct outcome {
+    unsigned errors;
+    uint64_t violations;
+};
+
+static struct outcome end(void)
+{
+    now.writer = NULL;
+    world_run(now.world, (now.has_faults ? 20 : 3) * NS_PER_S);
     run("SELECT sum(n) FROM events");
-    assert_int_equal(now.last_number, now.commits);
-    assert_true(now.commits > WRITERS);
+    if (!now.has_faults) assert_int_equal(now.last_number, now.commits);
+    assert_true(now.last_number >= now.commits);
+    run("CALL renew(); SELECT count(*) FROM violations");
+    assert_null(sim_cluster_finding(now.cluster));
     sim_cluster_free(now.cluster);
     world_free(now.world);
-    return now.conflicts;
+    return (struct outcome){now.errors, now.last_number};
+}
+
+static struct outcome migrate_beside_writers(uint64_t seed, uint32_t faults)
+{
+    begin(seed, faults);
+    now.writer = writer;
+    now.has_faults = faults != 0;
+    sim_cluster_disturb(now.cluster, now.has_faults);
+    for (size_t i = 0; i < 2 * ARRAY_COUNT(migrations); i++) {
+        world_run(now.world, rng_below(&now.rng, now.has_faults ? 1000 : 300) * NS_PER_MS);
+        run(migrations[i % ARRAY_COUNT(migrations)]);
+    }
+    sim_cluster_heal(now.cluster);
+    assert_true(now.commits > WRITERS);
+    return end();
+}
+
+/* The recall is complete, so the locker does not fence. The writers then fall silent, and it takes their locks. */
+static struct outcome pause_registered_writers(void)
+{
+    begin(1, 0);
+    for (size_t i = 1; i < CLIENTS; i++) now.clients[i].address = sim_cluster_addresses(now.cluster)[NODES - 1];
+    now.writer = writer;
+    world_run(now.world, NS_PER_S); /* their shards get permits */
+    now.writer = "BEGIN; INSERT INTO events SELECT 1, max(generation) FROM events; SELECT pg_sleep(2); COMMIT";
+    world_run(now.world, 300 * NS_PER_MS);
+    now.writer = NULL;
+    now.statement = "CALL renew()";
+    world_run(now.world, 500 * NS_PER_MS);
+    assert_non_null(now.statement);
+    world_pause(now.cluster->servers[NODES - 1].machine, 6 * NS_PER_S);
+    world_run(now.world, 5 * NS_PER_S);
+    assert_null(now.statement);
+    return end();
 }
 
 static void test_no_writer_fails(void **state)
 {
-    for (uint64_t seed = 1; seed <= by_tier(2, 30); seed++) assert_int_equal(migrate_beside_writers(seed), 0);
+    for (uint64_t seed = 1; seed <= by_tier(2, 30); seed++) {
+        struct outcome outcome = migrate_beside_writers(seed, 0);
+        assert_int_equal(outcome.errors, 0);
+        assert_int_equal(outcome.violations, 0);
+    }
+}
+
+static void test_locks_hold_under_faults(void **state)
+{
+    uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_PAUSE | 1u << FAULT_CUT_BOTH | 1u << FAULT_CUT_ONE_WAY |
+                      1u << FAULT_FRAME_DROP | 1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY;
+    for (uint64_t seed = 1; seed <= by_tier(1, 30); seed++)
+        assert_int_equal(migrate_beside_writers(seed, faults).violations, 0);
+}
+
+static void test_a_writer_that_has_lost_its_registration_fails(void **state)
+{
+    struct outcome outcome = pause_registered_writers();
+    assert_int_equal(outcome.errors, WRITERS);
+    assert_int_equal(outcome.violations, 0);
 }
 
 #ifdef CAIRN_MUTATIONS
-/* The second is what happens to a silent shard. Its writers fail, but none commits into a locked or replaced table. */
+/* No bug: every shard counts as silent. Writers fail, and the fence alone keeps the two rules. */
+static void test_the_fence_is_enough(void **state)
+{
+    mutation_set("recall_times_out_at_once");
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        struct outcome outcome = migrate_beside_writers(seed, 0);
+        assert_int_not_equal(outcome.errors, 0);
+        assert_int_equal(outcome.violations, 0);
+    }
+    mutation_set(NULL);
+}
+
 static void test_planted_bugs_are_found(void **state)
 {
-    static const char *const bugs[] = {"permit_outlives_recall", "recall_passes_writers"};
+    static const char *const bugs[] = {"strong_lock_without_fence", "permit_outlives_recall"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i]);
-        assert_int_not_equal(migrate_beside_writers(1), 0);
-        mutation_set(NULL);
+        assert_int_not_equal(migrate_beside_writers(1, 0).violations, 0);
     }
+    mutation_set("table_lock_not_confirmed");
+    assert_int_not_equal(pause_registered_writers().violations, 0);
+    mutation_set(NULL);
 }
 #endif
 
@@ -126,7 +214,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_writer_fails),
+        cmocka_unit_test(test_locks_hold_under_faults),
+        cmocka_unit_test(test_a_writer_that_has_lost_its_registration_fails),
 #ifdef CAIRN_MUTATIONS
+        cmocka_unit_test(test_the_fence_is_enough),
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif
     };

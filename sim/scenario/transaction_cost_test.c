@@ -160,6 +160,7 @@ static int tear_down(void **state)
 struct cost {
     uint64_t entries, lock_requests; /* of the database's partition */
     uint64_t writes, reads, remote;  /* requests of one node; remote: those that it sends to others */
+    uint64_t recalls;
 };
 
 static struct cost cost_so_far(unsigned node)
@@ -168,20 +169,22 @@ static struct cost cost_so_far(unsigned node)
     struct replica_info info;
     struct gate_stats routed;
     struct data_stats direct;
+    struct sql_stats sql = {0};
     uint64_t lock_requests = 0; /* the leader may move */
     for (unsigned i = 0; i < NODES; i++) lock_requests += shard_of(i)->hosts[0]->stats.lock_requests;
     replica_info(host_replica(host, database_partition()->partition_id), &info);
     gate_stats(shard_of(node)->gate, &routed);
     data_stats(shard_of(node)->data, &direct);
+    sql_engine_stats(shard_of(node)->sql, &sql);
     return (struct cost){info.raft.last_index, lock_requests, routed.writes,
                          routed.reads + routed.reads_here - direct.read_proofs,
-                         routed.forwarded + direct.time_messages + direct.pin_messages};
+                         routed.forwarded + direct.time_messages + direct.pin_messages, sql.lock_recalls};
 }
 
 /* Of RUNS runs through a node. The node's own chores go on meanwhile, so each count is the lowest of some rounds. */
 static struct cost cost_of(const char *text, unsigned node)
 {
-    struct cost cost = {UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX};
+    struct cost cost = {UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX};
     connect_to(node);
     for (int round = 0; round < ROUNDS; round++) {
         struct cost before = cost_so_far(node);
@@ -192,6 +195,7 @@ static struct cost cost_of(const char *text, unsigned node)
         cost.writes = MIN(cost.writes, after.writes - before.writes);
         cost.reads = MIN(cost.reads, after.reads - before.reads);
         cost.remote = MIN(cost.remote, after.remote - before.remote);
+        cost.recalls = MIN(cost.recalls, after.recalls - before.recalls);
     }
     printf("%d entries, %d locks, %d writes, %d reads, %d remote: %.60s\n", (int)cost.entries, (int)cost.lock_requests,
            (int)cost.writes, (int)cost.reads, (int)cost.remote, text);
@@ -298,6 +302,39 @@ static void test_a_join_that_does_not_ask_for_the_schema_notices_a_change(void *
     net_heal_all(now.world);
 }
 
+static void test_an_uncontended_strong_lock_costs_one_recall_and_no_commit(void **state)
+{
+    const char *const texts[] = {
+        "BEGIN; LOCK tellers IN SHARE MODE; UPDATE tellers SET balance = 0; LOCK tellers; COMMIT",
+        "BEGIN; ALTER TABLE tellers ALTER balance SET DEFAULT 1; ALTER TABLE tellers ALTER balance DROP DEFAULT; COMMIT",
+    };
+    unsigned follower = (leader() + 1) % NODES;
+    for (size_t i = 0; i < ARRAY_COUNT(texts); i++) {
+        struct cost cost = cost_of(texts[i], follower);
+        assert_each(cost.recalls, 1);
+        assert_each(cost.writes, 1);
+    }
+}
+
+static uint64_t ms_to_run(const char *text)
+{
+    uint64_t began_ns = world_now_ns(now.world);
+    run(text, 1, 1);
+    return (world_now_ns(now.world) - began_ns) / NS_PER_MS;
+}
+
+/* It leaves a node down, so it comes last. */
+static void test_a_dead_node_delays_ddl_once(void **state)
+{
+    unsigned first = leader(), dead = (first + 1) % NODES;
+    connect_to(dead);
+    run("UPDATE tellers SET balance = 1", 1, 1);
+    connect_to(first);
+    world_crash(now.cluster->servers[dead].machine, SIM_POWER_LOSS);
+    assert_in_range(ms_to_run("ALTER TABLE tellers ADD note text") + ms_to_run("LOCK accounts; ALTER TABLE history ADD note text"), 0, 3000);
+    assert_in_range(ms_to_run("LOCK tellers; ALTER TABLE stock ADD note text"), 0, 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -309,6 +346,8 @@ int main(void)
         cmocka_unit_test(test_foreign_keys_are_checked_in_one_request),
         cmocka_unit_test(test_taking_a_job_costs_at_most_two_lock_requests),
         cmocka_unit_test(test_a_join_that_does_not_ask_for_the_schema_notices_a_change),
+        cmocka_unit_test(test_an_uncontended_strong_lock_costs_one_recall_and_no_commit),
+        cmocka_unit_test(test_a_dead_node_delays_ddl_once),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

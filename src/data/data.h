@@ -315,7 +315,8 @@ struct data_lock_info {
     uint32_t table;
     struct bytes key, range_hi; /* range_hi only if is_range */
     bool is_range;
-    enum data_lock mode;
+    enum data_lock mode; /* for the lock of a SQL table: the nearest */
+    unsigned exact_mode; /* enum lock_mode */
     bool granted;
     uint64_t transaction; /* 0: a write outside transactions */
     uint64_t node_id;     /* of its coordinator */

@@ -11,7 +11,6 @@
 #include "data/projects.h"
 #include "data/txn/deferred.h"
 #include "data/txn/retake.h"
-#include "data/txn/table_locks.h"
 #include "data/txn/write_set.h"
 #include "env/fiber_times.h"
 #include "router/gate/gate.h"
@@ -97,8 +96,9 @@ struct data_session {
     bool cancelled;
     bool frees_space;
     bool is_committing;
-    bool patient;      /* data_set_patient */
-    bool must_restart; /* table_watch_take_restart */
+    bool shares_at_once; /* data_share_row_locks_at_once */
+    bool patient;                   /* data_set_patient */
+    struct wait_observer *observer; /* or NULL */
     struct link in_sleepers;
     struct fiber *sleeper;
     struct buf results; /* struct buf: what the values of the last data_get point into */
@@ -132,6 +132,7 @@ struct guard {
     uint64_t version, sequence;
     hlc_t read_at;
     bool only_reads;  /* see read_guards.h */
+    bool only_locks;  /* data_guard_for_locks */
     bool is_outdated; /* its key has changed, but after the statement's snapshot; so it is not sent */
 };
 
@@ -232,9 +233,9 @@ struct txn {
     struct list cursors;
     struct list parked; /* struct parked_statement */
 
-    struct table_watch table_watch;
-    struct buf written_ranges, named_ranges; /* table_locks.c's; the second is scratch */
-    uint64_t savepoint;                      /* the number of the newest (savepoint_locks.h); 0: it has had none */
+    bool expects_write;     /* txn_expect_write */
+    struct buf table_locks; /* table_locks.c's */
+    uint64_t savepoint;     /* the number of the newest (savepoint_locks.h); 0: it has had none */
 
     struct key_reads *key_reads; /* NULL: it has made none */
     struct {
@@ -470,21 +471,10 @@ enum status retake_locks(struct data_session *s, struct error *err);
 void range_locks_truncate(struct buf *locks, size_t count);
 void range_locks_deinit(struct buf *locks);
 
-/* ---- table_locks.c, savepoint_locks.c, parked.c ---- */
+/* ---- savepoint_locks.c, parked.c ---- */
 
-/* These fill in header->statement: for a read, whose ranges are valid until the next call; for a piece; for LOCK; for any lock. */
-void table_watch_name_ranges(struct txn *t, uint32_t table, struct txn_header *header);
-void table_watch_name_reads(const struct txn *t, struct txn_header *header);
-void table_watch_name_lock(const struct txn *t, struct txn_header *header);
-void savepoint_name(const struct txn *t, struct txn_header *header);
-void table_watch_note_read(struct txn *t, hlc_t read_at); /* of a value that no lock keeps as it is */
-/* After VERDICT_TABLE_LOCKED. ST_OK: read again. */
-enum status table_watch_await(struct data_session *s, const struct table_ref *table, struct bytes range_lo,
-                              struct error *err);
-enum status table_watch_restart(struct data_session *s, hlc_t commit_ts,
-                                struct error *err); /* after VERDICT_TABLE_CHANGED */
-void table_watch_roll_back(struct txn *t, uint64_t sequence);
-hlc_t parked_oldest_snapshot(const struct txn *t); /* UINT64_MAX: none */
+void savepoint_name(const struct txn *t, struct txn_header *header); /* for any request that locks */
+hlc_t parked_oldest_snapshot(const struct txn *t);                   /* UINT64_MAX: none */
 
 /* ---- fetch.c: reads and locks keys at their partitions ---- */
 

@@ -386,16 +386,18 @@ static void list_locks(void *ctx, const struct txn_answer *answer)
     const struct lock_listing *listing = ctx;
     struct txn_lock_info lock;
     for (struct reader in = reader_of(answer->rest); txn_lock_info_get(&in, &lock);)
-        listing->each(listing->ctx, &(struct data_lock_info){.table = listing->table,
-                                                             .key = lock.key,
-                                                             .range_hi = lock.range_hi,
-                                                             .is_range = lock.is_range,
-                                                             .mode = (enum data_lock)MIN(lock.mode, LOCK_EXCLUSIVE),
-                                                             .granted = lock.granted,
-                                                             .transaction = lock.owner,
-                                                             .node_id = lock.node_id,
-                                                             .age_ms = lock.age_ms,
-                                                             .blocked_by = lock.blocked_by});
+        listing->each(listing->ctx,
+                      &(struct data_lock_info){.table = listing->table,
+                                               .key = lock.key,
+                                               .range_hi = lock.range_hi,
+                                               .is_range = lock.is_range,
+                                               .mode = (enum data_lock)MIN(lock_row_mode(lock.mode), LOCK_EXCLUSIVE),
+                                               .exact_mode = lock.mode,
+                                               .granted = lock.granted,
+                                               .transaction = lock.owner,
+                                               .node_id = lock.node_id,
+                                               .age_ms = lock.age_ms,
+                                               .blocked_by = lock.blocked_by});
 }
 
 enum status data_each_lock(struct data_session *s, void (*each)(void *ctx, const struct data_lock_info *lock),

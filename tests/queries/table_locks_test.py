@@ -5,6 +5,7 @@ The cases that have one are in interleavings/.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-cluster: default
+import re
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -14,7 +15,11 @@ from shared_cluster import shared_cluster
 
 RELOAD = ("BEGIN; LOCK t IN EXCLUSIVE MODE; INSERT INTO kept TABLE t; DELETE FROM t; "
           "INSERT INTO t SELECT id, generation + 1, n FROM kept; DELETE FROM kept; COMMIT")
-AT_HOME = "LOCALITY REGIONAL BY TABLE IN eu"  # LOCK passes the writers of such a table until they have locked a row
+AT_HOME = "LOCALITY REGIONAL BY TABLE IN eu"
+MODES = ["ACCESS SHARE", "ROW SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE", "SHARE ROW EXCLUSIVE",
+         "EXCLUSIVE", "ACCESS EXCLUSIVE"]
+OF_POSTGRESQL = [".......X", "......XX", "....XXXX", "...XXXXX", "..XX.XXX", "..XXXXXX", ".XXXXXXX", "XXXXXXXX"]
+BY_DEFAULT = [".......X", "....XXXX", "....XXXX", "...XXXXX", ".XXXXXXX", ".XXXXXXX", ".XXXXXXX", "XXXXXXXX"]
 PLACEMENTS = ["", "WITH (partitioning = 'hash', partitions = 3)", "WITH (key = 'id', colocate_with = 'hashed')"]
 
 
@@ -30,54 +35,97 @@ def create(connection, placement=""):
     rows(connection, "INSERT INTO t VALUES (1, 0, 0), (2, 0, 0)")
 
 
-def behind_a_passing_lock(ports, statement):
-    """The statement reads t, and is then held up elsewhere while a whole transaction with LOCK comes and goes."""
+def await_waiting(observer, waiter):
+    wait_until(lambda: rows(observer, f"SELECT unnest(pg_blocking_pids({waiter.get_backend_pid()}))"), "it waits")
+
+
+def check_a_lock_waits_for_a_running_statement(ports, placement, meanwhile=lambda: None):
+    """The statement has read t, and is held up elsewhere before it has locked or written anything."""
     holder, writer, locker = map(connect, ports)
-    create(holder, AT_HOME)
+    copy = "INSERT INTO t SELECT 3, generation, length(pg_advisory_xact_lock(n + 1)::text) FROM t WHERE id = 1"
+    create(holder, placement)
+    rows(writer, "UPDATE t SET n = 0")  # which gives its shard a permit
     rows(holder, "BEGIN; SELECT pg_advisory_xact_lock(1)")
-    with ThreadPoolExecutor(1) as pool:
-        answer = pool.submit(ask, writer, statement)
-        wait_until(lambda: rows(locker, f"SELECT unnest(pg_blocking_pids({writer.get_backend_pid()}))"), "it waits")
-        rows(locker, RELOAD)
+    with ThreadPoolExecutor(2) as pool:
+        copied = pool.submit(rows, writer, copy)
+        await_waiting(holder, writer)
+        reloaded = pool.submit(rows, locker, RELOAD)
+        await_waiting(holder, locker)
+        meanwhile()
         rows(holder, "COMMIT")
-        sqlstate = answer.result().sqlstate
-    writer.close()
-    return sqlstate, rows(locker, "SELECT id, generation FROM t ORDER BY id")
+        copied.result()
+        reloaded.result()
+    assert rows(locker, "SELECT id, generation FROM t ORDER BY id") == [("1", "1"), ("2", "1"), ("3", "1")]
 
 
-def check_a_lock_that_came_and_went(ports):
-    copy = "INSERT INTO t SELECT 3, generation, length(pg_advisory_{}(n + 1)::text) FROM t WHERE id = 1"
-    reloaded = [("1", "1"), ("2", "1")]
-    for statement in copy.format("xact_lock"), f"BEGIN; {copy.format('xact_lock')}; COMMIT":
-        assert behind_a_passing_lock(ports, statement) == (None, [*reloaded, ("3", "1")])
-    assert behind_a_passing_lock(ports, copy.format("lock")) == ("40001", reloaded)  # that lock would count twice
+def conflicts_with(connection, held):
+    """For each mode: whether it is refused beside what another session holds."""
+    refused = ""
+    for mode in MODES:
+        sqlstate = ask(connection, f"BEGIN; SAVEPOINT s; LOCK t IN {mode} MODE NOWAIT", False).sqlstate
+        rows(connection, "ROLLBACK TO s; ROLLBACK")  # the first waits until its locks are released
+        assert sqlstate in (None, "55P03"), (held, mode, sqlstate)
+        refused += "X" if sqlstate else "."
+    return refused
 
 
-def check_a_statement_is_overtaken_only_once(ports, placement):
-    """Each attempt is held up after its read, by the advisory lock of the generation that it has read."""
-    first, second, writer, locker = map(connect, [ports[0], *ports])
-    blockers = f"SELECT unnest(pg_blocking_pids({writer.get_backend_pid()}))"
-    copy = "INSERT INTO t SELECT 10, generation, length(pg_advisory_xact_lock(generation)::text) FROM t WHERE id = 1"
+def check_the_conflicts_of_all_modes(ports, setting, wanted):
+    holder, other = connect(ports[1]), connect(ports[2])
+    create(holder)
+    for connection in holder, other:
+        rows(connection, f"SET cairn.locks = {setting}")
+    statements = {f"LOCK t IN {mode} MODE": row for mode, row in zip(MODES, wanted)}
+    statements["TABLE t"] = wanted[0] if setting == "postgresql" else "........"
+    statements["SELECT FROM t WHERE id = 9 FOR SHARE"] = wanted[1]
+    statements["DELETE FROM t WHERE n = 9"] = wanted[2]
+    statements["COMMENT ON TABLE t IS 'a'"] = wanted[3]
+    for statement, row in statements.items():
+        rows(holder, "BEGIN; SAVEPOINT s; LOCK t; ROLLBACK TO s; ROLLBACK")  # waits out the locks that are still being released
+        rows(holder, f"BEGIN; {statement}")
+        assert conflicts_with(other, statement) == row, (setting, statement, conflicts_with(other, statement))
+        rows(holder, "ROLLBACK")
 
-    def wait_behind(holder):
-        wait_until(lambda: (str(holder.get_backend_pid()),) in rows(locker, blockers), "the statement waits")
-    for statement in copy, f"DO $$ BEGIN {copy}; END $$":
-        create(locker, placement)
-        rows(writer, "UPDATE t SET n = 0")  # waits out locks that are still being released
-        rows(first, "BEGIN; SELECT pg_advisory_xact_lock(0)")
-        rows(second, "BEGIN; SELECT pg_advisory_xact_lock(1)")
+
+def check_waits_are_shown(nodes):
+    holder, waiter, observer = (connect(node.port) for node in nodes)
+    create(holder)
+    rows(holder, "BEGIN; LOCK t IN SHARE MODE")
+    rows(waiter, "SET log_lock_waits = on; SET deadlock_timeout = '300ms'")
+
+    def lines():
+        return [line for line in nodes[1].log.read_text().splitlines() if "sql.lock_wait" in line]
+    with ThreadPoolExecutor(1) as pool:
+        answer = pool.submit(rows, waiter, "UPDATE t SET n = 1")
+        wait_until(lines, "the wait is logged")
+        locks = "SELECT pid, mode, granted FROM pg_locks WHERE relation = 't'::regclass OR NOT granted ORDER BY granted"
+        assert rows(observer, locks) == [(str(waiter.get_backend_pid()), "RowExclusiveLock", "f"),
+                                         (str(holder.get_backend_pid()), "ShareLock", "t")]
+        waits = "SELECT wait_event FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+        assert rows(observer, waits) == [("relation",)]
+        rows(holder, "COMMIT")
+        answer.result()
+    wait_until(lambda: len(lines()) == 2, "its end is logged")
+    for line, state in zip(lines(), ["waiting", "acquired"]):
+        assert re.search(rf'state={state} ms=\d+ lock=relation mode=RowExclusiveLock relation="t" .*"UPDATE t ', line), line
+
+
+def check_a_lone_statement_gives_way_to_a_migration(ports, isolation):
+    """PostgreSQL ends one of the two for a deadlock."""
+    migration, writer, observer = map(connect, ports)
+    create(migration)
+    rows(migration, "CREATE TABLE job (id serial PRIMARY KEY, t_id int REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+    rows(writer, f"SET default_transaction_isolation = '{isolation}'")
+    statements = ["INSERT INTO job (t_id) VALUES (1)",
+                  "WITH j AS (INSERT INTO job (t_id) VALUES (2) RETURNING t_id) UPDATE t SET n = n + 1 WHERE id IN (TABLE j)"]
+    for number, statement in enumerate(statements):
+        rows(migration, f"BEGIN; ALTER TABLE t ADD a{number} int")
         with ThreadPoolExecutor(1) as pool:
             answer = pool.submit(rows, writer, statement)
-            wait_behind(first)
-            rows(locker, RELOAD)
-            rows(first, "COMMIT")
-            wait_behind(second)
-            refusal = ask(locker, "BEGIN; LOCK t IN EXCLUSIVE MODE NOWAIT").sqlstate
-            rows(locker, "ROLLBACK")
-            rows(second, "COMMIT")
+            await_waiting(observer, writer)
+            rows(migration, f"ALTER TABLE job ADD a{number} int; COMMIT")
             answer.result()
-        assert refusal == "55P03", (placement, statement)
-        assert rows(locker, "SELECT generation FROM t WHERE id = 10") == [("1",)]
+    assert rows(observer, "SELECT t_id, n FROM job JOIN t ON t.id = t_id ORDER BY 1") == [("1", "0"), ("2", "1")]
+    rows(migration, "DROP TABLE job")
 
 
 def behind_a_held_lock(ports, held, statement):
@@ -158,7 +206,12 @@ def main():
         ports = [node.port for node in cluster.nodes]
         rows(connect(cluster.port), "CREATE TABLE kept (id int, generation int, n int)")
         rows(connect(cluster.port), f"CREATE TABLE hashed (id int PRIMARY KEY) {PLACEMENTS[1]}")
+        check_the_conflicts_of_all_modes(ports, "cairn", BY_DEFAULT)
+        check_the_conflicts_of_all_modes(ports, "postgresql", OF_POSTGRESQL)
+        for isolation in "read committed", "serializable":
+            check_a_lone_statement_gives_way_to_a_migration(ports, isolation)
         for placement in PLACEMENTS:
+            check_a_lock_waits_for_a_running_statement(ports, placement)
             check_writers_beside_a_stream_of_locks(ports, placement)
             check_a_statement_that_matches_nothing_waits(ports, placement)
             check_many_locks_are_released(ports, placement)
@@ -166,8 +219,11 @@ def main():
     with Cluster(sys.argv[1], 3, ["--region", "eu"], aged=False) as cluster:
         ports = [node.port for node in cluster.nodes]
         rows(connect(cluster.port), "CREATE TABLE kept (id int, generation int, n int)")
-        check_a_lock_that_came_and_went(ports)
-        check_a_statement_is_overtaken_only_once(ports, AT_HOME)
+        check_a_lock_waits_for_a_running_statement(ports, AT_HOME)
+        check_writers_beside_a_stream_of_locks(ports, AT_HOME)
+        check_waits_are_shown(cluster.nodes)
+        # The founder leads the database, and hands its locks over.
+        check_a_lock_waits_for_a_running_statement([ports[1], ports[2], ports[1]], "", cluster.nodes[0].stop)
 
 
 if __name__ == "__main__":

@@ -29,6 +29,7 @@
 #include "data/changes/journal_internal.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
+#include "data/txn/table_locks.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_sorted.h"
 #include "table/global.h"
@@ -364,7 +365,6 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     if (c->txn->holds_locks) header.flags |= TXN_FLAG_CONFIRMS;
     if (commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_OWN_ROW;
     journal_fill_header(c->txn, &header);
-    table_watch_name_reads(c->txn, &header);
     return header;
 }
 
@@ -597,11 +597,30 @@ static enum status add_lent_locks(struct commit *c, struct txn *lender, struct e
     return st == ST_OK ? prepare_if_due(c, err) : st;
 }
 
+static enum status add_table_locks(struct commit *c, struct error *err)
+{
+    struct buf locks = {0};
+    enum status st = ST_OK;
+    table_locks_list_relied_on(c->txn, &locks);
+    for (size_t i = 0; i < BUF_COUNT(locks, struct granted_table_lock) && st == ST_OK; i++) {
+        const struct granted_table_lock *granted = &BUF_ITEMS(locks, struct granted_table_lock)[i];
+        uint8_t space[TXN_HELD_BYTES_MAX];
+        struct table_ref table;
+        if ((st = txn_table(c->txn, granted->lock.table, &table, err)) != ST_OK) break;
+        add_item(c, table,
+                 (struct txn_item){ITEM_LOCKED_KEY, bytes_of(granted->lock.key, sizeof granted->lock.key),
+                                   txn_held_put(granted->lock.mode, granted->since, space)});
+        st = prepare_if_due(c, err);
+    }
+    buf_deinit(&locks);
+    return st;
+}
+
 /* The locks that are not on keys of its own write set. */
 static enum status add_other_locks(struct commit *c, struct error *err)
 {
     struct txn *t = c->txn;
-    enum status st = ST_OK;
+    enum status st = add_table_locks(c, err);
     for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_lock) && st == ST_OK; i++) {
         const struct range_lock *range = &BUF_ITEMS(t->range_locks, struct range_lock)[i];
         struct table_ref table;

@@ -17,6 +17,7 @@
 #include "data/txn/prefetch.h"
 #include "data/txn/reclaim.h"
 #include "data/txn/regional_internal.h"
+#include "data/txn/waits.h"
 #include "data/txn/writers.h"
 #include "table/global.h"
 
@@ -44,21 +45,29 @@ void results_keep(struct buf *results, struct buf *result)
 /* ---- waiting for locks ---- */
 
 struct lock_wait {
-    uint64_t since_ns; /* 0: it has not had to wait */
-    bool queued;       /* a leader may have it in a queue */
-    bool suspects;     /* it has had a probe of its own back, and has sent a new one */
-    uint64_t node_id;  /* that answered last, as in struct receipt */
-    uint64_t reclaims; /* reclaim_count before the last request */
+    uint64_t since_ns;  /* 0: it has not had to wait */
+    bool queued;        /* a leader may have it in a queue */
+    uint64_t queued_ns; /* since about when */
+    bool suspects;      /* it has had a probe of its own back, and has sent a new one */
+    uint64_t node_id;   /* that answered last, as in struct receipt */
+    uint64_t reclaims;  /* reclaim_count before the last request */
 };
 
 static void begin_wait(struct txn *t)
 {
-    t->waiter.wait = ++t->waits;
+    t->waiter.wait = txn_wait_number(++t->waits, false);
     t->waiter.probes.count = 0;
 }
 
-static void end_wait(struct txn *t, const struct lock_wait *wait, enum status st)
+static void tell_observer(const struct data_session *s, const struct lock_wait *wait, enum wait_progress progress)
 {
+    if (s->observer != NULL) s->observer->notify(s->observer, progress, env_now_ns(s->data->env) - wait->queued_ns);
+}
+
+static void end_wait(struct data_session *s, const struct lock_wait *wait, enum status st)
+{
+    struct txn *t = s->txn;
+    if (wait->queued) tell_observer(s, wait, st == ST_OK ? WAIT_GRANTED : WAIT_FAILED);
     t->waiter.wait = 0;
     t->queued = false;
     t->waiter.probes.count = 0;
@@ -87,6 +96,8 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
     struct txn_probes heard, passed_on = {0};
     bool is_new = !wait->queued;
     wait->queued = t->queued = true;
+    if (is_new) wait->queued_ns = env_now_ns(s->data->env) - TXN_LOCK_POLL_MS * NS_PER_MS;
+    tell_observer(s, wait, WAIT_GOES_ON);
     txn_probes_get(&in, &heard);
     uint64_t own = 0; /* the wait that its own probe names */
     for (uint32_t i = 0; i < heard.count; i++) {
@@ -100,7 +111,7 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
     if (came_back && (wait->suspects || MUTATION("deadlock_not_confirmed")))
         return error_set(err, ST_DEADLOCK, "deadlock: this transaction waits for one that waits for it");
     if (came_back) {
-        t->waiter.wait = ++t->waits;
+        t->waiter.wait = txn_wait_number(++t->waits, true);
         wait->suspects = true;
     }
     bool changed = came_back || passed_on.count != t->waiter.probes.count ||
@@ -144,12 +155,8 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     if (f->scanned_at != 0) header.flags |= TXN_FLAG_SCANNED;
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
     if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
-    if (f->lock != LOCK_NONE) {
-        savepoint_name(t, &header);
-        table_watch_name_lock(t, &header);
-    } else if (!f->unguarded && t->attempt == 0) {
-        table_watch_name_ranges(t, f->table->id, &header);
-    }
+    if (f->lock != LOCK_NONE && f->lock <= LOCK_SHARE && s->shares_at_once && !(f->flags & TXN_FLAG_ADVISORY)) header.flags |= TXN_FLAG_SHARES_AT_ONCE;
+    if (f->lock != LOCK_NONE) savepoint_name(t, &header);
     call_init(c, &to, f->lock != LOCK_NONE ? TXN_OP_LOCK : TXN_OP_READ, header);
     c->request.consistency.after = MAX(MAX(f->read_ts, header.above), f->loose ? loose_read_floor(s) : 0);
     if (f->loose) c->request.consistency.level = s->level;
@@ -193,8 +200,6 @@ static enum status take_values(struct data_session *s, const struct fetch *f, st
     }
     if (in.failed || !f->keys[batch.first].done) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
     data_see(s, f->loose ? c->request.consistency.got.ts : c->answer.number);
-    if (s->txn != NULL && !f->unguarded && (f->lock == LOCK_NONE || f->flags & TXN_FLAG_INSTANT))
-        table_watch_note_read(s->txn, c->answer.number);
     if (s->txn != NULL && s->txn->options.as_of != 0) call_count_read(s, c);
     results_keep(f->results, &c->result);
     return ST_OK;
@@ -245,8 +250,6 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
     }
     case VERDICT_GUARD_CHANGED:
         return guards_refresh(s, f->table, c->answer.number, f->lock == LOCK_NONE ? f->read_ts : 0, err);
-    case VERDICT_TABLE_LOCKED: return table_watch_await(s, f->table, c->answer.rest, err);
-    case VERDICT_TABLE_CHANGED: return table_watch_restart(s, c->answer.number, err);
     case VERDICT_BLOCKED:
         /* While it has prepared records of its own, it must not wait for those of others. */
         if (s->txn->attempt != 0) return error_set(err, ST_BUSY, "a key is being committed by another transaction");
@@ -294,7 +297,7 @@ enum status fetch_run(struct data_session *s, const struct fetch *asked, struct 
         }
         while (first < f->count && f->keys[first].done) first++;
     }
-    if (f->lock != LOCK_NONE) end_wait(s->txn, &wait, st);
+    if (f->lock != LOCK_NONE) end_wait(s, &wait, st);
     if (calls != &one) mem_free(calls);
     return st;
 }
@@ -305,6 +308,7 @@ static bool guard_follows(struct txn *t, struct guard *guard, const struct txn_v
 {
     if (guard->version == (now->found ? now->version : 0)) return true;
     uint64_t since = now->found ? compatible_since(now->value) : 0;
+    if (guard->only_locks) since &= ~COMPATIBLE_FOR_LOCKS; /* for any other guard, the flag makes it too late */
     if (since == 0 || since > guard->version || now->version > t->accepts_until) return false;
     if (!guard->only_reads) guard->version = now->version; /* which may yet be compared with an earlier value */
     t->guards_advanced++;
@@ -653,6 +657,6 @@ enum status data_lock_range(struct data_session *s, uint32_t table_id, struct da
         st = session_check(s, err);
         if (st == ST_OK) st = lock_range_at(s, &table, range, flags, &at, &wait, err);
     }
-    end_wait(s->txn, &wait, st);
+    end_wait(s, &wait, st);
     return txn_end_call(s, false, st, err);
 }

@@ -101,12 +101,12 @@ static struct hint *hint_of(struct follower_reads *reads, uint64_t partition_id)
 
 /* ---- which reads go this way ---- */
 
-/* Only the leader knows the locks of tables, which a writing statement's reads have to meet (table_locks.h). Other reads of a writer
- * could use a follower, but a second round trip would then be made while it holds locks. A snapshot with doubts depends on which
+/* A writer's reads could use a follower, but a second round trip would then be made while it holds locks, or just before it asks the
+ * leader anyway. A snapshot with doubts depends on which
  * leader answers. A time that is still to come would hold up the reads that share its question. */
 bool follower_reads_suit(const struct txn *t, const struct table_ref *table)
 {
-    bool writes = t->wrote || t->sites.n != 0 || t->attempt != 0 || t->table_watch.is_on;
+    bool writes = t->wrote || t->sites.n != 0 || t->attempt != 0 || t->expects_write;
     if (!table->internal || table->global || writes || t->doubts != NULL) return false;
     return t->options.as_of == 0 || hlc_ms(t->options.as_of) <= env_wall_ms(t->data->env);
 }

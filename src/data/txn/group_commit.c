@@ -79,11 +79,12 @@ static const struct { size_t offset, size; } shareable_fields[] = {
     FIELD(sequence), FIELD(mark), FIELD(last_put), FIELD(last_write), FIELD(wrote), FIELD(added_bytes),
     FIELD(freed_keys), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(unresolved), FIELD(locked_values),
     FIELD(patch_bases), FIELD(watch), FIELD(waiter), FIELD(waits), FIELD(queued), FIELD(in_beating), FIELD(failure),
+    FIELD(grants),
     /* What has served its statements. */
     FIELD(snapshot), FIELD(snapshot_read_from), FIELD(only_table), FIELD(suspended_snapshot), FIELD(pinning),
     FIELD(pinned_ranges), FIELD(names_its_reads), FIELD(doubts), FIELD(expected), FIELD(proofs), FIELD(followed),
     FIELD(may_repeat), FIELD(validates_reads), FIELD(read_guards), FIELD(accepts_until), FIELD(guards_advanced),
-    FIELD(read_sequence), FIELD(cursors), FIELD(parked), FIELD(table_watch), FIELD(written_ranges), FIELD(named_ranges),
+    FIELD(read_sequence), FIELD(cursors), FIELD(parked), FIELD(expects_write),
     FIELD(savepoint), FIELD(key_reads), FIELD(reads_for),
 };
 /* clang-format on */

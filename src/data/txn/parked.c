@@ -14,8 +14,6 @@ void parked_statement_save(struct data_session *s, struct parked_statement *park
     }
     parked->snapshot = t->snapshot;
     parked->names_its_reads = t->names_its_reads;
-    parked->watch = t->table_watch;
-    parked->watch.end_range = parked->watch.first_range; /* it is past waiting for its tables */
 }
 
 bool parked_statement_restore(struct data_session *s, const struct parked_statement *parked)
@@ -26,7 +24,6 @@ bool parked_statement_restore(struct data_session *s, const struct parked_statem
     if (t->options.isolation == TXN_READ_COMMITTED) t->snapshot = parked->snapshot;
     t->mark = parked->mark;
     t->names_its_reads = parked->names_its_reads;
-    t->table_watch = parked->watch;
     return true;
 }
 

@@ -9,14 +9,13 @@
 #define CAIRN_DATA_TXN_PARKED_H
 
 #include "base/list.h"
-#include "data/txn/table_locks.h"
+#include "data/data.h"
 
 struct parked_statement {
     struct link in_txn; /* linked from its first parking until it or the transaction ends */
     hlc_t snapshot;
     uint64_t mark;
     bool names_its_reads;
-    struct table_watch watch;
 };
 
 void parked_statement_save(struct data_session *s, struct parked_statement *parked); /* the running statement */

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "consensus/raft/liveness.h"
 #include "data/data_internal.h"
+#include "data/txn/table_locks.h"
 #include "mesh/mesh.h"
 #include "model/txn/packed_locks.h"
 #include "model/txn/txn_reclaim.h"
@@ -78,17 +79,9 @@ static struct packed_locks *keys_of(struct txn *t, uint32_t table)
 void reclaim_note_grant(struct txn *t, const struct fetch *f, const struct fetched *key)
 {
     ASSERT(t->grants != NULL && f->lock != LOCK_NONE);
-    if (!t->grants->are_kept || !f->table->internal || f->flags & TXN_FLAG_INSTANT) return;
+    if (!t->grants->are_kept || !f->table->internal || f->flags & TXN_FLAG_INSTANT || lock_is_of_table(f->lock)) return;
     struct packed_lock lock = packed_lock_of(key->key, f->lock, key->read_at, t->savepoint);
     packed_locks_add(keys_of(t, f->table->id), &lock);
-}
-
-/* It gets the latest possible time, which no roster voids and which confirms nothing. A span keeps the earliest of its times. */
-void reclaim_note_registration(struct txn *t, const struct table_ref *table, struct bytes key, uint64_t savepoint)
-{
-    if (!grants_of(t)->are_kept || !table->internal) return;
-    struct packed_lock lock = packed_lock_of(key, LOCK_KEY_SHARE, UINT64_MAX, savepoint);
-    packed_locks_add(keys_of(t, table->id), &lock);
 }
 
 void reclaim_forget_since(struct txn *t, uint64_t savepoint)
@@ -166,6 +159,20 @@ static bool put_key(void *ctx, const struct packed_lock *lock)
     return true;
 }
 
+/* They begin the first slice. The leader takes those in its partition. */
+static void put_table_locks(const struct txn *t, uint32_t table, struct key_slice *slice)
+{
+    struct buf all = {0};
+    table_locks_list(t, &all);
+    for (size_t i = 0; i < BUF_COUNT(all, struct granted_table_lock); i++) {
+        const struct granted_table_lock *granted = &BUF_ITEMS(all, struct granted_table_lock)[i];
+        struct packed_lock lock = packed_lock_of(bytes_of(granted->lock.key, sizeof granted->lock.key),
+                                                 granted->lock.mode, granted->since, granted->savepoint);
+        if (granted->lock.table == table) packed_series_put(&slice->series, &lock, &slice->keys);
+    }
+    buf_deinit(&all);
+}
+
 static void send_locks(struct reclaim *reclaim, uint64_t serial)
 {
     struct txn *t = reclaim->txn;
@@ -174,6 +181,7 @@ static void send_locks(struct reclaim *reclaim, uint64_t serial)
     if (reclaim->serial == 0) {
         t->grants->reclaim_count++;
         put_ranges(t, reclaim->to.table, &ranges);
+        put_table_locks(t, reclaim->to.table, &slice);
     }
     bool is_last = packed_locks_each(keys_of(t, reclaim->to.table), buf_view(&reclaim->from), buf_view(&reclaim->end),
                                      put_key, &slice);

@@ -11,16 +11,13 @@
 struct fetch;
 struct fetched;
 struct mesh_frame;
-struct table_ref;
 struct txn;
 
 /* Call this before a request for locks, and after its answer. If the two results differ, the grant must not be used: it may come
  * from a former leader, and be missing from what the new one was told. */
 uint64_t reclaim_count(struct txn *t);
-/* Between that second call and this one, the fiber must not yield. Ranges are taken from txn.range_locks. */
+/* Between that second call and this one, the fiber must not yield. Ranges and the locks of tables have lists of their own. */
 void reclaim_note_grant(struct txn *t, const struct fetch *f, const struct fetched *key);
-/* For lock_registration.h, when the request is sent. No commit may rely on a lock of this key. */
-void reclaim_note_registration(struct txn *t, const struct table_ref *table, struct bytes key, uint64_t savepoint);
 void reclaim_forget_since(struct txn *t, uint64_t savepoint);
 void reclaim_free(struct txn *t);
 

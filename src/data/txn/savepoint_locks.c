@@ -10,6 +10,7 @@
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/txn/reclaim.h"
+#include "data/txn/table_locks.h"
 
 #define UNLOCK_NS (2 * NS_PER_S) /* for a leader's answer: rivals may take the locks after so long a silence */
 
@@ -52,6 +53,7 @@ static void forget_locks(struct txn *t, const struct lock_mark *mark)
     if (t->writes != NULL) write_set_void_checks(t->writes, mark->savepoint, t->savepoint);
     forget_range_checks(t, mark->range_check_count);
     reclaim_forget_since(t, mark->savepoint);
+    table_locks_forget_since(t, mark->savepoint);
     range_locks_truncate(&t->range_locks, mark->range_lock_count);
     t->retake.prompt_keys.n = MIN(t->retake.prompt_keys.n, mark->prompt_key_bytes);
     t->retake.next_key_at = 0;

@@ -261,7 +261,6 @@ static void build_request(const struct data_session *s, const struct data_cursor
     flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | (c->follow != NULL ? TXN_FLAG_FOLLOWS : 0);
     struct txn_header header = txn_header_for(c->txn, c->table.id, flags);
     if (c->takes_snapshot) header.above = s->token;
-    table_watch_name_ranges(c->txn, c->table.id, &header);
     call_init(&call, &to, TXN_OP_SCAN, header);
     if (flags & TXN_FLAG_BULK && c->flags & DATA_BACKGROUND) call.request.op_flags |= OP_BACKGROUND;
     call.request.consistency = (struct consistency){.after = loose ? loose_read_floor(s) : MAX(read_ts, header.above)};
@@ -343,7 +342,6 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     }
     if (verdict == VERDICT_OK) {
         data_see(s, call->answer.number);
-        table_watch_note_read(c->txn, call->answer.number);
         if (c->txn->options.as_of != 0) call_count_read(c->session, call);
         if (read_ts != 0) st = snapshot_check_answer(c->txn, call, err);
         if (st == ST_OK && follows) st = followed_take(c->txn, c->table.id, &call->answer, err);
@@ -351,8 +349,6 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
         if (st == ST_OK && !loose) ask_ahead(s, c);
     } else if (verdict == VERDICT_GUARD_CHANGED) {
         st = guards_refresh(s, &c->table, call->answer.number, read_ts, err);
-    } else if (verdict == VERDICT_TABLE_LOCKED) {
-        st = table_watch_await(s, &c->table, call->answer.rest, err);
     } else if (verdict != VERDICT_BLOCKED) {
         st = call_error(call, err);
     }

@@ -1,184 +1,231 @@
 /* table_locks.c - see table_locks.h.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A commit names the locks that it relies on when it begins. A registration that is answered later is not among them, and says so. */
 #include "data/txn/table_locks.h"
 
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data_internal.h"
-#include "data/txn/named_ranges.h"
+#include "data/txn/reclaim.h"
 
-#define BOUND_BYTES_MAX 8u
-#define RANGES_MAX      64u /* of a transaction; the first rule passes over further ones */
+enum entry_state { ENTRY_ASKED, ENTRY_GRANTED, ENTRY_REFUSED };
 
-struct written_range {
-    uint32_t table;
-    uint8_t lo[BOUND_BYTES_MAX], hi[BOUND_BYTES_MAX];
-    uint8_t lo_bytes, hi_bytes;
-    bool is_locked;    /* the transaction has its weak lock */
-    bool is_named;     /* by a read */
-    uint64_t sequence; /* a rollback to an earlier number forgets it */
+struct entry {
+    struct granted_table_lock granted;
+    enum entry_state state;
+    uint64_t round;
+    struct registration_call *call; /* in ENTRY_ASKED */
 };
 
-static size_t range_count(const struct txn *t) { return BUF_COUNT(t->written_ranges, struct written_range); }
-static struct written_range *range_at(const struct txn *t, size_t i)
+struct registration_call {
+    struct call call;
+    struct data *data;
+    struct data_session *session; /* NULL: the lock is no longer wanted */
+    struct txn_address to;
+    uint64_t owner, reclaims;
+    bool has_ended; /* its transaction has */
+};
+
+static size_t entry_count(const struct txn *t) { return BUF_COUNT(t->table_locks, struct entry); }
+static struct entry *entry_at(const struct txn *t, size_t i) { return &BUF_ITEMS(t->table_locks, struct entry)[i]; }
+static struct bytes key_of(const struct table_lock *lock) { return bytes_of(lock->key, sizeof lock->key); }
+
+static int compare_keys(const void *left, const void *right)
 {
-    return &BUF_ITEMS(t->written_ranges, struct written_range)[i];
+    const struct table_lock *a = left, *b = right;
+    return a->table != b->table ? (a->table > b->table) - (a->table < b->table) : bytes_compare(key_of(a), key_of(b));
 }
 
-static bool begins_at(const struct written_range *range, uint32_t table, struct bytes lo)
+uint64_t txn_owner_id(const struct data_session *s) { return s->txn != NULL ? s->txn->owner : 0; }
+
+bool txn_is_committing(const struct data_session *s) { return s->is_committing; }
+
+void data_share_row_locks_at_once(struct data_session *s, bool is_on) { s->shares_at_once = is_on; }
+
+void txn_expect_write(struct data_session *s)
 {
-    return range->table == table && bytes_equal(bytes_of(range->lo, range->lo_bytes), lo);
+    if (s->txn != NULL) s->txn->expects_write = true;
 }
 
-/* 0 is no time. */
-static hlc_t earlier_of(hlc_t a, hlc_t b) { return a == 0 || b == 0 ? MAX(a, b) : MIN(a, b); }
+static void note_grant(struct txn *t, struct entry *entry, hlc_t since)
+{
+    ASSERT(entry->state == ENTRY_ASKED && entry->call == NULL);
+    entry->state = ENTRY_GRANTED;
+    entry->granted.since = since;
+    t->holds_locks = t->holds_locks || entry->granted.lock.is_relied_on;
+}
 
-/* ---- statements ---- */
-
-struct table_watch table_watch_begin(struct data_session *s)
+enum status data_lock_table(struct data_session *s, const struct table_lock *lock, bool waits, struct error *err)
 {
     struct txn *t = s->txn;
-    s->must_restart = false;
-    if (t == NULL) return (struct table_watch){0};
-    struct table_watch outer = t->table_watch;
-    t->table_watch = (struct table_watch){
-        .began_at = s->token, .first_range = range_count(t), .end_range = range_count(t)};
-    return outer;
-}
-
-void table_watch_resume(struct data_session *s, struct table_watch outer)
-{
-    struct txn *t = s->txn;
-    if (t == NULL) return;
-    outer.reads_since = earlier_of(outer.reads_since, earlier_of(t->table_watch.reads_since, t->snapshot));
-    t->table_watch = outer;
-}
-
-void table_watch_set(struct data_session *s, bool is_on)
-{
-    if (s->txn != NULL) s->txn->table_watch.is_on = is_on && gate_has_feature(s->data->gate, FEATURE_TABLE_LOCKS);
-}
-
-bool table_watch_is_on(const struct data_session *s) { return s->txn != NULL && s->txn->table_watch.is_on; }
-
-void table_watch_add(struct data_session *s, uint32_t table, struct data_range range)
-{
-    struct txn *t = s->txn;
-    ASSERT(range.lo.n <= BOUND_BYTES_MAX && range.hi.n <= BOUND_BYTES_MAX);
-    if (!t->table_watch.is_on || range_count(t) == RANGES_MAX) return;
-    for (size_t i = 0; i < range_count(t); i++)
-        if (begins_at(range_at(t, i), table, range.lo)) return;
-    struct written_range added = {
-        .table = table, .lo_bytes = (uint8_t)range.lo.n, .hi_bytes = (uint8_t)range.hi.n, .sequence = ++t->sequence};
-    if (range.lo.n != 0) memcpy(added.lo, range.lo.p, range.lo.n);
-    if (range.hi.n != 0) memcpy(added.hi, range.hi.p, range.hi.n);
-    buf_put(&t->written_ranges, &added, sizeof added);
-    t->table_watch.end_range = range_count(t);
-}
-
-enum range_naming table_watch_naming(const struct data_session *s, uint32_t table, struct bytes range_lo)
-{
-    const struct txn *t = s->txn;
-    for (size_t i = t->table_watch.first_range; i < MIN(t->table_watch.end_range, range_count(t)); i++) {
-        const struct written_range *range = range_at(t, i);
-        if (begins_at(range, table, range_lo) && !range->is_locked)
-            return range->is_named ? RANGE_NAMED : RANGE_UNNAMED;
+    ASSERT(t != NULL && t->options.as_of == 0 && lock_is_of_table(lock->mode));
+    struct table_ref table;
+    struct buf results = {0};
+    struct fetched key = {.key = key_of(lock)};
+    struct fetch fetch = {.table = &table,
+                          .keys = &key,
+                          .count = 1,
+                          .lock = lock->mode,
+                          .flags = TXN_FLAG_KEYS_ONLY | (waits ? 0 : TXN_FLAG_NOWAIT),
+                          .unguarded = true,
+                          .results = &results};
+    enum status st = session_table(s, lock->table, TABLE_READ, &table, err);
+    if (st == ST_OK) st = fetch_run(s, &fetch, err);
+    if (st == ST_OK) {
+        struct entry entry = {{*lock, .savepoint = t->savepoint}, ENTRY_ASKED};
+        note_grant(t, &entry, key.read_at);
+        buf_put(&t->table_locks, &entry, sizeof entry);
     }
-    return RANGE_PASSED_OVER;
-}
-
-void table_watch_note_overtaken(struct data_session *s) { s->txn->table_watch.was_overtaken = true; }
-
-bool table_watch_take_restart(struct data_session *s)
-{
-    bool must_restart = s->must_restart;
-    s->must_restart = false;
-    return must_restart;
-}
-
-void table_watch_roll_back(struct txn *t, uint64_t sequence)
-{
-    while (range_count(t) != 0 && range_at(t, range_count(t) - 1)->sequence > sequence)
-        t->written_ranges.n -= sizeof(struct written_range);
-}
-
-void table_watch_note_read(struct txn *t, hlc_t read_at)
-{
-    t->table_watch.reads_since = earlier_of(t->table_watch.reads_since, read_at);
-}
-
-/* ---- requests ---- */
-
-void table_watch_name_ranges(struct txn *t, uint32_t table, struct txn_header *header)
-{
-    const struct table_watch *watch = &t->table_watch;
-    if (!watch->is_on) return;
-    buf_clear(&t->named_ranges);
-    for (size_t i = watch->first_range; i < MIN(watch->end_range, range_count(t)); i++) {
-        struct written_range *range = range_at(t, i);
-        if (range->table != table || range->is_locked) continue;
-        range->is_named = true;
-        buf_put_lp(&t->named_ranges, bytes_of(range->lo, range->lo_bytes));
-        buf_put_lp(&t->named_ranges, bytes_of(range->hi, range->hi_bytes));
-    }
-    header->statement.written_ranges = buf_view(&t->named_ranges);
-    if (t->named_ranges.n != 0) header->flags |= TXN_FLAG_STATEMENT;
-}
-
-/* A partition whose clock lags answers a read with an early time. `began_at` keeps the same commit from refusing the next attempt. */
-void table_watch_name_reads(const struct txn *t, struct txn_header *header)
-{
-    const struct table_watch *watch = &t->table_watch;
-    hlc_t since = earlier_of(watch->reads_since, t->snapshot);
-    if (!watch->is_on || since == 0 || t->options.isolation != TXN_READ_COMMITTED) return;
-    header->statement.reads_since = MAX(since, watch->began_at);
-    header->flags |= TXN_FLAG_STATEMENT;
-}
-
-void table_watch_name_lock(const struct txn *t, struct txn_header *header)
-{
-    table_watch_name_reads(t, header);
-    if (header->statement.reads_since != 0 && t->table_watch.was_overtaken) header->flags |= TXN_FLAG_OVERTAKEN;
-}
-
-enum status table_watch_await(struct data_session *s, const struct table_ref *table, struct bytes range_lo,
-                              struct error *err)
-{
-    struct txn *t = s->txn;
-    struct written_range *range = NULL;
-    for (size_t i = 0; i < range_count(t); i++)
-        if (begins_at(range_at(t, i), table->id, range_lo)) range = range_at(t, i);
-    if (range == NULL) return error_set(err, ST_CORRUPT, "a partition's answer does not fit the request");
-    if (range->is_locked) return ST_OK; /* a read that was sent beside this one has waited */
-    struct buf key = {0}, results = {0};
-    txn_weak_lock_key(range_lo, &key);
-    /* Its answer also waits for the holder's prepared pieces, and raises the session's token to the commit. */
-    struct fetch weak = {.table = table,
-                         .keys = &(struct fetched){.key = buf_view(&key)},
-                         .count = 1,
-                         .lock = LOCK_KEY_SHARE,
-                         .flags = TXN_FLAG_KEYS_ONLY,
-                         .results = &results};
-    enum status st = fetch_run(s, &weak, err);
-    range->is_locked = st == ST_OK;
     results_clear(&results);
-    buf_deinit(&key);
-    return st;
+    return txn_end_call(s, false, st, err);
 }
 
-enum status table_watch_restart(struct data_session *s, hlc_t commit_ts, struct error *err)
+/* ---- registering ---- */
+
+static void on_answered(struct request *r);
+
+static void send_registration(struct txn *t, const struct entry *entry)
 {
-    data_see(s, commit_ts);
-    s->must_restart = true;
-    return error_set(err, ST_CONFLICT,
-                     "a transaction that had locked the table has committed since the statement began");
+    struct registration_call *call = entry->call;
+    struct txn_header header = {.owner = t->owner,
+                                .flags = TXN_FLAG_REGISTERS | TXN_FLAG_NOWAIT | TXN_FLAG_KEYS_ONLY | TXN_FLAG_CONFIRMS |
+                                         (entry->granted.savepoint != 0 ? TXN_FLAG_STATEMENT : 0),
+                                .statement.savepoint = entry->granted.savepoint};
+    call->reclaims = reclaim_count(t);
+    call_init(&call->call, &call->to, TXN_OP_LOCK, header);
+    struct request *request = &call->call.request;
+    txn_waiter_put(&t->waiter, &request->body);
+    buf_put_varint(&request->body, entry->granted.lock.mode);
+    buf_put_varint(&request->body, 0);
+    buf_put_lp(&request->body, key_of(&entry->granted.lock));
+    request->done = on_answered;
+    gate_submit(call->data->gate, request);
 }
 
-enum status data_lock_weakly(struct data_session *s, uint32_t table, struct data_range range, enum data_lock lock,
-                             unsigned flags, struct error *err)
+/* The request may have arrived after the transaction's own release. */
+static void release_late_lock(const struct registration_call *call)
 {
-    struct buf key = {0};
-    struct data_value ignored;
-    txn_weak_lock_key(range.lo, &key);
-    enum status st = data_get(s, table, &(struct bytes){key.p, key.n}, 1, lock, flags | DATA_LATEST, &ignored, err);
-    buf_deinit(&key);
-    return st;
+    struct call release;
+    call_init(&release, &call->to, TXN_OP_RELEASE, (struct txn_header){.owner = call->owner});
+    call_send(call->data, &release);
+}
+
+static struct entry *entry_of_call(const struct registration_call *call)
+{
+    const struct txn *t = call->session->txn;
+    size_t i = 0;
+    while (i < entry_count(t) && entry_at(t, i)->call != call) i++;
+    ASSERT(i < entry_count(t) && entry_at(t, i)->state == ENTRY_ASKED);
+    return entry_at(t, i);
+}
+
+static void on_answered(struct request *r)
+{
+    struct registration_call *call = CONTAINER_OF(r, struct registration_call, call.request);
+    struct txn_answer answer;
+    if (r->status != ST_OK || !txn_answer_get(r->result, &answer)) answer.verdict = VERDICT_REFUSED;
+    call_deinit(&call->call);
+    if (call->session == NULL) {
+        if (call->has_ended && answer.verdict == VERDICT_OK && !call->data->stopping) release_late_lock(call);
+        mem_free(call);
+        return;
+    }
+    struct txn *t = call->session->txn;
+    struct entry *entry = entry_of_call(call);
+    bool may_be_of_old_leader = answer.verdict == VERDICT_OK && call->reclaims != reclaim_count(t);
+    if ((may_be_of_old_leader || answer.verdict == VERDICT_BLOCKED) && !t->data->stopping) {
+        send_registration(t, entry);
+        return;
+    }
+    entry->call = NULL;
+    if (call->session->is_committing) entry->granted.lock.is_relied_on = false;
+    if (answer.verdict == VERDICT_OK) note_grant(t, entry, answer.number);
+    else entry->state = ENTRY_REFUSED;
+    mem_free(call);
+}
+
+static void begin_registration(struct data_session *s, struct entry *entry)
+{
+    struct txn *t = s->txn;
+    struct table_ref table;
+    entry->state = ENTRY_REFUSED;
+    if (s->data->stopping || table_ref_of(s->data, entry->granted.lock.table, &table, NULL) != ST_OK) return;
+    struct point at = table_point(&table, key_of(&entry->granted.lock));
+    heartbeat_add_site(t, &table, &at);
+    t->waits++; /* only a transaction that has asked for a lock is listed */
+    entry->state = ENTRY_ASKED;
+    entry->call = mem_alloc(sizeof *entry->call);
+    *entry->call = (struct registration_call){
+        .data = data_of_default_project(s->data), .session = s, .to = table_address(&table, &at), .owner = t->owner};
+    send_registration(t, entry);
+}
+
+enum registration txn_register_lock(struct data_session *s, const struct table_lock *lock, uint64_t savepoint,
+                                    uint64_t round)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL && savepoint <= t->savepoint && round != 0);
+    struct entry *entry = NULL;
+    for (size_t i = 0; entry == NULL && i < entry_count(t); i++) {
+        const struct granted_table_lock *known = &entry_at(t, i)->granted;
+        if (compare_keys(&known->lock, lock) == 0 && known->lock.mode == lock->mode && known->savepoint == savepoint)
+            entry = entry_at(t, i);
+    }
+    if (entry == NULL) {
+        buf_put(&t->table_locks, &(struct entry){.state = ENTRY_REFUSED}, sizeof *entry);
+        entry = entry_at(t, entry_count(t) - 1);
+    }
+    if (entry->state == ENTRY_REFUSED && entry->round != round) {
+        *entry = (struct entry){{*lock, .savepoint = savepoint}, .round = round};
+        begin_registration(s, entry);
+    }
+    if (entry->state != ENTRY_GRANTED) return entry->state == ENTRY_ASKED ? REGISTRATION_PENDING : REGISTRATION_REFUSED;
+    return entry->granted.lock.is_relied_on ? REGISTRATION_RELIED_ON : REGISTRATION_UNCHECKED;
+}
+
+/* ---- what was granted ---- */
+
+void table_locks_list(const struct txn *t, struct buf *out)
+{
+    for (size_t i = 0; i < entry_count(t); i++)
+        if (entry_at(t, i)->state == ENTRY_GRANTED)
+            buf_put(out, &entry_at(t, i)->granted, sizeof(struct granted_table_lock));
+}
+
+void table_locks_list_relied_on(const struct txn *t, struct buf *out)
+{
+    ASSERT(out->n == 0);
+    if (!MUTATION("table_lock_not_confirmed")) table_locks_list(t, out);
+    struct granted_table_lock *all = BUF_ITEMS(*out, struct granted_table_lock);
+    size_t count = BUF_COUNT(*out, struct granted_table_lock), kept = 0;
+    if (count > 1) qsort(all, count, sizeof *all, compare_keys);
+    for (size_t i = 0; i < count; i++) {
+        if (!all[i].lock.is_relied_on) continue;
+        if (kept == 0 || compare_keys(&all[kept - 1], &all[i]) != 0) all[kept++] = all[i];
+        all[kept - 1].lock.mode = MAX(all[kept - 1].lock.mode, all[i].lock.mode);
+        all[kept - 1].since = MIN(all[kept - 1].since, all[i].since);
+    }
+    out->n = kept * sizeof *all;
+}
+
+void table_locks_forget_since(struct txn *t, uint64_t savepoint)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < entry_count(t); i++) {
+        const struct entry *entry = entry_at(t, i);
+        if (entry->granted.savepoint < savepoint) *entry_at(t, kept++) = *entry;
+        else if (entry->call != NULL) entry->call->session = NULL;
+    }
+    t->table_locks.n = kept * sizeof(struct entry);
+}
+
+void table_locks_free(struct txn *t)
+{
+    for (size_t i = 0; i < entry_count(t); i++)
+        if (entry_at(t, i)->call != NULL) entry_at(t, i)->call->has_ended = true;
+    table_locks_forget_since(t, 0);
+    buf_deinit(&t->table_locks);
 }

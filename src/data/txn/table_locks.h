@@ -1,52 +1,58 @@
-/* table_locks.h - puts a statement that changes or locks rows behind the lock of their table.
+/* table_locks.h - the locks that a transaction has on SQL tables at their leaders.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    a table's lock is a lock on the range of its rows. PostgreSQL's statements wait for it before they take their snapshot.
- *             Here that would cost every statement a request, so the requests that it sends anyway find out:
- *
- *             1. Its reads name the ranges that it will write. A leader that has one of them locked refuses the read. The statement
- *                then waits for the range's weak lock (txn_weak_lock_key), and reads again.
- *             2. At READ COMMITTED its locks and its commit name the time of its oldest read. A leader refuses them if, after that
- *                time, a transaction has committed that had a range around the key locked. The statement has to start again.
- *
- *             The second rule keeps a result from being computed before such a commit and stored after it, in whatever order the
- *             requests arrive. The first mostly saves the restart, and holds up a statement that would find no row to lock.
- *             Both need FEATURE_TABLE_LOCKS.
- * Threading:  the session's fiber. Only data_lock_weakly blocks.
- * Errors:     a call that is refused by the second rule returns ST_CONFLICT, and table_watch_take_restart then says why. */
+ * Purpose:    such a lock is on a key that is never written, and mostly has a mode of tables (model/txn/lock_modes.h). It is queued
+ *             for, reclaimed and released as a row's is. But it is kept apart from the write set, so that it can also be *registered*:
+ *             asked for from outside the transaction's fiber, after its shard has granted it alone. sql/catalog/locks/ has the rules.
+ *             All of it needs FEATURE_RELATION_LOCKS.
+ * Threading:  the transaction's shard. Only data_lock_table blocks, and needs the fiber. */
 #ifndef CAIRN_DATA_TXN_TABLE_LOCKS_H
 #define CAIRN_DATA_TXN_TABLE_LOCKS_H
 
 #include "data/data.h"
+#include "model/txn/lock_modes.h"
 
-/* What the rules need to know of the running statement. Only table_locks.c looks inside. */
-struct table_watch {
-    bool is_on, was_overtaken;
-    hlc_t began_at;                /* the session's token then: the statement's reads see the commits up to it */
-    hlc_t reads_since;             /* 0: it has read nothing */
-    size_t first_range, end_range; /* among the transaction's written ranges */
+struct table_lock {
+    uint32_t table; /* the Cairn table of the key */
+    uint8_t key[16];
+    enum lock_mode mode;
+    bool is_relied_on; /* the transaction must not commit after losing it */
 };
 
-/* A statement begins, or another attempt of one. Returns the watch of the statement that it runs inside, if any. */
-struct table_watch table_watch_begin(struct data_session *s);
-/* That outer statement goes on. What the inner one has read counts as read by it. */
-void table_watch_resume(struct data_session *s, struct table_watch outer);
-/* Whether the rules apply to the statement's further requests. At first they do not. */
-void table_watch_set(struct data_session *s, bool is_on);
-bool table_watch_is_on(const struct data_session *s);
-/* The statement will write or lock keys of this range, whose ends have at most eight bytes. The first rule passes over a range that an
- * earlier statement has named: whoever locks it may be waiting for this transaction. */
-void table_watch_add(struct data_session *s, uint32_t table, struct data_range range);
-/* The second rule has refused an earlier attempt, and this one has begun with the weak locks of the tables that it writes. If it is
- * refused for another table, such as a foreign key's, the leader gives it the weak lock of its own part of that range. A first attempt
- * must not get that: with a later part of a range, it would wait for the first part, and deadlock with whoever locks them in order. */
-void table_watch_note_overtaken(struct data_session *s);
-/* Whether the second rule has refused a call since the statement began, or since this was last asked. */
-bool table_watch_take_restart(struct data_session *s);
+uint64_t txn_owner_id(const struct data_session *s); /* 0 if no transaction is open */
+bool txn_is_committing(const struct data_session *s);
+/* The running statement will lock or write, so its reads go to the leaders (follower_reads.h). Does nothing outside a transaction. */
+void txn_expect_write(struct data_session *s);
 
-/* Waits until no other transaction has the range locked, and keeps that so. DATA_KEY_SHARE holds up nothing else;
- * a stronger mode also conflicts with itself. flags: those of data_get. */
-enum status data_lock_weakly(struct data_session *s, uint32_t table, struct data_range range, enum data_lock lock,
-                             unsigned flags, struct error *err);
+/* The session's shared locks on rows then wait only for holders, and not for those who have asked earlier. That may starve those. */
+void data_share_row_locks_at_once(struct data_session *s, bool is_on);
+
+enum status data_lock_table(struct data_session *s, const struct table_lock *lock, bool waits, struct error *err);
+
+enum registration {
+    REGISTRATION_PENDING,
+    REGISTRATION_RELIED_ON, /* the leader has the lock, and the commit will have it confirmed */
+    REGISTRATION_UNCHECKED, /* the leader has the lock, but the transaction may commit without it */
+    REGISTRATION_REFUSED,   /* a conflicting lock is held or waited for, or the leader was not reached */
+};
+/* Asks for the lock as if under that number of savepoint_locks.h, without waiting in its queue, and says how far that has got. Call it
+ * again until it is not pending. A refusal is remembered until a call names another `round`. */
+enum registration txn_register_lock(struct data_session *s, const struct table_lock *lock, uint64_t savepoint,
+                                    uint64_t round);
+
+/* ---- for the rest of data/txn ---- */
+
+struct txn;
+struct granted_table_lock {
+    struct table_lock lock;
+    hlc_t since;
+    uint64_t savepoint;
+};
+/* Appends a struct granted_table_lock for each grant, oldest first. */
+void table_locks_list(const struct txn *t, struct buf *out);
+/* The same for those that are relied on, but one for each key: its strongest mode, since its first grant. */
+void table_locks_list_relied_on(const struct txn *t, struct buf *out);
+void table_locks_forget_since(struct txn *t, uint64_t savepoint);
+void table_locks_free(struct txn *t);
 
 #endif

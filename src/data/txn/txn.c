@@ -13,6 +13,7 @@
 #include "data/txn/reclaim.h"
 #include "data/txn/retry.h"
 #include "data/txn/rounds.h"
+#include "data/txn/table_locks.h"
 #include "data/txn/writers.h"
 #include "env/fiber_share.h"
 #include "model/txn/txn_new_key.h"
@@ -91,6 +92,7 @@ void txn_statement(struct data_session *s)
 {
     struct txn *t = s->txn;
     if (t == NULL) return;
+    t->expects_write = false;
     if (!MUTATION("proof_outlives_statement")) buf_clear(&t->proofs);
     if (t->options.isolation != TXN_READ_COMMITTED) return;
     for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
@@ -118,7 +120,8 @@ static void add_guard(struct buf *guards, struct guard guard, struct bytes key)
     for (size_t i = BUF_COUNT(*guards, struct guard); i-- > 0;) {
         struct guard *known = &BUF_ITEMS(*guards, struct guard)[i];
         if (known->table != guard.table || known->version != guard.version ||
-            (known->only_reads && !guard.only_reads) || !bytes_equal(buf_view(&known->key), key))
+            (known->only_reads && !guard.only_reads) || (known->only_locks && !guard.only_locks) ||
+            !bytes_equal(buf_view(&known->key), key))
             continue;
         known->read_at = MAX(known->read_at, guard.read_at);
         return;
@@ -145,6 +148,12 @@ void data_guard(struct data_session *s, uint32_t table, struct bytes key, uint64
 void data_guard_read(struct data_session *s, uint32_t table, struct bytes key, uint64_t version, hlc_t read_at)
 {
     begin_guard(s->txn, (struct guard){.table = table, .version = version, .read_at = read_at, .only_reads = true},
+                key);
+}
+
+void data_guard_for_locks(struct data_session *s, uint32_t table, struct bytes key, uint64_t version, hlc_t read_at)
+{
+    begin_guard(s->txn, (struct guard){.table = table, .version = version, .read_at = read_at, .only_locks = true},
                 key);
 }
 
@@ -496,7 +505,6 @@ void txn_rollback_to(struct data_session *s, uint64_t savepoint)
     if (MUTATION("rollback_forgets_read_ranges")) t->ranges.n = 0;
     drop_guards_after(t, savepoint);
     deferred_roll_back(t, savepoint);
-    table_watch_roll_back(t, savepoint);
 }
 
 /* ---- the end ---- */
@@ -522,8 +530,7 @@ void txn_end(struct data_session *s)
     if (t->watch.lost != NULL) map_remove(&d->shard->watched, t->owner);
     cursors_detach(t);
     while (!list_empty(&t->parked)) list_pop_front(&t->parked);
-    buf_deinit(&t->written_ranges);
-    buf_deinit(&t->named_ranges);
+    table_locks_free(t);
     txn_discard_set(d, t->writes);
     txn_discard_set(d, t->journal.entries);
     buf_deinit(&t->journal.scopes);

@@ -32,6 +32,8 @@ void waits_tell_siblings(const struct txn *t)
     }
 }
 
+void data_observe_waits(struct data_session *s, struct wait_observer *observer) { s->observer = observer; }
+
 struct data_waits data_waits_of(const struct data_session *s)
 {
     const struct txn *t = s->txn;
@@ -48,6 +50,6 @@ static bool ends_after(const struct data_lock_info *lock, struct bytes key)
 bool data_lock_blocks(const struct data_lock_info *held, const struct data_lock_info *wanted)
 {
     return held->granted && held->table == wanted->table && held->transaction != wanted->transaction &&
-           lock_modes_conflict((enum lock_mode)held->mode, (enum lock_mode)wanted->mode) &&
+           lock_modes_conflict((enum lock_mode)held->exact_mode, (enum lock_mode)wanted->exact_mode) &&
            ends_after(held, wanted->key) && ends_after(wanted, held->key);
 }

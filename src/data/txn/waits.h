@@ -14,6 +14,13 @@ struct data_waits {
 };
 struct data_waits data_waits_of(const struct data_session *s);
 
+enum wait_progress { WAIT_GOES_ON, WAIT_GRANTED, WAIT_FAILED };
+/* Hears a few times a second of a wait that is queued, and then of its end. It is called on the waiting fiber, and must not block. */
+struct wait_observer {
+    void (*notify)(struct wait_observer *observer, enum wait_progress progress, uint64_t waited_ns);
+};
+void data_observe_waits(struct data_session *s, struct wait_observer *observer); /* which must outlive the session */
+
 /* Whether `held` is granted, and keeps `wanted` from being granted. */
 bool data_lock_blocks(const struct data_lock_info *held, const struct data_lock_info *wanted);
 

@@ -65,7 +65,7 @@ static bool have_same_grant(const struct packed_lock *a, const struct packed_loc
 
 void packed_series_put(struct packed_series *series, const struct packed_lock *lock, struct buf *out)
 {
-    ASSERT(lock->mode != LOCK_NONE && lock->mode <= LOCK_EXCLUSIVE);
+    ASSERT(lock_mode_is_valid(lock->mode));
     size_t shared = shared_bytes(buf_view(&series->key), lock->key);
     struct bytes rest = shared != 0 ? bytes_of(lock->key.p + shared, lock->key.n - shared) : lock->key;
     bool has_grant = !have_same_grant(&series->lock, lock);
@@ -87,7 +87,7 @@ void packed_series_put(struct packed_series *series, const struct packed_lock *l
 static void get_grant(struct reader *in, struct packed_lock *lock)
 {
     uint8_t strongest = reader_u8(in);
-    lock->mode = strongest <= LOCK_EXCLUSIVE ? (enum lock_mode)strongest : LOCK_NONE;
+    lock->mode = lock_mode_is_valid(strongest) ? (enum lock_mode)strongest : LOCK_NONE;
     lock->since = reader_varint(in);
     for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= lock->mode; mode++)
         lock->granted_under[mode] = reader_varint(in);
@@ -106,7 +106,8 @@ bool packed_series_get(struct packed_series *series, struct reader *in)
     series->key.n = shared;
     buf_put_bytes(&series->key, rest);
     lock->key = buf_view(&series->key);
-    in->failed = packed_lock_is_span(lock) && bytes_compare(lock->key, lock->last) >= 0;
+    in->failed = packed_lock_is_span(lock) &&
+                 (bytes_compare(lock->key, lock->last) >= 0 || lock_is_of_table(lock->mode));
     return !in->failed;
 }
 
@@ -345,6 +346,7 @@ static void add_by_rewriting(struct packed_locks *set, const struct packed_lock 
 
 void packed_locks_add(struct packed_locks *set, const struct packed_lock *lock)
 {
+    ASSERT(!lock_is_of_table(lock->mode)); /* a span could not cover it */
     bool is_next = !packed_lock_is_span(lock) && follows_tail(set, lock->key);
     if (is_next && !is_full(block_at(set, set->tail.block))) {
         append(set, block_at(set, set->tail.block), &set->tail.series, lock);

@@ -64,7 +64,10 @@ enum intent_mode {
     INTENT_LOCK_UPDATE,
     INTENT_LOCK_EXCLUSIVE,
 };
-static inline enum intent_mode intent_of_lock(enum lock_mode mode) { return (enum intent_mode)(INTENT_DELETE + mode); }
+static inline enum intent_mode intent_of_lock(enum lock_mode mode)
+{
+    return (enum intent_mode)(INTENT_DELETE + lock_row_mode(mode));
+}
 static inline uint8_t intent_bit(enum intent_mode mode) { return (uint8_t)(1u << mode); }
 bool intent_modes_conflict(enum intent_mode mode, uint8_t other_bits);
 

@@ -165,7 +165,7 @@ bool txn_head_is_lock(struct bytes head) { return head.n != 0 && head.p[0] == KV
 
 struct bytes txn_held_put(enum lock_mode mode, hlc_t since, uint8_t space[TXN_HELD_BYTES_MAX])
 {
-    ASSERT(mode != LOCK_NONE && mode <= LOCK_EXCLUSIVE);
+    ASSERT(lock_mode_is_valid(mode));
     space[0] = (uint8_t)mode;
     return bytes_of(space, (size_t)(put_varint(space + 1, since) - space));
 }
@@ -180,7 +180,7 @@ bool txn_item_held(const struct txn_item *item, struct txn_held *out)
     struct reader in = reader_of(item->value);
     uint8_t mode = reader_u8(&in);
     hlc_t since = reader_varint(&in);
-    if (!reader_done(&in) || mode == LOCK_NONE || mode > LOCK_EXCLUSIVE) return false;
+    if (!reader_done(&in) || !lock_mode_is_valid(mode)) return false;
     *out = (struct txn_held){(enum lock_mode)mode, since, item->kind == ITEM_LOCKED_KEY ? item->number : 0};
     return true;
 }

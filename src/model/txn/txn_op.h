@@ -32,6 +32,7 @@
 #define CAIRN_MODEL_TXN_OP_H
 
 #include "model/op.h"
+#include "model/txn/lock_modes.h"
 
 enum txn_opcode {
     TXN_OP_READ = OPCODE_TXN + 1,
@@ -74,6 +75,9 @@ static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCO
 #define TXN_PIECE_INCARNATIONS 256u
 /* A commit whose decider has no prepared record must be logged this soon after its first PREPARE. */
 #define TXN_COMMIT_WINDOW_MS   10000u
+
+/* A leader holds a request for a lock so long before it answers VERDICT_LOCKED. */
+#define TXN_LOCK_POLL_MS       250u
 
 /* The holder of an advisory lock gives it up so long after it sent the last request that was granted or confirmed. No leader grants
  * it to another until the second time has passed since then. Both are measured by monotonic clocks. */
@@ -118,12 +122,15 @@ enum txn_flags {
     TXN_FLAG_JOURNALED = 1 << 25,   /* also in records: streams get the transaction's changes from its journal */
     TXN_FLAG_PROOF = 1 << 29,       /* TIME, READ, SCAN, with FEATURE_FOLLOWER_READS: see txn_proof.h */
     TXN_FLAG_FREES_SPACE = 1 << 30, /* PREPARE, COMMIT, with FEATURE_FULL_DISKS: see data_set_frees_space */
-    /* LOCK, with FEATURE_TABLE_LOCKS: see table_watch_note_overtaken. It shares its bit with a flag of another op. */
-    TXN_FLAG_OVERTAKEN = TXN_FLAG_CONTINUES,
+    /* These are flags of LOCK, and share their bits with those of other ops. */
+    TXN_FLAG_OVERTAKEN = TXN_FLAG_CONTINUES, /* only from release 0.4: see replica/txn/older_statements.h */
+    TXN_FLAG_REGISTERS = TXN_FLAG_REVERSE, /* with FEATURE_RELATION_LOCKS: its owner's wait for another lock goes on */
+    TXN_FLAG_SHARES_AT_ONCE = TXN_FLAG_POINT, /* likewise: see data_share_row_locks_at_once */
 };
 #define TXN_FLAG_STATEMENT (1u << 31) /* with FEATURE_TABLE_LOCKS: the header has a `statement` */
 
-/* What a leader has to know of the statement that sends an op. See data/txn/table_locks.h and data/txn/savepoint_locks.h. */
+/* What a leader has to know of the statement that sends an op: see data/txn/savepoint_locks.h. Only nodes of release 0.4 set the
+ * last two fields (replica/txn/older_statements.h). */
 struct txn_statement_info {
     uint64_t savepoint; /* the ops that lock, and UNLOCK: the number of the transaction's newest; 0: it has none */
     hlc_t reads_since;  /* LOCK, PREPARE, COMMIT: the time of the statement's oldest read; 0: that does not matter */
@@ -255,16 +262,6 @@ hlc_t txn_head_version(struct bytes head); /* its front is enough */
 
 /* ---- locks ---- */
 
-/* The first five are enum data_lock. */
-enum lock_mode { LOCK_NONE, LOCK_KEY_SHARE, LOCK_SHARE, LOCK_UPDATE, LOCK_EXCLUSIVE, LOCK_PLAIN_WRITE, LOCK_MODES };
-
-static inline bool lock_modes_conflict(enum lock_mode a, enum lock_mode b)
-{
-    enum lock_mode stronger = MAX(a, b), weaker = MIN(a, b);
-    if (weaker == LOCK_NONE || weaker == LOCK_PLAIN_WRITE) return false; /* the log orders plain writes */
-    return stronger >= LOCK_EXCLUSIVE || (stronger == LOCK_UPDATE && weaker >= LOCK_SHARE);
-}
-
 /* The lock that a commit claims for an item that writes. The log orders appends, so they share theirs. */
 static inline enum lock_mode txn_item_lock(enum txn_item_kind kind)
 {
@@ -297,6 +294,9 @@ bool txn_item_held(const struct txn_item *item, struct txn_held *out);
 struct txn_probe {
     uint64_t owner, wait;
 };
+/* The number of a transaction's nth wait. Its second probe, which is to confirm a cycle, is marked. Earlier releases count from 1. */
+#define TXN_WAIT_IN_CYCLE (1ull << 31)
+static inline uint64_t txn_wait_number(uint64_t nth, bool is_in_cycle) { return nth << 32 | (is_in_cycle ? TXN_WAIT_IN_CYCLE : 0); }
 struct txn_probes {
     struct txn_probe at[TXN_PROBES_MAX]; /* the highest owners, descending */
     uint32_t count;

@@ -304,7 +304,7 @@ enum status txn_op_read(struct txn_run *run)
         txn_waiter_get(body, &waiter);
         mode = reader_varint(body);
     }
-    if (mode > LOCK_EXCLUSIVE) return txn_malformed(run);
+    if (mode != LOCK_NONE && !lock_mode_is_valid(mode)) return txn_malformed(run);
     bool heeds_locks = mode != LOCK_NONE && run->header.flags & TXN_FLAG_CONFIRMS;
     hlc_t read_ts = time_to_read_at(run, reader_varint(body));
     if (!txn_going(run, ST_OK)) return ST_OK;

@@ -151,6 +151,8 @@ static const struct sum sums[] = {
     {"cairn_sql_errors_total", COUNTER, AT(sql.errors), "errors sent to clients"},
     {"cairn_sql_plans_total", COUNTER, AT(sql.plans), "queries that were planned because no cached plan could be used"},
     {"cairn_sql_rows_returned_total", COUNTER, AT(sql.rows_returned), "rows of results sent to clients"},
+    {"cairn_sql_lock_recalls_total", COUNTER, AT(sql.lock_recalls),
+     "times that LOCK TABLE or DDL has asked all nodes for the writers of a table"},
     {"cairn_column_cache_bytes", GAUGE, AT(column_cache_bytes), "memory of the column cache"},
     {"cairn_column_files_bytes", GAUGE, AT(column_files_bytes), "disk space of the column cache's files"},
     {"cairn_alert_visits_total", COUNTER, AT(alert_visits), "replicas and partitions that the alerts have looked at"},

@@ -73,10 +73,12 @@ void grant_history_add(struct grant_history *history, uint64_t owner, const stru
     if (history->has_overflowed) return;
     struct grants *grants = lock->is_range ? NULL : bytes_map_get(&history->by_key, lock->key);
     if (grants == NULL) grants = grants_new(history, lock);
-    if (grants->owner != owner) grants->mode_of_others = MAX(grants->mode_of_others, MIN(grants->mode, lock->mode));
-    if (grants->mode < lock->mode) {
+    /* SHARE of a table conflicts with less than some weaker modes do, so it can't stand for them. */
+    enum lock_mode mode = lock->mode == TABLE_SHARE ? TABLE_SHARE_ROW_EXCLUSIVE : lock->mode;
+    if (grants->owner != owner) grants->mode_of_others = MAX(grants->mode_of_others, MIN(grants->mode, mode));
+    if (grants->mode < mode) {
         grants->owner = owner;
-        grants->mode = lock->mode;
+        grants->mode = mode;
     }
     if (*history->budget > GRANT_HISTORY_BYTES_MAX || history->range_count > RANGES_MAX) forget_all(history);
 }

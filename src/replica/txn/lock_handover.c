@@ -123,7 +123,7 @@ static void take_lock(struct txn_leader *l, struct holder *h, const struct point
 {
     struct lock_request part = {.key = info->key, .range_hi = info->range_hi};
     if (!(info->is_range ? clip_range(lo, &l->replica->hi, &part) : serves_key(l->replica, info->key))) return;
-    enum lock_mode mode = info->is_range ? LOCK_EXCLUSIVE : MIN(info->mode, LOCK_EXCLUSIVE);
+    enum lock_mode mode = info->is_range || info->mode == LOCK_PLAIN_WRITE ? LOCK_EXCLUSIVE : info->mode;
     struct packed_lock lock = packed_lock_of(part.key, mode, info->held_since, info->savepoint);
     if (info->is_range) lock.last = part.range_hi;
     lock_restore(&l->locks, &h->locks, &lock, info->is_range);

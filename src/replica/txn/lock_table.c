@@ -67,6 +67,7 @@ static uint64_t last_savepoint(const struct lock_owner *owner)
 struct blockers {
     const struct lock_owner *first;
     struct txn_probes *probes; /* NULL: the first one is enough */
+    bool passes_queue;
 };
 
 /* True: look no further. */
@@ -98,7 +99,7 @@ static bool find_in_ranges(const struct lock_table *t, const struct lock_claim *
  * range holds up stops nobody, as those who may pass that range are the ones that it waits for. */
 static bool find_in_queue(const struct lock_table *t, const struct lock_claim *claim, struct blockers *b)
 {
-    bool earlier = claim->held == LOCK_NONE && !claim->is_also_packed;
+    bool earlier = claim->held == LOCK_NONE && !claim->is_also_packed && !b->passes_queue;
     for (struct link *k = list_first(&claim->lock->claims); k != NULL; k = list_next(&claim->lock->claims, k)) {
         const struct lock_claim *other = CONTAINER_OF(k, struct lock_claim, in_lock);
         if (other == claim) {
@@ -124,10 +125,8 @@ static bool find_in_packed(const struct lock_table *t, const struct lock_claim *
     return false;
 }
 
-static struct blockers find_blockers(const struct lock_table *t, const struct lock_claim *claim,
-                                     struct txn_probes *out_probes)
+static struct blockers find_blockers(const struct lock_table *t, const struct lock_claim *claim, struct blockers b)
 {
-    struct blockers b = {.probes = out_probes};
     if (!claim->lock->is_range && find_in_packed(t, claim, &b)) return b;
     if (find_in_queue(t, claim, &b) || find_in_ranges(t, claim, &b) || !claim->lock->is_range) return b;
     for (struct link *k = list_first(&t->owners); k != NULL; k = list_next(&t->owners, k)) {
@@ -135,6 +134,15 @@ static struct blockers find_blockers(const struct lock_table *t, const struct lo
         if (owner != claim->owner && holds_within(owner, claim->lock) && add_blocker(&b, owner)) break;
     }
     return b;
+}
+
+/* A cycle may be closed only by the order of a queue. Its marked probe reaches each member before it comes back, so a member that waits
+ * for no holder can end the cycle by going first. */
+static bool may_pass_queue(const struct lock_table *t, const struct lock_claim *claim, const struct txn_probes *heard)
+{
+    uint64_t waits = claim->owner->waiter.wait;
+    for (uint32_t i = 0; i < heard->count; i++) waits |= heard->at[i].wait;
+    return (waits & TXN_WAIT_IN_CYCLE) != 0 && find_blockers(t, claim, (struct blockers){.passes_queue = true}).first == NULL;
 }
 
 bool lock_range_is_taken(const struct lock_table *t, const struct lock_owner *owner, struct bytes lo, struct bytes hi)
@@ -291,7 +299,7 @@ static void pack_if_due(struct lock_table *t, struct lock_owner *owner)
     for (size_t left = owner->claim_count - t->claims_max / 2; left != 0; left--) {
         struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
         k = list_next(&owner->claims, k);
-        if (claim->temporary || claim->lock->is_range || claim == owner->waiting) {
+        if (claim->temporary || claim->lock->is_range || lock_is_of_table(claim->held) || claim == owner->waiting) {
             owner->unpackable_count++;
             continue;
         }
@@ -327,7 +335,8 @@ bool lock_held_since(const struct lock_table *t, const struct lock_owner *owner,
     if (t->unlisted.owner == owner->id && t->unlisted.since <= since &&
         (t->unlisted.contested == NULL || !grant_history_conflicts(t->unlisted.contested, owner->id, lock)))
         return true;
-    struct packed_hold hold = packed_locks_find(&owner->packed, lock->key);
+    struct packed_hold hold = {0};
+    if (!lock_is_of_table(lock->mode)) hold = packed_locks_find(&owner->packed, lock->key);
     /* A span would also cover a lock that was lost before the span was made. */
     if (hold.is_in_span) hold.since = owner->complete_from;
     if (hold.is_in_span && (hold.since == 0 || hold.since > since)) hold.mode = LOCK_NONE;
@@ -343,8 +352,11 @@ bool lock_held_since(const struct lock_table *t, const struct lock_owner *owner,
     return hold.mode >= lock->mode && hold.since <= since;
 }
 
+/* A reclaim or a registration may name an earlier savepoint than the claim's stronger modes have. */
 static void strengthen(struct lock_claim *claim, enum lock_mode mode, uint64_t savepoint)
 {
+    for (enum lock_mode held = LOCK_KEY_SHARE; held <= MIN(claim->held, mode); held++)
+        claim->granted_under[held] = MIN(claim->granted_under[held], savepoint);
     if (claim->held >= mode) return;
     while (claim->held < mode) claim->granted_under[++claim->held] = savepoint;
     if (savepoint <= claim->last_savepoint) return;
@@ -359,11 +371,12 @@ static bool acquire_by_claim(struct lock_table *t, struct lock_owner *owner, con
     struct lock_claim *claim = find_claim(t, owner, request);
     bool was_queued = owner->waiting == claim;
     bool granted = claim->held >= request->mode;
+    enum lock_mode wanted = lock_is_of_table(claim->wanted) ? claim->wanted : LOCK_NONE;
     claim->is_also_packed = packed.mode != LOCK_NONE;
     if (!granted) {
         claim->wanted = request->mode;
-        const struct lock_owner *blocker = find_blockers(t, claim, out_probes).first;
-        granted = blocker == NULL;
+        const struct lock_owner *blocker = find_blockers(t, claim, (struct blockers){.probes = out_probes, .passes_queue = request->passes_queue}).first;
+        granted = blocker == NULL || (out_probes != NULL && may_pass_queue(t, claim, out_probes));
         if (!granted && blocker->is_lapsed) t->lapsed_blocker = blocker->id;
     }
     if (!granted && request->wait) {
@@ -376,7 +389,9 @@ static bool acquire_by_claim(struct lock_table *t, struct lock_owner *owner, con
         strengthen(claim, request->mode, request->savepoint);
         claim->temporary = claim->temporary && request->keeping == LOCK_TEMPORARY;
     }
-    settle_claim(t, claim, was_queued);
+    if (was_queued && wanted > request->mode && !request->wait)
+        claim->wanted = wanted; /* a registration has come between */
+    else settle_claim(t, claim, was_queued);
     return granted;
 }
 
@@ -420,10 +435,8 @@ void lock_restore(struct lock_table *t, struct lock_owner *owner, const struct p
     struct lock_claim *claim = find_claim(t, owner, &(struct lock_request){lock->key, lock->last, is_range});
     claim->held_since = claim->held != LOCK_NONE ? MIN(claim->held_since, lock->since) : lock->since;
     claim->temporary = false;
-    for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= lock->mode; mode++) {
+    for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= lock->mode; mode++)
         strengthen(claim, mode, lock->granted_under[mode]);
-        claim->granted_under[mode] = MIN(claim->granted_under[mode], lock->granted_under[mode]);
-    }
     pack_if_due(t, owner);
 }
 
@@ -604,7 +617,7 @@ void lock_owner_describe(const struct lock_table *t, const struct lock_owner *ow
 {
     if (owner->waiting != NULL) {
         struct txn_lock_info info = describe(owner->waiting, false);
-        const struct lock_owner *blocker = find_blockers(t, owner->waiting, NULL).first;
+        const struct lock_owner *blocker = find_blockers(t, owner->waiting, (struct blockers){0}).first;
         info.blocked_by = blocker != NULL ? blocker->id : 0;
         if (!each(ctx, &info)) return;
     }

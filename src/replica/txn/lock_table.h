@@ -64,6 +64,7 @@ struct lock_request {
     bool wait;          /* if it is not granted, the owner joins the queue */
     hlc_t now;          /* the partition's time */
     uint64_t savepoint; /* the owner's newest: see lock_release_since */
+    bool passes_queue; /* only holders are in its way */
 };
 
 void lock_table_init(struct lock_table *t, uint64_t seed);

@@ -48,7 +48,7 @@
 #include "replica/txn/txn_leader_internal.h"
 
 #define TICK_NS        (50 * NS_PER_MS)
-#define POLL_NS        (250 * NS_PER_MS)
+#define POLL_NS        (TXN_LOCK_POLL_MS * NS_PER_MS)
 #define LATE_TICK_NS   (100 * NS_PER_MS) /* a tick that is later than this shows that the leader stood still */
 #define SUSPECT_NS     (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
 #define IDLE_NS        NS_PER_S
@@ -295,6 +295,7 @@ static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_
 {
     struct txn_probes probes = {0};
     request->wait = !(t->header.flags & TXN_FLAG_NOWAIT);
+    request->passes_queue = (t->header.flags & TXN_FLAG_SHARES_AT_ONCE) != 0;
     request->now = partition_time(t->leader->replica);
     request->savepoint = t->header.statement.savepoint;
     if (lock_acquire(&t->leader->locks, &h->locks, request, expired ? &probes : NULL)) return true;
@@ -423,7 +424,7 @@ static bool admit_lock(struct txn_ticket *t, bool expired)
     txn_waiter_get(&in, &h->locks.waiter);
     uint64_t mode = reader_varint(&in);
     reader_varint(&in);
-    if (in.failed || mode == LOCK_NONE || mode > LOCK_EXCLUSIVE) {
+    if (in.failed || !lock_mode_is_valid(mode)) {
         refuse_malformed(t);
         return false;
     }
@@ -442,6 +443,7 @@ static bool admit_lock(struct txn_ticket *t, bool expired)
         if (missed != NULL) answer_table_changed(t, h, missed);
         if (missed != NULL || !acquire_or_wait(t, h, &request, i, expired)) return false;
     }
+    if (t->header.flags & TXN_FLAG_REGISTERS) return true;
     end_wait(h);
     lock_stop_waiting(&t->leader->locks, &h->locks);
     return true;

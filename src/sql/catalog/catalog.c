@@ -26,7 +26,6 @@
 #include "data/txn/read_guards.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
-#include "data/txn/table_locks.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/compatible_changes.h"
@@ -155,14 +154,16 @@ static void guard(struct sql_txn *txn, const struct relation *object, bool only_
     }
     for (size_t i = 0; i < BUF_COUNT(catalog->guarded, uint32_t); i++)
         if (BUF_ITEMS(catalog->guarded, uint32_t)[i] == object->oid) return;
-    if (!only_reads) buf_put(&catalog->guarded, &object->oid, sizeof object->oid);
+    if (!only_reads && !catalog->only_locks) buf_put(&catalog->guarded, &object->oid, sizeof object->oid);
     if (table_has_home(object) || table_is_by_region(object)) return; /* see regional.h */
     /* A plan may be older than the view; then nothing is known of how long its object was current. */
     hlc_t read_at = schema_view_object(catalog->base, object->oid) == object ? catalog->read_at : object->version;
     struct catalog_key key;
     if (object->placement.kind == PLACED_IN_DATABASE)
-        (only_reads ? data_guard_read : data_guard)(
-            txn->data, txn->database->table, catalog_key(&key, PREFIX_OBJECT, object->oid), object->version, read_at);
+        (only_reads            ? data_guard_read
+         : catalog->only_locks ? data_guard_for_locks
+                               : data_guard)(txn->data, txn->database->table,
+                                             catalog_key(&key, PREFIX_OBJECT, object->oid), object->version, read_at);
     for (size_t i = 0; i < object->column_count; i++) {
         if (object->columns[i].type < TYPE_FIRST_USER) continue;
         const struct relation *type = schema_object(&txn->names, type_object(object->columns[i].type));
@@ -174,6 +175,11 @@ void catalog_guard(struct sql_txn *txn, const struct relation *object) { guard(t
 void catalog_guard_read(struct sql_txn *txn, const struct relation *object)
 {
     guard(txn, object, txn->catalog.runs_queries);
+}
+
+void catalog_guard_for_locks(struct sql_txn *txn, bool is_on)
+{
+    txn->catalog.only_locks = is_on && !txn->identity.rules.maintains;
 }
 
 struct catalog_mark catalog_mark(const struct sql_txn *txn)
@@ -284,7 +290,7 @@ static enum status check_no_new_dependents(void *ctx, hlc_t since, struct error 
 bool catalog_prepare_commit(struct sql_txn *txn, struct sql_error *err)
 {
     txn_end_read_guards(txn->data, 0);
-    if (!snapshot_validate_definitions(txn, err)) return false;
+    if (!snapshot_validate_definitions(txn, err) || !relation_locks_fence(txn, err)) return false;
     if (txn->catalog.changes.n == 0) return true;
     declare_guarded_changes(txn);
     txn_check_retaken_locks(txn->data, check_no_new_dependents, txn);
@@ -347,85 +353,9 @@ bool catalog_renew_storage(struct sql_txn *txn, struct relation *table, struct s
     return catalog_new_oid(txn, &table->storage_id, err);
 }
 
-/* After a change of its grants alone, the row is the transaction's own and the object is not: see catalog_store_grants. */
-static bool is_stored_as(struct sql_txn *txn, const struct relation *object, const struct data_value *stored)
-{
-    if (stored->version != DATA_OWN_VERSION) return stored->version == object->version;
-    const struct relation *now = schema_view_object(txn->names.view, object->oid);
-    return now != NULL && now->version == object->version;
-}
-
-static bool lock_table(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
-{
-    return catalog_lock_definition(txn, table, DATA_EXCLUSIVE, DATA_LOCK_RETAKEN, err) &&
-           (placement_is_down(txn, table) ||
-            (relation_lock_strong(txn, table, 0, err) && catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN, err)));
-}
-
-bool catalog_lock(struct sql_txn *txn, const struct relation *object, enum data_lock lock, struct sql_error *err)
-{
-    if (object->version == DATA_OWN_VERSION || object->cache == NULL) return true;
-    if (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE)
-        return catalog_lock_definition(txn, object, lock, DATA_LOCK_RETAKEN, err);
-    return txn->run->is_concurrent ? relation_lock_between_writers(txn, object, lock_table, err)
-                                   : lock_table(txn, object, err);
-}
-
 struct data_range catalog_rows_range(struct catalog_key *key, const struct relation *table)
 {
     return placement_rotates_keys(&table->placement) ? (struct data_range){0} : catalog_range(key, table->storage_id);
-}
-
-static bool table_lock_taken(struct sql_txn *txn, const struct relation *table, unsigned flags, enum status st,
-                             struct sql_error *err)
-{
-    if (st == ST_LOCKED && (flags & DATA_NOWAIT) != 0)
-        return sql_fail(err, "55P03", "could not obtain lock on relation \"%s\"", table->name);
-    return sql_txn_ok(txn, st, err);
-}
-
-bool catalog_lock_definition(struct sql_txn *txn, const struct relation *table, enum data_lock lock, unsigned flags,
-                             struct sql_error *err)
-{
-    if (table->version == DATA_OWN_VERSION || table->cache == NULL) return true;
-    struct catalog_key key;
-    struct bytes object_key = catalog_key(&key, PREFIX_OBJECT, table->oid);
-    struct data_value stored;
-    enum status st = data_get(txn->data, txn->database->table, &object_key, 1, lock, flags | DATA_LATEST, &stored,
-                              &txn->data_error);
-    if (st == ST_OK && !is_stored_as(txn, table, &stored)) return sql_txn_stale(txn, err);
-    return table_lock_taken(txn, table, flags, st, err);
-}
-
-/* Nodes of earlier releases lock the bare prefix of the table's keys, which also lies in the range that catalog_lock_rows takes. That
- * holds up upserts too (storage/locking.c), so it serves only where two weak locks have to meet. */
-bool catalog_lock_weakly(struct sql_txn *txn, const struct relation *table, enum data_lock lock, unsigned flags,
-                         struct sql_error *err)
-{
-    struct catalog_key key;
-    struct rows_range_keys space;
-    struct data_range rows = rows_range(&space, table, 0);
-    struct data_value unused;
-    uint32_t rows_table;
-    if (!relation_lock_weak(txn, table, flags & DATA_NOWAIT, err) || !placement_table(txn, table, &rows_table, err))
-        return false;
-    if (lock == DATA_KEY_SHARE || gate_has_feature(data_gate(txn->engine->options.data), FEATURE_TABLE_LOCKS))
-        return table_lock_taken(txn, table, flags,
-                                data_lock_weakly(txn->data, rows_table, rows, lock, flags, &txn->data_error), err);
-    struct bytes prefix = (table_is_in_group(table) ? rows : catalog_range(&key, table->storage_id)).lo;
-    enum status st = data_get(txn->data, rows_table, &prefix, 1, lock, flags | DATA_LATEST, &unused, &txn->data_error);
-    return table_lock_taken(txn, table, flags, st, err);
-}
-
-bool catalog_lock_rows(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err)
-{
-    struct rows_range_keys space;
-    uint32_t rows_table;
-    enum status st = ST_OK;
-    if (!placement_table(txn, table, &rows_table, err)) return false;
-    for (uint32_t i = 0; st == ST_OK && i < rows_range_count(table); i++)
-        st = data_lock_range(txn->data, rows_table, rows_range(&space, table, i), flags, &txn->data_error);
-    return table_lock_taken(txn, table, flags, st, err);
 }
 
 /* An object's names are its own and those of its indexes; so are its storage ids. */
@@ -643,8 +573,10 @@ static void make_distinct(const struct sql_txn *txn, struct relation *object)
     buf_deinit(&stored);
 }
 
-/* Gives the `since` of a compatible change. That is 0 once this transaction has made a change that is not. */
-static bool read_compatible_since(struct sql_txn *txn, const struct relation *old, uint64_t *out, struct sql_error *err)
+/* Gives the `since` of a change that is compatible for all, or with COMPATIBLE_FOR_LOCKS as its `kind` only for some. The transaction's
+ * earlier changes count too, so that may be for fewer, or 0. */
+static bool read_compatible_since(struct sql_txn *txn, const struct relation *old, uint64_t kind, uint64_t *out,
+                                  struct sql_error *err)
 {
     struct catalog_key key;
     struct bytes object_key = catalog_key(&key, PREFIX_OBJECT, old->oid);
@@ -652,9 +584,13 @@ static bool read_compatible_since(struct sql_txn *txn, const struct relation *ol
     enum status st = data_get(txn->data, txn->database->table, &object_key, 1, DATA_UPDATE,
                               DATA_LATEST | DATA_LOCK_RETAKEN, &stored, &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
-    if (!is_stored_as(txn, old, &stored)) return sql_txn_stale(txn, err);
+    if (!catalog_is_stored_as(txn, old, &stored)) return sql_txn_stale(txn, err);
     *out = compatible_since(stored.value);
-    if (old->version != DATA_OWN_VERSION) *out = *out != 0 ? MIN(*out, old->version) : old->version;
+    if (old->version != DATA_OWN_VERSION) {
+        if (kind == COMPATIBLE_FOR_LOCKS) *out &= ~COMPATIBLE_FOR_LOCKS;
+        *out = *out != 0 ? MIN(*out, old->version) : old->version;
+    }
+    if (*out != 0) *out |= kind;
     return true;
 }
 
@@ -671,7 +607,10 @@ bool catalog_store(struct sql_txn *txn, struct relation *object, struct sql_erro
         (parent_only_gains_indexes(old, object) ||
          (has_relation_locks(txn) && !old->temporary && object_keeps_its_values(old, object))) &&
         gate_has_feature(data_gate(txn->engine->options.data), FEATURE_CATALOG_GRANTS) &&
-        !read_compatible_since(txn, old, &since, err))
+        !read_compatible_since(txn, old, 0, &since, err))
+        return false;
+    if (since == 0 && old != NULL && relation_admits_lockers(txn, old) && table_keeps_its_rows(old, object) &&
+        !read_compatible_since(txn, old, COMPATIBLE_FOR_LOCKS, &since, err))
         return false;
     if (old != NULL && old->move.storage_id == object->move.storage_id) object_forget_move(object);
     make_distinct(txn, object);
@@ -707,7 +646,7 @@ bool catalog_store_grants(struct sql_txn *txn, struct relation *object, struct s
     const struct relation *old = schema_object(&txn->names, object->oid);
     if (!grants_change_beside_writers(txn, old)) return catalog_store(txn, object, err);
     uint64_t since = 0;
-    if (!read_compatible_since(txn, old, &since, err)) return false;
+    if (!read_compatible_since(txn, old, 0, &since, err)) return false;
     object->version = old->version;
     object->cache->stored_hash = old->cache->stored_hash;
     /* Else DDL that stores it unchanged could give it the hash that it had before a GRANT and its REVOKE: see make_distinct. */
@@ -725,8 +664,8 @@ static bool changes_beside_writers(const struct sql_txn *txn, const struct relat
 bool catalog_lock_beside_writers(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
 {
     if (!changes_beside_writers(txn, object)) return catalog_lock(txn, object, DATA_EXCLUSIVE, err);
-    return catalog_lock(txn, object, DATA_UPDATE, err) &&
-           (object->kind != OBJECT_TABLE || catalog_lock_weakly(txn, object, DATA_UPDATE, DATA_LOCK_RETAKEN, err));
+    return (object->kind != OBJECT_TABLE || catalog_lock_to_maintain(txn, object, err)) &&
+           catalog_lock(txn, object, DATA_UPDATE, err);
 }
 
 bool catalog_store_beside_writers(struct sql_txn *txn, struct relation *object, struct sql_error *err)

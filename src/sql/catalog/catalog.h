@@ -108,8 +108,7 @@ struct sql_database {
     } ids;                            /* transaction_ids.c's */
     struct schema_view *earlier_view; /* the last that snapshot_schema.c has read; or NULL */
     uint64_t earlier_version;
-    struct map permits; /* the oids of the tables whose weak locks need no message: see locks/ */
-    uint64_t recall_count;
+    struct shard_locks *locks; /* or NULL */
 };
 
 struct database_entry {
@@ -151,6 +150,7 @@ struct catalog_session {
     struct schema_view *past; /* not NULL: it takes the place of the shard's view, and nothing is guarded */
     bool detached;            /* it only reads, and gets `past` from a replica that may have no leader */
     bool runs_queries;   /* the transaction's statements come from session/execute.c, which ends their read guards */
+    bool only_locks;     /* what is being guarded now will not be written: see catalog_guard_for_locks */
     struct buf changes;  /* of struct catalog_change: the transaction's DDL, in order */
     struct buf guarded;  /* of uint32_t: the objects that the transaction has guarded */
     struct buf retired;  /* of view pointers: replaced during this statement, which may still point into them */
@@ -176,6 +176,8 @@ bool catalog_enter_past(struct sql_txn *txn, hlc_t time, struct sql_error *err);
 void catalog_guard(struct sql_txn *txn, const struct relation *object);
 /* The running statement only reads it, so it has to be unchanged only up to that statement's snapshot. */
 void catalog_guard_read(struct sql_txn *txn, const struct relation *object);
+/* While this is on, catalog_guard and placement_guard let pass the changes that leave a table's rows as they are. */
+void catalog_guard_for_locks(struct sql_txn *txn, bool is_on);
 /* Names mean what they do in this view, until the statement ends. NULL returns to the newest view. */
 void catalog_pin(struct sql_txn *txn, struct schema_view *view);
 
@@ -191,16 +193,16 @@ bool catalog_new_oid(struct sql_txn *txn, uint32_t *out, struct sql_error *err);
 /* Gives a copy of a table, and its indexes, new storage ids: once it is stored, the table is empty. */
 bool catalog_renew_storage(struct sql_txn *txn, struct relation *table, struct sql_error *err);
 /* Locks an object's definition: DATA_KEY_SHARE or DATA_SHARE to depend on it, DATA_EXCLUSIVE to change it, which also
- * waits for the transactions that have locked rows of a table, and holds up new ones. */
+ * waits for the writers of a table, and holds up new ones. locks/object_locks.c has these five. */
 bool catalog_lock(struct sql_txn *txn, const struct relation *object, enum data_lock lock, struct sql_error *err);
+/* The relation's lock for a change that concerns no writer. */
+bool catalog_lock_to_maintain(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 /* Holds up other writers of a table until the transaction ends. flags: DATA_NOWAIT. */
 bool catalog_lock_rows(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err);
-/* For LOCK TABLE: locks a table's definition, as DDL does, and none of its rows. flags: DATA_NOWAIT. */
-bool catalog_lock_definition(struct sql_txn *txn, const struct relation *table, enum data_lock lock, unsigned flags,
+/* Locks only the definition's own row. flags: those of data_get. */
+bool catalog_lock_definition(struct sql_txn *txn, const struct relation *object, enum data_lock lock, unsigned flags,
                              struct sql_error *err);
-/* Conflicts with catalog_lock_rows, and with itself as `lock` says, but with no lock on a row. flags: DATA_NOWAIT. */
-bool catalog_lock_weakly(struct sql_txn *txn, const struct relation *table, enum data_lock lock, unsigned flags,
-                         struct sql_error *err);
+bool catalog_is_stored_as(struct sql_txn *txn, const struct relation *object, const struct data_value *stored);
 /* Where a table's rows lie in their Cairn table. For a placed table the range may hold other keys too. */
 struct data_range catalog_rows_range(struct catalog_key *key, const struct relation *table);
 /* Stores a new object, or a changed copy of one that catalog_lock has locked. The caller keeps its own reference, and
@@ -221,7 +223,7 @@ struct sequence_position {
 };
 bool sequence_position(struct sql_txn *txn, const struct relation *sequence, struct sequence_position *out,
                        struct sql_error *err);
-/* For a sequence that gets a new counter: nextval and setval in other sessions wait until the transaction ends. */
+/* For a sequence that gets a new counter: waits for those who have drawn from it, and nextval and setval in other sessions then wait. */
 bool sequence_pause(struct sql_txn *txn, const struct relation *sequence, struct sql_error *err);
 /* For a sequence that is about to be dropped: undo will read its counter's key as of now. */
 void sequence_settle(struct sql_txn *txn, const struct relation *sequence);

@@ -4,6 +4,7 @@
 
 #include "base/buf_array.h"
 #include "sql/catalog/object.h"
+#include "sql/catalog/placement.h"
 
 /* Comparing encodings covers every field, also one that is added later. */
 static void encode_without_indexes(const struct relation *table, struct buf *out)
@@ -41,6 +42,17 @@ bool parent_only_gains_indexes(const struct relation *old, const struct relation
 bool object_keeps_its_values(const struct relation *old, const struct relation *changed)
 {
     return old->kind == OBJECT_ENUM || (old->kind == OBJECT_SEQUENCE && old->storage_id == changed->storage_id);
+}
+
+bool table_keeps_its_rows(const struct relation *old, const struct relation *changed)
+{
+    if (old->kind != OBJECT_TABLE || old->storage_id != changed->storage_id ||
+        old->column_count != changed->column_count || old->index_count != changed->index_count ||
+        !placement_is_same(&old->placement, &changed->placement))
+        return false;
+    for (size_t i = 0; i < old->index_count; i++)
+        if (old->indexes[i].storage_id != changed->indexes[i].storage_id) return false;
+    return true;
 }
 
 bool partition_takes_same_rows(const struct relation *old, const struct relation *changed,

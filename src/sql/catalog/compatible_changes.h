@@ -14,6 +14,8 @@
 bool parent_only_gains_indexes(const struct relation *old, const struct relation *changed);
 /* Whether it is an enum or a sequence, and the values that writers have taken from it are still good. */
 bool object_keeps_its_values(const struct relation *old, const struct relation *changed);
+/* Whether the rows and index entries keep their keys, so that the locks on them stay good. */
+bool table_keeps_its_rows(const struct relation *old, const struct relation *changed);
 /* Whether a row that was made for a partition, and routed to it, still belongs there as it is. */
 bool partition_takes_same_rows(const struct relation *old, const struct relation *changed,
                                const struct relation *parent);

@@ -13,6 +13,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/dropped_databases.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/notification_log.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/schema_lease.h"
@@ -92,7 +93,7 @@ void database_free(struct sql_database *database)
     database->engine->callbacks->free_statistics(database);
     schema_view_unref(database->view);
     schema_view_unref(database->earlier_view);
-    map_deinit(&database->permits);
+    shard_locks_free(database);
     schema_view_unref(database->detached_view);
     buf_deinit(&database->branch_names);
     mem_free(database);

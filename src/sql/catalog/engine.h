@@ -103,8 +103,9 @@ struct sql_callbacks {
 
     /* session/. Starts to remove the counts of what was dropped (usage.h). It does not block. */
     void (*sweep_usage)(struct sql_engine *engine);
-    /* session/. Takes a question of locks/recall.c to all shards, and appends their answers. It passes those that stay silent. */
-    void (*recall)(struct sql_engine *engine, struct bytes question, struct buf *out);
+    /* session/. Takes a question of locks/recall.c to all shards, and appends their answers. False if one was passed, as it is
+     * down or has stayed silent. */
+    bool (*recall)(struct sql_engine *engine, struct bytes question, struct buf *out);
 };
 
 struct sql_engine {

@@ -14,6 +14,7 @@ struct log_settings {
     enum logged_statements statements;
     bool durations;          /* log_duration */
     int64_t min_duration_ms; /* negative: no statement is logged for its duration */
+    int64_t lock_wait_ms;    /* a longer wait for a lock is logged; 0: none is */
     bool errors, error_statements, error_details;
     int64_t parameter_bytes_max, error_parameter_bytes_max; /* negative: no limit */
 };

@@ -23,7 +23,6 @@ struct relation_cache {
     const void *cql_definition;  /* what the CQL front end has read from the comment, in `arena`, if cql_read */
     bool cql_read;
     uint64_t stored_hash;     /* of the row that it was loaded from, which encoding it again may not give */
-    bool has_had_rows;        /* storage/load.c has seen some under this definition */
     bool view_unsaved;        /* view_sql was resolved when it was loaded, and is not the stored text */
     const void *dynamo_table; /* what the DynamoDB front end has read from the comment, in `arena` */
     uint32_t table;           /* placement.c's: each is 0 until it is first needed */

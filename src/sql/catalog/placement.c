@@ -192,8 +192,10 @@ static bool guard_marker(struct sql_txn *txn, const struct relation *relation, b
                  (!table_has_home(relation) || cache->marker_view == txn->catalog.version);
     if (!known && !read_marker(txn, relation, table, err)) return false;
     struct marker_key key;
-    (only_reads ? data_guard_read : data_guard)(txn->data, table, marker_key(&key, relation->placement.member_id),
-                                                cache->marker_version, cache->marker_read_at);
+    (only_reads                ? data_guard_read
+     : txn->catalog.only_locks ? data_guard_for_locks
+                               : data_guard)(txn->data, table, marker_key(&key, relation->placement.member_id),
+                                             cache->marker_version, cache->marker_read_at);
     return true;
 }
 

@@ -7,11 +7,12 @@
  *
  * ALTER SEQUENCE keeps the counter, so sessions with the old and the new
  * definition never take the same value. It makes a new one only for RESTART, a change of direction, or a sequence that
- * has passed its end. After RESTART both counters could give the same value, so the old one is paused until that transaction
- * ends. */
+ * has passed its end. After RESTART both counters could give the same value, so it takes the sequence's lock, which those who draw
+ * from it hold weakly. For a shard that its recall has passed, it also pauses the old counter until its transaction ends. */
 #include <inttypes.h>
 
 #include "data/txn/counter.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/sequence_blocks.h"
 
 enum { BLOCK_VALUES_MAX = 4096 };
@@ -189,7 +190,8 @@ bool sequence_pause(struct sql_txn *txn, const struct relation *sequence, struct
     struct catalog_key key;
     struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id);
     return sequence->temporary ||
-           sql_txn_ok(txn, data_counter_pause(txn->data, txn->database->table, counter, &txn->data_error), err);
+           (relation_lock(txn, sequence, TABLE_SHARE_ROW_EXCLUSIVE, 0, err) &&
+            sql_txn_ok(txn, data_counter_pause(txn->data, txn->database->table, counter, &txn->data_error), err));
 }
 
 static bool await_pause(struct sql_txn *txn, const struct relation *sequence, bool *out_waited, struct sql_error *err)
@@ -210,6 +212,14 @@ static bool find_again(struct sql_txn *txn, const struct relation **sequence, st
         return sql_txn_stale(txn, err);
     *sequence = now;
     return true;
+}
+
+static bool lock_to_draw(struct sql_txn *txn, const struct relation **sequence, struct sql_error *err)
+{
+    bool was_locked = relation_is_locked(txn, *sequence);
+    return relation_lock(txn, *sequence, TABLE_ROW_EXCLUSIVE, 0, err) &&
+           (was_locked || !relation_is_locked(txn, *sequence) || !relation_has_changed(txn, *sequence) ||
+            find_again(txn, sequence, err));
 }
 
 /* ---- values ---- */
@@ -249,6 +259,11 @@ bool sequence_next(struct sql_txn *txn, const struct relation *sequence, int64_t
     enum status st = ST_OK;
     for (bool had_turn = false, waited;; had_turn = true) {
         if (!sequence_block_find(txn, sequence, &source, err)) return false;
+        if (source.table == 0) { /* a region draws without the database's home */
+            const struct relation *before = sequence;
+            if (!lock_to_draw(txn, &sequence, err)) return false;
+            if (sequence != before && !sequence_block_find(txn, sequence, &source, err)) return false;
+        }
         use = use_of(txn, sequence);
         if (use->next_sum != use->end_sum) break;
         use->source = source;
@@ -273,6 +288,7 @@ bool sequence_set(struct sql_txn *txn, const struct relation *sequence, int64_t 
                   struct sql_error *err)
 {
     bool waited = false;
+    if (!lock_to_draw(txn, &sequence, err)) return false;
     if (!sequence->temporary && sequence->version != DATA_OWN_VERSION && !await_pause(txn, sequence, &waited, err))
         return false;
     if (waited && !find_again(txn, &sequence, err)) return false;

@@ -135,6 +135,8 @@ static void apply_log_setting(const struct sql_settings *settings, const char *n
         while (log->statements < LOGGED_ALL && strcmp(value, classes[log->statements]) != 0) log->statements++;
     } else if (strcmp(name, "log_min_duration_statement") == 0) {
         log->min_duration_ms = quantity_of(settings, name);
+    } else if (strcmp(name, "log_lock_waits") == 0) {
+        log->lock_wait_ms = has_value(settings, name, "on") ? quantity_of(settings, "deadlock_timeout") : 0;
     } else if (strcmp(name, "log_duration") == 0) {
         log->durations = has_value(settings, name, "on");
     } else if (strcmp(name, "log_min_messages") == 0) {
@@ -205,6 +207,7 @@ static void derive(struct sql_settings *settings)
                           : has_value(settings, "transaction_isolation", "repeatable read") ? SQL_REPEATABLE_READ
                                                                                             : SQL_READ_COMMITTED;
     settings->as_replica = has_value(settings, "session_replication_role", "replica");
+    settings->locks_as_postgresql = has_value(settings, "cairn.locks", "postgresql");
     settings->read_only = has_value(settings, "transaction_read_only", "on");
     settings->warnings = !has_value(settings, "client_min_messages", "error");
     settings->notices = settings->warnings && !has_value(settings, "client_min_messages", "warning");

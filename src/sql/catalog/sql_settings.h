@@ -45,8 +45,9 @@ struct sql_settings {
     uint64_t statement_timeout_ns, lock_timeout_ns, idle_in_transaction_timeout_ns, idle_session_timeout_ns;
     enum sql_isolation isolation;
     bool read_only;
-    bool as_replica;        /* session_replication_role */
-    bool notices, warnings; /* whether the client wants them */
+    bool locks_as_postgresql; /* cairn.locks */
+    bool as_replica;          /* session_replication_role */
+    bool notices, warnings;   /* whether the client wants them */
     struct level level;
     int64_t bulk_threshold_bytes; /* negative: no statement writes bulk runs */
     struct query_settings query;

@@ -11,6 +11,7 @@ struct sql_stats {
     uint64_t sessions; /* that are open now */
     uint64_t statements, retries, errors, plans;
     uint64_t rows_returned;
+    uint64_t lock_recalls; /* rounds in which all shards were asked */
 };
 void sql_engine_stats(const struct sql_engine *engine, struct sql_stats *out);
 

@@ -70,7 +70,6 @@ bool sql_txn_push(struct sql_txn *txn, struct sql_run *run, struct sql_error *er
     if (outer->depth + 1 >= STATEMENT_DEPTH_MAX)
         return sql_fail(err, "54001", "statements can be nested at most %d deep", STATEMENT_DEPTH_MAX);
     *run = (struct sql_run){.outer = outer, .depth = outer->depth + 1, .alone = outer->alone, .fresh = outer->fresh};
-    run->locks_first = outer->locks_first;
     txn->run = run;
     return true;
 }

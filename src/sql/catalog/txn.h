@@ -19,6 +19,13 @@
 
 enum { COMMAND_TAG_BYTES = 64, STATEMENT_DEPTH_MAX = 1000 };
 
+/* Whom DDL keeps away from the tables that it changes. The first and the last differ only with cairn.locks = postgresql. */
+enum ddl_reach {
+    DDL_STOPS_LOCKERS, /* and writers: EXCLUSIVE */
+    DDL_STOPS_WRITERS, /* SHARE ROW EXCLUSIVE */
+    DDL_STOPS_READERS, /* and all others: ACCESS EXCLUSIVE */
+};
+
 /* One statement on the transaction's stack. The client's is at the bottom, and one that it runs lies above it. */
 struct sql_run {
     struct sql_run *outer;
@@ -29,16 +36,19 @@ struct sql_run {
     bool fresh;            /* the view was refreshed since it arrived */
     bool stale;            /* it failed because the view was out of date */
     bool conflicted;       /* it failed for a conflict that another attempt may not meet */
-    bool overtaken;        /* … as a row that it has locked was newer than its snapshot */
-    bool locks_first;      /* a table's lock has made it, or an outer statement, start again (session/unmet_locks.h) */
+    bool overtaken;        /* it failed as a row or a table that it has locked was newer than what it knew */
+    bool writes;           /* it changes or locks rows, or checks the constraints of those that were changed */
     bool irrevocable;      /* the client has seen or sent rows, or a part is committed: it can't be run again */
     bool read_latest;      /* it reads one key, so it needs no snapshot */
     hlc_t read_at;         /* … and this is when it has read that key */
     hlc_t ctids_read_at;   /* not 0: its conditions have ctids that an earlier statement has read at this time */
     bool repeatable;       /* it is in its first attempt, and another would follow a conflict */
+    bool may_give_way;     /* see relation_lock_missed */
+    bool gave_way;
     bool shares_snapshot;  /* with the statement that it runs inside */
     bool switched_view;    /* it has failed with the definitions of its first choice (session/definitions.h) */
     bool is_concurrent;    /* DDL with CONCURRENTLY, behind which writers must not queue for long */
+    enum ddl_reach ddl_reach;
 };
 
 /* What the innermost scope of effective_role.h allows. */

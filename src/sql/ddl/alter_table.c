@@ -3,6 +3,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/user_types.h"
+#include "sql/ddl/concurrent_detach.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/grant_warnings.h"
 #include "sql/ddl/index_functions.h"
@@ -557,6 +558,9 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     if (node->objtype == OBJECT_TYPE(INDEX)) return alter_index(ddl, node);
     if (!ddl_find(ddl, node->relation, 0, node->missing_ok, &table)) return false;
     if (table == NULL) return true;
+    if (first->subtype == COMMAND(DetachPartitionFinalize)) return detach_finalize(ddl, table->oid, first->def->partition_cmd);
+    if (first->subtype == COMMAND(DetachPartition) && first->def->partition_cmd->concurrent && ddl->txn->settings->locks_as_postgresql && relation_is_partitioned(table))
+        return detach_then_wait(ddl, table->oid, first->def->partition_cmd);
     struct alteration it = {table->oid, node->relation->inh, node->n_cmds == 1, .count = node->n_cmds};
     bool is_in_written_order, reaches_partitions = false;
     if (!plan_actions(ddl, node->cmds, &it) || !needs_written_order(ddl, table, &it, &is_in_written_order))

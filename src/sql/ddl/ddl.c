@@ -15,6 +15,7 @@
 #include "sql/ddl/extension.h"
 #include "sql/ddl/grants.h"
 #include "sql/ddl/large_object_ddl.h"
+#include "sql/ddl/lock_levels.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/policy.h"
 #include "sql/ddl/prove.h"
@@ -666,6 +667,7 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
     ddl.drops = NODE_IS(node, DROP_STMT);
     ddl.unchecked = true;
     ddl.beside_writers = only_describes(node);
+    txn->run->ddl_reach = ddl_reach_of(node);
     snprintf(out_tag, COMMAND_TAG_BYTES, "%s", tag);
     bool ok = (txn->run->fresh && !database_is_cut_off(txn->database)) || catalog_refresh(txn, err);
     struct catalog_mark began = catalog_mark(txn);

@@ -5,6 +5,7 @@
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
 #include "sql/bind/routine_body.h"
 #include "sql/catalog/extensions.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/index_method.h"
@@ -57,8 +58,9 @@ bool may_cascade(struct ddl *ddl, const char *target, const char *dependent, uin
 
 static bool lock_for_drop(struct ddl *ddl, const struct relation *object)
 {
-    return object->version == DATA_OWN_VERSION ||
-           (catalog_lock(ddl->txn, object, DATA_EXCLUSIVE, ddl->err) && catalog_refresh(ddl->txn, ddl->err));
+    return (object->kind != OBJECT_SEQUENCE || relation_lock(ddl->txn, object, TABLE_ACCESS_EXCLUSIVE, 0, ddl->err)) &&
+           catalog_lock(ddl->txn, object, DATA_EXCLUSIVE, ddl->err) &&
+           (object->version == DATA_OWN_VERSION || catalog_refresh(ddl->txn, ddl->err));
 }
 
 bool view_names(const struct relation *view, uint32_t oid)

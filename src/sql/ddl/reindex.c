@@ -230,6 +230,7 @@ static bool reindex_table(struct ddl *ddl, const struct reindex *options, struct
     if (table == NULL) return true;
     bool concurrently = options->concurrently && !table->temporary; /* which no other session writes */
     commits |= concurrently;
+    if (ddl->txn->settings->locks_as_postgresql && !catalog_lock_to_maintain(ddl->txn, table, ddl->err)) return false;
     if (must_rewrite(table, rebuild.index_oid)) /* which builds all its indexes */
         return run_step(ddl, commits, rewrite_rows, &rebuild) && run_step(ddl, commits, renew_parents, &rebuild);
     if (!concurrently && !run_step(ddl, commits, rebuild_locked, &rebuild)) return false;

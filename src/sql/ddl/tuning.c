@@ -117,6 +117,7 @@ bool tuning_cluster(struct ddl *ddl, const PgQuery__ClusterStmt *node)
     if (node->relation == NULL) return sql_txn_check_alone(ddl->txn, "CLUSTER", ddl->err);
     if (!ddl_find_maintained(ddl, node->relation, 0, &found)) return false;
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);
+    if (ddl->txn->settings->locks_as_postgresql && !catalog_lock_to_maintain(ddl->txn, found, ddl->err)) return false;
     for (size_t i = 0; i < found->index_count; i++)
         if (found->indexes[i].clustered &&
             (*node->indexname == 0 || strcmp(found->indexes[i].name, node->indexname) == 0))

@@ -92,6 +92,20 @@ static size_t count_nodes_that_answered(const struct survey *survey)
     return count;
 }
 
+/* The further shards of a node follow each other in the list. */
+static size_t count_nodes_that_answered_in_part(const struct survey *survey)
+{
+    const struct asked_shard *shards = BUF_ITEMS(survey->shards, struct asked_shard);
+    size_t count = 0;
+    uint64_t last_node = 0;
+    for (size_t i = 0; i < BUF_COUNT(survey->shards, struct asked_shard); i++) {
+        if (shards[i].address.shard == 0 || shards[i].answered || shards[i].address.node_id == last_node) continue;
+        last_node = shards[i].address.node_id;
+        count++;
+    }
+    return count;
+}
+
 static bool has_replica(const struct gate_map *map, uint64_t node_id)
 {
     for (const struct gate_partition *p = map->partitions; p < map->partitions + map->partition_count; p++)
@@ -124,7 +138,7 @@ static uint64_t gather(struct query_service *service, struct sql_txn *txn, const
         survey.waiting = NULL;
     }
     service_stop_listening(service, &survey.listener);
-    *out_missed = node_count - count_nodes_that_answered(&survey);
+    *out_missed = node_count - count_nodes_that_answered(&survey) + count_nodes_that_answered_in_part(&survey);
     buf_deinit(&survey.shards);
     return silent;
 }
@@ -137,11 +151,12 @@ bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, 
     return ok && (silent == 0 || sql_fail(err, "57P03", "node %" PRIu64 " does not answer", silent));
 }
 
-void survey_glance(struct sql_engine *engine, struct bytes question, struct buf *out)
+bool survey_glance(struct sql_engine *engine, struct bytes question, struct buf *out)
 {
     size_t missed;
     bool ok;
     gather(engine->service, NULL, NULL, question, out, &missed, &ok, NULL);
+    return missed == 0;
 }
 
 bool survey_replicas(struct sql_engine *engine, uint32_t table, struct bytes question, struct buf *out)

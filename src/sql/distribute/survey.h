@@ -16,8 +16,9 @@ bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, str
 bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, size_t *out_missed,
                    struct sql_error *err);
 void survey_warn(struct sql_txn *txn, size_t missed);
-/* For a caller that runs no statement. Nodes that do not answer within two seconds are left out. */
-void survey_glance(struct sql_engine *engine, struct bytes question, struct buf *out);
+/* For a caller that runs no statement. Nodes that do not answer within two seconds are left out. False if any was, also
+ * one that is down. */
+bool survey_glance(struct sql_engine *engine, struct bytes question, struct buf *out);
 /* The same for this node and those with a replica of the table. False if one that is up has not answered. */
 bool survey_replicas(struct sql_engine *engine, uint32_t table, struct bytes question, struct buf *out);
 /* Asks shard 0 of one node, at most once, and waits up to two seconds for its answer. */

@@ -40,12 +40,15 @@ struct walk {
     struct sql_txn *txn;
     struct planned_run run;
     struct arena arena;
-    struct buf uses;    /* struct table_use */
-    struct buf changes; /* of plan pointers: the operators that lock or write */
-    bool reads_others;  /* something that is no table */
+    struct buf uses;               /* struct table_use */
+    struct buf changes;            /* of plan pointers: the operators that lock or write */
+    const struct relation *parent; /* not NULL: it lists only the scanned partitions of this table, in `partitions` */
+    struct buf *partitions;
+    bool reads_others; /* something that is no table */
 };
 
 typedef const struct plan *plan_pointer;
+typedef const struct relation *relation_pointer;
 
 static void add_use(struct walk *walk, struct table_use use)
 {
@@ -124,6 +127,44 @@ static void add_scan_by_region(struct walk *walk, const struct scan *scan)
     for (size_t i = 0; i < count; i++) add_use(walk, (struct table_use){tables[i], i < here ? SURELY : elsewhere});
 }
 
+/* *out_prunes_later: the run knows values that may prune more. */
+static struct table_scan_options pruning_options(struct walk *walk, const struct scan *scan, bool *out_prunes_later)
+{
+    struct column_limit *limits = ARENA_ARRAY(&walk->arena, struct column_limit, scan->column_test_count);
+    struct value *values = ARENA_ARRAY(&walk->arena, struct value, scan->column_test_count);
+    struct table_scan_options options = {scan->relation, .limits = limits};
+    *out_prunes_later = false;
+    for (size_t i = 0; i < scan->column_test_count; i++) {
+        const struct column_test *test = &scan->column_tests[i];
+        if (!compute_early(walk, test->value, &values[i])) *out_prunes_later = true;
+        else if (scan_limit_of(&walk->arena, test, &values[i], &limits[options.limit_count])) options.limit_count++;
+    }
+    for (size_t k = 0; k < scan->key_count; k++) *out_prunes_later |= scan->keys[k].kind == SCAN_KEY_JOIN;
+    return options;
+}
+
+/* A parent comes before its own partitions. */
+static void list_partitions(struct walk *walk, struct table_scan_options options, struct buf *out)
+{
+    const struct relation **tables;
+    size_t count;
+    if (!prune_partitions(&walk->txn->names, &options, &walk->arena, &tables, &count)) return;
+    for (size_t i = 0; i < count; i++) {
+        buf_put(out, &tables[i], sizeof(relation_pointer));
+        options.relation = tables[i];
+        if (relation_is_partitioned(tables[i])) list_partitions(walk, options, out);
+    }
+}
+
+static void add_scan(struct walk *walk, const struct scan *scan)
+{
+    bool unused;
+    if (walk->parent != NULL && scan->relation->oid != walk->parent->oid) return;
+    if (table_is_by_region(scan->relation)) add_scan_by_region(walk, scan);
+    else if (walk->parent != NULL) list_partitions(walk, pruning_options(walk, scan, &unused), walk->partitions);
+    else add_use(walk, (struct table_use){scan->relation, .by_scan = scan});
+}
+
 static void walk_below(struct walk *walk, const struct plan *plan)
 {
     struct sql_error too_deep;
@@ -133,8 +174,7 @@ static void walk_below(struct walk *walk, const struct plan *plan)
         walk->reads_others = true;
         return;
     }
-    if (plan->kind == PLAN_SCAN && table_is_by_region(plan->scan->relation)) add_scan_by_region(walk, plan->scan);
-    else if (plan->kind == PLAN_SCAN) add_use(walk, (struct table_use){plan->scan->relation, .by_scan = plan->scan});
+    if (plan->kind == PLAN_SCAN) add_scan(walk, plan->scan);
     for (size_t i = 0; i < plan->input_count; i++) walk_below(walk, plan->inputs[i]);
     if (plan->target_count != 0) buf_put(&walk->changes, &plan, sizeof(plan_pointer));
 }
@@ -153,6 +193,17 @@ static void walk_deinit(struct walk *walk)
     arena_deinit(&walk->arena);
     buf_deinit(&walk->uses);
     buf_deinit(&walk->changes);
+}
+
+void reach_list_scanned_partitions(struct sql_txn *txn, struct planned_run run, const struct relation *parent,
+                                   struct buf *out)
+{
+    struct walk walk = {txn, run, .parent = parent, .partitions = out};
+    if (run.plan != NULL) walk_plan(&walk);
+    const struct table_use *uses = BUF_ITEMS(walk.uses, struct table_use);
+    for (size_t i = 0; i < BUF_COUNT(walk.uses, struct table_use); i++)
+        if (uses[i].likelihood == SURELY) buf_put(out, &uses[i].table, sizeof(relation_pointer));
+    walk_deinit(&walk);
 }
 
 static bool any_has_home(struct sql_txn *txn, const struct query_description *description)
@@ -480,36 +531,20 @@ void reach_explain(struct sql_txn *txn, struct planned_run run, struct buf *out)
     buf_deinit(&verdict.unsure);
 }
 
-static void put_leaves(struct walk *walk, struct table_scan_options options, struct buf *out)
-{
-    const struct relation **tables;
-    size_t count;
-    if (!relation_is_partitioned(options.relation)) {
-        if (out->n != 0) buf_put_text(out, ", ");
-        sql_quote_identifier(bytes_str(options.relation->name), out);
-    } else if (prune_partitions(&walk->txn->names, &options, &walk->arena, &tables, &count)) {
-        for (size_t i = 0; i < count; i++) {
-            options.relation = tables[i];
-            put_leaves(walk, options, out);
-        }
-    }
-}
-
 void reach_put_partitions(struct sql_txn *txn, const void *run, const struct scan *scan, struct buf *out)
 {
     if (!relation_is_partitioned(scan->relation) || scan->relation->partitioning->by_region) return;
     struct walk walk = {txn, *(const struct planned_run *)run};
-    struct column_limit *limits = ARENA_ARRAY(&walk.arena, struct column_limit, scan->column_test_count);
-    struct value *values = ARENA_ARRAY(&walk.arena, struct value, scan->column_test_count);
-    struct table_scan_options options = {scan->relation, .limits = limits};
-    bool prunes_later = false;
-    for (size_t i = 0; i < scan->column_test_count; i++) {
-        const struct column_test *test = &scan->column_tests[i];
-        if (!compute_early(&walk, test->value, &values[i])) prunes_later = true;
-        else if (scan_limit_of(&walk.arena, test, &values[i], &limits[options.limit_count])) options.limit_count++;
+    struct buf partitions = {0};
+    bool prunes_later;
+    list_partitions(&walk, pruning_options(&walk, scan, &prunes_later), &partitions);
+    for (size_t i = 0; i < BUF_COUNT(partitions, relation_pointer); i++) {
+        const struct relation *partition = BUF_ITEMS(partitions, relation_pointer)[i];
+        if (relation_is_partitioned(partition)) continue;
+        if (out->n != 0) buf_put_text(out, ", ");
+        sql_quote_identifier(bytes_str(partition->name), out);
     }
-    for (size_t k = 0; k < scan->key_count; k++) prunes_later |= scan->keys[k].kind == SCAN_KEY_JOIN;
-    put_leaves(&walk, options, out);
+    buf_deinit(&partitions);
     buf_put_text(out, out->n == 0 ? "none" : prunes_later ? " (before pruning at run time)" : "");
     arena_deinit(&walk.arena);
 }

@@ -33,6 +33,10 @@ void reach_explain(struct sql_txn *txn, struct planned_run run, struct buf *out)
 /* Appends the names of the partitions that are left after pruning, or "none"; nothing for a table without PARTITION BY.
  * `run` is a struct planned_run. A value that only the run computes may prune more. */
 void reach_put_partitions(struct sql_txn *txn, const void *run, const struct scan *scan, struct buf *out);
+/* Appends, as pointers, the partitions of every level that the statement's scans of `parent` may read. Of a table by region it leaves
+ * out those that a search by a unique key asks only later. */
+void reach_list_scanned_partitions(struct sql_txn *txn, struct planned_run run, const struct relation *parent,
+                                   struct buf *out);
 /* What a test with this value demands of its column. False for a list that is too long, and is left to the filter (scan.c). */
 bool scan_limit_of(struct arena *arena, const struct column_test *test, struct value *value, struct column_limit *out);
 

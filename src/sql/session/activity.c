@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/cluster_version.h"
+#include "data/txn/waits.h"
 #include "router/gate/gate.h"
 #include "scalar/func/support.h"
 #include "scalar/value/datetime.h"
@@ -167,19 +168,24 @@ const struct function_column activity_lock_columns[] = {
     {"granted", TYPE_BOOL},  {"transactionid", TYPE_XID}, {0}};
 
 /* Such a row has the table as its objid, and no objsubid. */
+static void put_table_lock(const struct sql_session *session, struct shown_lock lock, bool is_granted, struct buf *out)
+{
+    answer_put_number(out, session->txn->database->oid);
+    answer_put_null(out);
+    answer_put_number(out, lock.oid);
+    answer_put_null(out);
+    answer_put_number(out, session->key.process_id);
+    answer_put_text(out, bytes_str(relation_lock_name(lock.mode)));
+    answer_put_number(out, is_granted);
+    answer_put_null(out);
+}
+
 static void put_table_locks(const struct sql_session *session, struct buf *out)
 {
     struct shown_lock lock;
-    for (size_t i = 0; relation_lock_at(session->txn, i, &lock); i++) {
-        answer_put_number(out, session->txn->database->oid);
-        answer_put_null(out);
-        answer_put_number(out, lock.oid);
-        answer_put_null(out);
-        answer_put_number(out, session->key.process_id);
-        answer_put_text(out, bytes_str(lock.is_strong ? "ExclusiveLock" : "RowExclusiveLock"));
-        answer_put_number(out, lock.is_granted);
-        answer_put_null(out);
-    }
+    for (size_t i = 0; relation_lock_at(session->txn, i, &lock); i++) put_table_lock(session, lock, true, out);
+    if (relation_lock_wanted(session->txn, &lock) && data_waits_of(session->txn->data).queued)
+        put_table_lock(session, lock, false, out);
 }
 
 static void put_locks(const struct sql_session *session, struct buf *out)
@@ -196,16 +202,6 @@ static void put_locks(const struct sql_session *session, struct buf *out)
         answer_put_number(out, !lock.wait);
         answer_put_null(out);
     }
-}
-
-static void respond_to_recall(struct sql_engine *engine, struct bytes question, struct buf *answer)
-{
-    struct recall recall;
-    uint64_t id;
-    void *session;
-    if (!recall_receive(engine, question, &recall)) return;
-    for (size_t at = 0; map_each(&engine->registry->sessions, &at, &id, &session);)
-        recall_answer(((struct sql_session *)session)->txn, &recall, answer);
 }
 
 /* As in PostgreSQL, a transaction holds a lock on its own id, and whoever waits for one of its rows asks for that lock. */
@@ -247,7 +243,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     }
     if (kind == ASK_TO_CANCEL_BY_KEY) cancel_request_respond(engine, question);
     if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
-    if (kind == ASK_TO_RECALL) respond_to_recall(engine, bytes_of(question.p + 1, question.n - 1), answer);
+    if (kind == ASK_TO_RECALL) recall_respond(engine, bytes_of(question.p + 1, question.n - 1), answer);
     if (kind == ASK_EXPORTER) snapshots_respond(engine, question, answer);
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);
     if (kind == ASK_IDLE) idle_segments_respond(engine, question, answer);

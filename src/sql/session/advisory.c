@@ -94,6 +94,7 @@ bool advisory_lock(struct sql_session *session, struct advisory_request request,
         *lock = (struct advisory_lock){.number = request.number, .pair = request.pair};
         if (!request.for_transaction) {
             lock->holder = data_session_fork(session->txn->data);
+            statement_log_observe_waits(session, lock->holder);
             data_share_client(lock->holder, session->txn->data);
             txn_begin(lock->holder, (struct txn_options){0});
             txn_watch_locks(lock->holder, on_lock_lost, session);

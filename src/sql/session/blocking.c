@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "data/txn/waits.h"
 #include "scalar/value/array.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/distribute/survey.h"
 #include "sql/session/answers.h"
 #include "sql/session/session_internal.h"
@@ -25,6 +26,7 @@ struct edge {
     uint32_t waiter, blocker; /* process ids; the blocker is 0 if it is no client's */
     uint64_t blocker_transaction;
     const struct member *member; /* the waiter's */
+    bool is_for_table;
 };
 
 struct wait_graph {
@@ -49,6 +51,7 @@ const char *blocking_wait_event(const struct sql_session *session)
     const struct sql_txn *txn = session->txn;
     if (!data_waits_of(txn->waiting != NULL ? txn->waiting : txn->data).queued && !data_waits_of(txn->side).queued)
         return NULL;
+    if (relation_lock_wanted(txn, &(struct shown_lock){0})) return "relation";
     return waits_for_advisory_lock(session) ? "advisory" : "transactionid";
 }
 
@@ -143,10 +146,12 @@ static void keep_lock(void *ctx, const struct data_lock_info *lock)
     buf_put(&graph->locks, &kept, sizeof kept);
 }
 
-static void add_edge(struct wait_graph *graph, const struct member *waiter, uint64_t transaction)
+static void add_edge(struct wait_graph *graph, const struct member *waiter, const struct data_lock_info *wanted,
+                     uint64_t transaction)
 {
     const struct member *blocker = map_get(&graph->members, transaction);
-    struct edge edge = {waiter->process_id, blocker != NULL ? blocker->process_id : 0, transaction, waiter};
+    struct edge edge = {waiter->process_id, blocker != NULL ? blocker->process_id : 0, transaction, waiter,
+                        lock_is_of_table((enum lock_mode)wanted->exact_mode)};
     buf_put(&graph->edges, &edge, sizeof edge);
 }
 
@@ -159,10 +164,10 @@ static bool read_edges(struct sql_txn *txn, struct wait_graph *graph, struct sql
     for (size_t i = 0; i < count; i++) {
         const struct member *waiter = locks[i].granted ? NULL : map_get(&graph->members, locks[i].transaction);
         if (waiter == NULL) continue;
-        if (locks[i].blocked_by != 0) add_edge(graph, waiter, locks[i].blocked_by);
+        if (locks[i].blocked_by != 0) add_edge(graph, waiter, &locks[i], locks[i].blocked_by);
         for (size_t k = 0; k < count; k++)
             if (locks[k].transaction != locks[i].blocked_by && data_lock_blocks(&locks[k], &locks[i]))
-                add_edge(graph, waiter, locks[k].transaction);
+                add_edge(graph, waiter, &locks[i], locks[k].transaction);
         if (!sql_txn_poll(txn, err)) return false;
     }
     return true;
@@ -231,7 +236,7 @@ bool blocking_each_transaction_lock(struct sql_session *session,
     }
     const struct edge *edges = BUF_ITEMS(graph->edges, struct edge);
     for (size_t i = 0; ok && i < BUF_COUNT(graph->edges, struct edge); i++)
-        if (!edges[i].member->advisory && (i == 0 || edges[i - 1].member != edges[i].member))
+        if (!edges[i].member->advisory && !edges[i].is_for_table && (i == 0 || edges[i - 1].member != edges[i].member))
             each(ctx, edges[i].member->database, edges[i].waiter, edges[i].blocker_transaction, false);
     wait_graph_free(graph);
     return ok;

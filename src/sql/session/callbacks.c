@@ -150,13 +150,14 @@ static bool namespace_in_use(struct sql_txn *txn, uint32_t temporary_namespace)
     return false;
 }
 
-static void recall(struct sql_engine *engine, struct bytes question, struct buf *out)
+static bool recall(struct sql_engine *engine, struct bytes question, struct buf *out)
 {
     struct buf message = {0};
     buf_put_u8(&message, ASK_TO_RECALL);
     buf_put_bytes(&message, question);
-    survey_glance(engine, buf_view(&message), out);
+    bool is_complete = survey_glance(engine, buf_view(&message), out);
     buf_deinit(&message);
+    return is_complete;
 }
 
 const struct sql_callbacks session_callbacks = {

@@ -365,18 +365,10 @@ static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql
     }
 }
 
-/* COPY can't start again, so its triggers must not read before the table's lock has ended. And in a block, rows without a key get no
- * lock that LOCK TABLE would wait for. The weak lock serves both. It also keeps out loads, so it saves the glance for those. */
-static bool await_table(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+static bool lock_table(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
-    uint32_t unused;
-    bool needs_lock = !table->temporary &&
-                      (triggers_watch_inserts(txn, table) || (!txn->run->alone && relation_primary(table) == NULL));
-    bool saves_glance = needs_lock && table->cache->has_had_rows && table->placement.kind == PLACED_IN_DATABASE;
-    if (!relation_lock_weak(txn, table, 0, err)) return false;
-    if (!saves_glance && !storage_await_loads(txn, table, err)) return false;
-    return !needs_lock || (table_attach(txn, table, &unused, err) &&
-                           catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err));
+    txn->run->writes = true;
+    return relation_lock(txn, table, TABLE_ROW_EXCLUSIVE, RELATION_CURRENT, err);
 }
 
 static bool copy_from_client(struct copy *copy, struct sql_error *err)
@@ -388,7 +380,7 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
     in.force_null = named_columns(copy, copy->force_null, err);
     in.force_not_null = named_columns(copy, copy->force_not_null, err);
     if (in.force_null == NULL || in.force_not_null == NULL || !bind_expressions(&in, err) ||
-        (is_table && !await_table(session->txn, copy->table, err)) ||
+        (is_table && !lock_table(session->txn, copy->table, err)) ||
         !table_writer_open_authorized(session->txn, copy->table, &in.writer, err))
         return false;
     session->txn->storage->streaming = session->txn->run->irrevocable = true;
@@ -657,8 +649,11 @@ static bool copy_table(struct copy *copy, const struct portal *portal, struct sq
         return copy->node->is_from ? false : sql_hint(err, "Try the COPY (SELECT ...) TO variant.");
     }
     if (privileges_under_policies(copy->session->txn, copy->table)) return copy_visible_rows(copy, portal, err);
-    return choose_columns(copy, err) && check_privileges(copy, err) &&
-           (copy->node->is_from ? copy_from_client(copy, err) : copy_to(copy, NULL, err));
+    if (!choose_columns(copy, err) || !check_privileges(copy, err)) return false;
+    if (copy->node->is_from) return copy_from_client(copy, err);
+    return (!relation_reads_lock(copy->session->txn) ||
+            relation_lock(copy->session->txn, copy->table, TABLE_ACCESS_SHARE, RELATION_CURRENT, err)) &&
+           copy_to(copy, NULL, err);
 }
 
 bool copy_run(struct sql_session *session, struct portal *portal, struct sql_error *err)

@@ -2,8 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A statement is started in attempts. One that fails because its view of the schema was out of date, or for a conflict
- * at READ COMMITTED, is rolled back and tried again, as long as the client has seen nothing of it. The commit of a transaction
- * that had its table locked is such a conflict (data/txn/table_locks.h). So that this covers
+ * at READ COMMITTED, is rolled back and tried again, as long as the client has seen nothing of it. So that this covers
  * the commit too, a statement that changes rows and is all of its transaction commits before it returns rows. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,7 +13,7 @@
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
-#include "sql/catalog/partitions.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/definitions.h"
 #include "sql/session/detached.h"
@@ -24,7 +23,7 @@
 #include "sql/storage/copy_lines.h"
 #include "sql/system/call_by_oid.h"
 
-enum { ATTEMPTS_MAX = 30, FAILURES_BEFORE_KEEPING_LOCKS = 2 };
+enum { ATTEMPTS_MAX = 30, FAILURES_BEFORE_KEEPING_LOCKS = 2, FAILURES_BEFORE_HOLDING_ON = 16 };
 
 static bool is_query(const struct portal *portal) { return statement_is_query(portal->statement->node); }
 
@@ -32,18 +31,6 @@ static bool only_reads(const struct portal *portal)
 {
     return is_query(portal) && portal->plan != NULL && !query_describe(portal->plan->query)->writes &&
            !query_describe(portal->plan->query)->calls_volatile;
-}
-
-/* The table that the statement has added rows to without locking any, if its weak lock can check the plan as well as a refresh would.
- * For the same one request, LOCK TABLE and DDL then wait for the transaction. */
-static const struct relation *table_to_lock(const struct sql_txn *txn, const struct portal *portal)
-{
-    const struct query_description *description = portal->plan->description;
-    if (!portal->plan->self_checking || description->kind != QUERY_INSERT || portal->rows_changed == 0) return NULL;
-    const struct relation *table = description->dependencies[0].relation;
-    bool is_guarded = table->placement.kind == PLACED_IN_DATABASE && !table->temporary &&
-                      !relation_is_partitioned(table);
-    return is_guarded && !database_holds_lease(txn->database) ? table : NULL;
 }
 
 /* A plan that checks itself has not done so if it has read nothing: INSERT into a table without keys, or WHERE false. */
@@ -54,9 +41,6 @@ static bool confirm_view(struct sql_session *session, const struct portal *porta
     bool is_checked = is_left_to_read ? txn_snapshot_came_with_read(txn->data, txn->database->table)
                                       : txn->schema_checked || (txn->run->alone && portal->rows_changed > 0);
     if (txn->run->fresh || is_checked) return true;
-    const struct relation *table = table_to_lock(txn, portal);
-    if (table != NULL)
-        return txn->schema_checked = catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_UNCONFIRMED, err);
     return catalog_refresh_for(session->txn, portal->plan->description, err) &&
            (plan_fits_view(session, portal->plan) || sql_txn_stale(session->txn, err));
 }
@@ -88,6 +72,7 @@ static enum retry_cause retry_cause_of(struct sql_session *session, uint64_t vie
 {
     const struct sql_run *run = session->txn->run;
     if (run->irrevocable) return RETRY_NEVER;
+    if (run->gave_way) return RETRY_STALE;
     if (strcmp(err->sqlstate, "57P03") == 0 && detached_end(session)) return RETRY_STALE;
     if (run->conflicted) return session->settings.isolation == SQL_READ_COMMITTED ? RETRY_CONFLICT : RETRY_NEVER;
     if (!run->stale && (run->fresh || sql_error_class(err) != ERROR_OF_STATEMENT)) return RETRY_NEVER;
@@ -110,18 +95,19 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         catalog_pin(session->txn, NULL);
         session->txn->catalog.runs_queries = true;
         session->txn->run->stale = session->txn->run->conflicted = session->txn->run->read_latest = false;
-        session->txn->run->overtaken = false;
+        session->txn->run->overtaken = session->txn->run->writes = session->txn->run->gave_way = false;
         if (!(statement_takes_snapshot(node) ? transaction_enter : transaction_enter_without_snapshot)(session, err) ||
             !catalog_begin_statement(session->txn, err))
             return false;
-        table_watch_begin(session->txn->data);
         uint64_t view_version = session->txn->catalog.version;
         *out_mark = transaction_mark(session);
         descriptors_begin_statement(session);
         /* A change of grants that its view lacks may have been committed before the statement began, so it fails the guards, and the
          * statement starts again. Once the view is known to have been current, no such change concerns the transaction. */
         txn_accept_compatible(session->txn->data, view_version);
+        session->txn->run->may_give_way = session->txn->run->alone && is_query(portal) && retry.failures < FAILURES_BEFORE_HOLDING_ON;
         bool ok = run_attempt(session, portal, retry.failures == 0, err);
+        session->txn->run->may_give_way = false;
         txn_accept_compatible(session->txn->data, COMPATIBLE_ALL);
         if (ok) return true;
         storage_blame_drawn_key(session->txn, err);
@@ -137,14 +123,11 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
             *err = *first_error;
         }
         /* No lock is kept through the pause, unless the statement would else be overtaken again and again. */
-        bool keeps_locks = session->txn->run->overtaken && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
-        /* After a table's lock there is no rival to fall out of step with, and weak locks keep out the next. */
-        if (table_watch_take_restart(session->txn->data) && cause == RETRY_CONFLICT) {
-            cause = RETRY_STALE;
-            keeps_locks = session->txn->run->locks_first = true;
-        }
+        bool gave_way = session->txn->run->gave_way;
+        bool keeps_locks = session->txn->run->overtaken && !gave_way && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
         if (cause != RETRY_NEVER && session->txn->run->alone && !keeps_locks) txn_abort(session->txn->data);
         if (!sql_txn_retry(session->txn, &retry, cause, err)) return false;
+        if (gave_way && !(transaction_enter_without_snapshot(session, err) && relation_lock_missed(session->txn, err))) return false;
         portal->state = PORTAL_READY;
         session->engine->stats.retries++;
         sequence_repeat_statement(session->txn);
@@ -197,7 +180,6 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
     portal->rows_wanted = execute->rows_max;
     if (!starting) catalog_pin(session->txn, portal->view);
     bool started = !starting || start(session, portal, &mark, err);
-    session->txn->run->locks_first = false;
     sequence_end_statement(session->txn);
     if (!started) return false;
     if (execute->describe) frontend->describe(session->frontend_ctx, &portal->shape);

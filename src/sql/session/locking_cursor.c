@@ -43,7 +43,6 @@ static bool next_of_parked(struct sql_txn *txn, struct portal *portal, struct sq
     struct suspended_statement suspended;
     if (!txn_active(txn->data)) return sql_fail(err, "55000", "portal \"%s\" cannot be run", portal->name);
     if (!storage_suspend(txn, false, &suspended, err)) return false;
-    struct table_watch outer = table_watch_begin(txn->data);
     bool was_in_use = portal->in_use;
     portal->in_use = txn->storage->marked = true;
     bool ok = parked_statement_restore(txn->data, &portal->parked) ||
@@ -51,7 +50,6 @@ static bool next_of_parked(struct sql_txn *txn, struct portal *portal, struct sq
     ok = ok && query_next(portal->cursor, &portal->batch, err);
     if (ok) parked_statement_save(txn->data, &portal->parked);
     portal->in_use = was_in_use;
-    table_watch_resume(txn->data, outer);
     storage_resume(txn, &suspended);
     return ok;
 }

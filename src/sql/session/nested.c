@@ -228,29 +228,23 @@ static bool run_attempt(struct sql_session *session, struct statement *statement
     return ok;
 }
 
-/* A statement that has met a table's lock starts again by itself. The routine around it may have done what can't be repeated, and in
+/* A statement that has waited for DDL starts again by itself. The routine around it may have done what can't be repeated, and in
  * PostgreSQL only this statement would have waited. */
 static bool run_behind_table_locks(struct sql_session *session, struct statement *statement,
                                    struct nested_options options, struct portal **out, struct sql_error *err)
 {
     struct sql_txn *txn = session->txn;
     struct savepoint mark = transaction_mark(session);
-    struct table_watch outer = table_watch_begin(txn->data);
     bool ok;
     for (unsigned restarts = 0; !(ok = run_attempt(session, statement, options, out, err)); restarts++) {
         bool was_overtaken_by_ddl = txn->run->stale && txn->catalog.runs_queries && !txn->identity.rules.maintains &&
                                     txn->database->version != txn->catalog.version;
-        if (options.read_only || txn->run->irrevocable || restarts == RESTARTS_MAX ||
-            !(table_watch_take_restart(txn->data) || was_overtaken_by_ddl))
-            break;
+        if (options.read_only || txn->run->irrevocable || restarts == RESTARTS_MAX || !was_overtaken_by_ddl) break;
         transaction_roll_back(session, &mark);
         txn->run->conflicted = txn->run->stale = false;
-        txn->run->locks_first = true;
         session->engine->stats.retries++;
-        table_watch_begin(txn->data);
     }
     if (ok && (*out)->plan != NULL && (*out)->state == PORTAL_STORED) txn_end_read_guards(txn->data, mark.data);
-    table_watch_resume(txn->data, outer);
     return ok;
 }
 

@@ -10,7 +10,6 @@
 #include "base/mem.h"
 #include "data/txn/snapshot.h"
 #include "sql/bind/variables.h"
-#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/model_readers.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/regional.h"
@@ -22,7 +21,7 @@
 #include "sql/session/definitions.h"
 #include "sql/session/locking_cursor.h"
 #include "sql/session/session_internal.h"
-#include "sql/session/unmet_locks.h"
+#include "sql/session/table_locks.h"
 #include "sql/storage/routing.h"
 
 enum { PORTALS_MAX = 1000, UNSPILLED_BYTES = 1 << 20 };
@@ -251,13 +250,6 @@ static void name_ranges_read(struct sql_txn *txn, const struct relation *relatio
             txn_will_read(txn->data, table, catalog_range(&key, relation->indexes[i].storage_id));
 }
 
-/* So that its reads wait for the table's lock. A table in a group has a range in each bucket, and the first is locked first. */
-static void name_range_written(struct sql_txn *txn, const struct relation *relation, uint32_t table)
-{
-    struct rows_range_keys space;
-    if (!relation->temporary) table_watch_add(txn->data, table, rows_range(&space, relation, 0));
-}
-
 static void offer_load(struct sql_txn *txn, const struct query_description *description)
 {
     const struct relation *written = NULL;
@@ -306,8 +298,6 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
     bool writes_lasting = false;
     session->txn->storage->streaming = description->kind == QUERY_INSERT;
     session->txn->storage->routines_read = description->calls_routines;
-    if (description->writes) table_watch_set(session->txn->data, true);
-    if (description->writes && session->txn->run->locks_first) table_watch_note_overtaken(session->txn->data);
     for (size_t i = 0; i < description->dependency_count; i++) {
         const struct query_dependency *dependency = &description->dependencies[i];
         if (dependency->written && reads_rows_of(session->txn, description, dependency))
@@ -315,13 +305,10 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
         if (dependency->written && (!dependency->relation->temporary || session->txn->historic)) writes_lasting = true;
         uint32_t table;
         bool is_table = dependency->relation->kind == OBJECT_TABLE;
-        if (is_table && dependency->written && !session->txn->historic &&
-            !storage_await_loads_in_block(session->txn, dependency->relation, err))
+        if (is_table && !(!dependency->written  ? table_attach_to_read
+                          : description->writes ? table_attach_to_lock
+                                                : table_attach)(session->txn, dependency->relation, &table, err))
             return false;
-        if (is_table && !(dependency->written ? table_attach : table_attach_to_read)(session->txn, dependency->relation,
-                                                                                     &table, err))
-            return false;
-        if (is_table && dependency->written) name_range_written(session->txn, dependency->relation, table);
         if (is_table && dependency->scanned && !description->point)
             name_ranges_read(session->txn, dependency->relation, table);
         if (dependency->relation->continuous.state_id != 0 && !session->txn->historic &&
@@ -398,16 +385,11 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     struct variable_source *variables = portal->variables;
     portal->locks_as_fetched = locking_cursor_suits(session, portal);
     bool stays_idle = portal->locks_as_fetched && portal->opens_idle;
-    for (size_t i = 0; description->writes && i < description->dependency_count; i++)
-        if (description->dependencies[i].written &&
-            !relation_lock_weak(session->txn, description->dependencies[i].relation, 0, err))
-            return false;
-    bool locks_tables_first = stays_idle || session->txn->run->locks_first;
-    if (locks_tables_first && !unmet_locks_take_first(session->txn, description, err)) return false;
     if (!(portal->variables != NULL ? read_variables(portal, description, err)
-                                    : adapt_parameters(session, portal, description, err)) ||
-        !prepare_storage(session, query_planned_run(portal->plan->query, portal->parameters), err))
+                                    : adapt_parameters(session, portal, description, err)))
         return false;
+    struct planned_run run = query_planned_run(portal->plan->query, portal->parameters);
+    if (!table_locks_take(session->txn, run, err) || !prepare_storage(session, run, err)) return false;
     if (stays_idle && !locking_cursor_take_snapshot(session->txn, description, err)) return false;
     struct query *query;
     if (!portal_query(session, portal, variables, &query, err)) return false;
@@ -427,9 +409,6 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
     if ((changes_rows || portal->scroll || (description->writes && session->txn->run->alone)) &&
         !portal_store(session, portal, err))
-        return false;
-    if (description->writers != 0 && description->kind != QUERY_EXPLAIN &&
-        !unmet_locks_take(session->txn, description, portal->rows_changed, err))
         return false;
     return !(description->writes || description->calls_volatile) || storage_finish_statement(session->txn, err);
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "data/backends.h"
 #include "data/shares.h"
+#include "data/txn/table_locks.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/editions.h"
 #include "sql/catalog/effective_role.h"
@@ -56,6 +57,7 @@ static void add_counts(struct sql_stats *sum, const struct sql_stats *stats)
     sum->errors += stats->errors;
     sum->plans += stats->plans;
     sum->rows_returned += stats->rows_returned;
+    sum->lock_recalls += stats->lock_recalls;
 }
 
 struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
@@ -225,6 +227,7 @@ struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_
     session->txn->session = session;
     session->txn->process_id = session->key.process_id;
     session->txn->notice = pass_notice;
+    statement_log_observe_waits(session, session->txn->data);
     session->started_us = session->settings_read_us = session->state_changed_us = sql_txn_clock_us(session->txn);
     session->txn->storage = storage_session_new();
     list_init(&session->portals);
@@ -291,6 +294,7 @@ void session_apply_settings(struct sql_session *session)
     role_follow_settings(session->txn);
     limit_transaction(session);
     data_set_lock_timeout(session->txn->data, session->settings.lock_timeout_ns);
+    data_share_row_locks_at_once(session->txn->data, session->settings.locks_as_postgresql);
     data_set_level(session->txn->data, session->settings.level);
 }
 

@@ -183,6 +183,7 @@ struct sql_session {
     char last_query[1024]; /* its beginning, for pg_stat_activity */
     uint64_t last_query_id, last_stats_key;
     struct statement_log log;
+    struct lock_wait_log lock_waits;
     struct buf audited_statements, audited_texts; /* audit_ddl.c */
     char client[64];                              /* HOST:PORT; or empty */
     struct wait_graph *wait_graph;                /* blocking.c; or NULL */

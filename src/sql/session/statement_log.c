@@ -8,7 +8,9 @@
 #include "env/file_cipher.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/tokens.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/project_scope.h"
+#include "sql/session/blocking.h"
 #include "sql/session/session_internal.h"
 
 enum {
@@ -275,6 +277,47 @@ void statement_log_end(struct sql_session *session, const struct portal *portal,
     put_session(session, rate, &line);
     if (is_slow && !run->was_logged) put_run(session, portal, run, &line);
     emit(&line);
+}
+
+/* ---- waits for locks ---- */
+
+static void put_wanted_lock(struct sql_session *session, struct buf *line)
+{
+    struct shown_lock lock;
+    const char *kind = blocking_wait_event(session);
+    buf_printf(line, " lock=%s", kind != NULL ? kind : "transactionid");
+    if (!relation_lock_wanted(session->txn, &lock)) return;
+    const struct relation *relation = schema_view_object(session->txn->names.view, lock.oid);
+    buf_printf(line, " mode=%s", relation_lock_name(lock.mode));
+    if (relation != NULL) request_log_field(line, "relation", relation->name, LOGGED_NAME_BYTES_MAX);
+}
+
+/* As in PostgreSQL, a long wait gets one line when it has lasted deadlock_timeout, and one when it has ended. */
+static void on_lock_wait(struct wait_observer *observer, enum wait_progress progress, uint64_t waited_ns)
+{
+    static const char *const states[] = {
+        [WAIT_GOES_ON] = "waiting", [WAIT_GRANTED] = "acquired", [WAIT_FAILED] = "failed"};
+    struct sql_session *session = CONTAINER_OF(observer, struct sql_session, lock_waits.observer);
+    struct log_rate *rate = &session->engine->registry->log_rates.statements;
+    int64_t after_ms = sql_settings_of_log(&session->settings).lock_wait_ms;
+    bool has_logged = session->lock_waits.has_logged;
+    bool is_long = after_ms != 0 && waited_ns >= (uint64_t)after_ms * NS_PER_MS;
+    session->lock_waits.has_logged = is_long && progress == WAIT_GOES_ON;
+    if (!is_long || (has_logged && progress == WAIT_GOES_ON) || !may_log(session) ||
+        !admit(rate, STATEMENTS_PER_S, sql_txn_clock_ns(session->txn)))
+        return;
+    struct buf line = {0};
+    buf_printf(&line, "sql.lock_wait state=%s ms=%" PRIu64, states[progress], (uint64_t)(waited_ns / NS_PER_MS));
+    put_wanted_lock(session, &line);
+    put_session(session, rate, &line);
+    if (session->log.source != NULL) put_statement(session->log.text, hides_values(&session->log), &line);
+    emit(&line);
+}
+
+void statement_log_observe_waits(struct sql_session *session, struct data_session *data)
+{
+    session->lock_waits.observer.notify = on_lock_wait;
+    data_observe_waits(data, &session->lock_waits.observer);
 }
 
 /* ---- failures ---- */

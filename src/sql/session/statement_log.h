@@ -1,12 +1,13 @@
 /* statement_log.h - clients' statements in the node's log: those that fail, and those that the session's settings ask for.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   the events sql.failed, sql.statement and sql.duration. docs/operations/monitor.md states what they hold.
+ * Purpose:   the events sql.failed, sql.statement, sql.duration and sql.lock_wait. docs/operations/monitor.md states what they hold.
  * Bounds:    each shard logs at a limited rate, and the next line counts those that were left out. A line has under 4,000 bytes.
  * Threading: the shard's loop. Nothing blocks. */
 #ifndef CAIRN_SQL_SESSION_STATEMENT_LOG_H
 #define CAIRN_SQL_SESSION_STATEMENT_LOG_H
 
+#include "data/txn/waits.h"
 #include "sql/catalog/log_settings.h"
 
 struct portal;
@@ -30,6 +31,13 @@ struct statement_log {
     bool uses_secret;      /* the text runs a prepared statement that may take a secret */
     struct buf parameters; /* of a failed run, as they are to be logged */
 };
+
+/* Of a session: hears of its waits for locks. */
+struct lock_wait_log {
+    struct wait_observer observer;
+    bool has_logged; /* the wait under way */
+};
+void statement_log_observe_waits(struct sql_session *session, struct data_session *data);
 
 /* The first source after statement_log_forget is the client's. Later ones are those of routines and the like. */
 void statement_log_note(struct sql_session *session, struct source *source);

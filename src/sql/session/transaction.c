@@ -99,11 +99,12 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
     bool ok = true, changed_schema = false;
     catalog_pin(session->txn, NULL);
     if (txn_active(session->txn->data)) {
-        /* The last statement has ended, unless it is all of its transaction. */
-        if (!session->txn->run->alone) table_watch_set(session->txn->data, false);
-        ok = storage_check_deferred(session->txn, err) && ddl_before_commit(session->txn, err) &&
-             following_write_records(session->txn, err) && listen_before_commit(session, err) &&
-             roles_before_commit(session, err);
+        bool writes = session->txn->run->writes;
+        session->txn->run->writes = true;
+        ok = storage_check_deferred(session->txn, err);
+        session->txn->run->writes = writes;
+        ok = ok && ddl_before_commit(session->txn, err) && following_write_records(session->txn, err) &&
+             listen_before_commit(session, err) && roles_before_commit(session, err);
         if (!ok) lost_locks_explain(session->txn, err);
         bool freed = sql_txn_set_frees_space(session->txn, true); /* it only records what the statements did */
         ok = ok && catalog_prepare_commit(session->txn, err);
@@ -248,7 +249,6 @@ struct savepoint transaction_savepoint(struct sql_session *session)
 void transaction_release_locks(struct sql_session *session, const struct savepoint *savepoint)
 {
     if (savepoint->locks.savepoint == 0 || !txn_active(session->txn->data)) return;
-    buf_clear(&session->txn->storage->awaited);
     advisory_roll_back(session, savepoint->locks.savepoint);
     relation_locks_release(session->txn, &savepoint->locks);
     txn_release_locks(session->txn->data, &savepoint->locks);

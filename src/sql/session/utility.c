@@ -1,4 +1,4 @@
-/* utility.c - statements that are neither queries nor DDL: SET, SHOW, PREPARE, cursors, LOCK, ANALYZE, DISCARD.
+/* utility.c - statements that are neither queries nor DDL: SET, SHOW, PREPARE, cursors, DISCARD.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,8 +7,6 @@
 #include "sql/catalog/authorization.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/effective_role.h"
-#include "sql/catalog/inheritance.h"
-#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/routine.h"
@@ -16,7 +14,6 @@
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/connection_limits.h"
-#include "sql/session/definitions.h"
 #include "sql/session/event_triggers.h"
 #include "sql/session/listen.h"
 #include "sql/session/locking_cursor.h"
@@ -24,15 +21,11 @@
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
+#include "sql/session/table_locks.h"
+#include "sql/session/vacuum.h"
 
 /* As the parser numbers them. */
 enum { CURSOR_BINARY = 0x01, CURSOR_SCROLL = 0x02, CURSOR_HOLD = 0x20 };
-enum {
-    LOCK_MODE_ACCESS_SHARE = 1,
-    LOCK_MODE_SHARE_UPDATE_EXCLUSIVE = 4,
-    LOCK_MODE_SHARE = 5,
-    LOCK_MODE_ACCESS_EXCLUSIVE = 8
-};
 
 static bool set_tag(struct portal *portal, const char *tag)
 {
@@ -406,148 +399,6 @@ static bool run_discard(struct sql_session *session, struct portal *portal, PgQu
                                        : "DISCARD PLANS");
 }
 
-/* A lock that holds up others is for those who may write. The weak modes go with any kind of write. */
-static bool may_lock(struct sql_txn *txn, const struct relation *table, int mode, struct sql_error *err)
-{
-    struct sql_error ignored;
-    if (privileges_check_grants(txn, table, MAY_MAINTAIN, &ignored)) return true;
-    if (mode == LOCK_MODE_ACCESS_SHARE) return privileges_check_grants(txn, table, MAY_READ, err);
-    return (mode < LOCK_MODE_SHARE && privileges_check_grants(txn, table, MAY_INSERT, &ignored)) ||
-           privileges_check_grants(txn, table, MAY_DELETE, &ignored) ||
-           privileges_check_grants(txn, table, MAY_TRUNCATE, &ignored) ||
-           privileges_check_grants(txn, table, MAY_UPDATE, err);
-}
-
-/* ACCESS SHARE and ACCESS EXCLUSIVE meet at the table's definition. A transaction that cannot write needs no lock: what it
- * reads is as if it had come first. */
-static bool lock_access(struct sql_txn *txn, const struct relation *table, int mode, unsigned flags,
-                        struct sql_error *err)
-{
-    if (mode == LOCK_MODE_ACCESS_EXCLUSIVE) return catalog_lock_definition(txn, table, DATA_EXCLUSIVE, flags, err);
-    if (mode != LOCK_MODE_ACCESS_SHARE || table->kind != OBJECT_TABLE || txn->settings->read_only || txn->historic)
-        return true;
-    return catalog_lock_definition(txn, table, DATA_KEY_SHARE, flags, err);
-}
-
-struct locked_table {
-    uint32_t oid;
-    uint64_t version;
-};
-
-/* SHARE and the stronger modes keep out writers and every mode but ACCESS SHARE. Of the modes in between, only SHARE UPDATE
- * EXCLUSIVE conflicts with itself. Nothing holds up a plain SELECT, as it takes no lock. */
-static bool lock_table(struct sql_txn *txn, const struct relation *table, const PgQuery__LockStmt *node,
-                       bool with_partitions, struct buf *locked, struct sql_error *err)
-{
-    unsigned flags = node->nowait ? DATA_NOWAIT : 0u;
-    enum data_lock weak = node->mode == LOCK_MODE_SHARE_UPDATE_EXCLUSIVE ? DATA_UPDATE : DATA_KEY_SHARE;
-    if (node->mode != LOCK_MODE_ACCESS_SHARE)
-        buf_put(locked, &(struct locked_table){table->oid, table->version}, sizeof(struct locked_table));
-    if (!lock_access(txn, table, node->mode, flags, err)) return false;
-    if (node->mode != LOCK_MODE_ACCESS_SHARE &&
-        !(node->mode < LOCK_MODE_SHARE
-              ? catalog_lock_weakly(txn, table, weak, flags, err)
-              : relation_lock_strong(txn, table, flags, err) && catalog_lock_rows(txn, table, flags, err)))
-        return false;
-    for (size_t i = 0; with_partitions && i < partition_count(table); i++) {
-        const struct relation *partition = partition_at(&txn->names, table, i);
-        if (partition != NULL && !lock_table(txn, partition, node, true, locked, err)) return false;
-    }
-    struct oid_list family = with_partitions ? table_family(&txn->names, &txn->arena, table) : (struct oid_list){0};
-    for (size_t i = 1; i < family.count; i++) {
-        const struct relation *heir = schema_object(&txn->names, family.items[i]);
-        if (heir != NULL && !lock_table(txn, heir, node, false, locked, err)) return false;
-    }
-    return true;
-}
-
-/* DDL that the statement has waited for may have given a table other storage, or its name to another table. The locks are then on
- * the wrong keys. */
-static bool check_still_defined(struct sql_txn *txn, const struct buf *locked, struct sql_error *err)
-{
-    if (locked->n != 0 && !catalog_refresh(txn, err)) return false;
-    for (size_t i = 0; i < BUF_COUNT(*locked, struct locked_table); i++) {
-        struct locked_table then = BUF_ITEMS(*locked, struct locked_table)[i];
-        const struct relation *now = schema_object(&txn->names, then.oid);
-        if (now == NULL || now->version != then.version) return sql_txn_stale(txn, err);
-    }
-    return true;
-}
-
-static bool lock_named_tables(struct sql_session *session, const PgQuery__LockStmt *node, struct buf *locked,
-                              struct sql_error *err)
-{
-    for (size_t i = 0; i < node->n_relations; i++) {
-        const struct relation *table;
-        if (!ddl_find_relation(session->txn, node->relations[i]->range_var, false, &table, err)) return false;
-        if (!may_lock(session->txn, table, node->mode, err)) return false;
-        if (table->kind != OBJECT_TABLE && node->mode != LOCK_MODE_ACCESS_SHARE)
-            return sql_fail(err, "0A000", "locking \"%s\", which is not a table, is not supported", table->name);
-        if (!lock_table(session->txn, table, node, node->relations[i]->range_var->inh, locked, err)) return false;
-    }
-    return true;
-}
-
-static bool run_lock(struct sql_session *session, struct portal *portal, const PgQuery__LockStmt *node,
-                     struct sql_error *err)
-{
-    struct buf locked = {0};
-    if (session->txn->run->alone) return sql_fail(err, "25P01", "LOCK TABLE can only be used in transaction blocks");
-    struct lock_mark before = txn_mark_locks(session->txn->data);
-    bool only_names = node->mode == LOCK_MODE_ACCESS_SHARE && (session->settings.read_only || session->txn->historic);
-    bool ok = catalog_refresh(session->txn, err) && (!only_names || definitions_choose_to_read(session->txn, err)) &&
-              lock_named_tables(session, node, &locked, err) && check_still_defined(session->txn, &locked, err);
-    buf_deinit(&locked);
-    if (!ok && session->txn->run->stale) {
-        relation_locks_release(session->txn, &before);
-        txn_release_locks(session->txn->data, &before);
-    }
-    if (!ok) return false;
-    if (node->mode == LOCK_MODE_ACCESS_EXCLUSIVE)
-        sql_txn_notice(
-            session->txn, "NOTICE", "00000",
-            "ACCESS EXCLUSIVE does not hold up a plain SELECT: a reader that must wait has to lock the table or its rows");
-    return set_tag(portal, "LOCK TABLE");
-}
-
-/* Old row versions go by themselves, so VACUUM has nothing to do but its ANALYZE. */
-static bool run_vacuum(struct sql_session *session, struct portal *portal, const PgQuery__VacuumStmt *node,
-                       struct sql_error *err)
-{
-    bool analyze = !node->is_vacuumcmd;
-    if (node->is_vacuumcmd && !sql_txn_check_alone(session->txn, "VACUUM", err)) return false;
-    for (size_t i = 0; i < node->n_options; i++)
-        if (strcmp(node->options[i]->def_elem->defname, "analyze") == 0 &&
-            !option_bool(node->options[i]->def_elem, &session->txn->arena, &analyze, err))
-            return false;
-    if (!catalog_refresh(session->txn, err)) return false;
-    size_t count = node->n_rels;
-    const struct relation *const *all = count == 0 ? schema_objects(&session->txn->names, &count) : NULL;
-    for (size_t i = 0; i < count; i++) {
-        const struct relation *table = all != NULL ? all[i] : NULL;
-        if (all == NULL &&
-            !ddl_find_relation(session->txn, node->rels[i]->vacuum_relation->relation, false, &table, err))
-            return false;
-        for (size_t k = 0; all == NULL && k < node->rels[i]->vacuum_relation->n_va_cols; k++) {
-            const char *name = node->rels[i]->vacuum_relation->va_cols[k]->string->sval;
-            if (relation_find_column(table, name) < 0)
-                return sql_fail(err, "42703", "column \"%s\" of relation \"%s\" does not exist", name, table->name);
-            if (!analyze) return sql_fail(err, "0A000", "ANALYZE option must be specified with a column list");
-            for (size_t earlier = 0; earlier < k; earlier++)
-                if (strcmp(node->rels[i]->vacuum_relation->va_cols[earlier]->string->sval, name) == 0)
-                    return sql_fail(err, "42701", "column \"%s\" appears more than once", name);
-        }
-        if ((privileges_held(session->txn, table) & (MAY_OWN | MAY_MAINTAIN)) == 0) {
-            if (all == NULL)
-                sql_txn_notice(session->txn, "WARNING", "01000", "skipping \"%s\", which only its owner can %s",
-                               table->name, node->is_vacuumcmd ? "vacuum" : "analyze");
-            continue;
-        }
-        if (analyze && table->kind == OBJECT_TABLE && !statistics_analyze(session->txn, table, err)) return false;
-    }
-    return set_tag(portal, node->is_vacuumcmd ? "VACUUM" : "ANALYZE");
-}
-
 static bool set_named_constraints(struct sql_session *session, const PgQuery__RangeVar *name, bool deferred,
                                   struct sql_error *err)
 {
@@ -734,8 +585,11 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
     case PG_QUERY__NODE__NODE_CLOSE_PORTAL_STMT:
         return run_close(session, portal, node->close_portal_stmt->portalname, err);
     case PG_QUERY__NODE__NODE_DISCARD_STMT: return run_discard(session, portal, node->discard_stmt->target, err);
-    case PG_QUERY__NODE__NODE_LOCK_STMT: return run_lock(session, portal, node->lock_stmt, err);
-    case PG_QUERY__NODE__NODE_VACUUM_STMT: return run_vacuum(session, portal, node->vacuum_stmt, err);
+    case PG_QUERY__NODE__NODE_LOCK_STMT:
+        return table_locks_run_statement(session, node->lock_stmt, err) && set_tag(portal, "LOCK TABLE");
+    case PG_QUERY__NODE__NODE_VACUUM_STMT:
+        return vacuum_run(session->txn, node->vacuum_stmt, err) &&
+               set_tag(portal, node->vacuum_stmt->is_vacuumcmd ? "VACUUM" : "ANALYZE");
     case PG_QUERY__NODE__NODE_CONSTRAINTS_SET_STMT:
         return run_set_constraints(session, portal, node->constraints_set_stmt, err);
     case PG_QUERY__NODE__NODE_DO_STMT:

@@ -307,6 +307,14 @@ static void make_parent_key(struct batch *batch, const struct value *values)
                    schema_index(&batch->txn->names, reference->constraint->index_oid, NULL), values, &batch->key);
 }
 
+/* A check only locks the parent's rows. */
+static void guard_parent(struct sql_txn *txn, const struct relation *parent)
+{
+    catalog_guard_for_locks(txn, true);
+    catalog_guard(txn, parent);
+    catalog_guard_for_locks(txn, false);
+}
+
 /* Finds the table that would hold the parent row, and the row's key in that table's unique index. *out_table is NULL if no partition
  * would, and the table by region itself if any might. */
 static bool locate_parent(struct sql_txn *txn, const struct reference *reference, const struct value *values,
@@ -319,7 +327,7 @@ static bool locate_parent(struct sql_txn *txn, const struct reference *reference
         struct value *row = mem_zalloc(table->column_count * sizeof *row);
         for (size_t i = 0; i < reference->count; i++) row[reference->parent_columns[i]] = values[i];
         while (table != NULL && relation_is_partitioned(table)) {
-            catalog_guard(txn, table);
+            guard_parent(txn, table);
             table = partition_for_row(&txn->names, table, row, out_key);
         }
         mem_free(row);
@@ -477,7 +485,7 @@ static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t r
     for (size_t i = 0, at = 0; i < row_count; i++)
         if (rows[i].table == parent) keys[at++] = rows[i].key;
     uint32_t table;
-    if (!table_attach(batch->txn, parent, &table, err)) return false;
+    if (!table_attach_to_lock(batch->txn, parent, &table, err)) return false;
     enum data_lock lock = batch->kind == NOTE_CHILD_ADDED ? DATA_KEY_SHARE : DATA_EXCLUSIVE;
     if (lock == DATA_KEY_SHARE && MUTATION("sql_parent_not_locked")) lock = DATA_NO_LOCK;
     if (lock == DATA_KEY_SHARE && !rows[0].in_primary_key && !share_parent_rows(batch, parent, keys, count, found, err))
@@ -969,7 +977,7 @@ static bool plain_parent_row(struct sql_txn *txn, const struct note *note, struc
     struct reader in = reader_of(values);
     struct buf encoded = {0};
     for (size_t i = 0; i < reference.count; i++) ASSERT(value_decode(arena, reference.parent_types[i], &in, &key[i]));
-    catalog_guard(txn, reference.parent);
+    guard_parent(txn, reference.parent);
     put_parent_key(&reference, reference.parent, index, key, &encoded);
     *out = arena_bytes(arena, buf_view(&encoded));
     buf_deinit(&encoded);

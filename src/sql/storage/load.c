@@ -47,6 +47,7 @@
 #include "data/bulk/bulk.h"
 #include "data/txn/retake.h"
 #include "sql/catalog/exclusions.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
@@ -188,35 +189,6 @@ bool storage_suits_build_beside(struct sql_txn *txn, const struct relation *tabl
     return sql_txn_ok(txn, st, err);
 }
 
-bool load_await(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
-{
-    bool empty = false;
-    if (table->version == DATA_OWN_VERSION || table->temporary || !data_has_bulk(data_of(txn->data))) return true;
-    if (!can_get_storage(txn, table)) return true;
-    if (!seems_empty(txn, table, &empty, err)) return false;
-    table->cache->has_had_rows |= !empty;
-    /* A load that has ended meanwhile has given the table other storage. */
-    return !empty ||
-           (catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_RETAKEN, err) && catalog_refresh(txn, err));
-}
-
-/* Once a table has had rows it is rarely loaded, so its writers are spared the glance. */
-bool storage_await_loads_in_block(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
-{
-    struct buf *awaited = &txn->storage->awaited;
-    if (txn->bottom.alone || table->cache->has_had_rows || relation_is_partitioned(table)) return true;
-    for (size_t i = 0; i < BUF_COUNT(*awaited, uint32_t); i++)
-        if (BUF_ITEMS(*awaited, uint32_t)[i] == table->storage_id) return true;
-    if (!storage_await_loads(txn, table, err)) return false;
-    buf_put(awaited, &table->storage_id, sizeof table->storage_id);
-    return true;
-}
-
-bool storage_await_loads(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
-{
-    return load_await(txn, table, err) && (schema_object(&txn->names, table->oid) == table || sql_txn_stale(txn, err));
-}
-
 static bool has_no_rows(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
 {
     struct table_scan_options options = {.relation = table, .rows_hint = 1, .counting = NOT_COUNTED};
@@ -232,7 +204,8 @@ static bool has_no_rows(struct sql_txn *txn, const struct relation *table, bool 
 /* It does not wait, as two loads that did could deadlock. */
 static bool try_lock(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
 {
-    *out = catalog_lock_rows(txn, table, DATA_NOWAIT | DATA_LOCK_RETAKEN, err);
+    *out = relation_lock(txn, table, TABLE_EXCLUSIVE, RELATION_NOWAIT, err) &&
+           catalog_lock_rows(txn, table, DATA_NOWAIT | DATA_LOCK_RETAKEN, err);
     return *out || strcmp(err->sqlstate, "55P03") == 0;
 }
 
@@ -261,8 +234,7 @@ static bool note_locked_empty(struct sql_txn *txn, const struct relation *table,
     return true;
 }
 
-/* Locks the table if it is empty and nobody else is writing it. */
-static bool lock_if_empty(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
+static bool try_lock_empty(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
 {
     if (table->version != DATA_OWN_VERSION) {
         if (!seems_empty(txn, table, out, err) || (*out && !try_lock(txn, table, out, err))) return false;
@@ -270,6 +242,17 @@ static bool lock_if_empty(struct sql_txn *txn, const struct relation *table, boo
     }
     return has_no_rows(txn, table, out, err) && (!*out || try_lock_definition(txn, table, out, err)) &&
            (!*out || note_locked_empty(txn, table, err));
+}
+
+/* Locks the table if it is empty and nobody else is writing it. */
+static bool lock_if_empty(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
+{
+    struct lock_mark before = txn_mark_locks(txn->data);
+    if (!try_lock_empty(txn, table, out, err)) return false;
+    if (*out) return true;
+    relation_locks_release(txn, &before);
+    txn_release_locks(txn->data, &before);
+    return true;
 }
 
 static size_t count_streams(const struct relation *table)

@@ -64,7 +64,7 @@ static bool lock_in_table(struct sql_txn *txn, const struct relation *table, str
                           enum row_lock_outcome *outcomes, struct sql_error *err)
 {
     uint32_t rows_table;
-    if (!table_attach(txn, table, &rows_table, err)) return false;
+    if (!table_attach_to_lock(txn, table, &rows_table, err)) return false;
     struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
     size_t *positions = arena_alloc(arena, count * sizeof *positions);
     size_t asked = 0;
@@ -135,7 +135,7 @@ bool table_lock_free_rows(struct sql_txn *txn, const struct relation *relation, 
     const struct relation *table = relation_spans_tables(relation) ? table_of_key(txn, rows[0].key) : relation;
     uint32_t rows_table;
     if (table == NULL) return sql_txn_stale(txn, err);
-    if (!table_attach(txn, table, &rows_table, err)) return false;
+    if (!table_attach_to_lock(txn, table, &rows_table, err)) return false;
     struct bytes *keys = arena_alloc(arena, asked * sizeof *keys);
     struct data_value *found = arena_alloc(arena, asked * sizeof *found);
     for (size_t i = 0; i < asked; i++) keys[i] = rows[i].key;

@@ -40,7 +40,7 @@ bool table_hold_off_rebuilds(struct sql_txn *txn, const struct relation *table, 
             return false;
         if (!is_due) continue; /* also if it can't be bound */
         snapshot_note_unread_index(txn, index);
-        if (!relation_lock_weak(txn, table, 0, err)) return false;
+        if (!relation_lock(txn, table, TABLE_ROW_SHARE, RELATION_CURRENT, err)) return false;
     }
     return true;
 }

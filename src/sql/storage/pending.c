@@ -405,7 +405,6 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     buf_deinit(&txn->storage->placed);
     buf_deinit(&txn->storage->crossings);
     buf_deinit(&txn->storage->left_out);
-    buf_deinit(&txn->storage->awaited);
     if (txn->storage->has_loaded) database_collect_garbage(txn->database);
     txn->storage->has_loaded = false;
     txn->storage->stamp = 0;
@@ -435,6 +434,5 @@ void storage_session_free(struct storage_session *storage)
     buf_deinit(&storage->placed);
     buf_deinit(&storage->crossings);
     buf_deinit(&storage->left_out);
-    buf_deinit(&storage->awaited);
     mem_free(storage);
 }

@@ -5,7 +5,6 @@
  * is stored, the storage id comes last, so that partition boundaries outlast a TRUNCATE and agree between tables. A table
  * with a home keeps its keys as the database's table would. */
 #include "data/txn/snapshot.h"
-#include "data/txn/table_locks.h"
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
@@ -39,10 +38,25 @@ static bool attach(struct sql_txn *txn, const struct relation *relation, bool on
     return (only_reads ? placement_guard_read : placement_guard)(txn, relation, err);
 }
 
+/* DDL has the stronger locks that it needs, or else works in batches that only the rows' locks order. */
+static bool lock_table(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    return txn->identity.rules.maintains || relation_lock(txn, relation, TABLE_ROW_SHARE, 0, err);
+}
+
 bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table, struct sql_error *err)
 {
-    if (table_watch_is_on(txn->data) || txn->storage->streaming) relation_lock_note(txn, relation);
-    return attach(txn, relation, false, out_table, err);
+    return (!txn->run->writes || lock_table(txn, relation, err)) && attach(txn, relation, false, out_table, err);
+}
+
+bool table_attach_to_lock(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table,
+                          struct sql_error *err)
+{
+    if (!lock_table(txn, relation, err)) return false;
+    catalog_guard_for_locks(txn, true);
+    bool ok = attach(txn, relation, false, out_table, err);
+    catalog_guard_for_locks(txn, false);
+    return ok;
 }
 
 bool table_attach_to_read(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table,

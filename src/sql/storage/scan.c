@@ -297,7 +297,9 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
     scan->rows_hint = (size_t)options->rows_hint;
     scan->only_reads = options->authorized && !options->will_lock;
+    catalog_guard_for_locks(txn, true);
     if (relation->kind != OBJECT_VIRTUAL) (scan->only_reads ? catalog_guard_read : catalog_guard)(txn, relation);
+    catalog_guard_for_locks(txn, false);
     if (options->system_key != NULL) scan->computed.lookup = lookup_of(&scan->arena, options);
     else if (relation->kind == OBJECT_VIRTUAL && options->wanted != NULL && relation->column_count > 0)
         scan->computed.lookup.wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
@@ -487,7 +489,9 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     bool tries = lock != DATA_NO_LOCK && scan->locks_if_free;
     unsigned used = (flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY)) | (tries ? DATA_SKIP_LOCKED | DATA_LATEST : 0u);
     if (!storage_get(scan->txn, keys, entries->count, lock, used, found, err)) return false;
-    if (scan->txn->run->read_latest && entries->count == 1) scan->txn->run->read_at = found[0].read_at;
+    /* A read that has waited for a commit returns its row, which another table may have stamped later than the read's own time. */
+    if (scan->txn->run->read_latest && entries->count == 1)
+        scan->txn->run->read_at = MAX(found[0].read_at, found[0].version != DATA_OWN_VERSION ? found[0].version : 0);
     size_t kept = 0;
     /* Another transaction, the statement or its routine has written that key, or is about to. The scan gives the row as it was, and the
      * caller's lock reports this. */
@@ -609,6 +613,8 @@ static bool open_spans(struct table_scan *scan, struct sql_error *err)
 
 static bool attach_scan(struct table_scan *scan, struct sql_error *err)
 {
+    if (scan->lock != DATA_NO_LOCK || (!scan->only_reads && scan->txn->run->writes))
+        return table_attach_to_lock(scan->txn, scan->relation, &scan->table, err);
     return (scan->only_reads ? table_attach_to_read : table_attach)(scan->txn, scan->relation, &scan->table, err);
 }
 

@@ -41,7 +41,6 @@ struct storage_session {
     struct progress_reporter *reporter;
     struct copy_lines *copy_lines; /* see copy_lines.h; NULL unless COPY FROM runs */
     struct buf renewed;            /* references to the definitions that the transaction's loads have stored */
-    struct buf awaited;            /* the storage ids that nobody can begin to load until the transaction ends */
     bool has_loaded;               /* the transaction may have left garbage in that way */
     bool checks_now;               /* routines see its rows, so uniqueness is not left to the commit */
     bool nested;                   /* statements that may write have run inside it */
@@ -71,6 +70,10 @@ struct storage_session {
 
 /* Guards a table's definition, and finds the Cairn table that has its rows. Call it before using their keys. */
 bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table, struct sql_error *err);
+/* The same for one who locks its rows, or relies on them, but does not write them. It takes the table's own lock, as table_attach does
+ * only in a statement that writes. */
+bool table_attach_to_lock(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table,
+                          struct sql_error *err);
 /* The same if the statement neither locks nor writes its rows: see catalog_guard_read. */
 bool table_attach_to_read(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table,
                           struct sql_error *err);
@@ -86,10 +89,6 @@ bool storage_get(struct sql_txn *txn, const struct bytes *keys, size_t count, en
 /* The statement is streaming, and does nothing but add to this table or index. Beyond cairn.bulk_threshold it may write bulk runs. */
 void storage_offer_load(struct sql_txn *txn, const struct relation *table, const struct index *index,
                         enum load_target target);
-/* For a statement that is about to add rows and can't be run again: waits until nobody loads the table, and keeps that so. */
-bool storage_await_loads(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
-/* The same for any statement that changes the table, unless it commits by itself. It costs nothing for a table in use. */
-bool storage_await_loads_in_block(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 
 /* Passes the statement's writes to the transaction, then checks foreign keys and runs their actions. */
 bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err);

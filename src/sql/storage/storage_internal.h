@@ -137,8 +137,6 @@ bool load_stream_report_duplicate(struct sql_txn *txn, const struct load_stream 
                                   struct sql_error *err);
 
 bool load_begin(struct sql_txn *txn, struct sql_error *err); /* takes up the offer, or drops it */
-/* Waits until nobody loads the table, and keeps that so. The session's view may then have a newer definition. */
-bool load_await(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 /* It leaves the keys of a partition that can't be loaded to the caller. */
 bool load_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool *out_taken, struct sql_error *err);
 /* At its end, so that the writer need not note them. */

@@ -10,6 +10,7 @@
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
+#include "sql/catalog/schema_lease.h"
 #include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/across.h"
@@ -55,7 +56,8 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
         return true;
     }
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "\"%s\" is not a table", relation->name);
-    if (!txn->identity.rules.maintains && !relation_lock_weak(txn, relation, 0, err)) return false;
+    if (!txn->identity.rules.maintains && !relation_lock(txn, relation, TABLE_ROW_EXCLUSIVE, RELATION_CURRENT, err))
+        return false;
     if (!table_expressions(txn, relation, &expressions, err) || !cached_table_mark(txn, relation, err)) return false;
     uint32_t rows_table;
     if (!table_attach(txn, relation, &rows_table, err)) return false;
@@ -85,13 +87,15 @@ void writer_set_random_column(struct table_writer *writer, const struct column *
     writer->random_column = column;
 }
 
-/* A COPY or a transaction block can't be run again, so it must not open a partition that a load is about to give new storage. */
-static bool await_load(struct table_writer *parent, const struct relation **partition, struct sql_error *err)
+/* A COPY can't be run again, so it goes on with the partition that a load or DDL has left behind. */
+static bool lock_partition(struct table_writer *parent, const struct relation **partition, struct sql_error *err)
 {
     struct sql_txn *txn = parent->txn;
     const struct schema_view *view = txn->names.view;
     bool is_copy = txn->run->irrevocable && txn->storage->streaming;
-    if (!(is_copy ? load_await : storage_await_loads_in_block)(txn, *partition, err)) return false;
+    if (is_copy && (*partition)->version != DATA_OWN_VERSION &&
+        !(relation_lock(txn, *partition, TABLE_ROW_EXCLUSIVE, 0, err) && catalog_refresh_if_reachable(txn, err)))
+        return false;
     const struct relation *routed_to = *partition;
     const struct relation *newest_parent = schema_object(&txn->names, parent->oid);
     if (!is_copy && txn->names.view == view &&
@@ -113,7 +117,7 @@ bool writer_of_partition(struct table_writer *parent, const struct relation *par
     }
     *out = map_get(&parent->partitions, partition->oid);
     if (*out != NULL) return true;
-    if (!await_load(parent, &partition, err) || !table_writer_open_authorized(parent->txn, partition, out, err))
+    if (!lock_partition(parent, &partition, err) || !table_writer_open_authorized(parent->txn, partition, out, err))
         return false;
     map_set(&parent->partitions, partition->oid, *out);
     table_writer_skip(*out, parent->skipped_steps);

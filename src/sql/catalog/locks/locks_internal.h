@@ -1,47 +1,84 @@
-/* locks_internal.h - the locks of tables that one transaction has.
+/* locks_internal.h - the locks of relations that one transaction has, and what its shard knows.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SQL_CATALOG_LOCKS_LOCKS_INTERNAL_H
 #define CAIRN_SQL_CATALOG_LOCKS_LOCKS_INTERNAL_H
 
-#include "data/txn/lock_registration.h"
-#include "sql/catalog/txn.h"
+#include "base/list.h"
+#include "data/txn/table_locks.h"
+#include "sql/catalog/locks/relation_locks.h"
 
-enum lock_strength { RELATION_WEAK, RELATION_STRONG };
+static inline bool mode_is_weak(enum lock_mode mode) { return mode <= TABLE_ROW_EXCLUSIVE; }
+static inline bool mode_is_strong(enum lock_mode mode) { return mode >= TABLE_SHARE; }
 
-struct held_relation {
-    uint32_t oid;
-    enum lock_strength strength;
-    uint64_t savepoint; /* the newest when it was taken */
-};
-
-struct answered_recall {
-    uint64_t id;
-    struct lock_registration *registration;
-};
-
-struct relation_locks {
-    uint64_t owner;               /* the data transaction that has them. They have ended if the session has another */
-    struct buf held;              /* of struct held_relation, oldest first */
-    struct buf recalls;           /* of struct answered_recall */
-    struct held_relation awaited; /* only shown; its oid is 0 unless the leader is being asked */
-};
-
-const struct held_relation *relation_lock_find(const struct sql_txn *txn, uint32_t oid, enum lock_strength strength);
-
-/* A key beside the table's definition, which is locked but never written. Its number is ENTRY_KEY, or the id of a recall. */
-enum { ENTRY_KEY = 0 };
-struct lock_key {
-    uint8_t bytes[16];
-};
-static inline struct bytes lock_key(struct lock_key *key, uint32_t oid, uint64_t number)
+static inline bool ddl_stops_readers(const struct sql_txn *txn)
 {
-    put_be32(key->bytes, PREFIX_OBJECT);
-    put_be32(key->bytes + 4, oid);
-    put_be64(key->bytes + 8, number);
-    return bytes_of(key->bytes, sizeof key->bytes);
+    return txn->settings->locks_as_postgresql && txn->run->ddl_reach == DDL_STOPS_READERS;
 }
 
-/* Ends the table's permits. *out_id is the number of the key that its present writers have locked, or 0 if there is no writer. */
-bool recall_permits(struct sql_txn *txn, uint32_t oid, uint64_t *out_id, struct sql_error *err);
+/* One step by which a transaction's lock on a relation has become stronger. */
+struct held_lock {
+    uint32_t oid;
+    uint32_t place;       /* the Cairn table of the lock's keys; in older_locks.c, the storage id */
+    enum lock_mode mode;  /* joined with the earlier steps */
+    enum lock_mode asked; /* for this step */
+    uint64_t savepoint;   /* the newest when it was taken */
+    enum { HELD_BY_SHARD, HELD_AT_LEADER, HELD_ON_ROWS } where;
+    bool must_fence; /* a recall for this step or an earlier one has passed a shard or a holder */
+    size_t previous; /* the position of the relation's step before this one, plus one; 0: none */
+};
+
+/* One serves all transactions of a struct sql_txn in turn. */
+struct relation_locks {
+    struct sql_txn *txn;
+    struct link in_shard;
+    uint64_t owner;           /* the data transaction that has them. They have ended if `txn` has another */
+    struct buf held;          /* of struct held_lock, oldest first */
+    struct map newest;        /* oid → the position of its last step, plus one */
+    struct shown_lock wanted; /* its oid is 0 unless the leader is being asked */
+    struct shown_lock missed; /* that a statement has last given way for */
+};
+
+/* Of one database. */
+struct shard_locks {
+    struct list holders;   /* struct relation_locks */
+    struct map permits;    /* oid → the version of the definition that the permit names, plus one */
+    struct map must_ask;   /* the oids whose last recall was for a lock that leaves the rows unlocked */
+    uint64_t recall_count; /* that have reached it */
+};
+
+struct shard_locks *shard_locks_of(struct sql_database *database);
+struct relation_locks *locks_of(struct sql_txn *txn);
+size_t held_count(const struct sql_txn *txn);
+struct held_lock *held_at(const struct sql_txn *txn, size_t position);
+const struct held_lock *held_find(const struct sql_txn *txn, uint32_t oid); /* its last step; or NULL */
+const struct held_lock *held_before(const struct sql_txn *txn, const struct held_lock *step); /* or NULL */
+void held_add(struct sql_txn *txn, struct held_lock step);
+
+/* Keys beside the relation's definition, which are locked but never written. Any other number is that of relation_await_writers. */
+enum { KEY_OF_LOCK, KEY_OF_NOTICE };
+static inline struct table_lock lock_on(uint32_t table, uint32_t oid, uint64_t number, enum lock_mode mode)
+{
+    struct table_lock lock = {.table = table, .mode = mode};
+    put_be32(lock.key, PREFIX_OBJECT);
+    put_be32(lock.key + 4, oid);
+    put_be64(lock.key + 8, number);
+    return lock;
+}
+
+/* Turns the status of a request for a lock into the statement's error. */
+bool lock_was_taken(struct sql_txn *txn, const struct relation *relation, bool waits, enum status st,
+                    struct sql_error *err);
+
+/* ---- recall.c ---- */
+
+/* Ends the relation's permits, and has the locks that only their shards know registered. *out_is_complete: none can be missing. */
+bool recall_permits(struct sql_txn *txn, uint32_t oid, bool locks_rows, bool *out_is_complete, struct sql_error *err);
+/* Has all present writers lock a key in ROW EXCLUSIVE mode. *out_number is that key's, or 0 if there is none. */
+bool recall_writers(struct sql_txn *txn, uint32_t oid, bool readers_too, uint64_t *out_number, struct sql_error *err);
+
+/* ---- older_locks.c ---- */
+
+bool older_lock(struct sql_txn *txn, const struct relation *relation, enum lock_mode mode, unsigned flags,
+                struct sql_error *err);
 
 #endif

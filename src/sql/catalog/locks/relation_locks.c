@@ -1,214 +1,282 @@
 /* relation_locks.c - see relation_locks.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A strong locker first locks the table's *entry* key, and then recalls the permits. A writer either took its weak lock before the
- * recall reached its shard, and is registered by it; or it finds no permit, asks for the entry, and waits there. The one race is a
- * recall that arrives between a writer's question and its answer. The count of recalls shows that, and the writer then locks the
- * entry for good. So does one that has had to wait, which keeps its place before the next strong locker. */
+ * This is PostgreSQL's fast path, with shards in place of backends. Weak modes conflict only with strong ones, so while nobody has or
+ * wants a strong one, a shard with a *permit* grants them in its own memory. A strong locker goes in three steps:
+ *
+ *   1. It posts a *notice*: a shared lock on a key of its own. No permit is given while there is one.
+ *   2. It *recalls* the permits (recall.c). Each shard drops its own, and registers the locks that it has granted at the leader.
+ *   3. It queues for the lock, which the leader now knows all holders of.
+ *
+ * So a weak lock was either granted before the recall reached its shard, and is registered by it; or it finds no permit and a notice,
+ * and is asked for at the leader. The one race is a recall that arrives between a shard's look at the notice and the answer. The count
+ * of recalls shows that, and the shard then asks the leader too.
+ *
+ * A permit names a version of the relation's definition, which serves as its epoch: see fence.c. */
 #include "sql/catalog/locks/relation_locks.h"
 
 #include "base/cluster_version.h"
-#include "base/mem.h"
 #include "base/mutation.h"
-#include "data/txn/waits.h"
 #include "data/txn/writers.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/locks/locks_internal.h"
+#include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/schema_log.h"
 
 #define FIRST_PATIENCE_NS (100 * NS_PER_MS)
 
-/* ---- what a transaction has ---- */
-
-static bool has_locks(const struct sql_txn *txn, const struct relation *table)
-{
-    if (MUTATION("sql_schema_not_guarded")) return false; /* these locks would mostly hide that bug */
-    return table->kind == OBJECT_TABLE && !table->temporary && table->version != DATA_OWN_VERSION &&
-           !table_has_home(table) && !table_is_by_region(table) && !txn->historic && txn_active(txn->data) &&
-           gate_has_feature(data_gate(data_of(txn->data)), FEATURE_RELATION_LOCKS);
-}
-
-const struct held_relation *relation_lock_find(const struct sql_txn *txn, uint32_t oid, enum lock_strength strength)
-{
-    const struct relation_locks *locks = txn->catalog.locks;
-    if (locks == NULL || locks->owner != txn_owner_id(txn->data)) return NULL;
-    const struct held_relation *held = BUF_ITEMS(locks->held, struct held_relation);
-    for (size_t i = BUF_COUNT(locks->held, struct held_relation); i-- > 0;)
-        if (held[i].oid == oid && held[i].strength == strength) return &held[i];
-    return NULL;
-}
-
-static void forget_all(struct relation_locks *locks)
-{
-    for (size_t i = 0; i < BUF_COUNT(locks->recalls, struct answered_recall); i++)
-        lock_registration_free(BUF_ITEMS(locks->recalls, struct answered_recall)[i].registration);
-    buf_deinit(&locks->recalls);
-    buf_clear(&locks->held);
-}
-
-static struct relation_locks *locks_of(struct sql_txn *txn)
-{
-    if (txn->catalog.locks == NULL) txn->catalog.locks = mem_zalloc(sizeof *txn->catalog.locks);
-    struct relation_locks *locks = txn->catalog.locks;
-    if (locks->owner != txn_owner_id(txn->data)) forget_all(locks);
-    locks->owner = txn_owner_id(txn->data);
-    ASSERT(locks->owner != 0);
-    return locks;
-}
-
-static void hold(struct sql_txn *txn, uint32_t oid, enum lock_strength strength)
-{
-    buf_put(&locks_of(txn)->held, &(struct held_relation){oid, strength, txn_newest_lock_mark(txn->data)},
-            sizeof(struct held_relation));
-}
-
-void relation_locks_release(struct sql_txn *txn, const struct lock_mark *mark)
-{
-    struct relation_locks *locks = txn->catalog.locks;
-    if (locks == NULL || mark->savepoint == 0) return;
-    const struct held_relation *held = BUF_ITEMS(locks->held, struct held_relation);
-    size_t count = BUF_COUNT(locks->held, struct held_relation);
-    while (count != 0 && held[count - 1].savepoint >= mark->savepoint) count--;
-    locks->held.n = count * sizeof *held;
-}
-
-void relation_locks_free(struct sql_txn *txn)
-{
-    struct relation_locks *locks = txn->catalog.locks;
-    if (locks == NULL) return;
-    forget_all(locks);
-    buf_deinit(&locks->held);
-    mem_free(locks);
-    txn->catalog.locks = NULL;
-}
-
-bool relation_lock_at(const struct sql_txn *txn, size_t index, struct shown_lock *out)
-{
-    const struct relation_locks *locks = txn->catalog.locks;
-    if (locks == NULL || locks->owner != txn_owner_id(txn->data)) return false;
-    size_t count = BUF_COUNT(locks->held, struct held_relation);
-    const struct held_relation *lock = index < count ? &BUF_ITEMS(locks->held, struct held_relation)[index]
-                                                     : &locks->awaited;
-    *out = (struct shown_lock){lock->oid, lock->strength == RELATION_STRONG, index < count};
-    return index < count || (index == count && lock->oid != 0 && data_waits_of(txn->data).queued);
-}
-
-struct key_request {
-    uint64_t number;
-    enum data_lock mode;
+/* A request for one step. */
+struct request_for_lock {
+    const struct relation *relation; /* its newest committed definition */
+    struct held_lock step;
     unsigned flags;
 };
 
-static bool ask_leader(struct sql_txn *txn, const struct relation *table, struct key_request request,
-                       struct sql_error *err)
+static bool is_relied_on(const struct request_for_lock *request)
 {
-    struct lock_key space;
-    struct bytes key = lock_key(&space, table->oid, request.number);
-    struct data_value ignored;
-    locks_of(txn)->awaited = (struct held_relation){table->oid,
-                                                    request.mode == DATA_EXCLUSIVE ? RELATION_STRONG : RELATION_WEAK};
-    enum status st = data_get(txn->data, txn->database->table, &key, 1, request.mode,
-                              request.flags | DATA_LATEST | DATA_LOCK_UNCONFIRMED, &ignored, &txn->data_error);
-    locks_of(txn)->awaited.oid = 0;
-    if (st == ST_LOCKED && (request.flags & DATA_NOWAIT) != 0)
-        return sql_fail(err, "55P03", "could not obtain lock on relation \"%s\"", table->name);
+    return (request->flags & (RELATION_EXPLICIT | RELATION_RELIED_ON)) != 0;
+}
+
+bool lock_was_taken(struct sql_txn *txn, const struct relation *relation, bool waits, enum status st,
+                    struct sql_error *err)
+{
+    if (st == ST_LOCKED && !waits)
+        return sql_fail(err, "55P03", "could not obtain lock on relation \"%s\"", relation->name);
     return sql_txn_ok(txn, st, err);
+}
+
+static bool has_relation_locks(const struct sql_txn *txn)
+{
+    return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_RELATION_LOCKS);
+}
+
+static const struct relation *newest_definition(const struct sql_txn *txn, uint32_t oid)
+{
+    return txn->database->view != NULL ? schema_view_object(txn->database->view, oid) : NULL;
+}
+
+bool relation_has_changed(const struct sql_txn *txn, const struct relation *relation)
+{
+    const struct relation *newest = newest_definition(txn, relation->oid);
+    return relation->version != DATA_OWN_VERSION && (newest == NULL || newest->version != relation->version);
+}
+
+bool relation_reads_lock(const struct sql_txn *txn)
+{
+    return txn->settings->locks_as_postgresql && !txn->catalog.detached && txn->settings->level.kind == LEVEL_STRONG;
+}
+
+/* A write to a table with a home must not need another region, so its lock lies there too. */
+static bool find_place(struct sql_txn *txn, const struct relation *relation, uint32_t *out, struct sql_error *err)
+{
+    *out = txn->database->table;
+    return !table_has_home(relation) || placement_table(txn, relation, out, err);
+}
+
+static bool would_give_way(const struct sql_txn *txn, const struct held_lock *step)
+{
+    for (const struct sql_run *run = txn->run; run != NULL; run = run->outer)
+        if (run->irrevocable) return false;
+    return txn->bottom.may_give_way && mode_is_weak(step->mode) && held_count(txn) != 0;
+}
+
+static bool ask_leader(struct sql_txn *txn, const struct request_for_lock *request, struct sql_error *err)
+{
+    const struct held_lock *step = &request->step;
+    bool waits = (request->flags & RELATION_NOWAIT) == 0, gives_way = waits && would_give_way(txn, step);
+    struct table_lock lock = lock_on(step->place, step->oid, KEY_OF_LOCK, step->mode);
+    /* A reader has its snapshot. Most DDL has the definition and the rows locked, and can take those locks again (retake.h). */
+    lock.is_relied_on = is_relied_on(request) || (step->asked != TABLE_ACCESS_SHARE && mode_is_weak(step->asked));
+    locks_of(txn)->wanted = (struct shown_lock){step->oid, step->asked};
+    enum status st = data_lock_table(txn->data, &lock, waits && !gives_way, &txn->data_error);
+    locks_of(txn)->wanted.oid = 0;
+    if (st == ST_OK) held_add(txn, *step);
+    if (st == ST_LOCKED && gives_way) {
+        locks_of(txn)->missed = (struct shown_lock){step->oid, step->asked};
+        txn->bottom.gave_way = true;
+        st = error_set(&txn->data_error, ST_CONFLICT, "another transaction has locked a table");
+    }
+    return lock_was_taken(txn, request->relation, waits, st, err);
+}
+
+/* The shard's view learns what the last strong locker has done. */
+static bool follow_definitions(struct sql_txn *txn, struct sql_error *err)
+{
+    return database_holds_lease(txn->database) || database_is_cut_off(txn->database) || schema_log_follow(txn, err);
 }
 
 /* ---- weak locks ---- */
 
-static bool needs_weak_lock(const struct sql_txn *txn, const struct relation *table)
+static bool has_permit(const struct shard_locks *shard, const struct relation *relation)
 {
-    return txn->catalog.runs_queries && relation_lock_find(txn, table->oid, RELATION_WEAK) == NULL &&
-           relation_lock_find(txn, table->oid, RELATION_STRONG) == NULL && has_locks(txn, table);
+    return (uintptr_t)map_get(&shard->permits, relation->oid) == relation->version + 1;
 }
 
-void relation_lock_note(struct sql_txn *txn, const struct relation *table)
+/* One request, which neither waits nor keeps a lock. A table with a home has its definition elsewhere, and its marker is guarded. */
+static bool glance(struct sql_txn *txn, const struct request_for_lock *request, bool *out_has_notice,
+                   bool *out_is_current, struct sql_error *err)
 {
-    if (needs_weak_lock(txn, table)) hold(txn, table->oid, RELATION_WEAK);
-}
-
-/* One request, which neither waits nor keeps a lock, says whether the entry is free and the definition unchanged. */
-static bool glance(struct sql_txn *txn, const struct relation *table, bool *out_is_free, bool *out_is_current,
-                   struct sql_error *err)
-{
+    const struct relation *relation = request->relation;
     struct catalog_key definition;
-    struct lock_key entry;
-    struct bytes keys[] = {catalog_key(&definition, PREFIX_OBJECT, table->oid),
-                           lock_key(&entry, table->oid, ENTRY_KEY)};
+    struct table_lock notice = lock_on(request->step.place, relation->oid, KEY_OF_NOTICE, LOCK_UPDATE);
+    struct bytes keys[] = {bytes_of(notice.key, sizeof notice.key),
+                           catalog_key(&definition, PREFIX_OBJECT, relation->oid)};
     struct data_value values[ARRAY_COUNT(keys)] = {0};
-    enum status st = data_get(txn->side, txn->database->table, keys, ARRAY_COUNT(keys), DATA_KEY_SHARE,
+    enum status st = data_get(txn->side, notice.table, keys, table_has_home(relation) ? 1 : 2, DATA_UPDATE,
                               DATA_LATEST | DATA_KEYS_ONLY | DATA_SKIP_LOCKED | DATA_LOCK_NOT_KEPT, values,
                               &txn->data_error);
-    *out_is_current = !values[0].skipped && values[0].version == table->version;
-    *out_is_free = !values[1].skipped;
+    *out_has_notice = values[0].skipped;
+    *out_is_current = table_has_home(relation) || (!values[1].skipped && values[1].version == relation->version);
     return sql_txn_ok(txn, st, err);
 }
 
-/* The shard's view learns what the last strong locker has done, before any statement can use the permit. */
-static bool enter(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err)
+/* A table can be written while the partition with its lock is down. Such a writer is as one that a recall has passed, but that nobody
+ * fences; so this is only for tables whose strong locks also lock the rows. */
+static bool may_do_without_leader(struct sql_txn *txn, const struct request_for_lock *request)
 {
-    struct sql_database *database = txn->database;
-    uint64_t recall_count = database->recall_count;
-    bool is_free, is_current;
-    if (!glance(txn, table, &is_free, &is_current, err)) return false;
-    is_free = is_free && database->recall_count == recall_count;
-    if (!is_free && !ask_leader(txn, table, (struct key_request){ENTRY_KEY, DATA_KEY_SHARE, flags}, err)) return false;
-    hold(txn, table->oid, RELATION_WEAK);
-    if (!(is_free && is_current) && !database_holds_lease(database) && !schema_log_follow(txn, err)) return false;
-    if (is_free && database->recall_count == recall_count) map_set(&database->permits, table->oid, database);
+    if (map_get(&shard_locks_of(txn->database)->must_ask, request->step.oid) != NULL) return false;
+    return (!table_has_home(request->relation) && database_is_cut_off(txn->database)) ||
+           data_table_is_down(data_of(txn->data), request->step.place);
+}
+
+static bool lock_weakly(struct sql_txn *txn, struct request_for_lock *request, struct sql_error *err)
+{
+    struct shard_locks *shard = shard_locks_of(txn->database);
+    uint64_t recall_count = shard->recall_count;
+    uint32_t oid = request->step.oid;
+    bool has_notice = false, is_current = true;
+    bool asks = !has_permit(shard, request->relation) && !may_do_without_leader(txn, request);
+    if (asks && !glance(txn, request, &has_notice, &is_current, err)) return false;
+    if (has_notice || shard->recall_count != recall_count)
+        return ask_leader(txn, request, err) && follow_definitions(txn, err);
+    request->step.where = HELD_BY_SHARD;
+    held_add(txn, request->step);
+    if (!asks) return true;
+    if (!is_current && !follow_definitions(txn, err)) return false;
+    const struct relation *newest = newest_definition(txn, oid);
+    if (newest == NULL || shard->recall_count != recall_count) return true;
+    map_set(&shard->permits, oid, (void *)(uintptr_t)(newest->version + 1)); /* invariant 2 */
+    map_remove(&shard->must_ask, oid);
     return true;
-}
-
-/* A table can be written while the partition with the definitions is down. */
-static bool is_entry_unreachable(const struct sql_txn *txn)
-{
-    return database_is_cut_off(txn->database) || data_table_is_down(data_of(txn->data), txn->database->table);
-}
-
-bool relation_lock_weak(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err)
-{
-    const struct sql_database *database = txn->database;
-    if (!needs_weak_lock(txn, table)) return true;
-    if (!sql_txn_check_attached(txn, err)) return false; /* the shard may have no definitions to compare with */
-    if (map_get(&database->permits, table->oid) != NULL || is_entry_unreachable(txn))
-        hold(txn, table->oid, RELATION_WEAK);
-    else if (!enter(txn, table, flags, err)) return false;
-    if (txn->catalog.pinned != NULL) return true; /* a reader, whose definitions the commit validates */
-    const struct relation *newest = schema_view_object(database->view, table->oid);
-    if (newest != NULL && newest->version == table->version) return true;
-    return txn->run->irrevocable || sql_txn_stale(txn, err); /* the guard tells whether the change matters */
 }
 
 /* ---- strong locks ---- */
 
-static bool await_writers(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err)
+static bool post_notice(struct sql_txn *txn, const struct request_for_lock *request, struct sql_error *err)
 {
-    struct key_request writers = {.mode = DATA_EXCLUSIVE, .flags = flags | DATA_LOCK_NOT_KEPT};
-    return recall_permits(txn, table->oid, &writers.number, err) &&
-           (writers.number == 0 || ask_leader(txn, table, writers, err));
+    struct table_lock notice = lock_on(request->step.place, request->step.oid, KEY_OF_NOTICE, LOCK_SHARE);
+    struct bytes key = bytes_of(notice.key, sizeof notice.key);
+    struct data_value ignored;
+    unsigned flags = DATA_LATEST | DATA_KEYS_ONLY | (is_relied_on(request) ? 0 : DATA_LOCK_UNCONFIRMED);
+    return sql_txn_ok(txn, data_get(txn->data, notice.table, &key, 1, DATA_SHARE, flags, &ignored, &txn->data_error),
+                      err);
 }
 
-static bool needs_strong_lock(const struct sql_txn *txn, const struct relation *table)
+/* The rows' lock can't be shared, and keeps out the locks of single rows too. So it goes with the modes that do the same, and with
+ * the others only if the recall has missed somebody. */
+static bool lock_strongly(struct sql_txn *txn, struct request_for_lock *request, bool has_recalled,
+                          struct sql_error *err)
 {
-    return has_locks(txn, table) && relation_lock_find(txn, table->oid, RELATION_STRONG) == NULL;
+    struct held_lock *step = &request->step;
+    bool is_of_rows = request->relation->kind == OBJECT_TABLE, is_complete = true;
+    bool locks_rows = step->mode >= TABLE_EXCLUSIVE;
+    if (!has_recalled && !(post_notice(txn, request, err) &&
+                           recall_permits(txn, step->oid, locks_rows || !is_of_rows, &is_complete, err)))
+        return false;
+    step->must_fence = step->must_fence || (is_of_rows && !is_complete && !MUTATION("strong_lock_without_fence"));
+    if (!ask_leader(txn, request, err)) return false;
+    if (!is_of_rows || !is_relied_on(request) || !(locks_rows || step->must_fence)) return true;
+    return catalog_lock_rows(txn, request->relation, request->flags & RELATION_NOWAIT ? DATA_NOWAIT : 0, err);
 }
 
-bool relation_lock_strong(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err)
+/* ---- any lock ---- */
+
+/* By default, every strong mode of LOCK TABLE conflicts with every other, and with ROW SHARE. */
+static enum lock_mode mode_in_effect(const struct sql_txn *txn, const struct request_for_lock *request)
 {
-    if (!needs_strong_lock(txn, table)) return true;
-    bool is_inside = relation_lock_find(txn, table->oid, RELATION_WEAK) != NULL; /* invariant 3 */
-    struct key_request entry = {ENTRY_KEY, DATA_EXCLUSIVE, is_inside ? DATA_SKIP_LOCKED : flags};
-    if (!ask_leader(txn, table, entry, err) || !await_writers(txn, table, flags, err)) return false;
-    hold(txn, table->oid, RELATION_STRONG);
-    return true;
+    enum lock_mode mode = request->step.asked;
+    bool is_exact = txn->settings->locks_as_postgresql || request->relation->kind != OBJECT_TABLE || (request->flags & RELATION_EXPLICIT) == 0;
+    return mode_is_strong(mode) && !is_exact ? MAX(mode, TABLE_EXCLUSIVE) : mode;
+}
+
+/* *out_is_new: the transaction did not have this lock. */
+static bool take(struct sql_txn *txn, struct request_for_lock *request, bool *out_is_new, struct sql_error *err)
+{
+    struct held_lock *step = &request->step;
+    bool is_explicit = (request->flags & RELATION_EXPLICIT) != 0;
+    if (!find_place(txn, request->relation, &step->place, err)) return false;
+    const struct held_lock *held = held_find(txn, step->oid);
+    if (held != NULL && (held->place != step->place || held->where == HELD_ON_ROWS)) held = NULL;
+    enum lock_mode before = held != NULL ? held->mode : LOCK_NONE;
+    step->mode = table_lock_join(before, mode_in_effect(txn, request));
+    step->must_fence = held != NULL && held->must_fence;
+    step->where = HELD_AT_LEADER;
+    *out_is_new = held == NULL || step->mode != before || (is_explicit && held->where == HELD_BY_SHARD);
+    if (!*out_is_new) return true;
+    if (mode_is_strong(step->mode)) return lock_strongly(txn, request, mode_is_strong(before), err);
+    return mode_is_weak(step->mode) && !is_explicit ? lock_weakly(txn, request, err) : ask_leader(txn, request, err);
+}
+
+static bool has_lock(const struct sql_txn *txn, const struct relation *relation)
+{
+    if (MUTATION("sql_schema_not_guarded")) return false; /* these locks would mostly hide that bug */
+    return (relation->kind == OBJECT_TABLE || relation->kind == OBJECT_VIEW || relation->kind == OBJECT_SEQUENCE) &&
+           !relation->temporary && relation->cache != NULL && txn_active(txn->data);
+}
+
+bool relation_lock(struct sql_txn *txn, const struct relation *relation, enum lock_mode mode, unsigned flags,
+                   struct sql_error *err)
+{
+    ASSERT(lock_is_of_table(mode));
+    if (!has_lock(txn, relation)) return true;
+    if (!sql_txn_check_attached(txn, err)) return false; /* the shard may have no definitions to compare with */
+    if (!has_relation_locks(txn) || table_is_by_region(relation) || txn->historic)
+        return older_lock(txn, relation, mode, flags, err);
+    struct request_for_lock request = {newest_definition(txn, relation->oid), {relation->oid, .asked = mode}, flags};
+    bool is_new = true;
+    if (request.relation != NULL) {
+        object_ref(request.relation);
+        bool ok = take(txn, &request, &is_new, err);
+        object_unref(request.relation);
+        if (!ok) return false;
+    }
+    /* A pinned view is a reader's, and a statement that can't start again leaves it to the guard whether the change matters. */
+    if (!is_new || (flags & RELATION_CURRENT) == 0 || txn->catalog.pinned != NULL || txn->run->irrevocable ||
+        !relation_has_changed(txn, relation))
+        return true;
+    txn->run->overtaken = true;
+    return sql_txn_stale(txn, err);
+}
+
+bool relation_lock_missed(struct sql_txn *txn, struct sql_error *err)
+{
+    ASSERT(txn->bottom.gave_way && held_count(txn) == 0);
+    struct shown_lock missed = txn->catalog.locks->missed;
+    const struct relation *relation = newest_definition(txn, missed.oid);
+    return relation == NULL || relation_lock(txn, relation, missed.mode, 0, err);
+}
+
+/* ---- waiting without a queue ---- */
+
+static bool may_have_writers(const struct sql_txn *txn, const struct relation *table)
+{
+    const struct held_lock *held = held_find(txn, table->oid);
+    return has_lock(txn, table) && has_relation_locks(txn) && table->version != DATA_OWN_VERSION &&
+           !table_is_by_region(table) && (held == NULL || held->mode < TABLE_EXCLUSIVE);
 }
 
 bool relation_await_writers(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
-    return !needs_strong_lock(txn, table) || await_writers(txn, table, 0, err);
+    uint64_t number = 0;
+    uint32_t place;
+    if (may_have_writers(txn, table) && !recall_writers(txn, table->oid, ddl_stops_readers(txn), &number, err))
+        return false;
+    if (number == 0) return true;
+    if (!find_place(txn, table, &place, err)) return false;
+    struct table_lock lock = lock_on(place, table->oid, number, TABLE_SHARE);
+    return sql_txn_ok(txn, data_lock_table(txn->data, &lock, true, &txn->data_error), err);
 }
 
 /* Only writers that have begun during the wait can be in the lock's way. Its patience grows, so that they can't starve it. */
@@ -218,8 +286,8 @@ bool relation_lock_between_writers(struct sql_txn *txn, const struct relation *t
                                    struct sql_error *err)
 {
     uint64_t timeout_ns = txn->settings->lock_timeout_ns;
-    for (uint64_t patience_ns = FIRST_PATIENCE_NS; needs_strong_lock(txn, table); patience_ns += patience_ns / 2) {
-        if (!await_writers(txn, table, 0, err)) return false;
+    for (uint64_t patience_ns = FIRST_PATIENCE_NS; may_have_writers(txn, table); patience_ns += patience_ns / 2) {
+        if (!relation_await_writers(txn, table, err)) return false;
         if (timeout_ns != 0 && timeout_ns <= patience_ns) break;
         struct lock_mark before = txn_mark_locks(txn->data);
         data_set_lock_timeout(txn->data, patience_ns);
