@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A node that has not yet heard of the feature may still change a relation's entries. It does so while it holds a lock on the relation
- * (session/roles.c). A move takes that lock too, and only then reads the newest policy, so it misses no such change. */
+ * (session/grant_statement.c). A move takes that lock too, and only then reads the newest policy, so it misses no such change. */
 #include "sql/ddl/listed_changes.h"
 
 #include "data/access/draft.h"

@@ -1,0 +1,225 @@
+/* database_statement.c - the grants and owners of databases, and what CREATE and DROP DATABASE change in them.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "data/access/role_options.h"
+#include "document/collection.h"
+#include "sql/catalog/defaults.h"
+#include "sql/catalog/predefined_roles.h"
+#include "sql/catalog/project_scope.h"
+#include "sql/ddl/ddl.h"
+#include "sql/ddl/listed_changes.h"
+#include "sql/session/role_statement.h"
+
+/* The grantee "" is PUBLIC. */
+static bool store_on_database(struct role_statement *statement, const char *name, const char *grantee, unsigned set,
+                              unsigned cleared)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct sql_database *database;
+    struct default_list list;
+    if (!database_open(txn, name, &database, statement->err)) /* the policy's grants go by name, and need none */
+        return set == 0 && strcmp(statement->err->sqlstate, "3D000") == 0;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &list, statement->err)) return false;
+    struct default_entry like = {database->oid, {grantee_id(txn, grantee), grantee}, .name = ""};
+    if (*grantee != 0 && like.grant.role_id == 0)
+        return sql_fail(statement->err, "42704", "role \"%s\" does not exist", grantee);
+    unsigned *held = &defaults_entry(txn, &list, like)->grant.privileges;
+    *held = (*held | set) & ~cleared;
+    return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err);
+}
+
+bool database_statement_grant(struct role_statement *statement, const PgQuery__GrantStmt *node, const char *name,
+                              const PgQuery__RoleSpec *grantee, unsigned privileges)
+{
+    const char *role = role_spec_is_public(grantee) ? "" : role_spec_name(statement, grantee);
+    unsigned stored = privileges & ~(unsigned)MAY_ALL;
+    struct policy_change listed = {.verb = node->is_grant ? POLICY_GRANT : POLICY_REVOKE,
+                                   .role = role,
+                                   .object = {ON_DATABASE, name},
+                                   .privileges = privileges & MAY_ALL};
+    if (role_is_unlisted_user(statement, role) || (node->grant_option && !node->is_grant)) return true;
+    if (node->grant_option && !privileges_role_administers(statement->session->txn, role))
+        return sql_unsupported(statement->err, "WITH GRANT OPTION on a database");
+    if (*role == 0 && node->is_grant && listed.privileges != 0 && access_is_locked(statement->access))
+        return sql_unsupported(statement->err, "a grant of CONNECT or ALL on a database to PUBLIC");
+    if (listed.privileges != 0 && grantee_is_predefined(statement->session->txn, role))
+        return sql_unsupported(statement->err, "CONNECT or ALL on a database for a predefined role");
+    if (*role != 0 && listed.privileges != 0 && !role_statement_add(statement, listed)) return false;
+    if (statement->is_transactional && !node->is_grant && (privileges & MAY_CONNECT) != 0 &&
+        !listed_end_connect(statement->session->txn, role, name, statement->err))
+        return false;
+    if (stored == 0 || (*role != 0 && node->is_grant && listed.privileges == MAY_ALL)) return true;
+    if (!role_statement_can_store(statement)) {
+        if (node->is_grant) role_statement_warn_not_stored(statement, role);
+        return true;
+    }
+    if (node->is_grant)
+        return store_on_database(statement, name, role, stored, 0) &&
+               (*role == 0 || role_let_connect(statement, role, name));
+    return store_on_database(statement, name, role,
+                             *role == 0 && (stored & MAY_CREATE_TEMPORARY) != 0 ? TEMPORARY_REVOKED : 0u, stored);
+}
+
+static bool find_database_owner(struct sql_txn *txn, const char *name, const char **out, struct sql_error *err)
+{
+    struct sql_database *database;
+    struct default_list list;
+    *out = NULL;
+    if (!database_open(txn, name, &database, err)) return strcmp(err->sqlstate, "3D000") == 0;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &list, err)) return false;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct stored_grant *grant = &list.entries[i].grant;
+        if (list.entries[i].scope == database->oid && (grant->privileges & MAY_OWN) != 0 &&
+            privileges_role_exists(txn, grant))
+            *out = grant->role_name;
+    }
+    return true;
+}
+
+struct collection_search {
+    struct doc_context context;
+    uint32_t table;
+    const char *database;
+    bool found;
+};
+
+static enum status search_collections(struct data_session *data, void *ctx, struct error *err)
+{
+    struct collection_search *search = ctx;
+    doc_clear_error(&search->context);
+    search->found = collection_list(&search->context, search->table, search->database).count != 0;
+    return doc_status(&search->context, err);
+}
+
+/* A grant on a database also covers MongoDB's database of that name. */
+static bool has_collections(struct sql_txn *txn, const char *name, bool *out, struct sql_error *err)
+{
+    *out = false;
+    if (strchr(name, '.') != NULL) return true;
+    struct data_session *data = data_session_open(txn->engine->options.data, PRINCIPAL_NODE);
+    struct collection_search search = {{.session = data, .caller = txn->data, .budget = sql_txn_budget(txn)},
+                                       .database = name};
+    enum status st = data_internal_table_open(data, DOCUMENT_TABLE, &search.table, &txn->data_error);
+    if (st == ST_OK) st = txn_run(data, TXN_REPEATABLE_READ, search_collections, &search, &txn->data_error);
+    data_session_close(data);
+    arena_deinit(&search.context.arena);
+    *out = search.found;
+    return st == ST_NOT_FOUND || sql_txn_ok(txn, st, err);
+}
+
+/* CREATEDB gives a grant on the name, so nothing may go by that name yet. */
+static bool check_name_is_free(struct sql_txn *txn, const char *name, struct sql_error *err)
+{
+    bool taken;
+    if (strcmp(name, "template0") == 0 || strcmp(name, "template1") == 0)
+        return sql_fail(err, "42P04", "database \"%s\" already exists", name);
+    return has_collections(txn, name, &taken, err) &&
+           (!taken || sql_fail(err, "42P04", "database \"%s\" already exists, with MongoDB's collections", name));
+}
+
+/* The owner of a database is one of its administrators, whom the catalogs name. */
+static bool store_database_owner(struct role_statement *statement, const char *name, const char *role)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct policy_change change = {.verb = POLICY_REVOKE, .object = {ON_DATABASE, name}, .privileges = MAY_ALL};
+    uint64_t role_id = privileges_role_id(txn, role);
+    struct sql_database *database;
+    struct default_list list;
+    if (!database_open(txn, name, &database, statement->err) ||
+        !defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &list, statement->err))
+        return false;
+    for (size_t i = 0; i < list.count; i++) {
+        struct stored_grant *old = &list.entries[i].grant;
+        if (list.entries[i].scope != database->oid || (old->privileges & MAY_OWN) == 0) continue;
+        old->privileges &= ~(unsigned)MAY_OWN;
+        change.role = old->role_name;
+        if (privileges_role_exists(txn, old) && !role_statement_add(statement, change)) return false;
+    }
+    if (role_id != 0)
+        defaults_entry(txn, &list, (struct default_entry){database->oid, {role_id, role}, .name = ""})
+            ->grant.privileges |= MAY_OWN;
+    change.verb = POLICY_GRANT;
+    change.role = role;
+    return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err) &&
+           (privileges_role_administers(txn, role) || role_id == 0 || role_statement_add(statement, change));
+}
+
+bool database_statement_set_owner(struct role_statement *statement, const char *name, const char *role)
+{
+    struct sql_txn *txn = statement->session->txn;
+    if (role == NULL ||
+        !privileges_check(txn, (struct access_object){ON_DATABASE, name}, MAY_ADMINISTER, statement->err))
+        return false;
+    uint64_t role_id = privileges_role_id(txn, role);
+    bool is_own = strcmp(role, sql_txn_user(txn)) == 0, administers = role_statement_administers(statement);
+    if (!is_own && (role_id == 0 || !administers))
+        sql_txn_notice(txn, "WARNING", "01007", "database \"%s\" keeps its owner: %s", name,
+                       role_id == 0 ? "the role does not exist" : "only an administrator of the cluster changes it");
+    if (!administers || (role_id == 0 && !is_own) || !role_statement_can_store(statement)) return true;
+    return store_database_owner(statement, name, role);
+}
+
+bool database_statement_create(struct role_statement *statement, PgQuery__Node *node)
+{
+    const PgQuery__CreatedbStmt *create = node->createdb_stmt;
+    struct sql_txn *txn = statement->session->txn;
+    const char *owner = NULL;
+    char tag[COMMAND_TAG_BYTES];
+    struct sql_error ignored;
+    statement->tag = "CREATE DATABASE";
+    for (size_t i = 0; i < create->n_options; i++)
+        if (strcmp(create->options[i]->def_elem->defname, "owner") == 0)
+            owner = project_role_name(txn, option_text(create->options[i]->def_elem, &txn->arena));
+    bool by_option = user_has_role_option(txn, ROLE_OPTION_CREATEDB) &&
+                     !privileges_check(txn, (struct access_object){ON_DATABASE, create->dbname}, MAY_ADMINISTER,
+                                       &ignored);
+    if (by_option && owner == NULL) owner = arena_strdup(&txn->arena, sql_txn_user(txn));
+    if (by_option && !privileges_include_role(txn, owner))
+        return sql_fail(statement->err, "42501", "permission denied: must be member of role \"%s\"", owner);
+    if (by_option && !check_name_is_free(txn, create->dbname, statement->err)) return false;
+    if (!ddl_run(txn, node, tag, statement->err)) return false;
+    if (owner == NULL) return true;
+    txn->run->irrevocable = true;
+    statement->is_authorized = by_option;
+    return sql_txn_restart(txn, statement->err) &&
+           (by_option ? store_database_owner : database_statement_set_owner)(statement, create->dbname, owner);
+}
+
+/* Tools drop a database before they create it. The statement keeps its refusal if the database exists. */
+static bool drop_absent(struct role_statement *statement, const PgQuery__DropdbStmt *node)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct sql_database *database;
+    struct sql_error cause;
+    if (database_open(txn, node->dbname, &database, &cause)) return false;
+    if (!node->missing_ok || strcmp(cause.sqlstate, "3D000") != 0) {
+        *statement->err = cause;
+        return false;
+    }
+    sql_txn_notice(txn, "NOTICE", "00000", "database \"%s\" does not exist, skipping", node->dbname);
+    return true;
+}
+
+bool database_statement_drop(struct role_statement *statement, PgQuery__Node *node)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct policy_change change = {POLICY_REVOKE, arena_strdup(&txn->arena, sql_txn_user(txn)),
+                                   .object = {ON_DATABASE, node->dropdb_stmt->dbname}, .privileges = MAY_ALL};
+    char tag[COMMAND_TAG_BYTES];
+    statement->tag = "DROP DATABASE";
+    if (!privileges_check(txn, change.object, MAY_ADMINISTER, statement->err))
+        return drop_absent(statement, node->dropdb_stmt);
+    const char *owner;
+    bool gives_up = user_has_role_option(txn, ROLE_OPTION_CREATEDB) &&
+                    role_holds_in_policy(statement, change.role, change.object) != 0;
+    bool still_used = false;
+    if (!find_database_owner(txn, change.object.name, &owner, statement->err) ||
+        (gives_up && !has_collections(txn, change.object.name, &still_used, statement->err)) ||
+        !ddl_run(txn, node, tag, statement->err))
+        return false;
+    statement->is_authorized = true; /* only grants on the dropped database are taken */
+    if (gives_up && !still_used && !role_statement_add(statement, change)) return false;
+    if (owner == NULL || strcmp(owner, change.role) == 0 || role_holds_in_policy(statement, owner, change.object) == 0)
+        return true;
+    change.role = owner;
+    return role_statement_add(statement, change);
+}
