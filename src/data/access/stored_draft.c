@@ -53,6 +53,8 @@ static uint64_t origin_of(const struct access *access)
 
 void stored_draft_encode(const struct access *access, const struct buf *items, struct buf *out)
 {
+    ASSERT(out->n == 0);
+    ASSERT(items->n != 0);
     buf_put_u8(out, DRAFT_FORMAT);
     buf_put_u64(out, origin_of(access));
     buf_put_u32(out, access->policy.drafts_ended + 1);
@@ -65,6 +67,12 @@ void stored_draft_encode(const struct access *access, const struct buf *items, s
         buf_put_lp(out, item->by != NULL ? bytes_of(item->by, strlen(item->by) + 1) : BYTES_LIT(""));
         policy_change_encode(&item->change, out);
     }
+    /* Once it is committed, a draft that can't be read would stop all later changes of roles. */
+    struct stored_draft again;
+    bool is_readable = stored_draft_decode(buf_view(out), &again);
+    ASSERT(is_readable);
+    ASSERT(again.items.n == items->n);
+    buf_deinit(&again.items);
 }
 
 static bool get_item(struct reader *in, struct drafted *out)
@@ -121,11 +129,13 @@ static enum status end(struct access *access, struct ending *ending, struct erro
     enum status st = access->policy.drafts_ended < ending->draft.number ? access_catch_up(access, err) : ST_OK;
     if (st == ST_OK) st = access_edit(access, end_in_policy, ending, err);
     if (ending->met == MET_OBSTACLE || st == ST_TOO_LARGE) {
+        ASSERT(st != ST_OK); /* a draft is applied or refused, never both */
         *out_refusal = *err;
         ending->refuses = true;
         st = access_edit(access, end_in_policy, ending, err);
     }
     if (ending->met == MET_ITS_END) {
+        ASSERT(st != ST_OK); /* this call has written nothing */
         *out_refusal = (struct error){ST_OK};
         if (access->policy.drafts_refused != ending->draft.refused_before)
             error_set(out_refusal, ST_CONFLICT, "the roles were changed at the same time");
