@@ -91,12 +91,6 @@ def mongorestore_omits_users():
             assert admin.command("usersInfo")["users"], "the user is missing"
 
 
-def function_notation_casts_the_row():
-    with Cluster(CAIRN) as cluster:
-        found = run(connect(cluster.port), "CREATE TABLE t AS SELECT 1 AS id, 'a' AS name; SELECT name(t) FROM t")
-        assert found == [("a",)], f"it has given {found}"
-
-
 def slot_size_omits_long_values():
     with Cluster(CAIRN, aged=False) as cluster:
         sql = connect(cluster.port)

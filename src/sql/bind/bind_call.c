@@ -431,6 +431,17 @@ static uint32_t cast_named(const char *name, struct expr_list args)
     return from == TYPE_UNKNOWN || from == type || cast_allowed(from, type, CAST_EXPLICIT) ? type : TYPE_NONE;
 }
 
+/* name(t) is the field of that name, if the row has one. Stored text writes that as t.name, so there the call is a cast. */
+static bool names_field(const struct binder *binder, const PgQuery__FuncCall *syntax, const struct expr *argument)
+{
+    if (binder->is_stored || binder->view_depth != 0 || syntax->n_funcname != 1 || !type_is_row(argument->type))
+        return false;
+    const struct record_shape *shape = argument->shape;
+    for (size_t i = 0; shape != NULL && i < shape->count; i++)
+        if (strcmp(shape->names[i], node_string(syntax->funcname[0])) == 0) return true;
+    return false;
+}
+
 /* Resolves a call of a built-in function. Gives NULL, or the cast that it turns out to be. */
 static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall *syntax, struct plan_call *call)
 {
@@ -451,6 +462,9 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
         expr_list_add(binder->builder, &call->args, bind_expr(binder, syntax->agg_order[i]->sort_by->node));
     if (binder->builder->failed) return NULL;
     uint32_t cast = cast_named(name, call->args);
+    if (cast != TYPE_NONE && names_field(binder, syntax, call->args.items[0])) /* bind_call_as_field goes on */
+        return bind_fail(binder, syntax->location, "42883", "function %s(%s) does not exist", name,
+                         bind_type_name(binder, call->args.items[0]->type));
     if (cast != TYPE_NONE) return bind_cast(binder, call->args.items[0], cast, -1, syntax->location);
 
     if (call->args.count == 1 && modifier_is_domain(call->args.items[0]->typmod) && strcmp(name, "pg_typeof") == 0)
