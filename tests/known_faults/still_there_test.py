@@ -23,14 +23,14 @@ from statements import connect, fails, run  # noqa: E402
 CAIRN, NAME = sys.argv[1:]
 
 
-def xmin_ordered_through_a_routine():
+def xmin_ordered_as_stored_text():
     with Cluster(CAIRN) as cluster:
         sql = connect(cluster.port)
-        run(sql, """CREATE TABLE t (id int);
-            CREATE FUNCTION widened(x xid) RETURNS xid8 LANGUAGE plpgsql AS 'BEGIN RETURN x::text::xid8; END'""")
+        run(sql, "CREATE TABLE t (id int)")
         for number in range(40):
             run(sql, f"INSERT INTO t VALUES ({number})")
-        query = "SELECT count(*) FROM t WHERE widened(xmin) < pg_snapshot_xmin(pg_current_snapshot())"
+        run(sql, "CREATE TABLE seen AS SELECT xmin::text AS version FROM t")
+        query = "SELECT count(*) FROM seen WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot())"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
 
 

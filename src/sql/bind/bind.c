@@ -4,6 +4,7 @@
 
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_composite.h"
+#include "sql/bind/bind_xmin.h"
 #include "sql/bind/stored_calls.h"
 #include "sql/bind/variables.h"
 
@@ -159,10 +160,9 @@ static enum query_kind kind_of(const PgQuery__Node *node)
 }
 
 static bool bind_whole(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
-                       bool has_stamps, struct bound_statement *out)
+                       struct bound_statement *out)
 {
-    *out = (struct bound_statement){.description = {.kind = kind_of(node), .parameter_count = options->parameter_count},
-                                    .has_stamps = has_stamps};
+    out->description = (struct query_description){.kind = kind_of(node), .parameter_count = options->parameter_count};
     for (size_t i = 0; i < options->parameter_count; i++) {
         out->parameter_types = arena_grow(builder->arena, out->parameter_types, i, sizeof(uint32_t));
         out->parameter_types[i] = options->parameter_types[i] == TYPE_UNKNOWN ? TYPE_NONE : options->parameter_types[i];
@@ -193,13 +193,19 @@ static bool bind_whole(struct builder *builder, const PgQuery__Node *node, const
 bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
                     struct bound_statement *out)
 {
-    return bind_whole(builder, node, options, false, out);
+    *out = (struct bound_statement){0};
+    return bind_whole(builder, node, options, out);
 }
 
-bool bind_statement_with_stamps(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
-                                struct bound_statement *out)
+bool bind_again_for_xmin(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                         struct bound_statement *statement)
 {
-    return bind_whole(builder, node, options, true, out);
+    bool has_stamps = statement->names_xmin, checks_ids;
+    if (!has_stamps && !statement->may_hold_xmin) return true;
+    if (!bind_check_xmin_order(builder, statement, &checks_ids)) return false;
+    if (!has_stamps && !checks_ids) return true;
+    *statement = (struct bound_statement){.has_stamps = has_stamps, .checks_ids = checks_ids};
+    return bind_whole(builder, node, options, statement);
 }
 
 struct query_description stored_query_describe(const struct sql_context *context, const char *text, struct arena *arena)

@@ -20,6 +20,7 @@ struct bound_statement {
     bool needs_snapshot;         /* even for one key: it must know whether a row that it locks has changed */
     bool compares_xmin;          /* bind_xmin.h */
     bool names_xmin, has_stamps; /* likewise */
+    bool may_hold_xmin, checks_ids;
 
     /* The arrays behind the description. */
     uint32_t *parameter_types;
@@ -28,8 +29,9 @@ struct bound_statement {
 
 bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
                     struct bound_statement *out);
-bool bind_statement_with_stamps(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
-                                struct bound_statement *out);
+/* Refuses an ordering of xmin, and binds the statement again if it needs stamps or checks (bind_xmin.h). */
+bool bind_again_for_xmin(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                         struct bound_statement *statement);
 
 /* Whether a view's own query groups by the table's primary key and shows columns that only this key determines. Such a
  * view can't be bound without the key. No files are read, so a view over files may be missed. */

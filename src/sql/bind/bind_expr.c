@@ -6,6 +6,7 @@
 #include "scalar/value/stacking.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_composite.h"
+#include "sql/bind/bind_xmin.h"
 
 #define PARAMETERS_MAX 65535
 
@@ -494,6 +495,7 @@ static struct expr *bind_node(struct binder *binder, const PgQuery__Node *node)
 struct expr *bind_expr(struct binder *binder, const PgQuery__Node *node)
 {
     struct expr *expr = bind_shaped(binder, bind_node(binder, node));
+    if (NODE_IS(node, FUNC_CALL) || NODE_IS(node, TYPE_CAST)) expr = bind_id_check(binder, expr);
     if (expr != NULL && NODE_IS(node, FUNC_CALL) && (expr->kind == EXPR_CALL || expr->location < 0))
         expr->location = node->func_call->location;
     return binder->notes == NULL ? expr : bind_note_expr(binder, node, expr);

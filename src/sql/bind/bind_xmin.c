@@ -30,6 +30,42 @@ bool expr_is_xmin(const struct expr *expr)
     return expr->kind == EXPR_CALL && strcmp(expr->function->name, "pg_row_version") == 0;
 }
 
+static const struct function *hidden_function(const char *name)
+{
+    size_t number = 0;
+    while (strcmp(function_at(number)->name, name) != 0) number++;
+    return function_at(number);
+}
+
+/* Perhaps under casts. */
+static bool is_computed_xid(const struct expr *expr)
+{
+    while (expr->kind == EXPR_CAST && expr->type != TYPE_XID) expr = expr->args[0];
+    return expr->type == TYPE_XID && expr->kind != EXPR_CONSTANT;
+}
+
+bool expr_may_be_xmin(const struct expr *expr)
+{
+    bool is_routine = expr->kind == EXPR_CALL && (expr->function->flags & FUNCTION_ROUTINE) != 0;
+    if ((!is_routine && expr->kind != EXPR_CAST) || (expr->type != TYPE_XID8 && type_category(expr->type) != 'N'))
+        return false;
+    if (!is_routine) return is_computed_xid(expr) && !expr_is_xmin(expr);
+    for (size_t i = 0; i < expr->arg_count; i++)
+        if (is_computed_xid(expr->args[i])) return true;
+    return expr->type == TYPE_XID8;
+}
+
+struct expr *bind_id_check(struct binder *binder, struct expr *expr)
+{
+    if (expr == NULL || !expr_may_be_xmin(expr)) return expr;
+    binder->statement->may_hold_xmin = true;
+    if (!binder->statement->checks_ids) return expr;
+    struct resolved_call call = {.function = hidden_function(ID_CHECK),
+                                 .result_type = expr->type,
+                                 .argument_types = arena_copy(binder->arena, &expr->type, sizeof expr->type)};
+    return expr_call(binder->builder, EXPR_CALL, &call, &expr, 1);
+}
+
 static bool is_comparison(const char *name)
 {
     static const char *const names[] = {"<", "<=", "=", "<>", ">=", ">"};
@@ -107,13 +143,6 @@ static struct expr *bind_key_beside(struct binder *binder, const PgQuery__Node *
     return key == NULL || is_key ? key : bind_unsupported(binder, reference.location, "xmin as a number here");
 }
 
-static const struct function *comparing_function(void)
-{
-    size_t number = 0;
-    while (strcmp(function_at(number)->name, XMIN_COMPARISON) != 0) number++;
-    return function_at(number);
-}
-
 bool bind_xmin_comparison(struct binder *binder, const char *name, const PgQuery__AExpr *syntax, struct expr **out)
 {
     if (binder->notes != NULL || syntax->kind != PG_QUERY__A__EXPR__KIND__AEXPR_OP || !is_comparison(name))
@@ -129,7 +158,8 @@ bool bind_xmin_comparison(struct binder *binder, const char *name, const PgQuery
     uint32_t *types = ARENA_ARRAY(binder->arena, uint32_t, 2);
     types[0] = key->type;
     types[1] = TYPE_INT8;
-    struct resolved_call call = {.function = comparing_function(), .result_type = TYPE_INT4, .argument_types = types};
+    struct resolved_call call = {
+        .function = hidden_function(XMIN_COMPARISON), .result_type = TYPE_INT4, .argument_types = types};
     struct expr *sign = expr_call(binder->builder, EXPR_CALL, &call, (struct expr *[]){key, id}, 2);
     struct expr *zero = expr_constant(binder->builder, TYPE_INT4, value_int(0));
     binder->statement->compares_xmin = binder->statement->description.models.transaction_ids = true;

@@ -1,20 +1,20 @@
 /* xmin_order.c - refuses a statement that takes xmin for a transaction's id, however far from the table it does so.
  * SPDX-License-Identifier: Apache-2.0
  *
- * It follows xmin and ids upwards through the bound plan: through casts, arithmetic, subqueries, views, WITH and unions. A value
- * that has passed through a routine or a table is not recognised. */
+ * It follows xmin and ids upwards through the bound plan: through casts, arithmetic, subqueries, views, WITH and unions. For a number
+ * that may be xmin or an id, it only finds whether the statement orders it. */
 #include "base/map.h"
 #include "sql/bind/bind.h"
 #include "sql/bind/bind_xmin.h"
 
-enum origin { FROM_XMIN = 1, FROM_ID = 2 };
+enum origin { FROM_XMIN = 1, FROM_ID = 2, PERHAPS_XMIN = 4 };
 
 struct tracing {
     struct builder *builder;
     unsigned *origins;      /* by column id */
     const unsigned *locals; /* of the nearest EXPR_LET */
     struct map ctes;        /* that were traced */
-    bool is_misused;
+    bool is_misused, needs_checks;
 };
 
 static void trace_plan(struct tracing *t, struct plan *plan);
@@ -28,7 +28,9 @@ static bool is_one_of(const char *name, const char *const *names)
 /* The order of its text means nothing in PostgreSQL either. */
 static void note_ordering(struct tracing *t, unsigned origins, uint32_t type)
 {
-    t->is_misused |= (origins & FROM_XMIN) != 0 && (type == TYPE_XID8 || type_category(type) == 'N');
+    if (type != TYPE_XID8 && type_category(type) != 'N') return;
+    t->is_misused |= (origins & FROM_XMIN) != 0;
+    t->needs_checks |= (origins & PERHAPS_XMIN) != 0;
 }
 
 /* `origins` are those of all arguments, and `type` is that of the first. Gives the origins of the result. */
@@ -57,7 +59,10 @@ static unsigned trace_call(struct tracing *t, const struct function *function, u
     static const char *const pass_on[] = {"+", "-", "%", "&", "|", "mod", "xid", NULL};
     if ((function->flags & FUNCTION_ROUTINE) != 0) return 0;
     if (is_one_of(function->name, need_order)) note_ordering(t, origins, type);
-    t->is_misused |= function->comparison != COMPARE_NONE && origins == (FROM_XMIN | FROM_ID);
+    if (function->comparison != COMPARE_NONE && (origins & FROM_ID) != 0) {
+        t->is_misused |= (origins & FROM_XMIN) != 0;
+        t->needs_checks |= (origins & PERHAPS_XMIN) != 0;
+    }
     return is_one_of(function->name, give_ids) ? FROM_ID : is_one_of(function->name, pass_on) ? origins : 0;
 }
 
@@ -97,7 +102,8 @@ static unsigned trace_expr(struct tracing *t, const struct expr *expr)
     for (size_t i = 0; i < expr->arg_count; i++) origins |= trace_expr(t, expr->args[i]);
     if (expr->kind == EXPR_EXTREME) note_ordering(t, origins, expr->type);
     if (expr->function != NULL)
-        return trace_call(t, expr->function, origins, expr->arg_count != 0 ? expr->args[0]->type : TYPE_NONE);
+        origins = trace_call(t, expr->function, origins, expr->arg_count != 0 ? expr->args[0]->type : TYPE_NONE);
+    if (expr_may_be_xmin(expr)) origins |= PERHAPS_XMIN;
     return expr->type == TYPE_BOOL || expr->kind == EXPR_ROW ? 0 : origins;
 }
 
@@ -148,13 +154,18 @@ static void trace_plan(struct tracing *t, struct plan *plan)
     }
 }
 
-bool bind_check_xmin_order(struct builder *builder, const struct bound_statement *statement)
+bool refuse_xmin_order(struct sql_error *err)
+{
+    sql_error_set(err, "0A000", "ordering xmin, or taking it for a transaction's id, is not supported here");
+    return sql_hint(err, "Store pg_current_xact_id() in a column of type xid8, and compare that.");
+}
+
+bool bind_check_xmin_order(struct builder *builder, const struct bound_statement *statement, bool *out_checks_ids)
 {
     struct tracing t = {builder, ARENA_ARRAY(builder->arena, unsigned, builder->column_count)};
     trace_plan(&t, statement->plan);
     for (size_t i = 0; i < statement->modifying_cte_count; i++) trace_cte(&t, statement->modifying_ctes[i]);
     map_deinit(&t.ctes);
-    if (builder->failed || !t.is_misused) return !builder->failed;
-    sql_error_set(builder->error, "0A000", "ordering xmin, or taking it for a transaction's id, is not supported here");
-    return sql_hint(builder->error, "Store pg_current_xact_id() in a column of type xid8, and compare that.");
+    *out_checks_ids = t.needs_checks;
+    return !builder->failed && (!t.is_misused || refuse_xmin_order(builder->error));
 }

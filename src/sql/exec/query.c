@@ -154,9 +154,7 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
     if (explains && node->node_case == PG_QUERY__NODE__NODE_SELECT_STMT && node->select_stmt->into_clause != NULL)
         return sql_unsupported(builder->error, "EXPLAIN of SELECT INTO");
     if (!bind_statement(builder, node, options, statement) || !bind_check_xmin(statement, builder->error)) return false;
-    if (statement->names_xmin && !options->describe_only &&
-        !(bind_check_xmin_order(builder, statement) && bind_statement_with_stamps(builder, node, options, statement)))
-        return false;
+    if (!options->describe_only && !bind_again_for_xmin(builder, node, options, statement)) return false;
     if (values != NULL && !take_values(builder, &statement->description, values)) return false;
     if (!options->describe_only && !plan_finish(builder, statement->plan, statement->results, statement->modifying_ctes,
                                                 statement->modifying_cte_count, options->of_cursor, &query->plan))

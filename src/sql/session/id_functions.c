@@ -1,9 +1,10 @@
-/* id_functions.c - pg_current_snapshot, pg_xact_status, and the comparison of a row's xmin with an id.
+/* id_functions.c - pg_current_snapshot, pg_xact_status, and what compares a row's xmin with an id or tells the two apart.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/func/support.h"
 #include "scalar/value/id_snapshot.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/catalog/transaction_ids.h"
+#include "sql/storage/row_stamp.h"
 #include "sql/storage/storage.h"
 
 enum { FIRST_NORMAL_ID = 3 };
@@ -51,6 +52,19 @@ static bool compare_xmin(struct call *call, const struct value *args, struct val
     return give(out, value_int(row.version == outcome.ended_at ? 0 : row.version <= outcome.given_at ? -1 : 1));
 }
 
+/* Gives its argument, which is a number of any type, unless that is the value of a stamp. */
+static bool checked_id(struct call *call, const struct value *args, struct value *out)
+{
+    struct value number;
+    uint32_t type = call->argument_types[0];
+    if (type == TYPE_XID8) number = value_float((double)get_be64(args[0].p));
+    else if (type == TYPE_FLOAT8) number = args[0];
+    else if (!cast_allowed(type, TYPE_FLOAT8, CAST_EXPLICIT)) return give(out, args[0]);
+    else if (!value_cast(call->context, type, TYPE_FLOAT8, -1, CAST_EXPLICIT, args[0], &number)) return false;
+    return number.f >= FIRST_STAMP && number.f <= UINT32_MAX ? refuse_xmin_order(call->context->error)
+                                                             : give(out, args[0]);
+}
+
 enum { STABLE = FUNCTION_SESSION | FUNCTION_STABLE, VOLATILE = FUNCTION_SESSION | FUNCTION_VOLATILE };
 
 const struct function id_functions[] = {
@@ -60,5 +74,6 @@ const struct function id_functions[] = {
     SQL_FUNCTION("txid_status", status_of_id, TYPE_TEXT, (TYPE_INT8), .flags = VOLATILE),
     /* It is hidden, as it checks no grant on the key. */
     SQL_FUNCTION(XMIN_COMPARISON, compare_xmin, TYPE_INT4, (TYPE_BYTEA, TYPE_INT8), .flags = STABLE | FUNCTION_HIDDEN),
+    SQL_FUNCTION(ID_CHECK, checked_id, TYPE_INT8, (TYPE_INT8), .flags = STABLE | FUNCTION_HIDDEN),
     {0},
 };

@@ -12,6 +12,7 @@
 #include "scalar/value/value.h"
 
 enum { NO_STAMP = 0, ROW_STAMP_BYTES = 5 };
+#define FIRST_STAMP 0x80000000u /* so its value tells a stamp from the id of a transaction, which counts from 3 */
 
 struct table_writer;
 

@@ -181,10 +181,9 @@ static uint64_t next_row_id(struct sql_engine *engine)
 
 uint32_t row_stamp_current(struct sql_txn *txn)
 {
-    enum { RESERVED_IDS = 3 }; /* by PostgreSQL */
     if (txn->storage->stamp == NO_STAMP && gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ROW_STAMPS)) {
         uint64_t hash = hash_u64(hash_u64(next_row_id(txn->engine)) + txn->engine->row_id_suffix);
-        txn->storage->stamp = (uint32_t)(RESERVED_IDS + hash % (UINT32_MAX - RESERVED_IDS));
+        txn->storage->stamp = FIRST_STAMP | (uint32_t)hash;
     }
     return txn->storage->stamp;
 }
