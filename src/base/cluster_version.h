@@ -93,6 +93,8 @@ enum cluster_feature {
     FEATURE_ROLE_DRAFTS = CLUSTER_VERSION_6,     /* changes of roles commit with their transaction */
     FEATURE_CHECKED_COPIES = CLUSTER_VERSION_6,  /* a replica's damage does not spread by its snapshots */
     FEATURE_PROJECT_SPACE = CLUSTER_VERSION_6,   /* a full disk takes history from the project that has filled it */
+
+    FEATURE_REORDERED_PARTITIONS = CLUSTER_VERSION_6, /* a SQL partition has its own order of columns */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

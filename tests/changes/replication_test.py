@@ -19,7 +19,8 @@ CREATE TABLE whole (x int, y text[]); ALTER TABLE whole REPLICA IDENTITY FULL;
 CREATE TABLE coded (id int PRIMARY KEY, code text NOT NULL UNIQUE, v int);
 ALTER TABLE coded REPLICA IDENTITY USING INDEX coded_code_key;
 CREATE TABLE bare (x int); CREATE TABLE private (id int PRIMARY KEY);
-CREATE TABLE parent (id int PRIMARY KEY) PARTITION BY RANGE (id);
+CREATE TABLE parent (id int PRIMARY KEY, note text) PARTITION BY RANGE (id);
+CREATE TABLE turned (note text, id int NOT NULL); ALTER TABLE parent ATTACH PARTITION turned DEFAULT;
 CREATE TABLE child PARTITION OF parent FOR VALUES FROM (0) TO (100);
 CREATE SCHEMA s; CREATE TABLE s.inside (id int PRIMARY KEY);
 CREATE PUBLICATION p FOR TABLE a, whole, coded, bare, TABLES IN SCHEMA s;
@@ -31,6 +32,7 @@ SENT = [
     "DELETE FROM whole", "INSERT INTO coded VALUES (1, 'x', 0)", "UPDATE coded SET v = 1",
     "UPDATE coded SET code = 'y'", "DELETE FROM coded", "INSERT INTO private VALUES (1); INSERT INTO bare VALUES (1)",
     "ALTER TABLE a ADD d date DEFAULT '2001-02-03'; UPDATE a SET n = 2", "INSERT INTO parent VALUES (5)",
+    "INSERT INTO parent VALUES (500, 'turned')",
     "DELETE FROM parent; INSERT INTO s.inside VALUES (1)", "TRUNCATE a, parent, private",
     "TRUNCATE bare; INSERT INTO bare VALUES (7)", "CREATE TABLE s.made AS SELECT 1 AS one",
 ]

@@ -58,14 +58,14 @@ def test_partitions_come_and_go(cluster, client):
                   CREATE TABLE log1 PARTITION OF log FOR VALUES FROM (0) TO (10);
                   CREATE TABLE log2 PARTITION OF log FOR VALUES FROM (10) TO (20) PARTITION BY HASH (id);
                   CREATE TABLE log2a PARTITION OF log2 FOR VALUES WITH (MODULUS 1, REMAINDER 0);
-                  CREATE TABLE log3 (LIKE log INCLUDING ALL); INSERT INTO log3 VALUES (25, 1), (26, 2);
+                  CREATE TABLE log3 (id int NOT NULL, day int NOT NULL); INSERT INTO log3 VALUES (1, 25), (2, 26);
                   INSERT INTO log SELECT n % 20, n FROM generate_series(1, 100) n""")
     for options, (name, query) in zip((SPREAD, FAST), queries.items()):
         client.sql(f"CREATE MATERIALIZED VIEW {name} WITH ({options}) AS {query}")
     for statement in ["UPDATE log SET day = 19 - day WHERE id < 30",
                       "ALTER TABLE log ATTACH PARTITION log3 FOR VALUES FROM (20) TO (30)",
                       "CREATE TABLE log4 PARTITION OF log DEFAULT; INSERT INTO log VALUES (99, 1)",
-                      "INSERT INTO log3 VALUES (27, 3); INSERT INTO log VALUES (98, 2); TRUNCATE log1",
+                      "INSERT INTO log3 VALUES (3, 27); INSERT INTO log VALUES (98, 2); TRUNCATE log1",
                       "ALTER TABLE log DETACH PARTITION log3; DROP TABLE log4"]:
         client.sql(statement)
         check(client, queries)

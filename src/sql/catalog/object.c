@@ -23,6 +23,7 @@
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/key_forms.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/routine.h"
@@ -445,6 +446,14 @@ static void transfer_by_region(struct transfer *transfer, struct relation *table
     if (transfer->out == NULL && table->partitioning != NULL) table->partitioning->by_region = true;
 }
 
+/* It follows the section of the partitioning. */
+static void transfer_column_order(struct transfer *transfer, struct relation *table)
+{
+    struct partitioning unused = {0}, *partitioning = table->partitioning != NULL ? table->partitioning : &unused;
+    ARRAY(partitioning->column_order, partitioning->column_order_count);
+    for (size_t i = 0; i < partitioning->column_order_count; i++) NUMBER(partitioning->column_order[i]);
+}
+
 static bool is_policy(const struct relation *object) { return object->kind == OBJECT_POLICY; }
 
 static void transfer_policy(struct transfer *transfer, struct relation *object)
@@ -791,6 +800,7 @@ static const struct section {
     {'p', has_partitioning, transfer_partitioning},
     {'k', has_partition_expressions, transfer_partition_expressions},
     {'H', is_by_region, transfer_by_region},
+    {'O', partition_is_reordered, transfer_column_order},
     {'P', is_policy, transfer_policy},
     {'U', is_publication, transfer_publication},
     {'u', has_limited_members, transfer_member_limits},

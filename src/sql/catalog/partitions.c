@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "scalar/value/value.h"
+#include "sql/catalog/partition_columns.h"
 
 const struct relation *partition_at(struct sql_names *names, const struct relation *parent, size_t index)
 {
@@ -66,16 +67,18 @@ const struct relation *partition_for_row(struct sql_names *names, const struct r
 
 static bool same_text(const char *a, const char *b) { return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0; }
 
-bool partition_indexes_alike(const struct index *a, const struct index *b)
+bool partition_indexes_alike(const struct relation *partition, const struct index *own, const struct index *of_parent)
 {
+    const struct index *a = own, *b = of_parent;
     bool alike = a->key_count == b->key_count && a->primary == b->primary && a->unique == b->unique &&
                  a->method == b->method && a->nulls_not_distinct == b->nulls_not_distinct &&
                  a->included_count == b->included_count && same_text(a->predicate_sql, b->predicate_sql);
     for (size_t i = 0; alike && i < a->key_count; i++) {
         const struct index_key *x = &a->keys[i], *y = &b->keys[i];
-        alike = x->column == y->column && x->descending == y->descending && x->nulls_first == y->nulls_first &&
-                x->collation == y->collation && same_text(x->expression_sql, y->expression_sql) &&
-                same_text(x->operator_class, y->operator_class) && same_text(x->sort_locale, y->sort_locale);
+        alike = x->column == partition_column(partition, y->column) && x->descending == y->descending &&
+                x->nulls_first == y->nulls_first && x->collation == y->collation &&
+                same_text(x->expression_sql, y->expression_sql) && same_text(x->operator_class, y->operator_class) &&
+                same_text(x->sort_locale, y->sort_locale);
     }
     return alike;
 }
@@ -83,18 +86,19 @@ bool partition_indexes_alike(const struct index *a, const struct index *b)
 const struct index *partition_index(const struct relation *partition, const struct index *of_parent)
 {
     for (size_t i = 0; i < partition->index_count; i++)
-        if (partition->indexes[i].valid && partition_indexes_alike(&partition->indexes[i], of_parent))
+        if (partition->indexes[i].valid && partition_indexes_alike(partition, &partition->indexes[i], of_parent))
             return &partition->indexes[i];
     return NULL;
 }
 
-static bool foreign_keys_alike(const struct constraint *a, const struct constraint *b)
+static bool foreign_keys_alike(const struct relation *partition, const struct constraint *a, const struct constraint *b)
 {
     bool alike = a->column_count == b->column_count && a->parent_oid == b->parent_oid && a->on_delete == b->on_delete &&
                  a->set_columns == b->set_columns && a->on_update == b->on_update && a->match_full == b->match_full &&
                  a->deferrable == b->deferrable && a->initially_deferred == b->initially_deferred;
     for (size_t i = 0; alike && i < a->column_count; i++)
-        alike = a->columns[i] == b->columns[i] && a->parent_numbers[i] == b->parent_numbers[i];
+        alike = a->columns[i] == partition_column(partition, b->columns[i]) &&
+                a->parent_numbers[i] == b->parent_numbers[i];
     return alike;
 }
 
@@ -109,7 +113,7 @@ const struct constraint *partition_constraint(const struct relation *partition, 
         if (own->kind != of_parent->kind) continue;
         if (own->kind == CONSTRAINT_CHECK
                 ? strcmp(own->name, of_parent->name) == 0 && same_text(own->check_sql, of_parent->check_sql)
-            : own->kind == CONSTRAINT_FOREIGN ? foreign_keys_alike(own, of_parent)
+            : own->kind == CONSTRAINT_FOREIGN ? foreign_keys_alike(partition, own, of_parent)
                                               : index != NULL && own->index_oid == index->oid)
             return own;
     }

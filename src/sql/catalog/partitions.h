@@ -3,8 +3,8 @@
  *
  * Purpose:    a parent has no rows of its own. Storage passes its scans and changes on to its partitions, which are
  *             ordinary tables, or parents in turn (storage/routing.h).
- * Invariants: a partition has its parent's columns at the same positions. Every row of a partition is one that its parent
- *             would route there.
+ * Invariants: a partition has its parent's columns, at the same positions unless partition_columns.h says otherwise. Every row of a
+ *             partition is one that its parent would route there.
  * Threading:  one shard; nothing here waits. */
 #ifndef CAIRN_SQL_CATALOG_PARTITIONS_H
 #define CAIRN_SQL_CATALOG_PARTITIONS_H
@@ -45,6 +45,8 @@ struct partitioning {
     /* As a partition. */
     uint32_t parent_oid; /* or 0 */
     struct partition_bound bound;
+    int16_t *column_order; /* see partition_columns.h */
+    size_t column_order_count;
 };
 
 static inline bool relation_is_partitioned(const struct relation *table)
@@ -80,7 +82,7 @@ const struct relation *partition_for_row(struct sql_names *names, const struct r
 
 /* What stands for a parent's index or constraint in its partition: the first that is defined alike. NULL if there is none. */
 const struct index *partition_index(const struct relation *partition, const struct index *of_parent);
-bool partition_indexes_alike(const struct index *a, const struct index *b);
+bool partition_indexes_alike(const struct relation *partition, const struct index *own, const struct index *of_parent);
 const struct constraint *partition_constraint(const struct relation *partition, const struct relation *parent,
                                               const struct constraint *of_parent);
 /* The other way round: NULL if the table is no partition, or this is its own. */

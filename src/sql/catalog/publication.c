@@ -3,6 +3,7 @@
 #include "sql/catalog/publication.h"
 
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partitions.h"
 
 const struct relation *schema_next_publication(struct sql_names *names, uint32_t *after_oid)
@@ -96,12 +97,11 @@ static bool is_in_identity(const struct relation *table, size_t column)
     return table->replica_identity == 'f';
 }
 
-/* A partition has its ancestors' columns, in their order. */
 static const char *identity_fault(const struct published_member *member, const struct relation *as,
                                   const struct relation *table)
 {
     for (size_t i = 0; i < as->column_count; i++) {
-        bool identifies = is_in_identity(table, i);
+        bool identifies = is_in_identity(table, as->oid == table->oid ? i : (size_t)partition_column(table, (int)i));
         if (!identifies && column_numbers_have(member->filtered, as->columns[i].number))
             return "row filter uses a column that is not part of";
         if (identifies && member->listed.count != 0 &&

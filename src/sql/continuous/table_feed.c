@@ -10,6 +10,7 @@
 #include "data/txn/handover.h"
 #include "document/spool.h"
 #include "sql/catalog/engine.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/regional.h"
 #include "sql/distribute/team.h"
 #include "sql/storage/row.h"
@@ -155,7 +156,11 @@ static bool make_image(void *ctx, const struct feed_part *part, struct bytes sto
 {
     const struct table_feed *feed = ctx;
     struct value *values;
-    if (!row_decode(part->source, stored, feed->wanted, scratch, &values, feed->state->err)) return false;
+    const struct relation *holder = part->source;
+    bool is_below = holder->oid != feed->table->oid;
+    const bool *wanted = is_below ? flags_for_partition(scratch, holder, feed->wanted) : feed->wanted;
+    if (!row_decode(holder, stored, wanted, scratch, &values, feed->state->err)) return false;
+    if (is_below) row_reorder_for_parent(scratch, holder, values);
     out->is_left_out = feed->of_cql && !feed->state->txn->engine->options.cql_row_at(
                                            feed->table, feed->wanted, values, out->now_s, scratch, &out->until_s);
     return out->is_left_out || feed->image(feed->ctx, values, out->bytes);

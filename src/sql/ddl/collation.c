@@ -127,7 +127,7 @@ bool index_prepare_sort_keys(struct ddl *ddl, struct relation *table, struct ind
     const struct relation *parent = partition_parent(&ddl->txn->names, table);
     if (!index_choose_functions(ddl, table, index)) return false;
     for (size_t i = 0; parent != NULL && i < parent->index_count; i++) {
-        if (!partition_indexes_alike(index, &parent->indexes[i])) continue;
+        if (!partition_indexes_alike(table, index, &parent->indexes[i])) continue;
         index->uses_recipes = parent->indexes[i].uses_recipes;
         index_keep_sort_keys(table, index);
         return true;

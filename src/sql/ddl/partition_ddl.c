@@ -5,6 +5,7 @@
  * between the indexes or constraints of the two: see partition_index. */
 #include "sql/ddl/partition_ddl.h"
 
+#include "sql/catalog/partition_columns.h"
 #include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/prove.h"
@@ -47,6 +48,7 @@ struct constraint *constraint_copy_from_parent(struct ddl *ddl, struct relation 
     constraint->comment = NULL;
     constraint->check_sql = object_text(table, from->check_sql);
     constraint->columns = copy_for(table, from->columns, from->column_count * sizeof *from->columns);
+    for (size_t i = 0; i < from->column_count; i++) constraint->columns[i] = partition_column(table, from->columns[i]);
     if (from->kind == CONSTRAINT_FOREIGN)
         constraint->parent_numbers = copy_for(table, from->parent_numbers,
                                               from->column_count * sizeof *from->parent_numbers);
@@ -68,7 +70,9 @@ static bool follow_index(struct ddl *ddl, uint32_t oid, const struct relation *p
     index->options = object_text(table, from->options);
     index->included = copy_for(table, from->included, from->included_count * sizeof *from->included);
     index->keys = copy_for(table, from->keys, from->key_count * sizeof *from->keys);
+    for (size_t i = 0; i < index->included_count; i++) index->included[i] = partition_column(table, from->included[i]);
     for (size_t i = 0; i < index->key_count; i++) {
+        index->keys[i].column = partition_column(table, from->keys[i].column);
         index->keys[i].expression_sql = object_text(table, from->keys[i].expression_sql);
         index->keys[i].operator_class = object_text(table, from->keys[i].operator_class);
     }
@@ -96,7 +100,7 @@ static bool follow_constraint(struct ddl *ddl, uint32_t oid, const struct constr
     const char *columns = NULL;
     for (size_t i = 0; taken && i < from->column_count; i++)
         columns = arena_printf(ddl->arena, "%s%s%s", i > 0 ? columns : "", i > 0 ? "_" : "",
-                               table->columns[from->columns[i]].name);
+                               table->columns[partition_column(table, from->columns[i])].name);
     struct constraint *constraint = constraint_copy_from_parent(
         ddl, table, from,
         taken ? ddl_choose_name(ddl, table->namespace_oid, table->name, columns, "fkey") : from->name);
@@ -206,6 +210,16 @@ static size_t levels_below(struct ddl *ddl, const struct relation *table)
     return levels;
 }
 
+static bool check_can_reorder(struct ddl *ddl, const struct relation *parent, const struct relation *table)
+{
+    if (relation_is_partitioned(table) || parent->partitioning->by_region)
+        return sql_unsupported(ddl->err,
+                               "a partition that has PARTITION BY or a region, and its columns in another order,");
+    return ddl_cluster_version(ddl) >= FEATURE_REORDERED_PARTITIONS ||
+           sql_fail(ddl->err, "0A000",
+                    "a partition whose columns are in another order: not until all nodes are upgraded");
+}
+
 static bool check_can_attach(struct ddl *ddl, const struct relation *parent, const struct relation *table)
 {
     size_t levels = levels_below(ddl, table);
@@ -227,10 +241,10 @@ static bool check_can_attach(struct ddl *ddl, const struct relation *parent, con
         return sql_fail(ddl->err, "42804", "table \"%s\" does not have the columns of \"%s\"", table->name,
                         parent->name);
     for (size_t i = 0; i < parent->column_count; i++) {
-        const struct column *wanted = &parent->columns[i], *own = &table->columns[i];
+        const struct column *wanted = &parent->columns[i], *own;
         int position = relation_find_column(table, wanted->name);
-        if (position >= 0 && position != (int)i)
-            return sql_unsupported(ddl->err, "a partition whose columns are in another order");
+        if (position >= 0 && position != (int)i && !check_can_reorder(ddl, parent, table)) return false;
+        own = &table->columns[MAX(position, 0)];
         if (position < 0 || own->type != wanted->type || own->typmod != wanted->typmod ||
             own->collation != wanted->collation || own->not_null < wanted->not_null ||
             (own->generated_sql == NULL) != (wanted->generated_sql == NULL) ||
@@ -265,6 +279,7 @@ static bool attach(struct ddl *ddl, uint32_t parent_oid, uint32_t oid, const PgQ
     if (table == NULL || !check_can_attach(ddl, parent, table) || !partition_read_bound(ddl, parent, table, bound))
         return false;
     table->partitioning->parent_oid = parent_oid;
+    partition_set_order(table, parent);
     uint32_t *added = OBJECT_APPEND(parent, parent->partitioning->partitions, parent->partitioning->partition_count);
     *added = oid;
     return ddl_store(ddl, table) && store_partition_list(ddl, parent) && follow_parent(ddl, parent, oid) &&
@@ -330,7 +345,7 @@ bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent,
     struct index wanted = *below;
     wanted.primary = above->primary; /* a primary key also serves as a unique index */
     return (partition_parent_oid(table) == parent->oid && partition_index(table, above) != NULL &&
-            partition_index(parent, &wanted) == partition_index(parent, above)) ||
+            partition_indexes_alike(table, &wanted, above)) ||
            sql_fail(ddl->err, "42P17", "cannot attach index \"%s\" as a partition of index \"%s\"", below->name,
                     above->name);
 }
@@ -485,7 +500,7 @@ static bool check_partitions_not_null(struct ddl *ddl, const struct relation *pa
     for (size_t i = 0; i < partition_count(parent); i++) {
         const struct relation *partition = partition_of(ddl, parent->oid, i);
         for (size_t k = 0; k < parent->column_count; k++)
-            if (parent->columns[k].not_null && !partition->columns[k].not_null)
+            if (parent->columns[k].not_null && !partition->columns[partition_column(partition, (int)k)].not_null)
                 return sql_fail(ddl->err, "42P16", "column \"%s\" of partition \"%s\" must be NOT NULL too",
                                 parent->columns[k].name, partition->name);
     }

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "sql/catalog/partition_columns.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/routine.h"
@@ -54,7 +55,7 @@ static bool copy_trigger(struct ddl *ddl, struct relation *table, const struct r
                            .initially_deferred = from->initially_deferred,
                            .parent_oid = from->oid};
     for (size_t i = 0; i < from->column_count; i++) {
-        int position = relation_column_by_number(parent, from->column_numbers[i]);
+        int position = partition_column(table, relation_column_by_number(parent, from->column_numbers[i]));
         *OBJECT_APPEND(table, made.column_numbers, made.column_count) = table->columns[position].number;
     }
     for (size_t i = 0; i < from->argument_count; i++)

@@ -8,6 +8,7 @@
 #include "scalar/value/array.h"
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/old_snapshot.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partition_order.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/system_keys.h"
@@ -499,7 +500,8 @@ static enum scan_caching choose_caching(const struct planner *planner, const str
     bool in_stored_order = scan->index == NULL || (scan->index->primary && !relation_is_partitioned(relation));
     if (relation->kind != OBJECT_TABLE || setting == CACHE_NEVER || !in_stored_order || scan->term_count != 0 ||
         scan->key_count != 0 || scan->low != NULL || scan->high != NULL || scan->not_null || scan->backward ||
-        snapshot_predates_table(planner->builder->txn, relation))
+        snapshot_predates_table(planner->builder->txn, relation) ||
+        has_reordered_partitions(&planner->builder->txn->names, relation))
         return NOT_CACHED;
     if (setting == CACHE_ALWAYS || relation->cache_id != 0) return CACHED_AT_ONCE;
     return rows >= ROWS_WORTH_CACHING ? CACHED_WHEN_REPEATED : NOT_CACHED;

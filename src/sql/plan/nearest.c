@@ -9,6 +9,7 @@
 
 #include "scalar/func/vector_functions.h"
 #include "sql/catalog/old_snapshot.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/vector_index.h"
@@ -122,7 +123,8 @@ static bool may_read_segments(struct planner *planner, const struct plan *plan)
     for (size_t c = table->column_count; plan->filter != NULL && c < plan->produces.count; c++)
         if (column_set_has(plan->filter->columns, plan->produces.ids[c])) return false;
     return table->kind == OBJECT_TABLE && planner->settings->cache_tables != CACHE_NEVER &&
-           !snapshot_predates_table(planner->builder->txn, table);
+           !snapshot_predates_table(planner->builder->txn, table) &&
+           !has_reordered_partitions(&planner->builder->txn->names, table);
 }
 
 /* The scan may now read outer columns, and gives few rows. */

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/slots.h"
@@ -232,8 +233,11 @@ static bool put_row(struct pgoutput *p, char kind, const struct relation *table,
     if (!row_decode(table, stored, wanted, &p->row_arena, &values, err)) return false;
     buf_put_u8(out, (uint8_t)kind);
     buf_put_be16(out, sent_column_count(sent));
+    bool reorders = sent->as->oid != table->oid && partition_is_reordered(table);
+    const int *positions = reorders ? partition_columns(&p->row_arena, table) : NULL;
     for (size_t i = 0; i < table->column_count; i++) {
-        struct printed_value v = {table->columns[i].type, values[i], p->binary};
+        size_t at = reorders ? (size_t)positions[i] : i;
+        struct printed_value v = {table->columns[at].type, values[at], p->binary};
         if (!sent->is_sent[i]) continue;
         buf_put_u8(out, v.value.null ? 'n' : p->binary ? 'b' : 't');
         if (v.value.null) continue;

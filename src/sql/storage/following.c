@@ -142,8 +142,9 @@ struct history {
     hlc_t scanned_at;
     struct commit *commits; /* oldest first */
     size_t commit_count;
-    struct bytes_map named; /* the keys that they name */
-    bool unknown;           /* some of their changes */
+    struct bytes_map named;          /* the keys that they name */
+    bool unknown;                    /* some of their changes */
+    const struct relation *relation; /* that the statement names: `table`, or one above it */
 };
 
 struct key_change {
@@ -296,8 +297,8 @@ static bool follow_row(struct history *history, struct table_row *row, enum row_
             *outcome = trail.fate == FATE_REPLACED ? ROW_DELETED : ROW_LOST;
             return true;
         }
-        if (!table_lock_rows(history->txn, history->table, row, 1, history->how.mode, history->how.wait, history->arena,
-                             outcome, history->err) ||
+        if (!table_lock_rows(history->txn, history->relation, row, 1, history->how.mode, history->how.wait,
+                             history->arena, outcome, history->err) ||
             !read_commits(history))
             return false;
         if (history->unknown) {
@@ -368,7 +369,7 @@ bool table_follow_rows(struct sql_txn *txn, const struct relation *relation, str
     if (spans_tables && txn->run->read_latest && count == 1 && outcomes[0] == ROW_DELETED &&
         index_crosses_regions(relation, relation_primary(relation)))
         outcomes[0] = ROW_LOST;
-    struct history history = {txn, relation, how, arena, err, locking_scan_time(txn)};
+    struct history history = {txn, relation, how, arena, err, locking_scan_time(txn), .relation = relation};
     for (size_t first = 0, end = spans_tables ? 0 : count; first < count && history.scanned_at != 0; first = end) {
         while (end < count && get_be32(rows[end].key.p) == get_be32(rows[first].key.p)) end++;
         if (spans_tables && (history.table = table_of_key(txn, rows[first].key)) == NULL)

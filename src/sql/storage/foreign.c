@@ -25,6 +25,7 @@
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/outdated.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/privileges.h"
@@ -236,6 +237,26 @@ static bool is_below(struct sql_txn *txn, const struct relation *table, const st
     return table != NULL;
 }
 
+static bool note_at_all_levels(struct sql_txn *txn, const struct relation *table, const struct value *old_row,
+                               const struct value *new_row, struct row_move move, struct sql_error *err)
+{
+    struct arena scratch = {0};
+    bool ok = true;
+    for (; ok && table != NULL; table = partition_parent(&txn->names, table)) {
+        ok = note_for_children(txn, table, old_row, is_below(txn, move.to, table) ? move.values : new_row, err);
+        old_row = row_for_parent(&scratch, table, old_row);
+        new_row = row_for_parent(&scratch, table, new_row);
+    }
+    arena_deinit(&scratch);
+    return ok;
+}
+
+/* Where `table` has a column of `named`, which is that table or one above it. */
+static int column_in(const struct relation *table, const struct relation *named, int position)
+{
+    return table->oid == named->oid ? position : partition_column(table, position);
+}
+
 bool foreign_keys_enabled(const struct sql_txn *txn, const struct relation *table)
 {
     return !txn->settings->as_replica && !table->foreign_keys_disabled;
@@ -258,9 +279,8 @@ bool foreign_note_change(struct sql_txn *txn, const struct relation *table, cons
         if (!reference_of(txn, table, constraint, &reference)) return sql_txn_stale(txn, err);
         if (!note_child(txn, &reference, new_values, notes, err)) return false;
     }
-    for (; enabled && old_values != NULL && table != NULL; table = partition_parent(&txn->names, table))
-        if (!note_for_children(txn, table, old_values, is_below(txn, move.to, table) ? move.values : new_values, err))
-            return false;
+    if (enabled && old_values != NULL && !note_at_all_levels(txn, table, old_values, new_values, move, err))
+        return false;
     if (notes->n + txn->storage->deferred.n <= txn->settings->query.memory_bytes_max) return true;
     return sql_fail(err, "53200", "the foreign keys that wait to be checked do not fit into cairn.statement_memory");
 }
@@ -295,7 +315,8 @@ static void put_parent_key(const struct reference *reference, const struct relat
     ASSERT(index != NULL && index->key_count == reference->count);
     for (size_t k = 0; k < index->key_count; k++)
         for (size_t i = 0; i < reference->count; i++)
-            if (reference->parent_columns[i] == index->keys[k].column) ordered[k] = values[i];
+            if (column_in(table, reference->parent, reference->parent_columns[i]) == index->keys[k].column)
+                ordered[k] = values[i];
     buf_clear(out);
     index_put_keys(table, index, ordered, index->key_count, out);
 }
@@ -563,10 +584,11 @@ struct child_search {
 };
 
 static bool key_finds_column(const struct reference *reference, const struct index *parent_index, size_t column,
-                             const struct index_key *key)
+                             const struct relation *table, const struct index_key *key)
 {
     uint32_t parent_type = reference->parent_types[column];
-    return key->form == FORM_PLAIN && key->column == reference->constraint->columns[column] &&
+    return key->form == FORM_PLAIN &&
+           key->column == column_in(table, reference->child, reference->constraint->columns[column]) &&
            has_parents_equality(reference, parent_index, column, key) &&
            (key->type == parent_type ||
             (type_representation(key->type) == type_representation(parent_type) && type_category(key->type) != 'D'));
@@ -579,7 +601,8 @@ static void match_leading_keys(struct batch *batch, struct child_search *search)
     for (uint64_t used = 0; search->key_count < search->index->key_count;) {
         const struct index_key *key = &search->index->keys[search->key_count];
         size_t i = 0;
-        while (i < reference->count && ((used >> i & 1) != 0 || !key_finds_column(reference, parent_index, i, key)))
+        while (i < reference->count &&
+               ((used >> i & 1) != 0 || !key_finds_column(reference, parent_index, i, search->table, key)))
             i++;
         if (i == reference->count) return;
         used |= UINT64_C(1) << i;
@@ -600,10 +623,13 @@ static bool has_all_children(struct batch *batch, const struct child_search *sea
     const struct table_expressions *bound;
     *out = search->index->predicate_sql == NULL;
     if (*out || reference->nulls_are_equal) return true;
+    int columns[INDEX_KEYS_MAX];
+    for (size_t i = 0; i < reference->count; i++)
+        columns[i] = column_in(search->table, reference->child, reference->constraint->columns[i]);
     return table_expressions(batch->txn, search->table, &bound, err) &&
            row_expression_holds_if_not_null(batch->txn,
-                                            bound->indexes[search->index - search->table->indexes].predicate,
-                                            reference->constraint->columns, reference->count, out, err);
+                                            bound->indexes[search->index - search->table->indexes].predicate, columns,
+                                            reference->count, out, err);
 }
 
 /* Takes the index that begins with most of the foreign key's columns. With only some of them it finds other parents' children too,
@@ -827,7 +853,10 @@ static bool scan_and_visit(struct batch *batch, const struct child_search *searc
     for (size_t i = 0; i < batch->count; i++) batch->keys[i].first_row = (struct bytes){0};
     for (size_t count = 1; ok && count > 0 && !batch->search_again; arena_reset(&scratch)) {
         const struct table_row *rows;
-        ok = table_scan_next(scan, &rows, &count, err) && visit_rows(batch, writer, rows, count, &scratch, err);
+        ok = table_scan_next(scan, &rows, &count, err);
+        for (size_t i = 0; ok && search->table->oid != batch->reference.child->oid && i < count; i++)
+            row_reorder_for_parent(&scratch, search->table, rows[i].values);
+        ok = ok && visit_rows(batch, writer, rows, count, &scratch, err);
     }
     arena_deinit(&scratch);
     table_scan_close(scan);

@@ -17,6 +17,7 @@
 
 #include "base/mutation.h"
 #include "data/txn/writers.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/storage/storage_internal.h"
 
 enum {
@@ -116,6 +117,7 @@ bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struc
         if (table == NULL) return sql_txn_stale(txn, err);
         if (!lock_in_table(txn, table, rows + first, end - first, mode, wait, arena, outcomes + first, err))
             return false;
+        for (size_t i = first; table != relation && i < end; i++) row_reorder_for_parent(arena, table, rows[i].values);
     }
     return true;
 }
@@ -140,8 +142,10 @@ bool table_lock_free_rows(struct sql_txn *txn, const struct relation *relation, 
     struct data_value *found = arena_alloc(arena, asked * sizeof *found);
     for (size_t i = 0; i < asked; i++) keys[i] = rows[i].key;
     if (!storage_get_first_free(txn, keys, asked, locks[mode], choice, found, err)) return false;
-    for (size_t i = 0; i < choice->examined; i++)
+    for (size_t i = 0; i < choice->examined; i++) {
         if (!take_locked_row(txn, table, &found[i], arena, &rows[i], &outcomes[i], err)) return false;
+        if (table != relation) row_reorder_for_parent(arena, table, rows[i].values);
+    }
     return true;
 }
 
@@ -161,11 +165,13 @@ bool table_row_differs(struct sql_txn *txn, const struct relation *relation, con
     if (!storage_get(txn, &row->key, 1, DATA_NO_LOCK, 0, &stored, err)) return false;
     *out = !stored.found || relation->heirs.count != 0; /* `columns` does not describe the rows of heirs */
     if (*out) return true;
-    if (!row_decode(table, arena_bytes(arena, stored.value), columns, arena, &before, err)) return false;
+    const bool *wanted = table != relation ? flags_for_partition(arena, table, columns) : columns;
+    if (!row_decode(table, arena_bytes(arena, stored.value), wanted, arena, &before, err)) return false;
+    if (table != relation) row_reorder_for_parent(arena, table, before);
     struct buf old = {0}, new = {0};
     for (size_t i = 0; i <= table->column_count; i++) {
         if (!columns[i]) continue;
-        uint32_t type = i < table->column_count ? table->columns[i].type : TYPE_XID; /* the stamp */
+        uint32_t type = i < table->column_count ? relation->columns[i].type : TYPE_XID; /* the stamp */
         value_encode(type, before[i], &old);
         value_encode(type, row->values[i], &new);
     }

@@ -11,6 +11,7 @@
 #include "scalar/expr/builder.h"
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/outdated.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partition_order.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
@@ -88,6 +89,15 @@ static const bool *wanted_for_merge(struct arena *arena, const struct table_scan
     return wanted;
 }
 
+static const struct column_limit *limits_of_partition(struct arena *arena, const struct table_scan_options *options,
+                                                      const struct relation *partition)
+{
+    if (options->limit_count == 0 || !partition_is_reordered(partition)) return options->limits;
+    struct column_limit *limits = arena_copy(arena, options->limits, options->limit_count * sizeof *limits);
+    for (size_t i = 0; i < options->limit_count; i++) limits[i].column = partition_column(partition, limits[i].column);
+    return limits;
+}
+
 /* `own` are the parent's options, which it changes into the partition's. */
 static bool open_part(struct routed_scan *scan, struct table_scan_options own, const struct relation *table,
                       struct sql_error *err)
@@ -107,6 +117,8 @@ static bool open_part(struct routed_scan *scan, struct table_scan_options own, c
         own.index = NULL;
     if (own.index == NULL) own.range_count = 0;
     own.search = search_of_partition(&scan->scratch, own.search, parent, table);
+    own.wanted = flags_for_partition(&scan->scratch, table, own.wanted);
+    own.limits = limits_of_partition(&scan->scratch, &own, table);
     struct part part = {table, own.index};
     if (!table_scan_open(scan->txn, &own, &part.scan, err)) return false;
     object_ref(table);
@@ -292,7 +304,6 @@ static bool begin_merge(struct routed_scan *scan, struct sql_error *err)
 /* A stream's rows are valid only until it is read again, so a batch ends when one stream runs out of them. */
 static bool merge_rows(struct routed_scan *scan, size_t *out_count, struct sql_error *err)
 {
-    arena_reset(&scan->scratch);
     if (scan->merged == NULL && !begin_merge(scan, err)) return false;
     if (scan->heap_count != 0 && scan->heap[0]->row_count == 0) {
         if (!refill(scan, scan->heap[0], err)) return false;
@@ -302,6 +313,7 @@ static bool merge_rows(struct routed_scan *scan, size_t *out_count, struct sql_e
     }
     for (*out_count = 0; scan->heap_count != 0 && *out_count < TABLE_BATCH_ROWS;) {
         struct stream *first = scan->heap[0];
+        row_reorder_for_parent(&scan->scratch, first->part->table, first->rows->values);
         scan->merged[(*out_count)++] = *first->rows++;
         if (--first->row_count == 0) break;
         if (!compute_key(scan, first, err)) return false;
@@ -314,8 +326,12 @@ bool routed_scan_next(struct routed_scan *scan, const struct table_row **out_row
                       struct sql_error *err)
 {
     bool merges = scan->stream_count > 1;
+    arena_reset(&scan->scratch);
     if (!(merges ? merge_rows(scan, out_count, err) : refill(scan, scan->streams, err))) return false;
     *out_rows = merges ? scan->merged : scan->streams->rows;
-    if (!merges) *out_count = scan->streams->row_count;
+    if (merges) return true;
+    *out_count = scan->streams->row_count;
+    for (size_t i = 0; i < *out_count && partition_is_reordered(scan->streams->part->table); i++)
+        row_reorder_for_parent(&scan->scratch, scan->streams->part->table, (*out_rows)[i].values);
     return true;
 }

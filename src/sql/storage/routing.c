@@ -4,6 +4,7 @@
 
 #include "scalar/expr/builder.h"
 #include "sql/bind/print.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
 #include "sql/storage/row.h"
@@ -152,7 +153,7 @@ bool partition_check_row(struct sql_txn *txn, const struct relation *table, cons
         if (parent == NULL) return sql_txn_stale(txn, err);
         const struct value *keyed;
         struct arena arena = {0};
-        bool ok = with_key_values(txn, parent, row, &arena, &keyed, err),
+        bool ok = with_key_values(txn, parent, row_for_parent(&arena, table, row), &arena, &keyed, err),
              whole = ok && partition_key_of(parent, keyed, scratch);
         const struct relation *routed = ok && bound->is_default ? partition_for_row(&txn->names, parent, keyed, scratch)
                                                                 : NULL;

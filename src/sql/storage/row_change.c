@@ -15,6 +15,7 @@
  *
  * In this file `writer` is the one that the caller has opened. `holder` is that of the table that stores the row: the same
  * one, unless the caller's table has PARTITION BY or heirs. */
+#include "sql/catalog/partition_columns.h"
 #include "sql/storage/locking.h"
 #include "sql/storage/rules.h"
 #include "sql/storage/triggers.h"
@@ -122,7 +123,8 @@ static bool route_update(struct table_writer *writer, struct table_writer *holde
 {
     *out = NULL;
     if (writer != holder) {
-        if (!partition_route(writer->txn, writer->table, change->values, &writer->row, out, err)) return false;
+        const struct value *row = row_for_parent(&holder->scratch.arena, holder->table, change->values);
+        if (!partition_route(writer->txn, writer->table, row, &writer->row, out, err)) return false;
         if ((*out)->oid != holder->oid) return true;
         *out = NULL;
     }
@@ -231,6 +233,58 @@ static bool run_steps(struct table_writer *writer, struct table_writer *holder, 
            pending_make_room(holder->txn, err);
 }
 
+/* A condition of the statement, which knows only the columns of the table that it names. */
+struct inherited_condition {
+    struct row_condition base;
+    const struct row_condition *original;
+    const struct row_change *change; /* the caller's */
+    const int *positions;
+    size_t count;
+};
+
+static bool require_as_named(const struct row_condition *base, const struct value *row, struct sql_error *err)
+{
+    const struct inherited_condition *condition = (const struct inherited_condition *)base;
+    for (size_t i = 0; i < condition->count; i++) condition->change->values[i] = row[condition->positions[i]];
+    return require(condition->original, condition->change, err);
+}
+
+static struct value *own_copy(const struct table_writer *holder, const struct row_change *change,
+                              const struct value *row)
+{
+    ASSERT(partition_is_reordered(holder->table));
+    return (struct value *)row_for_partition(change->arena, holder->table, row);
+}
+
+/* As run_steps, for a change whose rows are in the order of the caller's table. */
+static bool run_in_holder(struct table_writer *writer, struct table_writer *holder, struct row_change *change,
+                          bool moves_out, const struct relation **out_moves_to, struct sql_error *err)
+{
+    if (holder == writer || !partition_is_reordered(holder->table))
+        return run_steps(writer, holder, change, moves_out, out_moves_to, err);
+    size_t count = writer->table->column_count;
+    if (holder->table->column_count != count) return sql_txn_stale(writer->txn, err);
+    const int *positions = partition_columns(change->arena, holder->table);
+    struct inherited_condition policy = {{require_as_named}, change->policy, change, positions, count}, check = policy;
+    check.original = change->check_option;
+    struct table_row old = change->old != NULL ? *change->old : (struct table_row){0};
+    old.values = own_copy(holder, change, old.values);
+    struct row_change own = {change->old != NULL ? &old : NULL,
+                             own_copy(holder, change, change->values),
+                             change->arena,
+                             flags_for_partition(change->arena, holder->table, change->assigned),
+                             &policy.base,
+                             &check.base,
+                             change->probe,
+                             own_copy(holder, change, change->moved_from)};
+    if (!run_steps(writer, holder, &own, moves_out, out_moves_to, err)) return false;
+    for (size_t i = 0; own.values != NULL && i < count; i++) change->values[i] = own.values[positions[i]];
+    row_reorder_for_parent(change->arena, holder->table, own.conflicting.values);
+    change->outcome = own.outcome;
+    change->conflicting = own.conflicting;
+    return true;
+}
+
 /* A table fires no row triggers for the rows of others, but its statement triggers may want the rows. */
 static bool keep_for_parent(struct table_writer *writer, struct trigger_call call, struct sql_error *err)
 {
@@ -248,9 +302,10 @@ static bool move_row(struct table_writer *writer, struct table_writer *from, con
     addition.moved_from = change->old->values;
     addition.old = NULL;
     addition.assigned = NULL;
-    if (!run_steps(writer, from, &removal, true, &further, err)) return false;
+    if (!run_in_holder(writer, from, &removal, true, &further, err)) return false;
     if (removal.outcome == ROW_SKIPPED) return true;
-    if (!writer_of_partition(writer, partition, &to, err) || !run_steps(writer, to, &addition, false, &further, err))
+    if (!writer_of_partition(writer, partition, &to, err) ||
+        !run_in_holder(writer, to, &addition, false, &further, err))
         return false;
     struct trigger_call call = call_for(writer, change);
     struct row_move move = {0};
@@ -259,23 +314,10 @@ static bool move_row(struct table_writer *writer, struct table_writer *from, con
         move = (struct row_move){to->table, change->values};
     }
     call.new_row = move.values;
+    struct table_row own = *change->old;
+    if (partition_is_reordered(from->table)) own.values = own_copy(from, change, own.values);
+    removal.old = &own;
     return note_foreign_keys(from, &removal, move, err) && keep_for_parent(writer, call, err);
-}
-
-/* A condition of the statement, which knows only the columns of the table that it names. */
-struct inherited_condition {
-    struct row_condition base;
-    const struct row_condition *original;
-    const struct row_change *change; /* the caller's */
-    const int *positions;
-    size_t count;
-};
-
-static bool require_of_heir(const struct row_condition *base, const struct value *row, struct sql_error *err)
-{
-    const struct inherited_condition *condition = (const struct inherited_condition *)base;
-    for (size_t i = 0; i < condition->count; i++) condition->change->values[i] = row[condition->positions[i]];
-    return require(condition->original, condition->change, err);
 }
 
 /* The old row has the heir's columns, and the new one those of the caller's table. The heir's other columns keep their values. */
@@ -285,7 +327,7 @@ static bool change_in_heir(struct table_writer *writer, struct table_writer *hol
     size_t count = writer->table->column_count, width = holder->table->column_count;
     const int *positions = heir_positions(change->arena, writer->table, holder->table);
     if (positions == NULL) return sql_txn_stale(writer->txn, err);
-    struct inherited_condition policy = {{require_of_heir}, change->policy, change, positions, count}, check = policy;
+    struct inherited_condition policy = {{require_as_named}, change->policy, change, positions, count}, check = policy;
     check.original = change->check_option; /* as the last step, it also leaves the stored values with the caller */
     struct value *values = ARENA_ARRAY(change->arena, struct value, width + 1),
                  *old = ARENA_ARRAY(change->arena, struct value, count + 1);
@@ -343,7 +385,7 @@ bool table_change_row(struct table_writer *writer, struct row_change *change, st
     if (!find_holder(writer, change, &holder, err)) return false;
     if (holder != writer && change->old != NULL && writer->table->heirs.count != 0)
         return change_in_heir(writer, holder, change, err);
-    if (!run_steps(writer, holder, change, false, &moves_to, err)) return false;
+    if (!run_in_holder(writer, holder, change, false, &moves_to, err)) return false;
     if (moves_to != NULL) return move_row(writer, holder, moves_to, change, err);
     return holder == writer || change->outcome != ROW_WRITTEN || keep_for_parent(writer, call_for(writer, change), err);
 }

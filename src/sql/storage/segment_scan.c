@@ -13,6 +13,7 @@
 #include "data/txn/written.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/grant_changes.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/usage.h"
@@ -125,6 +126,7 @@ static bool add_relations(struct segment_scan *scan, struct table_scan_options o
     if (!prune_partitions(&scan->txn->names, &options, &scan->arena, &partitions, &count))
         return sql_txn_stale(scan->txn, err);
     for (size_t i = 0; i < count; i++) {
+        if (partition_is_reordered(partitions[i])) return sql_txn_stale(scan->txn, err); /* the plan predates it */
         options.relation = partitions[i];
         if (!add_relations(scan, options, err)) return false;
     }

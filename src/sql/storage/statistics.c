@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
@@ -411,7 +412,9 @@ static struct table_statistics parent_statistics(struct sql_txn *txn, const stru
     }
     rows += (double)elsewhere * MAX(largest_rows, 20.0 * SMALL_ROWS);
     const struct relation *model = largest_rows != 0 ? partition_at(&txn->names, parent, largest) : NULL;
-    const struct column_statistics *known = model != NULL ? table_statistics(txn, model).columns : NULL;
+    const struct column_statistics *known = model != NULL && !partition_is_reordered(model)
+                                                ? table_statistics(txn, model).columns
+                                                : NULL;
     if (known == NULL || model->column_count != parent->column_count || (elsewhere != 0 && largest_rows < SMALL_ROWS))
         return (struct table_statistics){rows};
     struct column_statistics *columns = arena_copy(&txn->arena, known, parent->column_count * sizeof *known);
