@@ -49,18 +49,6 @@ bool snapshot_predates_table(struct sql_txn *txn, const struct relation *table)
 
 /* ---- the definition at the snapshot ---- */
 
-/* The planner relies on NOT NULL. */
-static bool has_newer_not_null(const struct relation *then, const struct relation *now)
-{
-    for (size_t i = 0; i < now->column_count; i++) {
-        int position = relation_column_by_number(then, now->columns[i].number);
-        if (now->columns[i].not_null &&
-            !(position >= 0 ? then->columns[position].not_null : now->columns[i].missing.p != NULL))
-            return true;
-    }
-    return false;
-}
-
 /* Whether the newest partitions and heirs still lead to all rows of the snapshot. A default partition may have had rows that
  * pruning now seeks in a new one. */
 static bool keeps_children(struct sql_txn *txn, const struct relation *then, const struct relation *now)
@@ -118,8 +106,7 @@ static bool look_back(struct sql_txn *txn, const struct relation *now, struct ea
                              txn->settings->isolation != SQL_READ_COMMITTED;
         return true;
     }
-    if (!definitions_agree(then, now) || !keeps_children(txn, then, now) || has_newer_not_null(then, now) ||
-        has_newer_trigger(txn, now, snapshot))
+    if (!definitions_agree(then, now) || !keeps_children(txn, then, now) || has_newer_trigger(txn, now, snapshot))
         return true;
     if (then->storage_id == now->storage_id) out->then = then;
     if (out->then != NULL || then->loads == now->loads) return true;
@@ -203,6 +190,21 @@ bool snapshot_can_use_index(struct sql_txn *txn, const struct relation *table, c
     for (size_t i = 0; i < earlier.then->index_count; i++)
         if (earlier.then->indexes[i].storage_id == index->storage_id) return earlier.then->indexes[i].valid;
     return false;
+}
+
+bool snapshot_can_trust_not_null(struct sql_txn *txn, const struct relation *table, const struct column *column)
+{
+    if (!column->not_null || !snapshot_is_behind_schema(txn)) return column->not_null;
+    for (size_t i = 0; i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        int position = partition != NULL ? relation_find_column(partition, column->name) : -1;
+        if (position < 0 || !snapshot_can_trust_not_null(txn, partition, &partition->columns[position])) return false;
+    }
+    struct earlier_table earlier;
+    struct sql_error ignored; /* the scan of the table meets it again */
+    if (!find_earlier(txn, table, &earlier, &ignored) || earlier.then == NULL) return false;
+    int position = relation_column_by_number(earlier.then, column->number);
+    return position >= 0 ? earlier.then->columns[position].not_null : column->missing.p != NULL;
 }
 
 static bool keeps_sources(const struct relation *then, const struct relation *now)

@@ -232,7 +232,9 @@ static void match_range(const struct request *request, struct expr *key, struct 
 
 static bool may_be_null(const struct request *request, const struct index_key *key)
 {
-    return key->column < 0 || !request->logical->scan->relation->columns[key->column].not_null;
+    const struct relation *table = request->logical->scan->relation;
+    return key->column < 0 ||
+           !snapshot_can_trust_not_null(request->planner->builder->txn, table, &table->columns[key->column]);
 }
 
 static void match_not_null(const struct request *request, struct expr *key, struct path *path)
