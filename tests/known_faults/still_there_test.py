@@ -109,15 +109,6 @@ def stalled_move_ends_advisory_locks():
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-def update_waits_for_an_open_insert():
-    with Cluster(CAIRN) as cluster:
-        inserter, updater = connect(cluster.port), connect(cluster.port)
-        run(inserter, "CREATE TABLE t (id int PRIMARY KEY, v int)")
-        run(inserter, "BEGIN; INSERT INTO t VALUES (1, 0)")
-        run(updater, "BEGIN ISOLATION LEVEL SERIALIZABLE; SET lock_timeout = '500ms'")
-        assert (code := fails(updater, "UPDATE t SET v = 1 WHERE id = 1")) is None, f"it has waited: {code}"
-
-
 def new_cluster_lacks_undo():
     for _ in range(5):  # a slow client may come too late to see it
         with Cluster(CAIRN, aged=False) as cluster:

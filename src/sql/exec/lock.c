@@ -12,6 +12,7 @@
 #include "scalar/value/array.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/following.h"
+#include "sql/storage/key_share.h"
 #include "sql/storage/routing.h"
 
 enum { SPARE_CANDIDATES = 4 };
@@ -124,6 +125,10 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
     for (size_t r = 0; r < count; r++) keys[r] = value_bytes(locked->rows[r].key);
     for (uint32_t r = 0; r < batch->count; r++) {
         bool is_kept;
+        if (target->mode == ROW_LOCK_KEY_SHARE &&
+            !key_share_settle(exec_evaluator(op)->txn, target->relation, &locked->rows[r], &op->scratch, &outcomes[r],
+                              exec_error(op)))
+            return false;
         if (!judge_row(op, target, &locked->rows[r], outcomes[r], &is_kept)) return false;
         if (is_kept) kept[kept_count++] = r;
         if (outcomes[r] == ROW_UPDATED || is_newer_than_ctids(op, &locked->rows[r]))

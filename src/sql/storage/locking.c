@@ -86,6 +86,9 @@ static bool lock_in_table(struct sql_txn *txn, const struct relation *table, str
     if (asked == 0) return true;
     struct data_value *found = arena_alloc(arena, asked * sizeof *found);
     unsigned flags = wait == ROW_NOWAIT ? DATA_NOWAIT : wait == ROW_SKIP_LOCKED ? DATA_SKIP_LOCKED : 0u;
+    if (mode == ROW_LOCK_KEY_SHARE && txn->settings->isolation == SQL_REPEATABLE_READ &&
+        txn_snapshot_time(txn->data) != 0)
+        flags |= DATA_LATEST; /* see key_share.h */
     if (!storage_get(txn, keys, asked, locks[mode], flags, found, err)) {
         if (wait == ROW_NOWAIT && strcmp(err->sqlstate, "55P03") == 0)
             sql_error_set(err, "55P03", "could not obtain lock on row in relation \"%s\"", table->name);

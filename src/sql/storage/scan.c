@@ -4,6 +4,7 @@
 #include "data/changes/changes.h"
 #include "data/txn/cursors.h"
 #include "data/txn/followed.h"
+#include "data/txn/prefetch.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/covering.h"
 #include "sql/catalog/grant_changes.h"
@@ -57,7 +58,7 @@ struct table_scan {
     const struct index *through;  /* not NULL: the spans hold entries of this index, not rows */
     const struct index *covering; /* not NULL: this index, whose entries give the wanted columns */
     enum data_lock lock;          /* taken as whole primary keys are read */
-    bool locks_if_free;
+    enum { WAITS_FOR_ALL, WAITS_FOR_ROWS, WAITS_FOR_NONE } waiting; /* for the locks of others, if it locks */
     bool placed;        /* the spans hold the stored keys of a placed table */
     uint32_t table;     /* that has the spans; 0 until the first read */
     bool only_reads;    /* it serves a query, and not a constraint or a lock */
@@ -293,7 +294,9 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     if (options->index != NULL && !options->index->primary) scan->through = options->index;
     if (options->index_only && index_covers(relation, options->index, options->wanted)) scan->covering = options->index;
     if (options->will_lock && scan->through == NULL) scan->lock = options->will_delete ? DATA_EXCLUSIVE : DATA_UPDATE;
-    scan->locks_if_free = options->locks_if_free && txn->settings->isolation != SQL_SERIALIZABLE;
+    /* A SERIALIZABLE statement that waits for its row takes its snapshot afterwards, and so does not fail. */
+    if (options->locks_if_free)
+        scan->waiting = txn->settings->isolation == SQL_SERIALIZABLE ? WAITS_FOR_ROWS : WAITS_FOR_NONE;
     scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
     scan->rows_hint = (size_t)options->rows_hint;
     scan->only_reads = options->authorized && !options->will_lock;
@@ -476,6 +479,23 @@ static bool compute_rows(struct table_scan *scan, struct sql_error *err)
 
 /* ---- rows that are stored ---- */
 
+/* For keys that were tried with DATA_SKIP_LOCKED: waits for those that others hold, unless one of them has no row. Its holder may be
+ * inserting that row, which this statement must neither see nor wait for. */
+static bool await_rows(struct table_scan *scan, const struct bytes *keys, size_t count, enum data_lock lock,
+                       unsigned flags, struct data_value *found, struct sql_error *err)
+{
+    bool waits = false;
+    for (size_t i = 0; i < count; i++) waits |= found[i].skipped && found[i].version != DATA_OWN_VERSION;
+    if (!waits) return true;
+    struct data_value *newest = ARENA_ARRAY(&scan->batch_arena, struct data_value, count);
+    if (!storage_get_through(scan->txn, scan->txn->data, keys, count, DATA_NO_LOCK,
+                             DATA_PREFETCH | DATA_LATEST | DATA_KEYS_ONLY, newest, err))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (found[i].skipped && !newest[i].found) return true;
+    return storage_get(scan->txn, keys, count, lock, flags, found, err);
+}
+
 /* Replaces each value by that of its key, and leaves out the keys that are absent. */
 static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lock lock, unsigned flags,
                   struct sql_error *err)
@@ -484,9 +504,12 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     struct bytes *keys = arena_alloc(arena, entries->count * sizeof *keys);
     struct data_value *found = arena_alloc(arena, entries->count * sizeof *found);
     for (size_t i = 0; i < entries->count; i++) keys[i] = entries->items[i].key;
-    bool tries = lock != DATA_NO_LOCK && scan->locks_if_free;
+    bool tries = lock != DATA_NO_LOCK && scan->waiting == WAITS_FOR_NONE;
+    bool tries_first = lock != DATA_NO_LOCK && scan->waiting == WAITS_FOR_ROWS;
     unsigned used = (flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY)) | (tries ? DATA_SKIP_LOCKED | DATA_LATEST : 0u);
-    if (!storage_get(scan->txn, keys, entries->count, lock, used, found, err)) return false;
+    if (!storage_get(scan->txn, keys, entries->count, lock, used | (tries_first ? DATA_SKIP_LOCKED : 0u), found, err) ||
+        (tries_first && !await_rows(scan, keys, entries->count, lock, used, found, err)))
+        return false;
     if (scan->txn->run->read_latest && entries->count == 1) scan->txn->run->read_at = found[0].read_at;
     size_t kept = 0;
     /* Another transaction, the statement or its routine has written that key, or is about to. The scan gives the row as it was, and the

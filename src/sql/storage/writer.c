@@ -16,6 +16,7 @@
 #include "sql/storage/cached_table.h"
 #include "sql/storage/following.h"
 #include "sql/storage/journaling.h"
+#include "sql/storage/key_share.h"
 #include "sql/storage/move.h"
 #include "sql/storage/row_stamp.h"
 #include "sql/storage/writer_internal.h"
@@ -255,21 +256,6 @@ bool writer_check_published(struct table_writer *writer, const struct row_change
     sql_error_set(err, "55000", "cannot %s table \"%s\" because it does not have a replica identity and publishes %s",
                   updates ? "update" : "delete from", table->name, updates ? "updates" : "deletes");
     return sql_hint(err, "Give it a primary key, or use ALTER TABLE ... REPLICA IDENTITY.");
-}
-
-/* Whether an update changes a column of a unique key, also of a deferrable one. PostgreSQL then locks the row as DELETE does. */
-static bool changes_unique_key(const struct relation *table, const struct value *old_values,
-                               const struct value *new_values)
-{
-    for (const struct index *index = table->indexes; index < table->indexes + table->index_count; index++) {
-        bool is_key = index->unique || index_deferrable_key(table, index) != NULL;
-        for (size_t k = 0; is_key && index->predicate_sql == NULL && k < index->key_count; k++) {
-            int column = index->keys[k].column;
-            if (column >= 0 && value_compare(table->columns[column].type, old_values[column], new_values[column]) != 0)
-                return true;
-        }
-    }
-    return false;
 }
 
 static bool note_key_change(struct table_writer *writer, struct bytes from, struct bytes to, struct sql_error *err)
