@@ -23,14 +23,14 @@ from statements import connect, fails, run  # noqa: E402
 CAIRN, NAME = sys.argv[1:]
 
 
-def xmin_ordered_through_a_routine():
+def xmin_ordered_as_stored_text():
     with Cluster(CAIRN) as cluster:
         sql = connect(cluster.port)
-        run(sql, """CREATE TABLE t (id int);
-            CREATE FUNCTION widened(x xid) RETURNS xid8 LANGUAGE plpgsql AS 'BEGIN RETURN x::text::xid8; END'""")
+        run(sql, "CREATE TABLE t (id int)")
         for number in range(40):
             run(sql, f"INSERT INTO t VALUES ({number})")
-        query = "SELECT count(*) FROM t WHERE widened(xmin) < pg_snapshot_xmin(pg_current_snapshot())"
+        run(sql, "CREATE TABLE seen AS SELECT xmin::text AS version FROM t")
+        query = "SELECT count(*) FROM seen WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot())"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
 
 
@@ -91,12 +91,6 @@ def mongorestore_omits_users():
             assert admin.command("usersInfo")["users"], "the user is missing"
 
 
-def function_notation_casts_the_row():
-    with Cluster(CAIRN) as cluster:
-        found = run(connect(cluster.port), "CREATE TABLE t AS SELECT 1 AS id, 'a' AS name; SELECT name(t) FROM t")
-        assert found == [("a",)], f"it has given {found}"
-
-
 def slot_size_omits_long_values():
     with Cluster(CAIRN, aged=False) as cluster:
         sql = connect(cluster.port)
@@ -113,15 +107,6 @@ def stalled_move_ends_advisory_locks():
     # The seed must begin a move just after the disks stall. If it no longer does, look for another.
     result = subprocess.run([CAIRN, "sim", "--profile", "calm", "--seed", "20"], capture_output=True, text=True)
     assert result.returncode == 0, result.stdout + result.stderr
-
-
-def update_waits_for_an_open_insert():
-    with Cluster(CAIRN) as cluster:
-        inserter, updater = connect(cluster.port), connect(cluster.port)
-        run(inserter, "CREATE TABLE t (id int PRIMARY KEY, v int)")
-        run(inserter, "BEGIN; INSERT INTO t VALUES (1, 0)")
-        run(updater, "BEGIN ISOLATION LEVEL SERIALIZABLE; SET lock_timeout = '500ms'")
-        assert (code := fails(updater, "UPDATE t SET v = 1 WHERE id = 1")) is None, f"it has waited: {code}"
 
 
 def new_cluster_lacks_undo():

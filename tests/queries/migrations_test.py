@@ -61,6 +61,7 @@ NO_MIGRATIONS = {
     "createdbstmt", "alterdatabasestmt", "dropdbstmt", "createsubscriptionstmt", "altersubscriptionstmt",
     "dropsubscriptionstmt", "alterextensioncontentsstmt",  # they change nothing that a statement uses
     "reassignownedstmt", "dropownedstmt",  # they are OWNER TO and DROP for many objects
+    "detachpartitionfinalize",  # no detach is ever pending
     "callstmt",  # cairn.undo, which PostgreSQL lacks
     "insertstmt", "updatestmt", "deletestmt", "mergestmt", "returnstmt", "variablesetstmt",  # parts of other statements
 }
