@@ -6,8 +6,12 @@
 
 #include "data/data.h"
 #include "data/memory_pressure.h"
+#include "data/projects.h"
 #include "env/fiber.h"
+#include "sql/catalog/txn.h"
+#include "wire/connection.h"
 
+#define LARGE_BYTES    ((size_t)128 << 10)
 #define FIRST_POLL_NS  NS_PER_MS
 #define OTHERS_POLL_NS (50 * NS_PER_MS) /* only for may_wait: a waiter is woken when it becomes the first */
 
@@ -56,10 +60,21 @@ static void on_second(struct env_timer *timer)
     else env_timer_start(timer, NS_PER_S);
 }
 
-bool admission_enter(struct admission_turn *turn, struct admission_request request, bool (*may_wait)(void *ctx),
-                     void *ctx)
+static bool is_open(void *connection) { return ((const struct connection *)connection)->stream != NULL; }
+
+bool admission_enter(struct admission_turn *turn, const struct connection *connection, size_t message_bytes,
+                     enum message_growth growth, bool (*may_wait)(void *ctx), void *ctx)
 {
-    ASSERT(request.bytes != 0);
+    const struct connections *all = connection->all;
+    if (message_bytes < LARGE_BYTES || all->budget == NULL) return true;
+    const struct query_budget *budget = data_servers(all->data)->sql->options.budget;
+    if (budget == NULL) return true;
+    struct admission_request request = {budget_admission_queue(all->budget), all->data, &budget->values,
+                                        message_bytes * growth};
+    if (may_wait == NULL) {
+        may_wait = is_open;
+        ctx = (void *)connection;
+    }
     admission_leave(turn);
     bool is_admitted = request.queue->node->waiters == 0 && try_reserve(&request);
     if (!is_admitted && !wait_in_line(&request, may_wait, ctx)) return false;

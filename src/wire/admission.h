@@ -13,9 +13,8 @@
 #include "base/arena.h"
 #include "env/env.h"
 
-#define ADMISSION_BYTES_MIN ((size_t)128 << 10) /* a smaller request needs no turn */
-
 struct budget_share;
+struct connection;
 struct data;
 
 struct admission_counts {
@@ -42,9 +41,16 @@ struct admission_turn {
     unsigned seconds;
 };
 
-/* Leaves an earlier turn, and waits for a new one. Returns false, without a turn, as soon as `may_wait` does. */
-bool admission_enter(struct admission_turn *turn, struct admission_request request, bool (*may_wait)(void *ctx),
-                     void *ctx);
+/* How many times its own size a message is expected to need. */
+enum message_growth {
+    GROWTH_OF_VALUES = 8, /* they are only copied a few times on their way into the log */
+    GROWTH_OF_TEXT = 64,  /* it becomes a tree and a plan */
+};
+
+/* A small message needs no turn. A large one leaves an earlier turn, and waits for a new one. Returns false, without a turn, as
+ * soon as `may_wait` does; if that is NULL, as soon as the connection is closed. */
+bool admission_enter(struct admission_turn *turn, const struct connection *connection, size_t message_bytes,
+                     enum message_growth growth, bool (*may_wait)(void *ctx), void *ctx);
 void admission_leave(struct admission_turn *turn); /* fine if it has none */
 
 #endif

@@ -12,6 +12,7 @@
 #include "scalar/expr/heavy.h"
 #include "scalar/value/scalar.h"
 #include "sql/session/embedded.h"
+#include "wire/admission.h"
 #include "wire/cql/cql_frame.h"
 #include "wire/timed_request.h"
 
@@ -251,9 +252,12 @@ static void run_job(void *ctx)
     struct cql_request *request = &job->request;
     struct sql_error err;
     struct timed_request timed = timed_request_begin(connection->base.data);
+    struct admission_turn turn = {0};
     bool ok = false;
     backend_request_begin(&request->listed, &connection->base.backend);
-    if (connection->base.stream != NULL) {
+    enum message_growth growth = job->frame.p[4] == OPCODE_EXECUTE ? GROWTH_OF_VALUES : GROWTH_OF_TEXT;
+    bool is_admitted = admission_enter(&turn, &connection->base, job->base.bytes, growth, NULL, NULL);
+    if (is_admitted && connection->base.stream != NULL) {
         ok = read_request(job, &err) && answer(job, &err);
         if (ok) cql_frame_end(&request->output);
         else cql_frame_error(&request->output, &job->parsed, request->write, &err);
@@ -266,6 +270,7 @@ static void run_job(void *ctx)
     connection_write(&connection->base, buf_view(&request->output));
     connection_request_end(&job->base);
     cql_request_deinit(request);
+    admission_leave(&turn);
     mem_free(job);
     connection_advance(&connection->base);
 }

@@ -7,6 +7,7 @@
 #include "data/shares.h"
 #include "document/upkeep.h"
 #include "env/stall.h"
+#include "wire/admission.h"
 #include "wire/mongo/mongo_internal.h"
 #include "wire/timed_request.h"
 
@@ -243,7 +244,10 @@ static void work(struct connection *base)
 {
     stall_label("mongodb");
     for (size_t size; !connection_is_backed_up(base) && (size = next_message(base)) != 0; fiber_yield()) {
-        serve(base, size);
+        struct admission_turn turn = {0};
+        bool is_admitted = admission_enter(&turn, base, size, GROWTH_OF_VALUES, NULL, NULL);
+        if (is_admitted && base->stream != NULL) serve(base, size);
+        admission_leave(&turn);
         count_in_project(login_of(base));
     }
     if (base->stream == NULL && login_of(base)->is_balanced) release_pinned(login_of(base));

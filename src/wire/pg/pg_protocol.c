@@ -192,19 +192,13 @@ static bool may_wait(void *ctx)
     return sql_txn_ok(txn, data_sleep(txn->data, 0, &txn->data_error), wait->err);
 }
 
-/* Text becomes a tree and a plan. Parameters are only copied a few times on their way into the log. */
 static bool await_turn(struct pg_connection *connection, const struct pg_message *message, struct sql_error *err)
 {
-    enum { TEXT_FACTOR = 64, PARAMETER_FACTOR = 8 };
     bool is_text = message->type == 'Q' || message->type == 'P';
-    if (message->body.n < ADMISSION_BYTES_MIN || !(is_text || message->type == 'B' || message->type == 'F'))
-        return true;
-    const struct connections *all = connection->base.all;
-    const struct query_budget *budget = sql_session_txn(connection->session)->engine->options.budget;
-    if (all->budget == NULL || budget == NULL) return true;
-    struct admission_request request = {budget_admission_queue(all->budget), all->data, &budget->values,
-                                        message->body.n * (is_text ? TEXT_FACTOR : PARAMETER_FACTOR)};
-    return admission_enter(&connection->turn, request, may_wait, &(struct turn_wait){connection->session, err});
+    if (!is_text && message->type != 'B' && message->type != 'F') return true;
+    return admission_enter(&connection->turn, &connection->base, message->body.n,
+                           is_text ? GROWTH_OF_TEXT : GROWTH_OF_VALUES, may_wait,
+                           &(struct turn_wait){connection->session, err});
 }
 
 void pg_handle_message(struct pg_connection *connection, const struct pg_message *message)
