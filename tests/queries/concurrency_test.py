@@ -119,6 +119,8 @@ def check_limits(port):
         ("500000",)]
     assert rows(cairn, f"SELECT ({wide.format('top')} SELECT max(left(v, 4)::int) FROM w WHERE g > 999) "
                        "FROM (VALUES (9000), (8000)) t (top) ORDER BY 1") == [("8000",), ("9000",)]
+    assert rows(cairn, """WITH w AS (SELECT repeat(md5(g::text), 200) v FROM generate_series(1, 3000) g)
+        SELECT count(*) FROM w a JOIN w b USING (v)""") == [("3000",)]  # a full batch of these values would not fit
     assert rows(cairn, "SELECT max(g) OVER () FROM generate_series(1, 1000000) g LIMIT 1") == [("1000000",)]
     assert rows(cairn, "SELECT * FROM generate_series(1, 300000) g ORDER BY -g LIMIT 1") == [("300000",)]
 

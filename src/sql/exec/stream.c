@@ -64,17 +64,32 @@ static bool filter_next(struct exec_operator *op, size_t wanted, struct batch *o
 
 const struct operator_class filter_operator = {sizeof(struct exec_operator), filter_start, filter_next};
 
+struct map_state {
+    struct exec_operator base;
+    size_t row_bytes; /* that it computed for each row of the last batch */
+};
+
+/* What it computes for a batch can't spill, so wide values make the batches short. */
 static bool map_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
+    enum { FIRST_ROW_BYTES = 16 << 10 };
     const struct plan *plan = op->plan;
+    size_t *row_bytes = &((struct map_state *)op)->row_bytes;
+    size_t rows_max = exec_scratch_limit(op->execution) / 4 / (*row_bytes != 0 ? *row_bytes : FIRST_ROW_BYTES);
+    wanted = MIN(wanted, MAX(rows_max, 1));
     for (size_t i = 0; op->execution->row_by_row && i < plan->exprs.count; i++)
         if ((plan->exprs.items[i]->flags & EXPR_VOLATILE) != 0) wanted = 1;
     if (!pass_input(op, wanted, out)) return false;
-    return out->count == 0 || expr_eval_all(exec_evaluator(op), plan->exprs.items, plan->exprs.count, out, &op->scratch,
-                                            out->columns + plan->inputs[0]->layout.count);
+    if (out->count == 0) return true;
+    size_t used_before = op->scratch.bytes - op->scratch.left;
+    if (!expr_eval_all(exec_evaluator(op), plan->exprs.items, plan->exprs.count, out, &op->scratch,
+                       out->columns + plan->inputs[0]->layout.count))
+        return false;
+    *row_bytes = 1 + (op->scratch.bytes - op->scratch.left - used_before) / out->count;
+    return true;
 }
 
-const struct operator_class map_operator = {sizeof(struct exec_operator), NULL, map_next};
+const struct operator_class map_operator = {sizeof(struct map_state), NULL, map_next};
 
 static bool append_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
