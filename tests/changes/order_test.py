@@ -208,7 +208,8 @@ def check_watch(cluster):
         with session.start_transaction():
             write(session)
             stream = reader.shop.watch()  # the cluster's first
-        session.with_transaction(write)
+        with session.start_transaction():
+            write(session)
     write(None)
     run(connect(cluster.port), SAME_THROUGH_SQL)
     b.insert_one({"_id": "end"})

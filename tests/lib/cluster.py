@@ -294,7 +294,7 @@ class Cluster:
         return "".join(line + "\n" for line in [*lines, *self.signs_of_overload()])
 
     def signs_of_overload(self) -> list[str]:
-        """A node that waits for a core loses its leases, and transactions then lose their locks and fail with 40001."""
+        """A node that waits for a core loses its leases. Rivals may then take the locks of its transactions."""
         text = "".join(log.read_text(errors="replace") for log in self.directory.glob("*.log"))
         events = sorted(line for line in text.splitlines() if " store.lost " in line or " loop.stall " in line)
         return ["== the last stalls and lost leases; unless the test caused them, the machine was overloaded",

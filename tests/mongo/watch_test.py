@@ -75,9 +75,12 @@ def check_replacements(first, second):
 
 
 def check_operation_times(first, second):
+    def update(session):
+        with session.start_transaction():
+            c.update_one({}, {"$set": {"a": 1}}, session=session)
+
     c = first.timed.c
-    writes = {"insert": lambda s: c.insert_one({"_id": 1}, session=s),
-              "update": lambda s: s.with_transaction(lambda _: c.update_one({}, {"$set": {"a": 1}}, session=s)),
+    writes = {"insert": lambda s: c.insert_one({"_id": 1}, session=s), "update": update,
               "delete": lambda s: c.delete_many({}, session=s), "drop": lambda s: c.drop(session=s)}
     for kind, write in writes.items():
         with first.start_session() as session:

@@ -25,8 +25,8 @@ def write(node, base):
     keys = [base + 3, base + 1, base + 2]
     run(connect(node.port), f"INSERT INTO t SELECT unnest(ARRAY{keys})")
     things = documents(node)
-    with things.database.client.start_session() as session:
-        session.with_transaction(lambda _: things.insert_many([{"_id": key} for key in keys], session=session))
+    with things.database.client.start_session() as session, session.start_transaction():
+        things.insert_many([{"_id": key} for key in keys], session=session)
     things.replace_one({"_id": base + 1}, {"n": 1})
 
 
