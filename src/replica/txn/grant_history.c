@@ -36,6 +36,7 @@ struct grant_history *grant_history_new(size_t *budget, uint64_t seed)
 
 static void forget_all(struct grant_history *history)
 {
+    ASSERT(*history->budget >= history->bytes);
     *history->budget -= history->bytes;
     arena_deinit(&history->arena);
     bytes_map_deinit(&history->by_key);
@@ -55,6 +56,7 @@ static struct bytes copy_key(struct grant_history *history, struct bytes key)
 
 static struct grants *grants_new(struct grant_history *history, const struct lock_request *lock)
 {
+    ASSERT(!history->has_overflowed);
     struct grants **list = lock->is_range ? &history->ranges : &history->keys;
     struct grants *grants = arena_alloc(&history->arena, sizeof *grants);
     size_t bytes = sizeof *grants + lock->key.n + lock->range_hi.n + SLOT_BYTES;
@@ -78,6 +80,8 @@ void grant_history_add(struct grant_history *history, uint64_t owner, const stru
         grants->owner = owner;
         grants->mode = lock->mode;
     }
+    ASSERT(grants->mode_of_others <= grants->mode);
+    ASSERT(grants->mode >= lock->mode && (grants->owner == owner || grants->mode_of_others >= lock->mode));
     if (*history->budget > GRANT_HISTORY_BYTES_MAX || history->range_count > RANGES_MAX) forget_all(history);
 }
 
@@ -95,6 +99,7 @@ static bool ends_after(const struct lock_request *lock, struct bytes key)
 
 bool grant_history_conflicts(const struct grant_history *history, uint64_t owner, const struct lock_request *lock)
 {
+    ASSERT(owner != 0); /* which stands for the others in a history that was handed over */
     if (history->has_overflowed) return true;
     for (const struct grants *range = history->ranges; range != NULL; range = range->next)
         if (range->owner != owner && is_before(lock->key, range->range_hi) && ends_after(lock, range->key)) return true;

@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#include "base/status.h"
+
 #define PAIR_BYTES 16u
 #define PARTS_MAX  8u /* beyond them, no lock counts */
 
@@ -37,10 +39,18 @@ static bool get_part(struct reader *in, struct part *out)
 
 static bool is_before(struct bytes key, struct bytes end) { return end.n == 0 || bytes_compare(key, end) < 0; }
 
+static bool owners_ascend(struct bytes owners)
+{
+    for (size_t at = PAIR_BYTES; at + PAIR_BYTES <= owners.n; at += PAIR_BYTES)
+        if (get_u64(owners.p + at - PAIR_BYTES) >= get_u64(owners.p + at)) return false;
+    return true;
+}
+
 void roster_deinit(struct roster *roster) { buf_deinit(&roster->parts); }
 
 void roster_copy(struct roster *to, const struct roster *from)
 {
+    ASSERT(to != from);
     roster_deinit(to);
     buf_put_bytes(&to->parts, buf_view(&from->parts));
 }
@@ -52,13 +62,16 @@ static int compare_owners(const void *left, const void *right)
 
 void roster_owners_add(struct buf *owners, uint64_t owner, hlc_t valid_from)
 {
+    ASSERT(owner != 0 && valid_from != 0);
     buf_put_u64(owners, owner);
     buf_put_u64(owners, valid_from);
 }
 
 void roster_owners_sort(struct buf *owners)
 {
+    ASSERT(owners->n % PAIR_BYTES == 0);
     if (owners->n != 0) qsort(owners->p, owners->n / PAIR_BYTES, PAIR_BYTES, compare_owners);
+    ASSERT(owners_ascend(buf_view(owners))); /* so each has one time, which part_allows finds */
 }
 
 void roster_set(struct roster *roster, hlc_t logged_at, struct bytes owners)
@@ -72,6 +85,7 @@ void roster_merge(struct roster *left, struct bytes boundary, const struct roste
     struct buf merged = {0};
     struct part part;
     unsigned count = 0;
+    ASSERT(left != right);
     for (struct reader in = reader_of(buf_view(&left->parts)); get_part(&in, &part) && is_before(part.lo, boundary);
          count++)
         put_part(&part, &merged);
