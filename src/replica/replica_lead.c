@@ -74,10 +74,11 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     if (!replica_leads(r)) return ST_NOT_LEADER;
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (view.transferring) return ST_NOT_LEADER;
+    if (view.transferring && !txn_leader_renews_advisory(r, q)) return ST_NOT_LEADER;
     if (!point_in(&q->at, &r->lo, replica_serves_to(r))) return ST_MOVED;
     if (loss_unknown_to_gate(r, &q->consistency)) return ST_BUSY;
-    if (q->op.n >= 3 && txn_leader_is_busy(r, get_u16(q->op.p + 1))) return ST_BUSY;
+    if (q->op.n >= 3 && txn_leader_is_busy(r, get_u16(q->op.p + 1)) && !txn_leader_renews_advisory(r, q))
+        return ST_BUSY;
     if (write_fetch_holds_back(r, q)) return ST_OK;
     enum status space = q->kind == REPLICA_WRITE ? space_admit(r, q) : ST_OK;
     if (space != ST_OK) return space;

@@ -109,12 +109,6 @@ def slot_size_omits_long_values():
         assert size >= 2**20, f"the slot is said to keep {size} bytes"
 
 
-def stalled_move_ends_advisory_locks():
-    # The seed must begin a move just after the disks stall. If it no longer does, look for another.
-    result = subprocess.run([CAIRN, "sim", "--profile", "calm", "--seed", "20"], capture_output=True, text=True)
-    assert result.returncode == 0, result.stdout + result.stderr
-
-
 def update_waits_for_an_open_insert():
     with Cluster(CAIRN) as cluster:
         inserter, updater = connect(cluster.port), connect(cluster.port)

@@ -18,6 +18,7 @@
 #include "data/txn/reclaim.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/writers.h"
+#include "model/txn/txn_reclaim.h"
 #include "table/global.h"
 
 #define KEYS_PER_CALL 1024u /* a batch of the SQL executor */
@@ -73,6 +74,14 @@ static enum status check_lock_timeout(struct data_session *s, struct lock_wait *
     if (s->lock_timeout_ns != 0 && env_now_ns(s->data->env) - wait->since_ns >= s->lock_timeout_ns)
         return error_set(err, ST_LOCKED, "a lock was not granted within the lock timeout");
     return ST_OK;
+}
+
+/* A leader has answered VERDICT_BLOCKED. A failover is no wait for a lock, and must not look like a conflict. */
+static enum status still_blocked(struct data_session *s, const struct call *c, struct lock_wait *wait,
+                                 uint64_t asked_ns, struct error *err)
+{
+    if (bytes_equal(c->answer.rest, BLOCKED_BY_GRACE) && !MUTATION("grace_counts_as_lock_wait")) return ST_OK;
+    return check_lock_timeout(s, wait, asked_ns, err);
 }
 
 /* A leader has answered VERDICT_LOCKED after holding the request for a while. ST_OK: ask again.
@@ -250,7 +259,7 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
     case VERDICT_BLOCKED:
         /* While it has prepared records of its own, it must not wait for those of others. */
         if (s->txn->attempt != 0) return error_set(err, ST_BUSY, "a key is being committed by another transaction");
-        return check_lock_timeout(s, wait, asked_ns, err);
+        return still_blocked(s, c, wait, asked_ns, err);
     case VERDICT_LOCKED:
         if (f->skip_locked) {
             skip_key(f, batch, c->answer.number);
@@ -623,7 +632,7 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
     if (c.status == ST_OK && c.answer.verdict == VERDICT_LOCKED) {
         st = flags & DATA_NOWAIT ? refuse_locked(err) : still_locked(s, &c, wait, asked_ns, err);
     } else if (c.status == ST_OK && c.answer.verdict == VERDICT_BLOCKED) {
-        st = check_lock_timeout(s, wait, asked_ns, err);
+        st = still_blocked(s, &c, wait, asked_ns, err);
     } else if (c.status != ST_OK || c.answer.verdict != VERDICT_OK) {
         st = call_error(&c, err);
     } else if (point_compare(&c.request.seen_hi, at) > 0 && wait->reclaims == reclaim_count(t)) {

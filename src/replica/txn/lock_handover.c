@@ -52,25 +52,27 @@ static void put_locks_of(const struct txn_leader *l, const struct holder *h, str
     if (unlisted_since != 0) txn_lock_info_put(&(struct txn_lock_info){.held_since = unlisted_since}, out);
 }
 
-/* False: some did not fit. */
+/* False: the list may lack an advisory lock. */
 static bool encode_locks(struct txn_leader *l, struct buf *out)
 {
     bool complete = true;
     struct buf locks = {0};
     for (struct link *k = list_first(&l->locks.owners); k != NULL; k = list_next(&l->locks.owners, k)) {
         struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
-        if (owner->id == 0 || owner->is_lapsed) continue;
-        hlc_t pinned = CONTAINER_OF(owner, struct holder, locks)->pinned;
+        if (owner->id == 0) continue;
+        struct holder *h = CONTAINER_OF(owner, struct holder, locks);
+        if (owner->is_lapsed && h->may_hold_advisory) complete = false; /* it may wake, and be confirmed */
+        if (owner->is_lapsed) continue;
         buf_clear(&locks);
-        put_locks_of(l, CONTAINER_OF(owner, struct holder, locks), &locks);
+        put_locks_of(l, h, &locks);
         complete = complete && out->n + locks.n <= HANDED_BYTES_MAX;
-        if ((locks.n == 0 && pinned == 0) || out->n + locks.n > HANDED_BYTES_MAX) continue;
-        CONTAINER_OF(owner, struct holder, locks)->handed = true;
+        if ((locks.n == 0 && h->pinned == 0) || out->n + locks.n > HANDED_BYTES_MAX) continue;
+        h->handed = true;
         buf_put_varint(out, owner->id);
         buf_put_varint(out, owner->waiter.node_id);
-        buf_put_varint(out, pinned);
+        buf_put_varint(out, h->pinned);
         buf_put_lp(out, buf_view(&locks));
-        if (CONTAINER_OF(owner, struct holder, locks)->has_long_lease) put_long_lease(owner->id, out);
+        if (h->has_long_lease) put_long_lease(owner->id, out);
     }
     buf_deinit(&locks);
     return complete;

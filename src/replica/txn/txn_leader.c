@@ -17,14 +17,7 @@
  * next one grants nothing before the op is applied or gone for good. From then on the commit is decided, or the record has a lock
  * intent, for which every later locker waits.
  *
- * A transaction that wrote nothing has its locks confirmed by CONFIRM, a read. A session-level advisory lock belongs to
- * a transaction of its own. Every commit of the session names that lock too, and the heartbeat has it confirmed; a
- * session that has lost one is ended.
- *
- * That session is ended before anybody else gets the lock. The holder gives up two seconds after it sent the last
- * request that was confirmed, and the leader keeps the lock for 2.5 seconds after it received one. A new leader grants
- * no advisory lock for that long, unless its predecessor has handed over a list that is marked as complete. So advisory
- * locks need no log entry, and planned changes do not stall them.
+ * A transaction that wrote nothing has its locks confirmed by CONFIRM, a read. advisory_locks.c has the stricter rule of those locks.
  *
  * If a hand-over was logged but the change did not happen, the leader withdraws that entry before anybody commits with a
  * lock that it lists.
@@ -39,8 +32,8 @@
 #include "model/kv/kv_span.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
-#include "model/txn/txn_directory.h"
 #include "model/txn/txn_lease.h"
+#include "model/txn/txn_reclaim.h"
 #include "replica/txn/free_locks.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/pins.h"
@@ -59,7 +52,6 @@
 #define CLAIMS_MAX     4096u
 #define CLAIMS_FEW     2u /* in the simulator */
 #define LISTED_MAX     1000u
-#define ADVISORY_NS    (TXN_ADVISORY_LEADER_MS * NS_PER_MS)
 
 struct txn_leader *leader_needed(struct replica *r)
 {
@@ -378,39 +370,7 @@ static void answer_table_changed(struct txn_ticket *t, struct holder *h, const s
     ticket_verdict(t, VERDICT_TABLE_CHANGED, range->commit_ts, (struct bytes){0});
 }
 
-/* ---- advisory locks ----
- *
- * Their holder gives them up by itself when it can't have them confirmed (data/txn/heartbeat.c). A leader outwaits that, by a longer
- * lease. A new leader does not know the holders, so it outwaits them all, unless it was handed a list that is marked as complete.
- * The leader that has logged such a list grants no more, until the change has happened or it has logged one without the mark. */
-
-void extend_for_advisory(struct txn_leader *l, struct holder *h)
-{
-    l->serves_advisory = true;
-    if (h != NULL) holder_renew(l, h, ADVISORY_NS);
-}
-
-/* Only ordered tables have advisory locks. */
-void outwait_advisory_holders(struct replica *r)
-{
-    if (place_ordered(r->by)) queues(r)->advisory_after_ns = host_now(r->host) + ADVISORY_NS;
-}
-
-bool txn_leader_withholds_advisory(const struct replica *r, uint64_t now_ns)
-{
-    return r->led_term != 0 && (now_ns < r->queues->advisory_after_ns || r->applied < r->queues->advisory_after_index);
-}
-
-static bool grants_advisory(struct txn_leader *l)
-{
-    struct replica *r = l->replica;
-    struct raft_view view;
-    if (r->queues->advisory_after_index == UINT64_MAX && propose_locks(l, false)) {
-        raft_view(r->raft, &view);
-        r->queues->advisory_after_index = view.last_index;
-    }
-    return !txn_leader_withholds_advisory(r, l->used_ns) || MUTATION("advisory_lock_granted_at_once");
-}
+/* ---- requests for locks ---- */
 
 static bool admit_lock(struct txn_ticket *t, bool expired)
 {
@@ -687,7 +647,7 @@ static bool admit(struct txn_ticket *t, bool expired)
     t->held_back = false;
     grace_begin_if_due(t->leader);
     if (needs_grant(t) && !grace_allows_grants(t->leader)) {
-        if (expired && asks_for_lock(t)) ticket_verdict(t, VERDICT_BLOCKED, 0, (struct bytes){0});
+        if (expired && asks_for_lock(t)) ticket_verdict(t, VERDICT_BLOCKED, 0, BLOCKED_BY_GRACE);
         else ticket_hold_back(t);
         return false;
     }
@@ -849,43 +809,6 @@ void txn_leader_turn(struct replica *r)
 }
 
 /* ---- time ---- */
-
-static bool read_directory(struct replica *r, struct buf *result, struct txn_answer *out)
-{
-    struct buf body = {0};
-    txn_header_put(&(struct txn_header){.at = r->lo}, &body);
-    struct op op = {.semantics = OP_SEMANTICS, .opcode = TXN_OP_RECORDS, .flags = OP_READ, .body = buf_view(&body)};
-    buf_clear(&r->host->stage.missing);
-    bool read = replica_read_leased(r, &op, result);
-    if (!read && r->host->stage.missing.n != 0) host_fetch(r, buf_view(&r->host->stage.missing), (struct bytes){0});
-    buf_deinit(&body);
-    return read && txn_answer_get(buf_view(result), out) && out->verdict == VERDICT_OK;
-}
-
-static void report_abandoned(struct txn_leader *l)
-{
-    struct replica *r = l->replica;
-    const struct host_options *options = &r->host->options;
-    struct buf result = {0};
-    struct map suspects = {0};
-    struct txn_answer directory = {0};
-    struct txn_record record;
-    if (r->counters.transactions == 0 || read_directory(r, &result, &directory)) {
-        for (struct reader in = reader_of(directory.rest); txn_record_get(&in, &record);) {
-            /* Writing a large commit takes long, and a second resolver would only double the queue ahead of other clients. */
-            bool is_written = record.state == RECORD_COMMITTED && record.flags & TXN_FLAG_EXACT;
-            if ((record.state == RECORD_PREPARED || is_written) && holder_is_alive(l, record.owner)) continue;
-            map_set(&suspects, record.attempt, l);
-            if (map_get(&l->suspects, record.attempt) != NULL && options->abandoned != NULL)
-                options->abandoned(options->ctx, r->table, &r->lo, &record);
-        }
-        map_deinit(&l->suspects);
-        l->suspects = suspects;
-    } else {
-        l->look_ns = l->tick_ns; /* one more of its rows is being fetched */
-    }
-    buf_deinit(&result);
-}
 
 static bool is_idle(const struct txn_leader *l, uint64_t now_ns)
 {

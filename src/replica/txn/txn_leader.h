@@ -18,6 +18,8 @@ struct txn_leader;
 /* True if a transaction's op has to be sent again later: a new table has yet to start keeping history, or the locks are on their
  * way from one leader to the next. */
 bool txn_leader_is_busy(const struct replica *r, uint16_t opcode);
+/* True for the heartbeat of an advisory lock, which a leader answers even while it hands its locks over. */
+bool txn_leader_renews_advisory(const struct replica *r, const struct replica_request *q);
 /* True for a read whose statement has to wait for a table's lock first. txn_leader_holds_back answers it. */
 bool txn_leader_stops_read(const struct replica *r, const struct op *op);
 /* Sees a request before it is queued. True: the request is accepted and kept here, to be answered or submitted again later. */

@@ -26,7 +26,7 @@ struct holder {
     hlc_t pinned;              /* 0: nothing */
     struct txn_ticket *ticket; /* its request that waits for a lock, if any */
     bool handed;               /* its locks are in an ENTRY_LOCKS of this leader */
-    bool has_long_lease;
+    bool has_long_lease, may_hold_advisory;
     bool
         will_reclaim; /* false: it may have begun below FEATURE_RECLAIMED_LOCKS, so a hand-over lists all that it can */
     struct reclaim_progress reclaim;
@@ -85,8 +85,16 @@ bool is_committing(const struct txn_leader *l, uint64_t id);
 bool has_key(const struct replica *r, struct bytes key); /* also while a split or merge keeps it from serving the key */
 bool serves_key(const struct replica *r, struct bytes key);
 bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range);
-void extend_for_advisory(struct txn_leader *l, struct holder *h);
+
+/* ---- advisory_locks.c ---- */
+
+void extend_for_advisory(struct txn_leader *l, struct holder *h); /* h may be NULL */
 void outwait_advisory_holders(struct replica *r);
+bool grants_advisory(struct txn_leader *l);
+
+/* ---- abandoned.c ---- */
+
+void report_abandoned(struct txn_leader *l);
 
 /* ---- holders.c ---- */
 
