@@ -27,6 +27,11 @@ bool stall_peer_can_write(const struct host *h, store_addr_t store, uint64_t now
     return peer->from_limit + hlc_from_ms(h->limits.hlc_ahead_ms) >= h->liveness.limit_wanted;
 }
 
+struct bytes stall_explain_refusal(const struct replica *r)
+{
+    return r->host->liveness.disk_stalled && replica_leader_store(r) == 0 ? REFUSED_IN_STALL : (struct bytes){0};
+}
+
 static bool others_can_commit(const struct replica *r, const struct raft_config *c, uint64_t now)
 {
     for (unsigned role = RAFT_VOTER; role <= RAFT_VOTER_OUT; role <<= 1) {

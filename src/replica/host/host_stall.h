@@ -12,4 +12,8 @@ void stall_tick(struct host *h, uint64_t now, uint64_t paused_ns);
 /* Does that other store answer, and has it synced its log lately? */
 bool stall_peer_can_write(const struct host *h, store_addr_t store, uint64_t now);
 
+/* The result of an ST_NOT_LEADER that tells the router to be patient: the election waits for a disk. */
+#define REFUSED_IN_STALL BYTES_LIT("the disk stalls")
+struct bytes stall_explain_refusal(const struct replica *r); /* that, or nothing */
+
 #endif

@@ -7,6 +7,7 @@
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_proof.h"
 #include "replica/host/host_internal.h"
+#include "replica/host/host_stall.h"
 #include "replica/serve/long_awaits.h"
 #include "replica/serve/proofs.h"
 #include "replica/serve/replay.h"
@@ -396,6 +397,8 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
             if (damage != NULL) { /* nobody else can have it, and it won't come back by waiting */
                 p.status = ST_UNAVAILABLE;
                 p.result = bytes_str(damage);
+            } else if (st == ST_NOT_LEADER) {
+                p.result = stall_explain_refusal(r);
             }
         }
         p.leader = replica_leader_store(r);

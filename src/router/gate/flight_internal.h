@@ -134,6 +134,9 @@ void gate_retry_early(struct gate *g);
 /* ---- gate_patience.c ---- */
 
 bool flight_outwaits_deadline(const struct flight *f, uint64_t now); /* of one whose deadline has passed */
+/* Whether it is a write that has certainly not run, and both its target and its partition's majority are silent. Sending it would
+ * only make its outcome unknown. */
+bool flight_would_go_into_silence(const struct flight *f);
 
 /* ---- gate_version.c ---- */
 

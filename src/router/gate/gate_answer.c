@@ -10,6 +10,7 @@
 #include "model/op_table.h"
 #include "model/result.h"
 #include "model/txn/txn_op.h"
+#include "replica/host/host_stall.h"
 #include "router/gate/flight_internal.h"
 #include "table/global.h"
 
@@ -246,7 +247,10 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         }
         void_op(f);
     }
-    if (st == ST_OVERLOADED && !f->unknown) {
+    /* A transaction has few requests under way, so waiting is what slows its client down, and a refusal would waste its work. */
+    bool waits_for_room = st == ST_OVERLOADED && g->has_patience && txn_is_op(f->request->opcode);
+    f->busy = f->busy || waits_for_room;
+    if (st == ST_OVERLOADED && !f->unknown && !waits_for_room) {
         flight_finish(f, ST_OVERLOADED, (struct bytes){0}, "the partition's queue is full: try again later");
         return;
     }
@@ -279,6 +283,8 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         flight_finish(f, ST_UNAVAILABLE, (struct bytes){0}, why);
         return;
     }
+    if (st == ST_NOT_LEADER && bytes_equal(result, REFUSED_IN_STALL) && !MUTATION("stalled_election_not_awaited"))
+        p->leader_heard_ns = now;
     if (st == ST_NOT_LEADER && leader != 0 && leader != f->target) {
         gate_learn_leader(g, p, leader);
         if (f->request->attempts < 8) {

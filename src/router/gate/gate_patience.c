@@ -49,6 +49,17 @@ bool gate_is_cut_off_from(const struct gate *g, uint32_t table)
     return (p == NULL || p->leader == 0 || !hears(g, p->leader)) && !hears_majority(g, &first);
 }
 
+bool flight_would_go_into_silence(const struct flight *f)
+{
+    const struct gate *g = f->gate;
+    const struct request *r = f->request;
+    struct catalog_partition p;
+    if (r->kind != REQUEST_WRITE || f->unknown || f->sends != 0 || MUTATION("write_sent_into_silence")) return false;
+    uint64_t node = store_addr_node(f->target);
+    if (node == g->node_id || !mesh_is_silent(g->options.mesh, node)) return false;
+    return catalog_partition_of(g->catalog, r->rows, &r->at, &p) && !hears_majority(g, &p);
+}
+
 bool flight_outwaits_deadline(const struct flight *f, uint64_t now)
 {
     const struct gate *g = f->gate;
@@ -60,7 +71,7 @@ bool flight_outwaits_deadline(const struct flight *f, uint64_t now)
     if (f->place == NULL) return false;
     if (MUTATION("patience_without_majority")) return true;
     /* Living nodes are not enough: their replicas may be damaged, or follow a leader that this node can't reach. So a partition is
-     * waited for without a leader only as long as an election may take. */
+     * waited for without a leader only as long as an election may take. That time starts again while a member's disk stalls. */
     struct place *place = f->place;
     if (place->leader != 0 && hears(g, place->leader)) place->leader_heard_ns = now;
     else if (now >= place->leader_heard_ns + ELECTION_NS) return false;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "mesh/mesh.h"
+#include "replica/host/host_stall.h"
 #include "replica/replica_members.h"
 #include "router/gate/flight_internal.h"
 
@@ -121,9 +122,10 @@ static bool try_here(struct flight *f, struct replica *replica, uint64_t now)
     }
     f->sends++; /* until the next line tells of its end */
     const char *damage = replica_beyond_repair(replica);
+    struct bytes why = st == ST_NOT_LEADER ? stall_explain_refusal(replica) : (struct bytes){0};
     if (st == ST_MOVED) flight_follow_heir(f, replica);
     if (damage != NULL) flight_on_outcome(f, ST_UNAVAILABLE, false, 0, bytes_str(damage));
-    else flight_on_outcome(f, st, false, replica_leader_store(replica), (struct bytes){0});
+    else flight_on_outcome(f, st, false, replica_leader_store(replica), why);
     return true;
 }
 
@@ -212,7 +214,8 @@ void flight_dispatch(struct flight *f)
     f->target = f->near ? gate_choose_near(g, f->place, r) : 0;
     f->near = f->target != 0;
     if (!f->near) f->target = gate_choose(g, f->place, r);
-    if (f->target == 0) {
+    if (f->target == 0 || flight_would_go_into_silence(f)) {
+        if (f->target != 0 && f->place->leader == f->target) f->place->doubted = true;
         flight_retry_later(f, now);
         return;
     }
