@@ -6,10 +6,14 @@
 #include "env/fiber_share.h"
 #include "store/memory_account.h"
 
-#define MEASURED_FOR_NS (2 * NS_PER_MS)
-#define PAGE_BYTES_MAX  (UINT64_C(4) << 20) /* READ_BYTES of model/txn/txn_read.c */
-#define OWN_PAGE_SLOTS  4u                  /* of each shard: these cost no write that shards share */
-#define WAITER_CHECK_NS (100 * NS_PER_MS)
+#define MEASURED_FOR_NS        (2 * NS_PER_MS)
+#define PAGE_BYTES_MAX         (UINT64_C(4) << 20) /* READ_BYTES of model/txn/txn_read.c */
+#define OWN_PAGE_SLOTS         4u                  /* of each shard: these cost no write that shards share */
+#define WAITER_CHECK_NS        (100 * NS_PER_MS)
+#define LARGE_COMMIT_BYTES     (UINT64_C(1) << 20)
+#define COMMIT_COPIES          6u /* the piece, its request, the log's entry and batch, and the rows that it makes */
+#define COMMITS_OF_STORE_BYTES (UINT64_C(128) << 20) /* more would only wait in its queue, where COMMITs expire */
+#define COMMIT_POLL_NS         (10 * NS_PER_MS)
 
 struct page_waiter {
     struct link link; /* while it waits. Whoever takes it out has given it a slot */
@@ -96,4 +100,41 @@ enum status page_slot_take(struct data_session *s, struct error *err)
     if (link_linked(&waiter.link)) link_remove(&waiter.link);
     else if (st != ST_OK) page_slot_give(d);
     return st;
+}
+
+/* ---- turns for large commits ---- */
+
+/* Its own size plays no part, so smaller commits can't starve a larger one. */
+static bool try_reserve(struct data *d, uint64_t bytes)
+{
+    struct memory_account *memory = d->shard->options.memory;
+    uint64_t room = data_memory_is_short(d) ? 0 : MIN(memory->limit_bytes / 8, memory->stores * COMMITS_OF_STORE_BYTES);
+    for (uint64_t seen = memory->commit_bytes; seen <= room;)
+        if (atomic_compare_exchange_weak(&memory->commit_bytes, &seen, seen + bytes)) return true;
+    return false;
+}
+
+enum status commit_turn_take(struct data_session *s, uint64_t buffered_bytes, struct commit_turn *out,
+                             struct error *err)
+{
+    struct data *d = s->data;
+    struct memory_account *memory = d->shard->options.memory;
+    uint64_t bytes = buffered_bytes >= LARGE_COMMIT_BYTES && has_limit(d) ? buffered_bytes * COMMIT_COPIES : 0;
+    enum status st = ST_OK;
+    if (bytes != 0 && (memory->waiting_commits != 0 || !try_reserve(d, bytes))) {
+        memory->waiting_commits++;
+        do st = data_sleep(s, rng_below(&d->shard->rng, COMMIT_POLL_NS), err);
+        while (st == ST_OK && !try_reserve(d, bytes));
+        memory->waiting_commits--;
+    }
+    if (st == ST_OK) out->reserved_bytes = bytes;
+    return st;
+}
+
+void commit_turn_give(struct data *d, struct commit_turn *turn)
+{
+    if (turn->reserved_bytes == 0) return;
+    ASSERT(d->shard->options.memory->commit_bytes >= turn->reserved_bytes);
+    d->shard->options.memory->commit_bytes -= turn->reserved_bytes;
+    turn->reserved_bytes = 0;
 }

@@ -21,4 +21,14 @@ enum status page_slot_take(struct data_session *s,
                            struct error *err); /* fails as session_check and session_check_memory do */
 void page_slot_give(struct data *d);
 
+/* A commit is never refused for memory, and holds its pieces several times on their way into the log. So large ones take turns: one
+ * that buffers so many bytes at a time waits while others have reserved up to an eighth of the node's limit. The caller must have prepared
+ * nothing, and must give its turn back before it waits for a lock. Fails as session_check does, and then reserves nothing. */
+struct commit_turn {
+    uint64_t reserved_bytes;
+};
+enum status commit_turn_take(struct data_session *s, uint64_t buffered_bytes, struct commit_turn *out,
+                             struct error *err);
+void commit_turn_give(struct data *d, struct commit_turn *turn); /* fine for a zeroed one */
+
 #endif

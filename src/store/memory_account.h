@@ -41,7 +41,9 @@ struct memory_account {
     _Atomic uint64_t pressure_known_until_ns; /* later, a request measures it: see data/memory_pressure.c */
     _Atomic uint64_t spare_bytes;             /* below the critical mark, when that was measured */
     _Atomic unsigned page_slots;              /* taken, beyond each shard's own: see data/memory_pressure.h */
-    _Atomic uint64_t refusals;                /* of requests, at PRESSURE_CRITICAL */
+    _Atomic uint64_t commit_bytes;            /* that large commits have reserved: likewise */
+    _Atomic unsigned waiting_commits;
+    _Atomic uint64_t refusals; /* of requests, at PRESSURE_CRITICAL */
 };
 
 #endif

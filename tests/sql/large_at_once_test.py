@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg2
+import pymongo
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster, by_tier, wait_until  # noqa: E402
@@ -56,6 +57,24 @@ def inserts_queue():
     assert ask(bystander, "SELECT count(*) FROM t") == [(count * 20_000,)]
 
 
+def commits_queue():
+    bystander, cursors = session(), [session() for _ in range(by_tier(6, 40))]
+    ask(bystander, "CREATE TABLE c (v text)")
+    for cursor in cursors:
+        ask(cursor, "BEGIN; SET LOCAL cairn.bulk_threshold = -1; INSERT INTO c SELECT repeat('x', 100000) "
+                    "FROM generate_series(1, 120)")
+    running = pool.submit(at_once, cursors, "COMMIT")
+    wait_until(lambda: ask(bystander, "SELECT length(repeat('x', 2000000))") and running.done(), "all have committed")
+    running.result()
+    assert ask(bystander, "SELECT count(*) FROM c") == [(len(cursors) * 120,)]
+
+
+def documents_queue():
+    documents, count = pymongo.MongoClient("127.0.0.1", cluster.port, retryWrites=False).test.c, by_tier(6, 40)
+    list(pool.map(lambda _: documents.insert_many([{"v": "x" * 8000} for _ in range(1000)]), range(count)))
+    assert documents.count_documents({}) == count * 1000
+
+
 def the_queue_makes_no_deadlock():
     holder = session()
     ask(holder, "CREATE TABLE n AS SELECT 0 AS n")
@@ -67,6 +86,7 @@ def the_queue_makes_no_deadlock():
 
 
 with Cluster(sys.argv[1], 1, ["--memory-limit", "1GiB"], aged=False) as cluster, ThreadPoolExecutor(41) as pool:
-    for check in (with_queries_spill, held_cursors_spill, inserts_queue, the_queue_makes_no_deadlock):
+    for check in (with_queries_spill, held_cursors_spill, inserts_queue, commits_queue, documents_queue,
+                  the_queue_makes_no_deadlock):
         print(check.__name__, flush=True)
         check()

@@ -28,6 +28,7 @@
 #include "base/mutation.h"
 #include "data/changes/journal_internal.h"
 #include "data/data_internal.h"
+#include "data/memory_pressure.h"
 #include "data/shares.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_sorted.h"
@@ -322,7 +323,10 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
     switch (answer->verdict) {
     case VERDICT_MOVED: return cut_again(c, i, items, answer->rest, err);
     case VERDICT_LOCKED: return note_locked_key(c, i, items, answer->number, err);
-    case VERDICT_ABORTED: c->above = MAX(c->above, answer->number); return ST_BUSY;
+    case VERDICT_ABORTED: /* by a deadline, or by recovery during a pause: that time does not count toward the lock timeout */
+        c->above = MAX(c->above, answer->number);
+        c->began_ns = env_now_ns(c->txn->data->env);
+        return ST_BUSY;
     case VERDICT_HOLDS_CHANGED: c->holds_epoch = answer->number; return ST_BUSY;
     case VERDICT_LOCK_LOST:
         c->lost_lock = c->txn->retake.since != 0 && !c->only_confirms && c->retakes < RETAKES_MAX;
@@ -682,7 +686,7 @@ static void outwait_commit(const struct commit *c)
     while (!d->stopping && env_now_ns(d->env) < c->void_after_ns) fiber_sleep(20 * NS_PER_MS);
 }
 
-static void build_commit(struct commit *c, struct bytes items, struct call *call)
+static void build_commit(struct commit *c, struct bytes items, hlc_t deadline, struct call *call)
 {
     const struct participant *decider = participant(c, c->decider);
     struct txn_address to = address_of(decider);
@@ -695,7 +699,7 @@ static void build_commit(struct commit *c, struct bytes items, struct call *call
     }
     call_init(call, &to, TXN_OP_COMMIT, header_for(c, decider));
     buf_put_varint(&call->request.body, c->opened);
-    buf_put_varint(&call->request.body, choose_deadline(c, items.n));
+    buf_put_varint(&call->request.body, deadline);
     buf_put_lp(&call->request.body, buf_view(&others));
     buf_put_bytes(&call->request.body, items);
     buf_deinit(&others);
@@ -719,7 +723,8 @@ static enum status decide(struct commit *c, struct error *err)
     struct buf items = take_deciding_items(c);
     struct call call;
     enum status st = ST_OK;
-    build_commit(c, buf_view(&items), &call);
+    hlc_t deadline = choose_deadline(c, items.n);
+    build_commit(c, buf_view(&items), deadline, &call);
     session_calls_run(c->session, &call, 1);
     if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
         ASSERT(call.answer.number > c->first_prepare); /* data invariant 3 */
@@ -733,6 +738,11 @@ static enum status decide(struct commit *c, struct error *err)
         /* The time until a COMMIT expired was spent waiting for the log, and does not count toward the lock timeout. */
         if (now_ns + CLOCK_LAG_MS * NS_PER_MS >= c->void_after_ns) c->began_ns = now_ns;
         st = piece_refused(c, c->decider, buf_view(&items), &call, err);
+        /* A large commit need not prepare again. If it has also been aborted, the next COMMIT is refused before its deadline. */
+        bool has_expired = st == ST_BUSY && call.answer.verdict == VERDICT_ABORTED && call.answer.number > deadline;
+        bool repeats = has_expired && c->opened != 0 && deadline != 0 && !MUTATION("expired_commit_prepares_again");
+        if (repeats && (st = session_check(c->session, err)) == ST_OK)
+            add_again(c, participant(c, c->decider)->table, buf_view(&items));
     }
     call_deinit(&call);
     buf_deinit(&items);
@@ -961,8 +971,11 @@ enum status commit_logged(struct data_session *s, struct error *err)
     if (st == ST_OK && (t->adds_data || (t->note_bytes != 0 && !frees_space(t))))
         st = share_check_own_storage(s->data, t->added_bytes, err);
     for (unsigned attempts = 1; st == ST_OK; attempts++) {
+        struct commit_turn turn = {0};
+        if ((st = commit_turn_take(s, MIN(t->added_bytes, BUFFERED_MAX), &turn, err)) != ST_OK) break;
         t->attempt = rng_next(&s->data->shard->rng) | 1;
         st = make_attempt(&c, err);
+        commit_turn_give(s->data, &turn);
         if (st != ST_BUSY) break;
         st = prepare_to_retry(&c, attempts, err);
     }
