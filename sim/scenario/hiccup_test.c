@@ -1,5 +1,6 @@
 /* hiccup_test.c - stalled disks and pauses delay requests, and fail none while a majority lives.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/changes/wakeup.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate_patience.h"
 #include "sim/scenario/data_test_util.h"
@@ -42,12 +43,13 @@ static void update(struct actor *a)
     put(a, "row", "new");
 }
 
-static void start(uint64_t seed, unsigned nodes)
+static void start_with(uint64_t seed, struct sim_cluster_options options)
 {
     struct actor founder = {0};
     struct catalog_partition p;
     now.g = (struct rig){.w = world_new(seed)};
-    now.g.c = sim_cluster_new(now.g.w, &(struct sim_cluster_options){.nodes = nodes, .shards = 1, .partitions = 1});
+    options.shards = options.partitions = 1;
+    now.g.c = sim_cluster_new(now.g.w, &options);
     world_run(now.g.w, 5 * NS_PER_S);
     actor_run(&now.g, 0, &founder, write_key);
     world_run(now.g.w, 10 * NS_PER_S);
@@ -55,6 +57,8 @@ static void start(uint64_t seed, unsigned nodes)
     now.partition = p.id;
     now.leader = leader_of(&now.g, p.id);
 }
+
+static void start(uint64_t seed, unsigned nodes) { start_with(seed, (struct sim_cluster_options){.nodes = nodes}); }
 
 static bool ends(bool good)
 {
@@ -128,6 +132,91 @@ static bool pause_of_all_changes_nothing(uint64_t seed)
     return ends(writer.outcome == ST_OK && now.sum == 1 && term() == before && stalls == 0);
 }
 
+static void write_many(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    for (char key[] = "a"; key[0] <= 'z'; key[0]++) put(a, key, "1");
+    commit(a);
+}
+
+static uint64_t applied_on(unsigned node) { return host_replica(host_of(&now.g, node), now.partition)->applied; }
+
+static uint64_t writes_sent_by(unsigned node)
+{
+    struct gate_stats stats;
+    gate_stats(data_gate(now.g.c->servers[node].node->shards[0].data), &stats);
+    return stats.writes;
+}
+
+/* Pauses the other nodes past a COMMIT's deadline once the leader has applied so many entries. Returns how many ops the commit took. */
+static uint64_t count_ops_of_large_commit(uint64_t pause_after)
+{
+    struct actor writer = {0};
+    now.leader = leader_of(&now.g, now.partition);
+    uint64_t first = applied_on(now.leader), sent = writes_sent_by(follower(1));
+    actor_start(&now.g, follower(1), &writer, write_many);
+    while (applied_on(now.leader) - first < pause_after && !writer.done) world_run(now.g.w, 10 * NS_PER_US);
+    for (unsigned i = 2; i <= 3 && !writer.done; i++) world_pause(machine(follower(i)), 4400 * NS_PER_MS);
+    actor_wait(&writer);
+    assert_int_equal(writer.outcome, ST_OK);
+    world_run(now.g.w, 6 * NS_PER_S);
+    return writes_sent_by(follower(1)) - sent;
+}
+
+static bool large_commit_prepares_once(uint64_t seed)
+{
+    start_with(seed, (struct sim_cluster_options){.nodes = 3, .large_transactions = true});
+    uint64_t first = applied_on(now.leader), usual = count_ops_of_large_commit(UINT64_MAX), most = 0;
+    for (uint64_t entry = applied_on(now.leader) - first; entry != 0; entry--) {
+        uint64_t count = count_ops_of_large_commit(entry);
+        most = MAX(most, count);
+    }
+    return ends(most < usual + usual / 3);
+}
+
+static void kill_leader(void) { server_crash(&now.g.c->servers[now.leader], SIM_KILL); }
+
+static void lock_with_timeout(struct actor *a)
+{
+    data_set_lock_timeout(a->s, NS_PER_S);
+    txn_begin(a->s, (struct txn_options){0});
+    a->outcome = lock_key(a, "row", DATA_EXCLUSIVE, 0);
+}
+
+/* The new leader has to log a roster before its first grant. */
+static bool grace_is_no_lock_wait(uint64_t seed)
+{
+    struct actor locker = {0};
+    start(seed, 3);
+    kill_leader();
+    world_run(now.g.w, 1500 * NS_PER_MS);
+    for (unsigned i = 1; i < 3; i++) sim_disk_stall(machine(follower(i)), 3 * NS_PER_S);
+    actor_run(&now.g, follower(1), &locker, lock_with_timeout);
+    return ends(locker.outcome == ST_OK);
+}
+
+static void await_write(struct actor *a)
+{
+    struct wakeup *wakeup = wakeup_new(a->data);
+    OK(wakeup_on_next_write(wakeup, a->s, a->table, K("other"), &a->err));
+    OK(wakeup_sleep(wakeup, a->s, 60 * NS_PER_S, &a->err));
+    wakeup_free(wakeup);
+}
+
+/* The reader's node has no replica, and so hears of no election. */
+static bool reader_follows_a_failover(uint64_t seed)
+{
+    struct actor reader = {0}, writer = {0};
+    unsigned outside = 0;
+    start(seed, 5);
+    while (host_replica(host_of(&now.g, outside), now.partition) != NULL) outside++;
+    actor_start(&now.g, outside, &reader, await_write);
+    world_run(now.g.w, 100 * NS_PER_MS);
+    kill_leader();
+    actor_run(&now.g, follower(follower(1) == outside ? 2 : 1), &writer, write_key);
+    return ends(writer.outcome == ST_OK && actor_wait(&reader) < 1000);
+}
+
 static bool fails_after(unsigned node, void (*act)(struct actor *a), uint64_t seconds)
 {
     struct actor writer = {0};
@@ -136,7 +225,7 @@ static bool fails_after(unsigned node, void (*act)(struct actor *a), uint64_t se
     return ends(writer.outcome != ST_OK && (took_ms + 500) / 1000 == seconds);
 }
 
-static bool cut_off_node_says_so(uint64_t seed)
+static unsigned start_and_cut_off(uint64_t seed)
 {
     start(seed, 3);
     unsigned node = follower(seed % 2);
@@ -144,7 +233,18 @@ static bool cut_off_node_says_so(uint64_t seed)
         net_cut(machine(node), machine((node + i) % 3));
         net_cut(machine((node + i) % 3), machine(node));
     }
-    return fails_after(node, write_key, 5);
+    return node;
+}
+
+static bool cut_off_node_says_so(uint64_t seed) { return fails_after(start_and_cut_off(seed), write_key, 5); }
+
+static bool write_after_a_cut_is_known_to_have_failed(uint64_t seed)
+{
+    struct actor writer = {0};
+    unsigned node = start_and_cut_off(seed);
+    world_run(now.g.w, (3 + seed) * NS_PER_S);
+    actor_run(&now.g, node, &writer, write_key);
+    return ends(writer.outcome == ST_UNAVAILABLE);
 }
 
 static void write_with_deadline(struct actor *a)
@@ -188,12 +288,36 @@ static void test_the_leader_stalls(void **state)
 }
 static void test_all_are_paused(void **state) { check(pause_of_all_changes_nothing, "election_after_pause"); }
 static void test_a_node_is_cut_off(void **state) { check(cut_off_node_says_so, "patience_without_majority"); }
+static void test_a_cut_off_node_sends_no_write(void **state)
+{
+    check(write_after_a_cut_is_known_to_have_failed, "write_sent_into_silence");
+}
+
+static void test_a_failover_meets_a_stall(void **state) { check(grace_is_no_lock_wait, "grace_counts_as_lock_wait"); }
+static void test_a_waiting_readers_leader_dies(void **state)
+{
+    check(reader_follows_a_failover, "await_stays_with_dead_leader");
+}
+
+static void test_a_large_commit_whose_last_op_expires(void **state)
+{
+    assert_true(large_commit_prepares_once(2));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("expired_commit_prepares_again", large_commit_prepares_once, 2));
+#endif
+}
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_sole_voter_stalls), cmocka_unit_test(test_all_disks_stall),
-        cmocka_unit_test(test_the_leader_stalls),   cmocka_unit_test(test_all_are_paused),
-        cmocka_unit_test(test_a_node_is_cut_off),   cmocka_unit_test(test_every_wait_has_its_bound)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_sole_voter_stalls),
+                                       cmocka_unit_test(test_all_disks_stall),
+                                       cmocka_unit_test(test_the_leader_stalls),
+                                       cmocka_unit_test(test_all_are_paused),
+                                       cmocka_unit_test(test_a_node_is_cut_off),
+                                       cmocka_unit_test(test_every_wait_has_its_bound),
+                                       cmocka_unit_test(test_a_cut_off_node_sends_no_write),
+                                       cmocka_unit_test(test_a_large_commit_whose_last_op_expires),
+                                       cmocka_unit_test(test_a_failover_meets_a_stall),
+                                       cmocka_unit_test(test_a_waiting_readers_leader_dies)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

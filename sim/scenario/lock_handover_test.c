@@ -40,7 +40,7 @@ static struct replica *leader(struct rig *g, uint64_t partition_id, unsigned *ou
     return leader_if_any(g, partition_id, out_node);
 }
 
-enum new_plan { OTHER_LEADER, LEADER_MOVES };
+enum new_plan { OTHER_LEADER, LEADER_MOVES, LEADER_MOVES_WHILE_IT_LEADS };
 
 static void propose_plan(struct rig *g, uint32_t table, uint64_t old, enum new_plan plan)
 {
@@ -53,9 +53,10 @@ static void propose_plan(struct rig *g, uint32_t table, uint64_t old, enum new_p
         unused_nodes -= node_id; /* leaves the id of the one node that has no replica */
         if (p.replicas[i].replica_id != old && node_id != g->c->servers[CLIENT_NODE].node_id)
             p.preferred = p.replicas[i].replica_id;
-        if (p.replicas[i].replica_id == old && plan == LEADER_MOVES) p.replicas[i].roles = 0;
+        if (p.replicas[i].replica_id == old && plan != OTHER_LEADER) p.replicas[i].roles = 0;
     }
-    if (plan == LEADER_MOVES)
+    if (plan == LEADER_MOVES_WHILE_IT_LEADS) p.preferred = 0;
+    if (plan != OTHER_LEADER)
         p.replicas[p.count++] = (struct catalog_replica){.store = store_addr(unused_nodes, 0), .roles = RAFT_VOTER};
     catalog_op_partition(&body, p.epoch, &p);
     propose(g->c, &g->c->servers[CLIENT_NODE], CATALOG_PARTITION, &body);
@@ -480,6 +481,79 @@ static void test_planned_changes_neither_end_nor_stall_advisory_locks(void **sta
     rig_deinit(&g);
 }
 
+/* ---- all disks stall in the middle of a change ---- */
+
+static bool is_being_removed(const struct replica *r, const struct raft_view *view)
+{
+    const struct raft_member *self = raft_config_find(view->config, r->replica_id);
+    return view->role == RAFT_LEADER && (self == NULL || !(self->roles & RAFT_VOTER));
+}
+
+static bool is_candidate(const struct replica *r, const struct raft_view *view) { return view->role == RAFT_CANDIDATE; }
+
+static void stall_when(struct rig *g, uint32_t table, enum new_plan plan,
+                       bool (*is_moment)(const struct replica *r, const struct raft_view *view))
+{
+    unsigned node;
+    uint64_t id = partition_at(g, table, 0).id, end_ns = world_now_ns(g->w) + 10 * NS_PER_S;
+    uint64_t old = leader(g, id, &node)->replica_id, steps = 0;
+    for (bool has_come = false; !has_come; steps++) {
+        struct catalog_partition p = partition_at(g, table, 0);
+        if (steps % 1000 == 0 && p.count == 3 && (steps == 0 || p.preferred == old)) propose_plan(g, table, old, plan);
+        world_run(g->w, 10 * NS_PER_US);
+        assert_true(world_now_ns(g->w) < end_ns);
+        for (unsigned i = 0; i < NODES; i++) {
+            const struct replica *r = host_replica(host_of(g, i), id);
+            struct raft_view view;
+            if (r != NULL) raft_view(r->raft, &view);
+            has_come = has_come || (r != NULL && is_moment(r, &view));
+        }
+    }
+    for (unsigned i = 0; i < NODES; i++) sim_disk_stall(g->c->servers[i].machine, 10 * NS_PER_S);
+}
+
+static bool advisory_lock_outlasts_a_stalled_move(uint64_t seed)
+{
+    struct rig g;
+    struct actor holder = {0};
+    uint32_t table = start(&g, seed);
+    advisory.told_ns = 0;
+    actor_run(&g, CLIENT_NODE, &holder, hold_advisory);
+    stall_when(&g, table, LEADER_MOVES_WHILE_IT_LEADS, is_being_removed);
+    world_run(g.w, 15 * NS_PER_S);
+    rig_deinit(&g);
+    return advisory.told_ns == 0;
+}
+
+static void write_one(struct actor *a) { a->outcome = data_put(a->s, a->table, K("m"), K("1"), &a->err); }
+
+static bool writes_outwait_a_stalled_election(uint64_t seed)
+{
+    struct rig g;
+    struct actor writers[NODES] = {0};
+    bool good = true;
+    stall_when(&g, start(&g, seed), OTHER_LEADER, is_candidate);
+    for (unsigned i = 0; i < NODES; i++) actor_start(&g, i, &writers[i], write_one);
+    for (unsigned i = 0; i < NODES; i++) {
+        actor_wait(&writers[i]);
+        good = good && writers[i].outcome == ST_OK;
+    }
+    rig_deinit(&g);
+    return good;
+}
+
+static void test_a_change_that_meets_stalled_disks_is_only_a_delay(void **state)
+{
+    for (uint64_t seed = 1; seed <= 2; seed++) {
+        assert_true(advisory_lock_outlasts_a_stalled_move(seed));
+        assert_true(writes_outwait_a_stalled_election(seed));
+    }
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("leaving_leader_confirms_nothing", advisory_lock_outlasts_a_stalled_move, 1));
+    assert_true(caught("stalled_election_not_awaited", writes_outwait_a_stalled_election, 1));
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -490,6 +564,7 @@ int main(void)
         cmocka_unit_test(test_no_transaction_fails_or_waits_for_a_lease),
         cmocka_unit_test(test_the_holder_of_an_advisory_lock_is_told_before_another_gets_it),
         cmocka_unit_test(test_planned_changes_neither_end_nor_stall_advisory_locks),
+        cmocka_unit_test(test_a_change_that_meets_stalled_disks_is_only_a_delay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/changes/holds.h"
+#include "data/changes/versions.h"
+#include "data/changes/wakeup.h"
 #include "data/data_node.h"
 #include "data/txn/advisory.h"
 #include "model/catalog/catalog.h"
@@ -13,7 +16,9 @@
 #include "sim/world/disk.h"
 
 #define TICK_NS       (100 * NS_PER_MS)
-#define HICCUP_MAX_NS (3 * NS_PER_S)
+#define HICCUP_MAX_NS (10 * NS_PER_S)
+#define SHORT_MAX_NS  (3 * NS_PER_S) /* of half of the hiccups, so that a run has several */
+#define STREAM_LAG_NS (3 * NS_PER_S) /* not counting the hiccups */
 #define REST_NS       (2 * NS_PER_S) /* between hiccups */
 #define PATIENCE_NS   (60 * NS_PER_S)
 #define GUARDS_MAX    24u
@@ -38,6 +43,8 @@ struct sim_calm {
     struct crew crews[SIM_NODES_MAX];
     uint32_t guards, counters; /* tables */
     uint64_t commits, next_hiccup_ns;
+    uint64_t hiccup_end_ns, hiccups_ns; /* the end of the latest, and the length of all */
+    hlc_t last_commit;                  /* 0 until a hold keeps the versions of the counters */
     const char *last_hiccup;
     bool finishing;
     bool raised_from[SHARED + 1][VALUES_MAX];
@@ -89,6 +96,7 @@ static enum status raise_counter(struct crew *crew, struct data_session *s, unsi
     values[value % VALUES_MAX] = true;
     values[(value + VALUES_MAX / 2) % VALUES_MAX] = false;
     calm->commits++;
+    if (calm->last_commit != 0) calm->last_commit = MAX(calm->last_commit, versions_committed_at(s));
     return ST_OK;
 }
 
@@ -139,9 +147,55 @@ static void hold_advisory(void *ctx)
     crew->running--;
 }
 
+/* A clock that stands still during hiccups. */
+static uint64_t quiet_ns(const struct sim_calm *calm)
+{
+    return MAX(world_now_ns(calm->world), calm->hiccup_end_ns) - calm->hiccups_ns;
+}
+
+static enum status await_hold(struct crew *crew, struct data_session *s, struct error *err)
+{
+    struct sim_calm *calm = crew->calm;
+    struct catalog_hold hold = {.name = "calm", .note = "test", .table = calm->counters, .need = HOLD_NEEDS_VERSIONS};
+    enum status st = ST_OK;
+    if (crew->node == 0 && calm->last_commit == 0 && (st = data_hold_create(s, &hold, err)) == ST_OK)
+        calm->last_commit = hold.position;
+    while (st == ST_OK && calm->last_commit == 0 && goes_on(calm)) st = data_sleep(s, TICK_NS, err);
+    return st;
+}
+
+/* As a replication slot does. */
+static void follow_changes(void *ctx)
+{
+    struct crew *crew = ctx;
+    struct sim_calm *calm = crew->calm;
+    struct data_session *s = begin_client(crew);
+    struct error err;
+    enum status st = await_hold(crew, s, &err);
+    hlc_t seen = calm->last_commit, awaited = seen;
+    struct version_reader *reader = seen != 0 ? versions_open(s, &calm->counters, 1, (struct data_range){0}, seen)
+                                              : NULL;
+    for (uint64_t since_ns = 0; st == ST_OK && goes_on(calm);) {
+        const struct data_version *version;
+        if (seen >= awaited) {
+            awaited = calm->last_commit;
+            since_ns = quiet_ns(calm);
+        }
+        st = versions_next(reader, &version, &err);
+        if (version != NULL) seen = version->ts;
+        else if (st == ST_OK) st = wakeup_sleep(versions_wakeup(reader), s, TICK_NS, &err);
+        if (seen < awaited && quiet_ns(calm) > since_ns + STREAM_LAG_NS)
+            find(crew, "its change stream has fallen behind");
+    }
+    if (st != ST_OK) find(crew, err.text);
+    versions_close(reader);
+    data_session_close(s);
+    crew->running--;
+}
+
 static void start_crew(void *ctx)
 {
-    static void (*const clients[])(void *crew) = {raise_own, raise_shared, hold_advisory};
+    static void (*const clients[])(void *crew) = {raise_own, raise_shared, hold_advisory, follow_changes};
     struct crew *crew = ctx;
     for (; crew->running < ARRAY_COUNT(clients); crew->running++) data_spawn(crew->data, clients[crew->running], crew);
 }
@@ -173,11 +227,13 @@ static void cause_hiccup(struct sim_calm *calm, struct sim_server *leader)
                                                     "a stall of all disks",  "the leader's death"};
     struct sim_cluster *c = calm->cluster;
     enum hiccup kind = (enum hiccup)rng_below(&calm->rng, HICCUP_KINDS);
-    uint64_t for_ns = rng_between(&calm->rng, 300 * NS_PER_MS, HICCUP_MAX_NS),
-             end_ns = world_now_ns(calm->world) + for_ns;
+    uint64_t longest_ns = rng_chance(&calm->rng, 2) ? HICCUP_MAX_NS : SHORT_MAX_NS;
+    uint64_t for_ns = rng_between(&calm->rng, 300 * NS_PER_MS, longest_ns), end_ns = world_now_ns(calm->world) + for_ns;
     struct sim_server *one = kind == PAUSE_ANY ? &c->servers[rng_below(&calm->rng, c->count)] : leader;
     calm->last_hiccup = names[kind];
     calm->next_hiccup_ns = end_ns + REST_NS;
+    calm->hiccup_end_ns = end_ns;
+    calm->hiccups_ns += for_ns;
     switch (kind) {
     case PAUSE_LEADER:
     case PAUSE_ANY:
@@ -211,7 +267,8 @@ static void on_tick(void *ctx)
             .calm = calm, .node = i, .started_ns = server->started_ns, .data = server->node->shards[shard].data};
         world_call(world_loop(server->machine, shard), start_crew, crew);
     }
-    bool is_due = c->disturbing && calm->commits != 0 && now_ns >= calm->next_hiccup_ns && cluster_sound(c, NULL);
+    bool is_due = c->disturbing && calm->commits != 0 && calm->last_commit != 0 && now_ns >= calm->next_hiccup_ns &&
+                  cluster_sound(c, NULL);
     struct sim_server *leader = is_due ? find_leader(calm) : NULL;
     if (leader != NULL) cause_hiccup(calm, leader);
     world_at(calm->world, now_ns + TICK_NS, on_tick, calm);

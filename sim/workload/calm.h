@@ -2,9 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   one hiccup follows the other: a node or all nodes are paused, their disks stall, or a leader is killed. On each node,
- *            one client raises a counter under locks of its own, one under locks that all nodes want, and one holds an advisory lock.
+ *            one client raises a counter under locks of its own, one under locks that all nodes want, one holds an advisory lock,
+ *            and one reads the counters' changes.
  * Checked:   no client gets an error or loses its advisory lock, unless its node was paused alone while others wanted its locks; no
- *            two commits raise a counter from the same value.
+ *            two commits raise a counter from the same value; no reader of changes lags for long outside the hiccups.
  * Ownership: the caller owns the struct; its memory is the harness's. */
 #ifndef CAIRN_SIM_CALM_H
 #define CAIRN_SIM_CALM_H
