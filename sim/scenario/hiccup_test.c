@@ -1,6 +1,7 @@
 /* hiccup_test.c - stalled disks and pauses delay requests, and fail none while a majority lives.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/changes/wakeup.h"
+#include "data/txn/advisory.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate_patience.h"
 #include "sim/scenario/data_test_util.h"
@@ -195,6 +196,35 @@ static bool grace_is_no_lock_wait(uint64_t seed)
     return ends(locker.outcome == ST_OK);
 }
 
+static void note_lost(void *actor) { ((struct actor *)actor)->outcome = ST_CONFLICT; }
+
+static void hold_advisory(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    txn_watch_locks(a->s, note_lost, a);
+    OK(data_lock_advisory(a->s, a->table, K("z"), DATA_EXCLUSIVE, 0, &a->err));
+}
+
+static void confirm_advisory(struct actor *a) { a->outcome = txn_confirm_advisory(a->s, &a->err); }
+
+/* The others can't reach it for a while after it has woken, as when their attempts to connect have backed off. */
+static bool woken_leader_keeps_its_clients_locks(uint64_t seed)
+{
+    struct actor holder = {0}, advisory = {0}, writer = {0};
+    start(seed, 3);
+    actor_run(&now.g, now.leader, &advisory, hold_advisory);
+    actor_run(&now.g, now.leader, &holder, update);
+    world_pause(machine(now.leader), STALL_S * NS_PER_S);
+    for (unsigned i = 1; i < 3; i++) net_cut(machine(follower(i)), machine(now.leader));
+    actor_start(&now.g, follower(1), &writer, write_key);
+    uint64_t took_ms = actor_wait(&writer);
+    world_run(now.g.w, (STALL_S + 3) * NS_PER_S - took_ms * NS_PER_MS);
+    for (unsigned i = 1; i < 3; i++) net_heal(machine(follower(i)), machine(now.leader));
+    actor_run(&now.g, now.leader, &holder, commit);
+    actor_run(&now.g, now.leader, &advisory, confirm_advisory);
+    return ends(holder.outcome == ST_OK && advisory.outcome == ST_OK);
+}
+
 static void await_write(struct actor *a)
 {
     struct wakeup *wakeup = wakeup_new(a->data);
@@ -299,6 +329,11 @@ static void test_a_waiting_readers_leader_dies(void **state)
     check(reader_follows_a_failover, "await_stays_with_dead_leader");
 }
 
+static void test_a_leader_wakes(void **state)
+{
+    check(woken_leader_keeps_its_clients_locks, "woken_holder_is_hurried");
+}
+
 static void test_a_large_commit_whose_last_op_expires(void **state)
 {
     assert_true(large_commit_prepares_once(2));
@@ -317,6 +352,7 @@ int main(void)
                                        cmocka_unit_test(test_every_wait_has_its_bound),
                                        cmocka_unit_test(test_a_cut_off_node_sends_no_write),
                                        cmocka_unit_test(test_a_large_commit_whose_last_op_expires),
+                                       cmocka_unit_test(test_a_leader_wakes),
                                        cmocka_unit_test(test_a_failover_meets_a_stall),
                                        cmocka_unit_test(test_a_waiting_readers_leader_dies)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,6 +18,7 @@
 #define HEARTBEAT_NS     (400 * NS_PER_MS)
 #define LATE_NS          (100 * NS_PER_MS) /* a heartbeat that is later than this shows that the shard stood still */
 #define ADVISORY_NS      (TXN_ADVISORY_HOLDER_MS * NS_PER_MS)
+#define WOKEN_NS         (10 * NS_PER_S) /* in its place after a pause: connections are made anew, and the lock is reclaimed */
 #define CONFIRM_POLL_NS  (5 * NS_PER_MS)
 #define LONG_RENEW_NS    (2500 * NS_PER_MS) /* the next heartbeat after this renews a long lease */
 #define RETAKE_AFTER_NS  NS_PER_S           /* an election takes longer */
@@ -184,6 +185,15 @@ static void report_lost(struct txn *t)
     lost(t->watch.ctx);
 }
 
+/* For how much running time its locks may go unconfirmed. */
+static uint64_t unconfirmed_max_ns(const struct txn *t)
+{
+    if (t->watch.asked_ns == 0 || MUTATION("woken_holder_is_hurried")) return ADVISORY_NS;
+    uint64_t passed_ns = env_now_ns(t->data->env) - t->watch.asked_ns;
+    uint64_t running_ns = heartbeat_running_ns(t->data);
+    return passed_ns + t->watch.asked_running_ns >= running_ns + ADVISORY_NS / 2 ? WOKEN_NS : ADVISORY_NS;
+}
+
 static void on_probed(struct request *r)
 {
     struct lock_probe *probe = CONTAINER_OF(r, struct lock_probe, call.request);
@@ -198,7 +208,7 @@ static void on_probed(struct request *r)
     if (lease != NULL && answered && answer.verdict == VERDICT_OK) lease->renew_ns = probe->sent_ns + LONG_RENEW_NS;
     /* A request that has timed out while this node stood still says nothing of the leader. */
     bool is_unreachable = t != NULL && r->status == ST_UNAVAILABLE &&
-                          heartbeat_running_ns(t->data) >= probe->sent_running_ns + ADVISORY_NS;
+                          heartbeat_running_ns(t->data) >= probe->sent_running_ns + unconfirmed_max_ns(t);
     if (t != NULL && (answered ? answer.verdict == VERDICT_LOCK_LOST : is_unreachable)) report_lost(t);
     call_deinit(&probe->call);
     mem_free(probe);
@@ -215,7 +225,7 @@ static void give_up_unconfirmed(struct data *d)
     for (struct link *k = list_first(&d->shard->beating); k != NULL && !MUTATION("advisory_lock_kept_unconfirmed");) {
         struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
         bool overdue = t->watch.lost != NULL && t->watch.asked_ns != 0 &&
-                       running_ns >= t->watch.asked_running_ns + ADVISORY_NS;
+                       running_ns >= t->watch.asked_running_ns + unconfirmed_max_ns(t);
         if (overdue) report_lost(t);
         k = overdue ? list_first(&d->shard->beating) : list_next(&d->shard->beating, k);
     }

@@ -43,8 +43,10 @@
 #include "replica/txn/grant_history.h"
 #include "replica/txn/txn_leader_internal.h"
 
-#define ANSWER_NS    (500 * NS_PER_MS) /* for a node's first answer, beyond the round trip */
-#define PROGRESS_NS  NS_PER_S          /* for the next slice of any reclaim */
+#define ANSWER_NS   (500 * NS_PER_MS) /* for a node's first answer, beyond the round trip */
+#define PROGRESS_NS NS_PER_S          /* for the next slice of any reclaim */
+#define EXPECTED_NS \
+    (10 * NS_PER_S) /* for the reclaim of a lock that a request relies on: its node may just have woken */
 #define LATE_CALL_NS (200 * NS_PER_MS) /* between roll calls for latecomers */
 
 /* ---- what every replica keeps ---- */
@@ -440,7 +442,7 @@ bool grace_expects(const struct txn_leader *l, uint64_t owner, const struct lock
     const struct holder *h = map_get(&l->holders, owner);
     struct buf scratch = {0};
     if (!takes_reclaims(&l->grace) || (h != NULL && h->reclaim.has_ended)) return false;
-    if (l->used_ns >= MAX(came_ns, l->grace.progress_ns) + PROGRESS_NS) return false;
+    if (l->used_ns >= MAX(came_ns, l->grace.progress_ns) + EXPECTED_NS) return false;
     bool expects = serves_key(l->replica, lock->key) && may_reclaim(l, owner, lock, since, &scratch);
     buf_deinit(&scratch);
     return expects;
