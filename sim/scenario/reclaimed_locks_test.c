@@ -335,6 +335,49 @@ static void test_a_large_transaction_keeps_every_lock(void **state)
     assert_in_range(free_keys[1], 0, 100);
 }
 
+/* ---- more locks than a hand-over lists ---- */
+
+enum { UNLISTED_KEYS = 1000 };
+
+static enum status lock_numbered(struct actor *a, unsigned number, unsigned flags)
+{
+    char key[16];
+    snprintf(key, sizeof key, "n%05u", number);
+    return lock_key(a, key, DATA_UPDATE, flags);
+}
+
+static void hold_unlisted(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    for (unsigned i = 0; i < UNLISTED_KEYS; i++) OK(lock_numbered(a, i, 0));
+}
+
+static void try_unlisted(struct actor *a) { a->outcome = lock_numbered(a, UNLISTED_KEYS / 2, DATA_NOWAIT); }
+static void hand_over(void *server) { replica_hand_over(replica_on(server, partition_id)); }
+
+static bool transfer_waits_for_a_busy_node(uint64_t seed)
+{
+    begin(seed);
+    as_holder(hold_unlisted);
+    struct sim_server *old = leader();
+    world_pause(rig.c->servers[holder_node].machine, 1500 * NS_PER_MS);
+    for (int i = 0; leader() == old; i++) {
+        assert_in_range(i, 0, 50);
+        world_call(world_loop(old->machine, 0), hand_over, old);
+        world_run(rig.w, 10 * NS_PER_MS);
+    }
+    as_rival(try_unlisted);
+    return commit_and_end() == ST_OK && rival.outcome == ST_LOCKED;
+}
+
+static void test_a_transfer_waits_for_a_busy_node(void **state)
+{
+    assert_true(transfer_waits_for_a_busy_node(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("transfer_passes_a_busy_node", transfer_waits_for_a_busy_node, 1));
+#endif
+}
+
 /* ---- advisory locks ---- */
 
 static bool was_told;
@@ -394,6 +437,7 @@ int main(void)
         cmocka_unit_test(test_a_lock_that_a_rival_has_had_is_not_reclaimed),
         cmocka_unit_test(test_a_transfer_passes_latecomers_on),
         cmocka_unit_test(test_a_large_transaction_keeps_every_lock),
+        cmocka_unit_test(test_a_transfer_waits_for_a_busy_node),
         cmocka_unit_test(test_a_holder_that_wakes_asks_for_its_advisory_lock),
         cmocka_unit_test(test_planted_bugs_are_caught),
     };

@@ -36,6 +36,7 @@
 #include "replica/txn/grace.h"
 
 #include "base/cluster_version.h"
+#include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -43,8 +44,8 @@
 #include "replica/txn/grant_history.h"
 #include "replica/txn/txn_leader_internal.h"
 
-#define ANSWER_NS   (500 * NS_PER_MS) /* for a node's first answer, beyond the round trip */
-#define PROGRESS_NS NS_PER_S          /* for the next slice of any reclaim */
+#define FAILED_NS \
+    (500 * NS_PER_MS) /* after a failure, a node that is silent for so long is taken to be the one that failed */
 #define EXPECTED_NS \
     (10 * NS_PER_S) /* for the reclaim of a lock that a request relies on: its node may just have woken */
 #define LATE_CALL_NS (200 * NS_PER_MS) /* between roll calls for latecomers */
@@ -224,15 +225,16 @@ static bool is_missing(const struct txn_leader *l, const struct catalog_node *no
     return node->state != NODE_REMOVED || reaches(l->replica->host, node, &rtt_ns);
 }
 
-/* As the node of a leader has whose failure caused the election. */
-static bool has_fallen_silent(const struct host *h, const struct catalog_node *node, uint64_t now_ns)
+/* When its last heartbeat came; 0 if it shares no group with this store. */
+static uint64_t last_heard_ns(const struct host *h, const struct catalog_node *node, uint64_t now_ns)
 {
     uint64_t heard_ns = 0;
-    for (uint16_t store = 0; store < node->stores && node->id != h->options.node_id; store++) {
+    if (node->id == h->options.node_id) return now_ns;
+    for (uint16_t store = 0; store < node->stores; store++) {
         const struct liveness_peer *peer = liveness_peer(&h->liveness, store_addr(node->id, store));
         if (peer != NULL && peer->groups != 0) heard_ns = MAX(heard_ns, peer->last_heard_ns);
     }
-    return heard_ns != 0 && heard_ns + h->limits.lease_ns <= now_ns + h->limits.beat_ns;
+    return heard_ns;
 }
 
 /* A write to a table with a home must not wait for another region, so the nodes there reclaim as latecomers. */
@@ -244,14 +246,20 @@ static bool is_away_from_home(const struct replica *r, const struct catalog_node
            strcmp(own->site.region, node->site.region) != 0;
 }
 
+/* A busy node keeps its locks for as long as it would under the old leader. Only after a failure does a shorter silence count, so
+ * that writes resume soon. */
 static bool is_awaited(const struct txn_leader *l, const struct catalog_node *node, uint64_t now_ns)
 {
     const struct grace *g = &l->grace;
     const struct host *h = l->replica->host;
-    uint64_t rtt_ns;
-    if (map_get(&g->answers, node->id) != NULL) return now_ns < g->progress_ns + PROGRESS_NS;
-    return reaches(h, node, &rtt_ns) && now_ns < g->began_ns + ANSWER_NS + MIN(rtt_ns, ANSWER_NS) &&
-           !has_fallen_silent(h, node, now_ns) && !is_away_from_home(l->replica, node);
+    struct raft_view view;
+    uint64_t rtt_ns, heard_ns = last_heard_ns(h, node, now_ns);
+    if (!reaches(h, node, &rtt_ns)) return false;
+    if (map_get(&g->answers, node->id) != NULL) return now_ns < g->progress_ns + LEASE_NS;
+    if (is_away_from_home(l->replica, node) || now_ns >= g->began_ns + LEASE_NS) return false;
+    raft_view(l->replica->raft, &view);
+    uint64_t silence_ns = view.by_transfer && !MUTATION("transfer_passes_a_busy_node") ? LEASE_NS : FAILED_NS;
+    return now_ns < (heard_ns != 0 ? heard_ns : g->began_ns + MIN(rtt_ns, FAILED_NS)) + silence_ns;
 }
 
 static void call_roll(struct txn_leader *l, uint64_t now_ns)
@@ -448,6 +456,12 @@ bool grace_expects(const struct txn_leader *l, uint64_t owner, const struct lock
     return expects;
 }
 
+bool grace_is_reclaiming(const struct txn_leader *l, uint64_t owner)
+{
+    const struct holder *h = takes_reclaims(&l->grace) ? map_get(&l->holders, owner) : NULL;
+    return h != NULL && h->reclaim.serial != 0 && !h->reclaim.has_ended;
+}
+
 /* False: it is refused. A span is judged as the range that it covers, but not for a latecomer: each of thousands would take
  * a pass over the history. */
 static bool reclaim_lock(struct txn_leader *l, struct holder *h, struct packed_lock lock, bool is_range,
@@ -496,6 +510,9 @@ static void take_slice(struct txn_leader *l, struct holder *h, const struct recl
     if (!slice->is_last) return;
     h->reclaim.has_ended = h->will_reclaim = true;
     if (!h->reclaim.has_gaps) h->locks.complete_from = 1;
+    else
+        diag(DIAG_WARN, "locks.lost partition=%llu of_node=%llu late=%d", (unsigned long long)l->replica->partition_id,
+             (unsigned long long)slice->node_id, l->grace.phase == GRACE_LATECOMERS);
     if (l->grace.roster_index != 0) renew_roster(l);
     l->grace.calls_in_turn = true;
     leader_retry_held(l);

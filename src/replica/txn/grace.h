@@ -72,4 +72,7 @@ void grace_skip(struct replica *r, uint64_t term);
 void grace_split(struct replica *parent, struct replica *child);
 void grace_merged(struct replica *left, struct replica *right); /* right may be NULL */
 
+/* Whether the owner's reclaim is under way. Its new grants must wait, or a large transaction would overflow the history that judges it. */
+bool grace_is_reclaiming(const struct txn_leader *l, uint64_t owner);
+
 #endif

@@ -16,8 +16,6 @@
 #include "model/txn/txn_lease.h"
 #include "replica/txn/txn_leader_internal.h"
 
-#define LEASE_NS (2 * NS_PER_S)
-
 void holder_renew(struct txn_leader *l, struct holder *h, uint64_t lease_ns)
 {
     h->lease_until_ns = MAX(h->lease_until_ns, l->used_ns + lease_ns);

@@ -646,7 +646,8 @@ static bool admit(struct txn_ticket *t, bool expired)
 {
     t->held_back = false;
     grace_begin_if_due(t->leader);
-    if (needs_grant(t) && !grace_allows_grants(t->leader)) {
+    bool is_reclaiming = asks_for_lock(t) && grace_is_reclaiming(t->leader, t->header.owner);
+    if (needs_grant(t) && (!grace_allows_grants(t->leader) || is_reclaiming)) {
         if (expired && asks_for_lock(t)) ticket_verdict(t, VERDICT_BLOCKED, 0, BLOCKED_BY_GRACE);
         else ticket_hold_back(t);
         return false;

@@ -11,6 +11,7 @@
 #include "replica/txn/txn_leader.h"
 
 #define HOLD_NS        (500 * NS_PER_MS) /* how long commits are held back before a hand-over, at most */
+#define LEASE_NS       (2 * NS_PER_S)    /* after so long a silence, rivals may take a coordinator's locks */
 #define SILENCE_MAX_NS (30 * NS_PER_S)   /* for so long, a silent coordinator keeps the locks that nobody else wants */
 
 struct reclaim_progress {
