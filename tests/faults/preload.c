@@ -13,6 +13,7 @@
 struct faults {
     int64_t sync_delay_s, clock_offset_s;
     int64_t clock_ahead_ms; /* below 1000; 0 if the file ends before it */
+    int64_t syncs_stall;    /* no sync ends while this is set; likewise */
 };
 
 static const struct faults no_faults;
@@ -32,6 +33,7 @@ __attribute__((constructor)) static void map_faults(void)
 __attribute__((visibility("default"))) int fdatasync(int fd)
 {
     if (faults->sync_delay_s != 0) sleep((unsigned)faults->sync_delay_s);
+    while (faults->syncs_stall != 0) usleep(5000);
     return (int)syscall(SYS_fdatasync, fd);
 }
 
