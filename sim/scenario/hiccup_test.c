@@ -14,6 +14,7 @@ static struct {
     uint64_t partition;
     unsigned leader;
     int64_t sum;
+    bool is_about_to_wait;
 } now;
 
 static struct sim_node *machine(unsigned node) { return now.g.c->servers[node].machine; }
@@ -172,7 +173,7 @@ static bool large_commit_prepares_once(uint64_t seed)
         uint64_t count = count_ops_of_large_commit(entry);
         most = MAX(most, count);
     }
-    return ends(most < usual + usual / 3);
+    return ends(most == usual + 1);
 }
 
 static void kill_leader(void) { server_crash(&now.g.c->servers[now.leader], SIM_KILL); }
@@ -229,21 +230,26 @@ static void await_write(struct actor *a)
 {
     struct wakeup *wakeup = wakeup_new(a->data);
     OK(wakeup_on_next_write(wakeup, a->s, a->table, K("other"), &a->err));
+    now.is_about_to_wait = true;
+    OK(data_sleep(a->s, 5 * NS_PER_MS, &a->err));
     OK(wakeup_sleep(wakeup, a->s, 60 * NS_PER_S, &a->err));
     wakeup_free(wakeup);
 }
 
-/* The reader's node has no replica, and so hears of no election. */
-static bool reader_follows_a_failover(uint64_t seed)
+static bool reader_outlasts_a_reset(uint64_t seed)
 {
     struct actor reader = {0}, writer = {0};
-    unsigned outside = 0;
-    start(seed, 5);
-    while (host_replica(host_of(&now.g, outside), now.partition) != NULL) outside++;
-    actor_start(&now.g, outside, &reader, await_write);
-    world_run(now.g.w, 100 * NS_PER_MS);
-    kill_leader();
-    actor_run(&now.g, follower(follower(1) == outside ? 2 : 1), &writer, write_key);
+    start(seed, 3);
+    now.is_about_to_wait = false;
+    actor_start(&now.g, follower(1), &reader, await_write);
+    while (!now.is_about_to_wait) world_run(now.g.w, NS_PER_MS);
+    net_cut(machine(follower(1)), machine(now.leader));
+    world_run(now.g.w, 20 * NS_PER_MS);
+    net_reset(machine(follower(1)), machine(now.leader));
+    world_run(now.g.w, 20 * NS_PER_MS);
+    net_heal(machine(follower(1)), machine(now.leader));
+    world_run(now.g.w, NS_PER_S);
+    actor_run(&now.g, now.leader, &writer, write_key);
     return ends(writer.outcome == ST_OK && actor_wait(&reader) < 1000);
 }
 
@@ -324,10 +330,7 @@ static void test_a_cut_off_node_sends_no_write(void **state)
 }
 
 static void test_a_failover_meets_a_stall(void **state) { check(grace_is_no_lock_wait, "grace_counts_as_lock_wait"); }
-static void test_a_waiting_readers_leader_dies(void **state)
-{
-    check(reader_follows_a_failover, "await_stays_with_dead_leader");
-}
+static void test_a_reset_loses_an_await(void **state) { check(reader_outlasts_a_reset, "await_lost_with_connection"); }
 
 static void test_a_leader_wakes(void **state)
 {
@@ -354,6 +357,6 @@ int main(void)
                                        cmocka_unit_test(test_a_large_commit_whose_last_op_expires),
                                        cmocka_unit_test(test_a_leader_wakes),
                                        cmocka_unit_test(test_a_failover_meets_a_stall),
-                                       cmocka_unit_test(test_a_waiting_readers_leader_dies)};
+                                       cmocka_unit_test(test_a_reset_loses_an_await)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

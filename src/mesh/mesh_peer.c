@@ -176,6 +176,7 @@ static void link_end(struct mesh_link *l, bool mismatch, bool is_news, const cha
                          : "unreachable",
              m->o.node_id, m->o.shard, l->peer->node_id, lane_name(l), l->peer->address, why);
     l->peer->other_cluster = mismatch && strncmp(why, MESH_OTHER_CLUSTER, strlen(MESH_OTHER_CLUSTER)) == 0;
+    if (l->lane == MESH_URGENT) m->broke_ns = l->peer->broke_ns = now_ns(l);
     link_close(l, LINK_WAITING);
     l->failures = was_ready ? 1 : l->failures + 1;
     l->backoff_ns = l->failures == 1 ? MESH_BACKOFF_MIN_NS : MIN(2 * l->backoff_ns, MESH_BACKOFF_MAX_NS);
@@ -357,6 +358,14 @@ static void link_tick(struct mesh_link *l)
     }
     env_timer_start(&l->timer, m->o.ping_ns);
 }
+
+uint64_t mesh_broke_ns(const struct mesh *m, uint64_t node_id)
+{
+    const struct mesh_peer *p = map_get(&m->peers, node_id);
+    return p != NULL ? p->broke_ns : 0;
+}
+
+uint64_t mesh_any_broke_ns(const struct mesh *m) { return m->broke_ns; }
 
 bool mesh_is_silent(const struct mesh *m, uint64_t node_id)
 {

@@ -11,4 +11,8 @@
  * lately is not silent. */
 bool mesh_is_silent(const struct mesh *m, uint64_t node_id);
 
+/* When the urgent connection to the node last broke, or could not be made. What was sent until then may be lost. 0: never. */
+uint64_t mesh_broke_ns(const struct mesh *m, uint64_t node_id);
+uint64_t mesh_any_broke_ns(const struct mesh *m); /* the latest of all nodes */
+
 #endif

@@ -45,11 +45,9 @@ struct gate {
     struct list answered;                  /* flights, by queue */
     struct env_timer tick;                 /* runs while there are requests */
     uint64_t tick_due_ns;
-    uint64_t woke_ns; /* when a tick last came far too late; 0: never */
-    struct {
-        uint64_t ns, map_version;
-    } awaits_checked;  /* when it last looked for those that were sent to a failed leader */
-    bool has_patience; /* gate_patience.h */
+    uint64_t woke_ns;           /* when a tick last came far too late; 0: never */
+    uint64_t awaits_checked_ns; /* when it last looked for awaits that a broken connection has lost */
+    bool has_patience;          /* gate_patience.h */
     bool stopped;
     const char *refusal; /* not NULL: why new requests are refused */
     /* It has heard from the metadata leader since the node started. Until then the cluster may have given this node up, and what

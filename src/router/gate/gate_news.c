@@ -5,9 +5,9 @@
 #include "mesh/mesh_silence.h"
 #include "router/gate/flight_internal.h"
 
-#define NEAR_NS           (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
-#define STRANDED_CHECK_NS (250 * NS_PER_MS)
-#define OVERDUE_FACTOR    4 /* past its deadline a request is repeated less often, as a stalled leader keeps every copy */
+#define NEAR_NS        (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
+#define LOST_AWAITS_NS (250 * NS_PER_MS) /* between searches for them, at least */
+#define OVERDUE_FACTOR 4 /* past its deadline a request is repeated less often, as a stalled leader keeps every copy */
 
 /* What was sent to others than the leader of p. */
 static void take_sent_elsewhere(struct list *sent, const struct place *p, struct list *out)
@@ -103,36 +103,19 @@ static bool is_queued(const struct flight *f, uint64_t now)
     return p->written_sent_ns <= f->sent_ns && now < p->written_ns + f->gate->options.attempt_ns;
 }
 
-static bool is_silent(const struct gate *g, uint64_t node_id)
-{
-    return node_id != g->node_id && mesh_is_silent(g->options.mesh, node_id);
-}
-
-static bool any_is_silent(const struct gate *g)
-{
-    for (size_t i = 0; g->catalog != NULL && i < g->catalog->node_count; i++)
-        if (g->catalog->nodes[i].state != NODE_REMOVED && is_silent(g, g->catalog->nodes[i].id)) return true;
-    return false;
-}
-
-/* An await is meant to stay unanswered, so its own silence shows a failed leader only after AWAIT_MS. A router without a replica of the
- * partition hears of no election either. So it looks for awaits whose node is silent, or has been found to lead no more. There may be
- * very many, so it does that only if some could be. */
-static void resend_stranded_awaits(struct gate *g, uint64_t now)
+/* An await is meant to stay unanswered, so its loss would show only after AWAIT_MS. There may be very many, so they are looked
+ * through only after a connection has broken. */
+static void resend_lost_awaits(struct gate *g, uint64_t now)
 {
     struct link *next;
-    if (list_empty(&g->awaits_sent) || now < g->awaits_checked.ns + STRANDED_CHECK_NS) return;
-    bool may_be_any = g->awaits_checked.map_version != g->map_version || any_is_silent(g);
-    g->awaits_checked.ns = now;
-    g->awaits_checked.map_version = g->map_version;
-    if (!may_be_any || MUTATION("await_stays_with_dead_leader")) return;
+    if (list_empty(&g->awaits_sent) || now < g->awaits_checked_ns + LOST_AWAITS_NS) return;
+    if (mesh_any_broke_ns(g->options.mesh) < g->awaits_checked_ns || MUTATION("await_lost_with_connection")) return;
+    g->awaits_checked_ns = now;
     for (struct link *k = list_first(&g->awaits_sent); k != NULL; k = next) {
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
-        struct place *p = f->place;
         next = list_next(&g->awaits_sent, k);
-        bool has_other_leader = p->leader != 0 && p->leader != f->target && !p->doubted;
-        if (!has_other_leader && !is_silent(g, store_addr_node(f->target))) continue;
-        if (p->leader == f->target) p->doubted = true;
+        if (mesh_broke_ns(g->options.mesh, store_addr_node(f->target)) < f->sent_ns) continue;
+        if (f->place->leader == f->target) f->place->doubted = true;
         flight_retry_later(f, now);
     }
 }
@@ -189,7 +172,7 @@ void gate_on_tick(struct env_timer *timer)
         if (f->place->leader == f->target) f->place->doubted = true;
         flight_retry_later(f, now);
     }
-    resend_stranded_awaits(g, now);
+    resend_lost_awaits(g, now);
     struct list due;
     list_init(&due);
     for (struct link *k = list_first(&g->waiting); k != NULL; k = next) {
