@@ -11,6 +11,7 @@
 #include "replica/txn/txn_leader.h"
 
 #define HOLD_NS        (500 * NS_PER_MS) /* how long commits are held back before a hand-over, at most */
+#define LEASE_NS       (2 * NS_PER_S)    /* after so long a silence, rivals may take a coordinator's locks */
 #define SILENCE_MAX_NS (30 * NS_PER_S)   /* for so long, a silent coordinator keeps the locks that nobody else wants */
 
 struct reclaim_progress {
@@ -26,7 +27,7 @@ struct holder {
     hlc_t pinned;              /* 0: nothing */
     struct txn_ticket *ticket; /* its request that waits for a lock, if any */
     bool handed;               /* its locks are in an ENTRY_LOCKS of this leader */
-    bool has_long_lease;
+    bool has_long_lease, may_hold_advisory;
     bool
         will_reclaim; /* false: it may have begun below FEATURE_RECLAIMED_LOCKS, so a hand-over lists all that it can */
     struct reclaim_progress reclaim;
@@ -85,8 +86,16 @@ bool is_committing(const struct txn_leader *l, uint64_t id);
 bool has_key(const struct replica *r, struct bytes key); /* also while a split or merge keeps it from serving the key */
 bool serves_key(const struct replica *r, struct bytes key);
 bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range);
-void extend_for_advisory(struct txn_leader *l, struct holder *h);
+
+/* ---- advisory_locks.c ---- */
+
+void extend_for_advisory(struct txn_leader *l, struct holder *h); /* h may be NULL */
 void outwait_advisory_holders(struct replica *r);
+bool grants_advisory(struct txn_leader *l);
+
+/* ---- abandoned.c ---- */
+
+void report_abandoned(struct txn_leader *l);
 
 /* ---- holders.c ---- */
 

@@ -2,9 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "mesh/mesh_silence.h"
 #include "router/gate/flight_internal.h"
 
 #define NEAR_NS        (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
+#define LOST_AWAITS_NS (250 * NS_PER_MS) /* between searches for them, at least */
 #define OVERDUE_FACTOR 4 /* past its deadline a request is repeated less often, as a stalled leader keeps every copy */
 
 /* What was sent to others than the leader of p. */
@@ -101,6 +103,23 @@ static bool is_queued(const struct flight *f, uint64_t now)
     return p->written_sent_ns <= f->sent_ns && now < p->written_ns + f->gate->options.attempt_ns;
 }
 
+/* An await is meant to stay unanswered, so its loss would show only after AWAIT_MS. There may be very many, so they are looked
+ * through only after a connection has broken. */
+static void resend_lost_awaits(struct gate *g, uint64_t now)
+{
+    struct link *next;
+    if (list_empty(&g->awaits_sent) || now < g->awaits_checked_ns + LOST_AWAITS_NS) return;
+    if (mesh_any_broke_ns(g->options.mesh) < g->awaits_checked_ns || MUTATION("await_lost_with_connection")) return;
+    g->awaits_checked_ns = now;
+    for (struct link *k = list_first(&g->awaits_sent); k != NULL; k = next) {
+        struct flight *f = CONTAINER_OF(k, struct flight, queue);
+        next = list_next(&g->awaits_sent, k);
+        if (mesh_broke_ns(g->options.mesh, store_addr_node(f->target)) < f->sent_ns) continue;
+        if (f->place->leader == f->target) f->place->doubted = true;
+        flight_retry_later(f, now);
+    }
+}
+
 void gate_on_tick(struct env_timer *timer)
 {
     struct gate *g = CONTAINER_OF(timer, struct gate, tick);
@@ -153,6 +172,7 @@ void gate_on_tick(struct env_timer *timer)
         if (f->place->leader == f->target) f->place->doubted = true;
         flight_retry_later(f, now);
     }
+    resend_lost_awaits(g, now);
     struct list due;
     list_init(&due);
     for (struct link *k = list_first(&g->waiting); k != NULL; k = next) {
