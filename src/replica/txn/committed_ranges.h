@@ -1,7 +1,7 @@
 /* committed_ranges.h - the ranges whose locks have lately ended with a commit.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    a statement that read before such a commit must not write in the range after it (data/txn/table_locks.h). It need
+ * Purpose:    a statement that read before such a commit must not write in the range after it (older_statements.h). It need
  *             not have waited: the lock may have come and gone between two of its requests. So the leader remembers, and
  *             tells the next one in a planned change (lock_handover.c).
  * Bounds:     the newest COMMITTED_RANGES_MAX ranges, each for COMMITTED_RANGE_NS. A statement that is not told goes on, and checks

@@ -24,6 +24,7 @@
  *
  * After a hand-over, waiters ask again, and so lose only their order. Heartbeats and releases go to the range of keys
  * that a partition had, so they follow a split. */
+#include "replica/txn/older_statements.h"
 #include "replica/txn/txn_leader.h"
 #include "model/txn/txn_versions.h"
 
@@ -101,7 +102,7 @@ bool serves_key(const struct replica *r, struct bytes key)
 }
 
 /* No later read is answered with an earlier time. */
-static hlc_t partition_time(const struct replica *r) { return MAX(ahead_ts(r), r->read_ts); }
+hlc_t partition_time(const struct replica *r) { return MAX(ahead_ts(r), r->read_ts); }
 
 /* A leader holds only the part of a range that lies in its partition: after a merge it must not vouch for the neighbour's. */
 bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range)
@@ -173,7 +174,7 @@ static void ticket_answer(struct txn_ticket *t, enum status st)
     list_push_back(&t->leader->answered, &t->link);
 }
 
-static void ticket_verdict(struct txn_ticket *t, enum txn_verdict verdict, uint64_t number, struct bytes rest)
+void ticket_verdict(struct txn_ticket *t, enum txn_verdict verdict, uint64_t number, struct bytes rest)
 {
     txn_answer_put(verdict, number, rest, &t->result);
     ticket_answer(t, ST_OK);
@@ -212,18 +213,6 @@ static void ticket_finish(struct txn_ticket *t, enum status st)
     buf_deinit(&result);
 }
 
-struct ending_commit {
-    struct txn_leader *leader;
-    hlc_t commit_ts;
-};
-
-static void note_committed_range(void *ctx, struct bytes lo, struct bytes hi)
-{
-    const struct ending_commit *commit = ctx;
-    struct txn_leader *l = commit->leader;
-    committed_ranges_add(&l->committed, lo, hi, commit->commit_ts, host_now(l->replica->host));
-}
-
 static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
 {
     struct txn_leader *l = t->leader;
@@ -234,8 +223,7 @@ static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
     bool ends = resolved && !(t->header.flags & TXN_FLAG_KEEP_LOCKS);
     /* The pieces that a committed transaction has yet to write have their intents. */
     bool committed = t->op.opcode == TXN_OP_COMMIT || (t->op.opcode == TXN_OP_RESOLVE && t->header.above != 0);
-    struct ending_commit commit = {l, t->op.opcode == TXN_OP_COMMIT ? answer->number : t->header.above};
-    if (committed && succeeded) lock_owner_each_range(&l->locks, &h->locks, note_committed_range, &commit);
+    if (committed && succeeded) note_committed_ranges(l, h, t->op.opcode == TXN_OP_COMMIT ? answer->number : t->header.above);
     if (committed && succeeded) holder_release(l, t->header.owner);
     else if (ends) release_aborted(l, h);
     else if (resolved || !succeeded) lock_release_temporary(&l->locks, &h->locks);
@@ -302,74 +290,13 @@ static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_
     return false;
 }
 
-static void end_wait(struct holder *h)
+void end_wait(struct holder *h)
 {
     h->locks.waiter.wait = 0;
     h->locks.waiter.probes.count = 0;
 }
 
 static void refuse_malformed(struct txn_ticket *t) { ticket_answer(t, ST_INVALID); }
-
-/* ---- the locks of tables: data/txn/table_locks.h has the rules ---- */
-
-/* The start of the first range that the statement will write and another transaction has locked. */
-static bool find_locked_table(const struct txn_leader *l, const struct txn_header *header, struct bytes *out_lo)
-{
-    const struct holder *h = map_get(&l->holders, header->owner);
-    for (struct reader in = reader_of(header->statement.written_ranges); reader_left(&in) != 0;) {
-        struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
-        if (in.failed) break;
-        if (!lock_range_is_taken(&l->locks, h != NULL ? &h->locks : NULL, lo, hi)) continue;
-        *out_lo = lo;
-        return true;
-    }
-    return false;
-}
-
-bool txn_leader_stops_read(const struct replica *r, const struct op *op)
-{
-    const struct txn_leader *l = leader_of(r);
-    if (l == NULL || list_empty(&l->locks.ranges) || (op->opcode != TXN_OP_READ && op->opcode != TXN_OP_SCAN))
-        return false;
-    struct reader in = reader_of(op->body);
-    struct txn_header header;
-    struct bytes ignored;
-    return txn_header_get(&in, &header) && find_locked_table(l, &header, &ignored);
-}
-
-static bool admit_read(struct txn_ticket *t)
-{
-    struct bytes lo;
-    if (!find_locked_table(t->leader, &t->header, &lo)) return true;
-    ticket_verdict(t, VERDICT_TABLE_LOCKED, 0, lo);
-    return false;
-}
-
-/* The range around the key whose lock has ended with a commit since the statement first read; or NULL. */
-static const struct committed_range *missed_commit(const struct txn_ticket *t, struct bytes key)
-{
-    hlc_t since = t->header.statement.reads_since;
-    if (since == 0 || MUTATION("table_lock_unnoticed")) return NULL;
-    return committed_ranges_find(&t->leader->committed, key, since);
-}
-
-/* A statement that was overtaken before gets the range's weak lock if that is free, so that it does not happen again. */
-static void answer_table_changed(struct txn_ticket *t, struct holder *h, const struct committed_range *range)
-{
-    struct txn_leader *l = t->leader;
-    struct buf key = {0};
-    txn_weak_lock_key(buf_view(&range->lo), &key);
-    struct lock_request weak = {.key = buf_view(&key),
-                                .mode = LOCK_KEY_SHARE,
-                                .now = partition_time(l->replica),
-                                .savepoint = t->header.statement.savepoint};
-    end_wait(h);
-    lock_stop_waiting(&l->locks, &h->locks);
-    bool wants_lock = t->header.flags & TXN_FLAG_OVERTAKEN && !(t->header.flags & TXN_FLAG_INSTANT);
-    if (wants_lock && serves_key(l->replica, weak.key)) lock_acquire(&l->locks, &h->locks, &weak, NULL);
-    buf_deinit(&key);
-    ticket_verdict(t, VERDICT_TABLE_CHANGED, range->commit_ts, (struct bytes){0});
-}
 
 /* ---- requests for locks ---- */
 

@@ -80,6 +80,9 @@ static inline struct txn_leader *leader_of(const struct replica *r)
 /* ---- txn_leader.c ---- */
 
 struct txn_leader *leader_needed(struct replica *r);
+hlc_t partition_time(const struct replica *r);
+void ticket_verdict(struct txn_ticket *t, enum txn_verdict verdict, uint64_t number, struct bytes rest);
+void end_wait(struct holder *h);
 void leader_retry_held(struct txn_leader *l);
 bool locks_are_in_transit(const struct replica *r);
 bool is_committing(const struct txn_leader *l, uint64_t id);
