@@ -171,8 +171,8 @@ uint64_t data_oldest_transaction_ns(const struct data *d)
 {
     uint64_t now = env_now_ns(d->env), began_ns = now;
     for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
-        const struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
-        bool marks_a_role = t->watch.lost != NULL && t->watch.asked_ns == 0; /* as the lock of a replication slot */
+        const struct txn *t = CONTAINER_OF(k, struct txn, beat.link);
+        bool marks_a_role = t->locks.watch.lost != NULL && t->locks.watch.asked_ns == 0; /* as the lock of a replication slot */
         if (!marks_a_role) began_ns = MIN(began_ns, t->began_ns);
     }
     return now - began_ns;

@@ -52,7 +52,7 @@ static enum status attempt(struct data_session *s, void *ctx, struct error *err)
             buf_put(&values, &value, sizeof value);
         }
     }
-    s->txn->resolves_first = b->count > 1; /* or the next batch would most likely meet one of its keys */
+    s->txn->commit.resolves_first = b->count > 1; /* or the next batch would most likely meet one of its keys */
     s->txn->optimistic = b->attempts++ == 0;
     enum status st = s->txn->optimistic ? ST_OK : lock_keys(s, b->table, &keys, err);
     for (size_t i = 0; i < BUF_COUNT(keys, struct bytes) && st == ST_OK; i++) {

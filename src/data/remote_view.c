@@ -114,7 +114,7 @@ static enum status keep_key(struct remote_view *v, const struct fetched *fetched
     }
     buf_deinit(&row);
     if (value->found) t->views->ts = MAX(t->views->ts, value->version + TIMESTAMPS_USED);
-    t->validates_reads = true;
+    t->checks.validates_reads = true;
     struct key_checks checks = {
         .lock = lock, .has_version = true, .version = value->found ? value->version : 0, .read_at = fetched->read_at};
     enum status st = count_loaded(t->views, value->value.n + fetched->elements.rows.n, err);
@@ -476,7 +476,7 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
     if (st == ST_OK) st = count_loaded(views, bytes, &failure);
     if (st == ST_OK) op_overlay_commit(&overlay);
     if (st == ST_OK && bytes != 0 && kv_effect(op) == EFFECT_GROWS) txn_count_put(s, bytes);
-    else if (st == ST_OK && bytes != 0) s->txn->note_bytes++; /* what it puts are heads that have lost elements */
+    else if (st == ST_OK && bytes != 0) s->txn->written.note_bytes++; /* what it puts are heads that have lost elements */
     op_overlay_deinit(&overlay);
     if (st == ST_OK) return ST_OK;
     return error_set(err, st, "%s", failure.status != ST_OK ? failure.text : status_name(st));

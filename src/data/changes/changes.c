@@ -27,7 +27,7 @@ struct feed_reader {
 
 void txn_feed_changes(struct data_session *s)
 {
-    if (s->txn != NULL) s->txn->feeds_changes = true;
+    if (s->txn != NULL) s->txn->commit.feeds_changes = true;
 }
 
 static struct point end_of_range(const struct feed_reader *r)
@@ -152,7 +152,7 @@ void feed_keeper_close(struct feed_keeper *keeper, hlc_t from, uint64_t linger_n
 {
     if (keeper == NULL) return;
     struct data_session *s = keeper->session;
-    s->txn->snapshot = MAX(s->txn->snapshot, from);
+    s->txn->reads.snapshot = MAX(s->txn->reads.snapshot, from);
     keeper->linger_ns = s->data->stopping ? 0 : linger_ns;
     if (keeper->linger_ns != 0) data_spawn(s->data, end_keeper, keeper);
     else end_keeper(keeper);

@@ -82,7 +82,7 @@ static enum status add(struct txn *t, uint32_t scope, enum version_origin origin
     if (j->entries == NULL)
         j->entries = write_set_new(&(struct write_set_options){d->env, d->shard->files, d->shard->spill_dir,
                                                                d->shard->options.txn_memory_bytes / MEMORY_SHARE, d,
-                                                               &t->adds_data});
+                                                               &t->written.adds_data});
     t->sequence++;
     put_be64(order, entry->position != 0 ? entry->position : position_of_write(t->sequence));
     put_be64(order + 8, t->sequence);
@@ -118,7 +118,7 @@ enum status journal_add_message(struct data_session *s, uint32_t scope, struct b
     if (st != ST_OK) return st;
     journal_is_kept(s, scope);
     txn_count_put(s, detail.n);
-    s->txn->last_put = s->txn->sequence + 1;
+    s->txn->written.last_put = s->txn->sequence + 1;
     return add(s->txn, scope, ORIGIN_MESSAGE, &(struct journal_entry){scope, key, .detail = detail}, err);
 }
 
@@ -127,7 +127,7 @@ enum status journal_remark(struct data_session *s, uint32_t scope, struct bytes 
     struct txn *t = s->txn;
     struct table_ref table;
     struct key_state own;
-    ASSERT(t->wrote);
+    ASSERT(t->written.has_any);
     enum status st = txn_table(t, scope, &table, err);
     if (st == ST_OK) st = write_set_find(t->writes, txn_key(t, &table, key), &own, err);
     if (st != ST_OK) return st;

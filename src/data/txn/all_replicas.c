@@ -35,12 +35,12 @@ static uint64_t find_down_replica(struct data *d, const struct txn_address *addr
 
 void all_replicas_add(struct txn *t, const struct table_ref *table, const struct point *lo, const struct point *hi)
 {
-    for (size_t i = 0; i < BUF_COUNT(t->awaited, struct awaited_span); i++) {
-        const struct awaited_span *known = &BUF_ITEMS(t->awaited, struct awaited_span)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->commit.awaited, struct awaited_span); i++) {
+        const struct awaited_span *known = &BUF_ITEMS(t->commit.awaited, struct awaited_span)[i];
         if (known->table.id == table->id && point_compare(&known->lo, lo) <= 0 && point_compare(hi, &known->hi) <= 0)
             return;
     }
-    buf_put(&t->awaited, &(struct awaited_span){*table, *lo, *hi}, sizeof(struct awaited_span));
+    buf_put(&t->commit.awaited, &(struct awaited_span){*table, *lo, *hi}, sizeof(struct awaited_span));
 }
 
 enum status txn_reach_all_replicas(struct data_session *s, uint32_t table_id, struct data_range also, struct error *err)
@@ -49,8 +49,8 @@ enum status txn_reach_all_replicas(struct data_session *s, uint32_t table_id, st
     struct table_ref table;
     ASSERT(t != NULL && also.hi.n != 0);
     if (gate_cluster_version(s->data->gate) < CLUSTER_VERSION_3) return ST_OK;
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
-        const struct site *site = &BUF_ITEMS(t->sites, struct site)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
+        const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         uint64_t down = find_down_replica(s->data, &site->address);
         if (down != 0)
             return error_set(err, ST_UNAVAILABLE, "the write needs all replicas, and node %llu is down",
@@ -65,7 +65,7 @@ enum status txn_reach_all_replicas(struct data_session *s, uint32_t table_id, st
     struct point lo = table_point(&table, also.lo), hi = table_point(&table, also.hi);
     struct partition_ref first = table_partition(s->data, &table, &lo);
     all_replicas_add(t, &table, &first.lo, point_compare(&hi, &first.hi) > 0 ? &hi : &first.hi);
-    t->resolves_first = true;
+    t->commit.resolves_first = true;
     return ST_OK;
 }
 
@@ -144,9 +144,9 @@ bool all_replicas_have_applied(struct data_session *s, const struct table_ref *t
 
 enum status all_replicas_await(struct data_session *s, struct error *err)
 {
-    bool ok = !s->txn->unresolved;
-    for (size_t i = 0; ok && i < BUF_COUNT(s->txn->awaited, struct awaited_span); i++) {
-        struct awaited_span *span = &BUF_ITEMS(s->txn->awaited, struct awaited_span)[i];
+    bool ok = !s->txn->commit.unresolved;
+    for (size_t i = 0; ok && i < BUF_COUNT(s->txn->commit.awaited, struct awaited_span); i++) {
+        struct awaited_span *span = &BUF_ITEMS(s->txn->commit.awaited, struct awaited_span)[i];
         ok = all_replicas_have_applied(s, &span->table, &span->lo, &span->hi);
     }
     return ok ? ST_OK

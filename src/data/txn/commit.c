@@ -112,7 +112,7 @@ bool commit_confirms_locks(const struct data *d) { return gate_cluster_version(d
 /* See model/txn/txn_sorted.h. Internal tables hold strings alone. */
 static bool has_sorted_pieces(const struct commit *c, const struct participant *p)
 {
-    return c->large && p->table.internal && !c->txn->feeds_changes && commit_confirms_locks(c->txn->data);
+    return c->large && p->table.internal && !c->txn->commit.feeds_changes && commit_confirms_locks(c->txn->data);
 }
 
 /* ---- cutting into pieces ---- */
@@ -280,7 +280,7 @@ static enum status note_locked_key(struct commit *c, size_t i, struct bytes item
         c->remedy = appends_await_heads;
         return ST_BUSY;
     }
-    if (c->txn->is_group) return error_set(err, ST_CONFLICT, "only one of the group need wait for this lock");
+    if (c->txn->commit.is_group) return error_set(err, ST_CONFLICT, "only one of the group need wait for this lock");
     c->locked_table = participant(c, i)->table;
     c->locked_mode = txn_item_lock(item.kind);
     buf_clear(&c->locked_key);
@@ -308,9 +308,9 @@ static enum status wait_a_moment(struct commit *c, struct error *err)
 static bool guards_may_have_conflicted(struct commit *c, const struct table_ref *table)
 {
     struct error ignored;
-    if (c->txn->accepts_until == 0 || !c->deciding || table->id == participant(c, c->decider)->table.id) return false;
+    if (c->txn->checks.accepts_until == 0 || !c->deciding || table->id == participant(c, c->decider)->table.id) return false;
     enum status st = guards_read_again(c->session, table, &ignored);
-    return st == ST_BUSY || (st == ST_OK && c->txn->guards_advanced != c->guards_advanced);
+    return st == ST_BUSY || (st == ST_OK && c->txn->checks.guards_advanced != c->guards_advanced);
 }
 
 /* Acts on the answer to a piece that was not accepted. ST_OK: its items have been put back, to be sent again. */
@@ -330,7 +330,7 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
         return ST_BUSY;
     case VERDICT_HOLDS_CHANGED: c->holds_epoch = answer->number; return ST_BUSY;
     case VERDICT_LOCK_LOST:
-        c->lost_lock = c->txn->retake.since != 0 && !c->only_confirms && c->retakes < RETAKES_MAX;
+        c->lost_lock = c->txn->locks.retake.since != 0 && !c->only_confirms && c->retakes < RETAKES_MAX;
         return c->lost_lock ? ST_BUSY : call_error(call, err);
     case VERDICT_CONFLICT:
         if (guards_may_have_conflicted(c, &table)) return ST_BUSY;
@@ -354,19 +354,19 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
 
 static bool frees_space(const struct txn *t)
 {
-    return !t->adds_data && t->note_bytes != 0 &&
-           t->note_bytes <= NOTES_BYTES + NOTES_BYTES_PER_DELETE * t->freed_keys &&
+    return !t->written.adds_data && t->written.note_bytes != 0 &&
+           t->written.note_bytes <= NOTES_BYTES + NOTES_BYTES_PER_DELETE * t->written.freed_keys &&
            gate_has_feature(t->data->gate, FEATURE_FULL_DISKS);
 }
 
 static struct txn_header header_for(const struct commit *c, const struct participant *p)
 {
-    bool feeds = !p->table.internal || c->txn->feeds_changes;
+    bool feeds = !p->table.internal || c->txn->commit.feeds_changes;
     struct txn_header header = txn_header_for(c->txn, p->table.id, feeds ? 0 : TXN_FLAG_NO_FEED);
     header.above = c->above;
-    if (c->txn->announces != 0) header.flags |= TXN_FLAG_CHANGES_GUARDED;
+    if (c->txn->commit.announces != 0) header.flags |= TXN_FLAG_CHANGES_GUARDED;
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
-    if (c->txn->holds_locks) header.flags |= TXN_FLAG_CONFIRMS;
+    if (c->txn->locks.need_confirming) header.flags |= TXN_FLAG_CONFIRMS;
     if (commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_OWN_ROW;
     journal_fill_header(c->txn, &header);
     return header;
@@ -503,15 +503,15 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
     uint8_t space[TXN_HELD_BYTES_MAX];
     struct bytes held = checks->locked_at != 0 ? txn_held_put(checks->lock, checks->locked_at, space) : BYTES_LIT("");
     /* Validation takes the time in a key's check for that of its read (txn_sorted.c), so a retaken lock has an item of its own. */
-    if (checks->may_retake && c->txn->retake.done_by != 0 && !c->only_confirms)
+    if (checks->may_retake && c->txn->locks.retake.done_by != 0 && !c->only_confirms)
         add_item(c, *table,
-                 (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(checks->lock, c->txn->retake.done_by, space)});
-    if (checks->may_retake && (c->txn->retake.done_by != 0 || c->only_confirms)) held.n = 0;
+                 (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(checks->lock, c->txn->locks.retake.done_by, space)});
+    if (checks->may_retake && (c->txn->locks.retake.done_by != 0 || c->only_confirms)) held.n = 0;
     /* The lock rides on the key's check, so that it costs no item. */
     if (held.n != 0 && (c->only_confirms || !(checks->has_version || checks->must_exist)))
         add_item(c, *table, (struct txn_item){ITEM_LOCKED_KEY, key, held});
     if (c->only_confirms) return;
-    const struct txn_held *lent = c->txn->is_group ? bytes_map_get(&c->txn->lent_for_writes, state->key) : NULL;
+    const struct txn_held *lent = c->txn->commit.is_group ? bytes_map_get(&c->txn->commit.lent_for_writes, state->key) : NULL;
     if (lent != NULL) /* it goes into the piece of the write, which then claims no lock */
         add_item(c, *table,
                  (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(lent->mode, lent->since, space), lent->owner});
@@ -568,8 +568,8 @@ static enum status add_ranges(struct commit *c, enum txn_item_kind kind, struct 
 {
     struct txn *t = c->txn;
     enum status st = ST_OK;
-    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check) && st == ST_OK; i++) {
-        const struct range_check *range = &BUF_ITEMS(t->ranges, struct range_check)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check) && st == ST_OK; i++) {
+        const struct range_check *range = &BUF_ITEMS(t->checks.ranges, struct range_check)[i];
         struct table_ref table;
         if (range->kind != kind || (st = txn_table(t, range->table, &table, err)) != ST_OK) continue;
         if (range->is_long) close_all_pieces(c);
@@ -589,7 +589,7 @@ static enum status add_lent_locks(struct commit *c, struct txn *lender, struct e
     while (st == ST_OK && write_set_next(it, &state, err) == ST_OK) {
         uint8_t space[TXN_HELD_BYTES_MAX];
         struct table_ref table;
-        if (c->txn->is_group && state.write.kind != 0) continue; /* add_key_items has named it */
+        if (c->txn->commit.is_group && state.write.kind != 0) continue; /* add_key_items has named it */
         if (state.checks.locked_at == 0 || (st = txn_table(c->txn, get_be32(state.key.p), &table, err)) != ST_OK)
             continue;
         add_item(c, table,
@@ -625,8 +625,8 @@ static enum status add_other_locks(struct commit *c, struct error *err)
 {
     struct txn *t = c->txn;
     enum status st = add_table_locks(c, err);
-    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_lock) && st == ST_OK; i++) {
-        const struct range_lock *range = &BUF_ITEMS(t->range_locks, struct range_lock)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->locks.of_ranges, struct range_lock) && st == ST_OK; i++) {
+        const struct range_lock *range = &BUF_ITEMS(t->locks.of_ranges, struct range_lock)[i];
         struct table_ref table;
         if (range->may_retake && c->only_confirms) continue;
         if ((st = txn_table(t, range->table, &table, err)) != ST_OK) break;
@@ -634,8 +634,8 @@ static enum status add_other_locks(struct commit *c, struct error *err)
                  (struct txn_item){ITEM_LOCKED_RANGE, buf_view(&range->lo), buf_view(&range->hi), range->since});
         st = prepare_if_due(c, err);
     }
-    for (size_t i = 0; i < BUF_COUNT(t->lenders, struct data_session *) && st == ST_OK; i++)
-        st = add_lent_locks(c, BUF_ITEMS(t->lenders, struct data_session *)[i]->txn, err);
+    for (size_t i = 0; i < BUF_COUNT(t->locks.lenders, struct data_session *) && st == ST_OK; i++)
+        st = add_lent_locks(c, BUF_ITEMS(t->locks.lenders, struct data_session *)[i]->txn, err);
     return st;
 }
 
@@ -651,8 +651,8 @@ static bool visits_table(const struct commit *c, uint32_t table)
 static enum status add_foreign_guards(struct commit *c, struct error *err)
 {
     struct txn *t = c->txn;
-    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
-        const struct guard *guard = &BUF_ITEMS(t->guards, struct guard)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++) {
+        const struct guard *guard = &BUF_ITEMS(t->checks.guards, struct guard)[i];
         struct table_ref table;
         if (guard->table == participant(c, c->decider)->table.id) continue;
         enum status st = txn_table(t, guard->table, &table, err);
@@ -668,9 +668,9 @@ static size_t choose_decider(const struct commit *c)
 {
     const struct txn *t = c->txn;
     size_t chosen = NONE;
-    if (t->sites.n != 0) {
+    if (t->beat.sites.n != 0) {
         const struct txn_address *last =
-            &BUF_ITEMS(t->sites, struct site)[BUF_COUNT(t->sites, struct site) - 1].address;
+            &BUF_ITEMS(t->beat.sites, struct site)[BUF_COUNT(t->beat.sites, struct site) - 1].address;
         chosen = find_participant(c, last->table, &last->at);
     }
     for (size_t i = 0; i < participant_count(c); i++) {
@@ -784,7 +784,7 @@ static bool must_outwait_leases(const struct commit *c)
 {
     for (size_t i = 0; i < participant_count(c); i++)
         if (participant(c, i)->table.global && participant(c, i)->writes) return true;
-    return c->txn->outwaits_leases;
+    return c->txn->commit.outwaits_leases;
 }
 
 /* See table/global.h. All pieces are prepared, the decider's too. */
@@ -799,10 +799,10 @@ static enum status outwait_leases(struct commit *c, struct error *err)
 
 static enum status make_attempt(struct commit *c, struct error *err)
 {
-    c->large = c->large || c->txn->guards_ranges;
-    c->guards_advanced = c->txn->guards_advanced;
+    c->large = c->large || c->txn->checks.guards_ranges;
+    c->guards_advanced = c->txn->checks.guards_advanced;
     enum status st = journal_seal(c->session, c->holds_epoch, err);
-    if (st == ST_OK && c->txn->is_group && c->txn->journal.has_readers)
+    if (st == ST_OK && c->txn->commit.is_group && c->txn->journal.has_readers)
         st = error_set(err, ST_CONFLICT, "a stream has begun, and is to get each transaction of the group by itself");
     if (st == ST_OK) st = add_keys(c, err);
     if (c->large) close_all_pieces(c); /* what follows is not in the order of keys */
@@ -811,7 +811,7 @@ static enum status make_attempt(struct commit *c, struct error *err)
     if (st == ST_OK) st = add_other_locks(c, err);
     /* Last, as these hold up every guarded request of their partitions until they are resolved. */
     if (st == ST_OK) st = add_ranges(c, ITEM_GUARDED, err);
-    if (st == ST_OK && c->txn->guards_ranges) st = prepare_guarded_ranges(c, err);
+    if (st == ST_OK && c->txn->checks.guards_ranges) st = prepare_guarded_ranges(c, err);
     if (st == ST_OK && c->decider == NONE) c->decider = participant_of_appends(c);
     if (st == ST_OK && c->decider == NONE) c->decider = choose_decider(c);
     if (st != ST_OK || c->decider == NONE) return st; /* all that it wrote was rolled back */
@@ -854,15 +854,15 @@ static struct resolution resolution_of(const struct commit *c)
 static void forget_sites_of_participants(struct commit *c, bool decider_too)
 {
     struct txn *t = c->txn;
-    struct site *sites = BUF_ITEMS(t->sites, struct site);
+    struct site *sites = BUF_ITEMS(t->beat.sites, struct site);
     size_t kept = 0;
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
         size_t p = find_participant(c, sites[i].address.table, &sites[i].address.at);
         bool is_whole = p != NONE && point_compare(&participant(c, p)->lo, &sites[i].lo) <= 0 &&
                         point_compare(&participant(c, p)->hi, &sites[i].hi) >= 0; /* else it has been split */
         if (!is_whole || !(participant(c, p)->sent || (decider_too && p == c->decider))) sites[kept++] = sites[i];
     }
-    t->sites.n = kept * sizeof *sites;
+    t->beat.sites.n = kept * sizeof *sites;
 }
 
 static void clear_attempt(struct commit *c)
@@ -945,12 +945,12 @@ static void finish(struct commit *c, enum status st)
         *(r.has_decision ? &d->shard->stats.commits_two_phase : &d->shard->stats.commits_one_partition) += 1;
     data_see(c->session, c->commit_ts);
     c->session->committed_at = c->commit_ts;
-    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(c->txn->ranges, struct range_check); i++) {
-        const struct range_check *range = &BUF_ITEMS(c->txn->ranges, struct range_check)[i];
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(c->txn->checks.ranges, struct range_check); i++) {
+        const struct range_check *range = &BUF_ITEMS(c->txn->checks.ranges, struct range_check)[i];
         if (range->kind == ITEM_GUARDED) data_note_guarded(d, range->table, c->commit_ts);
     }
-    if (c->txn->resolves_first || d->stopping || (c->large && !may_be_written_later(c)))
-        c->txn->unresolved = !resolution_run(&r);
+    if (c->txn->commit.resolves_first || d->stopping || (c->large && !may_be_written_later(c)))
+        c->txn->commit.unresolved = !resolution_run(&r);
     else if (c->large) resolution_start_large(&r);
     else if (r.participants.n != 0) resolution_start(&r);
     forget_sites_of_participants(c, st == ST_OK);
@@ -987,20 +987,20 @@ enum status commit_logged(struct data_session *s, struct error *err)
     struct commit c = {
         .session = s, .txn = t, .decider = NONE, .above = s->token, .began_ns = env_now_ns(s->data->env)};
     enum status st = session_check(s, err);
-    if (st == ST_OK && (t->adds_data || (t->note_bytes != 0 && !frees_space(t))))
-        st = share_check_own_storage(s->data, t->added_bytes, err);
+    if (st == ST_OK && (t->written.adds_data || (t->written.note_bytes != 0 && !frees_space(t))))
+        st = share_check_own_storage(s->data, t->written.added_bytes, err);
     for (unsigned attempts = 1; st == ST_OK; attempts++) {
         struct commit_turn turn = {0};
-        if ((st = commit_turn_take(s, MIN(t->added_bytes, BUFFERED_MAX), &turn, err)) != ST_OK) break;
+        if ((st = commit_turn_take(s, MIN(t->written.added_bytes, BUFFERED_MAX), &turn, err)) != ST_OK) break;
         t->attempt = rng_next(&s->data->shard->rng) | 1;
         st = make_attempt(&c, err);
         commit_turn_give(s->data, &turn);
         if (st != ST_BUSY) break;
         st = prepare_to_retry(&c, attempts, err);
     }
-    if (st == ST_EXISTS && !t->is_group) st = duplicate_or_lost_lock(s, err);
+    if (st == ST_EXISTS && !t->commit.is_group) st = duplicate_or_lost_lock(s, err);
     finish(&c, st);
-    if (st == ST_OK && t->awaited.n != 0) await_participants(&c);
+    if (st == ST_OK && t->commit.awaited.n != 0) await_participants(&c);
     commit_deinit(&c);
     return st;
 }
@@ -1011,7 +1011,7 @@ enum status commit_logged(struct data_session *s, struct error *err)
 enum status txn_confirm_locks(struct data_session *s, struct error *err)
 {
     ASSERT(s->txn != NULL);
-    if (!s->txn->holds_locks) return ST_OK;
+    if (!s->txn->locks.need_confirming) return ST_OK;
     struct commit c = {
         .session = s, .txn = s->txn, .decider = NONE, .only_confirms = true, .began_ns = env_now_ns(s->data->env)};
     enum status st = add_keys(&c, err);
@@ -1027,7 +1027,7 @@ enum status txn_confirm_locks(struct data_session *s, struct error *err)
 void txn_rely_on_locks(struct data_session *s, struct data_session *holder)
 {
     ASSERT(s->txn != NULL && holder->txn != NULL && holder != s);
-    if (!holder->txn->holds_locks) return;
-    buf_put(&s->txn->lenders, &holder, sizeof(struct data_session *));
-    s->txn->holds_locks = true;
+    if (!holder->txn->locks.need_confirming) return;
+    buf_put(&s->txn->locks.lenders, &holder, sizeof(struct data_session *));
+    s->txn->locks.need_confirming = true;
 }

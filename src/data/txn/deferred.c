@@ -88,7 +88,7 @@ enum status txn_defer(struct data_session *s, const struct deferred_type *type, 
     if (of->last != NULL) of->last->next_of_target = write;
     else of->first = write;
     set->last = of->last = write;
-    s->txn->last_write = write->sequence;
+    s->txn->written.last_write = write->sequence;
     set->noted_bytes += target.n + note.n;
     return ST_OK;
 }
@@ -124,7 +124,7 @@ void deferred_roll_back(struct txn *t, uint64_t savepoint)
     }
 }
 
-void txn_keep_own_timestamp(struct data_session *s) { s->txn->keeps_own_timestamp = true; }
+void txn_keep_own_timestamp(struct data_session *s) { s->txn->commit.keeps_own_timestamp = true; }
 
 size_t deferred_weight(const struct txn *t)
 {
@@ -287,8 +287,8 @@ bool txn_append(struct data_session *s, uint32_t table, struct bytes head_key, s
 
 static bool has_locks_in(const struct txn *t, uint32_t table)
 {
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++)
-        if (BUF_ITEMS(t->sites, struct site)[i].address.table == table) return true;
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++)
+        if (BUF_ITEMS(t->beat.sites, struct site)[i].address.table == table) return true;
     return false;
 }
 

@@ -56,8 +56,8 @@ struct lock_wait {
 
 static void begin_wait(struct txn *t)
 {
-    t->waiter.wait = txn_wait_number(++t->waits, false);
-    t->waiter.probes.count = 0;
+    t->beat.waiter.wait = txn_wait_number(++t->beat.waits, false);
+    t->beat.waiter.probes.count = 0;
 }
 
 static void tell_observer(const struct data_session *s, const struct lock_wait *wait, enum wait_progress progress)
@@ -69,9 +69,9 @@ static void end_wait(struct data_session *s, const struct lock_wait *wait, enum 
 {
     struct txn *t = s->txn;
     if (wait->queued) tell_observer(s, wait, st == ST_OK ? WAIT_GRANTED : WAIT_FAILED);
-    t->waiter.wait = 0;
-    t->queued = false;
-    t->waiter.probes.count = 0;
+    t->beat.waiter.wait = 0;
+    t->beat.queued = false;
+    t->beat.waiter.probes.count = 0;
     if (wait->queued && st != ST_OK) heartbeat_send(t); /* it leaves the queue */
     if (wait->queued) waits_tell_siblings(t);
 }
@@ -104,7 +104,7 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
     struct reader in = reader_of(c->answer.rest);
     struct txn_probes heard, passed_on = {0};
     bool is_new = !wait->queued;
-    wait->queued = t->queued = true;
+    wait->queued = t->beat.queued = true;
     if (is_new) wait->queued_ns = env_now_ns(s->data->env) - TXN_LOCK_POLL_MS * NS_PER_MS;
     tell_observer(s, wait, WAIT_GOES_ON);
     txn_probes_get(&in, &heard);
@@ -113,19 +113,19 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
         if (heard.at[i].owner == t->owner) own = heard.at[i].wait;
         if (heard.at[i].owner > t->owner) txn_probes_add(&passed_on, heard.at[i]);
     }
-    bool came_back = own == t->waiter.wait;
+    bool came_back = own == t->beat.waiter.wait;
     /* A cycle goes on bringing the old probe until it brings the new one. */
     if (own == 0 || wait->node_id != c->request.consistency.got.node_id) wait->suspects = false;
     wait->node_id = c->request.consistency.got.node_id;
     if (came_back && (wait->suspects || MUTATION("deadlock_not_confirmed")))
         return error_set(err, ST_DEADLOCK, "deadlock: this transaction waits for one that waits for it");
     if (came_back) {
-        t->waiter.wait = txn_wait_number(++t->waits, true);
+        t->beat.waiter.wait = txn_wait_number(++t->beat.waits, true);
         wait->suspects = true;
     }
-    bool changed = came_back || passed_on.count != t->waiter.probes.count ||
-                   memcmp(passed_on.at, t->waiter.probes.at, passed_on.count * sizeof passed_on.at[0]) != 0;
-    t->waiter.probes = passed_on;
+    bool changed = came_back || passed_on.count != t->beat.waiter.probes.count ||
+                   memcmp(passed_on.at, t->beat.waiter.probes.at, passed_on.count * sizeof passed_on.at[0]) != 0;
+    t->beat.waiter.probes = passed_on;
     if (changed) heartbeat_send(t);
     if (changed || is_new) waits_tell_siblings(t);
     return check_lock_timeout(s, wait, asked_ns, err);
@@ -178,7 +178,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     if (f->lock != LOCK_NONE) {
         /* A request that neither waits nor keeps its lock leaves nothing at the leader to renew or release. */
         if (!(f->skip_locked && f->flags & TXN_FLAG_INSTANT)) heartbeat_add_site(t, f->table, &at);
-        txn_waiter_put(&t->waiter, body);
+        txn_waiter_put(&t->beat.waiter, body);
         buf_put_varint(body, f->lock);
     }
     buf_put_varint(body, f->scanned_at != 0 ? f->scanned_at : f->read_ts);
@@ -216,11 +216,11 @@ static enum status take_values(struct data_session *s, const struct fetch *f, st
 
 static void read_at_snapshot(struct txn *t, struct fetch *f)
 {
-    f->read_ts = t->snapshot;
-    for (size_t i = 0; i < f->count && (t->names_its_reads || t->doubts != NULL); i++) {
+    f->read_ts = t->reads.snapshot;
+    for (size_t i = 0; i < f->count && (t->reads.names_its_reads || t->reads.doubts != NULL); i++) {
         struct data_range key = {f->keys[i].key, f->keys[i].key};
         heartbeat_pin_read(t, f->table->id, key);
-        f->uncertain = f->uncertain || snapshot_has_gap(t, t->snapshot, f->table, key);
+        f->uncertain = f->uncertain || snapshot_has_gap(t, t->reads.snapshot, f->table, key);
     }
 }
 
@@ -247,11 +247,11 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
     case VERDICT_OK: {
         if (f->lock != LOCK_NONE && wait->reclaims != reclaim_count(s->txn)) return ST_OK; /* it asks again */
         enum status st = f->read_ts != 0 ? snapshot_check_answer(s->txn, c, err) : ST_OK;
-        if (f->flags & TXN_FLAG_ADVISORY && s->txn->watch.lost != NULL) {
+        if (f->flags & TXN_FLAG_ADVISORY && s->txn->locks.watch.lost != NULL) {
             /* A grant that has been long on its way would run out before the first probe, so it is asked for again. */
             if (env_now_ns(s->data->env) - asked_ns > TXN_ADVISORY_HOLDER_MS * NS_PER_MS / 2) return ST_OK;
-            s->txn->watch.asked_ns = asked_ns;
-            s->txn->watch.asked_running_ns = heartbeat_running_ns(s->data) - (env_now_ns(s->data->env) - asked_ns);
+            s->txn->locks.watch.asked_ns = asked_ns;
+            s->txn->locks.watch.asked_running_ns = heartbeat_running_ns(s->data) - (env_now_ns(s->data->env) - asked_ns);
         }
         wait->since_ns = 0;
         if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, &c->answer, err);
@@ -318,9 +318,9 @@ static bool guard_follows(struct txn *t, struct guard *guard, const struct txn_v
     if (guard->version == (now->found ? now->version : 0)) return true;
     uint64_t since = now->found ? compatible_since(now->value) : 0;
     if (guard->only_locks) since &= ~COMPATIBLE_FOR_LOCKS; /* for any other guard, the flag makes it too late */
-    if (since == 0 || since > guard->version || now->version > t->accepts_until) return false;
+    if (since == 0 || since > guard->version || now->version > t->checks.accepts_until) return false;
     if (!guard->only_reads) guard->version = now->version; /* which may yet be compared with an earlier value */
-    t->guards_advanced++;
+    t->checks.guards_advanced++;
     data_note_guarded(t->data, guard->table, now->version);
     return true;
 }
@@ -329,7 +329,7 @@ static bool guard_follows(struct txn *t, struct guard *guard, const struct txn_v
 static enum status check_guard_at(struct data_session *s, const struct table_ref *table, struct guard *guard,
                                   hlc_t read_ts, struct error *err)
 {
-    if (guard->only_reads && read_ts != 0 && s->txn->accepts_until == COMPATIBLE_ALL) {
+    if (guard->only_reads && read_ts != 0 && s->txn->checks.accepts_until == COMPATIBLE_ALL) {
         struct buf results = {0};
         struct fetched then = {.key = buf_view(&guard->key)};
         struct fetch f = {
@@ -347,15 +347,15 @@ static enum status read_guards(struct data_session *s, const struct table_ref *t
                                hlc_t read_ts, struct error *err)
 {
     struct txn *t = s->txn;
-    struct guard *guards = BUF_ITEMS(t->guards, struct guard);
+    struct guard *guards = BUF_ITEMS(t->checks.guards, struct guard);
     struct buf results = {0};
     struct fetch f = {.table = table,
-                      .flags = t->accepts_until != 0 ? 0 : TXN_FLAG_KEYS_ONLY,
+                      .flags = t->checks.accepts_until != 0 ? 0 : TXN_FLAG_KEYS_ONLY,
                       .unguarded = true,
                       .above = above,
                       .results = &results};
-    f.keys = mem_alloc((BUF_COUNT(t->guards, struct guard) + 1) * sizeof *f.keys);
-    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
+    f.keys = mem_alloc((BUF_COUNT(t->checks.guards, struct guard) + 1) * sizeof *f.keys);
+    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++)
         if (guards[i].table == table->id && !guards[i].is_outdated && guards[i].read_at < before)
             f.keys[f.count++] = (struct fetched){.key = buf_view(&guards[i].key), .index = i};
     enum status st = fetch_run(s, &f, err);
@@ -394,12 +394,12 @@ struct get {
 static enum status read_own_write(struct txn *t, struct get *g, struct bytes key, size_t index, struct error *err)
 {
     struct key_state own = {0};
-    enum status st = t->wrote ? write_set_find(t->writes, txn_key(t, g->fetch.table, key), &own, err) : ST_OK;
+    enum status st = t->written.has_any ? write_set_find(t->writes, txn_key(t, g->fetch.table, key), &own, err) : ST_OK;
     struct data_value *value = &g->values[index];
     *value = (struct data_value){0};
-    bool after_mark = g->flags & DATA_BEFORE_MARK && own.sequence > t->mark;
+    bool after_mark = g->flags & DATA_BEFORE_MARK && own.sequence > t->written.mark;
     if (st == ST_OK && after_mark && g->fetch.lock == LOCK_NONE)
-        st = write_set_find_as_of(t->writes, txn_key(t, g->fetch.table, key), t->mark, &own, err);
+        st = write_set_find_as_of(t->writes, txn_key(t, g->fetch.table, key), t->written.mark, &own, err);
     if (st != ST_OK) return st;
     if (own.write.kind != 0) {
         struct buf copy = {0};
@@ -424,9 +424,9 @@ static enum status choose_read_time(struct data_session *s, struct get *g, struc
     g->fetch.loose = !locking && !(g->flags & (DATA_VALIDATE | DATA_PREFETCH)) && txn_reads_loosely(s);
     bool newest = g->flags & DATA_LATEST || g->fetch.loose || (locking && t->options.isolation == TXN_READ_COMMITTED);
     /* A serializable transaction that starts with a lock can wait for it, and take its snapshot later. */
-    newest = newest || (locking && t->options.isolation == TXN_SERIALIZABLE && t->snapshot == 0);
+    newest = newest || (locking && t->options.isolation == TXN_SERIALIZABLE && t->reads.snapshot == 0);
     if (newest && t->options.as_of == 0) return ST_OK;
-    g->fetch.follow = locking ? NULL : t->followed.asked;
+    g->fetch.follow = locking ? NULL : t->reads.followed.asked;
     g->fetch.takes_snapshot = !locking && snapshot_comes_with_read(s, g->fetch.table);
     if (g->fetch.takes_snapshot) return ST_OK;
     enum status st = txn_need_snapshot(s, g->fetch.table, err);
@@ -436,7 +436,7 @@ static enum status choose_read_time(struct data_session *s, struct get *g, struc
 
 static void note_retakable(struct txn *t, hlc_t granted_at)
 {
-    t->retake.since = t->retake.since != 0 ? MIN(t->retake.since, granted_at) : granted_at;
+    t->locks.retake.since = t->locks.retake.since != 0 ? MIN(t->locks.retake.since, granted_at) : granted_at;
 }
 
 static enum status take_fetched(struct txn *t, const struct get *g, const struct fetched *key, struct error *err)
@@ -457,7 +457,7 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
     bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
     if (checks.lock == LOCK_NONE && !serializable && !(g->flags & DATA_VALIDATE)) return ST_OK;
     /* The commit would fail. Failing now keeps the caller from blaming the client, as for a duplicate that it had looked for. */
-    if (serializable && t->snapshot != 0 && checks.version > t->snapshot) {
+    if (serializable && t->reads.snapshot != 0 && checks.version > t->reads.snapshot) {
         enum status st = txn_check_earlier_reads(t, g->fetch.table, key->key, checks.version, err);
         if (st != ST_OK) return st;
     }
@@ -465,14 +465,14 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
         checks.locked_at = key->read_at;
         checks.may_retake = (g->flags & DATA_LOCK_RETAKEN) != 0;
         if (checks.may_retake) note_retakable(t, key->read_at);
-        t->holds_locks = true;
+        t->locks.need_confirming = true;
         if (!key->was_locked) locked_values_add(t, &g->fetch, key);
     }
     if (checks.lock >= LOCK_UPDATE) patch_bases_add(t, g->fetch.table, key->key, read);
     /* At SERIALIZABLE the value counts as read too, unless it was not asked for. */
     checks.must_exist = checks.lock == LOCK_KEY_SHARE && read->found;
     checks.has_version = !checks.must_exist || (serializable && !(g->flags & (DATA_KEYS_ONLY | DATA_LATEST)));
-    t->validates_reads = t->validates_reads || g->flags & DATA_VALIDATE || (serializable && g->fetch.read_ts == 0);
+    t->checks.validates_reads = t->checks.validates_reads || g->flags & DATA_VALIDATE || (serializable && g->fetch.read_ts == 0);
     return txn_add_checks(t, g->fetch.table, key->key, &checks, err);
 }
 
@@ -549,7 +549,7 @@ static enum status get(struct data_session *s, uint32_t table_id, const struct b
                     .confirms = lock != DATA_NO_LOCK && !implicit && commit_confirms_locks(s->data)};
     enum status st = session_table(s, table_id, TABLE_READ, &table, err);
     if (st == ST_OK) st = get_keys(s, &g, keys, count, err);
-    s->txn->followed.asked = NULL;
+    s->txn->reads.followed.asked = NULL;
     if (count > 1) mem_free(g.fetch.keys);
     results_clear(&s->results); /* only now: the keys may have pointed into them */
     s->results = results;
@@ -595,22 +595,22 @@ enum status data_lock_advisory(struct data_session *s, uint32_t table, struct by
 static void note_range_lock(struct txn *t, uint32_t table, struct data_range range, const struct point *at,
                             const struct point *end, hlc_t since, bool may_retake)
 {
-    struct range_lock lock = {.table = table, .since = since, .savepoint = t->savepoint, .may_retake = may_retake};
+    struct range_lock lock = {.table = table, .since = since, .savepoint = t->locks.savepoint, .may_retake = may_retake};
     if (bytes_compare(range.lo, point_unit(at)) < 0) range.lo = point_unit(at);
     if (end->slot == SLOT_ORDERED && (range.hi.n == 0 || bytes_compare(point_unit(end), range.hi) < 0))
         range.hi = point_unit(end);
     if (range.hi.n != 0 && bytes_compare(range.lo, range.hi) >= 0) return;
-    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_lock); i++) {
-        const struct range_lock *known = &BUF_ITEMS(t->range_locks, struct range_lock)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->locks.of_ranges, struct range_lock); i++) {
+        const struct range_lock *known = &BUF_ITEMS(t->locks.of_ranges, struct range_lock)[i];
         if (known->table == table && known->may_retake == may_retake && bytes_equal(buf_view(&known->lo), range.lo) &&
             bytes_equal(buf_view(&known->hi), range.hi))
             return;
     }
     buf_put_bytes(&lock.lo, range.lo);
     buf_put_bytes(&lock.hi, range.hi);
-    buf_put(&t->range_locks, &lock, sizeof lock);
+    buf_put(&t->locks.of_ranges, &lock, sizeof lock);
     if (may_retake) note_retakable(t, since);
-    t->holds_locks = true;
+    t->locks.need_confirming = true;
 }
 
 /* Locks the range in the partition that has `at`, and moves `at` to that partition's end. */
@@ -627,7 +627,7 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
         t, table->id, (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) | (confirms ? TXN_FLAG_CONFIRMS : 0));
     savepoint_name(t, &header);
     call_init(&c, &to, TXN_OP_LOCK_RANGE, header);
-    txn_waiter_put(&t->waiter, &c.request.body);
+    txn_waiter_put(&t->beat.waiter, &c.request.body);
     buf_put_lp(&c.request.body, range.lo);
     buf_put_lp(&c.request.body, range.hi);
     wait->reclaims = reclaim_count(t);

@@ -8,7 +8,7 @@ enum { PASSED_ROWS_MAX = 8 }; /* that a caller may leave out between two which i
 
 void txn_follow_next_read(struct data_session *s, const struct txn_follow *follow)
 {
-    if (s->txn != NULL && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) s->txn->followed.asked = follow;
+    if (s->txn != NULL && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) s->txn->reads.followed.asked = follow;
 }
 
 enum status followed_take(struct txn *t, uint32_t table, struct txn_answer *answer, struct error *err)
@@ -17,11 +17,11 @@ enum status followed_take(struct txn *t, uint32_t table, struct txn_answer *answ
     size_t length = rest.n >= sizeof(uint32_t) ? get_u32(rest.p + rest.n - sizeof(uint32_t)) : 0;
     if (rest.n < sizeof(uint32_t) + length) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
     answer->rest.n -= sizeof(uint32_t) + length;
-    buf_clear(&t->followed.rows);
-    buf_put_bytes(&t->followed.rows, bytes_of(rest.p + answer->rest.n, length));
-    t->followed.table = table;
-    t->followed.read_at = answer->number;
-    t->followed.next = 0;
+    buf_clear(&t->reads.followed.rows);
+    buf_put_bytes(&t->reads.followed.rows, bytes_of(rest.p + answer->rest.n, length));
+    t->reads.followed.table = table;
+    t->reads.followed.read_at = answer->number;
+    t->reads.followed.next = 0;
     return ST_OK;
 }
 
@@ -43,11 +43,11 @@ static bool find_row(struct reader *rows, struct bytes key, struct txn_value *ou
 
 void followed_answer(struct txn *t, const struct fetch *f)
 {
-    struct buf *kept = &t->followed.rows;
-    if (t->followed.next == kept->n || t->followed.table != f->table->id || t->followed.read_at != f->read_ts ||
+    struct buf *kept = &t->reads.followed.rows;
+    if (t->reads.followed.next == kept->n || t->reads.followed.table != f->table->id || t->reads.followed.read_at != f->read_ts ||
         f->lock != LOCK_NONE || f->flags != 0 || f->uncertain)
         return;
-    struct reader rows = reader_of(bytes_of(kept->p + t->followed.next, kept->n - t->followed.next));
+    struct reader rows = reader_of(bytes_of(kept->p + t->reads.followed.next, kept->n - t->reads.followed.next));
     const uint8_t *first = rows.p;
     for (struct fetched *key = f->keys; key < f->keys + f->count; key++) {
         key->done = find_row(&rows, key->key, &key->value);
@@ -58,6 +58,6 @@ void followed_answer(struct txn *t, const struct fetch *f)
     buf_put(&copy, first, (size_t)(rows.p - first));
     for (struct fetched *key = f->keys; key < f->keys + f->count; key++)
         if (key->done) key->value.value.p = copy.p + (key->value.value.p - first);
-    t->followed.next += copy.n;
+    t->reads.followed.next += copy.n;
     results_keep(f->results, &copy);
 }

@@ -106,8 +106,8 @@ static struct hint *hint_of(struct follower_reads *reads, uint64_t partition_id)
  * leader answers. A time that is still to come would hold up the reads that share its question. */
 bool follower_reads_suit(const struct txn *t, const struct table_ref *table)
 {
-    bool writes = t->wrote || t->sites.n != 0 || t->attempt != 0 || t->expects_write;
-    if (!table->internal || table->global || writes || t->doubts != NULL) return false;
+    bool writes = t->written.has_any || t->beat.sites.n != 0 || t->attempt != 0 || t->reads.expects_write;
+    if (!table->internal || table->global || writes || t->reads.doubts != NULL) return false;
     return t->options.as_of == 0 || hlc_ms(t->options.as_of) <= env_wall_ms(t->data->env);
 }
 
@@ -149,8 +149,8 @@ static void note_stuck(struct data *d, uint64_t partition_id)
 
 static struct proof *find_proof(const struct txn *t, const struct proof *wanted)
 {
-    for (size_t i = 0; t != NULL && i < BUF_COUNT(t->proofs, struct proof); i++) {
-        struct proof *proof = &BUF_ITEMS(t->proofs, struct proof)[i];
+    for (size_t i = 0; t != NULL && i < BUF_COUNT(t->reads.proofs, struct proof); i++) {
+        struct proof *proof = &BUF_ITEMS(t->reads.proofs, struct proof)[i];
         if (proof->partition_id == wanted->partition_id && proof->table == wanted->table &&
             point_equal(&proof->hi, &wanted->hi))
             return proof;
@@ -162,7 +162,7 @@ static void keep_proof(struct txn *t, const struct proof *proof)
 {
     struct proof *known = find_proof(t, proof);
     if (known != NULL) *known = *proof;
-    else if (BUF_COUNT(t->proofs, struct proof) < STATEMENT_PROOFS_MAX) buf_put(&t->proofs, proof, sizeof *proof);
+    else if (BUF_COUNT(t->reads.proofs, struct proof) < STATEMENT_PROOFS_MAX) buf_put(&t->reads.proofs, proof, sizeof *proof);
 }
 
 /* ---- questions ---- */

@@ -17,9 +17,9 @@ static size_t build_call(struct data_session *s, const struct fetch *f, const st
     struct txn_address to = table_address(f->table, &at);
     struct partition_ref partition = table_partition(s->data, f->table, &at);
     struct free_locks ask = {gate_self(s->data->gate), f->lock, choice != NULL ? choice->wanted : f->count, f->read_ts,
-                             t->snapshot};
+                             t->reads.snapshot};
     if (choice == NULL) ask.passes = PASSES_NONE;
-    else if (t->options.isolation == TXN_READ_COMMITTED && t->snapshot != 0)
+    else if (t->options.isolation == TXN_READ_COMMITTED && t->reads.snapshot != 0)
         ask.passes = choice->skips_changed ? PASSES_CHANGED : PASSES_DELETED;
     heartbeat_add_site(t, f->table, &at);
     struct txn_header header = txn_header_for(t, f->table->id, f->flags | TXN_FLAG_NOWAIT | TXN_FLAG_CONFIRMS);
@@ -45,7 +45,7 @@ static enum status take_answer(struct data_session *s, struct fetch *f, size_t a
         return error_set(err, ST_CORRUPT, "a partition's answer does not fit the request");
     /* A read at the snapshot has to be checked against its doubts, which an ordinary fetch does. */
     bool has_values = txn_answer_get(reader_bytes(&rest, reader_left(&rest)), &read) && read.verdict == VERDICT_OK &&
-                      (f->read_ts == 0 || s->txn->doubts == NULL) && reclaims == reclaim_count(s->txn);
+                      (f->read_ts == 0 || s->txn->reads.doubts == NULL) && reclaims == reclaim_count(s->txn);
     struct reader values = reader_of(has_values ? read.rest : BYTES_LIT(""));
     f->count = c->answer.number;
     for (size_t i = 0; i < f->count; i++) f->keys[i].done = f->keys[i].skipped = true;
@@ -71,7 +71,7 @@ enum status fetch_choose_free(struct data_session *s, struct fetch *f, const str
     struct call c;
     enum status st = data_yield(s, err);
     if (st != ST_OK) return st;
-    s->txn->waits++; /* it never does, but from now on the lock views list the transaction (waits.c) */
+    s->txn->beat.waits++; /* it never does, but from now on the lock views list the transaction (waits.c) */
     size_t asked = build_call(s, f, choice, &c);
     uint64_t reclaims = reclaim_count(s->txn);
     session_calls_run(s, &c, 1);

@@ -72,20 +72,15 @@ static bool all_keys(struct txn *t,
 #define FIELD(name) {offsetof(struct txn, name), sizeof(__typeof__(((struct txn *)NULL)->name))}
 static const struct { size_t offset, size; } shareable_fields[] = {
     /* What merge() carries over. */
-    FIELD(writes), FIELD(guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(adds_data), FIELD(note_bytes),
-    FIELD(holds_locks), FIELD(sites),
+    FIELD(writes), FIELD(checks.guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(written),
+    FIELD(locks.need_confirming), FIELD(beat),
     /* What stays with the member, or is made anew by the group's commit. */
     FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables),
-    FIELD(sequence), FIELD(mark), FIELD(last_put), FIELD(last_write), FIELD(wrote), FIELD(added_bytes),
-    FIELD(freed_keys), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(unresolved), FIELD(locked_values),
-    FIELD(patch_bases), FIELD(watch), FIELD(waiter), FIELD(waits), FIELD(queued), FIELD(in_beating), FIELD(failure),
-    FIELD(grants),
+    FIELD(sequence), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(commit.unresolved), FIELD(failure),
+    FIELD(locks.values), FIELD(locks.patch_bases), FIELD(locks.watch), FIELD(locks.grants),
     /* What has served its statements. */
-    FIELD(snapshot), FIELD(snapshot_read_from), FIELD(only_table), FIELD(suspended_snapshot), FIELD(pinning),
-    FIELD(pinned_ranges), FIELD(names_its_reads), FIELD(doubts), FIELD(expected), FIELD(proofs), FIELD(followed),
-    FIELD(may_repeat), FIELD(validates_reads), FIELD(read_guards), FIELD(accepts_until), FIELD(guards_advanced),
-    FIELD(read_sequence), FIELD(cursors), FIELD(parked), FIELD(expects_write),
-    FIELD(savepoint), FIELD(key_reads), FIELD(reads_for),
+    FIELD(reads), FIELD(locks.savepoint), FIELD(checks.validates_reads), FIELD(checks.read_guards),
+    FIELD(checks.accepts_until), FIELD(checks.guards_advanced), FIELD(checks.read_sequence),
 };
 /* clang-format on */
 
@@ -175,7 +170,7 @@ static bool merge_key(void *ctx, const struct table_ref *table, struct bytes key
     if (state->write.kind == 0) return true;
     if (state->checks.locked_at != 0) {
         struct txn_held held = {checks.lock, state->checks.locked_at, m->from->txn->owner};
-        bytes_map_add(&m->into->lent_for_writes,
+        bytes_map_add(&m->into->commit.lent_for_writes,
                       bytes_of(arena_copy(m->arena, state->key.p, state->key.n), state->key.n),
                       arena_copy(m->arena, &held, sizeof held));
     }
@@ -185,16 +180,16 @@ static bool merge_key(void *ctx, const struct table_ref *table, struct bytes key
 static bool merge(struct data_session *s, struct data_session *from, struct arena *arena)
 {
     const struct txn *t = from->txn;
-    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
-        const struct guard *guard = &BUF_ITEMS(t->guards, struct guard)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++) {
+        const struct guard *guard = &BUF_ITEMS(t->checks.guards, struct guard)[i];
         data_guard(s, guard->table, buf_view(&guard->key), guard->version, guard->read_at);
     }
     for (size_t i = 0; i < BUF_COUNT(t->journal.scopes, struct journal_scope); i++)
         if (journal_is_kept(s, BUF_ITEMS(t->journal.scopes, struct journal_scope)[i].table)) return false;
     data_see(s, from->token);
     txn_rely_on_locks(s, from);
-    s->txn->adds_data |= t->adds_data;
-    s->txn->note_bytes += t->note_bytes;
+    s->txn->written.adds_data |= t->written.adds_data;
+    s->txn->written.note_bytes += t->written.note_bytes;
     s->txn->priority = MIN(s->txn->priority, t->priority);
     return all_keys(from->txn, merge_key, &(struct merging){s->txn, from, arena}) && deferred_copy(s, t) == ST_OK;
 }
@@ -228,8 +223,8 @@ static void commit_merged(struct data *d, struct group *g)
     data_set_lock_timeout(s, PATIENCE_NS);
     txn_begin(s, (struct txn_options){0});
     txn_will_write(s->txn);
-    s->txn->is_group = true;
-    s->txn->lent_for_writes.seed = s->txn->owner;
+    s->txn->commit.is_group = true;
+    s->txn->commit.lent_for_writes.seed = s->txn->owner;
     enum status st = merge_all(s, g, &arena) ? txn_commit(s, &err) : ST_CONFLICT;
     bool is_settled = st == ST_OK || (st == ST_OUTCOME_UNKNOWN && !MUTATION("group_repeats_unknown_commit"));
     if (st == ST_OK) d->shard->stats.commits_grouped += g->count;
@@ -266,7 +261,7 @@ enum status commit_in_group(struct data_session *s, struct error *err)
 {
     static const struct batch_rules rules = {commit_members, turn_ns, .overlap_below = BUSY_MEMBERS};
     struct member m = {s, fiber_current(), err};
-    if (s->txn->is_group || !may_join(&m)) return commit_alone(s, err);
+    if (s->txn->commit.is_group || !may_join(&m)) return commit_alone(s, err);
     struct batch *begun = batch_join(s->data, (struct batch_lane){&rules, {m.lane_id}}, &m, m.weight, GROUP_WEIGHT_MAX);
     if (begun != NULL) batch_run(begun);
     while (m.state == MEMBER_WAITS) fiber_suspend();

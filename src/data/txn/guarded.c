@@ -28,8 +28,8 @@ void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const st
 {
     struct txn *t = s->txn;
     /* Also after a visit to the whole table: a statement that reads nothing would hear of the change only at its commit. */
-    if (t->announces == 0 && gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_3) t->announces = table;
-    if (ranges == NULL || count > GUARDED_RANGES_MAX || visits_whole_table(s->data, table) || t->announces != table) {
+    if (t->commit.announces == 0 && gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_3) t->commit.announces = table;
+    if (ranges == NULL || count > GUARDED_RANGES_MAX || visits_whole_table(s->data, table) || t->commit.announces != table) {
         txn_changes_guarded(s, table);
         return;
     }
@@ -37,8 +37,8 @@ void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const st
         struct range_check check = {.table = table, .kind = ITEM_GUARDED};
         buf_put_bytes(&check.lo, ranges[i].lo);
         buf_put_bytes(&check.hi, ranges[i].hi);
-        buf_put(&t->ranges, &check, sizeof check);
-        t->guards_ranges = t->guards_ranges || is_guarded_range(&check);
+        buf_put(&t->checks.ranges, &check, sizeof check);
+        t->checks.guards_ranges = t->checks.guards_ranges || is_guarded_range(&check);
     }
 }
 
@@ -77,8 +77,8 @@ enum status guarded_await_records(struct data_session *s, hlc_t *above, struct e
     enum status st = ST_OK;
     ASSERT(t->attempt != 0);
     if (MUTATION("guarded_change_overtakes_records")) return ST_OK;
-    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check) && st == ST_OK; i++) {
-        const struct range_check *range = &BUF_ITEMS(t->ranges, struct range_check)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check) && st == ST_OK; i++) {
+        const struct range_check *range = &BUF_ITEMS(t->checks.ranges, struct range_check)[i];
         if (is_guarded_range(range)) st = await_range(s, range, above, err);
     }
     return st;

@@ -12,7 +12,7 @@ enum { YIELD_KEYS = 256 };
 void txn_adopt_snapshot(struct data_session *s, hlc_t snapshot)
 {
     ASSERT(s->txn != NULL && snapshot != 0);
-    s->txn->snapshot = snapshot;
+    s->txn->reads.snapshot = snapshot;
     data_see(s, snapshot);
 }
 
@@ -20,7 +20,7 @@ static void put_write(const struct txn *t, const struct key_state *state, struct
 {
     bool is_put = state->write.kind == ITEM_PUT;
     ASSERT(is_put || state->write.kind == ITEM_DELETE);
-    if (batch->n == 0) buf_put_u8(batch, t->feeds_changes);
+    if (batch->n == 0) buf_put_u8(batch, t->commit.feeds_changes);
     buf_put_varint(batch, (uint64_t)get_be32(state->key.p) << 1 | is_put);
     buf_put_lp(batch, bytes_of(state->key.p + TXN_KEY_PREFIX, state->key.n - TXN_KEY_PREFIX));
     if (is_put) buf_put_lp(batch, state->write.value);
@@ -33,7 +33,7 @@ enum status txn_hand_over(struct data_session *s, size_t batch_bytes,
     struct buf batch = {0};
     struct key_state state;
     enum status st = ST_OK;
-    if (!t->wrote) return ST_OK;
+    if (!t->written.has_any) return ST_OK;
     struct write_set_iterator *it = write_set_iterate(t->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
     for (size_t count = 1; st == ST_OK && (st = write_set_next(it, &state, err)) == ST_OK; count++) {
         if (state.write.kind != 0) put_write(t, &state, &batch);
@@ -53,7 +53,7 @@ enum status txn_take_over(struct data_session *s, struct bytes batch, struct err
 {
     struct reader in = reader_of(batch);
     enum status st = ST_OK;
-    if (reader_u8(&in) != 0) s->txn->feeds_changes = true;
+    if (reader_u8(&in) != 0) s->txn->commit.feeds_changes = true;
     for (size_t count = 1; st == ST_OK && reader_left(&in) != 0; count++) {
         uint64_t head = reader_varint(&in);
         uint32_t table = (uint32_t)(head >> 1);
@@ -71,8 +71,8 @@ enum status txn_validate_range(struct data_session *s, uint32_t table, struct da
 {
     struct txn *t = s->txn;
     struct table_ref known;
-    ASSERT(t != NULL && t->snapshot != 0);
+    ASSERT(t != NULL && t->reads.snapshot != 0);
     enum status st = session_table(s, table, TABLE_READ, &known, err);
-    t->validates_reads = true;
-    return st == ST_OK ? txn_add_range(t, table, ITEM_RANGE, range, t->snapshot, err) : st;
+    t->checks.validates_reads = true;
+    return st == ST_OK ? txn_add_range(t, table, ITEM_RANGE, range, t->reads.snapshot, err) : st;
 }

@@ -31,7 +31,7 @@ static void send_alive(struct txn *t, const struct txn_address *to, const struct
 {
     struct call c;
     call_init(&c, to, TXN_OP_ALIVE, (struct txn_header){.owner = t->owner});
-    txn_waiter_put(&t->waiter, &c.request.body);
+    txn_waiter_put(&t->beat.waiter, &c.request.body);
     buf_put_varint(&c.request.body, pin);
     call_send_up_to(t->data, &c, end);
 }
@@ -44,10 +44,10 @@ static struct txn_address site_start(const struct site *site)
 /* The oldest timestamp whose history the transaction needs; 0: none that it may pin. */
 static hlc_t oldest_needed(const struct txn *t)
 {
-    hlc_t oldest = MIN(cursors_oldest_snapshot(t), t->snapshot != 0 ? t->snapshot : UINT64_MAX);
-    if (t->suspended_snapshot != 0) oldest = MIN(oldest, t->suspended_snapshot);
-    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
-        hlc_t since = BUF_ITEMS(t->ranges, struct range_check)[i].since;
+    hlc_t oldest = MIN(cursors_oldest_snapshot(t), t->reads.snapshot != 0 ? t->reads.snapshot : UINT64_MAX);
+    if (t->reads.suspended_snapshot != 0) oldest = MIN(oldest, t->reads.suspended_snapshot);
+    for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check); i++) {
+        hlc_t since = BUF_ITEMS(t->checks.ranges, struct range_check)[i].since;
         if (since != 0) oldest = MIN(oldest, since);
     }
     uint64_t open_ms = (env_now_ns(t->data->env) - t->began_ns) / NS_PER_MS;
@@ -58,8 +58,8 @@ static hlc_t oldest_needed(const struct txn *t)
 void heartbeat_send(struct txn *t)
 {
     hlc_t pin = oldest_needed(t);
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
-        const struct site *site = &BUF_ITEMS(t->sites, struct site)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
+        const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         struct txn_address to = site_start(site);
         send_alive(t, &to, &site->hi, pin);
     }
@@ -69,10 +69,10 @@ void heartbeat_send(struct txn *t)
 static void send_pins(struct txn *t)
 {
     hlc_t pin = oldest_needed(t);
-    for (size_t i = 0; pin != 0 && i < BUF_COUNT(t->pinning, uint32_t); i++) {
+    for (size_t i = 0; pin != 0 && i < BUF_COUNT(t->reads.pinning, uint32_t); i++) {
         struct table_ref table;
         struct point at, end;
-        if (txn_table(t, BUF_ITEMS(t->pinning, uint32_t)[i], &table, NULL) != ST_OK) continue;
+        if (txn_table(t, BUF_ITEMS(t->reads.pinning, uint32_t)[i], &table, NULL) != ST_OK) continue;
         for (place_all(table.by, &at, &end); point_compare(&at, &end) < 0;) {
             struct txn_address to = table_address(&table, &at);
             at = table_partition(t->data, &table, &at).hi;
@@ -119,9 +119,9 @@ static void gather_pins(struct txn *t, struct buf *pins)
     struct data_range range;
     uint32_t table;
     if (ts == 0) return;
-    for (size_t i = 0; i < BUF_COUNT(t->pinning, uint32_t); i++)
-        gather_pin(t, BUF_ITEMS(t->pinning, uint32_t)[i], (struct data_range){0}, ts, pins);
-    for (struct reader in = reader_of(buf_view(&t->pinned_ranges)); next_pinned_range(&in, &table, &range);)
+    for (size_t i = 0; i < BUF_COUNT(t->reads.pinning, uint32_t); i++)
+        gather_pin(t, BUF_ITEMS(t->reads.pinning, uint32_t)[i], (struct data_range){0}, ts, pins);
+    for (struct reader in = reader_of(buf_view(&t->reads.pinned_ranges)); next_pinned_range(&in, &table, &range);)
         gather_pin(t, table, range, ts, pins);
 }
 
@@ -138,7 +138,7 @@ static bool is_in_pinned_range(const struct txn *t, uint32_t table, struct data_
 {
     struct data_range range;
     uint32_t of;
-    for (struct reader in = reader_of(buf_view(&t->pinned_ranges)); next_pinned_range(&in, &of, &range);)
+    for (struct reader in = reader_of(buf_view(&t->reads.pinned_ranges)); next_pinned_range(&in, &of, &range);)
         if (of == table && bytes_compare(range.lo, keys.lo) <= 0 &&
             (range.hi.n == 0 || (keys.hi.n != 0 && bytes_compare(keys.hi, range.hi) <= 0)))
             return true;
@@ -172,26 +172,26 @@ static void lose_long_lease(void *lease) { ((struct long_lease *)lease)->is_lost
 /* NULL if the transaction needs the usual heartbeats. */
 static struct long_lease *long_lease_of(const struct txn *t)
 {
-    bool has_one = t->watch.lost == lose_long_lease && gate_has_feature(t->data->gate, FEATURE_WOKEN_READERS);
-    return has_one ? t->watch.ctx : NULL;
+    bool has_one = t->locks.watch.lost == lose_long_lease && gate_has_feature(t->data->gate, FEATURE_WOKEN_READERS);
+    return has_one ? t->locks.watch.ctx : NULL;
 }
 
 /* The callback may end any transactions. */
 static void report_lost(struct txn *t)
 {
-    void (*lost)(void *ctx) = t->watch.lost;
-    t->watch.lost = NULL;
+    void (*lost)(void *ctx) = t->locks.watch.lost;
+    t->locks.watch.lost = NULL;
     map_remove(&t->data->shard->watched, t->owner);
-    lost(t->watch.ctx);
+    lost(t->locks.watch.ctx);
 }
 
 /* For how much running time its locks may go unconfirmed. */
 static uint64_t unconfirmed_max_ns(const struct txn *t)
 {
-    if (t->watch.asked_ns == 0 || MUTATION("woken_holder_is_hurried")) return ADVISORY_NS;
-    uint64_t passed_ns = env_now_ns(t->data->env) - t->watch.asked_ns;
+    if (t->locks.watch.asked_ns == 0 || MUTATION("woken_holder_is_hurried")) return ADVISORY_NS;
+    uint64_t passed_ns = env_now_ns(t->data->env) - t->locks.watch.asked_ns;
     uint64_t running_ns = heartbeat_running_ns(t->data);
-    return passed_ns + t->watch.asked_running_ns >= running_ns + ADVISORY_NS / 2 ? WOKEN_NS : ADVISORY_NS;
+    return passed_ns + t->locks.watch.asked_running_ns >= running_ns + ADVISORY_NS / 2 ? WOKEN_NS : ADVISORY_NS;
 }
 
 static void on_probed(struct request *r)
@@ -200,9 +200,9 @@ static void on_probed(struct request *r)
     struct txn *t = probe->data->stopping ? NULL : map_get(&probe->data->shard->watched, probe->owner);
     struct txn_answer answer;
     bool answered = r->status == ST_OK && txn_answer_get(r->result, &answer);
-    if (t != NULL && answered && answer.verdict == VERDICT_OK && t->watch.asked_ns != 0) {
-        t->watch.asked_ns = MAX(t->watch.asked_ns, probe->sent_ns);
-        t->watch.asked_running_ns = MAX(t->watch.asked_running_ns, probe->sent_running_ns);
+    if (t != NULL && answered && answer.verdict == VERDICT_OK && t->locks.watch.asked_ns != 0) {
+        t->locks.watch.asked_ns = MAX(t->locks.watch.asked_ns, probe->sent_ns);
+        t->locks.watch.asked_running_ns = MAX(t->locks.watch.asked_running_ns, probe->sent_running_ns);
     }
     struct long_lease *lease = t != NULL && probe->renews_long_lease ? long_lease_of(t) : NULL;
     if (lease != NULL && answered && answer.verdict == VERDICT_OK) lease->renew_ns = probe->sent_ns + LONG_RENEW_NS;
@@ -223,9 +223,9 @@ static void give_up_unconfirmed(struct data *d)
     _Static_assert(TXN_ADVISORY_HOLDER_MS * NS_PER_MS + HEARTBEAT_NS < TXN_ADVISORY_LEADER_MS * NS_PER_MS,
                    "the holder gives up first");
     for (struct link *k = list_first(&d->shard->beating); k != NULL && !MUTATION("advisory_lock_kept_unconfirmed");) {
-        struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
-        bool overdue = t->watch.lost != NULL && t->watch.asked_ns != 0 &&
-                       running_ns >= t->watch.asked_running_ns + unconfirmed_max_ns(t);
+        struct txn *t = CONTAINER_OF(k, struct txn, beat.link);
+        bool overdue = t->locks.watch.lost != NULL && t->locks.watch.asked_ns != 0 &&
+                       running_ns >= t->locks.watch.asked_running_ns + unconfirmed_max_ns(t);
         if (overdue) report_lost(t);
         k = overdue ? list_first(&d->shard->beating) : list_next(&d->shard->beating, k);
     }
@@ -248,7 +248,7 @@ static void probe_locks(struct txn *t)
         *probe = (struct lock_probe){
             .data = data_of_default_project(t->data), .owner = t->owner, .sent_ns = env_now_ns(t->data->env)};
         probe->sent_running_ns = heartbeat_running_ns(t->data);
-        uint32_t flags = TXN_FLAG_CONFIRMS | (t->watch.asked_ns != 0 ? TXN_FLAG_ADVISORY : 0);
+        uint32_t flags = TXN_FLAG_CONFIRMS | (t->locks.watch.asked_ns != 0 ? TXN_FLAG_ADVISORY : 0);
         probe->renews_long_lease = long_lease_of(t) != NULL;
         if (probe->renews_long_lease) flags |= TXN_FLAG_LONG_LEASE;
         call_init(&probe->call, &to, TXN_OP_CONFIRM, (struct txn_header){.owner = t->owner, .flags = flags});
@@ -263,26 +263,26 @@ static void probe_locks(struct txn *t)
 
 void heartbeat_confirm_watched(struct txn *t)
 {
-    if (t->watch.lost != NULL) probe_locks(t);
+    if (t->locks.watch.lost != NULL) probe_locks(t);
 }
 
 /* The heartbeat is overdue then, and soon either has the lock confirmed or reports it lost. */
 enum status txn_confirm_advisory(struct data_session *s, struct error *err)
 {
     const struct txn *t = s->txn;
-    if (t->watch.asked_ns == 0 || MUTATION("woken_holder_does_not_ask")) return ST_OK;
-    while (t->watch.lost != NULL && env_now_ns(s->data->env) >= t->watch.asked_ns + ADVISORY_NS) {
+    if (t->locks.watch.asked_ns == 0 || MUTATION("woken_holder_does_not_ask")) return ST_OK;
+    while (t->locks.watch.lost != NULL && env_now_ns(s->data->env) >= t->locks.watch.asked_ns + ADVISORY_NS) {
         if (s->data->stopping) return session_check(s, err);
         fiber_sleep(CONFIRM_POLL_NS);
     }
-    return t->watch.lost != NULL ? ST_OK : error_set(err, ST_CONFLICT, "the advisory lock was lost");
+    return t->locks.watch.lost != NULL ? ST_OK : error_set(err, ST_CONFLICT, "the advisory lock was lost");
 }
 
 void txn_watch_locks(struct data_session *s, void (*lost)(void *ctx), void *ctx)
 {
     ASSERT(s->txn != NULL);
-    s->txn->watch.lost = lost;
-    s->txn->watch.ctx = ctx;
+    s->txn->locks.watch.lost = lost;
+    s->txn->locks.watch.ctx = ctx;
     map_set(&s->data->shard->watched, s->txn->owner, s->txn);
 }
 
@@ -310,7 +310,7 @@ static void on_heartbeat(struct env_timer *timer)
     d->shard->heartbeat_ns = 0;
     give_up_unconfirmed(d);
     for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
-        struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
+        struct txn *t = CONTAINER_OF(k, struct txn, beat.link);
         const struct long_lease *lease = long_lease_of(t);
         if (lease != NULL && now < lease->renew_ns) continue;
         if (lease == NULL && now - t->began_ns >= HEARTBEAT_NS / 2) heartbeat_send(t);
@@ -332,47 +332,47 @@ void heartbeat_init(struct data *d)
 static void start_beating(struct txn *t)
 {
     struct data *d = t->data;
-    if (!link_linked(&t->in_beating)) list_push_back(&d->shard->beating, &t->in_beating);
+    if (!link_linked(&t->beat.link)) list_push_back(&d->shard->beating, &t->beat.link);
     if (d->shard->heartbeat.due_ns == 0 && !d->stopping) start_timer(d);
 }
 
 void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at)
 {
     struct partition_ref partition = table_partition(t->data, table, at);
-    struct site site = {table_address(table, at), partition.id, partition.lo, partition.hi, t->savepoint};
-    struct site *sites = BUF_ITEMS(t->sites, struct site);
-    size_t count = BUF_COUNT(t->sites, struct site);
+    struct site site = {table_address(table, at), partition.id, partition.lo, partition.hi, t->locks.savepoint};
+    struct site *sites = BUF_ITEMS(t->beat.sites, struct site);
+    size_t count = BUF_COUNT(t->beat.sites, struct site);
     start_beating(t);
     for (size_t i = count; i-- != 0;) {
         if (sites[i].partition_id != site.partition_id || sites[i].address.table != table->id) continue;
         site = sites[i];
-        site.savepoint = t->savepoint;
+        site.savepoint = t->locks.savepoint;
         if (point_compare(&partition.hi, &site.hi) > 0) site.hi = partition.hi; /* it has grown by a merge */
         sites[i] = sites[count - 1];
         sites[count - 1] = site;
         return;
     }
-    buf_put(&t->sites, &site, sizeof site);
+    buf_put(&t->beat.sites, &site, sizeof site);
 }
 
 void heartbeat_add_pin(struct txn *t, uint32_t table)
 {
-    for (size_t i = 0; i < BUF_COUNT(t->pinning, uint32_t); i++)
-        if (BUF_ITEMS(t->pinning, uint32_t)[i] == table) return;
-    buf_put_u32(&t->pinning, table);
+    for (size_t i = 0; i < BUF_COUNT(t->reads.pinning, uint32_t); i++)
+        if (BUF_ITEMS(t->reads.pinning, uint32_t)[i] == table) return;
+    buf_put_u32(&t->reads.pinning, table);
     start_beating(t);
 }
 
 void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
 {
     if (is_in_pinned_range(t, table, range)) return;
-    if (t->pinned_ranges.n >= PINNED_BYTES_MAX) {
+    if (t->reads.pinned_ranges.n >= PINNED_BYTES_MAX) {
         heartbeat_add_pin(t, table);
         return;
     }
-    buf_put_u32(&t->pinned_ranges, table);
-    buf_put_lp(&t->pinned_ranges, range.lo);
-    buf_put_lp(&t->pinned_ranges, range.hi);
+    buf_put_u32(&t->reads.pinned_ranges, table);
+    buf_put_lp(&t->reads.pinned_ranges, range.lo);
+    buf_put_lp(&t->reads.pinned_ranges, range.hi);
     start_beating(t);
 }
 
@@ -383,12 +383,12 @@ void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys)
 
 void heartbeat_release_sites(struct txn *t)
 {
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
-        const struct site *site = &BUF_ITEMS(t->sites, struct site)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
+        const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         struct txn_address to = site_start(site);
         struct call c;
         call_init(&c, &to, TXN_OP_RELEASE, (struct txn_header){.owner = t->owner});
         call_send_up_to(t->data, &c, &site->hi);
     }
-    buf_clear(&t->sites);
+    buf_clear(&t->beat.sites);
 }

@@ -49,22 +49,22 @@ struct key_reads {
 
 static struct key_reads *reads_of(struct txn *t)
 {
-    if (t->key_reads == NULL) t->key_reads = mem_zalloc(sizeof *t->key_reads);
-    return t->key_reads;
+    if (t->reads.key_reads == NULL) t->reads.key_reads = mem_zalloc(sizeof *t->reads.key_reads);
+    return t->reads.key_reads;
 }
 
 void key_reads_next_statement(struct txn *t)
 {
-    if (t->key_reads != NULL) t->key_reads->moment = 0;
+    if (t->reads.key_reads != NULL) t->reads.key_reads->moment = 0;
 }
 
 void key_reads_free(struct txn *t)
 {
-    if (t->key_reads == NULL) return;
-    arena_deinit(&t->key_reads->arena);
-    map_deinit(&t->key_reads->versions);
-    buf_deinit(&t->key_reads->listings);
-    mem_free(t->key_reads);
+    if (t->reads.key_reads == NULL) return;
+    arena_deinit(&t->reads.key_reads->arena);
+    map_deinit(&t->reads.key_reads->versions);
+    buf_deinit(&t->reads.key_reads->listings);
+    mem_free(t->reads.key_reads);
 }
 
 static uint64_t key_hash(const struct txn *t, uint32_t table, struct bytes key)
@@ -80,7 +80,7 @@ static enum status call_read_at(struct data_session *s, const struct table_ref *
 {
     struct txn *t = s->txn;
     struct txn_address to = table_address(table, at);
-    hlc_t read_ts = t->snapshot != 0 ? t->snapshot : reads_of(t)->moment;
+    hlc_t read_ts = t->reads.snapshot != 0 ? t->reads.snapshot : reads_of(t)->moment;
     bool uncertain = snapshot_has_gap(t, read_ts, table, (struct data_range){op->key, op->key}) ||
                      (op->opcode == KV_KEYS && snapshot_has_gap(t, read_ts, table, (struct data_range){0}));
     for (;; call_deinit(c)) {
@@ -94,7 +94,7 @@ static enum status call_read_at(struct data_session *s, const struct table_ref *
         if (c->status == ST_OK && c->answer.verdict == VERDICT_BLOCKED) continue;
         if (c->status != ST_OK || c->answer.verdict != VERDICT_OK) return call_error(c, err);
         data_see(s, c->answer.number);
-        return t->snapshot != 0 ? snapshot_check_answer(t, c, err) : ST_OK;
+        return t->reads.snapshot != 0 ? snapshot_check_answer(t, c, err) : ST_OK;
     }
 }
 
@@ -148,7 +148,7 @@ enum status txn_read_key(struct data_session *s, const struct key_op *op, struct
     enum status st = session_table(s, op->table, TABLE_READ, &table, err);
     if (st == ST_OK && t->options.isolation != TXN_READ_COMMITTED) st = txn_need_snapshot(s, &table, err);
     if (st == ST_OK) st = read_key(s, &table, op, &read, out_result, err);
-    if (st == ST_OK && reads_of(t)->moment == 0) t->key_reads->moment = read.read_at;
+    if (st == ST_OK && reads_of(t)->moment == 0) t->reads.key_reads->moment = read.read_at;
     return txn_end_call(s, false, st == ST_OK ? remember(s, &table, op->key, read, err) : st, err);
 }
 
@@ -196,7 +196,7 @@ enum status txn_list_keys(struct data_session *s, uint32_t table_id, struct byte
                           void (*each)(void *ctx, struct bytes key), void *ctx, struct error *err)
 {
     struct txn *t = s->txn;
-    ASSERT(t != NULL && t->snapshot != 0);
+    ASSERT(t != NULL && t->reads.snapshot != 0);
     struct lister lister = {{.seed = t->owner}, each, ctx};
     struct table_ref table;
     struct point at, end;
@@ -222,7 +222,7 @@ enum status txn_list_keys(struct data_session *s, uint32_t table_id, struct byte
 static enum status find_listing(struct data_session *s, uint32_t table, struct bytes key, bool *out_found,
                                 struct error *err)
 {
-    const struct buf *listings = &s->txn->key_reads->listings;
+    const struct buf *listings = &s->txn->reads.key_reads->listings;
     enum status st = ST_OK;
     *out_found = false;
     for (size_t i = 0; st == ST_OK && !*out_found && i < BUF_COUNT(*listings, struct listing); i++) {
@@ -237,10 +237,10 @@ enum status txn_will_write_key(struct data_session *s, uint32_t table_id, struct
 {
     struct txn *t = s->txn;
     struct table_ref table;
-    if (t->key_reads == NULL) return ST_OK;
+    if (t->reads.key_reads == NULL) return ST_OK;
     enum status st = txn_table(t, table_id, &table, err);
     if (st != ST_OK) return st;
-    const struct key_version *known = map_get(&t->key_reads->versions, key_hash(t, table_id, key));
+    const struct key_version *known = map_get(&t->reads.key_reads->versions, key_hash(t, table_id, key));
     if (known != NULL) return validate(s, &table, key, *known, err);
     bool was_listed;
     struct key_version read = {0};
@@ -255,7 +255,7 @@ enum status txn_will_write_key(struct data_session *s, uint32_t table_id, struct
 /* The partition would refuse the commit too, but only after several attempts, each of which holds up the key's other writers. */
 enum status key_reads_compare_versions(struct txn *t, struct error *err)
 {
-    if (t->key_reads == NULL || t->key_writes == NULL) return ST_OK;
+    if (t->reads.key_reads == NULL || t->key_writes == NULL) return ST_OK;
     struct write_set_iterator *it = write_set_iterate(t->key_writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
     struct key_state locked, read;
     enum status st = ST_OK;
@@ -320,10 +320,10 @@ static enum status lock_and_list_again(struct data_session *s, struct buf *locks
 enum status key_reads_validate_listings(struct data_session *s, struct error *err)
 {
     struct txn *t = s->txn;
-    if (t->options.isolation != TXN_SERIALIZABLE || (!t->wrote && deferred_weight(t) == 0) ||
+    if (t->options.isolation != TXN_SERIALIZABLE || (!t->written.has_any && deferred_weight(t) == 0) ||
         !gate_has_feature(s->data->gate, FEATURE_ONE_SNAPSHOT))
         return ST_OK;
-    struct buf locks = {0}, listings = t->key_reads != NULL ? t->key_reads->listings : (struct buf){0};
+    struct buf locks = {0}, listings = t->reads.key_reads != NULL ? t->reads.key_reads->listings : (struct buf){0};
     size_t count = BUF_COUNT(listings, struct listing);
     deferred_each_key(t, add_written_table, &locks); /* if a table is gone, its writes report that */
     for (size_t i = 0; i < count; i++)

@@ -31,22 +31,22 @@ void locked_values_add(struct txn *t, const struct fetch *f, const struct fetche
 {
     if (f->count > KEYS_MAX && !f->skip_locked) return;
     if (!is_ordinary_lock(f) || !key->value.found || key->value.value.n > VALUE_MAX) return;
-    if (t->locked_values.count++ == KEYS_MAX) {
-        t->locked_values.all.n = 0;
-        t->locked_values.count = 1;
+    if (t->locks.values.count++ == KEYS_MAX) {
+        t->locks.values.all.n = 0;
+        t->locks.values.count = 1;
     }
     bool has_value = f->lock >= LOCK_SHARE && !(f->flags & TXN_FLAG_KEYS_ONLY);
     struct bytes value = has_value ? key->value.value : BYTES_LIT("");
     struct locked_value head = {f->table->id, f->lock,    has_value, key->value.version,
                                 key->read_at, key->key.n, value.n};
-    buf_put(&t->locked_values.all, &head, sizeof head);
-    buf_put_bytes(&t->locked_values.all, key->key);
-    buf_put_bytes(&t->locked_values.all, value);
+    buf_put(&t->locks.values.all, &head, sizeof head);
+    buf_put_bytes(&t->locks.values.all, key->key);
+    buf_put_bytes(&t->locks.values.all, value);
 }
 
 static void answer_key(const struct txn *t, const struct fetch *f, struct fetched *key)
 {
-    for (struct reader in = reader_of(buf_view(&t->locked_values.all)); reader_left(&in) != 0;) {
+    for (struct reader in = reader_of(buf_view(&t->locks.values.all)); reader_left(&in) != 0;) {
         struct locked_value head;
         reader_take(&in, &head, sizeof head);
         struct bytes name = reader_bytes(&in, head.key_bytes), value = reader_bytes(&in, head.value_bytes);

@@ -9,11 +9,11 @@ void parked_statement_save(struct data_session *s, struct parked_statement *park
     struct txn *t = s->txn;
     ASSERT(t != NULL);
     if (!link_linked(&parked->in_txn)) {
-        list_push_back(&t->parked, &parked->in_txn);
+        list_push_back(&t->reads.parked, &parked->in_txn);
         parked->mark = t->sequence;
     }
-    parked->snapshot = t->snapshot;
-    parked->names_its_reads = t->names_its_reads;
+    parked->snapshot = t->reads.snapshot;
+    parked->names_its_reads = t->reads.names_its_reads;
 }
 
 bool parked_statement_restore(struct data_session *s, const struct parked_statement *parked)
@@ -21,9 +21,9 @@ bool parked_statement_restore(struct data_session *s, const struct parked_statem
     struct txn *t = s->txn;
     if (!link_linked(&parked->in_txn)) return false;
     ASSERT(t != NULL && parked->mark <= t->sequence);
-    if (t->options.isolation == TXN_READ_COMMITTED) t->snapshot = parked->snapshot;
-    t->mark = parked->mark;
-    t->names_its_reads = parked->names_its_reads;
+    if (t->options.isolation == TXN_READ_COMMITTED) t->reads.snapshot = parked->snapshot;
+    t->written.mark = parked->mark;
+    t->reads.names_its_reads = parked->names_its_reads;
     return true;
 }
 
@@ -35,7 +35,7 @@ void parked_statement_deinit(struct parked_statement *parked)
 hlc_t parked_oldest_snapshot(const struct txn *t)
 {
     hlc_t oldest = UINT64_MAX;
-    for (struct link *k = list_first(&t->parked); k != NULL; k = list_next(&t->parked, k)) {
+    for (struct link *k = list_first(&t->reads.parked); k != NULL; k = list_next(&t->reads.parked, k)) {
         const struct parked_statement *parked = CONTAINER_OF(k, struct parked_statement, in_txn);
         if (parked->snapshot != 0) oldest = MIN(oldest, parked->snapshot);
     }

@@ -49,17 +49,17 @@ void patch_bases_add(struct txn *t, const struct table_ref *table, struct bytes 
     if (locked->value.n < VALUE_BYTES_MIN || locked->value.n > 2 * half_bytes || !table->internal ||
         !gate_has_feature(t->data->gate, FEATURE_PATCHED_VALUES))
         return;
-    if (t->patch_bases == NULL) {
-        t->patch_bases = mem_zalloc(sizeof *t->patch_bases);
-        t->patch_bases->newer.by_key.seed = t->owner;
+    if (t->locks.patch_bases == NULL) {
+        t->locks.patch_bases = mem_zalloc(sizeof *t->locks.patch_bases);
+        t->locks.patch_bases->newer.by_key.seed = t->owner;
     }
-    struct half *newer = &t->patch_bases->newer;
+    struct half *newer = &t->locks.patch_bases->newer;
     struct bytes name = txn_key(t, table, key);
     struct base *base = bytes_map_get(&newer->by_key, name);
     if (base != NULL && base->version == locked->version) return;
     if (newer->memory.bytes + locked->value.n > half_bytes) {
-        half_deinit(&t->patch_bases->older);
-        t->patch_bases->older = *newer;
+        half_deinit(&t->locks.patch_bases->older);
+        t->locks.patch_bases->older = *newer;
         *newer = (struct half){.by_key.seed = t->owner};
         base = NULL;
     }
@@ -72,7 +72,7 @@ void patch_bases_add(struct txn *t, const struct table_ref *table, struct bytes 
 
 void patch_bases_attach(struct txn *t, const struct table_ref *table, struct bytes key, struct key_write *write)
 {
-    struct patch_bases *bases = t->patch_bases;
+    struct patch_bases *bases = t->locks.patch_bases;
     if (bases == NULL || write->kind != ITEM_PUT || write->value.n < VALUE_BYTES_MIN) return;
     struct bytes name = txn_key(t, table, key);
     const struct base *base = bytes_map_get(&bases->newer.by_key, name);

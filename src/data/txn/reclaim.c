@@ -47,24 +47,24 @@ struct reclaim {
 
 static struct grants *grants_of(struct txn *t)
 {
-    if (t->grants == NULL) {
-        t->grants = mem_zalloc(sizeof *t->grants);
-        t->grants->are_kept = gate_has_feature(t->data->gate, FEATURE_RECLAIMED_LOCKS);
-        list_init(&t->grants->reclaims);
+    if (t->locks.grants == NULL) {
+        t->locks.grants = mem_zalloc(sizeof *t->locks.grants);
+        t->locks.grants->are_kept = gate_has_feature(t->data->gate, FEATURE_RECLAIMED_LOCKS);
+        list_init(&t->locks.grants->reclaims);
     }
-    return t->grants;
+    return t->locks.grants;
 }
 
 uint64_t reclaim_count(struct txn *t) { return grants_of(t)->reclaim_count; }
 
 static size_t table_count(const struct txn *t)
 {
-    return t->grants != NULL ? BUF_COUNT(t->grants->tables, struct table_grants) : 0;
+    return t->locks.grants != NULL ? BUF_COUNT(t->locks.grants->tables, struct table_grants) : 0;
 }
 
 static struct table_grants *table_at(const struct txn *t, size_t i)
 {
-    return &BUF_ITEMS(t->grants->tables, struct table_grants)[i];
+    return &BUF_ITEMS(t->locks.grants->tables, struct table_grants)[i];
 }
 
 static struct packed_locks *keys_of(struct txn *t, uint32_t table)
@@ -72,15 +72,15 @@ static struct packed_locks *keys_of(struct txn *t, uint32_t table)
     for (size_t i = 0; i < table_count(t); i++)
         if (table_at(t, i)->table == table) return &table_at(t, i)->keys;
     struct table_grants added = {table, {.budget = &t->data->shard->packed_lock_bytes}};
-    buf_put(&t->grants->tables, &added, sizeof added);
+    buf_put(&t->locks.grants->tables, &added, sizeof added);
     return &table_at(t, table_count(t) - 1)->keys;
 }
 
 void reclaim_note_grant(struct txn *t, const struct fetch *f, const struct fetched *key)
 {
-    ASSERT(t->grants != NULL && f->lock != LOCK_NONE);
-    if (!t->grants->are_kept || !f->table->internal || f->flags & TXN_FLAG_INSTANT || lock_is_of_table(f->lock)) return;
-    struct packed_lock lock = packed_lock_of(key->key, f->lock, key->read_at, t->savepoint);
+    ASSERT(t->locks.grants != NULL && f->lock != LOCK_NONE);
+    if (!t->locks.grants->are_kept || !f->table->internal || f->flags & TXN_FLAG_INSTANT || lock_is_of_table(f->lock)) return;
+    struct packed_lock lock = packed_lock_of(key->key, f->lock, key->read_at, t->locks.savepoint);
     packed_locks_add(keys_of(t, f->table->id), &lock);
 }
 
@@ -100,13 +100,13 @@ static void discard(struct reclaim *reclaim)
 
 void reclaim_free(struct txn *t)
 {
-    if (t->grants == NULL) return;
-    for (struct link *k; (k = list_first(&t->grants->reclaims)) != NULL;)
+    if (t->locks.grants == NULL) return;
+    for (struct link *k; (k = list_first(&t->locks.grants->reclaims)) != NULL;)
         discard(CONTAINER_OF(k, struct reclaim, link));
     for (size_t i = 0; i < table_count(t); i++) packed_locks_deinit(&table_at(t, i)->keys);
-    buf_deinit(&t->grants->tables);
-    mem_free(t->grants);
-    t->grants = NULL;
+    buf_deinit(&t->locks.grants->tables);
+    mem_free(t->locks.grants);
+    t->locks.grants = NULL;
 }
 
 /* ---- telling a leader ---- */
@@ -119,7 +119,7 @@ static void send_slice(struct reclaim *reclaim, struct reclaim_slice slice)
     struct txn_header header = {.owner = t->owner};
     savepoint_name(t, &header);
     slice.roll_call_id = reclaim->roll_call_id;
-    slice.node_id = t->waiter.node_id;
+    slice.node_id = t->beat.waiter.node_id;
     reclaim->serial = slice.serial;
     call_init(&reclaim->call, &reclaim->to, TXN_OP_RECLAIM, header);
     reclaim_slice_put(&slice, &reclaim->call.request.body);
@@ -131,8 +131,8 @@ static void send_slice(struct reclaim *reclaim, struct reclaim_slice slice)
 static void put_ranges(const struct txn *t, uint32_t table, struct buf *out)
 {
     struct packed_series series = {0};
-    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_lock); i++) {
-        const struct range_lock *range = &BUF_ITEMS(t->range_locks, struct range_lock)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->locks.of_ranges, struct range_lock); i++) {
+        const struct range_lock *range = &BUF_ITEMS(t->locks.of_ranges, struct range_lock)[i];
         struct packed_lock lock = packed_lock_of(buf_view(&range->lo), LOCK_EXCLUSIVE, range->since, range->savepoint);
         lock.last = buf_view(&range->hi);
         if (range->table == table) packed_series_put(&series, &lock, out);
@@ -179,7 +179,7 @@ static void send_locks(struct reclaim *reclaim, uint64_t serial)
     struct key_slice slice = {.room = t->data->env->simulated ? SLICE_KEYS_FEW : RECLAIM_SLICE_KEYS};
     struct buf ranges = {0};
     if (reclaim->serial == 0) {
-        t->grants->reclaim_count++;
+        t->locks.grants->reclaim_count++;
         put_ranges(t, reclaim->to.table, &ranges);
         put_table_locks(t, reclaim->to.table, &slice);
     }
@@ -224,7 +224,7 @@ static void begin(struct txn *t, uint32_t table, const struct roll_call *call)
                                 .to = {table, call->rows, call->lo}};
     buf_put_bytes(&reclaim->from, point_unit(&call->lo));
     if (call->hi.slot == SLOT_ORDERED) buf_put_bytes(&reclaim->end, point_unit(&call->hi));
-    list_push_back(&t->grants->reclaims, &reclaim->link);
+    list_push_back(&t->locks.grants->reclaims, &reclaim->link);
     send_slice(reclaim, (struct reclaim_slice){0});
 }
 
@@ -232,8 +232,8 @@ static void begin(struct txn *t, uint32_t table, const struct roll_call *call)
 
 static const struct site *site_in(const struct txn *t, const struct roll_call *call)
 {
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
-        const struct site *site = &BUF_ITEMS(t->sites, struct site)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
+        const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         if (site->address.rows == call->rows && point_compare(&site->lo, &call->hi) < 0 &&
             point_compare(&call->lo, &site->hi) < 0)
             return site;
@@ -244,10 +244,10 @@ static const struct site *site_in(const struct txn *t, const struct roll_call *c
 /* Returns whether the leader should wait for the transaction. */
 static bool answer_for(struct txn *t, const struct roll_call *call)
 {
-    if (t->grants == NULL || !t->grants->are_kept || t->began_ns > call->heard_ns || t->data->stopping) return false;
+    if (t->locks.grants == NULL || !t->locks.grants->are_kept || t->began_ns > call->heard_ns || t->data->stopping) return false;
     const struct site *site = site_in(t, call);
     if (site == NULL) return false;
-    for (struct link *k = list_first(&t->grants->reclaims); k != NULL; k = list_next(&t->grants->reclaims, k)) {
+    for (struct link *k = list_first(&t->locks.grants->reclaims); k != NULL; k = list_next(&t->locks.grants->reclaims, k)) {
         struct reclaim *known = CONTAINER_OF(k, struct reclaim, link);
         if (known->partition_id != call->partition_id) continue;
         if (known->roll_call_id == call->id && known->state != RECLAIM_FAILED) return known->state == RECLAIM_UNDER_WAY;
@@ -267,7 +267,7 @@ void reclaim_on_roll_call(struct data *d, const struct mesh_frame *f)
     if (!roll_call_get(f->body, &call) || call.lo.slot != SLOT_ORDERED) return;
     if (call.heard_ns == 0) call.heard_ns = env_now_ns(d->env);
     for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k))
-        if (answer_for(CONTAINER_OF(k, struct txn, in_beating), &call)) call.is_busy = true;
+        if (answer_for(CONTAINER_OF(k, struct txn, beat.link), &call)) call.is_busy = true;
     roll_call_put(&call, &message);
     if (options->shard + 1 < options->shard_count)
         st = mesh_send(options->mesh, gate_self(d->gate), (uint16_t)(MESH_SHARD + options->shard + 1), MESH_URGENT,

@@ -35,15 +35,15 @@ struct home data_table_home(const struct data *d, uint32_t table)
 void txn_expect_read(struct data_session *s, uint32_t table, struct data_range range)
 {
     struct txn *t = s->txn;
-    if (t->options.isolation != TXN_READ_COMMITTED || t->snapshot != 0) return;
-    buf_put_u32(&t->expected, table);
-    buf_put_lp(&t->expected, range.lo);
-    buf_put_lp(&t->expected, range.hi);
+    if (t->options.isolation != TXN_READ_COMMITTED || t->reads.snapshot != 0) return;
+    buf_put_u32(&t->reads.expected, table);
+    buf_put_lp(&t->reads.expected, range.lo);
+    buf_put_lp(&t->reads.expected, range.hi);
 }
 
-void txn_expect_repeat(struct data_session *s) { s->txn->may_repeat = true; }
+void txn_expect_repeat(struct data_session *s) { s->txn->reads.may_repeat = true; }
 
-void txn_outwait_leases(struct data_session *s) { s->txn->outwaits_leases = true; }
+void txn_outwait_leases(struct data_session *s) { s->txn->commit.outwaits_leases = true; }
 
 hlc_t loose_read_floor(const struct data_session *s)
 {
@@ -54,10 +54,10 @@ hlc_t loose_read_floor(const struct data_session *s)
 bool txn_reads_nearby(const struct txn *t, const struct table_ref *table)
 {
     if (!table->global || t->attempt != 0) return false;
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++)
-        if (BUF_ITEMS(t->sites, struct site)[i].address.table == table->id) return false;
-    for (size_t i = 0; t->wrote && i < BUF_COUNT(t->ranges, struct range_check); i++) {
-        const struct range_check *range = &BUF_ITEMS(t->ranges, struct range_check)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++)
+        if (BUF_ITEMS(t->beat.sites, struct site)[i].address.table == table->id) return false;
+    for (size_t i = 0; t->written.has_any && i < BUF_COUNT(t->checks.ranges, struct range_check); i++) {
+        const struct range_check *range = &BUF_ITEMS(t->checks.ranges, struct range_check)[i];
         if (range->kind == ITEM_GUARDED && range->table == table->id) return false;
     }
     return true;
@@ -79,7 +79,7 @@ static bool is_expected(const struct txn *t, uint32_t table, const struct gate_p
 {
     struct data_range range;
     uint32_t of;
-    for (struct reader in = reader_of(buf_view(&t->expected)); next_expected(&in, &of, &range);) {
+    for (struct reader in = reader_of(buf_view(&t->reads.expected)); next_expected(&in, &of, &range);) {
         if (of != table) continue;
         if (partition == NULL) return true;
         struct bytes lo = point_unit(&partition->lo), hi = point_unit(&partition->hi);
@@ -91,7 +91,7 @@ static bool is_expected(const struct txn *t, uint32_t table, const struct gate_p
 
 bool regional_may_snapshot(struct data_session *s, const uint32_t *tables, size_t count)
 {
-    if (s->txn->expected.n == 0) return false;
+    if (s->txn->reads.expected.n == 0) return false;
     for (size_t i = 0; i < count; i++) {
         struct home home = data_table_home(s->data, tables[i]);
         if (is_expected(s->txn, tables[i], NULL)) continue;
@@ -130,7 +130,7 @@ static enum status list_questions(struct inquiry *inquiry, struct error *err)
     struct buf *tables = &inquiry->out->tables;
     struct data_range range;
     uint32_t id;
-    for (struct reader in = reader_of(buf_view(&t->expected)); next_expected(&in, &id, &range);) {
+    for (struct reader in = reader_of(buf_view(&t->reads.expected)); next_expected(&in, &id, &range);) {
         struct table_ref table;
         struct gate_map map;
         bool listed = false;
@@ -229,7 +229,7 @@ static void doubt_records(struct inquiry *inquiry, const struct question *questi
          !doubtful && reader_left(&in) != 0 && txn_address_get(&in, &decider);)
         doubtful = !leader_has_answered(inquiry, &decider);
     if (!doubtful || MUTATION("regional_snapshot_ignores_records")) return;
-    if (inquiry->session->txn->may_repeat && table_of(inquiry, question).global)
+    if (inquiry->session->txn->reads.may_repeat && table_of(inquiry, question).global)
         buf_put(&inquiry->out->gaps, &question->of, sizeof question->of);
     else buf_put(&inquiry->open, &(struct question){question->of, question->time}, sizeof *question);
 }
@@ -242,7 +242,7 @@ enum status regional_snapshot(struct data_session *s, struct regional_snapshot *
     if (st == ST_OK) st = ask_all(&inquiry, err);
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(inquiry.answered, struct question); i++)
         doubt_records(&inquiry, &BUF_ITEMS(inquiry.answered, struct question)[i]);
-    inquiry.give_up_ns = s->txn->may_repeat ? 0 : env_now_ns(s->data->env) + RECORDS_WAIT_NS;
+    inquiry.give_up_ns = s->txn->reads.may_repeat ? 0 : env_now_ns(s->data->env) + RECORDS_WAIT_NS;
     if (st == ST_OK) st = ask_all(&inquiry, err);
     for (size_t i = 0; i < BUF_COUNT(inquiry.answered, struct question); i++)
         buf_deinit(&BUF_ITEMS(inquiry.answered, struct question)[i].deciders);

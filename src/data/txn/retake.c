@@ -23,15 +23,15 @@ void data_set_patient(struct data_session *s, bool patient) { s->patient = patie
 void txn_check_retaken_locks(struct data_session *s, retake_check check, void *ctx)
 {
     ASSERT(s->txn != NULL);
-    s->txn->retake.check = check;
-    s->txn->retake.ctx = ctx;
+    s->txn->locks.retake.check = check;
+    s->txn->locks.retake.ctx = ctx;
 }
 
 void txn_found_range_empty(struct data_session *s, uint32_t table, struct data_range range, struct bytes suffix)
 {
     const struct txn *t = s->txn;
-    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_lock); i++) {
-        struct range_lock *lock = &BUF_ITEMS(t->range_locks, struct range_lock)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->locks.of_ranges, struct range_lock); i++) {
+        struct range_lock *lock = &BUF_ITEMS(t->locks.of_ranges, struct range_lock)[i];
         bool is_inside = bytes_compare(range.lo, buf_view(&lock->lo)) <= 0 &&
                          (range.hi.n == 0 || (lock->hi.n != 0 && bytes_compare(buf_view(&lock->hi), range.hi) <= 0));
         if (lock->table != table || !lock->may_retake || !is_inside) continue;
@@ -62,8 +62,8 @@ void range_locks_deinit(struct buf *locks)
 
 void retake_promptly(struct txn *t, uint32_t table, struct bytes key)
 {
-    buf_put_u32(&t->retake.prompt_keys, table);
-    buf_put_lp(&t->retake.prompt_keys, key);
+    buf_put_u32(&t->locks.retake.prompt_keys, table);
+    buf_put_lp(&t->locks.retake.prompt_keys, key);
 }
 
 static bool begin_request(struct txn *t, uint32_t table_id, struct bytes key, uint16_t opcode, struct call *out)
@@ -73,15 +73,15 @@ static bool begin_request(struct txn *t, uint32_t table_id, struct bytes key, ui
     struct point at = table_point(&table, key);
     struct txn_address to = table_address(&table, &at);
     call_init(out, &to, opcode, (struct txn_header){.owner = t->owner, .flags = TXN_FLAG_NOWAIT | TXN_FLAG_KEYS_ONLY});
-    txn_waiter_put(&t->waiter, &out->request.body);
+    txn_waiter_put(&t->beat.waiter, &out->request.body);
     return true;
 }
 
 /* Both go round their lists, a part of each at every heartbeat. */
 static void ask_for_keys(struct txn *t)
 {
-    struct bytes all = buf_view(&t->retake.prompt_keys);
-    struct reader in = reader_of(bytes_of(all.p + t->retake.next_key_at, all.n - t->retake.next_key_at));
+    struct bytes all = buf_view(&t->locks.retake.prompt_keys);
+    struct reader in = reader_of(bytes_of(all.p + t->locks.retake.next_key_at, all.n - t->locks.retake.next_key_at));
     for (unsigned asked = 0; asked < ASKED_PER_BEAT && reader_left(&in) != 0; asked++) {
         uint32_t table = reader_u32(&in);
         struct bytes key = reader_lp(&in);
@@ -92,14 +92,14 @@ static void ask_for_keys(struct txn *t)
         buf_put_lp(&c.request.body, key);
         call_send(t->data, &c);
     }
-    t->retake.next_key_at = reader_left(&in) != 0 ? all.n - reader_left(&in) : 0;
+    t->locks.retake.next_key_at = reader_left(&in) != 0 ? all.n - reader_left(&in) : 0;
 }
 
 static void ask_for_ranges(struct txn *t)
 {
-    size_t count = BUF_COUNT(t->range_locks, struct range_lock);
+    size_t count = BUF_COUNT(t->locks.of_ranges, struct range_lock);
     for (size_t asked = 0; asked < MIN(count, ASKED_PER_BEAT); asked++) {
-        const struct range_lock *lock = &BUF_ITEMS(t->range_locks, struct range_lock)[t->retake.next_range++ % count];
+        const struct range_lock *lock = &BUF_ITEMS(t->locks.of_ranges, struct range_lock)[t->locks.retake.next_range++ % count];
         struct call c;
         if (!lock->may_retake || !begin_request(t, lock->table, buf_view(&lock->lo), TXN_OP_LOCK_RANGE, &c)) continue;
         buf_put_lp(&c.request.body, buf_view(&lock->lo));
@@ -111,8 +111,8 @@ static void ask_for_ranges(struct txn *t)
 /* A request would cost a transaction that waits its place in the queue. And one that arrived after the commit would leave a lock. */
 void retake_on_heartbeat(struct txn *t)
 {
-    if (t->retake.since == 0 || t->waiter.wait != 0 || t->attempt != 0 || MUTATION("lost_lock_not_asked_for")) return;
-    if (t->retake.prompt_keys.n != 0) ask_for_keys(t);
+    if (t->locks.retake.since == 0 || t->beat.waiter.wait != 0 || t->attempt != 0 || MUTATION("lost_lock_not_asked_for")) return;
+    if (t->locks.retake.prompt_keys.n != 0) ask_for_keys(t);
     ask_for_ranges(t);
 }
 
@@ -175,7 +175,7 @@ static void validate_stretch(struct txn *t, const struct range_lock *lost, struc
     struct range_check stretch = {.table = lost->table, .kind = ITEM_RANGE, .lo = *from, .since = lost->since};
     stretch.is_long = true;
     buf_put_bytes(&stretch.hi, to);
-    buf_put(&t->ranges, &stretch, sizeof stretch);
+    buf_put(&t->checks.ranges, &stretch, sizeof stretch);
     *from = (struct buf){0};
     buf_put_bytes(from, to);
 }
@@ -217,12 +217,12 @@ static enum status check_range(struct data_session *s, const struct range_lock *
 static enum status retake_ranges(struct data_session *s, struct error *err)
 {
     struct txn *t = s->txn;
-    struct buf all = t->range_locks, lost = {0};
+    struct buf all = t->locks.of_ranges, lost = {0};
     enum status st = ST_OK;
-    t->range_locks = (struct buf){0};
+    t->locks.of_ranges = (struct buf){0};
     for (size_t i = 0; i < BUF_COUNT(all, struct range_lock); i++) {
         const struct range_lock *lock = &BUF_ITEMS(all, struct range_lock)[i];
-        buf_put(lock->may_retake ? &lost : &t->range_locks, lock, sizeof *lock);
+        buf_put(lock->may_retake ? &lost : &t->locks.of_ranges, lock, sizeof *lock);
     }
     buf_deinit(&all);
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(lost, struct range_lock); i++) {
@@ -239,10 +239,10 @@ static enum status retake_ranges(struct data_session *s, struct error *err)
 enum status retake_locks(struct data_session *s, struct error *err)
 {
     struct txn *t = s->txn;
-    ASSERT(t->attempt == 0 && t->retake.since != 0);
+    ASSERT(t->attempt == 0 && t->locks.retake.since != 0);
     enum status st = txn_confirm_locks(s, err); /* the others */
     if (st == ST_OK && t->writes != NULL) st = retake_keys(s, err);
-    t->retake.done_by = s->token;
+    t->locks.retake.done_by = s->token;
     if (st == ST_OK) st = retake_ranges(s, err);
-    return st == ST_OK && t->retake.check != NULL ? t->retake.check(t->retake.ctx, t->retake.since, err) : st;
+    return st == ST_OK && t->locks.retake.check != NULL ? t->locks.retake.check(t->locks.retake.ctx, t->locks.retake.since, err) : st;
 }

@@ -18,23 +18,23 @@ struct lock_mark txn_mark_locks(struct data_session *s)
 {
     struct txn *t = s->txn;
     if (!gate_has_feature(s->data->gate, FEATURE_RELEASED_LOCKS)) return (struct lock_mark){0};
-    return (struct lock_mark){++t->savepoint, BUF_COUNT(t->range_locks, struct range_lock),
-                              BUF_COUNT(t->ranges, struct range_check), t->retake.prompt_keys.n};
+    return (struct lock_mark){++t->locks.savepoint, BUF_COUNT(t->locks.of_ranges, struct range_lock),
+                              BUF_COUNT(t->checks.ranges, struct range_check), t->locks.retake.prompt_keys.n};
 }
 
-uint64_t txn_newest_lock_mark(const struct data_session *s) { return s->txn->savepoint; }
+uint64_t txn_newest_lock_mark(const struct data_session *s) { return s->txn->locks.savepoint; }
 
 void savepoint_name(const struct txn *t, struct txn_header *header)
 {
-    header->statement.savepoint = t->savepoint;
-    if (t->savepoint != 0) header->flags |= TXN_FLAG_STATEMENT;
+    header->statement.savepoint = t->locks.savepoint;
+    if (t->locks.savepoint != 0) header->flags |= TXN_FLAG_STATEMENT;
 }
 
 /* Below SERIALIZABLE a range is validated only for the sake of a write, as by DDL that has checked the rows. */
 static void forget_range_checks(struct txn *t, size_t keep)
 {
-    struct range_check *checks = BUF_ITEMS(t->ranges, struct range_check);
-    size_t count = BUF_COUNT(t->ranges, struct range_check);
+    struct range_check *checks = BUF_ITEMS(t->checks.ranges, struct range_check);
+    size_t count = BUF_COUNT(t->checks.ranges, struct range_check);
     if (t->options.isolation == TXN_SERIALIZABLE || keep >= count) return;
     for (size_t i = keep; i < count; i++) {
         if (checks[i].kind != ITEM_RANGE) {
@@ -44,22 +44,22 @@ static void forget_range_checks(struct txn *t, size_t keep)
         buf_deinit(&checks[i].lo);
         buf_deinit(&checks[i].hi);
     }
-    t->ranges.n = keep * sizeof *checks;
+    t->checks.ranges.n = keep * sizeof *checks;
 }
 
 static void forget_locks(struct txn *t, const struct lock_mark *mark)
 {
-    ASSERT(t->attempt == 0 && mark->savepoint <= t->savepoint);
-    if (t->writes != NULL) write_set_void_checks(t->writes, mark->savepoint, t->savepoint);
+    ASSERT(t->attempt == 0 && mark->savepoint <= t->locks.savepoint);
+    if (t->writes != NULL) write_set_void_checks(t->writes, mark->savepoint, t->locks.savepoint);
     forget_range_checks(t, mark->range_check_count);
     reclaim_forget_since(t, mark->savepoint);
     table_locks_forget_since(t, mark->savepoint);
-    range_locks_truncate(&t->range_locks, mark->range_lock_count);
-    t->retake.prompt_keys.n = MIN(t->retake.prompt_keys.n, mark->prompt_key_bytes);
-    t->retake.next_key_at = 0;
+    range_locks_truncate(&t->locks.of_ranges, mark->range_lock_count);
+    t->locks.retake.prompt_keys.n = MIN(t->locks.retake.prompt_keys.n, mark->prompt_key_bytes);
+    t->locks.retake.next_key_at = 0;
     if (MUTATION("released_lock_remembered")) return;
-    buf_clear(&t->locked_values.all);
-    t->locked_values.count = 0;
+    buf_clear(&t->locks.values.all);
+    t->locks.values.count = 0;
 }
 
 static void build_unlock(const struct txn *t, const struct site *site, uint64_t first, struct call *out)
@@ -97,15 +97,15 @@ void txn_release_locks(struct data_session *s, const struct lock_mark *mark)
     struct buf asked = {0};
     if (mark->savepoint == 0) return;
     forget_locks(t, mark);
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
-        struct site *site = &BUF_ITEMS(t->sites, struct site)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
+        struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         if (site->savepoint < mark->savepoint) continue;
         site->savepoint = mark->savepoint - 1;
         buf_put(&asked, site, sizeof *site);
     }
     while (asked.n != 0) unlock_sites(t, mark->savepoint, &asked);
     buf_deinit(&asked);
-    t->savepoint++; /* what it locks from now on is not void */
+    t->locks.savepoint++; /* what it locks from now on is not void */
 }
 
 void txn_release_locks_soon(struct data_session *s, const struct lock_mark *mark)
@@ -113,8 +113,8 @@ void txn_release_locks_soon(struct data_session *s, const struct lock_mark *mark
     struct txn *t = s->txn;
     if (mark->savepoint == 0) return;
     forget_locks(t, mark);
-    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
-        const struct site *site = &BUF_ITEMS(t->sites, struct site)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
+        const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         struct call call;
         if (site->savepoint < mark->savepoint) continue;
         build_unlock(t, site, mark->savepoint, &call);

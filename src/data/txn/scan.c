@@ -78,13 +78,13 @@ struct data_cursor *data_scan(struct data_session *s, uint32_t table, struct dat
         txn_begin(c->own_session, (struct txn_options){0});
     }
     struct txn *t = c->txn = s->txn != NULL ? s->txn : c->own_session->txn;
-    list_push_back(&t->cursors, &c->in_txn);
+    list_push_back(&t->reads.cursors, &c->in_txn);
     c->table_id = table;
     c->flags = t->options.as_of != 0 ? flags & ~(unsigned)DATA_LATEST : flags;
     c->reverse = (flags & DATA_REVERSE) != 0;
-    c->sees_writes = t->wrote;
-    c->sequence = flags & DATA_BEFORE_MARK ? t->mark : t->sequence;
-    c->snapshot = t->snapshot;
+    c->sees_writes = t->written.has_any;
+    c->sequence = flags & DATA_BEFORE_MARK ? t->written.mark : t->sequence;
+    c->snapshot = t->reads.snapshot;
     c->page_rows = expected_rows != 0 ? MIN(expected_rows, PAGE_ROWS_MAX) : FIRST_PAGE_ROWS;
     c->own_rows = expected_rows != 0 ? MIN(expected_rows, OWN_ROWS_MAX) : OWN_ROWS_MAX;
     c->expects_few = expected_rows != 0 && expected_rows < PAGE_ROWS_MAX;
@@ -130,16 +130,16 @@ void data_cursor_close(struct data_cursor *c)
 
 void cursors_take_snapshot(struct txn *t)
 {
-    for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
+    for (struct link *k = list_first(&t->reads.cursors); k != NULL; k = list_next(&t->reads.cursors, k)) {
         struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
-        if (c->snapshot == 0) c->snapshot = t->snapshot;
+        if (c->snapshot == 0) c->snapshot = t->reads.snapshot;
     }
 }
 
 hlc_t cursors_oldest_snapshot(const struct txn *t)
 {
     hlc_t oldest = parked_oldest_snapshot(t);
-    for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
+    for (struct link *k = list_first(&t->reads.cursors); k != NULL; k = list_next(&t->reads.cursors, k)) {
         const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
         if (c->snapshot != 0 && !c->exhausted) oldest = MIN(oldest, c->snapshot);
     }
@@ -148,7 +148,7 @@ hlc_t cursors_oldest_snapshot(const struct txn *t)
 
 void cursors_detach(struct txn *t)
 {
-    for (struct link *k; (k = list_pop_front(&t->cursors)) != NULL;)
+    for (struct link *k; (k = list_pop_front(&t->reads.cursors)) != NULL;)
         CONTAINER_OF(k, struct data_cursor, in_txn)->txn = NULL;
 }
 
@@ -223,7 +223,7 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     struct data_range read = {buf_view(&c->page_lo), buf_view(&c->page_hi)};
     bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
     if (!serializable && !(c->flags & DATA_VALIDATE)) return snapshot_note_read(t, c->table.id, read, err);
-    t->validates_reads = t->validates_reads || c->flags & (DATA_VALIDATE | DATA_LATEST);
+    t->checks.validates_reads = t->checks.validates_reads || c->flags & (DATA_VALIDATE | DATA_LATEST);
     return txn_add_range(t, c->table.id, ITEM_RANGE, read, call->answer.number, err);
 }
 
@@ -368,7 +368,7 @@ static enum status prepare_request(struct data_session *s, struct data_cursor *c
     if (!loose && !(c->flags & DATA_LATEST)) {
         bool is_small = is_alone && c->page_rows < AHEAD_ROWS;
         c->takes_snapshot = is_alone && !c->only_read && c->snapshot == 0 && snapshot_comes_with_read(s, &c->table);
-        c->follow = is_small && !c->only_read ? c->txn->followed.asked : NULL;
+        c->follow = is_small && !c->only_read ? c->txn->reads.followed.asked : NULL;
         if (!c->only_read && !c->takes_snapshot && (c->snapshot == 0 || c->snapshot == c->txn->options.as_of))
             st = txn_need_snapshot(s, &c->table, err);
         heartbeat_pin_read(c->txn, c->table.id, keys_left(c));
@@ -617,7 +617,7 @@ enum status data_next(struct data_cursor *c, const struct data_row **out_rows, s
         if (st == ST_OK) st = c->in_page ? return_from_page(c, err) : fetch_page(s, c, err);
     }
     data_see(c->session, s->token);
-    c->txn->followed.asked = NULL;
+    c->txn->reads.followed.asked = NULL;
     if (st != ST_OK) return txn_end_call(s, false, st, err);
     if (c->sees_writes) point_at_own_text(c);
     *out_rows = BUF_ITEMS(c->rows, struct data_row);
@@ -628,7 +628,7 @@ enum status data_next(struct data_cursor *c, const struct data_row **out_rows, s
 hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, const struct data_row **out_rows,
                         size_t *out_count)
 {
-    for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
+    for (struct link *k = list_first(&t->reads.cursors); k != NULL; k = list_next(&t->reads.cursors, k)) {
         const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
         const struct data_row *rows = BUF_ITEMS(c->rows, struct data_row);
         size_t count = BUF_COUNT(c->rows, struct data_row);
@@ -673,12 +673,12 @@ enum status txn_share_unwritten(struct data_session *s, uint32_t table, struct d
     struct data_cursor *c = data_scan(s, table, range, 0, 0);
     enum status st = txn_table(t, table, &c->table, err);
     bool fit = true;
-    if (st == ST_OK && t->wrote)
+    if (st == ST_OK && t->written.has_any)
         st = list_own_keys(c, range, out_own_keys != NULL ? OWN_ROWS_MAX : 0, out_own_keys, &fit, err);
     /* Other sessions know nothing of the snapshot's doubts. */
-    *out_shared = fit && st == ST_OK && !snapshot_has_gap(t, t->snapshot, &c->table, range) &&
+    *out_shared = fit && st == ST_OK && !snapshot_has_gap(t, t->reads.snapshot, &c->table, range) &&
                   !snapshot_missed_leaders(t);
     data_cursor_close(c);
     if (st != ST_OK || !*out_shared || t->options.isolation != TXN_SERIALIZABLE || t->options.as_of != 0) return st;
-    return txn_add_range(t, table, ITEM_RANGE, range, t->snapshot, err);
+    return txn_add_range(t, table, ITEM_RANGE, range, t->reads.snapshot, err);
 }

@@ -68,7 +68,7 @@ static void doubts_deinit(struct snapshot_doubts *doubts)
 
 void snapshot_forget_doubts(struct txn *t, hlc_t below)
 {
-    for (struct snapshot_doubts **at = &t->doubts, *doubts; (doubts = *at) != NULL;) {
+    for (struct snapshot_doubts **at = &t->reads.doubts, *doubts; (doubts = *at) != NULL;) {
         if (doubts->snapshot >= below) {
             at = &doubts->earlier;
             continue;
@@ -96,23 +96,23 @@ static bool has_gap(const struct snapshot_doubts *doubts, uint32_t table, const 
 
 bool snapshot_has_gap(const struct txn *t, hlc_t snapshot, const struct table_ref *table, struct data_range keys)
 {
-    if (t->doubts == NULL || MUTATION("snapshot_skips_a_range")) return false;
+    if (t->reads.doubts == NULL || MUTATION("snapshot_skips_a_range")) return false;
     struct point first, end;
     bool with_end = bytes_equal(keys.lo, keys.hi) || keys.hi.n > POINT_UNIT_MAX;
     place_all(table->by, &first, &end);
     first = table_point(table, keys.lo);
     if (keys.hi.n != 0) end = table_point(table, keys.hi);
-    for (const struct snapshot_doubts *doubts = t->doubts; doubts != NULL; doubts = doubts->earlier)
+    for (const struct snapshot_doubts *doubts = t->reads.doubts; doubts != NULL; doubts = doubts->earlier)
         if (doubts->snapshot == snapshot && has_gap(doubts, table->id, &first, &end, with_end)) return true;
     return false;
 }
 
-bool snapshot_missed_leaders(const struct txn *t) { return t->doubts != NULL && t->doubts->unraised.n != 0; }
+bool snapshot_missed_leaders(const struct txn *t) { return t->reads.doubts != NULL && t->reads.doubts->unraised.n != 0; }
 
 enum status snapshot_check_answer(const struct txn *t, const struct call *c, struct error *err)
 {
     const struct receipt *got = &c->request.consistency.got;
-    if (t->doubts == NULL || got->follower || !nodes_have(&t->doubts->unraised, got->node_id)) return ST_OK;
+    if (t->reads.doubts == NULL || got->follower || !nodes_have(&t->reads.doubts->unraised, got->node_id)) return ST_OK;
     return error_set(err, ST_CONFLICT, "node %llu did not answer when this transaction took its snapshot",
                      (unsigned long long)got->node_id);
 }
@@ -253,9 +253,9 @@ static enum status raise_nodes(struct data_session *s, const uint32_t *tables, s
 static void keep_doubts(struct txn *t, struct snapshot_doubts *doubts, bool taken)
 {
     snapshot_forget_doubts(
-        t, MIN(cursors_oldest_snapshot(t), t->suspended_snapshot != 0 ? t->suspended_snapshot : UINT64_MAX));
-    doubts->earlier = t->doubts;
-    if (taken && (doubts->surveyed || doubts->unraised.n != 0)) t->doubts = mem_copy(doubts, sizeof *doubts);
+        t, MIN(cursors_oldest_snapshot(t), t->reads.suspended_snapshot != 0 ? t->reads.suspended_snapshot : UINT64_MAX));
+    doubts->earlier = t->reads.doubts;
+    if (taken && (doubts->surveyed || doubts->unraised.n != 0)) t->reads.doubts = mem_copy(doubts, sizeof *doubts);
     else doubts_deinit(doubts);
 }
 
@@ -309,7 +309,7 @@ enum status snapshot_order_commit(struct data_session *s, struct error *err)
 {
     const struct txn *t = s->txn;
     struct round round;
-    if (t->options.isolation != TXN_SERIALIZABLE || t->snapshot != 0 || !data_snapshots_cover_all_tables(s->data) ||
+    if (t->options.isolation != TXN_SERIALIZABLE || t->reads.snapshot != 0 || !data_snapshots_cover_all_tables(s->data) ||
         MUTATION("serializable_commit_not_ordered"))
         return ST_OK;
     enum status st = round_ask(s, true, &round, err);
@@ -377,10 +377,10 @@ enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t 
         struct table_ref table;
         enum status st = txn_table(t, tables[i], &table, err);
         if (st != ST_OK) return st;
-        if (!t->names_its_reads) heartbeat_add_pin(t, table.id);
+        if (!t->reads.names_its_reads) heartbeat_add_pin(t, table.id);
         by_nodes = by_nodes && table.internal;
     }
-    if (t->snapshot == 0) {
+    if (t->reads.snapshot == 0) {
         hlc_t time;
         by_nodes = by_nodes &&
                    !(t->options.isolation == TXN_READ_COMMITTED && is_one_partition(s->data, tables, count));
@@ -388,7 +388,7 @@ enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t 
                              ? ask_expected(s, &time, err)
                              : (by_nodes ? ask_nodes : ask_partitions)(s, tables, count, &time, err);
         if (st != ST_OK) return st;
-        t->snapshot = time;
+        t->reads.snapshot = time;
         data_see(s, time);
     }
     cursors_take_snapshot(t);
@@ -403,8 +403,8 @@ enum status txn_need_snapshot(struct data_session *s, const struct table_ref *ta
 bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *table)
 {
     const struct txn *t = s->txn;
-    bool needs_no_raising = t->options.isolation == TXN_READ_COMMITTED || t->only_table == table->id;
-    return t->snapshot == 0 && t->options.as_of == 0 && needs_no_raising && t->expected.n == 0 && t->doubts == NULL &&
+    bool needs_no_raising = t->options.isolation == TXN_READ_COMMITTED || t->reads.only_table == table->id;
+    return t->reads.snapshot == 0 && t->options.as_of == 0 && needs_no_raising && t->reads.expected.n == 0 && t->reads.doubts == NULL &&
            table->internal && !table->global && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS) &&
            is_one_partition(s->data, &table->id, 1);
 }
@@ -412,9 +412,9 @@ bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *ta
 enum status snapshot_take_from(struct data_session *s, const struct table_ref *table, const struct txn_answer *answer,
                                struct error *err)
 {
-    ASSERT(s->txn->snapshot == 0);
-    s->txn->snapshot_read_from = answer->verdict == VERDICT_OK ? table->id : 0;
-    if (answer->verdict == VERDICT_OK) s->txn->snapshot = answer->number;
+    ASSERT(s->txn->reads.snapshot == 0);
+    s->txn->reads.snapshot_read_from = answer->verdict == VERDICT_OK ? table->id : 0;
+    if (answer->verdict == VERDICT_OK) s->txn->reads.snapshot = answer->number;
     return txn_need_snapshot(s, table, err);
 }
 
@@ -427,28 +427,28 @@ bool txn_snapshot_comes_with_read(struct data_session *s, uint32_t table_id)
 
 bool txn_snapshot_came_with_read(const struct data_session *s, uint32_t table)
 {
-    return s->txn != NULL && s->txn->snapshot_read_from == table;
+    return s->txn != NULL && s->txn->reads.snapshot_read_from == table;
 }
 
 void txn_reads_only(struct data_session *s, uint32_t table)
 {
     ASSERT(s->txn->options.isolation != TXN_SERIALIZABLE);
-    s->txn->only_table = table;
+    s->txn->reads.only_table = table;
 }
 
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range)
 {
     struct txn *t = s->txn;
     if (t->options.isolation != TXN_READ_COMMITTED || !data_snapshots_cover_all_tables(s->data)) return;
-    t->names_its_reads = true;
+    t->reads.names_its_reads = true;
     heartbeat_pin_range(t, table, range);
 }
 
 struct txn_suspension txn_suspend_statement(struct data_session *s)
 {
     struct txn *t = s->txn;
-    struct txn_suspension suspension = {t->snapshot, t->suspended_snapshot, t->mark, t->names_its_reads};
-    if (t->suspended_snapshot == 0) t->suspended_snapshot = t->snapshot;
+    struct txn_suspension suspension = {t->reads.snapshot, t->reads.suspended_snapshot, t->written.mark, t->reads.names_its_reads};
+    if (t->reads.suspended_snapshot == 0) t->reads.suspended_snapshot = t->reads.snapshot;
     return suspension;
 }
 
@@ -456,18 +456,18 @@ void txn_resume_statement(struct data_session *s, struct txn_suspension suspensi
 {
     struct txn *t = s->txn;
     if (t == NULL) return;
-    t->suspended_snapshot = suspension.outer_snapshot;
-    t->mark = suspension.mark;
-    t->names_its_reads = suspension.names_its_reads;
-    if (t->options.isolation == TXN_READ_COMMITTED) t->snapshot = suspension.snapshot;
+    t->reads.suspended_snapshot = suspension.outer_snapshot;
+    t->written.mark = suspension.mark;
+    t->reads.names_its_reads = suspension.names_its_reads;
+    if (t->options.isolation == TXN_READ_COMMITTED) t->reads.snapshot = suspension.snapshot;
 }
 
 /* ---- other sessions at the same snapshot ---- */
 
 static struct snapshot_doubts *copy_doubts(const struct txn *t)
 {
-    const struct snapshot_doubts *doubts = t->doubts;
-    while (doubts != NULL && doubts->snapshot != t->snapshot) doubts = doubts->earlier;
+    const struct snapshot_doubts *doubts = t->reads.doubts;
+    while (doubts != NULL && doubts->snapshot != t->reads.snapshot) doubts = doubts->earlier;
     if (doubts == NULL) return NULL;
     struct snapshot_doubts copy = {.snapshot = doubts->snapshot, .surveyed = doubts->surveyed};
     buf_put_bytes(&copy.tables, buf_view(&doubts->tables));
@@ -479,22 +479,22 @@ static struct snapshot_doubts *copy_doubts(const struct txn *t)
 struct data_session *data_session_at_snapshot(struct data_session *s)
 {
     const struct txn *t = s->txn;
-    ASSERT(t != NULL && t->snapshot != 0);
+    ASSERT(t != NULL && t->reads.snapshot != 0);
     struct data_session *other = data_session_fork(s);
-    data_see(other, t->snapshot);
-    txn_begin(other, (struct txn_options){.as_of = t->snapshot});
-    other->txn->doubts = copy_doubts(t);
+    data_see(other, t->reads.snapshot);
+    txn_begin(other, (struct txn_options){.as_of = t->reads.snapshot});
+    other->txn->reads.doubts = copy_doubts(t);
     if (t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0) {
-        other->txn->reads_for.session = s;
-        other->txn->reads_for.owner = t->owner;
+        other->txn->reads.reads_for.session = s;
+        other->txn->reads.reads_for.owner = t->owner;
     }
     return other;
 }
 
 enum status snapshot_note_read(const struct txn *t, uint32_t table_id, struct data_range keys, struct error *err)
 {
-    struct txn *reader = t->reads_for.session != NULL ? t->reads_for.session->txn : NULL;
-    if (reader == NULL || reader->owner != t->reads_for.owner) return ST_OK;
+    struct txn *reader = t->reads.reads_for.session != NULL ? t->reads.reads_for.session->txn : NULL;
+    if (reader == NULL || reader->owner != t->reads.reads_for.owner) return ST_OK;
     struct table_ref table;
     struct buf after = {0};
     if (keys.hi.n != 0 && bytes_equal(keys.lo, keys.hi)) {
@@ -504,17 +504,17 @@ enum status snapshot_note_read(const struct txn *t, uint32_t table_id, struct da
     }
     enum status st = txn_table(reader, table_id, &table, err);
     ASSERT(st != ST_OK || place_ordered(table.by));
-    if (st == ST_OK) st = txn_add_range(reader, table_id, ITEM_RANGE, keys, t->snapshot, err);
+    if (st == ST_OK) st = txn_add_range(reader, table_id, ITEM_RANGE, keys, t->reads.snapshot, err);
     buf_deinit(&after);
     return st;
 }
 
 void txn_forget_ranges(struct data_session *s, uint32_t table, struct data_range within)
 {
-    struct range_check *ranges = BUF_ITEMS(s->txn->ranges, struct range_check);
+    struct range_check *ranges = BUF_ITEMS(s->txn->checks.ranges, struct range_check);
     size_t kept = 0;
     ASSERT(within.hi.n != 0);
-    for (size_t i = 0; i < BUF_COUNT(s->txn->ranges, struct range_check); i++) {
+    for (size_t i = 0; i < BUF_COUNT(s->txn->checks.ranges, struct range_check); i++) {
         struct range_check *range = &ranges[i];
         if (range->kind != ITEM_RANGE || range->table != table || range->hi.n == 0 ||
             bytes_compare(buf_view(&range->lo), within.lo) < 0 || bytes_compare(buf_view(&range->hi), within.hi) > 0) {
@@ -524,5 +524,5 @@ void txn_forget_ranges(struct data_session *s, uint32_t table, struct data_range
         buf_deinit(&range->lo);
         buf_deinit(&range->hi);
     }
-    s->txn->ranges.n = kept * sizeof *ranges;
+    s->txn->checks.ranges.n = kept * sizeof *ranges;
 }

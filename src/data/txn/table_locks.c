@@ -29,8 +29,8 @@ struct registration_call {
     bool has_ended; /* its transaction has */
 };
 
-static size_t entry_count(const struct txn *t) { return BUF_COUNT(t->table_locks, struct entry); }
-static struct entry *entry_at(const struct txn *t, size_t i) { return &BUF_ITEMS(t->table_locks, struct entry)[i]; }
+static size_t entry_count(const struct txn *t) { return BUF_COUNT(t->locks.of_tables, struct entry); }
+static struct entry *entry_at(const struct txn *t, size_t i) { return &BUF_ITEMS(t->locks.of_tables, struct entry)[i]; }
 static struct bytes key_of(const struct table_lock *lock) { return bytes_of(lock->key, sizeof lock->key); }
 
 static int compare_keys(const void *left, const void *right)
@@ -47,7 +47,7 @@ void data_share_row_locks_at_once(struct data_session *s, bool is_on) { s->share
 
 void txn_expect_write(struct data_session *s)
 {
-    if (s->txn != NULL) s->txn->expects_write = true;
+    if (s->txn != NULL) s->txn->reads.expects_write = true;
 }
 
 static void note_grant(struct txn *t, struct entry *entry, hlc_t since)
@@ -55,7 +55,7 @@ static void note_grant(struct txn *t, struct entry *entry, hlc_t since)
     ASSERT(entry->state == ENTRY_ASKED && entry->call == NULL);
     entry->state = ENTRY_GRANTED;
     entry->granted.since = since;
-    t->holds_locks = t->holds_locks || entry->granted.lock.is_relied_on;
+    t->locks.need_confirming = t->locks.need_confirming || entry->granted.lock.is_relied_on;
 }
 
 enum status data_lock_table(struct data_session *s, const struct table_lock *lock, bool waits, struct error *err)
@@ -75,9 +75,9 @@ enum status data_lock_table(struct data_session *s, const struct table_lock *loc
     enum status st = session_table(s, lock->table, TABLE_READ, &table, err);
     if (st == ST_OK) st = fetch_run(s, &fetch, err);
     if (st == ST_OK) {
-        struct entry entry = {{*lock, .savepoint = t->savepoint}, ENTRY_ASKED};
+        struct entry entry = {{*lock, .savepoint = t->locks.savepoint}, ENTRY_ASKED};
         note_grant(t, &entry, key.read_at);
-        buf_put(&t->table_locks, &entry, sizeof entry);
+        buf_put(&t->locks.of_tables, &entry, sizeof entry);
     }
     results_clear(&results);
     return txn_end_call(s, false, st, err);
@@ -97,7 +97,7 @@ static void send_registration(struct txn *t, const struct entry *entry)
     call->reclaims = reclaim_count(t);
     call_init(&call->call, &call->to, TXN_OP_LOCK, header);
     struct request *request = &call->call.request;
-    txn_waiter_put(&t->waiter, &request->body);
+    txn_waiter_put(&t->beat.waiter, &request->body);
     buf_put_varint(&request->body, entry->granted.lock.mode);
     buf_put_varint(&request->body, 0);
     buf_put_lp(&request->body, key_of(&entry->granted.lock));
@@ -155,7 +155,7 @@ static void begin_registration(struct data_session *s, struct entry *entry)
     if (s->data->stopping || table_ref_of(s->data, entry->granted.lock.table, &table, NULL) != ST_OK) return;
     struct point at = table_point(&table, key_of(&entry->granted.lock));
     heartbeat_add_site(t, &table, &at);
-    t->waits++; /* only a transaction that has asked for a lock is listed */
+    t->beat.waits++; /* only a transaction that has asked for a lock is listed */
     entry->state = ENTRY_ASKED;
     entry->call = mem_alloc(sizeof *entry->call);
     *entry->call = (struct registration_call){
@@ -167,7 +167,7 @@ enum registration txn_register_lock(struct data_session *s, const struct table_l
                                     uint64_t round)
 {
     struct txn *t = s->txn;
-    ASSERT(t != NULL && savepoint <= t->savepoint && round != 0);
+    ASSERT(t != NULL && savepoint <= t->locks.savepoint && round != 0);
     struct entry *entry = NULL;
     for (size_t i = 0; entry == NULL && i < entry_count(t); i++) {
         const struct granted_table_lock *known = &entry_at(t, i)->granted;
@@ -175,7 +175,7 @@ enum registration txn_register_lock(struct data_session *s, const struct table_l
             entry = entry_at(t, i);
     }
     if (entry == NULL) {
-        buf_put(&t->table_locks, &(struct entry){.state = ENTRY_REFUSED}, sizeof *entry);
+        buf_put(&t->locks.of_tables, &(struct entry){.state = ENTRY_REFUSED}, sizeof *entry);
         entry = entry_at(t, entry_count(t) - 1);
     }
     if (entry->state == ENTRY_REFUSED && entry->round != round) {
@@ -219,7 +219,7 @@ void table_locks_forget_since(struct txn *t, uint64_t savepoint)
         if (entry->granted.savepoint < savepoint) *entry_at(t, kept++) = *entry;
         else if (entry->call != NULL) entry->call->session = NULL;
     }
-    t->table_locks.n = kept * sizeof(struct entry);
+    t->locks.of_tables.n = kept * sizeof(struct entry);
 }
 
 void table_locks_free(struct txn *t)
@@ -227,5 +227,5 @@ void table_locks_free(struct txn *t)
     for (size_t i = 0; i < entry_count(t); i++)
         if (entry_at(t, i)->call != NULL) entry_at(t, i)->call->has_ended = true;
     table_locks_forget_since(t, 0);
-    buf_deinit(&t->table_locks);
+    buf_deinit(&t->locks.of_tables);
 }

@@ -35,26 +35,26 @@ void txn_begin(struct data_session *s, struct txn_options options)
     t->owner = rng_next(&d->shard->rng) >> 1 | 2; /* never 0 or 1, and positive as a signed number */
     t->priority = env_wall_ms(d->env) << PRIORITY_RANDOM | t->owner >> (64 - PRIORITY_RANDOM);
     t->began_ns = env_now_ns(d->env);
-    t->snapshot = options.as_of;
-    t->waiter.node_id = gate_self(d->gate);
+    t->reads.snapshot = options.as_of;
+    t->beat.waiter.node_id = gate_self(d->gate);
     t->client = s->client;
-    list_init(&t->cursors);
-    list_init(&t->parked);
+    list_init(&t->reads.cursors);
+    list_init(&t->reads.parked);
     d->shard->stats.open++;
 }
 
 void txn_set_options(struct data_session *s, struct txn_options options)
 {
     s->txn->options = options;
-    s->txn->snapshot = options.as_of;
-    buf_clear(&s->txn->proofs);
+    s->txn->reads.snapshot = options.as_of;
+    buf_clear(&s->txn->reads.proofs);
 }
 
 /* The member of a cycle with the highest id is its victim (fetch.c). The id keeps 43 random bits. */
 void txn_set_deadlock_role(struct data_session *s, enum deadlock_role role)
 {
     const uint64_t top_bits = (uint64_t)0xfffff << 43;
-    ASSERT(s->txn != NULL && s->txn->waits == 0);
+    ASSERT(s->txn != NULL && s->txn->beat.waits == 0);
     s->txn->owner = role == DEADLOCK_VICTIM ? s->txn->owner | top_bits : s->txn->owner & ~top_bits;
 }
 
@@ -92,25 +92,25 @@ void txn_statement(struct data_session *s)
 {
     struct txn *t = s->txn;
     if (t == NULL) return;
-    t->expects_write = false;
-    if (!MUTATION("proof_outlives_statement")) buf_clear(&t->proofs);
+    t->reads.expects_write = false;
+    if (!MUTATION("proof_outlives_statement")) buf_clear(&t->reads.proofs);
     if (t->options.isolation != TXN_READ_COMMITTED) return;
-    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
-        BUF_ITEMS(t->guards, struct guard)[i].is_outdated = false; /* the next snapshot has the change */
-    t->snapshot = t->options.as_of;
-    t->names_its_reads = t->may_repeat = false;
-    t->snapshot_read_from = 0;
-    buf_clear(&t->expected);
+    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++)
+        BUF_ITEMS(t->checks.guards, struct guard)[i].is_outdated = false; /* the next snapshot has the change */
+    t->reads.snapshot = t->options.as_of;
+    t->reads.names_its_reads = t->reads.may_repeat = false;
+    t->reads.snapshot_read_from = 0;
+    buf_clear(&t->reads.expected);
     key_reads_next_statement(t);
 }
 
-hlc_t txn_snapshot_time(const struct data_session *s) { return s->txn != NULL ? s->txn->snapshot : 0; }
+hlc_t txn_snapshot_time(const struct data_session *s) { return s->txn != NULL ? s->txn->reads.snapshot : 0; }
 
 bool txn_reads_loosely(const struct data_session *s)
 {
     const struct txn *t = s->txn;
     return s->level.kind != LEVEL_STRONG && t->options.isolation == TXN_READ_COMMITTED && t->options.as_of == 0 &&
-           t->writes == NULL && t->sites.n == 0;
+           t->writes == NULL && t->beat.sites.n == 0;
 }
 
 /* ---- guards ---- */
@@ -137,7 +137,7 @@ static void begin_guard(struct txn *t, struct guard guard, struct bytes key)
     if (guard.version == DATA_OWN_VERSION) return;
     guard.sequence = ++t->sequence;
     guard.read_at = MAX(guard.read_at, 1);
-    add_guard(&t->guards, guard, key);
+    add_guard(&t->checks.guards, guard, key);
 }
 
 void data_guard(struct data_session *s, uint32_t table, struct bytes key, uint64_t version, hlc_t read_at)
@@ -159,7 +159,7 @@ void data_guard_for_locks(struct data_session *s, uint32_t table, struct bytes k
 
 void txn_accept_compatible(struct data_session *s, hlc_t until)
 {
-    if (s->txn != NULL) s->txn->accepts_until = until;
+    if (s->txn != NULL) s->txn->checks.accepts_until = until;
 }
 
 /* A rollback does not undo reads, and a guarded key says where the rows that were read are stored. Once it has changed, others
@@ -168,33 +168,33 @@ void txn_accept_compatible(struct data_session *s, hlc_t until)
 static void set_guard_aside(struct txn *t, struct guard guard)
 {
     guard.only_reads = guard.is_outdated = false;
-    if (guard.sequence <= t->read_sequence) add_guard(&t->read_guards, guard, buf_view(&guard.key));
+    if (guard.sequence <= t->checks.read_sequence) add_guard(&t->checks.read_guards, guard, buf_view(&guard.key));
 }
 
 static void set_read_guards_aside(struct txn *t, uint64_t savepoint)
 {
-    const struct guard *guards = BUF_ITEMS(t->guards, struct guard);
-    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
+    const struct guard *guards = BUF_ITEMS(t->checks.guards, struct guard);
+    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++)
         if (guards[i].sequence > savepoint) set_guard_aside(t, guards[i]);
 }
 
 static void restore_read_guards(struct txn *t)
 {
-    for (size_t i = 0; i < BUF_COUNT(t->read_guards, struct guard); i++) {
-        struct guard *guard = &BUF_ITEMS(t->read_guards, struct guard)[i];
-        add_guard(&t->guards, *guard, buf_view(&guard->key));
+    for (size_t i = 0; i < BUF_COUNT(t->checks.read_guards, struct guard); i++) {
+        struct guard *guard = &BUF_ITEMS(t->checks.read_guards, struct guard)[i];
+        add_guard(&t->checks.guards, *guard, buf_view(&guard->key));
         buf_deinit(&guard->key);
     }
-    buf_deinit(&t->read_guards);
+    buf_deinit(&t->checks.read_guards);
 }
 
 void txn_end_read_guards(struct data_session *s, uint64_t savepoint)
 {
     struct txn *t = s->txn;
     if (t == NULL) return;
-    struct guard *guards = BUF_ITEMS(t->guards, struct guard);
+    struct guard *guards = BUF_ITEMS(t->checks.guards, struct guard);
     size_t kept = 0;
-    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
+    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++) {
         if (!guards[i].only_reads || guards[i].sequence <= savepoint) {
             guards[kept++] = guards[i];
             continue;
@@ -202,13 +202,13 @@ void txn_end_read_guards(struct data_session *s, uint64_t savepoint)
         if (t->options.isolation == TXN_SERIALIZABLE) set_guard_aside(t, guards[i]);
         buf_deinit(&guards[i].key);
     }
-    t->guards.n = kept * sizeof *guards;
+    t->checks.guards.n = kept * sizeof *guards;
 }
 
 static void drop_guards_after(struct txn *t, uint64_t sequence)
 {
-    for (size_t count; (count = BUF_COUNT(t->guards, struct guard)) != 0; t->guards.n -= sizeof(struct guard)) {
-        struct guard *last = &BUF_ITEMS(t->guards, struct guard)[count - 1];
+    for (size_t count; (count = BUF_COUNT(t->checks.guards, struct guard)) != 0; t->checks.guards.n -= sizeof(struct guard)) {
+        struct guard *last = &BUF_ITEMS(t->checks.guards, struct guard)[count - 1];
         if (last->sequence <= sequence) return;
         buf_deinit(&last->key);
     }
@@ -218,18 +218,18 @@ void txn_changes_guarded(struct data_session *s, uint32_t table)
 {
     struct txn *t = s->txn;
     ASSERT(t != NULL);
-    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
-        const struct range_check *known = &BUF_ITEMS(t->ranges, struct range_check)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check); i++) {
+        const struct range_check *known = &BUF_ITEMS(t->checks.ranges, struct range_check)[i];
         if (known->kind == ITEM_GUARDED && known->table == table && known->lo.n == 0 && known->hi.n == 0) return;
     }
-    buf_put(&t->ranges, &(struct range_check){.table = table, .kind = ITEM_GUARDED}, sizeof(struct range_check));
+    buf_put(&t->checks.ranges, &(struct range_check){.table = table, .kind = ITEM_GUARDED}, sizeof(struct range_check));
 }
 
 struct txn_header txn_header_for(const struct txn *t, uint32_t table, uint32_t flags)
 {
     struct txn_header header = {.owner = t->owner, .attempt = t->attempt, .priority = t->priority, .flags = flags};
-    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
-        const struct guard *guard = &BUF_ITEMS(t->guards, struct guard)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++) {
+        const struct guard *guard = &BUF_ITEMS(t->checks.guards, struct guard)[i];
         if (guard->table == table && !guard->is_outdated && (header.guard == 0 || guard->read_at < header.guard))
             header.guard = guard->read_at;
     }
@@ -252,23 +252,23 @@ static struct write_set *writes_of(struct txn *t)
     struct data *d = t->data;
     if (t->writes == NULL)
         t->writes = write_set_new(&(struct write_set_options){d->env, d->shard->files, d->shard->spill_dir,
-                                                              d->shard->options.txn_memory_bytes, d, &t->adds_data});
+                                                              d->shard->options.txn_memory_bytes, d, &t->written.adds_data});
     return t->writes;
 }
 
 void txn_will_write(struct txn *t)
 {
     writes_of(t);
-    t->wrote = true;
+    t->written.has_any = true;
 }
 
 enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct bytes key,
                            const struct key_checks *checks, struct error *err)
 {
-    t->read_sequence = t->sequence;
+    t->checks.read_sequence = t->sequence;
     struct bytes stored = txn_key(t, table, key);
-    if (t->savepoint == 0 || t->options.isolation != TXN_SERIALIZABLE)
-        return write_set_check(writes_of(t), stored, t->savepoint, checks, err);
+    if (t->locks.savepoint == 0 || t->options.isolation != TXN_SERIALIZABLE)
+        return write_set_check(writes_of(t), stored, t->locks.savepoint, checks, err);
     /* A rollback to the savepoint releases the lock, but the transaction has still seen what it read. */
     struct key_checks lock = {.lock = checks->lock, .locked_at = checks->locked_at, .may_retake = checks->may_retake};
     struct key_checks read = *checks;
@@ -276,7 +276,7 @@ enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct 
     read.locked_at = 0;
     read.may_retake = false;
     enum status st = write_set_check(writes_of(t), stored, 0, &read, err);
-    return st == ST_OK && lock.lock != LOCK_NONE ? write_set_check(t->writes, stored, t->savepoint, &lock, err) : st;
+    return st == ST_OK && lock.lock != LOCK_NONE ? write_set_check(t->writes, stored, t->locks.savepoint, &lock, err) : st;
 }
 
 static bool range_has(const struct range_check *range, uint32_t table, struct bytes key)
@@ -292,8 +292,8 @@ enum status txn_check_earlier_reads(struct txn *t, const struct table_ref *table
     enum status st = t->writes != NULL ? write_set_find(t->writes, txn_key(t, table, key), &own, err) : ST_OK;
     if (st != ST_OK) return st;
     bool outdated = own.checks.has_version && own.checks.version != version;
-    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check) && !outdated; i++) {
-        const struct range_check *range = &BUF_ITEMS(t->ranges, struct range_check)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check) && !outdated; i++) {
+        const struct range_check *range = &BUF_ITEMS(t->checks.ranges, struct range_check)[i];
         outdated = range->since < version && range_has(range, table->id, key);
     }
     return outdated ? error_set(err, ST_CONFLICT, "a concurrent transaction changed a key that this one has read")
@@ -302,9 +302,9 @@ enum status txn_check_earlier_reads(struct txn *t, const struct table_ref *table
 
 void txn_count_put(const struct data_session *s, size_t bytes)
 {
-    if (s->frees_space) s->txn->note_bytes += bytes;
-    else s->txn->added_bytes += bytes;
-    s->txn->adds_data |= !s->frees_space;
+    if (s->frees_space) s->txn->written.note_bytes += bytes;
+    else s->txn->written.added_bytes += bytes;
+    s->txn->written.adds_data |= !s->frees_space;
 }
 
 enum status txn_begin_writing(struct txn *t, struct error *err)
@@ -322,9 +322,9 @@ enum status txn_add_write(struct txn *t, const struct table_ref *table, struct b
         return error_set(err, ST_TOO_LARGE, "a value is larger than %u MiB", DATA_VALUE_MAX >> 20);
     enum status st = txn_begin_writing(t, err);
     if (st != ST_OK) return st;
-    t->last_write = t->sequence + 1;
-    if (write->kind != ITEM_DELETE) t->last_put = t->last_write;
-    t->freed_keys += write->kind == ITEM_DELETE;
+    t->written.last_write = t->sequence + 1;
+    if (write->kind != ITEM_DELETE) t->written.last_put = t->written.last_write;
+    t->written.freed_keys += write->kind == ITEM_DELETE;
     struct key_write kept = *write;
     patch_bases_attach(t, table, key, &kept);
     return write_set_write(t->writes, txn_key(t, table, key), ++t->sequence, &kept, err);
@@ -333,8 +333,8 @@ enum status txn_add_write(struct txn *t, const struct table_ref *table, struct b
 /* Makes the last range longer if the new one adjoins it, as the pages of a scan do. */
 static bool extend_last_range(struct txn *t, uint32_t table, struct data_range range, hlc_t since)
 {
-    if (t->ranges.n == 0) return false;
-    struct range_check *last = &BUF_ITEMS(t->ranges, struct range_check)[BUF_COUNT(t->ranges, struct range_check) - 1];
+    if (t->checks.ranges.n == 0) return false;
+    struct range_check *last = &BUF_ITEMS(t->checks.ranges, struct range_check)[BUF_COUNT(t->checks.ranges, struct range_check) - 1];
     if (last->kind != ITEM_RANGE || last->table != table || last->since != since) return false;
     bool after = last->hi.n != 0 && bytes_equal(buf_view(&last->hi), range.lo);
     bool before = range.hi.n != 0 && bytes_equal(buf_view(&last->lo), range.hi);
@@ -348,14 +348,14 @@ static bool extend_last_range(struct txn *t, uint32_t table, struct data_range r
 enum status txn_add_range(struct txn *t, uint32_t table, enum txn_item_kind kind, struct data_range range, hlc_t since,
                           struct error *err)
 {
-    t->read_sequence = t->sequence;
+    t->checks.read_sequence = t->sequence;
     if (extend_last_range(t, table, range, since)) return ST_OK;
-    if (BUF_COUNT(t->ranges, struct range_check) == RANGES_MAX)
+    if (BUF_COUNT(t->checks.ranges, struct range_check) == RANGES_MAX)
         return error_set(err, ST_TOO_LARGE, "a transaction can validate at most %u ranges", RANGES_MAX);
     struct range_check check = {.table = table, .kind = kind, .since = since};
     buf_put_bytes(&check.lo, range.lo);
     buf_put_bytes(&check.hi, range.hi);
-    buf_put(&t->ranges, &check, sizeof check);
+    buf_put(&t->checks.ranges, &check, sizeof check);
     heartbeat_pin_read(t, table, range);
     return ST_OK;
 }
@@ -374,14 +374,14 @@ static enum status buffer_write(struct data_session *s, uint32_t table_id, struc
     struct table_ref table;
     struct key_state own = {0};
     enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
-    if (st == ST_OK && write.must_be_absent && t->wrote)
+    if (st == ST_OK && write.must_be_absent && t->written.has_any)
         st = write_set_find(t->writes, txn_key(t, &table, key), &own, err);
     if (st != ST_OK) return st;
     if (own.write.kind != 0 && own.write.kind != ITEM_DELETE) return key_exists(s, key, err);
     write.must_be_absent = write.must_be_absent && own.write.kind == 0;
     /* First committer wins. SERIALIZABLE validates what was read instead, and a blind write needs no check there. */
-    if (t->options.isolation == TXN_REPEATABLE_READ && t->snapshot != 0 && !write.must_be_absent)
-        st = txn_add_checks(t, &table, key, &(struct key_checks){.unchanged_since = t->snapshot}, err);
+    if (t->options.isolation == TXN_REPEATABLE_READ && t->reads.snapshot != 0 && !write.must_be_absent)
+        st = txn_add_checks(t, &table, key, &(struct key_checks){.unchanged_since = t->reads.snapshot}, err);
     if (st == ST_OK && write.kind != ITEM_DELETE) txn_count_put(s, key.n + write.value.n);
     return st == ST_OK ? txn_add_write(t, &table, key, &write, err) : st;
 }
@@ -440,15 +440,15 @@ uint64_t txn_savepoint(struct data_session *s) { return s->txn->sequence; }
 
 bool txn_has_written(const struct data_session *s)
 {
-    return s->txn != NULL && (s->txn->wrote || s->txn->last_write != 0);
+    return s->txn != NULL && (s->txn->written.has_any || s->txn->written.last_write != 0);
 }
 
 bool txn_has_written_since(const struct data_session *s, uint64_t savepoint)
 {
-    return MAX(s->txn->last_write, s->txn->last_put) > savepoint;
+    return MAX(s->txn->written.last_write, s->txn->written.last_put) > savepoint;
 }
 
-void txn_mark(struct data_session *s) { s->txn->mark = s->txn->sequence; }
+void txn_mark(struct data_session *s) { s->txn->written.mark = s->txn->sequence; }
 
 /* The transaction's last write of the key that has a number up to `until`. The state is empty if there is none. */
 static enum status find_own_write(struct txn *t, uint32_t table_id, struct bytes key, uint64_t until,
@@ -457,7 +457,7 @@ static enum status find_own_write(struct txn *t, uint32_t table_id, struct bytes
     struct table_ref table;
     *out = (struct key_state){0};
     enum status st = txn_table(t, table_id, &table, err);
-    return st == ST_OK && t->wrote ? write_set_find_as_of(t->writes, txn_key(t, &table, key), until, out, err) : st;
+    return st == ST_OK && t->written.has_any ? write_set_find_as_of(t->writes, txn_key(t, &table, key), until, out, err) : st;
 }
 
 enum status txn_wrote_since_mark(struct data_session *s, uint32_t table_id, struct bytes key, bool *out,
@@ -465,11 +465,11 @@ enum status txn_wrote_since_mark(struct data_session *s, uint32_t table_id, stru
 {
     struct key_state own;
     enum status st = find_own_write(s->txn, table_id, key, UINT64_MAX, &own, err);
-    *out = own.sequence > s->txn->mark;
+    *out = own.sequence > s->txn->written.mark;
     return st;
 }
 
-bool txn_only_deleted_since_mark(const struct data_session *s) { return s->txn->last_put <= s->txn->mark; }
+bool txn_only_deleted_since_mark(const struct data_session *s) { return s->txn->written.last_put <= s->txn->written.mark; }
 
 enum status txn_first_write_since_mark(struct data_session *s, uint32_t table_id, struct bytes key, uint64_t *out,
                                        struct error *err)
@@ -478,7 +478,7 @@ enum status txn_first_write_since_mark(struct data_session *s, uint32_t table_id
     for (uint64_t until = UINT64_MAX;; until = *out - 1) {
         struct key_state own;
         enum status st = find_own_write(s->txn, table_id, key, until, &own, err);
-        if (st != ST_OK || own.sequence <= s->txn->mark) return st;
+        if (st != ST_OK || own.sequence <= s->txn->written.mark) return st;
         *out = own.sequence;
     }
 }
@@ -502,7 +502,7 @@ void txn_rollback_to(struct data_session *s, uint64_t savepoint)
         write_set_roll_back(t->journal.entries, savepoint, t->sequence);
     if (t->options.isolation == TXN_SERIALIZABLE) set_read_guards_aside(t, savepoint);
     /* The ranges that were read stay, as the client has seen their rows. */
-    if (MUTATION("rollback_forgets_read_ranges")) t->ranges.n = 0;
+    if (MUTATION("rollback_forgets_read_ranges")) t->checks.ranges.n = 0;
     drop_guards_after(t, savepoint);
     deferred_roll_back(t, savepoint);
 }
@@ -526,43 +526,43 @@ void txn_end(struct data_session *s)
     s->txn = NULL;
     d->shard->stats.open--;
     heartbeat_release_sites(t);
-    if (link_linked(&t->in_beating)) link_remove(&t->in_beating);
-    if (t->watch.lost != NULL) map_remove(&d->shard->watched, t->owner);
+    if (link_linked(&t->beat.link)) link_remove(&t->beat.link);
+    if (t->locks.watch.lost != NULL) map_remove(&d->shard->watched, t->owner);
     cursors_detach(t);
-    while (!list_empty(&t->parked)) list_pop_front(&t->parked);
+    while (!list_empty(&t->reads.parked)) list_pop_front(&t->reads.parked);
     table_locks_free(t);
     txn_discard_set(d, t->writes);
     txn_discard_set(d, t->journal.entries);
     buf_deinit(&t->journal.scopes);
     buf_deinit(&t->journal.text);
-    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
-        buf_deinit(&BUF_ITEMS(t->ranges, struct range_check)[i].lo);
-        buf_deinit(&BUF_ITEMS(t->ranges, struct range_check)[i].hi);
+    for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check); i++) {
+        buf_deinit(&BUF_ITEMS(t->checks.ranges, struct range_check)[i].lo);
+        buf_deinit(&BUF_ITEMS(t->checks.ranges, struct range_check)[i].hi);
     }
     restore_read_guards(t);
-    range_locks_deinit(&t->range_locks);
+    range_locks_deinit(&t->locks.of_ranges);
     reclaim_free(t);
-    buf_deinit(&t->retake.prompt_keys);
-    buf_deinit(&t->lenders);
-    buf_deinit(&t->awaited);
+    buf_deinit(&t->locks.retake.prompt_keys);
+    buf_deinit(&t->locks.lenders);
+    buf_deinit(&t->commit.awaited);
     drop_guards_after(t, 0);
     remote_views_free(t->views);
     deferred_free(t);
     key_reads_free(t);
-    bytes_map_deinit(&t->lent_for_writes);
+    bytes_map_deinit(&t->commit.lent_for_writes);
     buf_deinit(&t->tables);
-    buf_deinit(&t->pinning);
-    buf_deinit(&t->expected);
-    buf_deinit(&t->proofs);
-    buf_deinit(&t->followed.rows);
-    buf_deinit(&t->locked_values.all);
-    patch_bases_free(t->patch_bases);
-    buf_deinit(&t->pinned_ranges);
+    buf_deinit(&t->reads.pinning);
+    buf_deinit(&t->reads.expected);
+    buf_deinit(&t->reads.proofs);
+    buf_deinit(&t->reads.followed.rows);
+    buf_deinit(&t->locks.values.all);
+    patch_bases_free(t->locks.patch_bases);
+    buf_deinit(&t->reads.pinned_ranges);
     snapshot_forget_doubts(t, UINT64_MAX);
-    buf_deinit(&t->ranges);
-    buf_deinit(&t->guards);
+    buf_deinit(&t->checks.ranges);
+    buf_deinit(&t->checks.guards);
     buf_deinit(&t->key);
-    buf_deinit(&t->sites);
+    buf_deinit(&t->beat.sites);
     mem_free(t);
 }
 
@@ -655,12 +655,12 @@ static enum status commit(struct data_session *s, struct error *err)
 {
     struct txn *t = s->txn;
     enum status st = t->views != NULL ? remote_collect_writes(s, err) : ST_OK;
-    if (st == ST_OK && t->wrote) st = snapshot_order_commit(s, err);
+    if (st == ST_OK && t->written.has_any) st = snapshot_order_commit(s, err);
     if (st != ST_OK) return st;
     restore_read_guards(t);
     bool spilled = t->writes != NULL && write_set_spilled_bytes(t->writes) != 0;
-    if (t->wrote || (t->validates_reads && (spilled || t->ranges.n != 0))) return commit_logged(s, err);
-    if (t->validates_reads && t->writes != NULL) st = recheck_reads(s, false, err);
+    if (t->written.has_any || (t->checks.validates_reads && (spilled || t->checks.ranges.n != 0))) return commit_logged(s, err);
+    if (t->checks.validates_reads && t->writes != NULL) st = recheck_reads(s, false, err);
     if (st == ST_OK) st = txn_confirm_locks(s, err);
     s->data->shard->stats.commits_read_only += st == ST_OK;
     return st;
@@ -679,16 +679,16 @@ enum status txn_commit(struct data_session *s, struct error *err)
 {
     ASSERT(s->txn != NULL);
     s->committed_at = 0;
-    if (s->txn->wrote) snapshot_share_time(s);
+    if (s->txn->written.has_any) snapshot_share_time(s);
     uint64_t computed_ns = fiber_hurry_begin(); /* its intents hold up even readers */
     s->is_committing = true;
     enum status st = commit_in_group(s, err);
     s->is_committing = false;
     fiber_hurry_end(computed_ns);
-    if (st == ST_OK && s->txn->wrote) snapshot_share_time(s);
-    if (st == ST_OK && s->txn->awaited.n != 0) st = all_replicas_await(s, err);
-    uint32_t announced = st == ST_OK ? s->txn->announces : 0;
-    if (st != ST_OK && !s->txn->is_group)
+    if (st == ST_OK && s->txn->written.has_any) snapshot_share_time(s);
+    if (st == ST_OK && s->txn->commit.awaited.n != 0) st = all_replicas_await(s, err);
+    uint32_t announced = st == ST_OK ? s->txn->commit.announces : 0;
+    if (st != ST_OK && !s->txn->commit.is_group)
         ++*(st == ST_OUTCOME_UNKNOWN ? &s->data->shard->stats.unknown : &s->data->shard->stats.aborts[cause_of(st)]);
     txn_end(s);
     if (announced != 0) round_announce_guarded(s, announced, s->token);

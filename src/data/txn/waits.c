@@ -21,13 +21,13 @@ void data_share_client(struct data_session *s, struct data_session *first)
 void waits_tell_siblings(const struct txn *t)
 {
     const struct list *beating = &t->data->shard->beating;
-    struct txn_probes probes = t->waiter.probes;
+    struct txn_probes probes = t->beat.waiter.probes;
     if (t->client == NULL || !gate_has_feature(t->data->gate, FEATURE_SESSION_PROBES)) return;
-    if (t->waiter.wait != 0) txn_probes_add(&probes, (struct txn_probe){t->owner, t->waiter.wait});
+    if (t->beat.waiter.wait != 0) txn_probes_add(&probes, (struct txn_probe){t->owner, t->beat.waiter.wait});
     for (struct link *k = list_first(beating); k != NULL; k = list_next(beating, k)) {
-        struct txn *sibling = CONTAINER_OF(k, struct txn, in_beating);
+        struct txn *sibling = CONTAINER_OF(k, struct txn, beat.link);
         if (sibling == t || sibling->client != t->client) continue;
-        sibling->waiter.probes = probes;
+        sibling->beat.waiter.probes = probes;
         heartbeat_send(sibling);
     }
 }
@@ -37,8 +37,8 @@ void data_observe_waits(struct data_session *s, struct wait_observer *observer) 
 struct data_waits data_waits_of(const struct data_session *s)
 {
     const struct txn *t = s->txn;
-    if (t == NULL || t->waits == 0) return (struct data_waits){0};
-    return (struct data_waits){t->owner, t->waiter.wait != 0, t->queued};
+    if (t == NULL || t->beat.waits == 0) return (struct data_waits){0};
+    return (struct data_waits){t->owner, t->beat.waiter.wait != 0, t->beat.queued};
 }
 
 static bool ends_after(const struct data_lock_info *lock, struct bytes key)

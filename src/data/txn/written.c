@@ -65,7 +65,7 @@ static bool is_past(const struct point *at, struct bytes hi)
 
 static enum status ask_partitions(struct asking *a, const struct data_written *request, struct error *err)
 {
-    hlc_t snapshot = a->session->txn->snapshot;
+    hlc_t snapshot = a->session->txn->reads.snapshot;
     a->needed_ts = request->copy_ts != 0 ? MIN(request->copy_ts, snapshot) : snapshot;
     if (request->copy_ts != 0 && MUTATION("segment_newer_than_snapshot")) a->needed_ts = request->copy_ts;
     a->ask = (struct txn_written){snapshot,
