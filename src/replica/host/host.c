@@ -17,6 +17,7 @@
 #include "replica/host/host_stall.h"
 #include "replica/repair/takeover.h"
 #include "replica/shared/permits.h"
+#include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "store/log/log_format.h"
 #include "store/memory_account.h"
@@ -639,6 +640,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
         return st;
     }
     h->options.dir = h->repair.dir; /* a copy that stays */
+    recent_writes_load(h);
     h->rows = rows_new(h->loop, h->engine, options->readers, h->limits.rows_bytes_max, h->limits.rows_dirty_bytes_max);
     host_memory_init(h);
     rows_set_before_flush(h->rows, before_flush, h);
@@ -690,6 +692,7 @@ void host_stop(struct host *h)
     env_worker_free(h->worker);
     h->worker = NULL;
     if (!h->failed && rows_flush(h->rows, &err) == ST_OK) engine_flush(h->engine, &err);
+    if (!h->failed) recent_writes_save(h);
     log_close(h->log);
     rows_free(h->rows);
     h->log = NULL;
@@ -730,6 +733,7 @@ void host_free(struct host *h)
     stage_deinit(&h->stage);
     recent_deletes_deinit(&h->deletes);
     map_deinit(&h->watched);
+    recent_writes_drop_saved(h);
     hot_deinit(&h->hot);
     buf_deinit(&h->catching_up);
     buf_deinit(&h->refusals);

@@ -487,9 +487,10 @@ struct host {
     struct permits *permits; /* NULL: no other shard has ever read here */
     struct list watches;     /* of recent_writes.c, the least recently asked first */
     size_t watch_bytes;
-    size_t written_bytes;    /* of all lists of written_keys.h */
-    struct map watched;      /* the address of a replica → its watches */
-    struct host_stats stats; /* its leaders, keys, expires and damaged are kept up to date by host_share */
+    struct map saved_watches; /* a replica id → its watches from before the restart, until it is open */
+    size_t written_bytes;     /* of all lists of written_keys.h */
+    struct map watched;       /* the address of a replica → its watches */
+    struct host_stats stats;  /* its leaders, keys, expires and damaged are kept up to date by host_share */
 
     struct map rosters; /* the address of an ordered table's replica → its roster (txn/grace.c) */
     size_t packed_lock_bytes, grant_history_bytes; /* of all its leaders */

@@ -20,6 +20,7 @@
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
 #include "replica/txn/node_time.h"
+#include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
@@ -465,6 +466,7 @@ static void rows_read(struct env_job *job)
         return;
     }
     o->status = load_state(o);
+    if (o->status == ST_OK) recent_writes_resume(o->replica);
     if (o->status == ST_OK && o->replica->applied == 0) o->status = begin_anew(h, o->replica, &o->spec, &o->err);
     if (o->status == ST_OK) o->status = open_raft(h, o->replica, &o->spec, &o->next, &o->last, &o->err);
     if (o->status == ST_CORRUPT) engine_set_damaged(h->engine, o->err.text); /* or it has lost what it had flushed */

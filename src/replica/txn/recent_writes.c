@@ -7,10 +7,13 @@
  * ENTRY_WATCH has the range: lo lp, hi lp. It changes no row, so a replica may ignore it. */
 #include "replica/txn/recent_writes.h"
 
+#include <stdio.h>
+
 #include "base/buf_array.h"
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "env/hint_file.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_written.h"
 #include "replica/host/host_internal.h"
@@ -29,10 +32,11 @@ struct watch {
     struct replica *replica;
     struct buf lo, hi;
     hlc_t floor;
-    hlc_t asked_ts;        /* no copy of a reader is newer than this */
-    hlc_t logged_ts;       /* of its last ENTRY_WATCH; 0: it has had none */
-    struct buf keys, text; /* struct listed_key, in the order of applying; their bytes */
-    size_t bytes;          /* as counted in host.watch_bytes */
+    hlc_t asked_ts;           /* no copy of a reader is newer than this */
+    hlc_t logged_ts;          /* of its last ENTRY_WATCH; 0: it has had none */
+    hlc_t down_from, down_to; /* the last time in which its node did not run; or 0 */
+    struct buf keys, text;    /* struct listed_key, in the order of applying; their bytes */
+    size_t bytes;             /* as counted in host.watch_bytes */
 };
 typedef struct watch *watch_pointer;
 
@@ -238,12 +242,150 @@ void recent_writes_split(const struct replica *parent, struct replica *child)
         w->floor = old->floor;
         w->asked_ts = old->asked_ts;
         w->logged_ts = old->logged_ts;
+        w->down_from = old->down_from;
+        w->down_to = old->down_to;
         if (!MUTATION("split_forgets_written_keys")) {
             buf_put_bytes(&w->keys, buf_view(&old->keys));
             buf_put_bytes(&w->text, buf_view(&old->text));
         }
         count_bytes(w);
     }
+}
+
+/* ---- across a restart ----
+ *
+ * A replica that comes back with the same applied entry has only paused, so its lists are still complete. But its directory may be an
+ * older one that an operator has put back, while a reader has kept a copy from the time that was given up. So a watch does not answer
+ * for copies that were made while it was down.
+ *
+ *   the file  for each replica: its id u64 | its state lp | its watches lp
+ *   a watch   lo lp | hi lp | floor, asked_ts and down_from, each u64 | the count of its keys, a varint |
+ *             for each key: its time above the one before, a varint | the key lp */
+
+#define SAVED_FORMAT "watches 1"
+enum { PATH_BYTES = 512 };
+
+static const char *saved_path(const struct host *h, char out[PATH_BYTES])
+{
+    snprintf(out, PATH_BYTES, "%s/watches", h->options.dir);
+    return out;
+}
+
+static hlc_t time_now(const struct host *h) { return MAX(h->clock.last, hlc_from_ms(env_wall_ms(h->env))); }
+
+static void put_state(const struct replica *r, struct buf *out)
+{
+    const uint64_t numbers[] = {r->partition_id, r->applied, r->applied_term, r->gained};
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_u64(out, numbers[i]);
+    buf_put_bytes(out, buf_view(&r->applied_config));
+}
+
+/* It keeps one time of being down. The one before goes below the floor, if that leaves the floor among the applied times. */
+static void put_watch(const struct watch *w, struct buf *out)
+{
+    const struct listed_key *keys = BUF_ITEMS(w->keys, struct listed_key);
+    bool has_run = w->down_to <= w->replica->applied_ts;
+    buf_put_lp(out, buf_view(&w->lo));
+    buf_put_lp(out, buf_view(&w->hi));
+    buf_put_u64(out, has_run ? MAX(w->floor, w->down_to) : w->floor);
+    buf_put_u64(out, w->asked_ts);
+    buf_put_u64(out, has_run ? time_now(w->replica->host) : w->down_from);
+    size_t count = MUTATION("restart_forgets_written_keys") ? 0 : BUF_COUNT(w->keys, struct listed_key);
+    buf_put_varint(out, count);
+    for (size_t i = 0; i < count; i++) {
+        struct listed_key before = i != 0 ? keys[i - 1] : (struct listed_key){0};
+        buf_put_varint(out, keys[i].ts - before.ts);
+        buf_put_lp(out, bytes_of(w->text.p + before.end, keys[i].end - before.end));
+    }
+}
+
+void recent_writes_save(struct host *h)
+{
+    struct buf file = {0}, part = {0};
+    struct replica *r;
+    char path[PATH_BYTES];
+    for (size_t at = 0; host_each_replica(h, &at, &r);) {
+        const struct recent_writes *all = writes_of(r);
+        if (all == NULL || all->gained != r->gained || r->stopped || r->installing) continue;
+        buf_put_u64(&file, r->replica_id);
+        buf_clear(&part);
+        put_state(r, &part);
+        buf_put_lp(&file, buf_view(&part));
+        buf_clear(&part);
+        for (size_t i = 0; i < watch_count(all); i++) put_watch(watches_of(all)[i], &part);
+        buf_put_lp(&file, buf_view(&part));
+    }
+    if (file.n != 0) hint_file_write(h->env, saved_path(h, path), SAVED_FORMAT, buf_view(&file));
+    buf_deinit(&file);
+    buf_deinit(&part);
+}
+
+struct saved_watches {
+    struct buf state, watches;
+};
+
+static void free_saved(struct saved_watches *saved)
+{
+    if (saved == NULL) return;
+    buf_deinit(&saved->state);
+    buf_deinit(&saved->watches);
+    mem_free(saved);
+}
+
+void recent_writes_load(struct host *h)
+{
+    struct buf file = {0};
+    char path[PATH_BYTES];
+    hint_file_take(h->env, saved_path(h, path), SAVED_FORMAT, &file);
+    for (struct reader in = reader_of(buf_view(&file)); reader_left(&in) != 0 && !in.failed;) {
+        uint64_t replica_id = reader_u64(&in);
+        struct saved_watches *saved = mem_zalloc(sizeof *saved);
+        buf_put_bytes(&saved->state, reader_lp(&in));
+        buf_put_bytes(&saved->watches, reader_lp(&in));
+        free_saved(in.failed || replica_id == 0 ? saved : map_set(&h->saved_watches, replica_id, saved));
+    }
+    buf_deinit(&file);
+}
+
+static bool resume_watch(struct replica *r, struct reader *in)
+{
+    struct bytes lo = reader_lp(in), hi = reader_lp(in);
+    if (in->failed || !is_below(lo, hi)) return false;
+    struct watch *w = watch_range(r, lo, hi);
+    w->floor = reader_u64(in);
+    w->asked_ts = reader_u64(in);
+    w->down_from = reader_u64(in);
+    w->down_to = time_now(r->host);
+    hlc_t ts = 0;
+    for (uint64_t left = reader_varint(in); left != 0 && !in->failed; left--) {
+        ts += reader_varint(in);
+        buf_put_bytes(&w->text, reader_lp(in));
+        buf_put(&w->keys, &(struct listed_key){ts, w->text.n}, sizeof(struct listed_key));
+    }
+    keep_within_limits(w);
+    return !in->failed;
+}
+
+void recent_writes_resume(struct replica *r)
+{
+    struct saved_watches *saved = map_remove(&r->host->saved_watches, r->replica_id);
+    struct buf state = {0};
+    if (saved == NULL) return;
+    put_state(r, &state);
+    bool ok = bytes_equal(buf_view(&state), buf_view(&saved->state));
+    for (struct reader in = reader_of(buf_view(&saved->watches)); ok && reader_left(&in) != 0;)
+        ok = resume_watch(r, &in);
+    if (!ok) recent_writes_end(r);
+    buf_deinit(&state);
+    free_saved(saved);
+}
+
+void recent_writes_drop_saved(struct host *h)
+{
+    uint64_t id;
+    void *saved;
+    for (size_t at = 0; map_each(&h->saved_watches, &at, &id, &saved);) free_saved(saved);
+    map_deinit(&h->saved_watches);
 }
 
 /* ---- questions ---- */
@@ -275,8 +417,10 @@ void recent_writes_answer(struct replica *r, const struct op *op, struct buf *re
     struct buf rest = {0};
     note_use(w, ask.read_ts);
     tell_followers(w);
-    buf_put_varint(&rest, w->floor);
-    if (ask.since < w->floor || put_keys(w, &ask, &rest)) {
+    bool was_down = ask.since > w->down_from && ask.since < w->down_to;
+    hlc_t floor = was_down ? MAX(w->floor, w->down_to) : w->floor;
+    buf_put_varint(&rest, floor);
+    if (ask.since < floor || put_keys(w, &ask, &rest)) {
         result->n = result_at;
         /* The reader's next snapshot is at or above this time, so the followers' lists reach back to it too. */
         txn_answer_put(VERDICT_OK, MAX(answer.number, w->logged_ts), buf_view(&rest), result);

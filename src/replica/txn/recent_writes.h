@@ -13,6 +13,7 @@
 
 #include "replica/apply/stage.h"
 
+struct host;
 struct replica;
 
 /* For each entry of a replica that is_watched, before its stage is committed. `ts` is that of its last op. */
@@ -24,5 +25,12 @@ void recent_writes_answer(struct replica *r, const struct op *op, struct buf *re
 void recent_writes_apply(struct replica *r, struct bytes data, hlc_t ts); /* an ENTRY_WATCH */
 void recent_writes_split(const struct replica *parent, struct replica *child);
 void recent_writes_end(struct replica *r); /* the replica has missed writes, or goes */
+
+/* ---- across a restart in order. The first two block ---- */
+
+void recent_writes_save(struct host *h);       /* once it applies no more */
+void recent_writes_load(struct host *h);       /* before it opens a replica */
+void recent_writes_resume(struct replica *r);  /* its applied state has been read, and it has applied nothing since */
+void recent_writes_drop_saved(struct host *h); /* those that no replica has resumed */
 
 #endif
