@@ -156,9 +156,9 @@ static bool fold_step_all(struct call *call, struct aggregate_batch batch)
     return step_rows(call, batch, fold_step);
 }
 
-/* Adds up one run in registers. False if its values differ in scale, are NULL or long, or overflow. */
-ALWAYS_INLINE bool sum_run(const struct value *column, const uint16_t *rows, size_t start, size_t end,
-                           struct value *out)
+/* Adds up one run in registers. False if its values differ in scale, or are NULL or long. */
+ALWAYS_INLINE bool sum_run(struct arena *arena, const struct value *column, const uint16_t *rows, size_t start,
+                           size_t end, struct value *out)
 {
     const struct value *first = &column[rows != NULL ? rows[start] : start];
     uint64_t tag = value_tag(first), differences = 0;
@@ -168,8 +168,9 @@ ALWAYS_INLINE bool sum_run(const struct value *column, const uint16_t *rows, siz
         differences |= value_tag(value) ^ tag;
         sum += value->i;
     }
-    *out = numeric_short((int64_t)sum, first->scale);
-    return differences == 0 && !first->null && first->n == 0 && numeric_is_finite(*first) && sum == out->i;
+    if (differences != 0 || first->null || first->n != 0 || !numeric_is_finite(*first)) return false;
+    *out = numeric_from_wide(arena, sum, first->scale);
+    return true;
 }
 
 static bool exact_sum_step_all(struct call *call, struct aggregate_batch batch)
@@ -178,8 +179,8 @@ static bool exact_sum_step_all(struct call *call, struct aggregate_batch batch)
     for (size_t run = 0; run < batch.run_count; run++) {
         size_t start = run_start(batch, run), end = batch.run_ends[run];
         struct value *state = run_state(batch, run), sum;
-        if (batch.run_rows != NULL ? sum_run(column, batch.run_rows, start, end, &sum)
-                                   : sum_run(column, NULL, start, end, &sum)) {
+        if (batch.run_rows != NULL ? sum_run(call->context->arena, column, batch.run_rows, start, end, &sum)
+                                   : sum_run(call->context->arena, column, NULL, start, end, &sum)) {
             if (!exact_sum_step(call, state, &sum)) return false;
             state[ROWS].i += (int64_t)(end - start) - 1;
             continue;

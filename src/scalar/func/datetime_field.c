@@ -139,12 +139,33 @@ static bool numeric_field(struct call *call, int field, struct value name, struc
     return !out->null || fail_unit(call, name, true);
 }
 
+static bool extract_field(struct call *call, int field, struct value name, struct value value, struct value *out)
+{
+    if (!numeric_field(call, field, name, value, out)) return false;
+    if (call->result_type == TYPE_FLOAT8 && !out->null) *out = value_float(numeric_to_double(*out));
+    return true;
+}
+
 static bool extract(struct call *call, const struct value *args, struct value *out)
 {
     int field = find_field(value_view(args[0]));
-    if (field == UNIT_NONE) return fail_unit(call, args[0], false);
-    if (!numeric_field(call, field, args[0], args[1], out)) return false;
-    if (call->result_type == TYPE_FLOAT8 && !out->null) *out = value_float(numeric_to_double(*out));
+    return field != UNIT_NONE ? extract_field(call, field, args[0], args[1], out) : fail_unit(call, args[0], false);
+}
+
+/* Looks the field up once for each run of rows with the same name. */
+static bool extract_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)
+{
+    struct value known = value_null();
+    int field = UNIT_NONE;
+    for (size_t r = 0; r < count; r++) {
+        struct value name = columns[0][r];
+        out[r] = value_null();
+        if (name.null || columns[1][r].null) continue;
+        if (known.null || name.p != known.p || name.n != known.n) field = find_field(value_view(name));
+        known = name;
+        if (field == UNIT_NONE) return fail_unit(call, name, false);
+        if (!extract_field(call, field, name, columns[1][r], &out[r])) return false;
+    }
     return true;
 }
 
@@ -205,18 +226,20 @@ static bool date_bin(struct call *call, const struct value *args, struct value *
 }
 
 const struct function datetime_field_functions[] = {
-    SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_DATE)),
+    SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_DATE), .batch = extract_batch),
     SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TIME)),
     SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TIMETZ)),
-    SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TIMESTAMP)),
+    SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TIMESTAMP), .batch = extract_batch),
     SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_INTERVAL)),
-    SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TIMESTAMPTZ), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_DATE)),
+    SQL_FUNCTION("extract", extract, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TIMESTAMPTZ), .batch = extract_batch,
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_DATE), .batch = extract_batch),
     SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_TIME)),
     SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_TIMETZ)),
-    SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_TIMESTAMP)),
+    SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_TIMESTAMP), .batch = extract_batch),
     SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_INTERVAL)),
-    SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_TIMESTAMPTZ), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("date_part", extract, TYPE_FLOAT8, (TYPE_TEXT, TYPE_TIMESTAMPTZ), .batch = extract_batch,
+                 .flags = FUNCTION_STABLE),
     SQL_FUNCTION("date_trunc", truncate_timestamp, TYPE_TIMESTAMP, (TYPE_TEXT, TYPE_TIMESTAMP)),
     SQL_FUNCTION("date_trunc", truncate_timestamp, TYPE_TIMESTAMPTZ, (TYPE_TEXT, TYPE_TIMESTAMPTZ),
                  .flags = FUNCTION_STABLE),

@@ -7,6 +7,7 @@
 #include "scalar/value/cube.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
+#include "scalar/value/loops.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/range.h"
 #include "scalar/value/scalar.h"
@@ -438,11 +439,36 @@ static bool decode_parts_unlimited(struct arena *arena, uint32_t type, struct va
     return ok;
 }
 
-bool value_decode(struct arena *arena, uint32_t type, struct reader *in, struct value *out)
+/* Apart, so that value_decode needs no stack frame for a small integer. */
+__attribute__((noinline)) static bool decode_any(struct arena *arena, uint32_t type, struct reader *in,
+                                                 struct value *out)
 {
     uint64_t header = reader_varint(in);
-    *out = take_row_value(in, header);
+    if ((header & 3) == FORM_INTEGER) {
+        value_set(out, unzigzag(header >> 2), 0);
+    } else if ((header & 3) == FORM_BYTES) {
+        struct bytes bytes = reader_bytes(in, header >> 2);
+        value_set(out, (int64_t)(intptr_t)bytes.p, (uint32_t)bytes.n);
+    } else {
+        *out = take_row_value(in, header);
+    }
     return !in->failed && (!has_parts(type, header) || decode_parts_unlimited(arena, type, out));
 }
 
-void value_skip(struct reader *in) { take_row_value(in, reader_varint(in)); }
+static inline bool is_at_small_integer(const struct reader *in)
+{
+    return !in->failed && in->p != in->end && (*in->p & 0x83) == FORM_INTEGER;
+}
+
+bool value_decode(struct arena *arena, uint32_t type, struct reader *in, struct value *out)
+{
+    if (!is_at_small_integer(in)) return decode_any(arena, type, in, out);
+    value_set(out, unzigzag(*in->p++ >> 2), 0);
+    return true;
+}
+
+void value_skip(struct reader *in)
+{
+    uint64_t header = reader_varint(in);
+    if ((header & 3) != FORM_INTEGER) take_row_value(in, header);
+}

@@ -53,9 +53,10 @@ static uint32_t limb_at(struct value v, int index) { return get_u32(v.p + 1 + 4 
 
 static int count_digits(uint64_t number)
 {
-    int count = 0;
-    while (count <= SHORT_SHIFT_MAX && number >= (uint64_t)powers_of_ten[count]) count++;
-    return count;
+    if (number == 0) return 0;
+    int count = (64 - __builtin_clzll(number)) * 1233 >>
+                12; /* log10(2) is 1233 / 4096, so this is at most one too few */
+    return count > SHORT_SHIFT_MAX ? SHORT_SHIFT_MAX + 1 : count + (number >= (uint64_t)powers_of_ten[count]);
 }
 
 int numeric_sign(struct value v)
@@ -100,7 +101,10 @@ static int group_at(struct value v, int weight)
 int numeric_leading_group(struct value v, int *out_weight)
 {
     *out_weight = numeric_sign(v) == 0 ? 0 : group_of_power(numeric_first_power(v));
-    return group_at(v, *out_weight);
+    int below = *out_weight * 4 + v.scale; /* digits of the coefficient */
+    if (v.n != 0 || v.scale < 0 || v.i == 0) return group_at(v, *out_weight);
+    return (int)(below >= 0 ? magnitude(v.i) / (uint64_t)powers_of_ten[below]
+                            : magnitude(v.i) * (uint64_t)powers_of_ten[-below]);
 }
 
 /* Brings two short numbers to their larger scale, if 128 bits surely hold them. */
@@ -147,7 +151,9 @@ static struct wide wide_of_integer(struct arena *arena, __int128 coefficient, in
 {
     struct wide w = wide_new(arena, 5, scale, coefficient < 0);
     unsigned __int128 rest = coefficient < 0 ? 0 - (unsigned __int128)coefficient : (unsigned __int128)coefficient;
-    for (int i = 0; rest != 0; i++, rest /= LIMB_BASE) w.limbs[i] = (uint32_t)(rest % LIMB_BASE);
+    int count = 0;
+    for (; rest > UINT64_MAX; rest /= LIMB_BASE) w.limbs[count++] = (uint32_t)(rest % LIMB_BASE);
+    for (uint64_t low = (uint64_t)rest; low != 0; low /= LIMB_BASE) w.limbs[count++] = (uint32_t)(low % LIMB_BASE);
     return wide_trimmed(w);
 }
 

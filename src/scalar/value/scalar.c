@@ -27,8 +27,12 @@ struct bytes text_without_padding(struct bytes text)
 
 size_t utf8_length(struct bytes text)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < text.n; i++) count += (text.p[i] & 0xc0) != 0x80;
+    size_t count = text.n, i = 0;
+    for (; i + 8 <= text.n; i += 8) {
+        uint64_t word = get_u64(text.p + i);
+        count -= (size_t)__builtin_popcountll(word & ~(word << 1) & UINT64_C(0x8080808080808080));
+    }
+    for (; i < text.n; i++) count -= (text.p[i] & 0xc0) == 0x80;
     return count;
 }
 

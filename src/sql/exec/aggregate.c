@@ -5,6 +5,7 @@
  * An aggregate with DISTINCT or ORDER BY first collects its arguments, and takes them in when the input has ended.
  * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass.
  * The first of two phases gives its groups instead, and starts anew. It also does so if a large table saves it few rows.
+ * While the only key is an integer that never falls, as in a scan by the primary key, groups need no index.
  * Groups are given in the order of their first rows, so those of a presorted input keep its order. */
 #include "scalar/expr/heavy.h"
 #include "sql/exec/key_repeats.h"
@@ -326,21 +327,76 @@ static bool find_repeating_groups(struct aggregate_state *state, const struct ba
     return true;
 }
 
+/* How many groups the keys would add to the table, if they only rise from its last one on. Otherwise SIZE_MAX. */
+static size_t count_rises(const struct row_table *groups, const struct value *keys, size_t count)
+{
+    int64_t last = groups->count != 0 ? groups->rows[groups->count - 1]->i : keys[0].i;
+    size_t rises = groups->count == 0;
+    for (size_t r = 0; r < count; last = keys[r++].i) {
+        if (keys[r].null || keys[r].i < last) return SIZE_MAX;
+        rises += keys[r].i != last;
+    }
+    return rises;
+}
+
+/* False if it has found none. The table then has its index. */
+static bool find_rising_groups(struct aggregate_state *state, const struct batch *in, uint32_t *out_numbers)
+{
+    const struct plan *plan = state->base.plan;
+    struct row_table *groups = state->groups;
+    struct key_index *index = &groups->index;
+    if (index->used_count != 0 || plan->keys.count != 1 || plan->grouping_sets != NULL ||
+        index->representations[0] != REPR_INTEGER)
+        return false;
+    const struct value *keys = in->columns[plan->keys.items[0].column->slot];
+    size_t rises = state->full ? SIZE_MAX : count_rises(groups, keys, in->count);
+    if (rises == SIZE_MAX || (groups->count == 0 && rises <= RUNS_MAX)) return false;
+    for (size_t r = 0; r < in->count; r++) {
+        if (groups->count == 0 || keys[r].i != groups->rows[groups->count - 1]->i)
+            row_table_add_unindexed(groups, keys[r]);
+        out_numbers[r] = (uint32_t)groups->count - 1;
+    }
+    state->searches = in->count;
+    state->finds = 0; /* of groups before the last, so a first phase gains nothing by keeping them */
+    return true;
+}
+
+static bool index_rising_groups(struct aggregate_state *state)
+{
+    struct row_table *groups = state->groups;
+    if (groups->index.used_count == groups->count) return true;
+    key_index_reserve(&groups->index, groups->count);
+    for (size_t row = groups->index.used_count; row < groups->count; row++) {
+        key_index_add(&groups->index, row_table_hash(groups, groups->rows[row]), (uint32_t)row);
+        if (!evaluator_work(exec_evaluator(&state->base), 1)) return false;
+    }
+    return true;
+}
+
+static bool search_groups(struct aggregate_state *state, const struct batch *in, struct batch_groups *out)
+{
+    if (find_rising_groups(state, in, out->numbers)) return true;
+    if (!index_rising_groups(state)) return false;
+    if (find_repeating_groups(state, in, out)) return true;
+    for (size_t set = 0; set < state->base.plan->set_count; set++)
+        if (!find_groups(state, set, in, out->numbers + set * in->count)) return false;
+    return true;
+}
+
 static bool consume(struct aggregate_state *state, const struct batch *in)
 {
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     struct batch_groups groups = {in->count, ARENA_ARRAY(&op->scratch, uint32_t, plan->set_count * in->count),
                                   arena_alloc(&op->scratch, in->count * sizeof *groups.first_rows)};
-    if (state->groups->index.key_count == 0) {
-        groups.run_ends[groups.run_count++] = in->count;
-    } else if (!find_repeating_groups(state, in, &groups)) {
-        for (size_t set = 0; set < plan->set_count; set++)
-            if (!find_groups(state, set, in, groups.numbers + set * in->count)) return false;
-    }
+    if (state->groups->index.key_count == 0) groups.run_ends[groups.run_count++] = in->count;
+    else if (!search_groups(state, in, &groups)) return false;
     find_group_rows(state, groups.numbers, NULL, in->count, groups.first_rows);
-    for (size_t i = 0; i < plan->call_count; i++)
+    struct arena_mark mark = arena_mark(&op->scratch); /* so that all arguments use the same lines of the cache */
+    for (size_t i = 0; i < plan->call_count; i++) {
         if (!accumulate(state, &state->aggregates[i], in, &groups)) return false;
+        arena_release(&op->scratch, mark);
+    }
     if (!row_table_check_memory(state->groups)) return false;
     state->full |= row_table_is_full(state->groups);
     return true;

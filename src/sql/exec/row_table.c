@@ -109,6 +109,14 @@ uint32_t row_table_intern_keys(struct row_table *table, const struct value *cons
     return number;
 }
 
+void row_table_add_unindexed(struct row_table *table, struct value key)
+{
+    ASSERT(table->index.key_count == 1 && table->index.used_count == 0 && key.n == 0);
+    if (table->count == table->capacity) grow(table);
+    struct value *row = table->rows[table->count++] = arena_alloc(&table->arena, table->width * sizeof *row);
+    for (size_t c = 0; c < table->width; c++) row[c] = c == 0 ? key : (struct value){0};
+}
+
 void row_table_give(const struct row_table *table, size_t width, size_t *position, size_t wanted, struct arena *arena,
                     struct batch *out)
 {

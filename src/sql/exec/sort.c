@@ -31,13 +31,25 @@ static bool cut(struct sort_state *state, size_t needed)
     return true;
 }
 
+/* Whether an integer as the first key shows that the row comes after the bound. That spares reading the rest of most rows. */
+static bool is_surely_later(const struct row_order *key, struct value own, struct value bound)
+{
+    return key->representation == REPR_INTEGER && !own.null && !bound.null &&
+           (key->descending ? own.i < bound.i : own.i > bound.i);
+}
+
 /* After a cut, the last row that was kept is one that each later row must beat. */
 static bool add_better_rows(struct sort_state *state, const struct batch *batch, size_t needed)
 {
     struct exec_operator *op = &state->base;
     struct row_table *table = state->sorter.table;
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->plan->width);
+    const struct row_order *first = state->sorter.order;
+    bool may_skip = state->sorter.key_count != 0;
+    for (size_t k = 0; k < state->sorter.key_count; k++) may_skip &= !may_hold_rows(first[k].representation);
     for (size_t r = 0; r < batch->count; r++) {
+        if (may_skip && is_surely_later(first, batch->columns[first->slot][r], table->rows[needed - 1][first->slot]))
+            continue;
         batch_read_row(batch->columns, op->plan->width, r, row);
         if (!row_table_check_keys(table, state->sorter.order, state->sorter.key_count, &row, 1)) return false;
         if (row_compare(state->sorter.order, state->sorter.key_count, row, table->rows[needed - 1]) < 0)
