@@ -134,7 +134,8 @@ endforeach()
 
 # Below -O3, gcc uses vector instructions only for loops whose count it knows.
 if(NOT CAIRN_SANITIZE)
-  set_source_files_properties(src/scalar/column/packed_filter.c src/scalar/column/segment.c src/format/parquet/packing.c
+  set_source_files_properties(src/scalar/column/packed_filter.c src/scalar/column/packed_column.c
+                              src/scalar/column/column_bytes.c src/scalar/column/segment.c src/format/parquet/packing.c
                               src/scalar/nearest/kernels.c src/scalar/nearest/codes.c src/scalar/nearest/signs.c
                               PROPERTIES COMPILE_OPTIONS -O3)
 endif()

@@ -5,9 +5,11 @@
 
 enum { CLIENTS = 7, READERS = 3, KEYS = 150, SEEDS = 2, HUNT_SEEDS = 20 };
 
+/* A segment leaves `page` out, until a scan wants it. */
+#define COLUMNS "(id int PRIMARY KEY, n int, note text, page text GENERATED ALWAYS AS (repeat('p', 150 + n)) STORED)"
 static const char schema[] =
-    "CREATE TABLE IF NOT EXISTS plain (id int PRIMARY KEY, n int, note text); COMMIT;"
-    "CREATE TABLE IF NOT EXISTS hashed (id int PRIMARY KEY, n int, note text) WITH (partitions = 2); COMMIT;"
+    "CREATE TABLE IF NOT EXISTS plain " COLUMNS "; COMMIT;"
+    "CREATE TABLE IF NOT EXISTS hashed " COLUMNS " WITH (partitions = 2); COMMIT;"
     "INSERT INTO plain SELECT g, g % 3, g FROM generate_series(0, 149) g ON CONFLICT DO NOTHING;"
     "INSERT INTO hashed SELECT g, g % 3, g FROM generate_series(0, 149) g ON CONFLICT DO NOTHING";
 /* The large element makes the codes of the others coarse. */
@@ -18,6 +20,7 @@ static const char schema[] =
 static const char vector_schema[] = "; CREATE EXTENSION IF NOT EXISTS vector; COMMIT;" ADD_VECTORS("plain")
     ADD_VECTORS("hashed");
 static bool searches_vectors; /* the readers do, in place of their sums */
+static bool restarts_all;     /* in order, in place of other faults */
 static const char difference[] = "the segments differ from the rows";
 
 /* The first clients read, and the first of all makes the tables. */
@@ -26,33 +29,41 @@ static struct workload {
     struct rng rng;
     struct pg_client clients[CLIENTS];
     char digests[READERS][64]; /* of the transaction's first scan; empty before it */
-    bool schema_made;
+    bool schema_made, readers_rest;
     uint64_t comparisons, hits_seen, writes;
     char finding[400];
 } workload;
 
 static bool is_reader(const struct pg_client *pg) { return pg < workload.clients + READERS; }
-static bool is_wanted(struct pg_client *pg) { return pg == workload.clients || workload.schema_made; }
 
-/* During the pause, other readers bring the segments to later snapshots. */
+static bool is_wanted(struct pg_client *pg)
+{
+    return workload.schema_made ? !is_reader(pg) || !workload.readers_rest : pg == workload.clients;
+}
+
+/* During the pause, other readers bring the segments to later snapshots. Some readers write first, and take that back. */
 static void choose_read(struct pg_client *pg, const char *table)
 {
     struct rng *rng = &workload.rng;
-    char digest[200];
+    char digest[200], write[200] = "";
+    int id = (int)rng_below(rng, KEYS);
+    if (rng_chance(rng, 4))
+        snprintf(write, sizeof write, "UPDATE %s SET n = 9 WHERE id BETWEEN %d AND %d; DELETE FROM %s WHERE id = %d;",
+                 table, id, id + 5, table, id + 6);
     snprintf(
         digest, sizeof digest,
-        "SELECT '=' || count(*) || ' ' || coalesce(sum(id * 1000003::bigint * (n + 1) + length(note)), 0) FROM %s %s",
-        table, rng_chance(rng, 2) ? "WHERE n <> 1" : "");
+        "SELECT '=' || count(*) || ' ' || coalesce(sum(id * 1000003::bigint * (n + 1) + length(%s)), 0) FROM %s %s",
+        rng_chance(rng, 16) ? "page" : "note", table, rng_chance(rng, 2) ? "WHERE n <> 1" : "");
     if (searches_vectors)
         snprintf(digest, sizeof digest,
                  "SET enable_seqscan = off; SELECT '=' || ARRAY(SELECT id FROM %s WHERE (n + id) %% %d = 0 "
                  "ORDER BY v <-> '[2000,%d,7,0]', id LIMIT 8)::text",
                  table, 1 + (int)(workload.writes % 16), (int)rng_below(rng, 16));
     snprintf(pg->request, sizeof pg->request,
-             "SET cairn.distribute = %s; COMMIT; BEGIN ISOLATION LEVEL REPEATABLE READ;"
+             "SET cairn.distribute = %s; COMMIT; BEGIN ISOLATION LEVEL REPEATABLE READ; %s"
              "SET cairn.cache_tables = always; %s; SELECT '' FROM pg_sleep(%s); %s; SET cairn.cache_tables = never; %s;"
-             "COMMIT; SELECT 'hit' FROM cairn.column_cache WHERE hits > 1 LIMIT 1",
-             rng_chance(rng, 2) ? "always" : "never", digest, rng_chance(rng, 3) ? "0.3" : "0", digest, digest);
+             "ROLLBACK; SELECT 'hit' FROM cairn.column_cache WHERE hits > 1 LIMIT 1",
+             rng_chance(rng, 2) ? "always" : "never", write, digest, rng_chance(rng, 3) ? "0.3" : "0", digest, digest);
     workload.digests[pg - workload.clients][0] = 0;
 }
 
@@ -121,13 +132,34 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
     }
 }
 
+static void stop_node(void *server) { node_stop(((struct sim_server *)server)->node); }
+
+/* Only the watches that the nodes save know of the last writes. */
+static void restart_in_order(struct world *world)
+{
+    struct sim_server *servers = workload.cluster->servers, *end = servers + workload.cluster->count;
+    world_run(world, 3 * NS_PER_S);
+    workload.readers_rest = true;
+    world_run(world, NS_PER_S);
+    for (struct sim_server *s = servers; s < end; s++) world_call(world_loop(s->machine, 0), stop_node, s);
+    for (struct sim_server *s = servers; s < end; s++)
+        for (int i = 0; i < 300 && !s->stopped; i++) world_run(world, 100 * NS_PER_MS);
+    for (struct sim_server *s = servers; s < end; s++) {
+        assert_true(s->stopped);
+        server_crash(s, SIM_KILL);
+        server_restart_later(s, NS_PER_MS);
+    }
+    world_run(world, 3 * NS_PER_S);
+    workload.readers_rest = false;
+}
+
 /* With even seeds a table takes several segments, which get files, and the cache does not hold them all. */
 static void run_seed(uint64_t seed)
 {
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_POWER | 1u << FAULT_CUT_BOTH | 1u << FAULT_ISOLATE |
                             1u << FAULT_PAUSE | 1u << FAULT_CLOCK_JUMP | 1u << FAULT_FRAME_DROP |
                             1u << FAULT_FRAME_DELAY | 1u << FAULT_SPLIT | 1u << FAULT_MERGE | 1u << FAULT_ADD_NODE |
-                            1u << FAULT_DRAIN;
+                            1u << FAULT_DRAIN | 1u << FAULT_STOP;
     struct world *world = world_new(seed);
     struct sim_cluster_options options = {.nodes = 3,
                                           .shards = seed % 4 == 3 ? 2 : 1,
@@ -143,8 +175,9 @@ static void run_seed(uint64_t seed)
     world_run(world, 5 * NS_PER_S);
     world_start(world_node_new(world, "10.9.0.1"), 1, clients_main, NULL);
     for (int i = 0; i < 60 && !workload.schema_made; i++) world_run(world, NS_PER_S);
-    sim_cluster_disturb(workload.cluster, true);
-    for (int i = 0; i < 15 && workload.finding[0] == 0; i++) world_run(world, NS_PER_S);
+    for (int i = 0; restarts_all && i < 2; i++) restart_in_order(world);
+    sim_cluster_disturb(workload.cluster, !restarts_all);
+    for (int i = 0; i < 15 && !restarts_all && workload.finding[0] == 0; i++) world_run(world, NS_PER_S);
     sim_cluster_heal(workload.cluster);
     uint64_t enough = workload.comparisons + 30;
     for (int i = 0; i < 90 && workload.comparisons < enough; i++) world_run(world, NS_PER_S);
@@ -177,7 +210,24 @@ static void test_nearest_vectors_equal_sorted_rows(void **state)
     searches_vectors = false;
 }
 
+static void test_segments_equal_rows_after_restarts(void **state)
+{
+    restarts_all = true;
+    run_seeds_from(2);
+    restarts_all = false;
+}
+
 #ifdef CAIRN_MUTATIONS
+static void test_the_planted_bug_of_restarts_is_found(void **state)
+{
+    restarts_all = true;
+    mutation_set("restart_forgets_written_keys");
+    run_seed(2);
+    mutation_set(NULL);
+    restarts_all = false;
+    assert_string_equal(workload.finding, difference);
+}
+
 static void test_the_planted_bugs_of_searches_are_found(void **state)
 {
     static const char *const bugs[] = {"vector_code_believed", "nearest_cut_before_filter"};
@@ -196,7 +246,8 @@ static void test_the_planted_bugs_are_found(void **state)
     static const char *const bugs[] = {"changed_key_not_masked",   "segment_newer_than_snapshot",
                                        "written_keys_not_awaited", "stale_file_believed",
                                        "deleted_row_not_compared", "proof_forgets_changes",
-                                       "follower_lists_no_writes", "split_forgets_written_keys"};
+                                       "follower_lists_no_writes", "split_forgets_written_keys",
+                                       "own_keys_not_left_stale",  "added_column_hides_changes"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i]);
         workload.finding[0] = 0;
@@ -215,7 +266,9 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_segments_equal_rows),
         cmocka_unit_test(test_nearest_vectors_equal_sorted_rows),
+        cmocka_unit_test(test_segments_equal_rows_after_restarts),
 #ifdef CAIRN_MUTATIONS
+        cmocka_unit_test(test_the_planted_bug_of_restarts_is_found),
         cmocka_unit_test(test_the_planted_bugs_of_searches_are_found),
         cmocka_unit_test(test_the_planted_bugs_are_found),
 #endif

@@ -18,6 +18,7 @@
 #include "replica/shared/shared_reads.h"
 #include "router/admin/repartition.h"
 #include "sql/built_in/built_in.h"
+#include "sql/storage/segment_store.h"
 #include "store/read_pool.h"
 #include "table/place.h"
 #include "wire/mongo/mongo_server.h"
@@ -360,6 +361,15 @@ static void open_accounts(struct node *n, struct env_loop *first_loop)
     n->memory = node_memory_new(n, first_loop);
 }
 
+static void open_column_cache(struct node *n)
+{
+    char dir[512];
+    snprintf(dir, sizeof dir, "%s/columns", n->dir);
+    n->column_cache = column_cache_new(n->options.column_cache_bytes, n->shard_count);
+    n->segment_files = segment_files_new(&(struct segment_files_options){
+        n->env, n->column_cache, dir, n->options.column_files_bytes, n->options.column_cache_bytes, n->shard_count});
+}
+
 enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t loop_count,
                        const struct node_options *options, struct node **out, struct error *err)
 {
@@ -377,6 +387,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
     n->budget = budget_new(node_client_bytes(options), loop_count, ask_to_shed, n);
     enum status st = open_directory(n, err);
     if (st == ST_OK) open_accounts(n, loops[0]);
+    if (st == ST_OK) open_column_cache(n);
     if (st == ST_OK) n->readers = read_pool_new(env, n->identity.stores);
     if (st == ST_OK && loop_count > 1) n->shared_reads = shared_reads_new(n->identity.stores, loop_count);
     struct mesh **all = mem_zalloc(loop_count * sizeof *all);
@@ -569,6 +580,8 @@ void node_free(struct node *n)
     anti_entropy_free(n->anti_entropy);
     catalog_unref(n->ask_catalog);
     for (uint16_t i = 0; i < n->shard_count; i++) shard_free(&n->shards[i]);
+    segment_files_free(n->segment_files);
+    column_cache_free(n->column_cache);
     shared_reads_free(n->shared_reads);
     peers_free(n->peers);
     node_memory_free(n->memory);

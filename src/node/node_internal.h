@@ -129,6 +129,8 @@ struct node {
     uint16_t shard_count;
     struct budget *budget; /* of the memory that clients hold, on all shards */
     struct query_budget query_budget;
+    struct column_cache *column_cache;
+    struct segment_files *segment_files;
     struct node_memory *memory; /* sets the limits of the budgets and quotas here */
     struct share_use *share_uses;
     struct node_time time;

@@ -199,8 +199,8 @@ void shard_read_stats(struct shard *s, struct shard_stats *out)
     resp_door_stats(s->resp, &out->resp);
     data_stats(s->data, &out->data);
     if (s->sql != NULL) add_sql_stats(s, &out->sql);
-    if (s->sql != NULL) out->column_cache_bytes = column_cache_bytes(s->sql->column_cache);
-    if (s->sql != NULL) out->column_files_bytes = segment_store_bytes(s->sql->segment_store);
+    if (s->index == 0) out->column_cache_bytes = column_cache_bytes(s->node->column_cache);
+    if (s->index == 0) out->column_files_bytes = segment_files_bytes(s->node->segment_files);
     out->latencies = *latencies_of_thread();
     out->failed_logins = access_failed_logins(s->access);
     out->oldest_transaction_ns = data_oldest_transaction_ns(s->data);

@@ -32,7 +32,6 @@ struct store_activity {
 };
 
 struct shard_memory {
-    _Atomic uint64_t column_bytes;
     atomic_bool is_told; /* news of the grants is on its way to the shard */
     bool refuses_clients;
 };
@@ -133,10 +132,7 @@ static void follow_grants(struct shard *s)
     }
     for (size_t i = 0; i < s->host_count; i++) host_follow_grants(s->hosts[i]);
     budget_shed(budget_share(s->node->budget, s->index));
-    if (s->sql == NULL) return;
-    bool has_more = column_cache_set_limit(s->sql->column_cache, m->granted_bytes[USE_COLUMNS] / s->node->shard_count);
-    own->column_bytes = column_cache_bytes(s->sql->column_cache);
-    if (has_more) tell_shard(m, s->index);
+    if (column_cache_set_limit(s->node->column_cache, m->granted_bytes[USE_COLUMNS])) tell_shard(m, s->index);
 }
 
 static void hear_grants(struct shard *s, void *unused)
@@ -159,12 +155,12 @@ static void measure(struct node_memory *m)
     struct node *n = m->node;
     struct memory_state *state = &m->state;
     uint64_t *used = state->used_bytes;
-    used[USE_ROWS] = used[USE_COLUMNS] = state->needed_row_bytes = 0;
+    used[USE_ROWS] = state->needed_row_bytes = 0;
     for (uint16_t i = 0; i < m->account.stores; i++) {
         used[USE_ROWS] += m->account.row_caches[i].used_bytes;
         state->needed_row_bytes += m->account.row_caches[i].needed_bytes;
     }
-    for (uint16_t i = 0; i < n->shard_count; i++) used[USE_COLUMNS] += m->shards[i].column_bytes;
+    used[USE_COLUMNS] = n->column_cache != NULL ? column_cache_bytes(n->column_cache) : 0;
     used[USE_BLOCKS] = m->account.engines != NULL ? engine_pool_cached_bytes(m->account.engines) : 0;
     used[USE_MEMTABLES] = m->account.memtable_bytes;
     used[USE_OPERATORS] = query_budget_used(&n->query_budget);

@@ -81,8 +81,6 @@ static void open_sql(struct served_project *p)
     struct project_servers *servers = data_servers(p->data);
     struct shard *s = p->shard;
     struct node *n = s->node;
-    char column_dir[512];
-    snprintf(column_dir, sizeof column_dir, "%s/columns/%u", n->dir, s->index);
     struct sql_engine_options sql = {.loop = s->loop,
                                      .mesh = s->mesh,
                                      .budget = &n->query_budget,
@@ -91,8 +89,9 @@ static void open_sql(struct served_project *p)
                                      .outside = s->outside,
                                      .list_jobs = job_list_rows,
                                      .column_cache_bytes = n->options.column_cache_bytes / n->shard_count,
-                                     .column_dir = column_dir,
-                                     .column_files_bytes = n->options.column_files_bytes / n->shard_count,
+                                     .column_cache = n->column_cache,
+                                     .segment_files = n->segment_files,
+                                     .column_files_bytes = n->options.column_files_bytes,
                                      .shard = s->index,
                                      .shard_count = n->shard_count,
                                      .start_view = start_view,

@@ -13,6 +13,7 @@
 
 enum {
     DICTIONARY_PROBES_MAX = 64, /* so that values that were made to collide cost little */
+    RANKED_RANGE_MAX = 1 << 16, /* numbers that lie so close together need no hash table */
 };
 
 /* `scales` has twice the scale, and 1 more for NULL. */
@@ -27,21 +28,67 @@ bool column_is_by_reference(uint32_t type)
            representation != REPR_INTERVAL;
 }
 
-void column_draft_add(struct column_draft *draft, struct value value)
+static size_t draft_rows(const struct column_draft *draft) { return BUF_COUNT(draft->numbers, int64_t); }
+
+static uint64_t draft_tag_at(const struct column_draft *draft, size_t row)
 {
-    if (value.null) {
-        value = value_null();
-    } else if (value.n != 0 || draft->by_reference) {
-        size_t at = draft->text.n;
-        if (value.n != 0) buf_put(&draft->text, value.p, value.n);
-        value.i = (int64_t)at;
+    return draft->tags.n != 0 ? BUF_ITEMS(draft->tags, uint64_t)[row] : draft->tag;
+}
+
+ALWAYS_INLINE struct value draft_value_at(const struct column_draft *draft, size_t row)
+{
+    struct value value;
+    value_set(&value, BUF_ITEMS(draft->numbers, int64_t)[row], draft_tag_at(draft, row));
+    return value;
+}
+
+static bool tag_is_of_number(const struct column_draft *draft, uint64_t tag)
+{
+    struct value value;
+    value_set(&value, 0, tag);
+    return !draft->by_reference && !value.null && value.n == 0;
+}
+
+/* Whether all values are numbers of one scale, and none is NULL. */
+static bool draft_is_plain(const struct column_draft *draft)
+{
+    return draft->tags.n == 0 && tag_is_of_number(draft, draft->tag);
+}
+
+/* `numbers` is the room for them in the draft, which has so many rows before. */
+static void add_unlike(struct column_draft *draft, const struct value *values, size_t count, int64_t *numbers,
+                       size_t rows_before)
+{
+    const uint64_t null_tag = value_tag(&(struct value){.null = true});
+    for (size_t row = BUF_COUNT(draft->tags, uint64_t); row < rows_before; row++) buf_put_u64(&draft->tags, draft->tag);
+    uint8_t *tags = buf_extend(&draft->tags, count * sizeof(uint64_t));
+    for (size_t i = 0; i < count; i++) {
+        const struct value *value = &values[i];
+        put_u64(tags + i * sizeof(uint64_t), value->null ? null_tag : value_tag(value));
+        numbers[i] = value->null ? 0 : value->n != 0 || draft->by_reference ? (int64_t)draft->text.n : value->i;
+        if (!value->null) buf_put(&draft->text, value->p, value->n);
     }
-    memcpy(buf_extend(&draft->values, sizeof value), &value, sizeof value);
+}
+
+void column_draft_add(struct column_draft *draft, const struct value *values, size_t count)
+{
+    size_t rows_before = draft_rows(draft);
+    if (count == 0) return;
+    if (rows_before == 0) draft->tag = value_tag(values);
+    buf_extend(&draft->numbers, count * sizeof(int64_t));
+    int64_t *numbers = BUF_ITEMS(draft->numbers, int64_t) + rows_before;
+    uint64_t tag = draft->tag, differing = !draft_is_plain(draft);
+    for (size_t i = 0; i < count; i++) {
+        numbers[i] = values[i].i;
+        differing |= value_tag(&values[i]) ^ tag;
+    }
+    if (differing != 0) add_unlike(draft, values, count, numbers, rows_before);
 }
 
 void column_draft_deinit(struct column_draft *draft)
 {
-    buf_deinit(&draft->values);
+    buf_deinit(&draft->numbers);
+    buf_deinit(&draft->tags);
     buf_deinit(&draft->text);
 }
 
@@ -52,33 +99,47 @@ ALWAYS_INLINE int64_t number_at(const struct packed_numbers *numbers, unsigned w
     return (int64_t)((uint64_t)numbers->low + packed_offset_at(numbers, width, row));
 }
 
-/* Returns the bytes that it takes. */
-static size_t pack_numbers(const int64_t *all, size_t count, struct packed_numbers *out)
+/* Without offsets. */
+VECTOR_LOOPS static struct packed_numbers range_of(const int64_t *all, size_t count)
 {
     int64_t low = count != 0 ? all[0] : 0, high = low;
     for (size_t i = 0; i < count; i++) {
         low = MIN(low, all[i]);
         high = MAX(high, all[i]);
     }
-    uint8_t width = packed_width_for((uint64_t)high - (uint64_t)low);
-    *out = (struct packed_numbers){low, high, width, width != 0 ? mem_alloc(count * width) : NULL};
-    for (size_t i = 0; i < count && width != 0; i++) {
-        uint64_t offset = (uint64_t)all[i] - (uint64_t)low;
-        if (width == 1) ((uint8_t *)out->offsets)[i] = (uint8_t)offset;
-        else if (width == 2) ((uint16_t *)out->offsets)[i] = (uint16_t)offset;
-        else if (width == 4) ((uint32_t *)out->offsets)[i] = (uint32_t)offset;
-        else ((uint64_t *)out->offsets)[i] = offset;
+    return (struct packed_numbers){low, high, packed_width_for((uint64_t)high - (uint64_t)low)};
+}
+
+ALWAYS_INLINE void put_offsets(const int64_t *all, size_t count, uint64_t low, unsigned width, void *restrict out)
+{
+    for (size_t i = 0; i < count; i++) {
+        uint64_t offset = (uint64_t)all[i] - low;
+        if (width == 1) ((uint8_t *)out)[i] = (uint8_t)offset;
+        else if (width == 2) ((uint16_t *)out)[i] = (uint16_t)offset;
+        else if (width == 4) ((uint32_t *)out)[i] = (uint32_t)offset;
+        else ((uint64_t *)out)[i] = offset;
     }
-    return count * width;
+}
+
+/* Returns the bytes that it takes. */
+VECTOR_LOOPS static size_t pack_numbers(const int64_t *all, size_t count, struct packed_numbers *out)
+{
+    *out = range_of(all, count);
+    if (out->width != 0) out->offsets = mem_alloc(count * out->width);
+    if (out->width == 1) put_offsets(all, count, (uint64_t)out->low, 1, out->offsets);
+    if (out->width == 2) put_offsets(all, count, (uint64_t)out->low, 2, out->offsets);
+    if (out->width == 4) put_offsets(all, count, (uint64_t)out->low, 4, out->offsets);
+    if (out->width == 8) put_offsets(all, count, (uint64_t)out->low, 8, out->offsets);
+    return count * out->width;
 }
 
 /* ---- packing ---- */
 
-static bool are_same(const struct column_draft *draft, struct value a, struct value b)
+ALWAYS_INLINE bool are_same(const struct column_draft *draft, const struct value *a, const struct value *b)
 {
-    if (a.n != b.n || a.scale != b.scale || a.null != b.null) return false;
-    if (a.n == 0) return draft->by_reference || a.i == b.i;
-    return memcmp(draft->text.p + a.i, draft->text.p + b.i, a.n) == 0;
+    if (value_tag(a) != value_tag(b)) return false;
+    if (a->n == 0) return draft->by_reference || a->i == b->i;
+    return memcmp(draft->text.p + a->i, draft->text.p + b->i, a->n) == 0;
 }
 
 static uint64_t hash_of(const struct column_draft *draft, struct value value)
@@ -90,27 +151,48 @@ static uint64_t hash_of(const struct column_draft *draft, struct value value)
 /* Fills `codes` and `distinct`, and returns the number of distinct values; 0 if there are more than count_max. */
 static size_t find_codes(const struct column_draft *draft, size_t count_max, int64_t *codes, struct value *distinct)
 {
-    const struct value *values = BUF_ITEMS(draft->values, struct value);
     size_t slot_count = 16, count = 0;
     while (slot_count < 4 * count_max) slot_count *= 2;
     uint16_t *slots = mem_zalloc(slot_count * sizeof *slots); /* 1 + a code */
-    for (size_t row = 0; row < BUF_COUNT(draft->values, struct value); row++) {
-        size_t at = hash_of(draft, values[row]) & (slot_count - 1), probes = 0;
-        while (slots[at] != 0 && !are_same(draft, distinct[slots[at] - 1], values[row]) &&
-               ++probes < DICTIONARY_PROBES_MAX)
+    for (size_t row = 0, rows = draft_rows(draft); row < rows; row++) {
+        struct value value = draft_value_at(draft, row);
+        if (row != 0 && are_same(draft, &distinct[codes[row - 1]], &value)) {
+            codes[row] = codes[row - 1];
+            continue;
+        }
+        size_t at = hash_of(draft, value) & (slot_count - 1), probes = 0;
+        while (slots[at] != 0 && !are_same(draft, &distinct[slots[at] - 1], &value) && ++probes < DICTIONARY_PROBES_MAX)
             at = (at + 1) & (slot_count - 1);
         if (probes == DICTIONARY_PROBES_MAX || (slots[at] == 0 && count == count_max)) {
             count = 0;
             break;
         }
         if (slots[at] == 0) {
-            distinct[count] = values[row];
+            distinct[count] = value;
             slots[at] = (uint16_t)++count;
         }
         codes[row] = slots[at] - 1;
     }
     mem_free(slots);
     return count;
+}
+
+/* As find_codes, for a plain draft with a narrow range. The distinct values come in order. */
+static size_t rank_numbers(const struct column_draft *draft, struct packed_numbers range, size_t count_max,
+                           int64_t *codes, struct value *distinct)
+{
+    const int64_t *numbers = BUF_ITEMS(draft->numbers, int64_t);
+    size_t rows = draft_rows(draft), width = (size_t)(range.high - range.low) + 1, count = 0;
+    uint16_t *ranks = mem_zalloc(width * sizeof *ranks);
+    for (size_t row = 0; row < rows; row++) ranks[numbers[row] - range.low] = 1;
+    for (size_t offset = 0; offset < width && count <= count_max; offset++) {
+        if (ranks[offset] == 0) continue;
+        value_set(&distinct[count], range.low + (int64_t)offset, draft->tag);
+        ranks[offset] = (uint16_t)count++;
+    }
+    for (size_t row = 0; row < rows && count <= count_max; row++) codes[row] = ranks[numbers[row] - range.low];
+    mem_free(ranks);
+    return count <= count_max ? count : 0;
 }
 
 static int compare_codes(const void *a, const void *b, void *distinct)
@@ -139,12 +221,16 @@ static bool pack_dictionary(struct packed_column *column, const struct column_dr
 {
     size_t count_max = MIN(rows / 2, (size_t)PACKED_DICTIONARY_MAX), text_bytes = 1;
     struct value *distinct = mem_alloc((count_max + 1) * sizeof *distinct);
-    size_t count = find_codes(draft, count_max, codes, distinct);
+    struct packed_numbers range = range_of(BUF_ITEMS(draft->numbers, int64_t), draft_is_plain(draft) ? rows : 0);
+    bool is_narrow = draft_is_plain(draft) &&
+                     (uint64_t)range.high - (uint64_t)range.low < MIN(4 * rows, RANKED_RANGE_MAX);
+    size_t count = is_narrow ? rank_numbers(draft, range, count_max, codes, distinct)
+                             : find_codes(draft, count_max, codes, distinct);
     if (count == 0) {
         mem_free(distinct);
         return false;
     }
-    if (!draft->by_reference) sort_dictionary(distinct, count, codes, rows);
+    if (!draft->by_reference && !is_narrow) sort_dictionary(distinct, count, codes, rows);
     column->dictionary = mem_realloc(distinct, count * sizeof *distinct);
     column->dictionary_count = count;
     for (size_t i = 0; i < count; i++) text_bytes += column->dictionary[i].n;
@@ -160,19 +246,36 @@ static bool pack_dictionary(struct packed_column *column, const struct column_dr
 }
 
 /* A NULL takes the number and the scale of another row, so that it widens no range. */
+static void pack_unlike(struct packed_column *column, const struct column_draft *draft, int64_t *numbers, size_t rows)
+{
+    struct value some = value_null();
+    for (size_t row = 0; row < rows && some.null; row++) some = draft_value_at(draft, row);
+    some.null = false;
+    for (size_t row = 0; row < rows; row++) {
+        struct value value = draft_value_at(draft, row);
+        numbers[row] = value.null ? some.i : value.i;
+    }
+    column->bytes = pack_numbers(numbers, rows, &column->numbers);
+    for (size_t row = 0; row < rows; row++) {
+        struct value value = draft_value_at(draft, row);
+        numbers[row] = value.null ? some.n : value.n;
+    }
+    column->bytes += pack_numbers(numbers, rows, &column->sizes);
+    for (size_t row = 0; row < rows; row++) {
+        struct value value = draft_value_at(draft, row);
+        numbers[row] = value.null ? scale_of(some) + 1 : scale_of(value);
+    }
+    column->bytes += pack_numbers(numbers, rows, &column->scales) + draft->text.n;
+}
+
 static void pack_fields(struct packed_column *column, struct column_draft *draft, int64_t *numbers, size_t rows)
 {
-    const struct value *values = BUF_ITEMS(draft->values, struct value);
-    struct value some = {0};
-    for (size_t row = rows; row-- > 0;)
-        if (!values[row].null) some = values[row];
-    for (size_t row = 0; row < rows; row++) numbers[row] = values[row].null ? some.i : values[row].i;
-    column->bytes = pack_numbers(numbers, rows, &column->numbers);
-    for (size_t row = 0; row < rows; row++) numbers[row] = values[row].null ? some.n : values[row].n;
-    column->bytes += pack_numbers(numbers, rows, &column->sizes);
-    for (size_t row = 0; row < rows; row++)
-        numbers[row] = values[row].null ? scale_of(some) + 1 : scale_of(values[row]);
-    column->bytes += pack_numbers(numbers, rows, &column->scales) + draft->text.n;
+    if (rows != 0 && draft_is_plain(draft)) {
+        column->bytes = pack_numbers(BUF_ITEMS(draft->numbers, int64_t), rows, &column->numbers);
+        column->scales.low = column->scales.high = scale_of(draft_value_at(draft, 0));
+    } else {
+        pack_unlike(column, draft, numbers, rows);
+    }
     buf_put_u8(&draft->text, 0);
     column->text = mem_realloc(draft->text.p, draft->text.n);
     column->text_bytes = draft->text.n;
@@ -181,13 +284,32 @@ static void pack_fields(struct packed_column *column, struct column_draft *draft
 
 void packed_column_init(struct packed_column *column, struct column_draft *draft)
 {
-    size_t rows = BUF_COUNT(draft->values, struct value);
+    size_t rows = draft_rows(draft);
     ASSERT(rows <= PACKED_ROWS_MAX);
     int64_t *numbers = mem_alloc((rows + 1) * sizeof *numbers);
     *column = (struct packed_column){.by_reference = draft->by_reference};
     if (!pack_dictionary(column, draft, numbers, rows)) pack_fields(column, draft, numbers, rows);
     mem_free(numbers);
     column_draft_deinit(draft);
+}
+
+static void copy_offsets(struct packed_numbers *numbers, size_t rows)
+{
+    if (numbers->width != 0) numbers->offsets = mem_copy(numbers->offsets, rows * numbers->width);
+}
+
+void packed_column_copy(const struct packed_column *column, size_t rows, struct packed_column *out)
+{
+    ASSERT(column->values == NULL && column->text_bytes != 0);
+    *out = *column;
+    copy_offsets(&out->numbers, rows);
+    copy_offsets(&out->sizes, rows);
+    copy_offsets(&out->scales, rows);
+    out->text = mem_copy(column->text, column->text_bytes);
+    if (column->dictionary == NULL) return;
+    out->dictionary = mem_copy(column->dictionary, column->dictionary_count * sizeof *column->dictionary);
+    for (struct value *value = out->dictionary; value < out->dictionary + out->dictionary_count; value++)
+        if (!value->null && (value->n != 0 || column->by_reference)) value->p = out->text + (value->p - column->text);
 }
 
 void packed_column_deinit(struct packed_column *column)

@@ -44,16 +44,23 @@ static inline struct packed_column packed_column_repeating(struct value *value)
 
 /* A column while it is filled. */
 struct column_draft {
-    bool by_reference; /* column_is_by_reference */
-    struct buf values, text;
+    bool by_reference;  /* column_is_by_reference */
+    struct buf numbers; /* int64_t: each value's .i, or where its bytes begin in the text */
+    struct buf tags;    /* uint64_t: each value's value_tag. It is empty while all have `tag` */
+    uint64_t tag;
+    struct buf text;
 };
 
 bool column_is_by_reference(uint32_t type);
-void column_draft_add(struct column_draft *draft, struct value value); /* copies it */
-static inline size_t column_draft_bytes(const struct column_draft *draft) { return draft->values.n + draft->text.n; }
+void column_draft_add(struct column_draft *draft, const struct value *values, size_t count); /* copies them */
+static inline size_t column_draft_bytes(const struct column_draft *draft)
+{
+    return draft->numbers.n + draft->tags.n + draft->text.n;
+}
 void column_draft_deinit(struct column_draft *draft);
 
 void packed_column_init(struct packed_column *column, struct column_draft *draft); /* leaves the draft empty */
+void packed_column_copy(const struct packed_column *column, size_t rows, struct packed_column *out);
 void packed_column_deinit(struct packed_column *column);
 
 void packed_column_read(const struct packed_column *column, const struct value *others, const uint32_t *rows,

@@ -36,7 +36,7 @@ static void make_sample(struct rng *rng, enum kind kind, struct sample *out)
         if (kind == NUMERICS) value->scale = (int16_t)((int)(number % 5) - 2);
         if (rng_chance(rng, null_one_in)) *value = value_null();
         out->rows[r] = r + 1 < out->count ? (uint32_t)r : PACKED_ROWS_MAX;
-        if (r + 1 < out->count) column_draft_add(&draft, *value);
+        if (r + 1 < out->count) column_draft_add(&draft, value, 1);
     }
     packed_column_init(&out->column, &draft);
 }

@@ -7,45 +7,84 @@
 #include "base/status.h"
 #include "scalar/column/packed_filter.h"
 
-enum { SHORT_VALUE_BYTES = 64, SLACK_BYTES = 4096 }; /* a column that nobody needs may have so much, on average */
+enum { SLACK_BYTES = 4096 }; /* a column that nobody needs is not left out for its first few values */
+
+void column_segment_init(struct column_segment *segment, const uint32_t *types, size_t column_count)
+{
+    size_t count = column_count + SEGMENT_OWN_COLUMNS;
+    *segment = (struct column_segment){0,
+                                       column_count,
+                                       mem_zalloc(count * sizeof(struct packed_column)),
+                                       mem_zalloc(count),
+                                       count * sizeof(struct packed_column),
+                                       mem_alloc(count)};
+    for (size_t c = 0; c < count; c++)
+        segment->by_reference[c] = c < column_count ? column_is_by_reference(types[c]) : c == column_count;
+}
+
+void column_segment_deinit(struct column_segment *segment)
+{
+    for (size_t c = 0; segment->columns != NULL && c < segment->column_count + SEGMENT_OWN_COLUMNS; c++)
+        packed_column_deinit(&segment->columns[c]);
+    mem_free(segment->columns);
+    mem_free(segment->has);
+    mem_free(segment->by_reference);
+    *segment = (struct column_segment){0};
+}
+
+void column_segment_fill_up(struct column_segment *segment, const struct column_segment *from)
+{
+    ASSERT(segment->row_count == from->row_count && segment->column_count == from->column_count);
+    for (size_t c = 0; c < segment->column_count; c++) {
+        if (segment->has[c] || !from->has[c]) continue;
+        packed_column_copy(&from->columns[c], from->row_count, &segment->columns[c]);
+        segment->has[c] = true;
+        segment->bytes += segment->columns[c].bytes;
+    }
+}
 
 /* ---- making one ---- */
 
 void segment_draft_init(struct segment_draft *draft, const uint32_t *types, size_t column_count, const bool *has,
-                        const bool *needed)
+                        const bool *needed, size_t value_bytes_max)
 {
     size_t count = column_count + SEGMENT_OWN_COLUMNS;
-    *draft = (struct segment_draft){
-        {0, column_count, mem_zalloc(count * sizeof(struct packed_column)), mem_alloc(count)},
-        mem_zalloc(count * sizeof(struct column_draft)),
-        mem_alloc(count)};
+    *draft = (struct segment_draft){.columns = mem_zalloc(count * sizeof(struct column_draft)),
+                                    .needed = mem_alloc(count),
+                                    .value_bytes_max = value_bytes_max};
+    column_segment_init(&draft->segment, types, column_count);
     for (size_t c = 0; c < count; c++) {
         bool is_own = c >= column_count;
         draft->segment.has[c] = is_own || has == NULL || has[c];
         draft->needed[c] = is_own || needed[c];
-        draft->columns[c].by_reference = is_own ? c == column_count : column_is_by_reference(types[c]);
+        draft->columns[c].by_reference = draft->segment.by_reference[c];
     }
 }
 
-void segment_draft_add(struct segment_draft *draft, struct bytes key, uint64_t version, const struct value *values)
+static bool is_too_long(const struct segment_draft *draft, size_t column, const struct value *values, size_t count)
+{
+    size_t text_bytes = draft->columns[column].text.n;
+    for (size_t i = 0; i < count; i++) text_bytes += values[i].n;
+    return text_bytes > draft->segment.row_count * draft->value_bytes_max + SLACK_BYTES;
+}
+
+void segment_draft_add(struct segment_draft *draft, const struct draft_row *rows, size_t count)
 {
     struct column_segment *segment = &draft->segment;
-    ASSERT(segment->row_count < PACKED_ROWS_MAX && segment->columns != NULL);
-    size_t text_max = ++segment->row_count * SHORT_VALUE_BYTES + SLACK_BYTES;
-    for (size_t c = 0; c < segment->column_count + SEGMENT_OWN_COLUMNS; c++) {
+    size_t key_column = segment->column_count;
+    struct value values[DRAFT_ROWS];
+    ASSERT(count <= DRAFT_ROWS && segment->row_count + count <= PACKED_ROWS_MAX && segment->columns != NULL);
+    segment->row_count += count;
+    draft->bytes = 0;
+    for (size_t c = 0; c < key_column + SEGMENT_OWN_COLUMNS; c++) {
         if (!segment->has[c]) continue;
-        struct column_draft *column = &draft->columns[c];
-        struct value value = c < segment->column_count    ? values[c]
-                             : c == segment->column_count ? value_bytes(key)
-                                                          : value_int((int64_t)version);
-        if (!draft->needed[c] && column->text.n + value.n > text_max) {
-            draft->bytes -= column_draft_bytes(column);
-            column_draft_deinit(column);
-            segment->has[c] = false;
-            continue;
-        }
-        column_draft_add(column, value);
-        draft->bytes += sizeof value + (value.null ? 0 : value.n);
+        for (size_t i = 0; i < count && c < key_column; i++) values[i] = rows[i].values[c];
+        for (size_t i = 0; i < count && c >= key_column; i++)
+            values[i] = c == key_column ? value_bytes(rows[i].key) : value_int((int64_t)rows[i].version);
+        segment->has[c] = draft->needed[c] || !is_too_long(draft, c, values, count);
+        if (segment->has[c]) column_draft_add(&draft->columns[c], values, count);
+        else column_draft_deinit(&draft->columns[c]);
+        draft->bytes += column_draft_bytes(&draft->columns[c]);
     }
 }
 
@@ -54,7 +93,7 @@ void segment_draft_pack(struct segment_draft *draft, struct column_segment *out)
     struct column_segment *segment = &draft->segment;
     for (size_t c = 0; c < segment->column_count + SEGMENT_OWN_COLUMNS; c++) {
         if (segment->has[c]) packed_column_init(&segment->columns[c], &draft->columns[c]);
-        segment->bytes += sizeof(struct packed_column) + segment->columns[c].bytes;
+        segment->bytes += segment->columns[c].bytes;
     }
     *out = *segment;
     *segment = (struct column_segment){0};
@@ -68,15 +107,6 @@ void segment_draft_deinit(struct segment_draft *draft)
     mem_free(draft->columns);
     mem_free(draft->needed);
     *draft = (struct segment_draft){0};
-}
-
-void column_segment_deinit(struct column_segment *segment)
-{
-    for (size_t c = 0; segment->columns != NULL && c < segment->column_count + SEGMENT_OWN_COLUMNS; c++)
-        packed_column_deinit(&segment->columns[c]);
-    mem_free(segment->columns);
-    mem_free(segment->has);
-    *segment = (struct column_segment){0};
 }
 
 /* ---- changes ---- */
@@ -104,7 +134,7 @@ change_pointer segment_change_new(struct arena *arena, const struct column_segme
     struct value *copies = arena_alloc(arena, (segment->column_count + SEGMENT_OWN_COLUMNS) * sizeof *copies);
     for (size_t c = 0; c < segment->column_count; c++) {
         copies[c] = segment->has[c] ? value_copy(arena, values[c]) : value_null();
-        if (copies[c].n == 0 && !copies[c].null && segment->columns[c].by_reference) copies[c].p = change->key.p;
+        if (copies[c].n == 0 && !copies[c].null && segment->by_reference[c]) copies[c].p = change->key.p;
     }
     copies[segment->column_count] = value_bytes(change->key);
     copies[segment->column_count + 1] = value_int((int64_t)version);

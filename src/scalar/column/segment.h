@@ -17,7 +17,14 @@ struct column_segment {
     struct packed_column *columns; /* column_count + SEGMENT_OWN_COLUMNS */
     bool *has;                     /* for each column */
     size_t bytes;
+    bool *by_reference; /* likewise, also for those that it lacks. Only a segment that gets changes needs it */
 };
+
+/* It has no rows and no columns. */
+void column_segment_init(struct column_segment *segment, const uint32_t *types, size_t column_count);
+void column_segment_deinit(struct column_segment *segment);
+/* Copies the columns that it lacks from a segment of the same rows. */
+void column_segment_fill_up(struct column_segment *segment, const struct column_segment *from);
 
 static inline struct bytes segment_key_at(const struct column_segment *segment, size_t row)
 {
@@ -33,19 +40,27 @@ static inline uint64_t segment_version_at(const struct column_segment *segment, 
 struct segment_draft {
     struct column_segment segment;
     struct column_draft *columns;
-    bool *needed; /* other columns are left out if their values are long */
+    bool *needed;           /* other columns are left out if their values are long */
+    size_t value_bytes_max; /* on average, of those others */
     size_t bytes;
 };
 
+struct draft_row {
+    struct bytes key;
+    const struct value *values;
+    uint64_t version;
+};
+
+enum { DRAFT_ROWS = 32 }; /* so many rows stay in the processor's cache while they are turned into columns */
+
 /* `has` may be NULL, for all columns. */
 void segment_draft_init(struct segment_draft *draft, const uint32_t *types, size_t column_count, const bool *has,
-                        const bool *needed);
-void segment_draft_add(struct segment_draft *draft, struct bytes key, uint64_t version,
-                       const struct value *values); /* keys rise */
+                        const bool *needed, size_t value_bytes_max);
+/* Up to DRAFT_ROWS rows, whose keys rise. */
+void segment_draft_add(struct segment_draft *draft, const struct draft_row *rows, size_t count);
 /* Packs the columns, and moves the segment to *out. It takes milliseconds for a full draft. */
 void segment_draft_pack(struct segment_draft *draft, struct column_segment *out);
 void segment_draft_deinit(struct segment_draft *draft);
-void column_segment_deinit(struct column_segment *segment);
 
 /* ---- changes ---- */
 

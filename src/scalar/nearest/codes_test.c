@@ -121,6 +121,8 @@ static struct reading read_signs(struct bytes signs, const struct code_query *co
     return reading;
 }
 
+static void add_code(struct column_draft *draft, struct value code) { column_draft_add(draft, &code, 1); }
+
 /* A near row is mostly kept even if the cut is its own bound. The nearest row's bound rules out most rows, and in grouped data
  * many blocks. */
 static void check_signs(struct vector_space space, size_t count, enum data_kind kind)
@@ -128,8 +130,8 @@ static void check_signs(struct vector_space space, size_t count, enum data_kind 
     struct arena arena = {0};
     struct column_draft draft = {.by_reference = true};
     for (size_t row = 0; row < ROWS; row++)
-        column_draft_add(&draft, vector_code(&arena, space, draw_of_kind(&arena, kind, count, row % GROUPS)));
-    column_draft_add(&draft, value_null());
+        add_code(&draft, vector_code(&arena, space, draw_of_kind(&arena, kind, count, row % GROUPS)));
+    add_code(&draft, value_null());
     struct packed_column codes;
     struct buf signs = {0};
     size_t kept = 0, rows = 0, blocks = 0;

@@ -23,6 +23,7 @@ struct mesh;
 struct query_description;
 struct relation;
 struct schema_view;
+struct segment_files;
 struct split_source;
 struct sql_database;
 struct sql_txn;
@@ -43,8 +44,9 @@ struct sql_engine_options {
     struct blob_service *files;
     struct outside_client *outside;
     job_lister *list_jobs;
-    size_t column_cache_bytes;
-    const char *column_dir; /* for the files of column segments; only read by sql_engine_new. NULL: none */
+    struct column_cache *column_cache;   /* the node's */
+    struct segment_files *segment_files; /* likewise */
+    size_t column_cache_bytes;           /* a shard's share of it, which sizes what the shard makes */
     uint64_t column_files_bytes;
     struct mesh *mesh;
     struct query_budget *budget; /* may be NULL */
@@ -115,7 +117,7 @@ struct sql_engine {
     struct session_registry *registry; /* session/'s own */
     struct map databases;              /* by oid */
     struct heavy_pool *heavy;
-    struct column_cache *column_cache;
+    struct column_cache *column_cache; /* the shard's part */
     struct segment_store *segment_store;
     uint64_t last_row_id;
     uint32_t row_id_suffix; /* random: sets this shard's hidden row keys apart from those of others */

@@ -1,17 +1,30 @@
 /* column_cache.c - items in memory, evicted by last use; the columns of splits as such items.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A thread may take the lock of a shard's part while it holds that of the shared part, and never the other way round. */
 #include "sql/files/column_cache.h"
+
+#include <stdatomic.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "env/mutex.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 
 struct column_cache {
+    struct whole_cache *whole;
+    struct mutex *lock;
     struct map keyed;  /* listed items, by the hash of their keys */
     struct list items; /* all listed ones, the least recently used first */
-    size_t bytes, bytes_max;
-    uint64_t clock;
+};
+
+struct whole_cache {
+    _Atomic size_t bytes, bytes_max;
+    _Atomic uint64_t
+        clock; /* a use only reads it, so that shards which use their own items write to no common memory */
+    size_t part_count;
+    struct column_cache parts[]; /* the shared one, and then those of the shards */
 };
 
 struct cached_column {
@@ -35,95 +48,131 @@ struct cache_reader {
 
 static void free_if_unused(struct cache_item *item)
 {
-    if (item->holders != 0 || cache_item_is_listed(item)) return;
-    item->cache->bytes -= item->bytes;
+    if (item->holders != 0 || item->is_listed) return;
+    item->cache->whole->bytes -= item->bytes;
     item->class->free(item);
 }
 
 static void note_use(struct cache_item *item)
 {
-    item->used_at = item->cache->clock++;
-    if (cache_item_is_listed(item)) link_remove(&item->link);
+    item->used_at = item->cache->whole->clock;
+    if (item->is_listed) link_remove(&item->link);
     list_push_back(&item->cache->items, &item->link);
 }
 
 void cache_item_hold(struct cache_item *item)
 {
+    mutex_lock(item->cache->lock);
     item->holders++;
-    if (cache_item_is_listed(item)) note_use(item);
+    if (item->is_listed) note_use(item);
+    mutex_unlock(item->cache->lock);
 }
 
 struct cache_item *cache_item_find(struct column_cache *cache, struct bytes key)
 {
-    struct cache_item *item = map_get(&cache->keyed, hash64(key, 0));
-    if (item == NULL || !bytes_equal(item->key, key)) return NULL;
-    cache_item_hold(item);
+    uint64_t hash = hash64(key, 0);
+    mutex_lock(cache->lock);
+    struct cache_item *item = map_get(&cache->keyed, hash);
+    if (item != NULL && !bytes_equal(item->key, key)) item = NULL;
+    if (item != NULL) cache_item_hold(item);
+    mutex_unlock(cache->lock);
     return item;
 }
 
 void cache_item_release(struct cache_item *item)
 {
     if (item == NULL) return;
+    struct mutex *lock = item->cache->lock;
+    mutex_lock(lock);
     ASSERT(item->holders != 0);
     item->holders--;
     free_if_unused(item);
+    mutex_unlock(lock);
 }
 
 void cache_item_list(struct cache_item *item)
 {
-    ASSERT(!cache_item_is_listed(item));
-    if (item->key.n != 0) {
-        uint64_t hash = hash64(item->key, 0);
-        if (map_get(&item->cache->keyed, hash) != NULL) return;
-        map_set(&item->cache->keyed, hash, item);
+    struct column_cache *cache = item->cache;
+    uint64_t hash = item->key.n != 0 ? hash64(item->key, 0) : 0;
+    mutex_lock(cache->lock);
+    ASSERT(!item->is_listed);
+    if (item->key.n == 0 || map_get(&cache->keyed, hash) == NULL) {
+        if (item->key.n != 0) map_set(&cache->keyed, hash, item);
+        note_use(item);
+        item->is_listed = true;
     }
-    note_use(item);
+    mutex_unlock(cache->lock);
 }
 
 void cache_item_unlist(struct cache_item *item)
 {
-    if (!cache_item_is_listed(item)) return;
-    link_remove(&item->link);
-    if (item->key.n != 0) map_remove(&item->cache->keyed, hash64(item->key, 0));
-    if (item->class->unlisted != NULL) item->class->unlisted(item);
-    free_if_unused(item);
+    struct column_cache *cache = item->cache;
+    mutex_lock(cache->lock);
+    if (item->is_listed) {
+        link_remove(&item->link);
+        item->is_listed = false;
+        if (item->key.n != 0) map_remove(&cache->keyed, hash64(item->key, 0));
+        if (item->class->unlisted != NULL) item->class->unlisted(item);
+        free_if_unused(item);
+    }
+    mutex_unlock(cache->lock);
 }
 
-static bool evict_one(struct column_cache *cache, uint64_t used_before)
+/* The part's least recently used item that nobody holds, if that was used before the time. The part is locked. */
+static struct cache_item *find_victim(const struct column_cache *part, uint64_t used_before)
 {
-    for (struct link *link = list_first(&cache->items); link != NULL; link = list_next(&cache->items, link)) {
+    for (struct link *link = list_first(&part->items); link != NULL; link = list_next(&part->items, link)) {
         struct cache_item *item = CONTAINER_OF(link, struct cache_item, link);
         if (item->used_at >= used_before) break;
-        if (item->holders != 0) continue;
-        cache_item_unlist(item);
-        return true;
+        if (item->holders == 0) return item;
     }
-    return false;
+    return NULL;
+}
+
+/* False if there is no victim. The one that it has chosen may be used before it is dropped, and then stays. */
+static bool evict_one(struct whole_cache *whole, uint64_t used_before)
+{
+    struct column_cache *oldest = NULL;
+    for (struct column_cache *part = whole->parts; part < whole->parts + whole->part_count; part++) {
+        mutex_lock(part->lock);
+        const struct cache_item *item = find_victim(part, used_before);
+        if (item != NULL) {
+            used_before = item->used_at;
+            oldest = part;
+        }
+        mutex_unlock(part->lock);
+    }
+    if (oldest == NULL) return false;
+    mutex_lock(oldest->lock);
+    struct cache_item *victim = find_victim(oldest, used_before + 1);
+    if (victim != NULL) cache_item_unlist(victim);
+    mutex_unlock(oldest->lock);
+    return true;
 }
 
 bool cache_item_resize(struct cache_item *item, size_t bytes, uint64_t used_before)
 {
-    struct column_cache *cache = item->cache;
-    bool grows = bytes > item->bytes;
-    ASSERT(item->holders != 0);
-    cache->bytes = cache->bytes - item->bytes + bytes;
-    item->bytes = bytes;
-    while (grows && cache->bytes > cache->bytes_max)
-        if (!evict_one(cache, used_before)) return false;
+    struct whole_cache *whole = item->cache->whole;
+    if (bytes == item->bytes) return true;
+    size_t bytes_before = atomic_exchange(&item->bytes, bytes);
+    whole->bytes += bytes - bytes_before;
+    whole->clock++;
+    while (bytes > bytes_before && whole->bytes > whole->bytes_max)
+        if (!evict_one(whole, used_before)) return false;
     return true;
 }
 
 bool column_cache_set_limit(struct column_cache *cache, size_t bytes_max)
 {
     enum { STEP_ITEMS = 16 };
-    cache->bytes_max = bytes_max;
+    cache->whole->bytes_max = bytes_max;
     for (unsigned i = 0; i < STEP_ITEMS; i++)
-        if (cache->bytes <= bytes_max || !evict_one(cache, UINT64_MAX)) return false;
+        if (cache->whole->bytes <= bytes_max || !evict_one(cache->whole, UINT64_MAX)) return false;
     return true;
 }
 
-size_t column_cache_bytes(const struct column_cache *cache) { return cache->bytes; }
-uint64_t column_cache_clock(const struct column_cache *cache) { return cache->clock; }
+size_t column_cache_bytes(const struct column_cache *cache) { return cache->whole->bytes; }
+uint64_t column_cache_clock(struct column_cache *cache) { return ++cache->whole->clock; }
 
 /* ---- the columns of splits ---- */
 
@@ -164,7 +213,9 @@ static struct cached_column *take_column(struct column_cache *cache, uint32_t pr
     struct cached_column *column;
     if (item != NULL) {
         column = CONTAINER_OF(item, struct cached_column, item);
+        column_cache_lock(cache);
         column->info.hits++;
+        column_cache_unlock(cache);
     } else {
         column = mem_alloc(sizeof *column);
         *column = (struct cached_column){{&column_class, cache, .holders = 1},
@@ -249,7 +300,7 @@ static bool take_columns(struct sql_txn *txn, struct cache_reader *reader, const
 bool column_cache_open(struct sql_txn *txn, const struct cached_split *split, void **out_reader, struct sql_error *err)
 {
     struct cache_reader *reader = mem_zalloc(sizeof *reader + split->column_count * sizeof(column_pointer));
-    reader->cache = txn->engine->column_cache;
+    reader->cache = column_cache_shared(txn->engine->column_cache);
     reader->source = split->source;
     reader->column_count = split->column_count;
     bool fits = split->key.n != 0 && split->column_count != 0;
@@ -288,28 +339,54 @@ void column_cache_close(void *state)
 
 /* ---- the cache ---- */
 
-struct column_cache *column_cache_new(size_t bytes_max)
+struct column_cache *column_cache_new(size_t bytes_max, size_t shard_count)
 {
-    struct column_cache *cache = mem_zalloc(sizeof *cache);
-    list_init(&cache->items);
-    cache->clock = 1;
-    cache->bytes_max = bytes_max;
-    return cache;
+    struct whole_cache *whole = mem_zalloc(sizeof *whole + (1 + shard_count) * sizeof *whole->parts);
+    whole->bytes_max = bytes_max;
+    whole->part_count = 1 + shard_count;
+    for (struct column_cache *part = whole->parts; part < whole->parts + whole->part_count; part++) {
+        *part = (struct column_cache){whole, mutex_new()};
+        list_init(&part->items);
+    }
+    return whole->parts;
 }
 
-void column_cache_free(struct column_cache *cache)
+void column_cache_free(struct column_cache *shared)
 {
-    if (cache == NULL) return;
-    while (evict_one(cache, UINT64_MAX)) continue;
-    ASSERT(cache->bytes == 0);
-    map_deinit(&cache->keyed);
-    mem_free(cache);
+    if (shared == NULL) return;
+    struct whole_cache *whole = shared->whole;
+    while (evict_one(whole, UINT64_MAX)) continue;
+    ASSERT(whole->bytes == 0);
+    for (struct column_cache *part = whole->parts; part < whole->parts + whole->part_count; part++) {
+        map_deinit(&part->keyed);
+        mutex_free(part->lock);
+    }
+    mem_free(whole);
 }
 
-void column_cache_each(const struct column_cache *cache, cached_column_fn *each, void *ctx)
+struct column_cache *column_cache_of_shard(struct column_cache *cache, size_t shard)
 {
-    for (struct link *link = list_first(&cache->items); link != NULL; link = list_next(&cache->items, link)) {
+    ASSERT(1 + shard < cache->whole->part_count);
+    return &cache->whole->parts[1 + shard];
+}
+
+struct column_cache *column_cache_shared(struct column_cache *cache) { return cache->whole->parts; }
+
+void column_cache_lock(struct column_cache *shared)
+{
+    ASSERT(shared == shared->whole->parts);
+    mutex_lock(shared->lock);
+}
+
+void column_cache_unlock(struct column_cache *shared) { mutex_unlock(shared->lock); }
+
+void column_cache_each(struct column_cache *cache, cached_column_fn *each, void *ctx)
+{
+    struct column_cache *shared = column_cache_shared(cache);
+    column_cache_lock(shared);
+    for (struct link *link = list_first(&shared->items); link != NULL; link = list_next(&shared->items, link)) {
         const struct cache_item *item = CONTAINER_OF(link, struct cache_item, link);
         if (item->class->describe != NULL) item->class->describe(item, each, ctx);
     }
+    column_cache_unlock(shared);
 }

@@ -43,9 +43,8 @@ static void open_shared_parts(struct sql_engine *engine)
         engine->heavy = owner->heavy;
         return;
     }
-    engine->column_cache = column_cache_new(options->column_cache_bytes);
-    engine->segment_store = segment_store_new(&(struct segment_store_options){
-        options->data, options->column_dir, options->column_files_bytes, options->column_cache_bytes});
+    engine->column_cache = column_cache_of_shard(options->column_cache, options->shard);
+    engine->segment_store = segment_store_new(options->segment_files, options->data, options->shard);
     engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
 }
 
@@ -96,7 +95,6 @@ void sql_engine_free(struct sql_engine *engine)
     idle_segments_free(engine->registry->idle_segments);
     if (engine_of_shard(engine) == engine) {
         heavy_pool_free(engine->heavy);
-        column_cache_free(engine->column_cache);
         segment_store_free(engine->segment_store);
     } else {
         add_counts(&engine_of_shard(engine)->stats, &engine->stats); /* the node's counters never fall */

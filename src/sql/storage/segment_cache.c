@@ -43,9 +43,11 @@ static void put_table_key(uint32_t rows_table, const struct relation *relation, 
     if (derived.n != 0) buf_put_lp(out, derived);
 }
 
-static struct segment_table *new_table(struct column_cache *cache, struct bytes key, const struct relation *relation,
+static struct segment_table *new_table(struct sql_txn *txn, struct bytes key, const struct relation *relation,
                                        bool derives)
 {
+    struct column_cache *cache = column_cache_shared(txn->engine->column_cache);
+    size_t shard_count = txn->engine->options.shard_count;
     struct segment_table *table = mem_zalloc(sizeof *table);
     table->item = (struct cache_item){&table_class, cache, bytes_of(arena_copy(&table->arena, key.p, key.n), key.n), 1};
     table->name = arena_strdup(&table->arena, relation->name);
@@ -53,7 +55,9 @@ static struct segment_table *new_table(struct column_cache *cache, struct bytes 
     table->needed = ARENA_ARRAY(&table->arena, bool, relation->column_count + 1);
     table->column_count = relation->column_count + derives;
     table->types[relation->column_count] = TYPE_BYTEA;
-    table->builds_from = 2;
+    table->project = sql_txn_project(txn);
+    table->scans = ARENA_ARRAY(&table->arena, struct table_scans, shard_count);
+    for (size_t shard = 0; shard < shard_count; shard++) table->scans[shard].builds_from = 2;
     list_init(&table->builds);
     for (size_t c = 0; c < relation->column_count; c++) table->types[c] = relation->columns[c].type;
     if (cache_item_resize(&table->item, sizeof *table + table->arena.bytes, UINT64_MAX)) cache_item_list(&table->item);
@@ -63,13 +67,14 @@ static struct segment_table *new_table(struct column_cache *cache, struct bytes 
 struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation,
                                        struct bytes derived)
 {
-    struct column_cache *cache = txn->engine->column_cache;
+    struct column_cache *cache = column_cache_shared(txn->engine->column_cache);
     struct buf key = {0};
     put_table_key(rows_table, relation, derived, &key);
+    column_cache_lock(cache);
     struct cache_item *item = cache_item_find(cache, buf_view(&key));
     struct segment_table *table = item != NULL ? CONTAINER_OF(item, struct segment_table, item)
-                                               : new_table(cache, buf_view(&key), relation, derived.n != 0);
-    if (item == NULL) table->project = sql_txn_project(txn);
+                                               : new_table(txn, buf_view(&key), relation, derived.n != 0);
+    column_cache_unlock(cache);
     buf_deinit(&key);
     return table;
 }
@@ -167,35 +172,50 @@ struct cached_segment *cached_segment_of_file(struct segment_table *table, struc
     size_t count = header->column_count + SEGMENT_OWN_COLUMNS;
     stored_segment_hold(stored);
     segment->stored = stored;
+    segment_table_lock(table);
     segment->as_of = stored->as_of;
+    buf_put_bytes(&segment->stale_keys, buf_view(&stored->changed_keys));
+    segment_table_unlock(table);
     segment->hits = 1; /* it has been worth making */
     buf_put_bytes(&segment->hi, buf_view(&header->hi));
-    buf_put_bytes(&segment->stale_keys, buf_view(&stored->changed_keys));
-    segment->columns = (struct column_segment){header->row_count, header->column_count,
-                                               mem_zalloc(count * sizeof(struct packed_column)), mem_alloc(count),
-                                               count * sizeof(struct packed_column)};
+    column_segment_init(&segment->columns, table->types, header->column_count);
+    segment->columns.row_count = header->row_count;
     segment->is_unread = mem_alloc(count);
     for (size_t c = 0; c < count; c++) segment->is_unread[c] = segment->columns.has[c] = header->places[c].size != 0;
-    for (size_t c = 0; c < header->column_count; c++)
-        segment->columns.columns[c].by_reference = column_is_by_reference(table->types[c]);
     return segment;
 }
 
+/* The columns that it has to read, in memory that the caller frees; or NULL. */
+static bool *find_unread(const struct cached_segment *segment, const bool *wanted, bool with_versions)
+{
+    size_t key_column = segment->columns.column_count, count = key_column + SEGMENT_OWN_COLUMNS;
+    bool *unread = NULL;
+    segment_table_lock(segment->table);
+    for (size_t c = 0; segment->is_unread != NULL && c < count; c++) {
+        bool is_wanted = c < key_column ? wanted == NULL || wanted[c]
+                                        : c == key_column || with_versions || segment->as_of == 0;
+        if (!is_wanted || !segment->is_unread[c]) continue;
+        if (unread == NULL) unread = mem_zalloc(count);
+        unread[c] = true;
+    }
+    segment_table_unlock(segment->table);
+    return unread;
+}
+
 /* Other scans may be using the columns that it has, also on worker threads, and may read the same ones meanwhile. So a column is
- * put in place on the loop, and only once. */
-bool cached_segment_read(struct cached_segment *segment, const bool *wanted, bool with_versions)
+ * put in place under the lock, and only once. */
+bool cached_segment_read(struct segment_store *store, struct cached_segment *segment, const bool *wanted,
+                         bool with_versions)
 {
     struct column_segment *columns = &segment->columns;
     size_t count = columns->column_count + SEGMENT_OWN_COLUMNS;
-    if (segment->is_unread == NULL) return true;
-    bool *missing = mem_alloc(count);
-    for (size_t c = 0; c < count; c++)
-        missing[c] = segment->is_unread[c] && (c < columns->column_count ? wanted == NULL || wanted[c]
-                                                                         : c == columns->column_count || with_versions);
-    struct packed_column *read = memchr(missing, true, count) != NULL ? mem_zalloc(count * sizeof *read) : NULL;
-    bool ok = read == NULL || stored_segment_read(segment->stored, missing, read);
-    for (size_t c = 0; ok && read != NULL && c < count; c++) {
-        if (!missing[c] || !segment->is_unread[c]) {
+    bool *unread = find_unread(segment, wanted, with_versions);
+    if (unread == NULL) return true;
+    struct packed_column *read = mem_zalloc(count * sizeof *read);
+    bool ok = stored_segment_read(store, segment->stored, unread, read);
+    segment_table_lock(segment->table);
+    for (size_t c = 0; ok && c < count; c++) {
+        if (!unread[c] || !segment->is_unread[c]) {
             packed_column_deinit(&read[c]);
             continue;
         }
@@ -203,25 +223,26 @@ bool cached_segment_read(struct cached_segment *segment, const bool *wanted, boo
         columns->bytes += read[c].bytes;
         segment->is_unread[c] = false;
     }
+    segment_table_unlock(segment->table);
     mem_free(read);
-    mem_free(missing);
+    mem_free(unread);
     return ok;
 }
 
 bool cached_segment_recount(struct cached_segment *segment, uint64_t used_before)
 {
+    segment_table_lock(segment->table);
     size_t bytes = sizeof *segment + segment->lo.cap + segment->hi.cap + segment->columns.bytes + segment->changes.cap +
                    segment->stale_keys.cap + segment->arena.bytes + segment->summary.cap;
-    if (cache_item_resize(&segment->item, bytes, used_before)) return true;
-    cache_item_unlist(&segment->item);
-    return false;
+    bool fits = cache_item_resize(&segment->item, bytes, used_before);
+    if (!fits) cache_item_unlist(&segment->item);
+    segment_table_unlock(segment->table);
+    return fits;
 }
 
-void cached_segment_list(struct cached_segment *segment)
+static void insert_segment(struct segment_table *table, struct cached_segment *segment)
 {
-    struct segment_table *table = segment->table;
     struct data_range range = cached_segment_range(segment);
-    if (!cache_item_is_listed(&table->item)) return;
     size_t at = position_of(table, range.lo);
     while (at < segment_count(table) &&
            (range.hi.n == 0 || bytes_compare(buf_view(&segments_of(table)[at]->lo), range.hi) < 0))
@@ -230,4 +251,19 @@ void cached_segment_list(struct cached_segment *segment)
     for (size_t i = segment_count(table) - 1; i > at; i--) segments_of(table)[i] = segments_of(table)[i - 1];
     segments_of(table)[at] = segment;
     cache_item_list(&segment->item);
+}
+
+void cached_segment_list(struct cached_segment *segment)
+{
+    segment_table_lock(segment->table);
+    if (cache_item_is_listed(&segment->table->item)) insert_segment(segment->table, segment);
+    segment_table_unlock(segment->table);
+}
+
+void cached_segment_drop(struct cached_segment *segment)
+{
+    segment_table_lock(segment->table);
+    stored_segment_unlist(segment->stored);
+    cache_item_unlist(&segment->item);
+    segment_table_unlock(segment->table);
 }

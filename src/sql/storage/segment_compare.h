@@ -20,7 +20,7 @@ struct segment_comparison {
     unsigned read_flags;                  /* 0, or DATA_BACKGROUND */
 };
 
-/* Appends the keys, each lp, that differ at the transaction's snapshot. The transaction must not have written in the range. */
+/* Appends the keys, each lp, that differ at the transaction's snapshot. It sees the transaction's own writes. */
 bool segment_compare(struct sql_txn *txn, const struct segment_comparison *comparison, struct buf *out_keys,
                      size_t *out_count, struct sql_error *err);
 

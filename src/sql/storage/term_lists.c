@@ -217,9 +217,7 @@ static bool advance_feed(const struct term_reader *reader, struct term_feed *fee
         if (outcome == WRITTEN_LISTED && since != 0) {
             ok = give_to_lists(reader, buf_view(&keys), err);
         } else if (since == 0 || !MUTATION("term_feed_hides_gap")) {
-            cache_item_hold(&feed->item); /* moves the clock on, so that no two runs have one name */
             feed->run = column_cache_clock(cache_of(reader));
-            cache_item_release(&feed->item);
         }
         if (ok) feed->as_of = MAX(feed->as_of, snapshot);
     }

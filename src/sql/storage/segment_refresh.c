@@ -1,0 +1,220 @@
+/* segment_refresh.c - brings a segment to a scan's snapshot, and lays the transaction's own writes over it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Other scans, on any shard, refresh the same segment meanwhile. So a scan takes the segment's changes, stale keys and time in one
+ * step, works on its own copy, and puts all three back in one step if its snapshot is later.
+ *
+ * A transaction can't read the committed row of a key that it has written. So it leaves such keys with the segment as stale, for the
+ * next scan to fetch, and reads them for itself alone. */
+#include <stdlib.h>
+
+#include "base/diag.h"
+#include "base/mutation.h"
+#include "sql/storage/segment_compare.h"
+#include "sql/storage/segment_scan_internal.h"
+
+enum { FETCHED_KEYS = 512 };
+
+size_t segment_changes_max(const struct cached_segment *segment)
+{
+    return segment->columns.row_count / 2 + FETCHED_KEYS;
+}
+
+bool segment_ask_written(struct segment_scan *scan, struct data_range range, hlc_t copy_ts, struct buf *out_keys,
+                         enum written_outcome *out, struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    struct data_written request = {scan->rows_table, scan->all, range, copy_ts, &scan->own_keys};
+    buf_clear(&scan->own_keys);
+    if (!sql_txn_ok(txn, data_written(txn->data, &request, out_keys, out, &txn->data_error), err)) return false;
+    txn->schema_checked |= *out != WRITTEN_PRIVATE;
+    return true;
+}
+
+/* ---- fetching the rows of keys ---- */
+
+static int by_key(const void *a, const void *b)
+{
+    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
+}
+
+/* Fills `out` with the keys of the table's rows among `listed`: sorted, each once, and without those of `left_out`, which is sorted. */
+static size_t sort_row_keys(struct segment_scan *scan, struct bytes listed, struct bytes left_out, struct buf *out)
+{
+    bool shares_range = placement_rotates_keys(&scan->relation->placement);
+    for (struct reader in = reader_of(listed); reader_left(&in) != 0;) {
+        struct bytes key = reader_lp(&in);
+        if (!shares_range || placed_key_belongs(key, scan->relation->storage_id)) buf_put(out, &key, sizeof key);
+    }
+    struct bytes *keys = BUF_ITEMS(*out, struct bytes);
+    struct reader others = reader_of(left_out);
+    size_t count = 0;
+    if (out->n != 0) qsort(keys, BUF_COUNT(*out, struct bytes), sizeof *keys, by_key);
+    for (size_t i = 0; i < BUF_COUNT(*out, struct bytes); i++) {
+        int order = -1;
+        for (struct reader in = others; reader_left(&in) != 0 && (order = bytes_compare(reader_lp(&in), keys[i])) < 0;)
+            others = in;
+        if (order != 0 && (count == 0 || !bytes_equal(keys[count - 1], keys[i]))) keys[count++] = keys[i];
+    }
+    return count;
+}
+
+/* `are_shared`: the segment may take these changes over. */
+static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, size_t count, bool are_shared,
+                          struct buf *out, struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    const struct column_segment *columns = &scan->segment->columns;
+    arena_reset(&scan->scratch);
+    struct data_value *found = ARENA_ARRAY(&scan->scratch, struct data_value, count);
+    struct table_row *rows = ARENA_ARRAY(&scan->scratch, struct table_row, count);
+    enum status st = data_get(txn->data, scan->rows_table, keys, count, DATA_NO_LOCK, storage_read_flags(txn, 0), found,
+                              &txn->data_error);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    for (size_t i = 0; i < count; i++) {
+        struct value *values = NULL;
+        ASSERT(!are_shared || found[i].version != DATA_OWN_VERSION);
+        if (found[i].found && !row_decode(scan->relation, found[i].value, scan->derived != NULL ? NULL : columns->has,
+                                          &scan->scratch, &values, err))
+            return false;
+        rows[i] = (struct table_row){keys[i], values, found[i].version};
+        /* Computing may use the session, which owns the values. */
+        for (size_t c = 0; values != NULL && scan->derived != NULL && c < scan->relation->column_count; c++)
+            values[c] = value_copy(&scan->scratch, values[c]);
+    }
+    for (struct table_row *row = rows; row < rows + count; row++) {
+        if (row->values != NULL && !segment_scan_add_derived(scan, &row->values, err)) return false;
+        change_pointer change = segment_change_new(&scan->change_arena, columns, row->key, row->version, row->values);
+        buf_put(out, (const void *)&change, sizeof(change_pointer));
+    }
+    return sql_txn_poll(txn, err);
+}
+
+static void merge_changes(struct segment_scan *scan, const struct buf *newer)
+{
+    struct buf older = scan->changes;
+    if (newer->n == 0) return;
+    scan->changes = (struct buf){0};
+    segment_changes_merge(change_list_of(&older), change_list_of(newer), &scan->changes);
+    buf_deinit(&older);
+}
+
+bool segment_lay_over(struct segment_scan *scan, struct bytes listed, struct sql_error *err)
+{
+    struct buf keys = {0}, newer = {0};
+    size_t count = sort_row_keys(scan, listed, BYTES_LIT(""), &keys);
+    bool ok = true;
+    for (size_t i = 0; ok && i < count; i += FETCHED_KEYS)
+        ok = fetch_changes(scan, BUF_ITEMS(keys, struct bytes) + i, MIN(count - i, (size_t)FETCHED_KEYS), false, &newer,
+                           err);
+    if (ok) merge_changes(scan, &newer);
+    buf_deinit(&keys);
+    buf_deinit(&newer);
+    return ok;
+}
+
+/* ---- finding the keys ---- */
+
+bool segment_compare_versions(struct segment_scan *scan, struct buf *out_keys, enum written_outcome *out,
+                              struct sql_error *err)
+{
+    struct cached_segment *segment = scan->segment;
+    struct segment_comparison comparison = {scan->relation,
+                                            scan->rows_table,
+                                            cached_segment_range(segment),
+                                            &segment->columns,
+                                            segment_changes_max(segment),
+                                            scan->only_prepares ? DATA_BACKGROUND : 0u};
+    size_t count = 0;
+    buf_clear(out_keys);
+    *out = WRITTEN_UNKNOWN;
+    if (!cached_segment_read(store_of(scan), segment, scan->wanted, true)) return true;
+    bool is_believed = MUTATION("stale_file_believed") && segment->as_of == 0;
+    if (!is_believed && !segment_compare(scan->txn, &comparison, out_keys, &count, err)) return false;
+    diag(DIAG_DEBUG, "columns.compared oid=%u changed=%zu", scan->relation->oid, count);
+    if (count <= comparison.count_max) *out = WRITTEN_LISTED;
+    return true;
+}
+
+/* True if this scan is to compare the segment, whose time it has read as `as_of`. Otherwise another is doing so, or has. */
+static bool claim_comparison(struct cached_segment *segment, hlc_t as_of, bool *out_is_busy)
+{
+    segment_table_lock(segment->table);
+    *out_is_busy = segment->is_being_compared;
+    bool claims = !*out_is_busy && segment->as_of == as_of;
+    segment->is_being_compared |= claims;
+    segment_table_unlock(segment->table);
+    return claims;
+}
+
+/* Sets scan->changes to the segment's, and `written` to the keys that may differ from those at the snapshot. WRITTEN_UNKNOWN: the
+ * leaders can't tell, and the caller has to compare. That reads every key, so while another scan does it, this waits for its result. */
+static bool list_written(struct segment_scan *scan, struct buf *written, enum written_outcome *out,
+                         struct sql_error *err)
+{
+    struct cached_segment *segment = scan->segment;
+    for (;;) {
+        segment_table_lock(scan->table);
+        hlc_t as_of = segment->as_of;
+        set_key(&scan->changes, buf_view(&segment->changes));
+        set_key(written, buf_view(&segment->stale_keys));
+        segment_table_unlock(scan->table);
+        if (!segment_ask_written(scan, cached_segment_range(segment), as_of, written, out, err)) return false;
+        if (*out != WRITTEN_PRIVATE && as_of == 0) *out = WRITTEN_UNKNOWN;
+        if (*out == WRITTEN_UNKNOWN && as_of == snapshot_of(scan)) *out = WRITTEN_LISTED;
+        if (*out != WRITTEN_UNKNOWN) return true;
+        for (bool is_busy = true; is_busy;) {
+            if (claim_comparison(segment, as_of, &is_busy)) return true;
+            if (is_busy && !segment_scan_pause(scan, err)) return false;
+        }
+    }
+}
+
+/* Later scans then start from this one's snapshot. */
+static void leave_changes(struct segment_scan *scan, size_t new_count)
+{
+    struct cached_segment *segment = scan->segment;
+    segment_table_lock(scan->table);
+    if (snapshot_of(scan) > segment->as_of) {
+        set_key(&segment->changes, buf_view(&scan->changes));
+        set_key(&segment->stale_keys, MUTATION("own_keys_not_left_stale") ? BYTES_LIT("") : buf_view(&scan->own_keys));
+        segment->as_of = snapshot_of(scan);
+        segment->change_total += new_count;
+        arena_adopt(&segment->arena, &scan->change_arena);
+    }
+    segment_table_unlock(scan->table);
+}
+
+bool segment_catch_up(struct segment_scan *scan, enum written_outcome *out, struct sql_error *err)
+{
+    struct cached_segment *segment = scan->segment;
+    struct buf written = {0}, keys = {0}, newer = {0};
+    bool ok = list_written(scan, &written, out, err), compares = ok && *out == WRITTEN_UNKNOWN;
+    if (compares) {
+        buf_clear(&scan->changes);
+        ok = segment_compare_versions(scan, &written, out, err);
+    }
+    size_t count = ok && *out == WRITTEN_LISTED
+                       ? sort_row_keys(scan, buf_view(&written), buf_view(&scan->own_keys), &keys)
+                       : 0;
+    if (count > segment_changes_max(segment)) *out = WRITTEN_UNKNOWN;
+    for (size_t i = 0; ok && *out == WRITTEN_LISTED && i < count; i += FETCHED_KEYS) {
+        if (scan->change_arena.bytes > segment_draft_bytes_max(scan)) *out = WRITTEN_UNKNOWN;
+        else
+            ok = fetch_changes(scan, BUF_ITEMS(keys, struct bytes) + i, MIN(count - i, (size_t)FETCHED_KEYS), true,
+                               &newer, err);
+    }
+    if (ok && *out == WRITTEN_LISTED) {
+        merge_changes(scan, &newer);
+        leave_changes(scan, count);
+    }
+    if (compares) {
+        segment_table_lock(scan->table);
+        segment->is_being_compared = false;
+        segment_table_unlock(scan->table);
+    }
+    buf_deinit(&written);
+    buf_deinit(&keys);
+    buf_deinit(&newer);
+    return ok;
+}
