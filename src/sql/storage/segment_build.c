@@ -245,8 +245,10 @@ bool segment_build_next(struct segment_scan *scan, enum build_outcome *out, stru
     bool ok = *out != BUILD_MADE || fill_from_rows(scan, &build, err);
     end_claim(scan, &claim);
     if (ok && *out == BUILD_MADE) {
+        bool fits;
         take_segment(scan, &build);
-        ok = segment_lay_over(scan, buf_view(&build.stale_keys), err);
+        ok = segment_lay_over(scan, buf_view(&build.stale_keys), &fits, err);
+        if (!fits) *out = BUILD_FOR_OTHERS;
     }
     end_build(&build);
     return ok;

@@ -90,26 +90,31 @@ static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, s
     return sql_txn_poll(txn, err);
 }
 
-static void merge_changes(struct segment_scan *scan, const struct buf *newer)
+/* Adds the rows of the keys, which are sorted, to scan->changes. It stops if they take more memory than a draft may. */
+static bool add_changes(struct segment_scan *scan, const struct bytes *keys, size_t count, bool are_shared,
+                        bool *out_fit, struct sql_error *err)
 {
-    struct buf older = scan->changes;
-    if (newer->n == 0) return;
-    scan->changes = (struct buf){0};
-    segment_changes_merge(change_list_of(&older), change_list_of(newer), &scan->changes);
-    buf_deinit(&older);
+    struct buf newer = {0}, older = scan->changes;
+    bool ok = true;
+    *out_fit = true;
+    for (size_t i = 0; ok && i < count && (*out_fit = scan->change_arena.bytes <= segment_draft_bytes_max(scan));
+         i += FETCHED_KEYS)
+        ok = fetch_changes(scan, keys + i, MIN(count - i, (size_t)FETCHED_KEYS), are_shared, &newer, err);
+    if (ok && *out_fit && newer.n != 0) {
+        scan->changes = (struct buf){0};
+        segment_changes_merge(change_list_of(&older), change_list_of(&newer), &scan->changes);
+        buf_deinit(&older);
+    }
+    buf_deinit(&newer);
+    return ok;
 }
 
-bool segment_lay_over(struct segment_scan *scan, struct bytes listed, struct sql_error *err)
+bool segment_lay_over(struct segment_scan *scan, struct bytes listed, bool *out_fits, struct sql_error *err)
 {
-    struct buf keys = {0}, newer = {0};
+    struct buf keys = {0};
     size_t count = sort_row_keys(scan, listed, BYTES_LIT(""), &keys);
-    bool ok = true;
-    for (size_t i = 0; ok && i < count; i += FETCHED_KEYS)
-        ok = fetch_changes(scan, BUF_ITEMS(keys, struct bytes) + i, MIN(count - i, (size_t)FETCHED_KEYS), false, &newer,
-                           err);
-    if (ok) merge_changes(scan, &newer);
+    bool ok = add_changes(scan, BUF_ITEMS(keys, struct bytes), count, false, out_fits, err);
     buf_deinit(&keys);
-    buf_deinit(&newer);
     return ok;
 }
 
@@ -188,7 +193,7 @@ static void leave_changes(struct segment_scan *scan, size_t new_count)
 bool segment_catch_up(struct segment_scan *scan, enum written_outcome *out, struct sql_error *err)
 {
     struct cached_segment *segment = scan->segment;
-    struct buf written = {0}, keys = {0}, newer = {0};
+    struct buf written = {0}, keys = {0};
     bool ok = list_written(scan, &written, out, err), compares = ok && *out == WRITTEN_UNKNOWN;
     if (compares) {
         buf_clear(&scan->changes);
@@ -197,17 +202,10 @@ bool segment_catch_up(struct segment_scan *scan, enum written_outcome *out, stru
     size_t count = ok && *out == WRITTEN_LISTED
                        ? sort_row_keys(scan, buf_view(&written), buf_view(&scan->own_keys), &keys)
                        : 0;
-    if (count > segment_changes_max(segment)) *out = WRITTEN_UNKNOWN;
-    for (size_t i = 0; ok && *out == WRITTEN_LISTED && i < count; i += FETCHED_KEYS) {
-        if (scan->change_arena.bytes > segment_draft_bytes_max(scan)) *out = WRITTEN_UNKNOWN;
-        else
-            ok = fetch_changes(scan, BUF_ITEMS(keys, struct bytes) + i, MIN(count - i, (size_t)FETCHED_KEYS), true,
-                               &newer, err);
-    }
-    if (ok && *out == WRITTEN_LISTED) {
-        merge_changes(scan, &newer);
-        leave_changes(scan, count);
-    }
+    bool fits = count <= segment_changes_max(segment);
+    if (ok && fits) ok = add_changes(scan, BUF_ITEMS(keys, struct bytes), count, true, &fits, err);
+    if (!fits) *out = WRITTEN_UNKNOWN;
+    if (ok && *out == WRITTEN_LISTED) leave_changes(scan, count);
     if (compares) {
         segment_table_lock(scan->table);
         segment->is_being_compared = false;
@@ -215,6 +213,5 @@ bool segment_catch_up(struct segment_scan *scan, enum written_outcome *out, stru
     }
     buf_deinit(&written);
     buf_deinit(&keys);
-    buf_deinit(&newer);
     return ok;
 }

@@ -216,32 +216,6 @@ static void pass_keys(struct segment_scan *scan, struct bytes hi)
 
 /* ---- rows ---- */
 
-/* Without room for a segment, the rest of the stretch is given as rows. */
-static bool next_of_rows(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err)
-{
-    enum build_outcome outcome = BUILD_NO_ROOM;
-    if (scan->rows_use == ROWS_BUILD && !segment_build_next(scan, &outcome, err)) return false;
-    switch (outcome) {
-    case BUILD_MADE:
-        out->view = (struct segment_view){&scan->segment->columns, change_list_of(&scan->changes),
-                                          .end_row = scan->segment->columns.row_count};
-        return true;
-    case BUILD_BY_OTHER:
-        segment_scan_close_rows(scan);
-        set_key(&scan->at, buf_view(&scan->rows_lo));
-        scan->has_keys_left = true;
-        return true;
-    case BUILD_NO_ROOM: break;
-    }
-    scan->rows_use = ROWS_GIVEN;
-    out->rows = scan->page;
-    out->row_count = scan->page_left;
-    scan->page_left = 0;
-    if (out->row_count == 0 && !table_scan_next(scan->rows, &out->rows, &out->row_count, err)) return false;
-    if (out->row_count == 0) segment_scan_close_rows(scan);
-    return true;
-}
-
 static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, struct sql_error *err)
 {
     set_key(&scan->rows_lo, buf_view(&scan->at));
@@ -255,6 +229,36 @@ static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, s
                                          .counting = NOT_COUNTED};
     if (!scan->only_prepares) return table_scan_open(scan->txn, &options, &scan->rows, err);
     scan->rows = scan_open(scan->txn, &options, DATA_BACKGROUND);
+    return true;
+}
+
+/* Without room for a segment, the rest of the stretch is given as rows. */
+static bool next_of_rows(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err)
+{
+    enum build_outcome outcome = BUILD_NO_ROOM;
+    if (scan->rows_use == ROWS_BUILD && !segment_build_next(scan, &outcome, err)) return false;
+    switch (outcome) {
+    case BUILD_MADE:
+        out->view = (struct segment_view){&scan->segment->columns, change_list_of(&scan->changes),
+                                          .end_row = scan->segment->columns.row_count};
+        return true;
+    case BUILD_FOR_OTHERS:
+        segment_scan_close_rows(scan);
+        set_key(&scan->at, buf_view(&scan->segment->lo));
+        return open_rows(scan, buf_view(&scan->segment->hi), false, err);
+    case BUILD_BY_OTHER:
+        segment_scan_close_rows(scan);
+        set_key(&scan->at, buf_view(&scan->rows_lo));
+        scan->has_keys_left = true;
+        return true;
+    case BUILD_NO_ROOM: break;
+    }
+    scan->rows_use = ROWS_GIVEN;
+    out->rows = scan->page;
+    out->row_count = scan->page_left;
+    scan->page_left = 0;
+    if (out->row_count == 0 && !table_scan_next(scan->rows, &out->rows, &out->row_count, err)) return false;
+    if (out->row_count == 0) segment_scan_close_rows(scan);
     return true;
 }
 
@@ -332,8 +336,10 @@ static bool read_segment(struct segment_scan *scan, struct segment_view *out, st
     segment_table_unlock(scan->table);
     if (!ok || (outcome == WRITTEN_UNKNOWN && drop_if_outdated(scan))) return ok;
     struct bytes hi = end_of_segment(scan);
-    if (outcome != WRITTEN_LISTED) return open_rows(scan, hi, false, err);
-    if (!segment_fold_if_due(scan, err) || !segment_lay_over(scan, buf_view(&scan->own_keys), err)) return false;
+    bool serves = outcome == WRITTEN_LISTED;
+    if (serves && (!segment_fold_if_due(scan, err) || !segment_lay_over(scan, buf_view(&scan->own_keys), &serves, err)))
+        return false;
+    if (!serves) return open_rows(scan, hi, false, err);
     *out = segment_view_of(&segment->columns, change_list_of(&scan->changes), buf_view(&scan->at), hi);
     pass_keys(scan, hi);
     return true;

@@ -88,8 +88,8 @@ bool segment_compare_versions(struct segment_scan *scan, struct buf *out_keys, e
                               struct sql_error *err);
 /* Sets scan->changes for all keys but scan->own_keys. WRITTEN_UNKNOWN: the segment is not worth bringing up to date. */
 bool segment_catch_up(struct segment_scan *scan, enum written_outcome *out, struct sql_error *err);
-/* Adds the rows of these keys, each lp, to scan->changes, as the transaction sees them. */
-bool segment_lay_over(struct segment_scan *scan, struct bytes keys, struct sql_error *err);
+/* Adds the rows of these keys, each lp, to scan->changes, as the transaction sees them, unless they take too much memory. */
+bool segment_lay_over(struct segment_scan *scan, struct bytes keys, bool *out_fits, struct sql_error *err);
 size_t segment_changes_max(const struct cached_segment *segment); /* with more, a scan of rows costs less */
 
 /* ---- segment_build.c ---- */
@@ -98,8 +98,9 @@ size_t segment_draft_bytes_max(const struct segment_scan *scan);
 bool segment_build_has_room(struct segment_scan *scan);
 
 enum build_outcome {
-    BUILD_MADE,     /* scan->segment, with scan->changes */
-    BUILD_BY_OTHER, /* another scan has made it meanwhile */
+    BUILD_MADE,       /* scan->segment, with scan->changes */
+    BUILD_FOR_OTHERS, /* scan->segment, but the transaction's own rows are too large to be laid over it */
+    BUILD_BY_OTHER,   /* another scan has made it meanwhile */
     BUILD_NO_ROOM,
 };
 /* Makes the next segment of scan->rows. It closes them at their end. */
