@@ -139,6 +139,19 @@ def narrowed_subqueries(pair):
     wait_until(lambda: rows_scanned() < 2000, "the scan gives few rows")
 
 
+def shortcuts_of_reports(pair):
+    """Keys that rise throughout, fall late or become NULL; sums beyond 64 bits; ties at the end of a top-N."""
+    for key in "id / 3", "id / 3 % 3000", "nullif(id / 2, 5000)":
+        for distribute in "never", "always":
+            pair.own(f"SET cairn.distribute = {distribute}")
+            pair.both(f"SELECT {key}, count(*), sum(id), avg(id * 1234.5), min(page) FROM large GROUP BY 1 ORDER BY 1")
+    pair.both("SELECT sum(id * 700000000000000), avg(-id * 700000000000000), sum(id * 70000000000000.1) FROM large")
+    pair.both("SELECT id FROM large ORDER BY nullif(id % 1000, 7) DESC, id + 0 LIMIT 30")
+    pair.both("SELECT sum(extract(minute FROM t)), sum(date_part((ARRAY['dow', 'hour', NULL])[id % 3 + 1], t)), "
+              "sum(length(repeat('aé€😀', id % 9))) "
+              "FROM large, LATERAL (SELECT date '2020-01-01' + id * interval '7 minutes') s (t)")
+
+
 def no_setting_is_needed(pair):
     pair.both("CREATE TABLE large (id int PRIMARY KEY, kind int, page text); "
               "INSERT INTO large SELECT g, g % 5, repeat(md5(g::text), 4) FROM generate_series(1, 12000) g")
@@ -150,6 +163,8 @@ def no_setting_is_needed(pair):
     assert pair.own("SELECT count(*) FROM cairn.column_cache WHERE source = 'large' AND column_number = 3") == [("0",)]
     pair.both("UPDATE large SET kind = 9, page = 'new' WHERE id = 77")
     pair.both("SELECT max(kind), max(page), min(page) FROM large")
+    shortcuts_of_reports(pair)
+    pair.own("RESET cairn.distribute")
     narrowed_subqueries(pair)
     pair.own("SET cairn.cache_tables = never")
     assert pair.rows_from_cache("large") == 0

@@ -134,6 +134,15 @@ static void place_piece(struct sql_txn *txn, const struct scan *scan, double row
     piece->rank = piece->node_id != 0 ? (uint16_t)(1 + number / count) : 0;
 }
 
+/* A table that is too small to be divided would have its segments made again wherever its leader goes. */
+static void place_whole_table(struct listing *listing, const struct scan *scan, struct data_range range)
+{
+    struct share *share = listing->share;
+    size_t at = piece_at(share, range.lo);
+    if (at + 1 == share->piece_count || bytes_compare(range.hi, share->pieces[at + 1].bytes) <= 0)
+        place_piece(listing->txn, scan, 0, 0, &share->pieces[at]);
+}
+
 static void divide_table(struct listing *listing, const struct scan *scan)
 {
     struct sql_txn *txn = listing->txn;
@@ -142,6 +151,7 @@ static void divide_table(struct listing *listing, const struct scan *scan)
     struct table_statistics statistics = txn->engine->callbacks->statistics(txn, table);
     struct catalog_key key;
     struct data_range range = catalog_range(&key, table->storage_id);
+    if (statistics.piece_keys.n == 0 && scan_is_cached(scan)) place_whole_table(listing, scan, range);
     if (statistics.piece_keys.n == 0) return;
     divide_at(listing, range.hi);
     struct reader keys = reader_of(statistics.piece_keys);
