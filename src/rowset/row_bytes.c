@@ -5,6 +5,8 @@
  * row without columns is one zero byte. Nothing in this form outlives its statement. */
 #include "rowset/row_bytes.h"
 
+#include "scalar/value/loops.h"
+
 /* Tags 0 to 8 count the bytes of a number, which is zigzag-encoded. */
 enum { TAG_NULL = 9, TAG_BYTES, TAG_KIND = 15, TAG_HAS_SCALE = 16, VALUE_HEAD_MAX = 11 };
 
@@ -103,18 +105,26 @@ static struct value get_any_value(struct reader *in)
     return value;
 }
 
-/* Most values are plain numbers, far from the end of the input. */
-static inline struct value get_value(struct reader *in)
+/* Most values are numbers, far from the end of the input. */
+ALWAYS_INLINE void get_value(struct reader *in, struct value *out)
 {
-    if (reader_left(in) <= 8 || *in->p >= TAG_NULL) return get_any_value(in);
-    unsigned length = *in->p++;
-    return value_int(get_number(in, length));
+    unsigned tag = reader_left(in) >= VALUE_HEAD_MAX ? *in->p : TAG_NULL;
+    if (tag < TAG_NULL) {
+        in->p++;
+        value_set(out, get_number(in, tag), 0);
+    } else if (tag >= TAG_HAS_SCALE && tag < TAG_HAS_SCALE + TAG_NULL) {
+        uint64_t scale = get_u16(in->p + 1);
+        in->p += 3;
+        value_set(out, get_number(in, tag - TAG_HAS_SCALE), scale << 32);
+    } else {
+        *out = get_any_value(in);
+    }
 }
 
 bool row_bytes_get(struct reader *in, struct value *row, size_t width)
 {
     if (width == 0) reader_u8(in);
-    for (size_t c = 0; c < width; c++) row[c] = get_value(in);
+    for (size_t c = 0; c < width; c++) get_value(in, &row[c]);
     return !in->failed;
 }
 
@@ -125,7 +135,7 @@ bool row_bytes_get_batch(struct reader *in, size_t width, size_t wanted, struct 
     size_t count = 0;
     for (; count < wanted && reader_left(in) != 0 && !in->failed; count++) {
         if (width == 0) reader_u8(in);
-        for (size_t c = 0; c < width; c++) values[c * wanted + count] = get_value(in);
+        for (size_t c = 0; c < width; c++) get_value(in, &values[c * wanted + count]);
     }
     out->count = count;
     return !in->failed;
