@@ -111,11 +111,11 @@ static int by_node_id(const void *a, const void *b)
 }
 
 /* Gives the piece with this number a node, and a rank among that node's pieces. Rows are read at the leader. Segments are spread over
- * the replicas' nodes, one for each two million rows, and by a rule that ignores the leader: so they are found again after an
+ * the replicas' nodes, one for each two pieces, and by a rule that ignores the leader: so they are found again after an
  * election, a split or a restart. */
-static void place_piece(struct sql_txn *txn, const struct scan *scan, double rows, size_t number, struct piece *piece)
+static void place_piece(struct sql_txn *txn, const struct scan *scan, size_t piece_count, size_t number,
+                        struct piece *piece)
 {
-    enum { NODE_ROWS = 2000000 };
     struct point at;
     place_of((struct partitioner){.kind = ORDERED}, piece->bytes, &at);
     struct gate *gate = data_gate(data_of(sql_txn_data(txn)));
@@ -128,7 +128,7 @@ static void place_piece(struct sql_txn *txn, const struct scan *scan, double row
         uint64_t nodes[ARRAY_COUNT(p->replica_nodes)];
         memcpy(nodes, p->replica_nodes, p->replica_count * sizeof *nodes);
         qsort(nodes, p->replica_count, sizeof *nodes, by_node_id);
-        count = MIN((size_t)(rows / NODE_ROWS) + 1, p->replica_count);
+        count = MIN(MAX(piece_count / 2, 1), p->replica_count);
         piece->node_id = nodes[(txn->database->table + number % count) % p->replica_count];
     }
     piece->rank = piece->node_id != 0 ? (uint16_t)(1 + number / count) : 0;
@@ -140,7 +140,7 @@ static void place_whole_table(struct listing *listing, const struct scan *scan, 
     struct share *share = listing->share;
     size_t at = piece_at(share, range.lo);
     if (at + 1 == share->piece_count || bytes_compare(range.hi, share->pieces[at + 1].bytes) <= 0)
-        place_piece(listing->txn, scan, 0, 0, &share->pieces[at]);
+        place_piece(listing->txn, scan, 1, 0, &share->pieces[at]);
 }
 
 static void divide_table(struct listing *listing, const struct scan *scan)
@@ -155,10 +155,11 @@ static void divide_table(struct listing *listing, const struct scan *scan)
     if (statistics.piece_keys.n == 0) return;
     divide_at(listing, range.hi);
     struct reader keys = reader_of(statistics.piece_keys);
-    size_t count = 0;
+    size_t count = 0, piece_count = 1;
+    for (struct reader in = keys; reader_left(&in) != 0 && !in.failed; piece_count++) reader_lp(&in);
     for (struct bytes at = range.lo; !keys.failed; at = reader_lp(&keys), count++) {
         if (bytes_compare(at, range.lo) < 0 || bytes_compare(at, range.hi) >= 0) break;
-        place_piece(txn, scan, statistics.rows, count, divide_at(listing, at));
+        place_piece(txn, scan, piece_count, count, divide_at(listing, at));
     }
 }
 
