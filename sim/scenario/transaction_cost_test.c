@@ -176,9 +176,12 @@ static struct cost cost_so_far(unsigned node)
     gate_stats(shard_of(node)->gate, &routed);
     data_stats(shard_of(node)->data, &direct);
     sql_engine_stats(shard_of(node)->sql, &sql);
-    return (struct cost){info.raft.last_index, lock_requests, routed.writes,
+    return (struct cost){info.raft.last_index,
+                         lock_requests,
+                         routed.writes,
                          routed.reads + routed.reads_here - direct.read_proofs,
-                         routed.forwarded + direct.time_messages + direct.pin_messages, sql.lock_recalls};
+                         routed.forwarded + direct.time_messages + direct.pin_messages,
+                         sql.lock_recalls};
 }
 
 /* Of RUNS runs through a node. The node's own chores go on meanwhile, so each count is the lowest of some rounds. */
@@ -331,7 +334,9 @@ static void test_a_dead_node_delays_ddl_once(void **state)
     run("UPDATE tellers SET balance = 1", 1, 1);
     connect_to(first);
     world_crash(now.cluster->servers[dead].machine, SIM_POWER_LOSS);
-    assert_in_range(ms_to_run("ALTER TABLE tellers ADD note text") + ms_to_run("LOCK accounts; ALTER TABLE history ADD note text"), 0, 3000);
+    assert_in_range(ms_to_run("ALTER TABLE tellers ADD note text") +
+                        ms_to_run("LOCK accounts; ALTER TABLE history ADD note text"),
+                    0, 3000);
     assert_in_range(ms_to_run("LOCK tellers; ALTER TABLE stock ADD note text"), 0, 100);
 }
 

@@ -94,7 +94,7 @@ struct data_session {
     bool cancelled;
     bool frees_space;
     bool is_committing;
-    bool shares_at_once; /* data_share_row_locks_at_once */
+    bool shares_at_once;            /* data_share_row_locks_at_once */
     bool patient;                   /* data_set_patient */
     struct wait_observer *observer; /* or NULL */
     struct link in_sleepers;

@@ -476,7 +476,8 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
     if (st == ST_OK) st = count_loaded(views, bytes, &failure);
     if (st == ST_OK) op_overlay_commit(&overlay);
     if (st == ST_OK && bytes != 0 && kv_effect(op) == EFFECT_GROWS) txn_count_put(s, bytes);
-    else if (st == ST_OK && bytes != 0) s->txn->written.note_bytes++; /* what it puts are heads that have lost elements */
+    else if (st == ST_OK && bytes != 0)
+        s->txn->written.note_bytes++; /* what it puts are heads that have lost elements */
     op_overlay_deinit(&overlay);
     if (st == ST_OK) return ST_OK;
     return error_set(err, st, "%s", failure.status != ST_OK ? failure.text : status_name(st));

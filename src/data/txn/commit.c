@@ -308,7 +308,8 @@ static enum status wait_a_moment(struct commit *c, struct error *err)
 static bool guards_may_have_conflicted(struct commit *c, const struct table_ref *table)
 {
     struct error ignored;
-    if (c->txn->checks.accepts_until == 0 || !c->deciding || table->id == participant(c, c->decider)->table.id) return false;
+    if (c->txn->checks.accepts_until == 0 || !c->deciding || table->id == participant(c, c->decider)->table.id)
+        return false;
     enum status st = guards_read_again(c->session, table, &ignored);
     return st == ST_BUSY || (st == ST_OK && c->txn->checks.guards_advanced != c->guards_advanced);
 }
@@ -504,14 +505,16 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
     struct bytes held = checks->locked_at != 0 ? txn_held_put(checks->lock, checks->locked_at, space) : BYTES_LIT("");
     /* Validation takes the time in a key's check for that of its read (txn_sorted.c), so a retaken lock has an item of its own. */
     if (checks->may_retake && c->txn->locks.retake.done_by != 0 && !c->only_confirms)
-        add_item(c, *table,
-                 (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(checks->lock, c->txn->locks.retake.done_by, space)});
+        add_item(
+            c, *table,
+            (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(checks->lock, c->txn->locks.retake.done_by, space)});
     if (checks->may_retake && (c->txn->locks.retake.done_by != 0 || c->only_confirms)) held.n = 0;
     /* The lock rides on the key's check, so that it costs no item. */
     if (held.n != 0 && (c->only_confirms || !(checks->has_version || checks->must_exist)))
         add_item(c, *table, (struct txn_item){ITEM_LOCKED_KEY, key, held});
     if (c->only_confirms) return;
-    const struct txn_held *lent = c->txn->commit.is_group ? bytes_map_get(&c->txn->commit.lent_for_writes, state->key) : NULL;
+    const struct txn_held *lent = c->txn->commit.is_group ? bytes_map_get(&c->txn->commit.lent_for_writes, state->key)
+                                                          : NULL;
     if (lent != NULL) /* it goes into the piece of the write, which then claims no lock */
         add_item(c, *table,
                  (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(lent->mode, lent->since, space), lent->owner});

@@ -164,7 +164,8 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     if (f->scanned_at != 0) header.flags |= TXN_FLAG_SCANNED;
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
     if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
-    if (f->lock != LOCK_NONE && f->lock <= LOCK_SHARE && s->shares_at_once && !(f->flags & TXN_FLAG_ADVISORY)) header.flags |= TXN_FLAG_SHARES_AT_ONCE;
+    if (f->lock != LOCK_NONE && f->lock <= LOCK_SHARE && s->shares_at_once && !(f->flags & TXN_FLAG_ADVISORY))
+        header.flags |= TXN_FLAG_SHARES_AT_ONCE;
     if (f->lock != LOCK_NONE) savepoint_name(t, &header);
     call_init(c, &to, f->lock != LOCK_NONE ? TXN_OP_LOCK : TXN_OP_READ, header);
     c->request.consistency.after = MAX(MAX(f->read_ts, header.above), f->loose ? loose_read_floor(s) : 0);
@@ -251,7 +252,8 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
             /* A grant that has been long on its way would run out before the first probe, so it is asked for again. */
             if (env_now_ns(s->data->env) - asked_ns > TXN_ADVISORY_HOLDER_MS * NS_PER_MS / 2) return ST_OK;
             s->txn->locks.watch.asked_ns = asked_ns;
-            s->txn->locks.watch.asked_running_ns = heartbeat_running_ns(s->data) - (env_now_ns(s->data->env) - asked_ns);
+            s->txn->locks.watch.asked_running_ns = heartbeat_running_ns(s->data) -
+                                                   (env_now_ns(s->data->env) - asked_ns);
         }
         wait->since_ns = 0;
         if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, &c->answer, err);
@@ -472,7 +474,8 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
     /* At SERIALIZABLE the value counts as read too, unless it was not asked for. */
     checks.must_exist = checks.lock == LOCK_KEY_SHARE && read->found;
     checks.has_version = !checks.must_exist || (serializable && !(g->flags & (DATA_KEYS_ONLY | DATA_LATEST)));
-    t->checks.validates_reads = t->checks.validates_reads || g->flags & DATA_VALIDATE || (serializable && g->fetch.read_ts == 0);
+    t->checks.validates_reads = t->checks.validates_reads || g->flags & DATA_VALIDATE ||
+                                (serializable && g->fetch.read_ts == 0);
     return txn_add_checks(t, g->fetch.table, key->key, &checks, err);
 }
 
@@ -595,7 +598,8 @@ enum status data_lock_advisory(struct data_session *s, uint32_t table, struct by
 static void note_range_lock(struct txn *t, uint32_t table, struct data_range range, const struct point *at,
                             const struct point *end, hlc_t since, bool may_retake)
 {
-    struct range_lock lock = {.table = table, .since = since, .savepoint = t->locks.savepoint, .may_retake = may_retake};
+    struct range_lock lock = {
+        .table = table, .since = since, .savepoint = t->locks.savepoint, .may_retake = may_retake};
     if (bytes_compare(range.lo, point_unit(at)) < 0) range.lo = point_unit(at);
     if (end->slot == SLOT_ORDERED && (range.hi.n == 0 || bytes_compare(point_unit(end), range.hi) < 0))
         range.hi = point_unit(end);

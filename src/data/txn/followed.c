@@ -44,8 +44,8 @@ static bool find_row(struct reader *rows, struct bytes key, struct txn_value *ou
 void followed_answer(struct txn *t, const struct fetch *f)
 {
     struct buf *kept = &t->reads.followed.rows;
-    if (t->reads.followed.next == kept->n || t->reads.followed.table != f->table->id || t->reads.followed.read_at != f->read_ts ||
-        f->lock != LOCK_NONE || f->flags != 0 || f->uncertain)
+    if (t->reads.followed.next == kept->n || t->reads.followed.table != f->table->id ||
+        t->reads.followed.read_at != f->read_ts || f->lock != LOCK_NONE || f->flags != 0 || f->uncertain)
         return;
     struct reader rows = reader_of(bytes_of(kept->p + t->reads.followed.next, kept->n - t->reads.followed.next));
     const uint8_t *first = rows.p;

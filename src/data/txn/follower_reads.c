@@ -162,7 +162,8 @@ static void keep_proof(struct txn *t, const struct proof *proof)
 {
     struct proof *known = find_proof(t, proof);
     if (known != NULL) *known = *proof;
-    else if (BUF_COUNT(t->reads.proofs, struct proof) < STATEMENT_PROOFS_MAX) buf_put(&t->reads.proofs, proof, sizeof *proof);
+    else if (BUF_COUNT(t->reads.proofs, struct proof) < STATEMENT_PROOFS_MAX)
+        buf_put(&t->reads.proofs, proof, sizeof *proof);
 }
 
 /* ---- questions ---- */

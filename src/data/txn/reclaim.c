@@ -79,7 +79,8 @@ static struct packed_locks *keys_of(struct txn *t, uint32_t table)
 void reclaim_note_grant(struct txn *t, const struct fetch *f, const struct fetched *key)
 {
     ASSERT(t->locks.grants != NULL && f->lock != LOCK_NONE);
-    if (!t->locks.grants->are_kept || !f->table->internal || f->flags & TXN_FLAG_INSTANT || lock_is_of_table(f->lock)) return;
+    if (!t->locks.grants->are_kept || !f->table->internal || f->flags & TXN_FLAG_INSTANT || lock_is_of_table(f->lock))
+        return;
     struct packed_lock lock = packed_lock_of(key->key, f->lock, key->read_at, t->locks.savepoint);
     packed_locks_add(keys_of(t, f->table->id), &lock);
 }
@@ -244,10 +245,12 @@ static const struct site *site_in(const struct txn *t, const struct roll_call *c
 /* Returns whether the leader should wait for the transaction. */
 static bool answer_for(struct txn *t, const struct roll_call *call)
 {
-    if (t->locks.grants == NULL || !t->locks.grants->are_kept || t->began_ns > call->heard_ns || t->data->stopping) return false;
+    if (t->locks.grants == NULL || !t->locks.grants->are_kept || t->began_ns > call->heard_ns || t->data->stopping)
+        return false;
     const struct site *site = site_in(t, call);
     if (site == NULL) return false;
-    for (struct link *k = list_first(&t->locks.grants->reclaims); k != NULL; k = list_next(&t->locks.grants->reclaims, k)) {
+    for (struct link *k = list_first(&t->locks.grants->reclaims); k != NULL;
+         k = list_next(&t->locks.grants->reclaims, k)) {
         struct reclaim *known = CONTAINER_OF(k, struct reclaim, link);
         if (known->partition_id != call->partition_id) continue;
         if (known->roll_call_id == call->id && known->state != RECLAIM_FAILED) return known->state == RECLAIM_UNDER_WAY;

@@ -99,7 +99,8 @@ static void ask_for_ranges(struct txn *t)
 {
     size_t count = BUF_COUNT(t->locks.of_ranges, struct range_lock);
     for (size_t asked = 0; asked < MIN(count, ASKED_PER_BEAT); asked++) {
-        const struct range_lock *lock = &BUF_ITEMS(t->locks.of_ranges, struct range_lock)[t->locks.retake.next_range++ % count];
+        const struct range_lock *lock = &BUF_ITEMS(t->locks.of_ranges,
+                                                   struct range_lock)[t->locks.retake.next_range++ % count];
         struct call c;
         if (!lock->may_retake || !begin_request(t, lock->table, buf_view(&lock->lo), TXN_OP_LOCK_RANGE, &c)) continue;
         buf_put_lp(&c.request.body, buf_view(&lock->lo));
@@ -111,7 +112,9 @@ static void ask_for_ranges(struct txn *t)
 /* A request would cost a transaction that waits its place in the queue. And one that arrived after the commit would leave a lock. */
 void retake_on_heartbeat(struct txn *t)
 {
-    if (t->locks.retake.since == 0 || t->beat.waiter.wait != 0 || t->attempt != 0 || MUTATION("lost_lock_not_asked_for")) return;
+    if (t->locks.retake.since == 0 || t->beat.waiter.wait != 0 || t->attempt != 0 ||
+        MUTATION("lost_lock_not_asked_for"))
+        return;
     if (t->locks.retake.prompt_keys.n != 0) ask_for_keys(t);
     ask_for_ranges(t);
 }
@@ -244,5 +247,7 @@ enum status retake_locks(struct data_session *s, struct error *err)
     if (st == ST_OK && t->writes != NULL) st = retake_keys(s, err);
     t->locks.retake.done_by = s->token;
     if (st == ST_OK) st = retake_ranges(s, err);
-    return st == ST_OK && t->locks.retake.check != NULL ? t->locks.retake.check(t->locks.retake.ctx, t->locks.retake.since, err) : st;
+    return st == ST_OK && t->locks.retake.check != NULL
+               ? t->locks.retake.check(t->locks.retake.ctx, t->locks.retake.since, err)
+               : st;
 }

@@ -107,7 +107,10 @@ bool snapshot_has_gap(const struct txn *t, hlc_t snapshot, const struct table_re
     return false;
 }
 
-bool snapshot_missed_leaders(const struct txn *t) { return t->reads.doubts != NULL && t->reads.doubts->unraised.n != 0; }
+bool snapshot_missed_leaders(const struct txn *t)
+{
+    return t->reads.doubts != NULL && t->reads.doubts->unraised.n != 0;
+}
 
 enum status snapshot_check_answer(const struct txn *t, const struct call *c, struct error *err)
 {
@@ -252,8 +255,8 @@ static enum status raise_nodes(struct data_session *s, const uint32_t *tables, s
 /* Takes over the doubts of a new snapshot, and forgets those that no cursor needs. */
 static void keep_doubts(struct txn *t, struct snapshot_doubts *doubts, bool taken)
 {
-    snapshot_forget_doubts(
-        t, MIN(cursors_oldest_snapshot(t), t->reads.suspended_snapshot != 0 ? t->reads.suspended_snapshot : UINT64_MAX));
+    snapshot_forget_doubts(t, MIN(cursors_oldest_snapshot(t),
+                                  t->reads.suspended_snapshot != 0 ? t->reads.suspended_snapshot : UINT64_MAX));
     doubts->earlier = t->reads.doubts;
     if (taken && (doubts->surveyed || doubts->unraised.n != 0)) t->reads.doubts = mem_copy(doubts, sizeof *doubts);
     else doubts_deinit(doubts);
@@ -309,8 +312,8 @@ enum status snapshot_order_commit(struct data_session *s, struct error *err)
 {
     const struct txn *t = s->txn;
     struct round round;
-    if (t->options.isolation != TXN_SERIALIZABLE || t->reads.snapshot != 0 || !data_snapshots_cover_all_tables(s->data) ||
-        MUTATION("serializable_commit_not_ordered"))
+    if (t->options.isolation != TXN_SERIALIZABLE || t->reads.snapshot != 0 ||
+        !data_snapshots_cover_all_tables(s->data) || MUTATION("serializable_commit_not_ordered"))
         return ST_OK;
     enum status st = round_ask(s, true, &round, err);
     data_see(s, round.time);
@@ -404,9 +407,9 @@ bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *ta
 {
     const struct txn *t = s->txn;
     bool needs_no_raising = t->options.isolation == TXN_READ_COMMITTED || t->reads.only_table == table->id;
-    return t->reads.snapshot == 0 && t->options.as_of == 0 && needs_no_raising && t->reads.expected.n == 0 && t->reads.doubts == NULL &&
-           table->internal && !table->global && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS) &&
-           is_one_partition(s->data, &table->id, 1);
+    return t->reads.snapshot == 0 && t->options.as_of == 0 && needs_no_raising && t->reads.expected.n == 0 &&
+           t->reads.doubts == NULL && table->internal && !table->global &&
+           gate_has_feature(s->data->gate, FEATURE_SHORTER_READS) && is_one_partition(s->data, &table->id, 1);
 }
 
 enum status snapshot_take_from(struct data_session *s, const struct table_ref *table, const struct txn_answer *answer,
@@ -447,7 +450,8 @@ void txn_will_read(struct data_session *s, uint32_t table, struct data_range ran
 struct txn_suspension txn_suspend_statement(struct data_session *s)
 {
     struct txn *t = s->txn;
-    struct txn_suspension suspension = {t->reads.snapshot, t->reads.suspended_snapshot, t->written.mark, t->reads.names_its_reads};
+    struct txn_suspension suspension = {t->reads.snapshot, t->reads.suspended_snapshot, t->written.mark,
+                                        t->reads.names_its_reads};
     if (t->reads.suspended_snapshot == 0) t->reads.suspended_snapshot = t->reads.snapshot;
     return suspension;
 }

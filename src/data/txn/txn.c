@@ -207,7 +207,8 @@ void txn_end_read_guards(struct data_session *s, uint64_t savepoint)
 
 static void drop_guards_after(struct txn *t, uint64_t sequence)
 {
-    for (size_t count; (count = BUF_COUNT(t->checks.guards, struct guard)) != 0; t->checks.guards.n -= sizeof(struct guard)) {
+    for (size_t count; (count = BUF_COUNT(t->checks.guards, struct guard)) != 0;
+         t->checks.guards.n -= sizeof(struct guard)) {
         struct guard *last = &BUF_ITEMS(t->checks.guards, struct guard)[count - 1];
         if (last->sequence <= sequence) return;
         buf_deinit(&last->key);
@@ -252,7 +253,8 @@ static struct write_set *writes_of(struct txn *t)
     struct data *d = t->data;
     if (t->writes == NULL)
         t->writes = write_set_new(&(struct write_set_options){d->env, d->shard->files, d->shard->spill_dir,
-                                                              d->shard->options.txn_memory_bytes, d, &t->written.adds_data});
+                                                              d->shard->options.txn_memory_bytes, d,
+                                                              &t->written.adds_data});
     return t->writes;
 }
 
@@ -276,7 +278,8 @@ enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct 
     read.locked_at = 0;
     read.may_retake = false;
     enum status st = write_set_check(writes_of(t), stored, 0, &read, err);
-    return st == ST_OK && lock.lock != LOCK_NONE ? write_set_check(t->writes, stored, t->locks.savepoint, &lock, err) : st;
+    return st == ST_OK && lock.lock != LOCK_NONE ? write_set_check(t->writes, stored, t->locks.savepoint, &lock, err)
+                                                 : st;
 }
 
 static bool range_has(const struct range_check *range, uint32_t table, struct bytes key)
@@ -334,7 +337,8 @@ enum status txn_add_write(struct txn *t, const struct table_ref *table, struct b
 static bool extend_last_range(struct txn *t, uint32_t table, struct data_range range, hlc_t since)
 {
     if (t->checks.ranges.n == 0) return false;
-    struct range_check *last = &BUF_ITEMS(t->checks.ranges, struct range_check)[BUF_COUNT(t->checks.ranges, struct range_check) - 1];
+    struct range_check *last = &BUF_ITEMS(t->checks.ranges,
+                                          struct range_check)[BUF_COUNT(t->checks.ranges, struct range_check) - 1];
     if (last->kind != ITEM_RANGE || last->table != table || last->since != since) return false;
     bool after = last->hi.n != 0 && bytes_equal(buf_view(&last->hi), range.lo);
     bool before = range.hi.n != 0 && bytes_equal(buf_view(&last->lo), range.hi);
@@ -457,7 +461,8 @@ static enum status find_own_write(struct txn *t, uint32_t table_id, struct bytes
     struct table_ref table;
     *out = (struct key_state){0};
     enum status st = txn_table(t, table_id, &table, err);
-    return st == ST_OK && t->written.has_any ? write_set_find_as_of(t->writes, txn_key(t, &table, key), until, out, err) : st;
+    return st == ST_OK && t->written.has_any ? write_set_find_as_of(t->writes, txn_key(t, &table, key), until, out, err)
+                                             : st;
 }
 
 enum status txn_wrote_since_mark(struct data_session *s, uint32_t table_id, struct bytes key, bool *out,
@@ -469,7 +474,10 @@ enum status txn_wrote_since_mark(struct data_session *s, uint32_t table_id, stru
     return st;
 }
 
-bool txn_only_deleted_since_mark(const struct data_session *s) { return s->txn->written.last_put <= s->txn->written.mark; }
+bool txn_only_deleted_since_mark(const struct data_session *s)
+{
+    return s->txn->written.last_put <= s->txn->written.mark;
+}
 
 enum status txn_first_write_since_mark(struct data_session *s, uint32_t table_id, struct bytes key, uint64_t *out,
                                        struct error *err)
@@ -659,7 +667,8 @@ static enum status commit(struct data_session *s, struct error *err)
     if (st != ST_OK) return st;
     restore_read_guards(t);
     bool spilled = t->writes != NULL && write_set_spilled_bytes(t->writes) != 0;
-    if (t->written.has_any || (t->checks.validates_reads && (spilled || t->checks.ranges.n != 0))) return commit_logged(s, err);
+    if (t->written.has_any || (t->checks.validates_reads && (spilled || t->checks.ranges.n != 0)))
+        return commit_logged(s, err);
     if (t->checks.validates_reads && t->writes != NULL) st = recheck_reads(s, false, err);
     if (st == ST_OK) st = txn_confirm_locks(s, err);
     s->data->shard->stats.commits_read_only += st == ST_OK;

@@ -99,8 +99,8 @@ struct txn_reads {
         uint32_t table;
         hlc_t read_at;
     } followed;
-    bool may_repeat;      /* txn_expect_repeat */
-    bool expects_write;     /* txn_expect_write */
+    bool may_repeat;             /* txn_expect_repeat */
+    bool expects_write;          /* txn_expect_write */
     struct key_reads *key_reads; /* NULL: it has made none */
     struct {
         struct data_session *session; /* NULL: none */
@@ -123,24 +123,24 @@ struct txn_write_counts {
 
 /* What its commit validates, besides the keys of the write set. */
 struct txn_checks {
-    bool validates_reads;            /* its reads have to be validated even if it writes nothing */
-    struct buf ranges;               /* struct range_check */
-    struct buf guards;               /* struct guard */
-    bool guards_ranges;              /* it changes guarded keys, and visits only parts of their table */
-    struct buf read_guards;     /* struct guard: rolled back, but a SERIALIZABLE read has relied on them */
-    hlc_t accepts_until;        /* txn_accept_compatible */
-    uint64_t guards_advanced;   /* how often a guard has accepted another version */
-    uint64_t read_sequence;     /* `sequence` at the last read that the commit validates */
+    bool validates_reads;     /* its reads have to be validated even if it writes nothing */
+    struct buf ranges;        /* struct range_check */
+    struct buf guards;        /* struct guard */
+    bool guards_ranges;       /* it changes guarded keys, and visits only parts of their table */
+    struct buf read_guards;   /* struct guard: rolled back, but a SERIALIZABLE read has relied on them */
+    hlc_t accepts_until;      /* txn_accept_compatible */
+    uint64_t guards_advanced; /* how often a guard has accepted another version */
+    uint64_t read_sequence;   /* `sequence` at the last read that the commit validates */
 };
 
 /* The locks that it has been granted, besides those that the write set notes. */
 struct txn_locks {
-    bool need_confirming; /* by its commit */
-    uint64_t savepoint;     /* the number of the newest (savepoint_locks.h); 0: it has had none */
-    struct buf of_tables; /* table_locks.c's */
-    struct buf of_ranges;          /* struct range_lock */
-    struct buf lenders;              /* struct data_session *: see txn_rely_on_locks */
-    struct grants *grants;             /* reclaim.c's; NULL: it has asked for no lock */
+    bool need_confirming;  /* by its commit */
+    uint64_t savepoint;    /* the number of the newest (savepoint_locks.h); 0: it has had none */
+    struct buf of_tables;  /* table_locks.c's */
+    struct buf of_ranges;  /* struct range_lock */
+    struct buf lenders;    /* struct data_session *: see txn_rely_on_locks */
+    struct grants *grants; /* reclaim.c's; NULL: it has asked for no lock */
     struct {
         struct buf all;
         size_t count;
@@ -174,12 +174,12 @@ struct txn_beat {
 
 /* How it commits. */
 struct txn_commit_state {
-    bool resolves_first; /* its commit returns only when all partitions have written it and released its keys */
-    bool outwaits_leases; /* txn_outwait_leases */
-    bool feeds_changes;              /* also in internal tables */
-    uint32_t announces;         /* the table whose guarded change all nodes are told of after the commit; 0: none */
-    bool keeps_own_timestamp;         /* txn_keep_own_timestamp */
-    bool is_group;                    /* it commits the writes of others: see group_commit.c */
+    bool resolves_first;      /* its commit returns only when all partitions have written it and released its keys */
+    bool outwaits_leases;     /* txn_outwait_leases */
+    bool feeds_changes;       /* also in internal tables */
+    uint32_t announces;       /* the table whose guarded change all nodes are told of after the commit; 0: none */
+    bool keeps_own_timestamp; /* txn_keep_own_timestamp */
+    bool is_group;            /* it commits the writes of others: see group_commit.c */
     struct bytes_map lent_for_writes; /* of a group: keys of its write set → struct txn_held */
     struct buf awaited; /* all_replicas.c: the spans whose replicas the commit waits for; empty: it does not */
     bool unresolved;    /* its commit has waited for the participants, and one did not answer */
@@ -188,20 +188,20 @@ struct txn_commit_state {
 struct txn {
     struct data *data;
     struct txn_options options;
-    bool optimistic;     /* data_run takes no locks, and a commit that meets one is a conflict */
+    bool optimistic; /* data_run takes no locks, and a commit that meets one is a conflict */
     uint64_t owner, priority, attempt;
     uint64_t began_ns;
-    struct buf tables;              /* struct table_ref */
+    struct buf tables;        /* struct table_ref */
     struct write_set *writes; /* NULL: empty */
     struct journal journal;
     uint64_t sequence;
-    struct buf key;             /* scratch: a key of the write set */
-    struct remote_views *views; /* data_run's; NULL: it was not used */
+    struct buf key;                                /* scratch: a key of the write set */
+    struct remote_views *views;                    /* data_run's; NULL: it was not used */
     struct deferred_set *deferred[DEFERRED_KINDS]; /* each may be NULL */
     struct write_set *key_writes;                  /* what DEFERRED_KEYS has made; or NULL */
     struct txn_appends appends;
     const struct data_session *client; /* its session's; only compared */
-    enum status failure; /* the last error of a call, for the metrics */
+    enum status failure;               /* the last error of a call, for the metrics */
 
     struct txn_reads reads;
     struct txn_write_counts written;

@@ -296,7 +296,10 @@ struct txn_probe {
 };
 /* The number of a transaction's nth wait. Its second probe, which is to confirm a cycle, is marked. Earlier releases count from 1. */
 #define TXN_WAIT_IN_CYCLE (1ull << 31)
-static inline uint64_t txn_wait_number(uint64_t nth, bool is_in_cycle) { return nth << 32 | (is_in_cycle ? TXN_WAIT_IN_CYCLE : 0); }
+static inline uint64_t txn_wait_number(uint64_t nth, bool is_in_cycle)
+{
+    return nth << 32 | (is_in_cycle ? TXN_WAIT_IN_CYCLE : 0);
+}
 struct txn_probes {
     struct txn_probe at[TXN_PROBES_MAX]; /* the highest owners, descending */
     uint32_t count;

@@ -142,7 +142,8 @@ static bool may_pass_queue(const struct lock_table *t, const struct lock_claim *
 {
     uint64_t waits = claim->owner->waiter.wait;
     for (uint32_t i = 0; i < heard->count; i++) waits |= heard->at[i].wait;
-    return (waits & TXN_WAIT_IN_CYCLE) != 0 && find_blockers(t, claim, (struct blockers){.passes_queue = true}).first == NULL;
+    return (waits & TXN_WAIT_IN_CYCLE) != 0 &&
+           find_blockers(t, claim, (struct blockers){.passes_queue = true}).first == NULL;
 }
 
 bool lock_range_is_taken(const struct lock_table *t, const struct lock_owner *owner, struct bytes lo, struct bytes hi)
@@ -375,7 +376,10 @@ static bool acquire_by_claim(struct lock_table *t, struct lock_owner *owner, con
     claim->is_also_packed = packed.mode != LOCK_NONE;
     if (!granted) {
         claim->wanted = request->mode;
-        const struct lock_owner *blocker = find_blockers(t, claim, (struct blockers){.probes = out_probes, .passes_queue = request->passes_queue}).first;
+        const struct lock_owner *blocker = find_blockers(t, claim,
+                                                         (struct blockers){.probes = out_probes,
+                                                                           .passes_queue = request->passes_queue})
+                                               .first;
         granted = blocker == NULL || (out_probes != NULL && may_pass_queue(t, claim, out_probes));
         if (!granted && blocker->is_lapsed) t->lapsed_blocker = blocker->id;
     }

@@ -24,9 +24,9 @@
  *
  * After a hand-over, waiters ask again, and so lose only their order. Heartbeats and releases go to the range of keys
  * that a partition had, so they follow a split. */
-#include "replica/txn/older_statements.h"
 #include "replica/txn/txn_leader.h"
 #include "model/txn/txn_versions.h"
+#include "replica/txn/older_statements.h"
 
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -223,7 +223,8 @@ static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
     bool ends = resolved && !(t->header.flags & TXN_FLAG_KEEP_LOCKS);
     /* The pieces that a committed transaction has yet to write have their intents. */
     bool committed = t->op.opcode == TXN_OP_COMMIT || (t->op.opcode == TXN_OP_RESOLVE && t->header.above != 0);
-    if (committed && succeeded) note_committed_ranges(l, h, t->op.opcode == TXN_OP_COMMIT ? answer->number : t->header.above);
+    if (committed && succeeded)
+        note_committed_ranges(l, h, t->op.opcode == TXN_OP_COMMIT ? answer->number : t->header.above);
     if (committed && succeeded) holder_release(l, t->header.owner);
     else if (ends) release_aborted(l, h);
     else if (resolved || !succeeded) lock_release_temporary(&l->locks, &h->locks);

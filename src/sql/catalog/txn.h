@@ -45,9 +45,9 @@ struct sql_run {
     bool repeatable;       /* it is in its first attempt, and another would follow a conflict */
     bool may_give_way;     /* see relation_lock_missed */
     bool gave_way;
-    bool shares_snapshot;  /* with the statement that it runs inside */
-    bool switched_view;    /* it has failed with the definitions of its first choice (session/definitions.h) */
-    bool is_concurrent;    /* DDL with CONCURRENTLY, behind which writers must not queue for long */
+    bool shares_snapshot; /* with the statement that it runs inside */
+    bool switched_view;   /* it has failed with the definitions of its first choice (session/definitions.h) */
+    bool is_concurrent;   /* DDL with CONCURRENTLY, behind which writers must not queue for long */
     enum ddl_reach ddl_reach;
 };
 

@@ -558,8 +558,10 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     if (node->objtype == OBJECT_TYPE(INDEX)) return alter_index(ddl, node);
     if (!ddl_find(ddl, node->relation, 0, node->missing_ok, &table)) return false;
     if (table == NULL) return true;
-    if (first->subtype == COMMAND(DetachPartitionFinalize)) return detach_finalize(ddl, table->oid, first->def->partition_cmd);
-    if (first->subtype == COMMAND(DetachPartition) && first->def->partition_cmd->concurrent && ddl->txn->settings->locks_as_postgresql && relation_is_partitioned(table))
+    if (first->subtype == COMMAND(DetachPartitionFinalize))
+        return detach_finalize(ddl, table->oid, first->def->partition_cmd);
+    if (first->subtype == COMMAND(DetachPartition) && first->def->partition_cmd->concurrent &&
+        ddl->txn->settings->locks_as_postgresql && relation_is_partitioned(table))
         return detach_then_wait(ddl, table->oid, first->def->partition_cmd);
     struct alteration it = {table->oid, node->relation->inh, node->n_cmds == 1, .count = node->n_cmds};
     bool is_in_written_order, reaches_partitions = false;

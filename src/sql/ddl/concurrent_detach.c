@@ -34,7 +34,8 @@ bool detach_then_wait(struct ddl *ddl, uint32_t parent_oid, const PgQuery__Parti
         return false;
     uint32_t oid = table->oid;
     ddl->txn->run->ddl_reach = DDL_STOPS_LOCKERS;
-    return ddl_commit_step(ddl, detach, &(struct detachment){parent_oid, command}) && await_readers(ddl, parent_oid, oid);
+    return ddl_commit_step(ddl, detach, &(struct detachment){parent_oid, command}) &&
+           await_readers(ddl, parent_oid, oid);
 }
 
 bool detach_finalize(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command)

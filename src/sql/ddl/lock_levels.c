@@ -11,7 +11,8 @@ static enum ddl_reach reach_of_action(const PgQuery__AlterTableCmd *command)
 {
     switch (command->subtype) {
     case ACTION(AddConstraint):
-        return command->def->constraint->contype == PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN ? DDL_STOPS_WRITERS : DDL_STOPS_READERS;
+        return command->def->constraint->contype == PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN ? DDL_STOPS_WRITERS
+                                                                                          : DDL_STOPS_READERS;
     case ACTION(EnableTrig):
     case ACTION(EnableAlwaysTrig):
     case ACTION(EnableReplicaTrig):

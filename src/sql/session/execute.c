@@ -105,7 +105,8 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         /* A change of grants that its view lacks may have been committed before the statement began, so it fails the guards, and the
          * statement starts again. Once the view is known to have been current, no such change concerns the transaction. */
         txn_accept_compatible(session->txn->data, view_version);
-        session->txn->run->may_give_way = session->txn->run->alone && is_query(portal) && retry.failures < FAILURES_BEFORE_HOLDING_ON;
+        session->txn->run->may_give_way = session->txn->run->alone && is_query(portal) &&
+                                          retry.failures < FAILURES_BEFORE_HOLDING_ON;
         bool ok = run_attempt(session, portal, retry.failures == 0, err);
         session->txn->run->may_give_way = false;
         txn_accept_compatible(session->txn->data, COMPATIBLE_ALL);
@@ -127,7 +128,8 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         bool keeps_locks = session->txn->run->overtaken && !gave_way && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
         if (cause != RETRY_NEVER && session->txn->run->alone && !keeps_locks) txn_abort(session->txn->data);
         if (!sql_txn_retry(session->txn, &retry, cause, err)) return false;
-        if (gave_way && !(transaction_enter_without_snapshot(session, err) && relation_lock_missed(session->txn, err))) return false;
+        if (gave_way && !(transaction_enter_without_snapshot(session, err) && relation_lock_missed(session->txn, err)))
+            return false;
         portal->state = PORTAL_READY;
         session->engine->stats.retries++;
         sequence_repeat_statement(session->txn);

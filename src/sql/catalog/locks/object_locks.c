@@ -45,7 +45,8 @@ bool catalog_lock_rows(struct sql_txn *txn, const struct relation *table, unsign
 static enum lock_mode mode_of_change(const struct sql_txn *txn)
 {
     if (txn->run->ddl_reach == DDL_STOPS_WRITERS) return TABLE_SHARE_ROW_EXCLUSIVE;
-    return !txn->settings->locks_as_postgresql || txn->run->ddl_reach == DDL_STOPS_READERS ? TABLE_ACCESS_EXCLUSIVE : TABLE_EXCLUSIVE;
+    return !txn->settings->locks_as_postgresql || txn->run->ddl_reach == DDL_STOPS_READERS ? TABLE_ACCESS_EXCLUSIVE
+                                                                                           : TABLE_EXCLUSIVE;
 }
 
 /* The lock on the range of the rows would stop those who lock single rows, so a change that lets them pass does without. */
@@ -54,7 +55,8 @@ static bool lock_table(struct sql_txn *txn, const struct relation *table, struct
     bool is_down = placement_is_down(txn, table);
     bool has_rows_locked = table->version == DATA_OWN_VERSION && !relation_admits_lockers(txn, table);
     unsigned flags = txn->run->ddl_reach == DDL_STOPS_WRITERS && !is_down ? RELATION_RELIED_ON : 0;
-    if (!(is_down && table_has_home(table)) && !relation_lock(txn, table, mode_of_change(txn), flags, err)) return false;
+    if (!(is_down && table_has_home(table)) && !relation_lock(txn, table, mode_of_change(txn), flags, err))
+        return false;
     if (!catalog_lock_definition(txn, table, DATA_EXCLUSIVE, DATA_LOCK_RETAKEN, err)) return false;
     return is_down || has_rows_locked || relation_admits_lockers(txn, table) ||
            catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN, err);

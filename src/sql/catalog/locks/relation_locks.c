@@ -197,7 +197,8 @@ static bool lock_strongly(struct sql_txn *txn, struct request_for_lock *request,
 static enum lock_mode mode_in_effect(const struct sql_txn *txn, const struct request_for_lock *request)
 {
     enum lock_mode mode = request->step.asked;
-    bool is_exact = txn->settings->locks_as_postgresql || request->relation->kind != OBJECT_TABLE || (request->flags & RELATION_EXPLICIT) == 0;
+    bool is_exact = txn->settings->locks_as_postgresql || request->relation->kind != OBJECT_TABLE ||
+                    (request->flags & RELATION_EXPLICIT) == 0;
     return mode_is_strong(mode) && !is_exact ? MAX(mode, TABLE_EXCLUSIVE) : mode;
 }
 

@@ -12,9 +12,9 @@
 #include "sql/catalog/txn.h"
 
 enum relation_lock_flags {
-    RELATION_NOWAIT = 1,   /* a wait is error 55P03 */
-    RELATION_EXPLICIT = 2, /* a client has asked for it, and may guard anything with it */
-    RELATION_CURRENT = 4,  /* if the definition has changed, a statement that can start again is stale */
+    RELATION_NOWAIT = 1,    /* a wait is error 55P03 */
+    RELATION_EXPLICIT = 2,  /* a client has asked for it, and may guard anything with it */
+    RELATION_CURRENT = 4,   /* if the definition has changed, a statement that can start again is stale */
     RELATION_RELIED_ON = 8, /* DDL has no other lock on the rows, so this one must hold as an explicit one does */
 };
 
