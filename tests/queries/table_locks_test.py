@@ -5,6 +5,7 @@ The cases that have one are in interleavings/.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-cluster: default
+import io
 import re
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -128,6 +129,20 @@ def check_a_lone_statement_gives_way_to_a_migration(ports, isolation):
     rows(migration, "DROP TABLE job")
 
 
+def check_copy_outlasts_ddl_on_the_table_that_it_refers_to(ports):
+    migration, writer, observer = map(connect, ports)
+    create(migration)
+    rows(migration, "CREATE TABLE job (t_id int REFERENCES t); INSERT INTO job VALUES (1)")
+    rows(migration, "BEGIN; ALTER TABLE t ADD w int")
+    with ThreadPoolExecutor(1) as pool:
+        copied = pool.submit(writer.cursor().copy_expert, "COPY job FROM STDIN", io.StringIO("1\n2\n"))
+        await_waiting(observer, writer)
+        rows(migration, "COMMIT")
+        copied.result()
+    assert rows(observer, "SELECT count(*) FROM job") == [("3",)]
+    rows(migration, "DROP TABLE job")
+
+
 def behind_a_held_lock(ports, held, statement):
     locker, writer, observer = map(connect, ports)
     rows(locker, f"BEGIN; LOCK t; {held}")
@@ -210,6 +225,7 @@ def main():
         check_the_conflicts_of_all_modes(ports, "postgresql", OF_POSTGRESQL)
         for isolation in "read committed", "serializable":
             check_a_lone_statement_gives_way_to_a_migration(ports, isolation)
+        check_copy_outlasts_ddl_on_the_table_that_it_refers_to(ports)
         for placement in PLACEMENTS:
             check_a_lock_waits_for_a_running_statement(ports, placement)
             check_writers_beside_a_stream_of_locks(ports, placement)

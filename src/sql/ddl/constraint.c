@@ -289,7 +289,7 @@ static bool add_foreign(struct ddl *ddl, struct relation *table, struct constrai
     if (found->on_commit == 'd' && table->on_commit == 0)
         return sql_unsupported(ddl->err,
                                "a foreign key to an ON COMMIT DELETE ROWS table from one that keeps its rows");
-    struct relation *parent = found->oid == table->oid ? table : ddl_edit(ddl, found->oid);
+    struct relation *parent = found->oid == table->oid ? table : ddl_edit_referenced(ddl, found->oid);
     if (parent == NULL) return false;
     constraint->kind = CONSTRAINT_FOREIGN;
     constraint->parent_oid = parent->oid;

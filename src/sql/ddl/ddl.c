@@ -94,6 +94,15 @@ struct relation *ddl_edit(struct ddl *ddl, uint32_t oid)
     return hold(ddl, object_copy(object));
 }
 
+struct relation *ddl_edit_referenced(struct ddl *ddl, uint32_t oid)
+{
+    enum ddl_reach reach = ddl->txn->run->ddl_reach;
+    ddl->txn->run->ddl_reach = DDL_STOPS_WRITERS;
+    struct relation *table = ddl_edit(ddl, oid);
+    ddl->txn->run->ddl_reach = reach;
+    return table;
+}
+
 bool ddl_store(struct ddl *ddl, struct relation *object)
 {
     extension_adopt(ddl, object);

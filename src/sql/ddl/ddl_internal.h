@@ -53,6 +53,7 @@ bool ddl_require_version_3(struct ddl *ddl, const char *feature);
 struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namespace_oid,
                          const char *name);               /* NULL: failed */
 struct relation *ddl_edit(struct ddl *ddl, uint32_t oid); /* NULL: failed */
+struct relation *ddl_edit_referenced(struct ddl *ddl, uint32_t oid); /* for a new foreign key to it, which lets row locks pass */
 bool ddl_store(struct ddl *ddl, struct relation *object);
 /* Stores the object as it is, unless the statement has stored it. That fails the commits of those who have guarded it. */
 bool ddl_touch(struct ddl *ddl, uint32_t oid);

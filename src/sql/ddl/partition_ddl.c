@@ -106,7 +106,7 @@ static bool follow_constraint(struct ddl *ddl, uint32_t oid, const struct constr
         taken ? ddl_choose_name(ddl, table->namespace_oid, table->name, columns, "fkey") : from->name);
     if (constraint == NULL) return false;
     if (from->kind == CONSTRAINT_FOREIGN) {
-        struct relation *referenced = from->parent_oid == oid ? table : ddl_edit(ddl, from->parent_oid);
+        struct relation *referenced = from->parent_oid == oid ? table : ddl_edit_referenced(ddl, from->parent_oid);
         if (referenced == NULL) return false;
         foreign_add_child(ddl, referenced, oid);
         if (referenced != table && !ddl_store(ddl, referenced)) return false;
@@ -383,6 +383,8 @@ static bool drop_index_below(struct ddl *ddl, const struct relation *table, cons
     bool has_twin = partition_index(table, index) != index; /* which still needs those of the partitions */
     for (const struct index *other = index + 1; other < table->indexes + table->index_count; other++)
         has_twin |= partition_index(table, other) == index;
+    /* Writers lock a parent before its partitions. */
+    if (relation_is_partitioned(table) && !catalog_lock(ddl->txn, table, DATA_EXCLUSIVE, ddl->err)) return false;
     for (size_t i = 0; !has_twin && i < partition_count(table); i++) {
         const struct relation *partition = partition_of(ddl, table->oid, i);
         const struct index *own = partition_index(partition, index);

@@ -250,6 +250,8 @@ static bool reindex_tree(struct ddl *ddl, const struct reindex *options, struct 
 {
     const struct relation *table = ddl_object(ddl, rebuild.table_oid);
     if (table == NULL || !relation_is_partitioned(table)) return reindex_table(ddl, options, rebuild, false);
+    /* Writers lock a parent before its partitions. */
+    if (!options->concurrently && !catalog_lock(ddl->txn, table, DATA_EXCLUSIVE, ddl->err)) return false;
     const struct index *index = rebuild.index_oid != 0 ? schema_index(&ddl->txn->names, rebuild.index_oid, NULL) : NULL;
     struct rebuild *parts = ARENA_ARRAY(ddl->arena, struct rebuild, partition_count(table));
     size_t count = 0;

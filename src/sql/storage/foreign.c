@@ -24,6 +24,7 @@
 #include "scalar/func/collator.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/key_forms.h"
+#include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partitions.h"
@@ -1035,11 +1036,28 @@ static bool lock_first_parents(struct sql_txn *txn, struct bytes notes, struct s
     return sql_txn_ok(txn, st, err);
 }
 
+/* The table at the other end of a key may have been altered since the transaction's last statement began, or is being altered now. Notes
+ * name no definitions, so the checks can go on with the new one, even where the statement can't start again. */
+static bool lock_other_ends(struct sql_txn *txn, struct bytes notes, struct sql_error *err)
+{
+    struct reader in = reader_of(notes);
+    struct note note, last = {0};
+    struct reference reference;
+    for (struct bytes values; !txn->identity.rules.maintains && next_note(&in, &note, &values); last = note) {
+        if ((note.constraint_oid == last.constraint_oid && note.kind == last.kind) || !reference_of_note(txn, &note, &reference)) continue;
+        const struct relation *other = note.kind == NOTE_CHILD_ADDED ? reference.parent : reference.child;
+        if (!relation_lock(txn, other, TABLE_ROW_SHARE, 0, err) ||
+            (relation_has_changed(txn, other) && !catalog_refresh_if_reachable(txn, err)))
+            return false;
+    }
+    return true;
+}
+
 /* Takes the buffer. */
 static bool run_notes(struct sql_txn *txn, struct buf notes, bool validates, struct sql_error *err)
 {
     bool is_load = (progress_constraint_lock_flags(txn) & DATA_LOCK_RETAKEN) != 0;
-    bool ok = notes.n == 0 || is_load || lock_first_parents(txn, buf_view(&notes), err);
+    bool ok = notes.n == 0 || (lock_other_ends(txn, buf_view(&notes), err) && (is_load || lock_first_parents(txn, buf_view(&notes), err)));
     while (ok && notes.n > 0) {
         struct buf rest = {0};
         ok = run_first_group(txn, buf_view(&notes), validates, &rest, err);
@@ -1111,7 +1129,7 @@ bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err)
 {
     ASSERT(!pending_has_writes(txn->storage)); /* invariant 1: no entry stays behind when its row commits */
     ASSERT(txn->storage->checks.n == 0);       /* invariant 3: nor does the check of a foreign key */
-    if (!triggers_fire_deferred(txn, true, err)) return false;
+    if (!triggers_fire_deferred(txn, true, err) || (txn->storage->deferred.n != 0 && !catalog_begin_statement(txn, err))) return false;
     struct buf notes = txn->storage->deferred;
     txn->storage->deferred = (struct buf){0};
     return run_notes(txn, notes, false, err);

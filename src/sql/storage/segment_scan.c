@@ -14,11 +14,11 @@
 #include "sql/storage/pruning.h"
 #include "sql/storage/segment_scan_internal.h"
 
-    enum {
-        SCANS_AFTER_WASTE = 4,
-        KEPT_CHANGE_BYTES_MAX = 256 << 10, /* of a view, outside the cache */
-        SURELY_STORED_BYTES = 1 << 20,     /* a larger segment lacks a file only if the disk has failed */
-    };
+enum {
+    SCANS_AFTER_WASTE = 4,
+    KEPT_CHANGE_BYTES_MAX = 256 << 10, /* of a view, outside the cache */
+    SURELY_STORED_BYTES = 1 << 20,     /* a larger segment lacks a file only if the disk has failed */
+};
 
 #define WATCH_AGAIN_NS NS_PER_S
 
