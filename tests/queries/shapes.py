@@ -1,4 +1,4 @@
-"""Queries that applications send daily, none of which should read a whole table. ./dev bench cliffs times them."""
+"""Queries that applications send daily, none of which should read a whole table."""
 # SPDX-License-Identifier: Apache-2.0
 from dataclasses import dataclass
 from typing import Any
