@@ -545,7 +545,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (call->resolved.function->kind == FUNCTION_SET)
         return within_domain(binder, call, bind_set_call(binder, pending));
     if (is_routine && call->resolved.function->kind == FUNCTION_SCALAR) {
-        struct expr *inlined = bind_inlined_condition(binder, call);
+        struct expr *inlined = bind_inlined_expression(binder, call);
         return inlined != NULL || binder->builder->failed ? inlined : bind_routine_result(binder, call);
     }
     if (call->resolved.function->kind != FUNCTION_AGGREGATE)

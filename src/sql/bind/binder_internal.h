@@ -322,7 +322,7 @@ struct expr *bind_kept_value(struct binder *binder, struct expr *value);
 
 /* The rows of a call in FROM. NULL without an error if it must stay a call. */
 struct plan *bind_inlined_set(struct binder *binder, const struct pending_call *pending);
-struct expr *bind_inlined_condition(struct binder *binder, const struct plan_call *call); /* likewise */
+struct expr *bind_inlined_expression(struct binder *binder, const struct plan_call *call); /* likewise */
 const PgQuery__Node *select_only_expression(const PgQuery__SelectStmt *select); /* of `SELECT expression`; else NULL */
 struct expr *bind_inlined_argument(struct binder *binder, const struct variable_use *use);
 struct variable_source *routine_parameters(struct binder *binder,

@@ -8,6 +8,7 @@
  * The plan has looked the function up, so it ends when that is replaced. */
 #include "sql/bind/inlining.h"
 
+#include "scalar/value/row_types.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_composite.h"
 #include "sql/bind/qualified.h"
@@ -18,6 +19,7 @@
 #include "sql/plan/planner.h"
 
 enum {
+    ARGUMENT_SIZE_MAX = 32,   /* nodes */
     CALLS_MAX = 64,           /* of a statement, as bodies that call several others grow exponentially */
     BODY_BYTES_MAX = 32 << 10 /* the parser does not yield */
 };
@@ -235,7 +237,7 @@ struct plan *bind_inlined_set(struct binder *binder, const struct pending_call *
     return project_results(binder, pending, function->routine, body);
 }
 
-/* ---- conditions ---- */
+/* ---- expressions ---- */
 
 static bool mentions(const char *text, const char *name) { return text != NULL && strstr(text, name) != NULL; }
 
@@ -250,23 +252,57 @@ static bool may_have_index_on(const struct relation *table, const char *function
     return false;
 }
 
-/* An index may serve the body of such a call. One on the call itself must still find it, and so must ON CONFLICT. */
-static bool tests_stored_columns(struct binder *binder, const struct plan_call *call)
+/* An index on the call itself must still find it, and so must ON CONFLICT. */
+static bool may_be_indexed(const struct binder *binder, const char *function_name)
 {
-    const char *clause = binder->scope->clause.name;
-    if (call->resolved.result_type != TYPE_BOOL || clause == NULL ||
-        (strcmp(clause, "WHERE") != 0 && strcmp(clause, "JOIN/ON") != 0 && strcmp(clause, "POLICY") != 0))
-        return false;
+    for (size_t i = 0; i < binder->statement->description.dependency_count; i++)
+        if (may_have_index_on(binder->statement->dependencies[i].relation, function_name)) return true;
+    return false;
+}
+
+/* A call without columns is computed once anyway. The body may compute an argument several times. */
+static bool is_worth_inlining(struct binder *binder, const struct plan_call *call)
+{
     bool has_column = false;
     for (size_t i = 0; i < call->args.count; i++) {
-        struct column_set columns = call->args.items[i]->columns;
-        for (size_t c = 0; c < columns.count; c++, has_column = true) {
-            const struct relation *table = binder->builder->columns[columns.ids[c]].relation;
-            if (table == NULL || may_have_index_on(table, call->resolved.function->name)) return false;
-        }
-        if (may_be_costly(binder->builder, call->args.items[i])) return false;
+        const struct expr *argument = call->args.items[i];
+        if (argument->size > ARGUMENT_SIZE_MAX || (argument->flags & EXPR_HAS_LOCAL) != 0 ||
+            may_be_costly(binder->builder, argument))
+            return false;
+        has_column |= argument->columns.count != 0;
     }
-    return has_column;
+    return has_column && !may_hold_rows(type_representation(call->resolved.result_type)) &&
+           !may_be_indexed(binder, call->resolved.function->name);
+}
+
+/* Such a parameter gives its name to the column of a call in FROM. */
+static bool has_output_parameter(const struct routine *routine)
+{
+    for (size_t i = 0; i < routine->parameter_count; i++)
+        if (parameter_is_output(&routine->parameters[i])) return true;
+    return false;
+}
+
+static struct expr *null_if_any_is(struct builder *builder, struct expr_list arguments, struct expr *body)
+{
+    struct expr_list tests = {0};
+    for (size_t i = 0; i < arguments.count; i++)
+        expr_list_add(builder, &tests, expr_test(builder, EXPR_IS_NULL, arguments.items[i]));
+    struct expr *args[] = {expr_combine(builder, EXPR_OR, tests), expr_constant(builder, body->type, value_null()),
+                           body};
+    return expr_node(builder, EXPR_CASE, body->type, args, ARRAY_COUNT(args));
+}
+
+/* The body with the type, modifier and collation that the call would have. */
+static struct expr *in_place_of_call(struct binder *binder, const struct plan_call *call, struct expr *body)
+{
+    const struct expr *called = bind_routine_result(binder, call);
+    struct expr cast = {.kind = EXPR_CAST, .type = body->type, .typmod = -1, .location = -1, .number = CAST_IMPLICIT};
+    if (body->typmod != -1) body = expr_make(binder->builder, &cast, &body, 1);
+    body = arena_copy(binder->arena, body, sizeof *body);
+    body->collation = called->collation;
+    body->collation_explicit = called->collation_explicit;
+    return body;
 }
 
 /* A part that names no column may guard a later one, which a scan would compute first, for its key. */
@@ -279,11 +315,13 @@ static bool may_have_guard(struct builder *builder, struct expr *condition)
     return false;
 }
 
-struct expr *bind_inlined_condition(struct binder *binder, const struct plan_call *call)
+struct expr *bind_inlined_expression(struct binder *binder, const struct plan_call *call)
 {
     struct builder *builder = binder->builder;
-    const struct relation *function = tests_stored_columns(binder, call) ? function_to_inline(binder, call) : NULL;
-    const PgQuery__Node *select = function != NULL && !function->routine->strict ? only_select(binder, function) : NULL;
+    const struct relation *function = is_worth_inlining(binder, call) ? function_to_inline(binder, call) : NULL;
+    const PgQuery__Node *select = function != NULL && !has_output_parameter(function->routine)
+                                      ? only_select(binder, function)
+                                      : NULL;
     const PgQuery__Node *syntax = select != NULL ? select_only_expression(select->select_stmt) : NULL;
     if (syntax == NULL) return NULL;
     struct binder *inner = enter_body(binder, function, call);
@@ -291,10 +329,12 @@ struct expr *bind_inlined_condition(struct binder *binder, const struct plan_cal
     bool calls_volatile = binder->statement->description.calls_volatile;
     inner->scope = ARENA_NEW(binder->arena, struct scope);
     struct expr *body = bind_in_clause(inner, syntax, (struct clause){"WHERE", .no_subqueries = true});
+    if (!builder->failed) body = as_result(inner, bind_known(inner, body), call->resolved.result_type, -1);
     leave_body(binder, inner);
-    if (!builder->failed && body->type == TYPE_BOOL && (body->flags & EXPR_VOLATILE) == 0 &&
-        !may_have_guard(builder, body))
-        return body;
+    if (!builder->failed && (body->flags & EXPR_VOLATILE) == 0 && !may_have_guard(builder, body)) {
+        if (function->routine->strict) body = null_if_any_is(builder, inner->inlined_call->arguments, body);
+        return in_place_of_call(binder, call, body);
+    }
     /* A body with a subquery is common, and has named no table yet. So only this call stays one. */
     if (builder->failed && strcmp(builder->error->sqlstate, "0A000") == 0) builder->failed = false;
     binder->statement->description.calls_volatile = calls_volatile;

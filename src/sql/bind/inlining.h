@@ -1,8 +1,8 @@
 /* inlining.h - a function in FROM whose body is one SELECT is bound as a view with arguments.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose: the statement's conditions, joins and limits then reach the tables of the body. Likewise a Boolean function of one
- *          expression becomes a part of the condition that calls it.
+ * Purpose: the statement's conditions, joins and limits then reach the tables of the body. Likewise a function of one
+ *          expression becomes a part of the expression that calls it.
  * Errors:  only binding tells whether a body is fit, and planning may compute a constant that no call would. So if a statement fails to
  *          be prepared after `count` has risen, the caller prepares it again without inlining, and that outcome counts. */
 #ifndef CAIRN_SQL_BIND_INLINING_H
