@@ -425,7 +425,8 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
         return storage_finish_statement(session->txn, err);
     }
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
-    if ((changes_rows || portal->scroll || (description->writes && session->txn->run->alone)) &&
+    bool of_routine = portal->scroll && session->txn->run->depth != 0; /* its further statements run beside it */
+    if ((changes_rows || of_routine || (description->writes && session->txn->run->alone)) &&
         !portal_store(session, portal, err))
         return false;
     if (description->writers != 0 && description->kind != QUERY_EXPLAIN &&
