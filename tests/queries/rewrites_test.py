@@ -16,6 +16,9 @@ from reads import count_table_reads, run
 
 ROWS = 20000  # enough for column segments
 STATEMENTS_PER_SEED = 100
+# What shows in a plan that the random statements have reached a rewrite.
+SIGNS = {"a subquery's list of keys": r"Index Cond: .*ARRAY SubPlan", "an inlined expression": r"COALESCE\(.*, 3\) - ",
+         "a switch between two scans": r"NOT \(\(me\(\) .* IS TRUE"}
 SCHEMA = f"""
     CREATE ROLE member;
     CREATE TABLE task (id int PRIMARY KEY, author int, assignee int, due int, data jsonb);
@@ -31,6 +34,8 @@ SCHEMA = f"""
     CREATE FUNCTION is_known(who int) RETURNS bool LANGUAGE sql STABLE RETURN EXISTS (SELECT FROM person WHERE id = $1);
     CREATE FUNCTION is_first(n int) RETURNS bool LANGUAGE sql IMMUTABLE RETURN n + 0 = 1;
     CREATE INDEX ON person (is_first(id));
+    CREATE FUNCTION mixed(a numeric, b numeric) RETURNS int LANGUAGE sql IMMUTABLE RETURN coalesce(a, 3) - b % 4;
+    CREATE FUNCTION mixed(a text, b text) RETURNS text LANGUAGE sql STABLE STRICT RETURN greatest(a, 'b') || left(b, 1);
     CREATE FUNCTION id_of(text) RETURNS int LANGUAGE sql STABLE AS 'SELECT id FROM person WHERE name = $1';
     CREATE FUNCTION tasks(after int = -1) RETURNS SETOF task LANGUAGE sql STABLE STRICT
         AS 'SELECT * FROM task WHERE due + 0 > after';
@@ -106,6 +111,43 @@ class WrappingGenerator(Generator):
     """Its queries also read the tables through functions, unions and views with left joins."""
     wraps = False
 
+    def value(self, kind, scope, depth):
+        if self.wraps and self.chance(0.1):
+            return f"public.mixed({self.column(kind, scope)}, {super().value(kind, scope, depth - 1)})"
+        return super().value(kind, scope, depth)
+
+    def condition(self, scope, depth):
+        if not self.wraps or self.chance(0.9):
+            return super().condition(scope, depth)
+        key, bound = self.column("int", scope), self.pick(self.literal("int"), "(SELECT 4)")
+        return (f"({key} {self.pick('<', '>', '>=')} {bound} OR "
+                f"({self.pick(bound, self.literal('int'))} = {key} AND {super().condition(scope, 0)}))")
+
+    def membership(self, table):
+        """A policy's subquery. It reads an earlier table, whose own policies then apply, but never leads back."""
+        earlier = [other for other in self.tables[:self.tables.index(table)] if other.rows < 50]
+        if not earlier:
+            return f"id IN (SELECT generate_series(1, {self.literal('int')}))"
+        other = self.random.choice(earlier)
+        inner = [(f"m.{name}", kind) for name, kind in other.columns]
+        outer = [(f"{table.name}.{name}", kind) for name, kind in table.columns]
+        key, result = self.pick(outer[0][0], self.column("int", outer)), self.column("int", inner)
+        rows = f"FROM {other.name} m WHERE {self.condition(inner, 0)}"
+        return self.pick(f"{key} IN (SELECT {result} {rows})", f"({key}, s) IN (SELECT {result}, m.s {rows})",
+                         f"{key} IN (SELECT {result} {rows} ORDER BY 1 LIMIT 3)",
+                         f"EXISTS (SELECT {rows} AND {result} = {key})",
+                         f"EXISTS (SELECT {rows} AND {key} = {result} AND {self.link(inner, outer, 0)})")
+
+    def policies(self, table):
+        own, member = table.columns, self.membership(table)
+        switch = f"public.me() {self.pick('=', '>', '<>')} {self.literal('int')} + 3"
+        simple = [f"USING (public.is_mine(a) OR {self.condition(own, 0)})",
+                  f"USING (b < 5 AND ({self.condition(own, 0)} OR id < 20))"]
+        choices = [simple, [f"USING ({member})"], [f"USING ({member})", "USING (id < 3)"],
+                   [f"USING ({switch})", f"USING ({self.pick(member, 'id < 9')})"],
+                   [*simple, f"AS RESTRICTIVE USING ({self.pick(switch, member, f'NOT {member}')} OR id = 4)"]]
+        return [f"CREATE POLICY p{i} ON {table.name} {text}" for i, text in enumerate(self.random.choice(choices))]
+
     def wrap(self, table):
         name, own = table.name, table.columns
         partner = self.random.choice([other for other in self.tables if other.rows < 50]).name
@@ -120,9 +162,7 @@ class WrappingGenerator(Generator):
                 f"SELECT * FROM {name} WHERE b = (SELECT max(a) FROM {partner})",
                 f"CREATE VIEW {name}_joined AS SELECT l.id, l.a, r.b + 1 b, l.s, l.c FROM {name} l "
                 f"LEFT JOIN {right} r ON {on}",
-                f"ALTER TABLE {name} ENABLE ROW LEVEL SECURITY",
-                f"CREATE POLICY one ON {name} USING (public.is_mine(a) OR {self.condition(own, 0)})",
-                f"CREATE POLICY two ON {name} USING (b < 5 AND ({self.condition(own, 0)} OR id < 20))"]
+                f"ALTER TABLE {name} ENABLE ROW LEVEL SECURITY", *self.policies(table)]
 
     def wrapped_table(self, small, outer):
         source, scope = super().table(small)
@@ -145,7 +185,8 @@ class WrappingGenerator(Generator):
         return sql
 
 
-def compare_seed(cairn, seed):
+def compare_seed(cairn, seed, seen):
+    """Adds to `seen` the SIGNS that its plans have."""
     generator = WrappingGenerator(seed)
     setup = [f"CREATE SCHEMA seed{seed}", f"SET search_path = seed{seed}"]
     setup += [sql for rows in (6, 12, 30, 200) for sql in generator.create_table(rows)]
@@ -160,6 +201,9 @@ def compare_seed(cairn, seed):
         for disabled in (["cairn.rewrites", "enable_indexscan", "enable_nestloop"], [method]):
             run(cairn, f"BEGIN; SET LOCAL ROLE {role};" + "".join(f"SET LOCAL {name} = off;" for name in disabled))
             answers.append(ask(cairn, sql, ordered=re.search(r"LIMIT \w+$", sql) is not None))
+            if disabled == [method] and answers[-1].sqlstate is None:
+                plan = "\n".join(line for line, in run(cairn, f"EXPLAIN {sql}"))
+                seen.update(name for name, sign in SIGNS.items() if re.search(sign, plan))
             run(cairn, "ROLLBACK")
         assert answers[0] == answers[1], (seed, role, method, sql, answers)
         with_rows += bool(answers[0].rows)
@@ -173,8 +217,10 @@ def main():
         for sql in SCHEMA.split(";\n"):
             run(cairn, sql)
         check_ctids(cairn)
+        seen = set()
         for seed in range(first, first + count):
-            compare_seed(cairn, seed)
+            compare_seed(cairn, seed, seen)
+        assert seen == set(SIGNS) or sys.argv[2:], f"no random statement had {set(SIGNS) - seen}"
         run(cairn, "RESET search_path")
         check_counts(cairn)
 

@@ -61,8 +61,9 @@ def wrappings(cairn, shape, sql, literals):
         table, alias, condition = plain.groups("")
         if shape.name not in FILTER_ENTRIES:
             yield "DELETE", [f"DELETE FROM {table}{alias} WHERE {condition} RETURNING *"]
-        if "SELECT" not in condition:  # a policy's subquery does not become a join
-            yield "a policy", [f"ALTER POLICY every ON {table} USING ({condition})", "SET LOCAL ROLE narrow",
+        if f"FROM {table}" not in condition:  # a policy can't read its own table
+            using = re.sub(rf"\b{alias.strip() or table}\.", f"{table}.", condition)
+            yield "a policy", [f"ALTER POLICY every ON {table} USING ({using})", "SET LOCAL ROLE narrow",
                                f"TABLE {table}"]
 
 

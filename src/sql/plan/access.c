@@ -19,18 +19,22 @@
 #include "sql/plan/nearest.h"
 #include "sql/plan/planner_internal.h"
 
-#define COST_INDEXED_ROW      3.0    /* an entry of a secondary index, and then its row */
-#define COST_COVERED_ROW      1.2    /* such an entry alone */
-#define COST_RANGE_LOOKUP     30.0   /* a scan for one row of a join, which opens an iterator of its own */
-#define COST_NAME_SEARCH      100.0  /* a pass over the names of all objects */
-#define COST_CACHED_SCAN      8000.0 /* asking for the changes, and the risk that segments must be made first */
-#define ROWS_WORTH_CACHING    10000.0
-#define FEW_RANGES            256.0 /* are asked for together */
-#define JOINED_RANGES_MAX     32.0  /* for each row of a batch of a lookup join */
-#define ROW_KEYS_ASSUMED      100.0 /* in a list of unknown length */
-#define ROWS_WORTH_VALUES     200.0 /* reading fewer costs less than planning again */
+#define COST_INDEXED_ROW       3.0    /* an entry of a secondary index, and then its row */
+#define COST_COVERED_ROW       1.2    /* such an entry alone */
+#define COST_RANGE_LOOKUP      30.0   /* a scan for one row of a join, which opens an iterator of its own */
+#define COST_NAME_SEARCH       100.0  /* a pass over the names of all objects */
+#define COST_CACHED_SCAN       8000.0 /* asking for the changes, and the risk that segments must be made first */
+#define ROWS_WORTH_CACHING     10000.0
+#define FEW_RANGES             256.0 /* are asked for together */
+#define JOINED_RANGES_MAX      32.0  /* for each row of a batch of a lookup join */
+#define ROW_KEYS_ASSUMED       100.0 /* in a list of unknown length */
+#define SEARCH_RISK            4.0   /* a filter may reject so many times the expected rows before a LIMIT is reached */
+#define ROWS_SORTED_HERE       1000.0 /* so few are not worth sorting on other nodes */
+#define SHARE_OF_UNKNOWN_LIMIT 0.2    /* of the rows that costs assume for it, the first page has these */
+#define ROWS_WORTH_VALUES      200.0  /* reading fewer costs less than planning again */
 /* Statistics know nothing of terms, and an index is made for searches that find little. */
-#define TERMS_SELECTIVITY_MAX 0.01
+#define TERMS_SELECTIVITY_MAX  0.01
+#define TERMS_RISK             0.1 /* the chance that an ordered scan finds too few rows with a term */
 
 struct request {
     struct planner *planner;
@@ -38,6 +42,8 @@ struct request {
     struct expr_list conditions, join_keys; /* these conditions are for the indexes, and follow from the filter */
     struct goal goal;
     struct expr_list filter;
+    struct expr_list testable; /* the conditions that cost nothing unless an index uses them */
+    bool has_terms;            /* an inverted index can answer some of them */
 };
 
 struct path {
@@ -491,6 +497,15 @@ static double rows_for_goal(const struct request *request, const struct path *pa
     return goal.rows + ties;
 }
 
+/* What a search for the first rows in an order may read beyond the expected rows. Those that pass may all lie at the far end, or be
+ * fewer than the LIMIT. That is likely for a term of an inverted index, of which the statistics know nothing. */
+static double rows_risked(const struct request *request, const struct path *path, double taken, double read)
+{
+    if (request->goal.order.count == 0 || taken * SEARCH_RISK >= read) return 0;
+    double risked = fmax(read * (SEARCH_RISK - 1), request->has_terms ? path->rows_read * TERMS_RISK : 0);
+    return fmin(risked, path->rows_read - read);
+}
+
 /* The scan will read so many rows. */
 static enum scan_caching choose_caching(const struct planner *planner, const struct scan *scan, double rows)
 {
@@ -527,6 +542,22 @@ static double rows_of_ranges(const struct request *request, const struct path *p
     return range_count(path) * estimate_clamp(each);
 }
 
+/* Of computing the lists among the keys that come from subqueries, and of starting a range for each of their values. */
+static double cost_of_subquery_lists(const struct request *request, const struct path *path)
+{
+    const struct index *index = path->scan.index;
+    double total = 0, rows, cost;
+    for (size_t k = 0; k < path->scan.key_count; k++) {
+        if (path->keys[k].kind != SCAN_KEY_ANY ||
+            !subquery_list_estimate(request->planner, path->keys[k].value, &rows, &cost))
+            continue;
+        bool is_whole_key = index != NULL && index->unique && path->scan.key_count == index->key_count;
+        total += cost + rows * (is_whole_key ? COST_KEY_FETCH : COST_RANGE_LOOKUP);
+        if (!fits_in_memory(request->planner, rows)) return INFINITY;
+    }
+    return total;
+}
+
 static void estimate_path(const struct request *request, struct path *path, double result_rows)
 {
     struct planner *planner = request->planner;
@@ -551,7 +582,7 @@ static void estimate_path(const struct request *request, struct path *path, doub
     if (row_cost == COST_INDEXED_ROW && !inverted && path->rows_read > 1 &&
         index_may_cover(planner, request->logical, index))
         row_cost = COST_COVERED_ROW;
-    path->cost = path->rows_read * row_cost + search.cost;
+    path->cost = path->rows_read * row_cost + search.cost + cost_of_subquery_lists(request, path);
     if (path->uses_join && reads_one_row(path)) path->cost = COST_KEY_FETCH + row_cost - 1;
     else path->cost += path->uses_join ? range_count(path) * COST_RANGE_LOOKUP : COST_ROUND_TRIP;
     if (index != NULL) /* each bucket is asked in turn */
@@ -564,16 +595,20 @@ static void estimate_path(const struct request *request, struct path *path, doub
     path->skipped = 1 - taken / result_rows;
     path->cost -= path->rows_read * row_cost * path->skipped;
     double read = path->rows_read * (1 - path->skipped);
+    double risked = rows_risked(request, path, taken, read);
+    path->cost += risked * row_cost;
     path->scan.caching = choose_caching(planner, &path->scan, read);
     /* A segment is made whole before it gives a row, and saves little if each row goes to the client. */
     if (planner->of_cursor && path->skipped != 0 && request->filter.count == 0 &&
         path->scan.caching == CACHED_WHEN_REPEATED)
         path->scan.caching = NOT_CACHED;
     if (path->scan.caching != NOT_CACHED && will_be_cached(planner, path->scan.relation, table_rows))
-        path->cost -= fmax(0, read * (1 - COST_CACHED_ROW) - COST_CACHED_SCAN);
+        path->cost -= fmax(0, (read + risked) * (1 - COST_CACHED_ROW) - COST_CACHED_SCAN);
     if (path->ordered == request->goal.order.count) return;
     path->cost += taken * COST_KEPT_ROW * 2;
-    if (path->skipped == 0) path->ordered = 0;
+    /* The order still pays if there are many more rows than expected, as for a common value of a parameter. */
+    bool may_pay = result_rows < ROWS_SORTED_HERE && rows_for_goal(request, path, result_rows) < request->goal.rows + 2;
+    if (path->skipped == 0 && !may_pay) path->ordered = 0;
 }
 
 /* Segments make it cheap to compare a column, but not to compute for each row what an index has ready. */
@@ -597,9 +632,10 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
     plan->scan->rows_expected = path->skipped != 0 && !request->planner->of_cursor
                                     ? path->rows_read * (1 - path->skipped)
                                     : 0;
+    if (request->planner->limit_unknown) plan->scan->rows_expected *= SHARE_OF_UNKNOWN_LIMIT;
     plan->filter = join_conditions(builder, request->filter);
     plan->scan->merges &= path->ordered != 0;
-    find_column_tests(builder, plan, request->conditions, path->used);
+    find_column_tests(builder, plan, request->testable, path->used);
     plan->ordered = path->ordered;
     plan->skipped = path->skipped;
     plan->rows = rows;
@@ -629,8 +665,8 @@ static void note_parameters(const struct request *request, const struct path *be
     struct planner *planner = request->planner;
     if (estimate_table_rows(planner, best->scan.relation) < ROWS_WORTH_VALUES) return;
     bool reads_many = best->rows_read >= ROWS_WORTH_VALUES;
-    for (size_t i = 0; i < request->conditions.count; i++) {
-        struct expr *condition = request->conditions.items[i];
+    for (size_t i = 0; i < request->testable.count; i++) {
+        struct expr *condition = request->testable.items[i];
         if ((condition->flags & EXPR_LATE) == 0) continue;
         bool equal = (condition->kind == EXPR_CALL || condition->kind == EXPR_ANY) &&
                      condition->function->comparison == COMPARE_EQ;
@@ -646,6 +682,19 @@ static void note_parameters(const struct request *request, const struct path *be
     }
 }
 
+/* These say nothing new about the number of rows, but give indexes more to work with. */
+static void add_implied_conditions(struct request *request)
+{
+    struct planner *planner = request->planner;
+    struct expr_list given = request->conditions;
+    for (size_t i = 0; i < given.count; i++)
+        add_common_bounds(planner->builder, given.items[i], request->logical->outputs, &request->conditions);
+    request->testable = request->conditions;
+    for (size_t i = 0; i < given.count && request->join_keys.count == 0; i++)
+        if (request->logical->scan->relation->kind == OBJECT_TABLE)
+            add_subquery_lists(planner, given.items[i], request->logical->outputs, &request->conditions);
+}
+
 struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                        struct expr_list join_keys, struct goal goal)
 {
@@ -653,6 +702,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
     struct request request = {
         planner,   logical, conditions_for_indexes(planner->builder, conditions, logical->outputs),
         join_keys, goal,    conditions};
+    request.testable = request.conditions;
     const struct relation *relation = logical->scan->relation;
     struct path best = {.scan = *logical->scan}, path;
     /* A whole unique key needs no statistics, which might have to be fetched. */
@@ -666,6 +716,11 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
     if (match_row_key(&request, &path)) return plan_of_path(&request, &path, path.rows_read);
     double selectivity = estimate_selectivity(planner, request.conditions, logical->outputs);
     double rows = estimate_clamp(estimate_table_rows(planner, relation) * selectivity);
+    struct path by_terms;
+    request.has_terms = match_terms(&request, &by_terms);
+    if (request.has_terms)
+        rows = fmin(rows, estimate_clamp(estimate_table_rows(planner, relation) * TERMS_SELECTIVITY_MAX));
+    add_implied_conditions(&request);
     estimate_path(&request, &best, rows);
     if (join_keys.count != 0) best.cost = INFINITY;
     if (match_partition_key(&request, &path)) {
@@ -686,10 +741,9 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
         best = path;
         rows = fmin(rows, path.rows_read);
     }
-    if (match_terms(&request, &path)) {
-        estimate_path(&request, &path,
-                      fmin(rows, estimate_clamp(estimate_table_rows(planner, relation) * TERMS_SELECTIVITY_MAX)));
-        if (is_cheaper(&path, &best)) return plan_of_path(&request, &path, fmin(rows, path.rows_read));
+    if (request.has_terms) {
+        estimate_path(&request, &by_terms, rows);
+        if (is_cheaper(&by_terms, &best)) return plan_of_path(&request, &by_terms, fmin(rows, by_terms.rows_read));
     }
     if (best.scan.term_count != 0) rows = fmin(rows, best.rows_read);
     else if (join_keys.count == 0) note_parameters(&request, &best);

@@ -49,12 +49,12 @@ static bool arms_stand_alone(const struct division *division, const struct expr 
     return true;
 }
 
-/* A scan computes its keys first, so what guards those is checked before it, as in `setting <> '' AND a = setting::int`. */
-static struct plan *guard(struct planner *planner, struct plan *scan, struct expr_list conditions)
+struct plan *guard_scan(struct planner *planner, struct plan *scan, struct expr_list conditions)
 {
     struct expr_list fixed = {0};
     for (size_t i = 0; i < conditions.count; i++)
-        if (!column_set_overlaps(conditions.items[i]->columns, scan->outputs))
+        if (!column_set_overlaps(conditions.items[i]->columns, scan->outputs) &&
+            (conditions.items[i]->flags & EXPR_VOLATILE) == 0)
             expr_list_add(planner->builder, &fixed, conditions.items[i]);
     return apply_conditions(planner, scan, fixed);
 }
@@ -74,7 +74,7 @@ static struct plan *scan_arm(struct division *division, struct expr_list before,
                                   (struct goal){0});
     plan->scan->barrier = division->barrier; /* so that no later pass takes a condition out of its filter */
     plan = divide_best(division, own, plan);
-    return reads_all_rows(plan) ? NULL : guard(division->planner, plan, own.conditions);
+    return reads_all_rows(plan) ? NULL : guard_scan(division->planner, plan, own.conditions);
 }
 
 static struct plan *distinct_by_key(struct builder *builder, struct plan *rows)
@@ -151,4 +151,78 @@ struct plan *plan_alternatives(struct planner *planner, const struct plan *logic
     return divide_best(
         &(struct division){planner, &table, logical->scan->barrier, fmin(fmax(whole->cost, EFFORT_MIN), EFFORT_MAX)},
         all, whole);
+}
+
+/* ---- an arm that names no column, as in `is_admin() OR author = me()` ---- */
+
+struct switched_or {
+    struct expr *either;
+    struct expr_list switches, others; /* its arms */
+};
+
+/* Parameters are left to the plans that are made for their values. */
+static bool is_switch(struct builder *builder, const struct expr *arm)
+{
+    return arm->columns.count == 0 && (arm->flags & EXPR_LATE) == 0 && arm->kind != EXPR_CONSTANT &&
+           is_repeatable(builder, arm);
+}
+
+static bool find_switch(struct builder *builder, struct expr_list conditions, struct switched_or *out)
+{
+    for (size_t i = 0; i < conditions.count; i++) {
+        *out = (struct switched_or){conditions.items[i]};
+        for (size_t a = 0; out->either->kind == EXPR_OR && a < out->either->arg_count; a++) {
+            struct expr *arm = out->either->args[a];
+            expr_list_add(builder, is_switch(builder, arm) ? &out->switches : &out->others, arm);
+        }
+        if (out->switches.count != 0 && out->others.count != 0) return true;
+    }
+    return false;
+}
+
+static struct expr *replace_or(struct builder *builder, struct expr_list conditions, const struct expr *either,
+                               struct expr *replacement)
+{
+    struct expr_list result = {0};
+    for (size_t i = 0; i < conditions.count; i++)
+        expr_list_add(builder, &result, conditions.items[i] != either ? conditions.items[i] : replacement);
+    return join_conditions(builder, result);
+}
+
+/* The logical scan for one position of the switch, with the OR replaced by what is left of it. */
+static struct plan *switched_scan(struct builder *builder, const struct plan *logical, struct expr_list barrier,
+                                  struct expr_list conditions, const struct expr *either, struct expr *rest)
+{
+    struct plan *scan = plan_copy(builder, logical);
+    scan->scan->barrier = replace_or(builder, barrier, either, rest);
+    return plan_filter(builder, scan, replace_or(builder, conditions, either, rest));
+}
+
+struct plan *plan_switched_scans(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                 struct goal goal, const struct plan *whole)
+{
+    struct builder *builder = planner->builder;
+    double cost_of_all = whole->cost / fmax(1 - whole->skipped, 1e-9);
+    if (whole->is_volatile || whole->outer.count != 0 || cost_of_all <= COST_WORTH_DIVIDING) return NULL;
+    for (size_t k = 0; k < goal.order.count; k++) /* a merge could not keep such an order */
+        if (goal.order.items[k].column->kind != EXPR_COLUMN) return NULL;
+    struct expr_list barrier = {0};
+    struct switched_or found;
+    split_condition(builder, logical->scan->barrier, &barrier);
+    if ((!find_switch(builder, barrier, &found) && !find_switch(builder, conditions, &found)) ||
+        !plan_may_rewrite(builder) || !may_plan_again(planner))
+        return NULL;
+    /* The scan keeps the switch as its barrier, so that it hides its rows wherever the filter above it ends up. */
+    struct expr *is_on = expr_test(builder, EXPR_IS_TRUE, expr_combine(builder, EXPR_OR, found.switches));
+    struct plan *on = switched_scan(builder, logical, barrier, conditions, found.either, is_on);
+    struct plan *off = switched_scan(builder, logical, barrier, conditions, found.either,
+                                     expr_combine(builder, EXPR_OR, found.others));
+    if (2 * optimize(planner, off, (struct expr_list){0}, (struct goal){0})->cost > cost_of_all) return NULL;
+    struct plan both = {.kind = PLAN_APPEND, .produces = logical->produces};
+    for (size_t c = 0; c < 2 * both.produces.count; c++)
+        expr_list_add(builder, &both.exprs, expr_column(builder, both.produces.ids[c % both.produces.count]));
+    return optimize(planner,
+                    plan_make(builder, &both, plan_filter(builder, on, is_on),
+                              plan_filter(builder, off, expr_test(builder, EXPR_NOT, is_on))),
+                    (struct expr_list){0}, goal);
 }

@@ -221,10 +221,10 @@ static struct expr *own_column(struct expr *equality, size_t side, struct column
     return column->kind == EXPR_COLUMN && column_set_has(own, column->number) ? column : NULL;
 }
 
-void propagate_equalities(struct builder *builder, struct expr_list *conditions, struct column_set own)
+struct column_set propagate_equalities(struct builder *builder, struct expr_list *conditions, struct column_set own)
 {
     size_t given = conditions->count;
-    if (given > PROPAGATED_CONDITIONS_MAX) return;
+    if (given > PROPAGATED_CONDITIONS_MAX) return (struct column_set){0};
     struct column_list fixed = {0};
     struct expr_list values = {0};
     for (size_t i = 0; i < 2 * given; i++) {
@@ -249,4 +249,5 @@ void propagate_equalities(struct builder *builder, struct expr_list *conditions,
             expr_list_add(builder, &values, values.items[f]);
         }
     }
+    return column_set_of(builder->arena, fixed);
 }

@@ -18,6 +18,7 @@
 #define PAIRED_CONDITIONS_MAX 32
 #define LETTER_FRACTION       0.55
 #define PATTERN_FRACTION_MIN  0.02
+#define SEARCH_FRACTION       0.01 /* contain a value, or match a text search */
 #define OTHER_FRACTION        0.25
 #define UNSEEN_FRACTION       0.0001 /* of rows may have a value that the sample lacks */
 #define BEYOND_FRACTION       0.001  /* of rows may lie beyond the sample's least or greatest value */
@@ -188,7 +189,10 @@ bool estimate_is_skewed(struct planner *planner, struct expr *expr, struct colum
 static const struct expr *value_for_estimate(struct builder *builder, const struct expr *expr)
 {
     if (expr->kind == EXPR_CONSTANT) return expr;
-    if (expr->flags != EXPR_STABLE || expr->columns.count != 0 || !expr_is_shippable(builder, expr)) return NULL;
+    bool is_label = expr->kind == EXPR_CAST && type_is_enum(expr->type) && expr->typmod == -1 &&
+                    expr_strip_casts(expr->args[0])->kind == EXPR_CONSTANT;
+    if (expr->flags != EXPR_STABLE || expr->columns.count != 0 || (!is_label && !expr_is_shippable(builder, expr)))
+        return NULL;
     struct sql_error ignored;
     struct evaluator evaluator = {.txn = builder->txn, .context = builder->context};
     struct value value;
@@ -351,6 +355,9 @@ static double prefix_fraction(struct planner *planner, const struct expr *like, 
 static double pattern_fraction(const struct expr *call)
 {
     const char *name = call->function->name + (call->function->name[0] == '!');
+    static const char *const searches[] = {"@>", "<@", "&&", "@@", "@?", "?", "?&", "?|"};
+    for (size_t i = 0; i < ARRAY_COUNT(searches); i++)
+        if (strcmp(name, searches[i]) == 0) return SEARCH_FRACTION;
     if (strncmp(name, "~~", 2) != 0 || call->arg_count != 2 || call->args[1]->kind != EXPR_CONSTANT)
         return OTHER_FRACTION;
     struct bytes pattern = value_view(call->args[1]->value);
@@ -375,8 +382,10 @@ static double equal_fraction(struct planner *planner, const struct expr *compari
     return 1 / distinct;
 }
 
-static double list_length(const struct expr *array)
+static double list_length(const struct planner *planner, const struct expr *array)
 {
+    double rows, cost;
+    if (subquery_list_estimate(planner, array, &rows, &cost)) return rows;
     if (array->kind == EXPR_CONSTANT) return array->value.null ? 0 : (double)array_count(array->value);
     return array->kind == EXPR_ARRAY ? (double)array->arg_count : DEFAULT_LIST;
 }
@@ -449,6 +458,17 @@ static double fraction_of_all(struct planner *planner, struct expr *const *condi
     return result;
 }
 
+/* Of an IN or EXISTS. It is never near 1, as NOT would then leave no rows. */
+static double subquery_fraction(struct planner *planner, const struct expr *subquery, struct column_set own)
+{
+    struct expr_list lists = {0};
+    double least = 0.5;
+    add_subquery_lists(planner, subquery, own, &lists);
+    for (size_t i = 0; i < lists.count; i++)
+        least = fmin(least, estimate_selectivity(planner, (struct expr_list){&lists.items[i], 1}, own));
+    return least;
+}
+
 static double fraction(struct planner *planner, const struct expr *expr, struct column_set own)
 {
     if (!builder_step(planner->builder)) return 1;
@@ -468,7 +488,8 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
     case EXPR_ANY:
         if (expr->function->comparison != COMPARE_EQ) return 0.5;
         result = list_fraction(planner, expr, own);
-        return result >= 0 ? result : fmin(1, list_length(expr->args[1]) * equal_fraction(planner, expr, own));
+        return result >= 0 ? result : fmin(1, list_length(planner, expr->args[1]) * equal_fraction(planner, expr, own));
+    case EXPR_SUBQUERY: return subquery_fraction(planner, expr, own);
     case EXPR_CALL: break;
     default: return 0.5;
     }

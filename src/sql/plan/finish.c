@@ -86,7 +86,7 @@ static double subquery_rows(struct planner *planner, const struct plan *plan)
     expr_split(planner->builder, EXPR_AND, plan->filter, &all);
     for (size_t i = 0; i < all.count; i++)
         if ((all.items[i]->flags & EXPR_HAS_SUBQUERY) != 0) expr_list_add(planner->builder, &last, all.items[i]);
-    if (plan->once) return 1;
+    if (plan->once || (plan->kind == PLAN_SCAN && plan->scan->point)) return 1;
     double rows = goal_before(planner, (struct goal){.rows = rows_taken(plan)}, last, plan->outputs).rows;
     double row_cost = plan->kind != PLAN_SCAN ? COST_OPERATOR : plan->scan->caching != NOT_CACHED ? COST_CACHED_ROW : 1;
     return MIN(rows, plan->cost / row_cost);
@@ -101,6 +101,7 @@ static void prepare_expr(void *context, struct expr **place)
         struct planner *planner = &needs->finisher->planner;
         planner->runs = needs->finisher->runs * subquery_rows(planner, needs->plan);
         if (planner->runs >= RUNS_WORTH_KEEPING) *place = expr_rewrite(builder, *place, hash_existence, planner);
+        else if (place == &needs->plan->filter) *place = expr_rewrite(builder, *place, probe_memberships, planner);
         expr_rewrite(builder, *place, finish_subquery, needs->finisher);
         planner->runs = 0;
     }
@@ -237,7 +238,13 @@ static struct plan *finish(struct finisher *finisher, struct plan *plan, struct 
         plan = source_with_filter(builder, plan);
     if (plan->kind == PLAN_CTE_SCAN) finish_cte(finisher, plan->cte);
     struct column_set needed = needed_of_inputs(finisher, plan, required);
-    for (size_t i = 0; i < plan->input_count; i++) plan->inputs[i] = finish(finisher, plan->inputs[i], needed);
+    double runs = finisher->runs;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        if (i == 1 && plan->kind == PLAN_JOIN && plan->method != JOIN_HASH) /* its estimates are for one left row */
+            finisher->runs *= rows_taken(plan->inputs[0]);
+        plan->inputs[i] = finish(finisher, plan->inputs[i], needed);
+    }
+    finisher->runs = runs;
     if (builder->failed) return plan;
     if (plan->kind == PLAN_SCAN || plan->kind == PLAN_SOURCE) note_scan(finisher, plan, needed);
 

@@ -7,7 +7,8 @@
 #include "scalar/value/row_types.h"
 #include "sql/plan/planner_internal.h"
 
-#define LIST_ITEMS_MAX 100
+#define LIST_ITEMS_MAX      100
+#define BOUNDED_OR_SIZE_MAX 200 /* nodes; the search for common bounds is quadratic */
 
 /* ---- a column of dates or timestamps, compared with a value of a wider type ---- */
 
@@ -87,6 +88,68 @@ struct expr_list conditions_for_indexes(struct builder *builder, struct expr_lis
         else if (!add_time_bounds(builder, condition, own, &result)) expr_list_add(builder, &result, condition);
     }
     return result;
+}
+
+/* ---- bounds that the arms of an OR have in common ---- */
+
+/* The bound is computed for each scan, though the arm might not be. */
+static bool is_plain_value(struct builder *builder, struct expr *value, struct column_set own)
+{
+    const struct expr *bare = value->kind == EXPR_CAST && value->args[0]->kind != EXPR_COLUMN ? value->args[0] : value;
+    return expr_strip_casts((struct expr *)bare)->arg_count == 0 && is_repeatable(builder, value) &&
+           !column_set_overlaps(value->columns, own);
+}
+
+/* The value of a part of the arm that keeps the column at or below it, or with `!upper` at or above it; or NULL. */
+static struct expr *bound_in_arm(struct builder *builder, struct expr *arm, struct expr *column, bool upper,
+                                 struct column_set own, bool *out_is_range)
+{
+    size_t count = arm->kind == EXPR_AND ? arm->arg_count : 1;
+    for (size_t i = 0; i < 2 * count; i++) {
+        const struct expr *part = arm->kind == EXPR_AND ? arm->args[i / 2] : arm;
+        enum comparison comparison = expr_comparison(part);
+        if (comparison == COMPARE_NONE || comparison == COMPARE_NE) continue;
+        if (i % 2 == 1) comparison = mirrored_comparison(comparison);
+        if ((comparison != COMPARE_EQ && upper != (comparison == COMPARE_LT || comparison == COMPARE_LE)) ||
+            !expr_equal(builder, part->args[i % 2], column) || !is_plain_value(builder, part->args[1 - i % 2], own))
+            continue;
+        *out_is_range |= comparison != COMPARE_EQ;
+        return part->args[1 - i % 2];
+    }
+    return NULL;
+}
+
+/* GREATEST and LEAST pass over a NULL, whose arm is never true. */
+static struct expr *common_bound(struct builder *builder, const struct expr *either, struct expr *column, bool upper,
+                                 struct column_set own)
+{
+    struct expr_list values = {0};
+    bool is_range = false;
+    for (size_t i = 0; i < either->arg_count; i++) {
+        struct expr *value = bound_in_arm(builder, either->args[i], column, upper, own, &is_range);
+        if (value == NULL || (i != 0 && value->type != values.items[0]->type)) return NULL;
+        if (!expr_list_has(builder, values, value)) expr_list_add(builder, &values, value);
+    }
+    if (!is_range || may_hold_rows(type_representation(column->type))) return NULL;
+    struct expr extreme = {.kind = EXPR_EXTREME, .type = values.items[0]->type, .typmod = -1, .number = upper ? 1 : -1};
+    struct expr *bound = values.count == 1 ? values.items[0] : expr_make(builder, &extreme, values.items, values.count);
+    return expr_compare(builder, upper ? COMPARE_LE : COMPARE_GE, column, expr_simplify(builder, bound));
+}
+
+void add_common_bounds(struct builder *builder, const struct expr *either, struct column_set own, struct expr_list *out)
+{
+    if (either->kind != EXPR_OR || either->size > BOUNDED_OR_SIZE_MAX) return;
+    struct expr_list parts = {0};
+    expr_split(builder, EXPR_AND, either->args[0], &parts);
+    for (size_t i = 0; i < 2 * parts.count; i++) {
+        if (expr_comparison(parts.items[i / 2]) == COMPARE_NONE) continue;
+        struct expr *column = parts.items[i / 2]->args[i % 2];
+        if (!column_set_overlaps(column->columns, own)) continue;
+        for (int upper = 0; upper < 2; upper++) {
+            struct expr *bound = common_bound(builder, either, column, upper, own);
+            if (bound != NULL) expr_list_add(builder, out, bound);
+        }
+    }
 }
 
 /* ---- predicates ---- */

@@ -48,12 +48,19 @@ static double join_key_distinct(struct planner *planner, struct expr *key, doubl
     return key_source_rows(planner, key, 0) != 0 ? estimate_distinct(planner, key, INFINITY) : rows;
 }
 
+static bool is_fixed_key(const struct planner *planner, struct expr *key)
+{
+    key = expr_strip_casts(key);
+    return key->kind == EXPR_COLUMN && column_set_has(planner->fixed_columns, key->number);
+}
+
 /* The fraction of pairs whose keys are equal. Several keys are mostly the parts of one foreign key, which has no more
  * values than its table has rows. */
 static double key_selectivity(struct planner *planner, struct expr_list keys, double left_rows, double right_rows)
 {
     double left = 1, right = 1, left_max = 1, right_max = 1;
     for (size_t i = 0; i < keys.count; i += 2) {
+        if (is_fixed_key(planner, keys.items[i]) && is_fixed_key(planner, keys.items[i + 1])) continue;
         left *= join_key_distinct(planner, keys.items[i], left_rows);
         right *= join_key_distinct(planner, keys.items[i + 1], right_rows);
         left_max = fmax(left_max, key_source_rows(planner, keys.items[i], left_rows));

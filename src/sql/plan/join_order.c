@@ -102,18 +102,6 @@ static void gather(struct region *region, const struct plan *logical, bool top)
 
 /* ---- subqueries ---- */
 
-/* The conditions `operand = result` of an IN; false if it is no plain equality. */
-static bool membership_conditions(struct builder *builder, const struct expr *expr, struct expr_list *out)
-{
-    const struct subquery *subquery = expr->subquery;
-    for (size_t i = 0; i < subquery->operand_count; i++) {
-        if (subquery->operators[i].function->comparison != COMPARE_EQ) return false;
-        struct expr *args[] = {expr->args[i], expr_column(builder, subquery->results.ids[i])};
-        expr_list_add(builder, out, expr_call(builder, EXPR_CALL, &subquery->operators[i], args, 2));
-    }
-    return true;
-}
-
 static bool takes_other_form(struct region *region)
 {
     struct forms *forms = region->forms;
@@ -233,7 +221,8 @@ static void distribute_conditions(struct region *region)
         if (!join_subquery(region, region->conditions.items[i], &conditions) &&
             !join_aggregate(region, region->conditions.items[i], &conditions))
             expr_list_add(builder, &conditions, region->conditions.items[i]);
-    if (region->member_count > 1) propagate_equalities(builder, &conditions, region->columns);
+    if (region->member_count > 1)
+        region->planner->fixed_columns = propagate_equalities(builder, &conditions, region->columns);
     for (size_t i = 0; i < conditions.count && builder_step(builder); i++) {
         struct link link = {conditions.items[i], members_naming(region, conditions.items[i]->columns)};
         if (link.members.count <= 1) {
@@ -401,14 +390,33 @@ static int compare_sizes(const void *a, const void *b, void *region)
     return difference < 0 ? -1 : difference > 0 ? 1 : x - y;
 }
 
+/* The sort key in terms of this member's columns, or NULL. A column of another member may be joined with one of them. */
+static struct expr *own_sort_key(const struct region *region, const struct member *member, struct expr *key)
+{
+    if (!column_set_overlaps(key->columns, member->others)) return key->columns.count != 0 ? key : NULL;
+    for (size_t i = 0; i < 2 * member->links.count && key->kind == EXPR_COLUMN; i++) {
+        const struct expr *link = region->links[member->links.ids[i / 2]].condition;
+        if (expr_comparison(link) != COMPARE_EQ) continue;
+        struct expr *other = expr_strip_casts(link->args[i % 2]), *own = expr_strip_casts(link->args[1 - i % 2]);
+        if (other->kind == EXPR_COLUMN && other->number == key->number && own->kind == EXPR_COLUMN &&
+            column_set_has(member->side.logical->outputs, own->number))
+            return own;
+    }
+    return NULL;
+}
+
 /* The order that begins with the first rows of this member, in the goal's order. NULL unless it costs less than `best`. */
 static struct plan *order_from(struct region *region, size_t first, struct goal goal, struct outcome best)
 {
     const struct member *member = &region->members[first];
     size_t own_keys = 0;
-    while (own_keys < goal.order.count && goal.order.items[own_keys].column->columns.count != 0 &&
-           !column_set_overlaps(goal.order.items[own_keys].column->columns, member->others))
-        own_keys++;
+    struct sort_key *keys = ARENA_ARRAY(region->planner->builder->arena, struct sort_key, goal.order.count);
+    for (; own_keys < goal.order.count; own_keys++) {
+        keys[own_keys] = goal.order.items[own_keys];
+        keys[own_keys].column = own_sort_key(region, member, keys[own_keys].column);
+        if (keys[own_keys].column == NULL) break;
+    }
+    goal.order.items = keys;
     goal = goal_prefix(goal, own_keys);
     if (goal.rows == 0 || (member->side.logical->kind != PLAN_SCAN && !may_plan_again(region->planner))) return NULL;
     goal.rows = estimate_clamp(member->side.physical->rows * goal.rows / best.rows);
@@ -510,6 +518,7 @@ static struct plan *plan_region(struct planner *planner, const struct plan *logi
 {
     struct region region = {planner, .conditions = {conditions.items, conditions.count}, .forms = forms};
     *forms = (struct forms){forms->flipped, forms->decorrelates};
+    struct column_set fixed_outside = planner->fixed_columns;
     gather(&region, logical, true);
     distribute_conditions(&region);
     planner->samples_sources |= region.member_count != 1 || region.existence_count != 0 ||
@@ -521,6 +530,7 @@ static struct plan *plan_region(struct planner *planner, const struct plan *logi
         goal.rows = estimate_clamp(goal.rows * joined->rows / plan->rows); /* the subqueries reject most rows */
         plan = apply_existences(&region, join_members(&region, goal));
     }
+    planner->fixed_columns = fixed_outside;
     return apply_conditions(planner, plan, region.last);
 }
 

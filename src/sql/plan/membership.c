@@ -19,6 +19,17 @@ bool passes_columns_as_they_are(const struct expr *expr)
     return true;
 }
 
+bool membership_conditions(struct builder *builder, const struct expr *expr, struct expr_list *out)
+{
+    const struct subquery *subquery = expr->subquery;
+    for (size_t i = 0; i < subquery->operand_count; i++) {
+        if (subquery->operators[i].function->comparison != COMPARE_EQ) return false;
+        struct expr *args[] = {expr->args[i], expr_column(builder, subquery->results.ids[i])};
+        expr_list_add(builder, out, expr_call(builder, EXPR_CALL, &subquery->operators[i], args, 2));
+    }
+    return true;
+}
+
 const struct plan *strip_for_existence(const struct plan *plan)
 {
     for (;; plan = plan->inputs[0]) {

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
 
+#include "scalar/value/array.h"
 #include "sql/plan/nearest.h"
 #include "sql/plan/planner_internal.h"
 #include "sql/plan/source_condition.h"
@@ -100,8 +101,8 @@ static bool uses_outer_key(const struct plan *plan)
            (scan->high != NULL && scan->high->columns.count != 0);
 }
 
-static struct plan *optimize_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
-                                  struct goal goal)
+static struct plan *choose_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                struct goal goal)
 {
     struct plan *direct = plan_scan(planner, logical, conditions, no_conditions, goal);
     struct plan *divided = plan_alternatives(planner, logical, direct);
@@ -124,6 +125,22 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
     bool keeps = probe->exprs.count != 0 && fits_in_memory(planner, kept->rows) &&
                  kept->cost + kept->rows * COST_KEPT_ROW + planner->runs * probe->cost < planner->runs * direct->cost;
     return keeps ? probe : direct;
+}
+
+static struct plan *optimize_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                  struct goal goal)
+{
+    struct plan *plan = choose_scan(planner, logical, conditions, goal);
+    struct plan *switched = plan_switched_scans(planner, logical, conditions, goal, plan);
+    if (switched != NULL) plan = switched;
+    /* A point is locked as it is read, and a search for the nearest vectors needs its scan right below the sort. */
+    bool may_search = goal.order.count != 0 && goal.order.items[0].column->kind != EXPR_COLUMN;
+    if (logical->scan->barrier == NULL ||
+        (plan->kind == PLAN_SCAN && (plan->scan->point || (may_search && plan->scan->key_count == 0))))
+        return plan;
+    struct expr_list barrier = {0};
+    split_condition(planner->builder, logical->scan->barrier, &barrier);
+    return guard_scan(planner, plan, barrier);
 }
 
 /* ---- moving expressions below the operator that computes their columns ---- */
@@ -243,6 +260,22 @@ struct column_set key_columns(struct builder *builder, struct sort_keys keys, si
     return column_set_of(builder->arena, columns);
 }
 
+/* A constant array or series tells its length. */
+static double rows_of_set(struct builder *builder, const struct plan_call *call)
+{
+    const struct function *function = call->resolved.function;
+    bool is_series = strcmp(function->name, "generate_series") == 0 && call->args.count == 2 &&
+                     type_representation(call->args.items[0]->type) == REPR_INTEGER;
+    bool is_unnest = strcmp(function->name, "unnest") == 0 && call->args.count == 1 &&
+                     type_is_array(call->args.items[0]->type);
+    if ((function->flags & FUNCTION_ROUTINE) != 0 || (!is_series && !is_unnest)) return ROWS_OF_A_SET;
+    const struct expr *first = expr_simplify(builder, call->args.items[0]),
+                      *last = is_series ? expr_simplify(builder, call->args.items[1]) : first;
+    if (first->kind != EXPR_CONSTANT || last->kind != EXPR_CONSTANT || first->value.null || last->value.null)
+        return ROWS_OF_A_SET;
+    return is_series ? (double)last->value.i - (double)first->value.i + 1 : (double)array_count(first->value);
+}
+
 /* Below a LIMIT, each row of the input is taken to give one row at least. */
 static struct plan *optimize_expansion(struct planner *planner, const struct plan *logical,
                                        struct expr_list *conditions, struct goal goal)
@@ -256,20 +289,24 @@ static struct plan *optimize_expansion(struct planner *planner, const struct pla
     struct plan *plan = optimize_through(planner, logical, conditions, logical->inputs[0]->outputs,
                                          goal.rows != 0 ? goal_prefix(goal, input_keys) : no_goal);
     plan->ordered = plan->inputs[0]->ordered;
-    plan->rows = estimate_clamp(plan->rows * ROWS_OF_A_SET);
+    plan->rows = estimate_clamp(plan->rows * rows_of_set(planner->builder, &logical->calls[0]));
     return plan;
 }
 
-static struct plan *optimize_limit(struct planner *planner, const struct plan *logical)
+static struct plan *optimize_limit(struct planner *planner, const struct plan *logical, struct goal goal)
 {
     struct expr *count = expr_simplify(planner->builder, logical->exprs.items[0]),
                 *offset = expr_simplify(planner->builder, logical->exprs.items[1]);
     double wanted = count->kind == EXPR_CONSTANT ? fmax(1, (double)count->value.i) : UNKNOWN_LIMIT;
     double skipped = offset->kind == EXPR_CONSTANT ? fmax(0, (double)offset->value.i) : UNKNOWN_LIMIT;
     bool limited = !expr_is_null(count);
+    double taken = goal.rows != 0 ? fmin(goal.rows, wanted) : wanted;
+    bool outer_unknown = planner->limit_unknown;
+    planner->limit_unknown = count->kind != EXPR_CONSTANT;
     struct plan *plan = with_input(
         planner, logical,
-        optimize(planner, logical->inputs[0], no_conditions, (struct goal){.rows = limited ? wanted + skipped : 0}));
+        optimize(planner, logical->inputs[0], no_conditions, (struct goal){.rows = limited ? taken + skipped : 0}));
+    planner->limit_unknown = outer_unknown;
     if (limited) plan->rows = fmin(plan->rows, wanted);
     plan->skipped = 0;
     struct plan *below = plan->inputs[0];
@@ -330,13 +367,22 @@ const struct plan *merge_cte(struct builder *builder, const struct plan *scan)
     return plan_make(builder, &rename, scan->cte->plan, NULL);
 }
 
-static struct plan *optimize_leaf(struct planner *planner, const struct plan *logical)
+/* For an operator that takes neither conditions nor an order from its parent. */
+static struct goal goal_of_rows(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                struct goal goal)
+{
+    return goal_before(planner, goal_prefix(goal, 0), conditions, logical->outputs);
+}
+
+static struct plan *optimize_leaf(struct planner *planner, const struct plan *logical, struct goal goal)
 {
     struct plan *plan = plan_copy(planner->builder, logical);
     plan->rows = logical->kind == PLAN_VALUES ? (double)logical->row_count : ROWS_OF_A_ROUND;
     if (logical->kind == PLAN_CTE_SCAN) {
         struct cte *cte = logical->cte;
-        if (cte->finished == NULL) cte->finished = optimize_query(planner, cte->plan, cte->results, no_goal);
+        bool stops_early = cte->references == 1 && cte->plan->kind == PLAN_LIMIT;
+        if (cte->finished == NULL)
+            cte->finished = optimize_query(planner, cte->plan, cte->results, stops_early ? goal : no_goal);
         plan->rows = cte->finished->rows;
     }
     if (logical->kind == PLAN_SOURCE) plan->rows = estimate_clamp(logical->source->rows);
@@ -373,21 +419,21 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
     case PLAN_MAP: return optimize_map(planner, logical, conditions, goal);
     case PLAN_CTE_SCAN:
         if (is_mergeable(logical)) return optimize_map(planner, merge_cte(builder, logical), conditions, goal);
-        plan = optimize_leaf(planner, logical);
+        plan = optimize_leaf(planner, logical, goal_of_rows(planner, logical, conditions, goal));
         break;
     case PLAN_SOURCE:
         estimate_note_source(planner, logical);
-        plan = optimize_leaf(planner, logical);
+        plan = optimize_leaf(planner, logical, no_goal);
         source_conditions_append(builder, plan, &conditions);
         break;
     case PLAN_VALUES:
-    case PLAN_WORK_SCAN: plan = optimize_leaf(planner, logical); break;
+    case PLAN_WORK_SCAN: plan = optimize_leaf(planner, logical, no_goal); break;
     case PLAN_EXPAND: plan = optimize_expansion(planner, logical, &conditions, goal); break;
     case PLAN_AGGREGATE:
     case PLAN_UNIQUE: plan = optimize_groups(planner, logical, &conditions, goal); break;
     case PLAN_WINDOW: plan = optimize_window(planner, logical, &conditions, goal); break;
     case PLAN_SORT: plan = optimize_sort(planner, logical, &conditions, goal); break;
-    case PLAN_LIMIT: plan = optimize_limit(planner, logical); break;
+    case PLAN_LIMIT: plan = optimize_limit(planner, logical, goal_of_rows(planner, logical, conditions, goal)); break;
     case PLAN_APPEND:
     case PLAN_INTERSECT:
     case PLAN_EXCEPT:

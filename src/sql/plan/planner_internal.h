@@ -44,18 +44,22 @@ struct planner {
     const struct column_set *named; /* the columns that it names; NULL until they are needed */
     size_t attempts;                /* how often a part of the statement was planned in a further way */
     size_t laterals;                /* plans that join sides have remembered */
-    double runs;                    /* how often the subquery that is being planned will run; 0 if not known */
-    bool no_kept_rows; /* a correlated plan may not keep a table between runs, whose filling its cost leaves out */
-    bool of_cursor;    /* the goal's rows are a guess at how many will be fetched */
-    bool guessed;      /* an estimate depends on a parameter's value */
-    bool wants_values; /* and so may the choice of an index */
+    struct subquery_lists *lists;   /* see subquery_lists.c */
+    size_t list_count;
+    struct column_set fixed_columns; /* the join that is being planned has given each of them one value */
+    double runs;                     /* how often the subquery that is being planned will run; 0 if not known */
+    bool no_kept_rows;  /* a correlated plan may not keep a table between runs, whose filling its cost leaves out */
+    bool of_cursor;     /* the goal's rows are a guess at how many will be fetched */
+    bool limit_unknown; /* likewise at the value of a LIMIT */
+    bool guessed;       /* an estimate depends on a parameter's value */
+    bool wants_values;  /* and so may the choice of an index */
 };
 
 /* Memory that was taken for an estimate may be released only if this number has not changed meanwhile. */
 static inline size_t planner_remembered(const struct planner *planner)
 {
     return planner->table_count + planner->source_count + planner->sampled_columns + planner->laterals +
-           (planner->named != NULL);
+           planner->list_count + (planner->named != NULL);
 }
 
 /* What a parent would like of its input. */
@@ -122,8 +126,8 @@ struct expr *join_conditions(struct builder *builder, struct expr_list condition
 /* Whether some condition is false or NULL whenever all these columns are NULL. */
 bool rejects_nulls(struct builder *builder, struct expr_list conditions, struct column_set columns);
 enum comparison mirrored_comparison(enum comparison comparison); /* a < b is b > a */
-/* From a = b and a = 1, adds b = 1. `own` are the columns that are not fixed while the query runs. */
-void propagate_equalities(struct builder *builder, struct expr_list *conditions, struct column_set own);
+/* From a = b and a = 1, adds b = 1. `own` are the columns that are not fixed while the query runs. Returns those that have a value. */
+struct column_set propagate_equalities(struct builder *builder, struct expr_list *conditions, struct column_set own);
 
 /* ---- estimate.c ---- */
 
@@ -165,6 +169,13 @@ void drop_unused_columns(struct builder *builder, struct plan *plan,
 
 /* `whole` is what plan_scan has made of `logical`. Returns it, or several scans that cost less together. */
 struct plan *plan_alternatives(struct planner *planner, const struct plan *logical, struct plan *whole);
+/* If an OR has an arm that names no column, a plan that checks that arm first and then runs one of two scans. NULL unless that
+ * can be much cheaper than `whole`, the best plan so far. */
+struct plan *plan_switched_scans(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                 struct goal goal, const struct plan *whole);
+/* A scan computes its keys first, so the conditions that name none of its columns are checked before it. They may guard those keys,
+ * as in `setting <> '' AND a = setting::int`. */
+struct plan *guard_scan(struct planner *planner, struct plan *scan, struct expr_list conditions);
 
 /* ---- named_columns.c ---- */
 
@@ -176,6 +187,9 @@ bool index_may_cover(struct planner *planner, const struct plan *scan, const str
 
 /* The conditions, with some replaced by weaker ones that an index can serve: `day > now()` by `day >= …::date`. */
 struct expr_list conditions_for_indexes(struct builder *builder, struct expr_list conditions, struct column_set own);
+/* Appends the bounds that all arms of an OR set for one column: `a < 5 OR (a = 5 AND b < 9)` implies `a <= 5`. */
+void add_common_bounds(struct builder *builder, const struct expr *either, struct column_set own,
+                       struct expr_list *out);
 bool condition_implies(struct builder *builder, struct expr *condition, struct expr *predicate); /* false if unsure */
 
 /* ---- column_tests.c ---- */
@@ -225,6 +239,8 @@ struct plan *optimize_outer_join(struct planner *planner, const struct plan *log
 bool fits_in_memory(const struct planner *planner, double rows); /* of an operator that can't spill */
 /* False if a projection has been merged into a subquery's expression, so that its plan can't be used by itself. */
 bool passes_columns_as_they_are(const struct expr *expr);
+/* Appends the conditions `operand = result` of an IN; false if it is no plain equality. */
+bool membership_conditions(struct builder *builder, const struct expr *expr, struct expr_list *out);
 /* Without the operators at its top that don't change whether there is a row. */
 const struct plan *strip_for_existence(const struct plan *plan);
 
@@ -239,6 +255,16 @@ bool as_membership(struct builder *builder, const struct plan *inner, struct exp
                    struct column_set outer, struct membership *out);
 /* For expr_rewrite, with the planner. An EXISTS that would run too often becomes an IN, which is hashed. */
 struct expr *hash_existence(void *context, struct expr *expr);
+
+/* ---- subquery_lists.c ---- */
+
+/* Appends the conditions `operand = ANY (list)` that an IN or EXISTS implies for the `own` columns. Any other condition has none. */
+void add_subquery_lists(struct planner *planner, const struct expr *condition, struct column_set own,
+                        struct expr_list *out);
+/* The length of such a list, and the cost of computing it. False for any other expression. */
+bool subquery_list_estimate(const struct planner *planner, const struct expr *list, double *out_rows, double *out_cost);
+/* For expr_rewrite of a filter, with the planner. A costly IN that is asked about few rows becomes an EXISTS. */
+struct expr *probe_memberships(void *context, struct expr *condition);
 
 /* ---- derived_keys.c ---- */
 

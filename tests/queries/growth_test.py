@@ -1,0 +1,109 @@
+#!/usr/bin/python3
+"""Statements that need few rows read few, at two sizes of their table, and give the rows of a plan without indexes."""
+# SPDX-License-Identifier: Apache-2.0
+# test-retry: no, it compares answers
+import sys
+
+from cluster import Cluster
+from oracle import connect
+from reads import count_table_reads, run
+
+SIZES = (12000, 36000)  # enough for column segments
+SCHEMA = """
+    CREATE ROLE member;
+    CREATE TYPE stage AS ENUM ('open', 'late', 'done');
+    CREATE TABLE task (id int PRIMARY KEY, team int, author int, due int, stage stage, name text, labels int[]);
+    CREATE INDEX ON task (team, due); CREATE INDEX ON task (author); CREATE INDEX ON task (due);
+    CREATE INDEX ON task (stage); CREATE INDEX ON task (lower(name)); CREATE INDEX ON task USING gin (labels);
+    CREATE TABLE note (id int PRIMARY KEY, task int); CREATE INDEX ON note (task);
+    CREATE TABLE tagged (tag int, task int, PRIMARY KEY (tag, task));
+    CREATE TABLE seat (person int, team int, since int, PRIMARY KEY (person, team));
+    INSERT INTO seat SELECT g / 2, g, 0 FROM generate_series(1, 1000) g;
+    CREATE TABLE crew (id int PRIMARY KEY); INSERT INTO crew SELECT generate_series(0, 1000);
+    CREATE VIEW busy AS SELECT task FROM note WHERE id > 0;
+    CREATE FUNCTION me() RETURNS int LANGUAGE sql STABLE AS $$SELECT current_setting('app.me')::int$$;
+    CREATE FUNCTION is_admin() RETURNS bool LANGUAGE sql STABLE AS 'SELECT me() = 0';
+    CREATE FUNCTION my_teams() RETURNS SETOF int LANGUAGE sql STABLE SECURITY DEFINER
+        AS 'SELECT team FROM seat WHERE person = me()';
+    CREATE FUNCTION folded(text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT lower($1)';
+    GRANT ALL ON task, note, seat, busy TO member;
+    ALTER TABLE task ENABLE ROW LEVEL SECURITY; ALTER TABLE note ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY own ON task USING (false);
+    CREATE POLICY own ON note USING (EXISTS (SELECT FROM task WHERE id = note.task));
+    SET app.me = 7"""
+# A team has 5 tasks, but team 0 has a tenth of all. An author has 3. Few tasks are open, and only old ones.
+ROWS = """
+    INSERT INTO task SELECT g, CASE WHEN g > 5000 AND g % 10 = 0 THEN 0 ELSE g / 5 + 1 END, g / 3, g / 2,
+        CASE WHEN g <= 8 THEN 'open' ELSE 'done' END::stage, 'Task ' || g, ARRAY[g / 4] FROM {0};
+    INSERT INTO note SELECT g, g FROM {0};
+    INSERT INTO tagged SELECT g % 50, g FROM {0};
+    ANALYZE"""
+MY_TEAMS = "team IN (SELECT team FROM seat WHERE person = me())"
+SEATED = "EXISTS (SELECT FROM seat s WHERE s.team = task.team AND s.person = (SELECT me()) AND s.since < task.id)"
+
+
+def under(policy, sql="TABLE task"):
+    return f"ALTER POLICY own ON task USING ({policy}); SET LOCAL ROLE member; {sql}"
+
+
+# Statements, the rows that they give, and how many they may read.
+COUNTED = [
+    (under(MY_TEAMS), 10, 20),
+    (under(SEATED), 10, 30),
+    (under("team IN (SELECT my_teams())"), 10, 20),
+    (under("(team, 0) IN (SELECT team, since FROM seat WHERE person = me())"), 10, 20),
+    (under(f"author = me() OR {SEATED}"), 13, 40),
+    (under(MY_TEAMS, "SELECT * FROM task WHERE 1 / (id - 8) < 1 ORDER BY id DESC LIMIT 3"), 3, 20),
+    (under(MY_TEAMS, "UPDATE task SET name = '' RETURNING id"), 10, 30),
+    (under(MY_TEAMS, "TABLE note"), 10, 60),
+    (under(f"is_admin() OR {MY_TEAMS}"), 10, 20),
+    (under("author = me() OR is_admin()", "SELECT * FROM task ORDER BY due DESC, id DESC LIMIT 5"), 3, 10),
+    (under("author = me() OR is_admin()", "SET LOCAL app.me = 0; SELECT * FROM task ORDER BY id DESC LIMIT 5"), 5, 40),
+    (under("is_admin()"), 0, 0),
+    (under("id IN (SELECT task FROM public.busy)", "SELECT * FROM task WHERE author = 7 AND 1 / id = 0"), 3, 10),
+    (under(f"current_setting('app.x', true) IS NOT NULL AND {MY_TEAMS.replace('me()', '1 / (me() - 7)')}"), 0, 0),
+    (f"SELECT * FROM task WHERE author = 7 OR {MY_TEAMS} ORDER BY id DESC LIMIT 20", 13, 30),
+    (f"SELECT * FROM task WHERE author = 7 OR {SEATED}", 13, 40),
+    ("SELECT * FROM task WHERE due < 99 OR (due = 99 AND id < 199) ORDER BY due DESC, id DESC LIMIT 5", 5, 40),
+    ("""SELECT * FROM task WHERE (due = (SELECT 5000) AND id >= 10001) OR due > (SELECT 5000)
+        ORDER BY due, id LIMIT 5""", 5, 40),
+    ("SELECT * FROM task t JOIN tagged g ON g.task = t.id WHERE tag = 7 ORDER BY t.id DESC LIMIT 10", 10, 80),
+    ("""SELECT t.id FROM task t JOIN crew c ON c.id = t.team JOIN note n ON n.id = t.id WHERE c.id = 0
+        ORDER BY due DESC LIMIT 5""", 5, 80),
+    ("""SELECT t.id FROM (VALUES (0), (1)) v (n), LATERAL (SELECT id FROM task WHERE team = n
+        ORDER BY due DESC, name LIMIT 3) t""", 6, 80),
+    ("SELECT * FROM task WHERE labels @> '{7}' ORDER BY id DESC LIMIT 3", 3, 10),
+    ("SELECT * FROM task WHERE stage = 'open'::text::stage ORDER BY id DESC LIMIT 3", 3, 40),
+    ("SELECT * FROM task WHERE folded(name) = 'task 7'", 1, 1),
+    ("""WITH first AS MATERIALIZED (SELECT id FROM task ORDER BY id LIMIT 1000)
+        SELECT * FROM first WHERE random() < 2 LIMIT 1""", 1, 40),
+    ("DECLARE c SCROLL CURSOR FOR SELECT * FROM task ORDER BY due, id; FETCH 100 c; FETCH BACKWARD 50 c", 150, 256),
+]
+
+
+def count(cairn, sql, setup="BEGIN"):
+    read, rows = count_table_reads(cairn, setup, *sql.split(";"), "ROLLBACK")
+    return read, rows if "ORDER BY" in sql and "LATERAL" not in sql else sorted(rows)
+
+
+def main():
+    failures = []
+    with Cluster(sys.argv[1], aged=False) as cluster:  # it creates a role, and splits would change the counts
+        cairn = connect(cluster.port)
+        for sql in SCHEMA.split(";\n"):
+            run(cairn, sql)
+        for first, last in zip((0, *SIZES), SIZES):
+            for sql in ROWS.format(f"generate_series({first + 1}, {last}) g").split(";\n"):
+                run(cairn, sql)
+            for sql, row_count, read_max in COUNTED:
+                read, rows = count(cairn, sql)
+                if len(rows) != row_count or read > read_max:
+                    failures.append(f"{sql}: gave {len(rows)} of {last} rows, and read {read}")
+                if last == SIZES[0]:
+                    plainly = "BEGIN; SET LOCAL cairn.rewrites = off; SET LOCAL enable_indexscan = off"
+                    assert rows == count(cairn, sql, plainly)[1], sql
+    assert not failures, "\n".join(failures)
+
+
+if __name__ == "__main__":
+    main()
