@@ -12,7 +12,9 @@ SIZES = (12000, 36000)  # enough for column segments
 SCHEMA = """
     CREATE ROLE member;
     CREATE TYPE stage AS ENUM ('open', 'late', 'done');
-    CREATE TABLE task (id int PRIMARY KEY, team int, author int, due int, stage stage, name text, labels int[]);
+    CREATE TABLE task (id int PRIMARY KEY, team int, author int, due int, stage stage, name text, labels int[],
+        starred bool, shown bool);
+    CREATE INDEX ON task (id) WHERE starred; CREATE INDEX ON task (id) WHERE shown = false;
     CREATE INDEX ON task (team, due); CREATE INDEX ON task (author); CREATE INDEX ON task (due);
     CREATE INDEX ON task (stage); CREATE INDEX ON task (lower(name)); CREATE INDEX ON task USING gin (labels);
     CREATE TABLE note (id int PRIMARY KEY, task int); CREATE INDEX ON note (task);
@@ -34,7 +36,7 @@ SCHEMA = """
 # A team has 5 tasks, but team 0 has a tenth of all. An author has 3. Few tasks are open, and only old ones.
 ROWS = """
     INSERT INTO task SELECT g, CASE WHEN g > 5000 AND g % 10 = 0 THEN 0 ELSE g / 5 + 1 END, g / 3, g / 2,
-        CASE WHEN g <= 8 THEN 'open' ELSE 'done' END::stage, 'Task ' || g, ARRAY[g / 4] FROM {0};
+        CASE WHEN g <= 8 THEN 'open' ELSE 'done' END::stage, 'Task ' || g, ARRAY[g / 4], g < 5, g > 4 FROM {0};
     INSERT INTO note SELECT g, g FROM {0};
     INSERT INTO tagged SELECT g % 50, g FROM {0};
     ANALYZE"""
@@ -67,6 +69,14 @@ COUNTED = [
     ("SELECT * FROM task WHERE due < 99 OR (due = 99 AND id < 199) ORDER BY due DESC, id DESC LIMIT 5", 5, 40),
     ("""SELECT * FROM task WHERE (due = (SELECT 5000) AND id >= 10001) OR due > (SELECT 5000)
         ORDER BY due, id LIMIT 5""", 5, 40),
+    ("SELECT * FROM task WHERE (team, due) > (0, 5900) ORDER BY team, due LIMIT 30", 30, 100),
+    ("SELECT * FROM task WHERE (stage, id) < ('done', 12) ORDER BY stage DESC, id DESC LIMIT 5", 5, 80),
+    ("SELECT * FROM task WHERE starred = true", 4, 4),
+    ("SELECT * FROM task WHERE NOT shown", 4, 4),
+    ("SELECT * FROM task WHERE (author = 7) = true", 3, 3),
+    ("SELECT * FROM crew c LEFT JOIN task t ON t.team = c.id WHERE (t.id = 5 AND name > '') OR due = 9", 3, 10),
+    ("SELECT min(n), max(n) FROM (SELECT due FROM task UNION ALL SELECT id FROM note) u (n)", 1, 10),
+    ("WITH t AS NOT MATERIALIZED (TABLE task) SELECT * FROM t a JOIN t b ON b.id = a.due WHERE a.id = 9", 1, 2),
     ("SELECT * FROM task t JOIN tagged g ON g.task = t.id WHERE tag = 7 ORDER BY t.id DESC LIMIT 10", 10, 80),
     ("""SELECT t.id FROM task t JOIN crew c ON c.id = t.team JOIN note n ON n.id = t.id WHERE c.id = 0
         ORDER BY due DESC LIMIT 5""", 5, 80),

@@ -178,6 +178,17 @@ class WrappingGenerator(Generator):
             return self.wrapped_table(small, lateral)
         return super().item(depth, small, lateral)
 
+    def first_rows(self):
+        if self.chance(0.6):
+            return super().first_rows()
+        source, scope = self.table(small=False)
+        first, second = self.column("int", scope), self.pick(scope[0][0], self.column("int", scope))
+        order, direction = self.random.choice([(">", ""), (">=", ""), ("<", " DESC"), ("<", "")])
+        page = (f"SELECT {first} f, {second} g FROM {source} "
+                f"WHERE ({first}, {second}) {order} ({self.literal('int')}, {self.literal('int')})")
+        both = f"WITH w AS NOT MATERIALIZED ({page}) SELECT * FROM w WHERE f > 2 UNION ALL SELECT * FROM w WHERE g = 3"
+        return f"{self.pick(page, page, both)} ORDER BY 1{direction}, 2{direction} LIMIT 7"
+
     def change(self):
         self.wraps = False
         sql = super().change()

@@ -1,6 +1,10 @@
 /* bind_with.c - WITH queries: plain, recursive and data-modifying.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/binder_internal.h"
+#include "sql/plan/planner.h"
+
+#define COPIED_COLUMNS_MAX \
+    5000 /* of a statement, as copies of queries that each read another twice grow exponentially */
 
 /* A reader of a WITH query, with columns of its own. */
 static struct plan *scan_cte(struct binder *binder, enum plan_kind kind, struct cte *cte, struct named_columns columns,
@@ -209,12 +213,35 @@ static struct cte_binding *find_cte(struct binder *binder, const char *name)
     return NULL;
 }
 
+/* A reader that has a WITH query to itself can move its conditions into it. */
+static bool needs_own_copy(struct binder *binder, const struct cte_binding *binding)
+{
+    return binding->syntax->ctematerialized == PG_QUERY__CTEMATERIALIZE__CTEMaterializeNever &&
+           binding->cte->references != 0 && !binding->cte->materialized && !binding->scope->ctes_recursive &&
+           binder->inlining != NULL && binder->builder->column_count < COPIED_COLUMNS_MAX &&
+           plan_may_rewrite(binder->builder);
+}
+
+/* Binds it again, with the names that it saw at first. */
+static struct cte_binding *bind_copy(struct binder *binder, const struct cte_binding *binding)
+{
+    struct scope *scope = arena_copy(binder->arena, binding->scope, sizeof *scope);
+    scope->item_count = scope->first_visible = 0;
+    scope->cte_count = (size_t)(binding - scope->ctes);
+    struct cte_binding *copy = ARENA_NEW(binder->arena, struct cte_binding);
+    *copy = (struct cte_binding){binding->syntax, scope, ARENA_NEW(binder->arena, struct cte)};
+    copy->cte->name = binding->cte->name;
+    return bind_cte(binder, copy) ? copy : NULL;
+}
+
 bool bind_cte_reference(struct binder *binder, const PgQuery__RangeVar *name, struct from_item *item,
                         struct plan **out_plan)
 {
     struct cte_binding *binding = find_cte(binder, name->relname);
     if (binding == NULL) return true;
     if (binding->state == CTE_UNBOUND && !bind_cte(binder, binding)) return false;
+    if (needs_own_copy(binder, binding)) binding = bind_copy(binder, binding);
+    if (binding == NULL) return false;
     const char *misplaced = NULL;
     if (binding->state == CTE_BINDING) misplaced = "within its non-recursive term";
     else if (binding->state == CTE_RECURSING && binding->subquery_depth != binder->subquery_depth)

@@ -12,6 +12,7 @@
 #include "sql/plan/planner_internal.h"
 
 #define COST_WORTH_DIVIDING 200.0 /* of an index scan */
+#define TIES_WORTH_SKIPPING 200.0
 #define FEW_ARMS            32
 /* The search may plan as many nodes of expressions as the undivided scan costs, within these bounds. */
 #define EFFORT_MIN          20000.0
@@ -153,6 +154,27 @@ struct plan *plan_alternatives(struct planner *planner, const struct plan *logic
         all, whole);
 }
 
+/* ---- two scans that keep an order ---- */
+
+static bool can_merge(struct goal goal)
+{
+    for (size_t k = 0; k < goal.order.count; k++)
+        if (goal.order.items[k].column->kind != EXPR_COLUMN) return false;
+    return true;
+}
+
+/* Plans the UNION ALL of two filters of the same logical scan. Its columns keep their ids. */
+static struct plan *optimize_both(struct planner *planner, struct plan *first, struct plan *second, struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    const struct plan *scan = first;
+    while (scan->kind != PLAN_SCAN) scan = scan->inputs[0];
+    struct plan both = {.kind = PLAN_APPEND, .produces = scan->produces};
+    for (size_t c = 0; c < 2 * both.produces.count; c++)
+        expr_list_add(builder, &both.exprs, expr_column(builder, both.produces.ids[c % both.produces.count]));
+    return optimize(planner, plan_make(builder, &both, first, second), (struct expr_list){0}, goal);
+}
+
 /* ---- an arm that names no column, as in `is_admin() OR author = me()` ---- */
 
 struct switched_or {
@@ -203,9 +225,8 @@ struct plan *plan_switched_scans(struct planner *planner, const struct plan *log
 {
     struct builder *builder = planner->builder;
     double cost_of_all = whole->cost / fmax(1 - whole->skipped, 1e-9);
-    if (whole->is_volatile || whole->outer.count != 0 || cost_of_all <= COST_WORTH_DIVIDING) return NULL;
-    for (size_t k = 0; k < goal.order.count; k++) /* a merge could not keep such an order */
-        if (goal.order.items[k].column->kind != EXPR_COLUMN) return NULL;
+    if (whole->is_volatile || whole->outer.count != 0 || cost_of_all <= COST_WORTH_DIVIDING || !can_merge(goal))
+        return NULL;
     struct expr_list barrier = {0};
     struct switched_or found;
     split_condition(builder, logical->scan->barrier, &barrier);
@@ -218,11 +239,79 @@ struct plan *plan_switched_scans(struct planner *planner, const struct plan *log
     struct plan *off = switched_scan(builder, logical, barrier, conditions, found.either,
                                      expr_combine(builder, EXPR_OR, found.others));
     if (2 * optimize(planner, off, (struct expr_list){0}, (struct goal){0})->cost > cost_of_all) return NULL;
-    struct plan both = {.kind = PLAN_APPEND, .produces = logical->produces};
-    for (size_t c = 0; c < 2 * both.produces.count; c++)
-        expr_list_add(builder, &both.exprs, expr_column(builder, both.produces.ids[c % both.produces.count]));
-    return optimize(planner,
-                    plan_make(builder, &both, plan_filter(builder, on, is_on),
-                              plan_filter(builder, off, expr_test(builder, EXPR_NOT, is_on))),
-                    (struct expr_list){0}, goal);
+    return optimize_both(planner, plan_filter(builder, on, is_on),
+                         plan_filter(builder, off, expr_test(builder, EXPR_NOT, is_on)), goal);
+}
+
+/* ---- a later page, as in `(a, b) > (1, 2)` ---- */
+
+/* The value with which a part of the arm compares the key in this way, or NULL. */
+static struct expr *compared_value(struct builder *builder, struct expr *arm, struct expr *key,
+                                   enum comparison comparison)
+{
+    struct expr_list parts = {0};
+    expr_split(builder, EXPR_AND, arm, &parts);
+    for (size_t i = 0; i < parts.count; i++)
+        if (expr_comparison(parts.items[i]) == comparison &&
+            expr_equal(builder, expr_strip_casts(parts.items[i]->args[0]), expr_strip_casts(key)))
+            return parts.items[i]->args[1];
+    return NULL;
+}
+
+/* Whether it is `key > value OR (key = value AND …)`, or the same with `<`, so that no row satisfies both arms. */
+static bool begins_among_ties(struct builder *builder, const struct expr *either, struct expr *key,
+                              enum comparison beyond, const struct expr *value)
+{
+    for (size_t a = 0; a < 2 && either->kind == EXPR_OR && either->arg_count == 2; a++) {
+        const struct expr *tied = compared_value(builder, either->args[a], key, COMPARE_EQ);
+        const struct expr *passed = compared_value(builder, either->args[1 - a], key, beyond);
+        if (tied != NULL && passed != NULL && expr_equal(builder, tied, value) && expr_equal(builder, passed, value))
+            return true;
+    }
+    return false;
+}
+
+/* How many entries have the scan's keys, and the value of its bound. */
+static double count_ties(struct planner *planner, const struct plan *plan, struct expr *const *keys, struct expr *bound)
+{
+    const struct scan *scan = plan->scan;
+    struct expr_list equalities = {0};
+    for (size_t k = 0; k <= scan->key_count; k++) {
+        struct expr *value = k == scan->key_count                   ? bound
+                             : scan->keys[k].kind == SCAN_KEY_EQUAL ? scan->keys[k].value
+                                                                    : NULL;
+        struct expr *equality = value != NULL ? expr_compare(planner->builder, COMPARE_EQ, keys[k], value) : NULL;
+        if (equality != NULL) expr_list_add(planner->builder, &equalities, equality);
+    }
+    return estimate_table_rows(planner, scan->relation) * estimate_selectivity(planner, equalities, plan->outputs);
+}
+
+struct plan *plan_page_among_ties(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                  struct goal goal, const struct plan *whole)
+{
+    struct builder *builder = planner->builder;
+    const struct scan *scan = whole->scan;
+    if (scan == NULL || scan->index == NULL || scan->key_count == scan->index->key_count || whole->ordered == 0 ||
+        whole->skipped == 0 || whole->is_volatile || !can_merge(goal))
+        return NULL;
+    struct expr *const *keys = scan->index_exprs[scan->index - scan->relation->indexes].keys;
+    bool descends = scan->backward != scan->index->keys[scan->key_count].descending;
+    struct expr *key = keys[scan->key_count], *start = descends ? scan->high : scan->low;
+    for (size_t i = 0; i < conditions.count && start != NULL; i++) {
+        const struct expr *either = conditions.items[i];
+        if (!begins_among_ties(builder, either, key, descends ? COMPARE_LT : COMPARE_GT, start)) continue;
+        double ties = count_ties(planner, whole, keys, start);
+        if (ties < TIES_WORTH_SKIPPING || !plan_may_rewrite(builder) || !may_plan_again(planner)) return NULL;
+        struct expr_list others = {0}; /* each arm implies the bound */
+        for (size_t c = 0; c < conditions.count; c++)
+            if (compared_value(builder, conditions.items[c], key, descends ? COMPARE_LE : COMPARE_GE) != start)
+                expr_list_add(builder, &others, conditions.items[c]);
+        struct plan *arms[2];
+        for (size_t a = 0; a < 2; a++)
+            arms[a] = plan_filter(builder, (struct plan *)logical,
+                                  replace_or(builder, others, either, either->args[a]));
+        struct plan *merged = optimize_both(planner, arms[0], arms[1], goal);
+        return merged->ordered != 0 && merged->cost < whole->cost + ties ? merged : NULL;
+    }
+    return NULL;
 }

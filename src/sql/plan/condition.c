@@ -156,13 +156,23 @@ static struct expr *possible_arms(struct builder *builder, struct expr *either)
     return kept.count == either->arg_count ? either : expr_combine(builder, EXPR_OR, kept);
 }
 
+/* `(a = 1) = true` is `a = 1`. A column stays in its comparison, which more kinds of scans can check. */
+static struct expr *without_true(struct expr *condition)
+{
+    if (expr_comparison(condition) != COMPARE_EQ) return condition;
+    const struct expr *truth = condition->args[1];
+    bool is_true = truth->kind == EXPR_CONSTANT && truth->type == TYPE_BOOL && value_is_true(truth->value);
+    return is_true && expr_strip_casts(condition->args[0])->kind != EXPR_COLUMN ? condition->args[0] : condition;
+}
+
 void split_condition(struct builder *builder, struct expr *condition, struct expr_list *out)
 {
     if (condition == NULL) return;
     struct expr_list parts = {0};
     expr_split(builder, EXPR_AND, expr_simplify(builder, condition), &parts);
     for (size_t i = 0; i < parts.count; i++) {
-        struct expr *part = parts.items[i]->kind == EXPR_OR ? possible_arms(builder, parts.items[i]) : parts.items[i];
+        struct expr *part = parts.items[i]->kind == EXPR_OR ? possible_arms(builder, parts.items[i])
+                                                            : without_true(parts.items[i]);
         if (part != parts.items[i] && builder_step(builder)) split_condition(builder, part, out);
         else if (part->kind == EXPR_OR) split_alternatives(builder, part, out);
         else expr_list_add(builder, out, compare_as_dates(builder, part));
@@ -191,10 +201,24 @@ static bool becomes_null(struct builder *builder, const struct expr *expr, struc
     return false;
 }
 
+static bool all_arms_reject_nulls(struct builder *builder, const struct expr *either, struct column_set columns)
+{
+    bool all = builder_step(builder) && column_set_overlaps(either->columns, columns);
+    for (size_t a = 0; all && a < either->arg_count; a++) {
+        const struct expr *arm = either->args[a];
+        all = rejects_nulls(builder,
+                            arm->kind == EXPR_AND ? (struct expr_list){arm->args, arm->arg_count}
+                                                  : (struct expr_list){&either->args[a], 1},
+                            columns);
+    }
+    return all;
+}
+
 bool rejects_nulls(struct builder *builder, struct expr_list conditions, struct column_set columns)
 {
     for (size_t i = 0; i < conditions.count; i++) {
         const struct expr *condition = conditions.items[i];
+        if (condition->kind == EXPR_OR && all_arms_reject_nulls(builder, condition, columns)) return true;
         if (condition->kind == EXPR_NOT && condition->args[0]->kind == EXPR_IS_NULL)
             condition = condition->args[0]->args[0];
         else if (condition->kind == EXPR_IS_TRUE ||

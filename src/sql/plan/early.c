@@ -11,6 +11,7 @@
 
 #define LEADING_KEYS_TRIED 3  /* of a grouping whose order is free */
 #define EXTREMES_MAX       16 /* calls of min and max that get a scan each */
+#define FEW_SORTED_ROWS    1000
 #define MERGED_INPUTS_MAX  64
 
 static const struct expr_list no_conditions;
@@ -138,6 +139,14 @@ struct plan *optimize_sort(struct planner *planner, const struct plan *logical, 
 
 /* ---- groups ---- */
 
+/* As a merge does for an input that has no index. */
+static bool sorts_many_rows(const struct plan *plan)
+{
+    bool sorts = plan->kind == PLAN_SORT && plan->rows > FEW_SORTED_ROWS;
+    for (size_t i = 0; i < plan->input_count && !sorts; i++) sorts = sorts_many_rows(plan->inputs[i]);
+    return sorts;
+}
+
 /* min(x) or max(x) needs only the first row of an index on x. NULL if there is no such index. */
 static struct plan *optimize_extreme(struct planner *planner, const struct plan *logical, size_t position)
 {
@@ -152,7 +161,7 @@ static struct plan *optimize_extreme(struct planner *planner, const struct plan 
     struct expr *not_null = expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_NULL, key.column));
     struct plan *input = optimize(planner, plan_filter(builder, logical->inputs[0], not_null), no_conditions,
                                   (struct goal){{&key, 1}, 1});
-    if (input->ordered == 0) return NULL;
+    if (input->ordered == 0 || sorts_many_rows(input)) return NULL;
     rely_on_order(input);
     return with_input(planner, &alone, limit_rows(planner, input, 1));
 }
@@ -173,8 +182,9 @@ static bool has_only_extremes(struct builder *builder, const struct plan *logica
             return false;
         flags |= call->args.items[0]->flags;
     }
-    return source->kind == PLAN_SCAN && source->scan->relation->index_count != 0 && (flags & EXPR_VOLATILE) == 0 &&
-           ((flags & EXPR_HAS_SUBQUERY) == 0 || logical->call_count == 1);
+    bool has_order = source->kind == PLAN_APPEND ||
+                     (source->kind == PLAN_SCAN && source->scan->relation->index_count != 0);
+    return has_order && (flags & EXPR_VOLATILE) == 0 && ((flags & EXPR_HAS_SUBQUERY) == 0 || logical->call_count == 1);
 }
 
 /* Each call gives one row, and a join without conditions puts them side by side. */

@@ -211,13 +211,28 @@ static bool claim_implies(struct builder *builder, struct claim given, struct ex
     return !deciding;
 }
 
+/* `flag = true` and `flag IS TRUE` hold for the same rows as `flag`, and `flag = false` for those of `NOT flag`. */
+static struct expr *plain_test(struct builder *builder, struct expr *test)
+{
+    if (test->kind == EXPR_IS_TRUE) test = test->args[0];
+    enum comparison comparison = expr_comparison(test);
+    for (size_t side = 0; side < 2 && (comparison == COMPARE_EQ || comparison == COMPARE_NE); side++) {
+        const struct expr *truth = test->args[1 - side];
+        if (truth->kind != EXPR_CONSTANT || truth->type != TYPE_BOOL || truth->value.null) continue;
+        bool is_wanted = value_is_true(truth->value) == (comparison == COMPARE_EQ);
+        return is_wanted ? test->args[side] : expr_test(builder, EXPR_NOT, test->args[side]);
+    }
+    return test;
+}
+
 bool condition_implies(struct builder *builder, struct expr *condition, struct expr *predicate)
 {
     struct claim given;
-    if (predicate->kind == EXPR_IS_TRUE) predicate = predicate->args[0];
+    condition = plain_test(builder, condition);
+    predicate = plain_test(builder, predicate);
     if (expr_equal(builder, condition, predicate)) return true;
     for (size_t i = 0; predicate->kind == EXPR_OR && i < predicate->arg_count; i++)
-        if (expr_equal(builder, condition, predicate->args[i])) return true;
+        if (expr_equal(builder, condition, plain_test(builder, predicate->args[i]))) return true;
     if (!as_claim(condition, &given) || given.kind == EXPR_ALL) return false;
     if (given.kind == EXPR_CALL) return claim_implies(builder, given, predicate);
     for (size_t i = 0; i < array_count(given.constant); i++) {

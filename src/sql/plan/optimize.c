@@ -131,8 +131,9 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
                                   struct goal goal)
 {
     struct plan *plan = choose_scan(planner, logical, conditions, goal);
-    struct plan *switched = plan_switched_scans(planner, logical, conditions, goal, plan);
-    if (switched != NULL) plan = switched;
+    struct plan *two = plan_switched_scans(planner, logical, conditions, goal, plan);
+    if (two == NULL) two = plan_page_among_ties(planner, logical, conditions, goal, plan);
+    if (two != NULL) plan = two;
     /* A point is locked as it is read, and a search for the nearest vectors needs its scan right below the sort. */
     bool may_search = goal.order.count != 0 && goal.order.items[0].column->kind != EXPR_COLUMN;
     if (logical->scan->barrier == NULL ||

@@ -173,6 +173,10 @@ struct plan *plan_alternatives(struct planner *planner, const struct plan *logic
  * can be much cheaper than `whole`, the best plan so far. */
 struct plan *plan_switched_scans(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                  struct goal goal, const struct plan *whole);
+/* `whole` reads `(a, b) > (1, 2)` in order from the first row with `a = 1`. If those are many, two scans that begin at the right
+ * rows; else NULL. */
+struct plan *plan_page_among_ties(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                  struct goal goal, const struct plan *whole);
 /* A scan computes its keys first, so the conditions that name none of its columns are checked before it. They may guard those keys,
  * as in `setting <> '' AND a = setting::int`. */
 struct plan *guard_scan(struct planner *planner, struct plan *scan, struct expr_list conditions);
