@@ -22,6 +22,7 @@ from typing import Any, Iterator, Sequence
 import psycopg
 
 from databases import POSTGRES_SETTINGS, postgres, sql
+from disturbance import BUSY_CORES, QUIET_SECONDS
 from figures import CPU_MICROSECONDS, Work
 from processes import await_rest, cpu_seconds
 from rounds import Failed, Run, Stopwatch, System, arguments, rotated
@@ -178,12 +179,19 @@ def summarize(run: Run, works: Sequence[Work]) -> None:
              + ", ".join(f"below {bound} for {count}" for bound, count in zip(BOUNDS, below)) + ".")
 
 
+def rest(client: Client) -> float:
+    """Lets a system finish what it has put off, such as compactions after the load. Returns its CPU time."""
+    return await_rest(client.system.pids(), BUSY_CORES / 2, QUIET_SECONDS, steps=15)
+
+
 def measure(run: Run, statements: Sequence[Statement], clients: Sequence[Client]) -> None:
-    before = [await_rest(client.system.pids()) for client in clients]
+    before = [rest(client) for client in clients]
     for statement in statements:
         take_turns(statement, clients)
         slower = max(watch.cpu_seconds for watch in take_turns(statement, clients))
         statement.runs_a_turn = max(1, min(round(TURN_SECONDS / slower), (RUNS_MAX - 2) // len(run.rounds), 10))
+    for client in clients:
+        rest(client)
     for number in run.rounds:
         for statement in statements:
             in_turn = rotated(clients, number)
