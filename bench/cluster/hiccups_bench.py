@@ -210,7 +210,8 @@ def measure_loads(run: Run, options: argparse.Namespace, errors: list[str]) -> N
 
 
 def measure_update(run: Run, options: argparse.Namespace, errors: list[str], rows: int) -> None:
-    """The leader is killed once the UPDATE has locked half of the rows. Two writers want rows from that half."""
+    """The node that led at first is killed once the UPDATE has locked half of the rows. The planner may have moved the
+    leadership by then, toward the UPDATE's node. Two writers want rows from the first half."""
     def rival(at: Endpoint, number: int) -> Step:
         sql = at.sql()
         return lambda: int(sql(f"UPDATE large SET own = own + 1 WHERE id = {number} RETURNING own"))
@@ -238,7 +239,7 @@ def measure_update(run: Run, options: argparse.Namespace, errors: list[str], row
         sample = watch.cost(rows)
         sample.medians = {"s": watch.seconds}
         sample.maxima = setup.tally("UPDATE", writers + clients) | {"MiB": peak_mib(survivors.pids())}
-        run.record(Work(f"A row of an UPDATE of {rows:,}, whose leader is killed", CPU_MICROSECONDS), CAIRN, sample)
+        run.record(Work(f"A row of an UPDATE of {rows:,}, whose leader changes", CPU_MICROSECONDS), CAIRN, sample)
 
 
 def main() -> None:

@@ -13,7 +13,9 @@
 #include "model/txn/packed_locks.h"
 #include "model/txn/txn_reclaim.h"
 
-#define SLICE_BYTES    (64u << 10)
+#define SLICE_BYTES (64u << 10)
+#define REST_NS \
+    NS_PER_MS /* between slices: a leader on this shard answers within the turn, which would last for all of them */
 #define SLICE_KEYS_FEW 16u /* in the simulator */
 
 struct table_grants {
@@ -28,7 +30,7 @@ struct grants {
     struct list reclaims;
 };
 
-enum reclaim_state { RECLAIM_UNDER_WAY, RECLAIM_SUCCEEDED, RECLAIM_FAILED };
+enum reclaim_state { RECLAIM_UNDER_WAY, RECLAIM_RESTING, RECLAIM_SUCCEEDED, RECLAIM_FAILED };
 
 /* The newest one of a transaction in a partition. */
 struct reclaim {
@@ -36,7 +38,9 @@ struct reclaim {
     struct txn *txn; /* NULL: it is no longer wanted, and goes with its call's answer */
     enum reclaim_state state;
     uint64_t partition_id, roll_call_id;
-    uint64_t serial; /* of the last slice that was sent */
+    uint64_t serial;      /* of the last slice that was sent */
+    uint64_t next_serial; /* while it rests */
+    struct env_timer rest;
     struct txn_address to;
     struct buf from, end; /* of the keys that have yet to be sent; an empty end is none */
     struct call call;
@@ -101,6 +105,7 @@ static void discard(struct reclaim *reclaim)
     link_remove(&reclaim->link);
     buf_deinit(&reclaim->from);
     buf_deinit(&reclaim->end);
+    env_timer_stop(&reclaim->rest);
     reclaim->txn = NULL;
     if (reclaim->state != RECLAIM_UNDER_WAY) mem_free(reclaim);
 }
@@ -187,6 +192,14 @@ static void send_locks(struct reclaim *reclaim, uint64_t serial)
     buf_deinit(&ranges);
 }
 
+static void on_rested(struct env_timer *timer)
+{
+    struct reclaim *reclaim = CONTAINER_OF(timer, struct reclaim, rest);
+    ASSERT(reclaim->state == RECLAIM_RESTING && reclaim->txn != NULL);
+    reclaim->state = reclaim->txn->data->stopping ? RECLAIM_FAILED : RECLAIM_UNDER_WAY;
+    if (reclaim->state == RECLAIM_UNDER_WAY) send_locks(reclaim, reclaim->next_serial);
+}
+
 static void on_answered(struct request *r)
 {
     struct reclaim *reclaim = CONTAINER_OF(r, struct reclaim, call.request);
@@ -198,8 +211,12 @@ static void on_answered(struct request *r)
         mem_free(reclaim);
     } else if (!is_accepted || reclaim->txn->data->stopping) {
         reclaim->state = RECLAIM_FAILED;
-    } else if (answer.number != 0) {
+    } else if (answer.number != 0 && reclaim->serial == 0) {
         send_locks(reclaim, answer.number);
+    } else if (answer.number != 0) {
+        reclaim->state = RECLAIM_RESTING;
+        reclaim->next_serial = answer.number;
+        env_timer_start(&reclaim->rest, REST_NS);
     } else {
         reclaim->state = RECLAIM_SUCCEEDED;
         heartbeat_confirm_watched(reclaim->txn);
@@ -214,6 +231,7 @@ static void begin(struct txn *t, uint32_t table, const struct roll_call *call)
                                 .partition_id = call->partition_id,
                                 .roll_call_id = call->id,
                                 .to = {table, call->rows, call->lo}};
+    env_timer_init(t->data->loop, &reclaim->rest, on_rested);
     buf_put_bytes(&reclaim->from, point_unit(&call->lo));
     if (call->hi.slot == SLOT_ORDERED) buf_put_bytes(&reclaim->end, point_unit(&call->hi));
     list_push_back(&t->grants->reclaims, &reclaim->link);
@@ -242,7 +260,7 @@ static bool answer_for(struct txn *t, const struct roll_call *call)
     for (struct link *k = list_first(&t->grants->reclaims); k != NULL; k = list_next(&t->grants->reclaims, k)) {
         struct reclaim *known = CONTAINER_OF(k, struct reclaim, link);
         if (known->partition_id != call->partition_id) continue;
-        if (known->roll_call_id == call->id && known->state != RECLAIM_FAILED) return known->state == RECLAIM_UNDER_WAY;
+        if (known->roll_call_id == call->id && known->state != RECLAIM_FAILED) return known->state != RECLAIM_SUCCEEDED;
         discard(known);
         break;
     }
