@@ -169,13 +169,13 @@ bool storage_build_index_online(struct sql_txn *txn, const struct relation *tabl
 }
 
 /* Every writer tests a constraint from the moment at which it is added as NOT VALID. So one later snapshot has all rows that may break it. */
-bool scan_open_to_prove(struct sql_txn *txn, const struct relation *table, struct table_scan **out,
+bool scan_open_to_prove(struct sql_txn *txn, const struct relation *table, const bool *wanted, struct table_scan **out,
                         struct sql_error *err)
 {
-    if (table->version == DATA_OWN_VERSION) return scan_open_locked(txn, table, out, err);
+    if (table->version == DATA_OWN_VERSION) return scan_locked(txn, table, wanted, out, err);
     ASSERT(txn->settings->isolation == SQL_READ_COMMITTED);
     data_see(txn->data, table->version);
     if (!storage_snapshot_all(txn, err) || !scan_check_snapshot(txn, table, err)) return false;
-    *out = scan_open(txn, &(struct table_scan_options){.relation = table}, DATA_BACKGROUND);
+    *out = scan_open(txn, &(struct table_scan_options){.relation = table, .wanted = wanted}, DATA_BACKGROUND);
     return true;
 }

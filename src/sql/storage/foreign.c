@@ -4,7 +4,7 @@
  * A change notes the key values that it adds to a child or takes from a parent. Once the statement's writes have reached
  * the transaction, the actions run, in rounds, since each may note more keys. Then one rule is checked for each key that
  * is left: a parent has it, or no child has it. The parent's key is locked either way, and a transaction that
- * loses a lock does not commit. See search_table for why a search for children misses none.
+ * loses a lock does not commit. foreign_children.c says why a search for children misses none.
  *
  * If the parent has PARTITION BY, a key is looked up in the partition that it is routed to, as its unique index has all columns of
  * the partition key. Only a table by region may lack one; there the key is searched for (across.h). A change of a partition notes keys for the foreign keys of the tables above it too.
@@ -20,32 +20,15 @@
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
-#include "router/gate/gate.h"
-#include "scalar/func/collator.h"
-#include "sql/catalog/effective_role.h"
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
-#include "sql/catalog/privileges.h"
 #include "sql/catalog/usage.h"
-#include "sql/catalog/user_types.h"
-#include "sql/catalog/vector_index.h"
 #include "sql/storage/across.h"
 #include "sql/storage/exclusion.h"
-#include "sql/storage/following.h"
-#include "sql/storage/row_change.h"
-#include "sql/storage/storage_internal.h"
+#include "sql/storage/foreign_internal.h"
 #include "sql/storage/triggers.h"
-
-enum { FOREIGN_BATCH_KEYS = 1024, SEARCHES_MAX = 4 };
-
-enum note_kind {
-    NOTE_CHILD_ADDED,
-    NOTE_PARENT_DELETED,
-    NOTE_PARENT_UPDATED,
-    NOTE_PARENT_GONE /* its action has run */
-};
 
 /* In a buffer it is followed by the values in the parent's types: the key, and after an update the new key. */
 struct note {
@@ -57,39 +40,8 @@ struct timing {
     bool deferred;
 };
 
-/* A foreign key, with both its tables. */
-struct reference {
-    const struct constraint *constraint;
-    const struct relation *child, *parent;
-    size_t count;
-    bool nulls_are_equal; /* UNIQUE NULLS NOT DISTINCT */
-    int parent_columns[INDEX_KEYS_MAX];
-    uint32_t parent_types[INDEX_KEYS_MAX];
-};
-
-struct noted_key {
-    struct value *values, *new_values;
-    struct bytes parent_key; /* in the parent's unique index */
-    struct bytes first_row;  /* that the check of a unique constraint has seen with it */
-};
-
-/* Different keys of one reference. */
-struct batch {
-    struct sql_txn *txn;
-    struct reference reference;
-    enum note_kind kind;
-    bool validates; /* it checks old rows for DDL, which ignores the snapshot */
-    struct arena arena;
-    struct noted_key keys[FOREIGN_BATCH_KEYS];
-    size_t count;
-    struct bytes_map by_key;
-    struct buf key;    /* scratch */
-    bool search_again; /* a row that the search has found was changed meanwhile */
-    bool *assigned;    /* while an action updates children: the columns that it sets */
-};
-
-static bool reference_of(struct sql_txn *txn, const struct relation *child, const struct constraint *constraint,
-                         struct reference *out)
+bool foreign_reference_of(struct sql_txn *txn, const struct relation *child, const struct constraint *constraint,
+                          struct reference *out)
 {
     out->constraint = constraint;
     out->child = child;
@@ -114,7 +66,7 @@ static bool reference_of_note(struct sql_txn *txn, const struct note *note, stru
     const struct relation *child = schema_object(&txn->names, note->child_oid);
     for (size_t i = 0; child != NULL && i < child->constraint_count; i++)
         if (child->constraints[i].oid == note->constraint_oid)
-            return reference_of(txn, child, &child->constraints[i], out);
+            return foreign_reference_of(txn, child, &child->constraints[i], out);
     return false;
 }
 
@@ -144,8 +96,8 @@ static bool child_key(struct sql_txn *txn, const struct reference *reference, co
 
 /* ---- noting ---- */
 
-static void put_note(struct buf *notes, const struct reference *reference, enum note_kind kind, const struct value *key,
-                     const struct value *new_key)
+void foreign_put_note(struct buf *notes, const struct reference *reference, enum note_kind kind,
+                      const struct value *key, const struct value *new_key)
 {
     size_t start = notes->n;
     buf_extend(notes, sizeof(struct note));
@@ -165,14 +117,14 @@ static bool same_columns(const struct relation *table, const int *columns, size_
     return true;
 }
 
-static bool note_child(struct sql_txn *txn, const struct reference *reference, const struct value *row,
-                       struct buf *notes, struct sql_error *err)
+bool foreign_note_child(struct sql_txn *txn, const struct reference *reference, const struct value *row,
+                        struct buf *notes, struct sql_error *err)
 {
     struct value key[INDEX_KEYS_MAX];
     size_t nulls;
     struct arena scratch = {0};
     bool ok = child_key(txn, reference, row, &scratch, key, &nulls, err);
-    if (ok && nulls == 0) put_note(notes, reference, NOTE_CHILD_ADDED, key, NULL);
+    if (ok && nulls == 0) foreign_put_note(notes, reference, NOTE_CHILD_ADDED, key, NULL);
     arena_deinit(&scratch);
     if (!ok || nulls == 0 || nulls == reference->count || !reference->constraint->match_full) return ok;
     sql_error_set(err, "23503", "insert or update on table \"%s\" violates foreign key constraint \"%s\"",
@@ -208,8 +160,8 @@ static void note_parent(const struct reference *reference, const struct value *o
         if (key[i].null) return;
         if (new_row != NULL) new_key[i] = new_row[reference->parent_columns[i]];
     }
-    put_note(notes, reference, new_row != NULL ? NOTE_PARENT_UPDATED : NOTE_PARENT_DELETED, key,
-             new_row != NULL ? new_key : NULL);
+    foreign_put_note(notes, reference, new_row != NULL ? NOTE_PARENT_UPDATED : NOTE_PARENT_DELETED, key,
+                     new_row != NULL ? new_key : NULL);
 }
 
 static bool note_for_children(struct sql_txn *txn, const struct relation *parent, const struct value *old_row,
@@ -223,7 +175,7 @@ static bool note_for_children(struct sql_txn *txn, const struct relation *parent
             if (child->constraints[i].parent_oid != parent->oid ||
                 partition_parent_constraint(&txn->names, child, &child->constraints[i]) != NULL)
                 continue;
-            if (!reference_of(txn, child, &child->constraints[i], &reference)) return sql_txn_stale(txn, err);
+            if (!foreign_reference_of(txn, child, &child->constraints[i], &reference)) return sql_txn_stale(txn, err);
             note_parent(&reference, old_row, new_row, &txn->storage->checks);
         }
     }
@@ -255,8 +207,8 @@ bool foreign_note_change(struct sql_txn *txn, const struct relation *table, cons
         if (old_values != NULL &&
             same_columns(table, constraint->columns, constraint->column_count, old_values, new_values))
             continue;
-        if (!reference_of(txn, table, constraint, &reference)) return sql_txn_stale(txn, err);
-        if (!note_child(txn, &reference, new_values, notes, err)) return false;
+        if (!foreign_reference_of(txn, table, constraint, &reference)) return sql_txn_stale(txn, err);
+        if (!foreign_note_child(txn, &reference, new_values, notes, err)) return false;
     }
     for (; enabled && old_values != NULL && table != NULL; table = partition_parent(&txn->names, table))
         if (!note_for_children(txn, table, old_values, is_below(txn, move.to, table) ? move.values : new_values, err))
@@ -341,7 +293,7 @@ bool foreign_parent_key(struct sql_txn *txn, const struct relation *table, const
     struct reference reference;
     struct value key[INDEX_KEYS_MAX];
     size_t nulls;
-    if (!reference_of(txn, table, foreign, &reference)) return sql_txn_stale(txn, err);
+    if (!foreign_reference_of(txn, table, foreign, &reference)) return sql_txn_stale(txn, err);
     if (!child_key(txn, &reference, values, arena, key, &nulls, err)) return false;
     *out_need = nulls == 0                                       ? PARENT_NEEDED
                 : foreign->match_full && nulls < reference.count ? PARENT_IMPOSSIBLE
@@ -371,6 +323,17 @@ static void batch_index(struct batch *batch, struct noted_key key)
     key.parent_key = arena_bytes(&batch->arena, buf_view(&batch->key));
     batch->keys[batch->count] = key;
     bytes_map_add(&batch->by_key, key.parent_key, &batch->keys[batch->count++]);
+}
+
+bool foreign_key_of_child(struct batch *batch, const struct value *row, struct arena *scratch,
+                          const struct noted_key **out, struct sql_error *err)
+{
+    struct value key[INDEX_KEYS_MAX];
+    size_t nulls;
+    if (!child_key(batch->txn, &batch->reference, row, scratch, key, &nulls, err)) return false;
+    make_parent_key(batch, key);
+    *out = nulls == 0 ? find_noted(batch) : NULL;
+    return true;
 }
 
 static void batch_add(struct batch *batch, struct bytes encoded)
@@ -446,7 +409,7 @@ static bool require_in_snapshot(struct batch *batch, const struct relation *pare
     return ok;
 }
 
-static enum foreign_action action_of(const struct constraint *constraint, enum note_kind kind)
+enum foreign_action foreign_action_of(const struct constraint *constraint, enum note_kind kind)
 {
     return kind == NOTE_PARENT_DELETED   ? constraint->on_delete
            : kind == NOTE_PARENT_UPDATED ? constraint->on_update
@@ -458,7 +421,7 @@ static void count_look_ups(struct batch *batch, const struct relation *parent, c
                            size_t count)
 {
     const struct reference *reference = &batch->reference;
-    if (action_of(reference->constraint, batch->kind) != FOREIGN_NO_ACTION) return;
+    if (foreign_action_of(reference->constraint, batch->kind) != FOREIGN_NO_ACTION) return;
     const struct index *index = schema_index(&batch->txn->names, reference->constraint->index_oid, NULL);
     if (index != NULL && parent != reference->parent) index = partition_index(parent, index);
     uint64_t rows = 0;
@@ -544,261 +507,6 @@ static bool lock_parents(struct batch *batch, bool only_missing, struct sql_erro
     return true;
 }
 
-/* Whether a key of the child's index calls the same values equal as the parent's index does, for one column of the reference. */
-static bool has_parents_equality(const struct reference *reference, const struct index *parent_index, size_t column,
-                                 const struct index_key *key)
-{
-    const struct index_key *parent = parent_index->keys;
-    while (parent->column != reference->parent_columns[column]) parent++;
-    if (key->sort_locale == NULL || parent->sort_locale == NULL) return key->sort_locale == parent->sort_locale;
-    return key->sort_key_version == collator_version() && strcmp(key->sort_locale, parent->sort_locale) == 0;
-}
-
-/* How the children in one table are found. */
-struct child_search {
-    const struct relation *table;
-    const struct index *index;    /* NULL: all rows are read */
-    size_t key_count;             /* its leading keys that are columns of the foreign key */
-    size_t order[INDEX_KEYS_MAX]; /* which of those columns each is */
-};
-
-static bool key_finds_column(const struct reference *reference, const struct index *parent_index, size_t column,
-                             const struct index_key *key)
-{
-    uint32_t parent_type = reference->parent_types[column];
-    return key->form == FORM_PLAIN && key->column == reference->constraint->columns[column] &&
-           has_parents_equality(reference, parent_index, column, key) &&
-           (key->type == parent_type ||
-            (type_representation(key->type) == type_representation(parent_type) && type_category(key->type) != 'D'));
-}
-
-static void match_leading_keys(struct batch *batch, struct child_search *search)
-{
-    const struct reference *reference = &batch->reference;
-    const struct index *parent_index = schema_index(&batch->txn->names, reference->constraint->index_oid, NULL);
-    for (uint64_t used = 0; search->key_count < search->index->key_count;) {
-        const struct index_key *key = &search->index->keys[search->key_count];
-        size_t i = 0;
-        while (i < reference->count && ((used >> i & 1) != 0 || !key_finds_column(reference, parent_index, i, key)))
-            i++;
-        if (i == reference->count) return;
-        used |= UINT64_C(1) << i;
-        search->order[search->key_count++] = i;
-    }
-}
-
-/* Whether a child keeps its place in the search for as long as it keeps its own key and its parent's. */
-static bool moves_only_by_key(const struct child_search *search)
-{
-    return search->index == NULL || search->index->primary || search->index->key_count == search->key_count;
-}
-
-/* All that is known of a child is that its columns equal a key. So `parent_id IS NOT NULL` holds, and `deleted_at IS NULL` does not. */
-static bool has_all_children(struct batch *batch, const struct child_search *search, bool *out, struct sql_error *err)
-{
-    const struct reference *reference = &batch->reference;
-    const struct table_expressions *bound;
-    *out = search->index->predicate_sql == NULL;
-    if (*out || reference->nulls_are_equal) return true;
-    return table_expressions(batch->txn, search->table, &bound, err) &&
-           row_expression_holds_if_not_null(batch->txn,
-                                            bound->indexes[search->index - search->table->indexes].predicate,
-                                            reference->constraint->columns, reference->count, out, err);
-}
-
-/* Takes the index that begins with most of the foreign key's columns. With only some of them it finds other parents' children too,
- * so it serves only if the commit need not validate those (see search_table). */
-static bool choose_search(struct batch *batch, const struct relation *table, struct child_search *out,
-                          struct sql_error *err)
-{
-    *out = (struct child_search){table};
-    for (size_t i = 0; i < table->index_count; i++) {
-        const struct index *index = &table->indexes[i];
-        if (!index->valid || index->inverted || index_is_of_vectors(index)) continue;
-        struct child_search search = {table, index};
-        match_leading_keys(batch, &search);
-        bool serves = search.key_count > out->key_count && search.key_count >= placement_leading_keys(table, index) &&
-                      (search.key_count == batch->reference.count || moves_only_by_key(&search));
-        if (serves && !has_all_children(batch, &search, &serves, err)) return false;
-        if (serves) *out = search;
-    }
-    return true;
-}
-
-/* A scan that has at least the children of the batch's keys, each once. */
-static struct table_scan *scan_children(struct batch *batch, const struct child_search *search, unsigned flags)
-{
-    struct table_range *ranges = ARENA_ARRAY(&batch->arena, struct table_range, batch->count);
-    struct table_scan_options options = {search->table, search->index, ranges};
-    struct bytes_map seen = {0};
-    for (size_t i = 0; search->index != NULL && i < batch->count; i++) {
-        struct value *equal = ARENA_ARRAY(&batch->arena, struct value, search->key_count);
-        for (size_t k = 0; k < search->key_count; k++) equal[k] = batch->keys[i].values[search->order[k]];
-        if (search->key_count < batch->reference.count) { /* different keys may agree in these columns */
-            buf_clear(&batch->key);
-            index_put_keys(search->table, search->index, equal, search->key_count, &batch->key);
-            if (bytes_map_get(&seen, buf_view(&batch->key)) != NULL) continue;
-            bytes_map_add(&seen, arena_bytes(&batch->arena, buf_view(&batch->key)), equal);
-        }
-        ranges[options.range_count++] = (struct table_range){.equal = equal, .equal_count = search->key_count};
-    }
-    bytes_map_deinit(&seen);
-    return scan_open(batch->txn, &options, DATA_LATEST | flags);
-}
-
-/* *out is NULL if the row refers to none of the batch's keys. */
-static bool key_of_child(struct batch *batch, const struct value *row, struct arena *scratch,
-                         const struct noted_key **out, struct sql_error *err)
-{
-    struct value key[INDEX_KEYS_MAX];
-    size_t nulls;
-    if (!child_key(batch->txn, &batch->reference, row, scratch, key, &nulls, err)) return false;
-    make_parent_key(batch, key);
-    *out = nulls == 0 ? find_noted(batch) : NULL;
-    return true;
-}
-
-static bool violation(struct batch *batch, const struct noted_key *key, struct sql_error *err)
-{
-    const struct reference *reference = &batch->reference;
-    const char *child = reference->child->name, *parent = reference->parent->name, *name = reference->constraint->name;
-    bool added = batch->kind == NOTE_CHILD_ADDED;
-    struct sql_context context = sql_txn_local_context(batch->txn, &batch->arena, err);
-    const char *names = "", *values = "";
-    for (size_t i = 0; i < reference->count; i++) {
-        const struct column *column = added ? &reference->child->columns[reference->constraint->columns[i]]
-                                            : &reference->parent->columns[reference->parent_columns[i]];
-        names = arena_printf(context.arena, "%s%s%s", names, i > 0 ? ", " : "", column->name);
-        values = arena_printf(context.arena, "%s%s%s", values, i > 0 ? ", " : "",
-                              value_describe(&context, reference->parent_types[i], key->values[i]));
-    }
-    if (constraint_is_key(reference->constraint)) {
-        sql_error_set(err, "23505", "duplicate key value violates unique constraint \"%s\"", name);
-        sql_error_detail(err, "Key (%s)=(%s) already exists.", names, values);
-    } else if (added) {
-        sql_error_set(err, "23503", "insert or update on table \"%s\" violates foreign key constraint \"%s\"", child,
-                      name);
-        sql_error_detail(err, "Key (%s)=(%s) is not present in table \"%s\".", names, values, parent);
-    } else {
-        sql_error_set(err, "23503",
-                      "update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", parent,
-                      name, child);
-        sql_error_detail(err, "Key (%s)=(%s) is still referenced from table \"%s\".", names, values, child);
-    }
-    if (!privileges_show_values(batch->txn, added ? reference->child : reference->parent)) err->detail[0] = 0;
-    return blame_constraint(batch->txn, reference->child, name, err);
-}
-
-/* Another transaction may be taking the row, or the first one with a unique key, out of the way. */
-static bool fail_for_row(struct batch *batch, const struct noted_key *key, struct bytes row_key, struct sql_error *err)
-{
-    struct sql_txn *txn = batch->txn;
-    bool changed = false;
-    if (batch->kind != NOTE_CHILD_ADDED || constraint_is_key(batch->reference.constraint)) {
-        if (!locking_await_row(txn, row_key, &changed, err) ||
-            (!changed && key->first_row.p != NULL && !locking_await_row(txn, key->first_row, &changed, err)))
-            return false;
-    }
-    batch->search_again = changed;
-    return changed || violation(batch, key, err);
-}
-
-/* ---- actions ---- */
-
-static bool changes_children(enum foreign_action action)
-{
-    return action != FOREIGN_NO_ACTION && action != FOREIGN_RESTRICT;
-}
-
-static bool deletes_children(const struct batch *batch)
-{
-    return batch->kind == NOTE_PARENT_DELETED && batch->reference.constraint->on_delete == FOREIGN_CASCADE;
-}
-
-static bool *columns_to_set(struct batch *batch)
-{
-    const struct constraint *constraint = batch->reference.constraint;
-    bool *assigned = ARENA_ARRAY(&batch->arena, bool, batch->reference.child->column_count);
-    uint32_t chosen = batch->kind == NOTE_PARENT_DELETED ? constraint->set_columns : 0;
-    for (size_t i = 0; i < batch->reference.count; i++)
-        assigned[constraint->columns[i]] |= chosen == 0 || (chosen >> i & 1) != 0;
-    return assigned;
-}
-
-static bool act_on_row(struct batch *batch, struct table_writer *writer, const struct table_row *row,
-                       const struct noted_key *key, struct arena *scratch, struct sql_error *err)
-{
-    const struct reference *reference = &batch->reference;
-    enum foreign_action action = action_of(reference->constraint, batch->kind);
-    if (deletes_children(batch)) return table_change_row(writer, &(struct row_change){row, NULL, scratch}, err);
-    struct value *values = arena_copy(scratch, row->values, reference->child->column_count * sizeof *values);
-    struct sql_context context = sql_txn_local_context(batch->txn, scratch, err);
-    for (size_t i = 0; i < reference->count; i++) {
-        if (!batch->assigned[reference->constraint->columns[i]]) continue;
-        const struct column *column = &reference->child->columns[reference->constraint->columns[i]];
-        struct value *value = &values[reference->constraint->columns[i]];
-        *value = value_null();
-        const char *text = action == FOREIGN_SET_DEFAULT ? column_default_sql(&batch->txn->names, column) : NULL;
-        if (text == NULL) {
-            if (!value_cast(&context, reference->parent_types[i], column->type, column->typmod, CAST_ASSIGNMENT,
-                            action == FOREIGN_CASCADE ? key->new_values[i] : *value, value))
-                return false;
-        } else {
-            struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod,
-                                                     column->name};
-            const struct row_expression *expression;
-            if (!row_expression_parse(batch->txn, text, &options, scratch, &expression, err) ||
-                !row_expression_eval(batch->txn, expression, NULL, scratch, value, err))
-                return false;
-        }
-    }
-    if (action == FOREIGN_SET_DEFAULT)
-        put_note(&batch->txn->storage->checks, reference, NOTE_PARENT_GONE, key->values, NULL);
-    return table_change_row(writer, &(struct row_change){row, values, scratch, batch->assigned}, err);
-}
-
-static bool act_on_locked_row(struct batch *batch, struct table_writer *writer, const struct table_row *row,
-                              enum row_lock_outcome outcome, struct arena *scratch, struct sql_error *err)
-{
-    const struct noted_key *key;
-    switch (outcome) {
-    case ROW_UNCHANGED:
-    case ROW_UPDATED: break;
-    case ROW_DELETED:
-    case ROW_LOST: return true; /* if it lives on under another key, the search runs again */
-    case ROW_CHANGED_HERE: return table_refuse_triggered_change(batch->txn, row->key, err);
-    case ROW_NOT_LOCKED: ASSERT(!"an action waits for its rows");
-    }
-    return key_of_child(batch, row->values, scratch, &key, err) &&
-           (key == NULL || act_on_row(batch, writer, row, key, scratch, err));
-}
-
-/* Without a writer, any child of the batch's keys is a violation. */
-static bool visit_rows(struct batch *batch, struct table_writer *writer, const struct table_row *rows, size_t count,
-                       struct arena *scratch, struct sql_error *err)
-{
-    struct table_row *children = arena_alloc(scratch, count * sizeof *children);
-    const struct noted_key *key;
-    size_t child_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (!key_of_child(batch, rows[i].values, scratch, &key, err)) return false;
-        if (key != NULL && constraint_is_key(batch->reference.constraint) && key->first_row.p == NULL) {
-            batch->keys[key - batch->keys].first_row = arena_bytes(&batch->arena, rows[i].key);
-            continue;
-        }
-        if (key != NULL && writer == NULL) return fail_for_row(batch, key, rows[i].key, err);
-        if (key != NULL) children[child_count++] = rows[i];
-    }
-    enum row_lock_outcome *outcomes = arena_alloc(scratch, child_count * sizeof *outcomes);
-    if (!table_lock_rows(batch->txn, batch->reference.child, children, child_count,
-                         deletes_children(batch) ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE, ROW_WAIT, scratch, outcomes,
-                         err))
-        return false;
-    for (size_t i = 0; i < child_count; i++)
-        if (!act_on_locked_row(batch, writer, &children[i], outcomes[i], scratch, err)) return false;
-    return sql_txn_poll(batch->txn, err);
-}
-
 /* The locks are advisory ones of a third kind, on a hash of the key. Who has changed the table's definition needs none. */
 static bool lock_unique_keys(struct batch *batch, struct sql_error *err)
 {
@@ -817,87 +525,13 @@ static bool lock_unique_keys(struct batch *batch, struct sql_error *err)
                        ARENA_ARRAY(&batch->arena, struct data_value, batch->count), err);
 }
 
-static bool scan_and_visit(struct batch *batch, const struct child_search *search, unsigned flags,
-                           struct table_writer *writer, struct sql_error *err)
-{
-    struct table_scan *scan = scan_children(batch, search, flags);
-    struct arena scratch = {0};
-    bool ok = true;
-    batch->search_again = false;
-    for (size_t i = 0; i < batch->count; i++) batch->keys[i].first_row = (struct bytes){0};
-    for (size_t count = 1; ok && count > 0 && !batch->search_again; arena_reset(&scratch)) {
-        const struct table_row *rows;
-        ok = table_scan_next(scan, &rows, &count, err) && visit_rows(batch, writer, rows, count, &scratch, err);
-    }
-    arena_deinit(&scratch);
-    table_scan_close(scan);
-    return ok;
-}
-
-/* While the batch's keys are locked, nobody else gives a row one of them. But the search reads the newest rows page by page, so it
- * could miss a row that moves. If the rows' own keys are all that can move them, following.h tells whether any have, and the search
- * runs again. Otherwise the commit validates what was read, and so fails if anybody writes there until then. */
-static bool search_table(struct batch *batch, const struct relation *table, struct table_writer *writer,
-                         struct sql_error *err)
-{
-    struct sql_txn *txn = batch->txn;
-    struct child_search search;
-    if (!choose_search(batch, table, &search, err)) return false;
-    bool can_tell = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3 &&
-                    txn->settings->isolation != SQL_SERIALIZABLE && moves_only_by_key(&search);
-    hlc_t before = 0, after = 0;
-    if (can_tell && !following_last_change(txn, table, &after, err)) return false;
-    for (unsigned searches = 1;; searches++) {
-        can_tell = can_tell && searches < SEARCHES_MAX;
-        before = after;
-        if (!scan_and_visit(batch, &search, can_tell ? 0u : DATA_VALIDATE, writer, err) ||
-            (can_tell && !following_last_change(txn, table, &after, err)))
-            return false;
-        if (batch->search_again && !can_tell) return sql_txn_ok(txn, ST_CONFLICT, err);
-        if (!batch->search_again && (after == before || MUTATION("sql_moved_child_missed"))) return true;
-    }
-}
-
-/* `table` is the child, or one of its partitions. */
-static bool visit_table(struct batch *batch, const struct relation *table, struct table_writer *writer,
-                        struct sql_error *err)
-{
-    if (table == NULL) return sql_txn_stale(batch->txn, err);
-    if (relation_is_partitioned(table)) {
-        catalog_guard(batch->txn, table);
-        for (size_t i = 0; i < partition_count(table); i++)
-            if (!visit_table(batch, partition_at(&batch->txn->names, table, i), writer, err)) return false;
-        return true;
-    }
-    return search_table(batch, table, writer, err);
-}
-
-/* As in PostgreSQL, the action is a statement of the child's owner. Its AFTER triggers join those of the statement that caused it. */
-static bool change_children(struct batch *batch, struct sql_error *err)
-{
-    const struct relation *child = batch->reference.child;
-    struct table_writer *writer = NULL;
-    struct role_scope owner;
-    bool deletes = deletes_children(batch);
-    batch->assigned = deletes ? NULL : columns_to_set(batch);
-    batch->txn->storage->actions++;
-    bool ok = role_scope_enter(&owner, batch->txn, SCOPE_FOREIGN_KEY, child, err) &&
-              table_writer_open_authorized(batch->txn, child, &writer, err) &&
-              table_writer_begin(writer, deletes ? TRIGGER_DELETE : TRIGGER_UPDATE, batch->assigned, err) &&
-              visit_table(batch, child, writer, err) && table_writer_finish(writer, err);
-    table_writer_close(writer);
-    batch->txn->storage->actions--;
-    return role_scope_leave(&owner, batch->txn, ok, err);
-}
-
 static bool run_batch(struct batch *batch, struct sql_error *err)
 {
-    enum foreign_action action = action_of(batch->reference.constraint, batch->kind);
+    enum foreign_action action = foreign_action_of(batch->reference.constraint, batch->kind);
     bool unique = constraint_is_key(batch->reference.constraint);
     if (unique ? !lock_unique_keys(batch, err) : !lock_parents(batch, action == FOREIGN_NO_ACTION, err)) return false;
     if (batch->count == 0) return true;
-    bool ok = changes_children(action) ? change_children(batch, err)
-                                       : visit_table(batch, batch->reference.child, NULL, err);
+    bool ok = foreign_visit_children(batch, err);
     /* Updated children are held back until the last batch, which would else take their new keys for old ones. */
     return ok && (batch->kind == NOTE_PARENT_UPDATED || pending_flush(batch->txn, err));
 }
@@ -998,8 +632,7 @@ static bool lock_first_parents(struct sql_txn *txn, struct bytes notes, struct s
     return sql_txn_ok(txn, st, err);
 }
 
-/* Takes the buffer. */
-static bool run_notes(struct sql_txn *txn, struct buf notes, bool validates, struct sql_error *err)
+bool foreign_run_notes(struct sql_txn *txn, struct buf notes, bool validates, struct sql_error *err)
 {
     bool is_load = (progress_constraint_lock_flags(txn) & DATA_LOCK_RETAKEN) != 0;
     bool ok = notes.n == 0 || is_load || lock_first_parents(txn, buf_view(&notes), err);
@@ -1038,7 +671,7 @@ static void sort_notes(struct sql_txn *txn, struct bytes notes, struct buf *acti
         if (reference.constraint == NULL || reference.constraint->oid != note.constraint_oid) {
             if (!reference_of_note(txn, &note, &reference)) continue;
         }
-        enum foreign_action action = action_of(reference.constraint, note.kind);
+        enum foreign_action action = foreign_action_of(reference.constraint, note.kind);
         struct buf *to = action != FOREIGN_NO_ACTION              ? actions
                          : is_deferred(txn, reference.constraint) ? deferred
                                                                   : checks;
@@ -1058,10 +691,10 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
         struct buf actions = {0};
         sort_notes(txn, buf_view(&storage->checks), &actions, &checks, &storage->deferred);
         buf_deinit(&storage->checks);
-        ok = run_notes(txn, actions, false, err);
+        ok = foreign_run_notes(txn, actions, false, err);
     }
     if (!ok) buf_clear(&checks);
-    ok = run_notes(txn, checks, false, err) && ok;
+    ok = foreign_run_notes(txn, checks, false, err) && ok;
     progress_end_statement(txn);
     ok = ok && triggers_finish_statement(txn, err);
     storage->checks_now = storage->nested = false;
@@ -1077,7 +710,7 @@ bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err)
     if (!triggers_fire_deferred(txn, true, err)) return false;
     struct buf notes = txn->storage->deferred;
     txn->storage->deferred = (struct buf){0};
-    return run_notes(txn, notes, false, err);
+    return foreign_run_notes(txn, notes, false, err);
 }
 
 /* The notes stay, since a rollback to a savepoint may undo what made the check pass; the commit checks them again. */
@@ -1092,7 +725,7 @@ bool storage_set_timing(struct sql_txn *txn, uint32_t constraint_oid, bool defer
     if (deferred) return true;
     struct buf due = {0};
     sort_notes(txn, buf_view(&storage->deferred), NULL, &due, NULL);
-    return run_notes(txn, due, false, err) && triggers_fire_deferred(txn, false, err);
+    return foreign_run_notes(txn, due, false, err) && triggers_fire_deferred(txn, false, err);
 }
 
 bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)
@@ -1107,65 +740,4 @@ bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)
             return true;
     }
     return triggers_are_deferred(txn, table_oid);
-}
-
-/* Notes only the rows whose parents the snapshot lacks. So it locks no parent, unless the validation is about to fail. */
-static bool note_orphans(struct sql_txn *txn, const struct reference *reference, const struct table_row *rows,
-                         size_t count, struct buf *notes, struct sql_error *err)
-{
-    typedef const struct relation *relation_pointer;
-    struct arena arena = {0};
-    struct buf key = {0};
-    relation_pointer *parents = ARENA_ARRAY(&arena, relation_pointer, count); /* NULL: the row is dealt with */
-    struct bytes *keys = ARENA_ARRAY(&arena, struct bytes, count), *asked = ARENA_ARRAY(&arena, struct bytes, count);
-    struct data_value *found = ARENA_ARRAY(&arena, struct data_value, count);
-    bool ok = true;
-    for (size_t i = 0; ok && i < count; i++) {
-        enum parent_need need = PARENT_IMPOSSIBLE;
-        ok = foreign_parent_key(txn, reference->child, reference->constraint, rows[i].values, &arena, &parents[i], &key,
-                                &need, err) &&
-             (need != PARENT_IMPOSSIBLE || note_child(txn, reference, rows[i].values, notes, err));
-        if (ok && need == PARENT_NEEDED) keys[i] = arena_bytes(&arena, buf_view(&key));
-        else parents[i] = NULL;
-    }
-    for (size_t first = 0; ok && first < count; first++) {
-        const struct relation *parent = parents[first];
-        size_t asked_count = 0;
-        uint32_t rows_table;
-        if (parent == NULL) continue;
-        for (size_t i = first; i < count; i++)
-            if (parents[i] == parent) asked[asked_count++] = keys[i];
-        ok = table_attach_to_read(txn, parent, &rows_table, err) && scan_check_snapshot(txn, parent, err) &&
-             storage_get(txn, asked, asked_count, DATA_NO_LOCK, DATA_KEYS_ONLY, found, err);
-        for (size_t i = first, at = 0; ok && i < count; i++) {
-            if (parents[i] != parent) continue;
-            parents[i] = NULL;
-            ok = found[at++].found || note_child(txn, reference, rows[i].values, notes, err);
-        }
-    }
-    buf_deinit(&key);
-    arena_deinit(&arena);
-    return ok;
-}
-
-bool storage_validate_foreign(struct sql_txn *txn, const struct relation *table, const struct constraint *foreign,
-                              struct sql_error *err)
-{
-    struct reference reference;
-    if (!reference_of(txn, table, foreign, &reference)) return sql_txn_stale(txn, err);
-    struct table_scan *scan;
-    if (!scan_open_to_prove(txn, table, &scan, err)) return false;
-    bool ok = true, has_writers = table->version != DATA_OWN_VERSION;
-    for (size_t count = 1; ok && count > 0;) {
-        const struct table_row *rows;
-        struct buf notes = {0};
-        ok = table_scan_next(scan, &rows, &count, err);
-        if (ok && has_writers) ok = note_orphans(txn, &reference, rows, count, &notes, err);
-        for (size_t i = 0; ok && !has_writers && i < count; i++)
-            ok = note_child(txn, &reference, rows[i].values, &notes, err);
-        if (!ok) buf_clear(&notes);
-        ok = run_notes(txn, notes, true, err) && ok;
-    }
-    table_scan_close(scan);
-    return ok;
 }

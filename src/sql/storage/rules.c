@@ -378,11 +378,30 @@ bool rule_test_key(const struct rules *rules, const struct rule *rule,
 
 /* ---- proof ---- */
 
+/* For the `wanted` of a scan. */
+static bool columns_tested(const struct rules *rules, const bool **out, struct sql_error *err)
+{
+    const struct relation *table = rules->table;
+    const struct table_expressions *expressions;
+    bool *tested = ARENA_ARRAY(rules->arena, bool, table->column_count);
+    if (!table_expressions(rules->txn, table, &expressions, err)) return false;
+    *out = tested;
+    for (const struct rule *rule = rules->items; rule < rules->items + rules->count; rule++) {
+        if (rule->kind == RULE_NOT_NULL || rule->kind == RULE_DOMAIN) tested[rule->position] = true;
+        else if (rule->kind != RULE_CHECK && rule->kind != RULE_FOREIGN_KEY) *out = NULL;
+        for (size_t i = 0; rule->kind == RULE_CHECK && i < table->column_count; i++)
+            tested[i] |= row_expression_describe(expressions->checks[rule->position])->used_columns[i];
+    }
+    return true;
+}
+
 static bool prove_rows(const struct rules *rules, struct sql_error *err)
 {
     struct table_scan *scan;
     struct arena scratch = {0};
-    if (!scan_open_to_prove(rules->txn, rules->table, &scan, err)) return false;
+    const bool *wanted;
+    if (!columns_tested(rules, &wanted, err) || !scan_open_to_prove(rules->txn, rules->table, wanted, &scan, err))
+        return false;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {
         const struct table_row *rows;

@@ -107,7 +107,7 @@ const bool *index_columns_read(struct sql_txn *txn, const struct relation *table
 bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct table_scan **out,
                       struct sql_error *err);
 /* The same for a table that the transaction has stored. If it did so beside the writers, the scan reads a snapshot instead. */
-bool scan_open_to_prove(struct sql_txn *txn, const struct relation *table, struct table_scan **out,
+bool scan_open_to_prove(struct sql_txn *txn, const struct relation *table, const bool *wanted, struct table_scan **out,
                         struct sql_error *err);
 
 /* ---- progress.c ---- */
