@@ -163,13 +163,23 @@ static bool index_entry_stays(struct sql_txn *txn, const struct relation *table,
     return stays;
 }
 
+/* Whether the entries that the change adds are absent, unless the transaction removes them too. An entry that is not unique ends with its
+ * row's key, and the commit validates that row. But a function or a collation that has changed may have left stray entries of it. */
+static bool adds_new_keys(const struct index *index, const struct table_row *old_row)
+{
+    if (index->inverted) return index->valid && old_row == NULL;
+    for (size_t i = 0; i < index->key_count; i++)
+        if (index->keys[i].column < 0 || index->keys[i].sort_locale != NULL) return false;
+    return index->valid && !index->unique && index->predicate_sql == NULL;
+}
+
 bool index_keep(struct sql_txn *txn, const struct relation *table, const struct index *index,
                 const struct table_row *old_row, const struct table_row *new_row, struct entry_scratch *scratch,
                 uint64_t *taken_at, struct sql_error *err)
 {
     struct upkeep upkeep = {txn, index, new_row != NULL, err};
     upkeep.taken_at = taken_at;
-    upkeep.adds_new_keys = old_row == NULL && index->inverted && index->valid;
+    upkeep.adds_new_keys = adds_new_keys(index, old_row);
     struct entry_list before, after;
     if ((index_has_other_icu(index) || index_has_other_zone_rules(index)) &&
         index_entry_stays(txn, table, index, old_row, new_row))
