@@ -74,7 +74,6 @@ struct commit {
     struct buf pieces; /* struct piece: closed, and not yet prepared */
     size_t buffered;
     uint64_t prepared_bytes, prepared_pieces;
-    uint64_t deletes, other_writes;
     size_t decider;
     hlc_t opened;        /* the prepare timestamp of the decider's record, if that was made before all others */
     hlc_t first_prepare; /* the lowest of any record */
@@ -516,7 +515,6 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
         add_item(c, *table, (struct txn_item){ITEM_EXISTS, key, held});
     if (checks->unchanged_since != 0 && !checks->has_version)
         add_item(c, *table, (struct txn_item){ITEM_UNCHANGED, key, .number = checks->unchanged_since});
-    if (write->kind != 0) *(write->kind == ITEM_DELETE ? &c->deletes : &c->other_writes) += 1;
     if (write->must_be_absent) add_item(c, *table, (struct txn_item){ITEM_INSERT, key, write->value});
     if (write->kind != 0 && !(write->must_be_absent && write->kind == ITEM_PUT))
         add_item(c, *table, item_of_write(key, state));
@@ -889,12 +887,10 @@ static enum status prepare_to_retry(struct commit *c, unsigned attempts, struct 
 }
 
 /* Whether a large commit may be written after its client has the answer, as small ones are. The client's next request may then
- * have to wait for it, and so must have no time limit; requests for users' tables always have one. Sorted deletions are quickly
- * written, and the next scan of the table would wait for them. */
+ * have to wait for it, and so must have no time limit; requests for users' tables always have one. */
 static bool may_be_written_later(const struct commit *c)
 {
     const struct data_session *s = c->session;
-    if (c->deletes > 8 * c->other_writes && has_sorted_pieces(c, participant(c, 0))) return false;
     for (size_t i = 0; i < participant_count(c); i++)
         if (!participant(c, i)->table.internal) return false;
     return c->commit_ts != 0 && c->prepared_bytes <= BEHIND_MAX && s->lock_timeout_ns == 0 && s->deadline_ns == 0;

@@ -13,8 +13,7 @@
  * - RESOLVE packs the old values into blocks of up to 256 keys, each one row (model/view/history_blocks.h). Readers of
  *   the past get them merged with ordinary history. A block among the keys of an earlier one is stacked on that, so
  *   one seek finds all blocks of a key. Where the stack is full, the piece writes ordinary history.
- * - RESOLVE deletes 1,024 or more neighbouring keys with one range tombstone, so later scans do not step over them.
- * - The client of a commit that mostly deletes waits for the last piece, so that its next read does not. */
+ * - RESOLVE deletes 1,024 or more neighbouring keys with one range tombstone, so later scans do not step over them. */
 #include "model/txn/txn_sorted.h"
 
 #include "base/mutation.h"
