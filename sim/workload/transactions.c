@@ -385,13 +385,34 @@ struct account {
     struct buf notes; /* what a wide account has between its balance and its seal */
 };
 
+/* Every other wide account is a tuple (base/tuple.h), so that its notes are stored apart. Its stamp has its balance, and its two fields
+ * are its notes and its seal. Any other account begins with its balance, which is not 0. */
+static uint8_t balance_of(struct bytes value) { return value.p[0] != 0 ? value.p[0] : value.p[1]; }
+
+static void put_tuple_before_seal(uint8_t balance, struct bytes notes, struct buf *out)
+{
+    buf_put_u8(out, 0);
+    buf_put_u32(out, balance);
+    buf_put_varint(out, 2);
+    buf_put_varint(out, notes.n << 2 | 2);
+    buf_put_bytes(out, notes);
+    buf_put_u8(out, 1 << 2);
+}
+
+static struct bytes notes_of_tuple(struct bytes value)
+{
+    struct reader in = reader_of(value);
+    reader_bytes(&in, 1 + sizeof(uint32_t) + 1);
+    return reader_bytes(&in, reader_varint(&in) >> 2);
+}
+
 /* Checks the seal of a wide account. */
 static struct bytes notes_of(struct client *c, struct bytes value)
 {
     if (!c->all->has_wide_accounts) return BYTES_LIT("");
     if (value.n > SEAL_BYTES &&
         get_u64(value.p + value.n - SEAL_BYTES) == hash64(bytes_of(value.p, value.n - SEAL_BYTES), 0))
-        return bytes_of(value.p + 1, value.n - 1 - SEAL_BYTES);
+        return value.p[0] == 0 ? notes_of_tuple(value) : bytes_of(value.p + 1, value.n - 1 - SEAL_BYTES);
     find(c->all, "an account has bytes that nobody wrote");
     return BYTES_LIT("");
 }
@@ -413,7 +434,7 @@ static enum status lock_account(struct client *c, unsigned number, struct accoun
     *out = (struct account){c->all->tables[number / LETTERS], {(char)('a' + number % LETTERS), '$'}};
     struct bytes name = bytes_of(out->key, sizeof out->key);
     enum status st = data_get(c->s, out->table, &name, 1, DATA_EXCLUSIVE, 0, &v, &c->err);
-    if (st == ST_OK && v.found) out->balance = v.value.p[0];
+    if (st == ST_OK && v.found) out->balance = balance_of(v.value);
     if (st == ST_OK && v.found) buf_put_bytes(&out->notes, notes_of(c, v.value));
     return st;
 }
@@ -422,12 +443,17 @@ static enum status store_account(struct client *c, const struct account *a)
 {
     struct bytes name = bytes_of(a->key, sizeof a->key);
     if (a->balance == 0) return data_delete(c->s, a->table, name, &c->err);
-    struct buf value = {0};
-    buf_put_u8(&value, a->balance);
-    if (c->all->has_wide_accounts) {
-        put_changed_notes(c, buf_view(&a->notes), &value);
-        buf_put_u64(&value, hash64(buf_view(&value), 0));
+    struct buf value = {0}, notes = {0};
+    bool is_wide = c->all->has_wide_accounts;
+    if (is_wide) put_changed_notes(c, buf_view(&a->notes), &notes);
+    if (is_wide && a->key[0] % 2 == 0) {
+        put_tuple_before_seal(a->balance, buf_view(&notes), &value);
+    } else {
+        buf_put_u8(&value, a->balance);
+        buf_put_bytes(&value, buf_view(&notes));
     }
+    if (is_wide) buf_put_u64(&value, hash64(buf_view(&value), 0));
+    buf_deinit(&notes);
     enum status st = data_put(c->s, a->table, name, buf_view(&value), &c->err);
     buf_deinit(&value);
     return st;
@@ -476,7 +502,7 @@ static void run_rotation(struct client *c)
 static void add_balance(struct client *c, void *total, const struct data_row *row)
 {
     if (row->key.n != 2) return;
-    *(unsigned *)total += row->value.p[0];
+    *(unsigned *)total += balance_of(row->value);
     notes_of(c, row->value);
 }
 

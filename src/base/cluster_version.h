@@ -89,6 +89,7 @@ enum cluster_feature {
     FEATURE_RECLAIMED_LOCKS = CLUSTER_VERSION_6, /* coordinators reclaim their locks after an election */
     FEATURE_SESSION_PROBES = CLUSTER_VERSION_6,  /* deadlock probes name sessions */
     FEATURE_RELATION_LOCKS = CLUSTER_VERSION_6,  /* each relation has a lock and an epoch */
+    FEATURE_WIDE_ROWS = CLUSTER_VERSION_6,       /* TXN_FLAG_TUPLES: long columns are stored and read apart */
     FEATURE_ROW_STAMPS = CLUSTER_VERSION_6,      /* a SQL row carries its xmin */
     FEATURE_ROLE_DRAFTS = CLUSTER_VERSION_6,     /* changes of roles commit with their transaction */
     FEATURE_CHECKED_COPIES = CLUSTER_VERSION_6,  /* a replica's damage does not spread by its snapshots */

@@ -80,22 +80,14 @@ void patch_apply(const struct patch *patch, struct bytes base, struct buf *out)
 
 /* ---- writing ---- */
 
-/* It holds back one step, as the next may continue it. */
-struct writer {
-    struct buf *out;
-    size_t base_at; /* where the last copy that was written ends */
-    size_t copy_at, copy_bytes;
-    struct buf literal;
-};
-
-static struct writer writer_begin(size_t base_bytes, size_t value_bytes, struct buf *out)
+struct patch_writer patch_writer_begin(size_t base_bytes, size_t value_bytes, struct buf *out)
 {
     buf_put_varint(out, base_bytes);
     buf_put_varint(out, value_bytes);
-    return (struct writer){.out = out};
+    return (struct patch_writer){.out = out};
 }
 
-static void write_held_step(struct writer *w)
+static void write_held_step(struct patch_writer *w)
 {
     if (w->copy_bytes != 0) {
         ASSERT(w->copy_at >= w->base_at);
@@ -110,7 +102,7 @@ static void write_held_step(struct writer *w)
     buf_clear(&w->literal);
 }
 
-static void writer_add(struct writer *w, struct patch_step step)
+void patch_writer_add(struct patch_writer *w, struct patch_step step)
 {
     if (step.n == 0) return;
     if (step.literal != NULL) {
@@ -125,7 +117,7 @@ static void writer_add(struct writer *w, struct patch_step step)
     w->copy_bytes += step.n;
 }
 
-static void writer_end(struct writer *w)
+void patch_writer_end(struct patch_writer *w)
 {
     write_held_step(w);
     buf_deinit(&w->literal);
@@ -134,15 +126,15 @@ static void writer_end(struct writer *w)
 void patch_join(const struct patch *first, const struct patch *second, struct buf *out)
 {
     ASSERT(first->value_bytes == second->base_bytes);
-    struct writer w = writer_begin(first->base_bytes, second->value_bytes, out);
+    struct patch_writer w = patch_writer_begin(first->base_bytes, second->value_bytes, out);
     struct patch_reader earlier = patch_reader_of(first), later = patch_reader_of(second);
     while (later.value_at < second->value_bytes) {
         struct patch_step step = patch_read(&later, later.value_at, SIZE_MAX);
-        if (step.literal != NULL) writer_add(&w, step);
+        if (step.literal != NULL) patch_writer_add(&w, step);
         for (size_t at = step.base_at; step.literal == NULL && at < step.base_at + step.n; at = earlier.value_at)
-            writer_add(&w, patch_read(&earlier, at, step.base_at + step.n - at));
+            patch_writer_add(&w, patch_read(&earlier, at, step.base_at + step.n - at));
     }
-    writer_end(&w);
+    patch_writer_end(&w);
 }
 
 /* ---- finding the differences ---- */
@@ -188,20 +180,21 @@ static bool find_match(struct bytes base, struct bytes value, size_t *out_base_a
 }
 
 /* False if that takes the output beyond out_max. `base_at` is where this part of the base begins. */
-static bool add_differences(struct writer *w, struct bytes base, size_t base_at, struct bytes value, size_t out_max)
+static bool add_differences(struct patch_writer *w, struct bytes base, size_t base_at, struct bytes value,
+                            size_t out_max)
 {
     size_t skipped, added;
     for (unsigned count = 0; count < DIFFERENCES_MAX && find_match(base, value, &skipped, &added); count++) {
         if (w->out->n + added > out_max) return false;
         size_t same = common_prefix(after(base, skipped), after(value, added));
-        writer_add(w, (struct patch_step){.literal = value.p, .n = added});
-        writer_add(w, (struct patch_step){.base_at = base_at + skipped, .n = same});
+        patch_writer_add(w, (struct patch_step){.literal = value.p, .n = added});
+        patch_writer_add(w, (struct patch_step){.base_at = base_at + skipped, .n = same});
         base_at += skipped + same;
         base = after(base, skipped + same);
         value = after(value, added + same);
     }
     if (w->out->n + value.n > out_max) return false;
-    writer_add(w, (struct patch_step){.literal = value.p, .n = value.n});
+    patch_writer_add(w, (struct patch_step){.literal = value.p, .n = value.n});
     return true;
 }
 
@@ -210,12 +203,12 @@ bool patch_make(struct bytes base, struct bytes value, size_t bytes_max, struct 
     if (base.n == 0 || value.n == 0 || MAX(base.n, value.n) > PATCH_VALUE_MAX) return false;
     size_t before = out->n, out_max = before + MIN(bytes_max, 2 * (size_t)PATCH_VALUE_MAX);
     size_t front = common_prefix(base, value), back = common_suffix(after(base, front), after(value, front));
-    struct writer w = writer_begin(base.n, value.n, out);
-    writer_add(&w, (struct patch_step){.n = front});
+    struct patch_writer w = patch_writer_begin(base.n, value.n, out);
+    patch_writer_add(&w, (struct patch_step){.n = front});
     bool fits = add_differences(&w, bytes_of(base.p + front, base.n - front - back), front,
                                 bytes_of(value.p + front, value.n - front - back), out_max);
-    if (fits) writer_add(&w, (struct patch_step){.base_at = base.n - back, .n = back});
-    writer_end(&w);
+    if (fits) patch_writer_add(&w, (struct patch_step){.base_at = base.n - back, .n = back});
+    patch_writer_end(&w);
     if (fits && out->n <= out_max) return true;
     out->n = before;
     return false;

@@ -49,4 +49,16 @@ static inline struct patch_reader patch_reader_of(const struct patch *patch)
 /* The step that makes the value's bytes from `at` on, cut to at most n bytes. They lie in the value, and after those of the last call. */
 struct patch_step patch_read(struct patch_reader *r, size_t at, size_t n);
 
+/* It holds back one step, as the next may continue it. */
+struct patch_writer {
+    struct buf *out;
+    size_t base_at; /* where the last copy that was written ends */
+    size_t copy_at, copy_bytes;
+    struct buf literal;
+};
+/* Appends a patch to `out`, step by step. Copies must go forward through the base. An empty step is left out. */
+struct patch_writer patch_writer_begin(size_t base_bytes, size_t value_bytes, struct buf *out);
+void patch_writer_add(struct patch_writer *w, struct patch_step step);
+void patch_writer_end(struct patch_writer *w);
+
 #endif

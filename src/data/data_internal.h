@@ -199,7 +199,7 @@ struct txn {
     struct buf proofs;              /* those that its statement has got: see follower_reads.h */
     struct {
         const struct txn_follow *asked; /* for its next read; or NULL */
-        struct buf rows;                /* as in the answer (model/txn/txn_follow.h) */
+        struct buf rows;                /* their fields (lp), then as in the answer (model/txn/txn_follow.h) */
         size_t next;                    /* where those begin that have not been got */
         uint32_t table;
         hlc_t read_at;
@@ -510,6 +510,7 @@ struct fetch {
     bool uncertain;                  /* a key lies in a gap of the snapshot */
     bool takes_snapshot;             /* see snapshot_comes_with_read; read_ts is 0 */
     const struct txn_follow *follow; /* or NULL */
+    struct bytes fields;             /* see data/txn/fields.h */
     hlc_t read_ts, above;
     hlc_t scanned_at;    /* not 0: see TXN_FLAG_SCANNED */
     struct buf *results; /* struct buf: takes the answers that the values point into */
@@ -551,7 +552,12 @@ void locked_values_answer(const struct txn *t, const struct fetch *f); /* the ke
 /* ---- followed.c ---- */
 
 /* Takes the rows off the end of an answer to an op with TXN_FLAG_FOLLOWS. */
-enum status followed_take(struct txn *t, uint32_t table, struct txn_answer *answer, struct error *err);
+enum status followed_take(struct txn *t, uint32_t table, const struct txn_follow *follow, struct txn_answer *answer,
+                          struct error *err);
+/* What a read that names `fields` sends, with a follow or with NULL. */
+struct txn_read_options read_options_for(const struct data *d, struct bytes fields, const struct txn_follow *follow);
+/* TXN_FLAG_TUPLES or 0, for an op that writes to the table. */
+uint32_t tuples_flag_for(const struct data *d, const struct table_ref *table);
 void followed_answer(struct txn *t, const struct fetch *f); /* the keys that it has the rows of are then done */
 
 /* ---- scan.c ---- */

@@ -11,7 +11,7 @@
 #include "model/op_table.h"
 #include "model/txn/txn.h"
 #include "model/txn/txn_new_key.h"
-#include "model/txn/txn_op.h"
+#include "model/txn/txn_tuples.h"
 
 #define NAME(opcode, ...) [opcode] = #opcode,
 static const char *const names[OPCODE_END] = {KV_OPS(NAME) TXN_OPS(NAME) CATALOG_OPS(NAME)};
@@ -58,6 +58,8 @@ struct op_need op_need_of(uint16_t opcode, struct bytes body)
     struct txn_header header;
     bool makes_record;
     if (!txn_header_get(&in, &header)) return need;
+    if (header.flags & TXN_FLAG_TUPLES)
+        need = greater_need(need, (struct op_need){FEATURE_WIDE_ROWS, "TXN_FLAG_TUPLES"});
     in = reader_of(txn_items_of(opcode, in, &makes_record));
     for (struct txn_item item; txn_item_get(&in, &item);) need = greater_need(need, need_of_item(&item));
     return need;

@@ -28,7 +28,8 @@ def main():
             return min(counts)
 
         rows = f"SELECT id, nullif(id % {PARENTS + 1}, 0) FROM generate_series(1, {CHILDREN}) id"
-        run(cairn, f"""CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent SELECT generate_series(1, {PARENTS});
+        run(cairn, f"""CREATE TABLE parent (id int PRIMARY KEY);
+                       INSERT INTO parent SELECT generate_series(1, {PARENTS});
                        CREATE TABLE child (id int PRIMARY KEY, parent int);
                        CREATE TABLE loaded (id int PRIMARY KEY, parent int REFERENCES parent)""")
         run(cairn, f"INSERT INTO child {rows}")

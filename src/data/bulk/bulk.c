@@ -181,7 +181,9 @@ static enum status offer_run(struct data_bulk *b, struct bulk_writer *rows, stru
     struct point at = first_point(b, rows);
     struct txn_address to = table_address(&b->table, &at);
     struct call call;
-    call_init(&call, &to, TXN_OP_RUN, (struct txn_header){.owner = 1, .above = b->options.witness.version});
+    call_init(&call, &to, TXN_OP_RUN,
+              (struct txn_header){
+                  .owner = 1, .above = b->options.witness.version, .flags = tuples_flag_for(b->data, &b->table)});
     call.request.op_flags |= OP_BACKGROUND;
     call.request.timeout_ns = ANSWER_NS;
     buf_put_varint(&call.request.body, not_after);

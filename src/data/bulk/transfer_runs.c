@@ -111,8 +111,8 @@ static enum status send_run(struct data_session *s, const struct table_ref *tabl
     struct txn_address to = table_address(table, &at);
     struct call call;
     enum status st = ST_OK;
-    call_init(&call, &to, TXN_OP_RUN,
-              (struct txn_header){.owner = 1, .flags = import_fills_copy(s->data, table) ? 0 : TXN_RUN_RESTORES});
+    uint32_t flags = (import_fills_copy(s->data, table) ? 0 : TXN_RUN_RESTORES) | tuples_flag_for(s->data, table);
+    call_init(&call, &to, TXN_OP_RUN, (struct txn_header){.owner = 1, .flags = flags});
     call.request.op_flags |= OP_BACKGROUND;
     call.request.timeout_ns = ANSWER_NS;
     buf_put_varint(&call.request.body, UINT64_MAX); /* it replaces nothing, so it can't be too late */

@@ -31,6 +31,7 @@
 #include "data/shares.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_sorted.h"
+#include "model/txn/txn_tuples.h"
 #include "table/global.h"
 
 #define PIECE_BYTES            (512u << 10)
@@ -220,7 +221,7 @@ static void append_item(struct commit *c, size_t i, const struct txn_item *item)
     c->buffered += p->piece.n - before;
     p->weight += p->piece.n - before + value_bytes - item->value.n;
     p->items++;
-    p->incarnations += txn_item_makes_incarnation(item);
+    p->incarnations += txn_item_makes_incarnation(item) || txn_item_is_split(item, TXN_FLAG_TUPLES);
     p->writes = p->writes || txn_item_writes(item->kind);
 }
 
@@ -358,6 +359,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     bool feeds = !p->table.internal || c->txn->feeds_changes;
     struct txn_header header = txn_header_for(c->txn, p->table.id, feeds ? 0 : TXN_FLAG_NO_FEED);
     header.above = c->above;
+    header.flags |= tuples_flag_for(c->txn->data, &p->table);
     if (c->txn->announces != 0) header.flags |= TXN_FLAG_CHANGES_GUARDED;
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->holds_locks) header.flags |= TXN_FLAG_CONFIRMS;

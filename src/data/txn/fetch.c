@@ -10,6 +10,7 @@
 #include "data/data_internal.h"
 #include "data/txn/advisory.h"
 #include "data/txn/compatible.h"
+#include "data/txn/fields.h"
 #include "data/txn/followed.h"
 #include "data/txn/follower_reads.h"
 #include "data/txn/free_locks.h"
@@ -18,6 +19,7 @@
 #include "data/txn/reclaim.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/writers.h"
+#include "model/txn/txn_tuples.h"
 #include "table/global.h"
 
 #define KEYS_PER_CALL 1024u /* a batch of the SQL executor */
@@ -137,9 +139,11 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     struct point at = table_point(f->table, f->keys[batch->first].key);
     struct txn_address to = table_address(f->table, &at);
     struct txn_header header = txn_header_for(t, f->table->id, f->flags | (f->skip_locked ? TXN_FLAG_NOWAIT : 0));
+    struct txn_read_options options = read_options_for(s->data, f->fields, f->follow);
     struct buf *body = &c->request.body;
+    ASSERT(f->lock == LOCK_NONE || f->fields.n == 0);
     header.above = f->takes_snapshot ? s->token : f->above;
-    header.flags |= (f->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | (f->follow != NULL ? TXN_FLAG_FOLLOWS : 0);
+    header.flags |= (f->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | txn_read_options_flags(&options);
     if (f->unguarded) header.guard = 0;
     if (f->scanned_at != 0) header.flags |= TXN_FLAG_SCANNED;
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
@@ -158,7 +162,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     /* Guards and earlier reads are checked again at the leader, as are keys whose heads an op is about to run on. */
     bool is_plain = f->lock == LOCK_NONE && f->above == 0 && !f->unguarded && !(f->flags & TXN_FLAG_HEADS);
     c->may_use_follower = is_plain && follower_reads_suit(t, f->table);
-    if (f->follow != NULL) txn_follow_put(f->follow, body);
+    txn_read_options_put(&options, body);
     if (f->lock != LOCK_NONE) {
         /* A request that neither waits nor keeps its lock leaves nothing at the leader to renew or release. */
         if (!(f->skip_locked && f->flags & TXN_FLAG_INSTANT)) heartbeat_add_site(t, f->table, &at);
@@ -240,7 +244,7 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
             s->txn->watch.asked_running_ns = heartbeat_running_ns(s->data) - (env_now_ns(s->data->env) - asked_ns);
         }
         wait->since_ns = 0;
-        if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, &c->answer, err);
+        if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, f->follow, &c->answer, err);
         return st == ST_OK ? take_values(s, f, batch, c, err) : st;
     }
     case VERDICT_GUARD_CHANGED:
@@ -513,8 +517,8 @@ static enum status get_keys(struct data_session *s, struct get *g, const struct 
 }
 
 static enum status get(struct data_session *s, uint32_t table_id, const struct bytes *keys, size_t count,
-                       enum data_lock lock, unsigned flags, struct data_choice *choice, struct data_value *out,
-                       struct error *err)
+                       enum data_lock lock, unsigned flags, struct data_choice *choice, struct bytes fields,
+                       struct data_value *out, struct error *err)
 {
     bool implicit = txn_begin_implicit(s);
     struct table_ref table;
@@ -529,6 +533,7 @@ static enum status get(struct data_session *s, uint32_t table_id, const struct b
                                        (flags & GET_ADVISORY ? TXN_FLAG_ADVISORY : 0),
                               .skip_locked = (flags & DATA_SKIP_LOCKED) != 0,
                               .unguarded = (flags & DATA_PREFETCH) != 0,
+                              .fields = fields,
                               .results = &results},
                     .flags = flags | (implicit && count == 1 ? DATA_LATEST : 0),
                     .values = out,
@@ -546,7 +551,13 @@ static enum status get(struct data_session *s, uint32_t table_id, const struct b
 enum status data_get(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
                      enum data_lock lock, unsigned flags, struct data_value *out, struct error *err)
 {
-    return get(s, table, keys, count, lock, flags, NULL, out, err);
+    return get(s, table, keys, count, lock, flags, NULL, (struct bytes){0}, out, err);
+}
+
+enum status data_get_fields(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
+                            struct bytes fields, unsigned flags, struct data_value *out, struct error *err)
+{
+    return get(s, table, keys, count, DATA_NO_LOCK, flags, NULL, fields, out, err);
 }
 
 enum status data_get_first_free(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
@@ -554,7 +565,7 @@ enum status data_get_first_free(struct data_session *s, uint32_t table, const st
                                 struct error *err)
 {
     ASSERT(s->txn != NULL && lock != DATA_NO_LOCK && count != 0 && choice->wanted != 0);
-    return get(s, table, keys, count, lock, flags | DATA_SKIP_LOCKED, choice, out, err);
+    return get(s, table, keys, count, lock, flags | DATA_SKIP_LOCKED, choice, (struct bytes){0}, out, err);
 }
 
 enum status data_share_ahead(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
@@ -564,7 +575,7 @@ enum status data_share_ahead(struct data_session *s, uint32_t table, const struc
     ASSERT(s->txn != NULL && count <= DATA_SHARED_AHEAD_MAX);
     if (!gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) return ST_OK;
     return get(s, table, keys, count, DATA_KEY_SHARE, DATA_LATEST | DATA_KEYS_ONLY | DATA_SKIP_LOCKED | GET_AHEAD, NULL,
-               ignored, err);
+               (struct bytes){0}, ignored, err);
 }
 
 enum status data_lock_advisory(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,

@@ -3,6 +3,7 @@
 #include "data/txn/followed.h"
 
 #include "data/data_internal.h"
+#include "model/txn/txn_tuples.h"
 
 enum { PASSED_ROWS_MAX = 8 }; /* that a caller may leave out between two which it asks for, as it has written them */
 
@@ -11,17 +12,32 @@ void txn_follow_next_read(struct data_session *s, const struct txn_follow *follo
     if (s->txn != NULL && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) s->txn->followed.asked = follow;
 }
 
-enum status followed_take(struct txn *t, uint32_t table, struct txn_answer *answer, struct error *err)
+struct txn_read_options read_options_for(const struct data *d, struct bytes fields, const struct txn_follow *follow)
+{
+    struct txn_read_options options = {fields};
+    if (follow != NULL) options = (struct txn_read_options){follow->fields, *follow, .follows = true};
+    if (options.fields.n != 0 && !gate_has_feature(d->gate, FEATURE_WIDE_ROWS)) options.fields.n = 0;
+    return options;
+}
+
+uint32_t tuples_flag_for(const struct data *d, const struct table_ref *table)
+{
+    return table->internal && gate_has_feature(d->gate, FEATURE_WIDE_ROWS) ? TXN_FLAG_TUPLES : 0;
+}
+
+enum status followed_take(struct txn *t, uint32_t table, const struct txn_follow *follow, struct txn_answer *answer,
+                          struct error *err)
 {
     struct bytes rest = answer->rest;
     size_t length = rest.n >= sizeof(uint32_t) ? get_u32(rest.p + rest.n - sizeof(uint32_t)) : 0;
     if (rest.n < sizeof(uint32_t) + length) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
     answer->rest.n -= sizeof(uint32_t) + length;
     buf_clear(&t->followed.rows);
+    buf_put_lp(&t->followed.rows, follow->fields);
+    t->followed.next = t->followed.rows.n;
     buf_put_bytes(&t->followed.rows, bytes_of(rest.p + answer->rest.n, length));
     t->followed.table = table;
     t->followed.read_at = answer->number;
-    t->followed.next = 0;
     return ST_OK;
 }
 
@@ -47,6 +63,8 @@ void followed_answer(struct txn *t, const struct fetch *f)
     if (t->followed.next == kept->n || t->followed.table != f->table->id || t->followed.read_at != f->read_ts ||
         f->lock != LOCK_NONE || f->flags != 0 || f->uncertain)
         return;
+    struct reader front = reader_of(buf_view(kept));
+    if (!bytes_equal(reader_lp(&front), f->fields)) return;
     struct reader rows = reader_of(bytes_of(kept->p + t->followed.next, kept->n - t->followed.next));
     const uint8_t *first = rows.p;
     for (struct fetched *key = f->keys; key < f->keys + f->count; key++) {

@@ -12,11 +12,13 @@
 #include "data/data_internal.h"
 #include "data/memory_pressure.h"
 #include "data/txn/cursors.h"
+#include "data/txn/fields.h"
 #include "data/txn/followed.h"
 #include "data/txn/follower_reads.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/written.h"
+#include "model/txn/txn_tuples.h"
 #include "table/global.h"
 
 #define FIRST_PAGE_ROWS   256u
@@ -46,6 +48,7 @@ struct data_cursor {
     uint32_t table_id;
     struct table_ref table;
     unsigned flags;
+    struct bytes fields; /* see fields.h */
     bool reverse, sees_writes;
     uint64_t sequence; /* of the last write that it sees */
     hlc_t snapshot;
@@ -58,6 +61,7 @@ struct data_cursor {
     struct reader stored;        /* its rows that have not been returned */
     struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
     bool in_page;
+    uint8_t largest; /* the highest first byte of a row of the page: see SCANNED_WHOLE */
     bool expects_few, is_bulk;
     bool only_read;                  /* its first page may give it its snapshot */
     bool takes_snapshot;             /* the page that is being asked for gives the statement's */
@@ -102,6 +106,13 @@ void data_cursor_set_only_read(struct data_cursor *c)
 }
 
 void data_cursor_set_bulk(struct data_cursor *c) { c->is_bulk = true; }
+
+void data_cursor_set_fields(struct data_cursor *c, struct bytes fields) { c->fields = fields; }
+
+size_t data_cursor_whole_bytes(const struct data_cursor *c)
+{
+    return c->largest > SCANNED_WHOLE ? (size_t)1 << MIN(c->largest, 31) : 0;
+}
 
 static void ahead_free(struct page_ahead *ahead)
 {
@@ -202,7 +213,8 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     struct data_row row;
     struct reader in = c->stored = reader_of(call->answer.rest);
     size_t row_count = 0;
-    while (next_stored(&in, &row)) row_count++;
+    c->largest = SCANNED_WHOLE;
+    for (const uint8_t *at = in.p; next_stored(&in, &row); at = in.p, row_count++) c->largest = MAX(c->largest, *at);
     reader_u8(&in);
     struct bytes cut = reader_bytes(&in, reader_left(&in));
     if (in.failed) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
@@ -254,11 +266,12 @@ static void build_request(const struct data_session *s, const struct data_cursor
     struct point at = c->reverse ? point_below(&c->table, buf_view(&c->hi)) : table_point(&c->table, buf_view(&c->lo));
     struct txn_address to = table_address(&c->table, &at);
     struct call call;
+    struct txn_read_options options = read_options_for(s->data, c->fields, c->follow);
     hlc_t read_ts = read_time(c, loose);
     uint32_t flags = (c->reverse ? TXN_FLAG_REVERSE : 0) | (c->flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
                      (c->page_rows > BULK_ROWS && (c->page.n != 0 || c->is_bulk) ? TXN_FLAG_BULK : 0);
     if (read_ts != 0 && snapshot_has_gap(c->txn, read_ts, &c->table, keys_left(c))) flags |= TXN_FLAG_UNCERTAIN;
-    flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | (c->follow != NULL ? TXN_FLAG_FOLLOWS : 0);
+    flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | txn_read_options_flags(&options);
     struct txn_header header = txn_header_for(c->txn, c->table.id, flags);
     if (c->takes_snapshot) header.above = s->token;
     table_watch_name_ranges(c->txn, c->table.id, &header);
@@ -271,7 +284,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     if (!loose && txn_reads_nearby(c->txn, &c->table)) call.request.consistency.level = LEVEL_OF_GLOBAL_READ;
     call.may_use_follower = (read_ts != 0 || c->only_read || c->takes_snapshot) &&
                             follower_reads_suit(c->txn, &c->table);
-    if (c->follow != NULL) txn_follow_put(c->follow, &call.request.body);
+    txn_read_options_put(&options, &call.request.body);
     buf_put_varint(&call.request.body, read_ts);
     buf_put_varint(&call.request.body, c->page_rows);
     buf_put_lp(&call.request.body, buf_view(&c->lo));
@@ -329,7 +342,8 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     hlc_t read_ts = read_time(c, loose);
     enum txn_verdict verdict = call->status == ST_OK ? call->answer.verdict : VERDICT_COUNT;
     enum status st = ST_OK;
-    bool takes_snapshot = c->takes_snapshot, follows = c->follow != NULL;
+    bool takes_snapshot = c->takes_snapshot;
+    const struct txn_follow *follow = c->follow;
     c->takes_snapshot = false;
     c->follow = NULL;
     if (takes_snapshot && (verdict == VERDICT_OK || verdict == VERDICT_MOVED)) {
@@ -346,7 +360,7 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
         table_watch_note_read(c->txn, call->answer.number);
         if (c->txn->options.as_of != 0) call_count_read(c->session, call);
         if (read_ts != 0) st = snapshot_check_answer(c->txn, call, err);
-        if (st == ST_OK && follows) st = followed_take(c->txn, c->table.id, &call->answer, err);
+        if (st == ST_OK && follow != NULL) st = followed_take(c->txn, c->table.id, follow, &call->answer, err);
         if (st == ST_OK) st = take_page(c, call, err);
         if (st == ST_OK && !loose) ask_ahead(s, c);
     } else if (verdict == VERDICT_GUARD_CHANGED) {
@@ -454,7 +468,7 @@ static bool ask_alike(const struct asker *a, const struct asker *b)
 {
     const struct data_cursor *x = a->cursor, *y = b->cursor;
     return a->loose == b->loose && x->table_id == y->table_id && x->flags == y->flags && x->snapshot == y->snapshot &&
-           x->page_rows == y->page_rows;
+           x->page_rows == y->page_rows && bytes_equal(x->fields, y->fields);
 }
 
 /* Adds the cursor's range to one of the calls, or makes a further call. Returns how many there are then. */
@@ -636,7 +650,8 @@ hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, c
         const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
         const struct data_row *rows = BUF_ITEMS(c->rows, struct data_row);
         size_t count = BUF_COUNT(c->rows, struct data_row);
-        if (c->table_id != table || count == 0 || c->flags & ~(unsigned)DATA_BEFORE_MARK) continue;
+        if (c->table_id != table || count == 0 || c->largest != SCANNED_WHOLE || c->flags & ~(unsigned)DATA_BEFORE_MARK)
+            continue;
         if (bytes_compare(key, rows[0].key) < 0 || bytes_compare(key, rows[count - 1].key) > 0) continue;
         *out_rows = rows;
         *out_count = count;

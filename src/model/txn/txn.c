@@ -8,10 +8,10 @@
 #include "model/op_table.h"
 #include "model/txn/txn_await.h"
 #include "model/txn/txn_changed.h"
-#include "model/txn/txn_follow.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_proof.h"
+#include "model/txn/txn_tuples.h"
 #include "model/txn/txn_versions.h"
 #include "model/txn/txn_written.h"
 #include "model/view/op_overlay.h"
@@ -89,16 +89,12 @@ static enum status dispatch_noting(struct txn_run *run, uint16_t opcode)
     return st;
 }
 
-static bool follows(uint16_t opcode, const struct txn_header *header)
+static enum status dispatch_with_options(struct txn_run *run, uint16_t opcode)
 {
-    return header->flags & TXN_FLAG_FOLLOWS && (opcode == TXN_OP_READ || opcode == TXN_OP_SCAN);
-}
-
-static enum status dispatch_following(struct txn_run *run, uint16_t opcode)
-{
-    struct txn_follow follow = txn_follow_get(&run->kv.body);
-    enum status st = dispatch(run, opcode);
-    if (txn_going(run, st)) txn_follow_entries(run, &follow);
+    struct txn_read_options options = txn_read_options_get(opcode, run->header.flags, &run->kv.body);
+    if (!options.follows) run->fields = options.fields;
+    enum status st = dispatch_noting(run, opcode);
+    if (options.follows && txn_going(run, st)) txn_follow_entries(run, &options);
     return st;
 }
 
@@ -113,13 +109,13 @@ static enum status run_op(const struct op *op, struct op_view *view, struct buf 
         st = txn_malformed(&run);
     else if (!op_here(view, &run.header.at)) st = ST_STALE;
     else if (view->budget != NULL && is_bulk_step(op, &run.header)) st = ST_TOO_LARGE;
-    else if (follows(op->opcode, &run.header)) st = dispatch_following(&run, op->opcode);
-    else st = dispatch_noting(&run, op->opcode);
+    else st = dispatch_with_options(&run, op->opcode);
     /* A write's answer has to be an outcome: the coordinator acts on it, so a late copy of the op must not be run. */
     if (st == ST_LOCKED && op_writes(op->opcode)) st = txn_verdict(&run, VERDICT_BLOCKED, run.number);
     if (st == ST_OK) txn_answer_put(run.verdict, run.number, buf_view(&run.rest), out);
     kv_run_deinit(&run.kv);
     buf_deinit(&run.rest);
+    buf_deinit(&run.projected);
     buf_deinit(&run.intents.encoded);
     return st;
 }
@@ -237,7 +233,7 @@ static void txn_keys(const struct op *op, op_keys_each each, void *ctx)
     struct txn_header header;
     struct txn_waiter waiter;
     if ((op->opcode != TXN_OP_READ && op->opcode != TXN_OP_LOCK) || !txn_header_get(&body, &header)) return;
-    if (follows(op->opcode, &header)) txn_follow_get(&body);
+    txn_read_options_get(op->opcode, header.flags, &body);
     if (op->opcode == TXN_OP_LOCK) {
         txn_waiter_get(&body, &waiter);
         reader_varint(&body);

@@ -9,7 +9,9 @@
 #include <lz4.h>
 
 #include "base/mutation.h"
+#include "model/kv/types/kv_patched.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_tuples.h"
 #include "model/view/version_notes.h"
 
 #define BLOCK_BYTES    (32u << 10)
@@ -164,6 +166,12 @@ static void write_rows(struct txn_run *run, struct bytes blocks)
     struct bytes key, value;
     struct kv_key k;
     while (bulk_reader_next(&in, &key, &value)) {
+        if (run->header.flags & TXN_FLAG_TUPLES && tuple_is_wide(value)) {
+            /* A run may have any number of them. As that of an import, this incarnation lies below every real timestamp. */
+            ASSERT(kv_place(&run->kv, &k, key));
+            kv_set_wide_tuple(&run->kv, &k, value, hash64(key, view->ts) >> 7 | 1);
+            continue;
+        }
         if (value.n > KV_INLINE_MAX) {
             ASSERT(kv_place(&run->kv, &k, key));
             kv_set_string(&run->kv, &k, value, NULL);

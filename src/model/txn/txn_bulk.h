@@ -19,7 +19,7 @@
 
 #include "model/txn/txn_op.h"
 
-/* A flag in the header of a run, which has no use for the others: the rows come from a backup, as those of TXN_OP_IMPORT do. */
+/* A flag in the header of a run, which otherwise knows only TXN_FLAG_TUPLES: the rows come from a backup, as those of TXN_OP_IMPORT do. */
 #define TXN_RUN_RESTORES (1u << 0)
 
 /* Zero is an empty one. */

@@ -13,18 +13,20 @@
 #include "model/txn/txn_exact.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_sorted.h"
+#include "model/txn/txn_tuples.h"
 
 #define DROPPED_MAX 64u /* pieces of an aborted record with TXN_FLAG_EXACT, by one RESOLVE */
 
 static struct txn_record new_record(const struct txn_run *run)
 {
     const struct txn_header *h = &run->header;
-    return (struct txn_record){.attempt = h->attempt,
-                               .owner = h->owner,
-                               .priority = h->priority,
-                               .state = RECORD_PREPARED,
-                               .flags = h->flags & (TXN_FLAG_NO_FEED | TXN_FLAG_CROSS_TABLE | TXN_FLAG_JOURNALED),
-                               .prepare_ts = run->kv.view->ts};
+    return (struct txn_record){
+        .attempt = h->attempt,
+        .owner = h->owner,
+        .priority = h->priority,
+        .state = RECORD_PREPARED,
+        .flags = h->flags & (TXN_FLAG_NO_FEED | TXN_FLAG_CROSS_TABLE | TXN_FLAG_JOURNALED | TXN_FLAG_TUPLES),
+        .prepare_ts = run->kv.view->ts};
 }
 
 /* Runs a step with the attempt's record at hand. */
@@ -104,6 +106,8 @@ static enum status prepare(struct txn_run *run, const struct txn_directory *d)
                      run->header.flags & TXN_FLAG_FEW_INTENTS ? TXN_INTENTS_FEW : TXN_INTENTS_MAX, intents);
     record.intents = buf_view(intents);
     if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
+    /* Without this flag, the piece's incarnations were counted without those of its tuples. */
+    if (!(run->header.flags & TXN_FLAG_TUPLES)) record.flags &= ~(uint32_t)TXN_FLAG_TUPLES;
     if (run->header.flags & TXN_FLAG_SORTED) {
         record.flags |= run->header.flags & (TXN_FLAG_SORTED | TXN_FLAG_STACKS | TXN_FLAG_FEW_INTENTS);
         items = writes_among(run, items);

@@ -3,7 +3,9 @@
 #include "model/txn/txn_follow.h"
 
 #include "base/mutation.h"
+#include "model/kv/types/kv_patched.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_tuples.h"
 
 #define FOLLOWED_BYTES    (256u << 10) /* it ends with the row that takes it beyond this */
 #define FOLLOWED_ROWS_MAX 1024u
@@ -22,28 +24,47 @@ static bool next_entry_value(const struct txn_run *run, struct reader *answer, s
     return true;
 }
 
-/* A row that has not changed since ts is what a read at ts would find. False: the row is not in memory, so others may not be either. */
-static bool add_row(struct txn_run *run, struct bytes key, hlc_t ts, struct buf *row, struct buf *out)
+/* False: the base of the value is not in memory. */
+static bool add_value(struct txn_run *run, const struct point *at, struct kv_head head, struct buf *out)
+{
+    if (!head.is_patched) {
+        buf_put_lp(out, head.text);
+        return true;
+    }
+    struct buf *patch = kv_temp(&run->kv); /* it has to outlast the reads of the base */
+    buf_put_bytes(patch, head.text);
+    head.text = buf_view(patch);
+    buf_put_varint(out, head.count);
+    return kv_patched_read(run->kv.view, at, &head, 0, head.count, buf_extend(out, head.count)) == ST_OK;
+}
+
+/* A row that has not changed since the read's time is what a read at that time would find. False: the row is not in memory, so others may not be either. */
+static bool add_row(struct txn_run *run, struct bytes key, struct bytes fields, struct buf *row, struct buf *out)
 {
     struct op_view *view = run->kv.view;
     struct point at;
-    struct bytes head, text;
+    struct bytes stored;
+    struct kv_head head;
     place_of(view->by, key, &at);
     if (!op_here(view, &at)) return true;
     buf_clear(row);
     row_head(row, view->table, view->by, key);
-    enum status st = view->get(view->ctx, buf_view(row), &head);
+    enum status st = view->get(view->ctx, buf_view(row), &stored);
     if (st != ST_OK) return st == ST_NOT_FOUND;
-    hlc_t version = txn_head_version(head);
-    if (!kv_head_plain(head, &text) || (version > ts && !MUTATION("followed_row_newer_than_snapshot"))) return true;
+    if (!kv_head_decode(stored, &head) || !(head.is_patched || kv_head_plain(stored, &head.text))) return true;
+    if (head.version > run->number && !MUTATION("followed_row_newer_than_snapshot")) return true;
+    if (fields.n != 0) kv_project_head(&head, fields, &run->projected);
+    if (head.is_patched && head.count > FOLLOWED_BYTES) return true;
+    size_t before = out->n;
     buf_put_lp(out, key);
-    buf_put_varint(out, version);
-    buf_put_lp(out, text);
-    return true;
+    buf_put_varint(out, head.version);
+    if (!add_value(run, &at, head, out)) out->n = before;
+    return out->n != before;
 }
 
-void txn_follow_entries(struct txn_run *run, const struct txn_follow *follow)
+void txn_follow_entries(struct txn_run *run, const struct txn_read_options *options)
 {
+    const struct txn_follow *follow = &options->follow;
     struct buf *rows = kv_temp(&run->kv), *key = kv_temp(&run->kv), *row = kv_temp(&run->kv);
     struct reader answer = reader_of(buf_view(&run->rest));
     struct bytes value;
@@ -55,8 +76,8 @@ void txn_follow_entries(struct txn_run *run, const struct txn_follow *follow)
         buf_clear(key);
         buf_put_bytes(key, follow->prefix);
         buf_put_bytes(key, value);
-        goes_on = (value.n == 0 || add_row(run, buf_view(key), run->number, row, rows)) && rows->n < FOLLOWED_BYTES &&
-                  count + 1 < FOLLOWED_ROWS_MAX;
+        goes_on = (value.n == 0 || add_row(run, buf_view(key), options->fields, row, rows)) &&
+                  rows->n < FOLLOWED_BYTES && count + 1 < FOLLOWED_ROWS_MAX;
     }
     buf_put_bytes(&run->rest, buf_view(rows));
     buf_put_u32(&run->rest, (uint32_t)rows->n);

@@ -16,6 +16,8 @@ struct txn_run {
     uint64_t number;
     struct buf rest;
     struct intents intents; /* of the op */
+    struct bytes fields;    /* that a read names (txn_tuples.h); empty: all */
+    struct buf projected;   /* the text of the last head that was projected on those */
 };
 
 static inline enum status txn_verdict(struct txn_run *run, enum txn_verdict verdict, uint64_t number)
@@ -61,8 +63,8 @@ enum status txn_op_confirm(struct txn_run *run);
 enum status txn_op_read(struct txn_run *run);
 enum status txn_op_read_at(struct txn_run *run);
 enum status txn_op_draw(struct txn_run *run);
-struct txn_follow;
-void txn_follow_entries(struct txn_run *run, const struct txn_follow *follow); /* completes the answer */
+struct txn_read_options;
+void txn_follow_entries(struct txn_run *run, const struct txn_read_options *options); /* completes the answer */
 enum status txn_op_scan(struct txn_run *run);
 enum status txn_op_elements(struct txn_run *run);
 enum status txn_op_time(struct txn_run *run);

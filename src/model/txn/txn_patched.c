@@ -26,11 +26,11 @@ enum status txn_patch_validate(struct txn_run *run, const struct txn_item *item)
 
 /* Since the validation, the write intent has kept the key as it was. So the patch fits, unless its own transaction has written the
  * key before, which no coordinator does. As a body may be any bytes, that write then stands. */
-enum status txn_patch_apply(struct kv_run *kv, const struct txn_item *item)
+enum status txn_patch_apply(struct kv_run *kv, const struct txn_item *item, bool splits_tuples)
 {
     struct kv_key k;
     enum status st = kv_open_stored_whole(kv, &k, item->key);
-    return st == ST_OK && patch_fits(&k, item) ? kv_apply_patch(kv, &k, item->value) : st;
+    return st == ST_OK && patch_fits(&k, item) ? kv_apply_patch(kv, &k, item->value, splits_tuples) : st;
 }
 
 /* ---- scans ---- */
@@ -67,11 +67,13 @@ static void take_newest_head(struct txn_run *run, const struct point *at, struct
         *head = k.head;
 }
 
-/* The bases of old heads are read from the present rows too: see invariant 1 of kv_patched.h. */
+/* The bases of old heads are read from the present rows too: see invariant 1 of kv_patched.h. A survey
+ * (replica/fetch/survey.c) takes a base that is not in memory for missing. So this goes on after one, and all are fetched together. */
 enum status value_gaps_fill(const struct value_gaps *g, struct txn_run *run)
 {
     enum status st = ST_OK;
-    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(g->gaps, struct gap); i++) {
+    bool is_corrupt = false;
+    for (size_t i = 0; (st == ST_OK || st == ST_CORRUPT) && i < BUF_COUNT(g->gaps, struct gap); i++) {
         const struct gap *gap = &BUF_ITEMS(g->gaps, struct gap)[i];
         struct kv_head head = {.type = KV_LONG,
                                .is_patched = true,
@@ -83,8 +85,9 @@ enum status value_gaps_fill(const struct value_gaps *g, struct txn_run *run)
         st = kv_through(&run->kv, gap->bytes);
         if (st == ST_OK)
             st = kv_patched_read(run->kv.view, &gap->at, &head, 0, gap->bytes, run->rest.p + gap->answer_at);
+        is_corrupt = is_corrupt || st == ST_CORRUPT;
     }
-    return st;
+    return is_corrupt ? ST_CORRUPT : st;
 }
 
 void value_gaps_deinit(struct value_gaps *g)

@@ -12,7 +12,7 @@
 
 /* The key has the item's version. Refuses the op if the patch does not fit the value. */
 enum status txn_patch_validate(struct txn_run *run, const struct txn_item *item);
-enum status txn_patch_apply(struct kv_run *kv, const struct txn_item *item);
+enum status txn_patch_apply(struct kv_run *kv, const struct txn_item *item, bool splits_tuples);
 
 /* ---- scans ----
  *

@@ -3,10 +3,12 @@
 #include "base/mutation.h"
 #include "base/patch.h"
 #include "model/kv/types/kv_hash.h"
+#include "model/kv/types/kv_patched.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_patched.h"
 #include "model/txn/txn_sorted.h"
+#include "model/txn/txn_tuples.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_view.h"
 #include "model/view/version_log.h"
@@ -89,7 +91,7 @@ static enum status survey(struct txn_run *run, struct bytes items, struct piece_
         if (item.kind == ITEM_APPEND && (prepares || !txn_append_is_well_formed(&item))) return txn_malformed(run);
         if (!item_is_here(view, &item)) return txn_moved(run);
         out->appends = out->appends || item.kind == ITEM_APPEND;
-        incarnations += txn_item_makes_incarnation(&item);
+        incarnations += txn_item_makes_incarnation(&item) || txn_item_is_split(&item, run->header.flags);
         out->writes = out->writes || txn_item_writes(item.kind) || item.kind == ITEM_JOURNAL;
         out->guarded = out->guarded || item.kind == ITEM_GUARDED;
         bool written_next = prepares && !txn_item_writes(item.kind) && !txn_item_is_range(item.kind) &&
@@ -259,7 +261,13 @@ static void write_head(struct kv_run *kv, struct kv_key *k, const struct txn_ite
     (item->number == 0 ? kv_store_unwatched : kv_store)(kv, k, &head);
 }
 
-static enum status write_items(struct kv_run *kv, struct bytes items, struct history_writer *history)
+static void write_string(struct kv_run *kv, struct kv_key *k, const struct txn_item *item, uint32_t flags)
+{
+    if (txn_item_is_split(item, flags)) kv_set_wide_tuple(kv, k, item->value, kv_incarnation(kv));
+    else kv_set_string(kv, k, item->value, NULL);
+}
+
+static enum status write_items(struct kv_run *kv, struct bytes items, uint32_t flags, struct history_writer *history)
 {
     struct txn_item item;
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
@@ -268,15 +276,16 @@ static enum status write_items(struct kv_run *kv, struct bytes items, struct his
         history->head_is_new = txn_item_is_new_key(&item);
         if (history->head_is_new) {
             if (!kv_place(kv, &k, item.key)) return ST_STALE;
-            kv_set_string(kv, &k, item.value, NULL);
+            write_string(kv, &k, &item, flags);
             continue;
         }
         /* As stored: a key that has expired since it was validated is still the one that the transaction changed. */
-        enum status st = item.kind == ITEM_PATCH ? txn_patch_apply(kv, &item) : kv_open_stored(kv, &k, item.key);
+        enum status st = item.kind == ITEM_PATCH ? txn_patch_apply(kv, &item, (flags & TXN_FLAG_TUPLES) != 0)
+                                                 : kv_open_stored(kv, &k, item.key);
         if (st != ST_OK) return st;
         if (item.kind == ITEM_DELETE) kv_delete(kv, &k);
         else if (item.kind == ITEM_HEAD) write_head(kv, &k, &item);
-        else if (item.kind != ITEM_PATCH) kv_set_string(kv, &k, item.value, NULL);
+        else if (item.kind != ITEM_PATCH) write_string(kv, &k, &item, flags);
     }
     return ST_OK;
 }
@@ -313,9 +322,10 @@ static enum status apply_items(struct txn_run *run, struct bytes items, hlc_t co
         history_writer_init(&writer, &view);
         writer.heads_once = flags & TXN_FLAG_NO_FEED && written_keys_ascend(items);
         writer.is_journaled = flags & TXN_FLAG_JOURNALED;
+        writer.splits_tuples = flags & TXN_FLAG_TUPLES;
         run->kv.view = &writer.view;
     }
-    enum status st = write_items(&run->kv, items, &writer);
+    enum status st = write_items(&run->kv, items, flags, &writer);
     run->kv.view = base;
     if (!keeps_history) return st;
     if (st == ST_OK) (flags & TXN_FLAG_NO_FEED ? history_writer_log_versions : history_writer_end)(&writer);

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/txn/txn_proof.h"
 
-#include "model/txn/txn_follow.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_tuples.h"
 
 enum status txn_op_proof(struct txn_run *run)
 {
@@ -29,9 +29,9 @@ bool txn_read_parts_get(uint16_t opcode, struct bytes body, struct txn_read_part
 {
     struct reader in = reader_of(body);
     if ((opcode != TXN_OP_READ && opcode != TXN_OP_SCAN) || !txn_header_get(&in, &out->header)) return false;
-    const uint8_t *follow = in.p;
-    if (out->header.flags & TXN_FLAG_FOLLOWS) txn_follow_get(&in);
-    out->follow = bytes_of(follow, (size_t)(in.p - follow));
+    const uint8_t *options = in.p;
+    txn_read_options_get(opcode, out->header.flags, &in);
+    out->options = bytes_of(options, (size_t)(in.p - options));
     out->read_ts = reader_varint(&in);
     out->rest = reader_bytes(&in, reader_left(&in));
     return !in.failed;
@@ -40,7 +40,7 @@ bool txn_read_parts_get(uint16_t opcode, struct bytes body, struct txn_read_part
 void txn_read_parts_put(const struct txn_read_parts *parts, struct buf *out)
 {
     txn_header_put(&parts->header, out);
-    buf_put_bytes(out, parts->follow);
+    buf_put_bytes(out, parts->options);
     buf_put_varint(out, parts->read_ts);
     buf_put_bytes(out, parts->rest);
 }

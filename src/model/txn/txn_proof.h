@@ -25,7 +25,7 @@ bool txn_asks_for_proof(const struct op *op);
 /* The body of a READ or SCAN, cut around the time that it names. */
 struct txn_read_parts {
     struct txn_header header;
-    struct bytes follow; /* an encoded txn_follow, or empty */
+    struct bytes options; /* an encoded txn_read_options */
     hlc_t read_ts;
     struct bytes rest;
 };

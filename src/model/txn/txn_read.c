@@ -6,11 +6,13 @@
 #include "base/buf_array.h"
 #include "base/mutation.h"
 #include "model/kv/kv_build.h"
+#include "model/kv/types/kv_patched.h"
 #include "model/txn/txn_counter.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_patched.h"
 #include "model/txn/txn_proof.h"
 #include "model/txn/txn_time.h"
+#include "model/txn/txn_tuples.h"
 #include "model/txn/txn_written.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_blocks.h"
@@ -62,9 +64,22 @@ enum status txn_key_changed(struct txn_run *run, struct bytes key, hlc_t since, 
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+/* Returns whether the head now lacks fields that the read does not name. */
+static bool project(struct txn_run *run, struct kv_head *head)
+{
+    return run->fields.n != 0 && kv_project_head(head, run->fields, &run->projected);
+}
+
 /* Appends the key's value, lp. Only strings have one. */
 static enum status put_string(struct txn_run *run, const struct kv_key *k)
 {
+    struct kv_head head = k->head;
+    struct kv_key part;
+    if (project(run, &head)) {
+        part = *k;
+        part.head = head;
+        k = &part;
+    }
     uint64_t length = run->header.flags & TXN_FLAG_KEYS_ONLY || !kv_is_string(k) ? 0 : kv_length(k);
     buf_put_varint(&run->rest, length);
     if (length == 0) return ST_OK;
@@ -251,12 +266,17 @@ static enum status read_key(struct txn_run *run, struct bytes key, hlc_t read_ts
     return changed ? txn_verdict(run, VERDICT_CONFLICT, 0) : with_key_at(run, key, UINT64_MAX, put_value);
 }
 
+/* It goes on after a missing base for the reason that value_gaps_fill does. */
 static enum status read_keys(struct txn_run *run, size_t count, hlc_t read_ts, bool locking)
 {
     enum status st = ST_OK;
-    for (size_t i = 0; i < count && run->rest.n < READ_BYTES && txn_going(run, st); i++)
+    bool is_corrupt = false;
+    for (size_t i = 0; i < count && run->rest.n < READ_BYTES && txn_going(run, st); i++) {
         st = read_key(run, reader_lp(&run->kv.body), read_ts, locking);
-    return st;
+        is_corrupt = is_corrupt || st == ST_CORRUPT;
+        if (st == ST_CORRUPT) st = ST_OK;
+    }
+    return is_corrupt ? ST_CORRUPT : st;
 }
 
 static enum status read_many_keys(struct txn_run *run, size_t count, hlc_t read_ts, bool locking)
@@ -550,7 +570,7 @@ enum status txn_range_changed(struct txn_run *run, struct bytes lo_row, struct b
     return st != ST_OK ? st : s.status;
 }
 
-/* The answer of a SCAN: for each row 1 u8, key lp, version varint, value lp. Then 0 u8, and if the range goes on, the key at which
+/* The answer of a SCAN: for each row SCANNED_WHOLE or a size (txn_tuples.h) u8, key lp, version varint, value lp. Then 0 u8, and if the range goes on, the key at which
  * it was cut, to the end: the next lo, or in reverse the next hi. */
 struct scan {
     struct txn_run *run;
@@ -589,7 +609,8 @@ static bool scan_row(void *ctx, struct bytes row, struct bytes value)
     if (head.version > s->ts) return scan_stop(s, row, SCAN_AT_NEWER);
     if (head.type != KV_TYPE_LOCK && kv_head_expired(&head, hlc_ms(s->ts))) return true;
     s->rows_left--;
-    buf_put_u8(out, 1);
+    uint64_t whole_bytes = head.type == KV_STRING ? head.text.n : head.count;
+    buf_put_u8(out, project(s->run, &head) ? (uint8_t)(64 - __builtin_clzll(whole_bytes)) : SCANNED_WHOLE);
     buf_put_lp(out, key);
     buf_put_varint(out, head.version);
     bool leaves_gap = head.is_patched && head.count <= SCAN_BYTES && !keys_only;

@@ -20,6 +20,7 @@
 #include "model/txn/txn_erase.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_new_key.h"
+#include "model/txn/txn_tuples.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_blocks.h"
 #include "model/view/history_view.h"
@@ -95,6 +96,7 @@ enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_
 struct writing {
     struct op_view *view;
     hlc_t commit_ts;
+    uint32_t flags; /* of the record */
     struct heads_view heads;
     bool reads_heads; /* not all its keys are new */
     struct block_writer history;
@@ -137,7 +139,8 @@ static enum status write_item(struct writing *w, const struct txn_item *item, si
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     bool existed = st == ST_OK;
     bool is_plain = item->kind != ITEM_HEAD && item->kind != ITEM_PATCH && item->key.n < POINT_UNIT_MAX &&
-                    item->value.n <= KV_INLINE_MAX && (!existed || kv_head_plain(old, &(struct bytes){0}));
+                    item->value.n <= KV_INLINE_MAX && !txn_item_is_split(item, w->flags) &&
+                    (!existed || kv_head_plain(old, &(struct bytes){0}));
     bool deletes = is_plain && existed && item->kind == ITEM_DELETE;
     w->old_bytes += old.n;
     if (is_plain && existed) block_writer_add(&w->history, row, old);
@@ -158,11 +161,11 @@ static enum status write_item(struct writing *w, const struct txn_item *item, si
     return ST_OK;
 }
 
-static enum status write_items(struct writing *w, struct bytes *items, size_t count, uint32_t flags)
+static enum status write_items(struct writing *w, struct bytes *items, size_t count)
 {
     struct reader in = reader_of(*items);
     struct txn_item item;
-    size_t stacks_max = flags & TXN_FLAG_STACKS ? 4 + count / KEYS_A_STACK : 0;
+    size_t stacks_max = w->flags & TXN_FLAG_STACKS ? 4 + count / KEYS_A_STACK : 0;
     enum status st = block_writer_begin(&w->history, w->view, heads_view_row(&w->heads, 0),
                                         heads_view_row(&w->heads, count - 1), w->commit_ts, stacks_max);
     if (st == ST_OK && w->reads_heads) st = heads_view_load(&w->heads);
@@ -182,6 +185,7 @@ enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t com
     struct op_view *view = run->kv.view;
     struct writing w = {.view = view,
                         .commit_ts = commit_ts,
+                        .flags = flags,
                         .others = kv_temp(&run->kv),
                         .mark = kv_temp(&run->kv),
                         .text = kv_temp(&run->kv),
@@ -203,7 +207,7 @@ enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t com
         if (view->mark != NULL) row_prefix(w.mark, view->table, view->mark, SPACE_HEAD);
         if (version_log_is_on(view))
             w.log = (struct version_writer){view, commit_ts, FIRST_LOG_ROW, (flags & TXN_FLAG_JOURNALED) != 0};
-        st = write_items(&w, items, count, flags);
+        st = write_items(&w, items, count);
     } else {
         buf_put_bytes(w.others, *items);
         *items = BYTES_LIT("");

@@ -12,7 +12,7 @@
 
 #include "base/mutation.h"
 #include "model/kv/kv_changes.h"
-#include "model/kv/kv_internal.h"
+#include "model/kv/types/kv_patched.h"
 #include "model/view/history_blocks.h"
 #include "model/view/history_seek.h"
 #include "model/view/row_merge.h"
@@ -123,6 +123,24 @@ void history_writer_init(struct history_writer *w, struct op_view *base)
     w->view.del_range = NULL;
 }
 
+/* The log has no long strings. But a tuple that this op has split is logged whole, if a head could hold it: then it counts toward the
+ * size of the holds, and its readers need not fetch it. */
+static enum status join_split_tuple(struct history_writer *w, const struct point *at, struct bytes *head)
+{
+    struct kv_head split;
+    if (!w->splits_tuples || !kv_head_decode(*head, &split) || !split.is_patched || split.incarnation < w->base->ts ||
+        split.count > KV_INLINE_MAX)
+        return ST_OK;
+    buf_clear(&w->old);
+    buf_put_bytes(&w->old, split.text); /* which is the view's */
+    split.text = buf_view(&w->old);
+    buf_clear(&w->value);
+    kv_head_put_plain(split.version, BYTES_LIT(""), &w->value);
+    enum status st = kv_patched_read(w->base, at, &split, 0, split.count, buf_extend(&w->value, split.count));
+    *head = buf_view(&w->value);
+    return st;
+}
+
 void history_writer_log_versions(struct history_writer *w)
 {
     struct version_writer log = {.view = w->base, .commit_ts = op_write_ts(w->base), .is_journaled = w->is_journaled};
@@ -132,6 +150,7 @@ void history_writer_log_versions(struct history_writer *w)
         struct bytes head;
         if (SPACE_OF(n->key) != SPACE_HEAD || !row_parse(n->key, &p)) continue;
         enum status st = w->base->get(w->base->ctx, n->key, &head);
+        if (st == ST_OK) st = join_split_tuple(w, &p.at, &head);
         if (st != ST_OK && st != ST_NOT_FOUND) w->status = st;
         else version_writer_add(&log, row_key_of(&p, &w->key), n->value, st == ST_OK ? head : BYTES_LIT(""));
     }

@@ -22,8 +22,9 @@ struct history_writer {
     struct op_view *base;
     struct row_tree seen; /* rows that this op changed already; heads with their old value, if the version log is on */
     bool heads_once; /* the op changes no head twice, and history_writer_end is not called: `seen` can leave them out */
-    bool head_is_new;  /* the op knows that the head which it is writing is absent, so that is not read */
-    bool is_journaled; /* as in struct version_writer */
+    bool head_is_new;   /* the op knows that the head which it is writing is absent, so that is not read */
+    bool is_journaled;  /* as in struct version_writer */
+    bool splits_tuples; /* the op stores wide tuples in two parts (model/txn/txn_tuples.h) */
     struct buf key, old, value;
     enum status status; /* ST_OK, or why a row that was changed could not be read */
 };

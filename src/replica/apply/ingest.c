@@ -65,13 +65,21 @@ void ingest_deinit(struct ingest *g)
     ASSERT(g->file == NULL);
     buf_deinit(&g->lo);
     buf_deinit(&g->hi);
+    buf_deinit(&g->last_piece);
 }
 
-/* The pieces of long values stay in the stage. Nobody looks for them before the entry has been applied. */
+/* Heads and the pieces of long values lie far apart, so a file has only one kind: that of the first row, which is a piece if the first
+ * value is long. The others stay in the stage, as do pieces that are out of order. Nobody looks for a run's rows before it has been applied. */
 static bool take_row(void *ctx, struct bytes row, struct bytes value)
 {
     struct ingest *g = ctx;
-    if (row.p[SPACE_AT] != SPACE_HEAD) return false;
+    if (g->rows == 0 && (row.p[SPACE_AT] == SPACE_HEAD || row.p[SPACE_AT] == SPACE_ELEMENT)) g->space = row.p[SPACE_AT];
+    else if (g->rows == 0 || row.p[SPACE_AT] != g->space) return false;
+    if (g->space == SPACE_ELEMENT) {
+        if (bytes_compare(row, buf_view(&g->last_piece)) <= 0) return false;
+        buf_clear(&g->last_piece);
+        buf_put_bytes(&g->last_piece, row);
+    }
     if (++g->rows % YIELDING_ROWS == 0) env_allow_preemption();
     if (g->status == ST_OK) g->status = engine_ingest_add(g->file, row, value, &g->err);
     return true;
@@ -81,6 +89,8 @@ void ingest_begin(struct ingest *g, struct stage *stage)
 {
     buf_clear(&g->lo);
     buf_clear(&g->hi);
+    buf_clear(&g->last_piece);
+    g->rows = 0;
     g->status = engine_ingest_new(g->engine, &g->file, &g->err);
     stage->diverts = take_row;
     stage->diverts_ctx = g;

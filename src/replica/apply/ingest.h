@@ -1,7 +1,8 @@
 /* ingest.h - applies a large bulk run as a table file, past the row cache and the memtable.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    takes the head rows that a TXN_OP_RUN writes to its stage, and has the engine ingest them as one file.
+ * Purpose:    takes the heads that a TXN_OP_RUN writes to its stage, or else the pieces of its long values, and has the engine ingest
+ *             them as one file.
  * Threading:  ingest_begin and ingest_finish run on a worker, while the replica applies nothing else. */
 #ifndef CAIRN_REPLICA_INGEST_H
 #define CAIRN_REPLICA_INGEST_H
@@ -17,6 +18,8 @@ struct ingest {
     struct engine_ingest *file;
     struct buf lo, hi; /* the rows that it has */
     size_t rows;
+    uint8_t space;         /* of those rows */
+    struct buf last_piece; /* that it has taken */
     enum status status;
     struct error err;
 };

@@ -11,7 +11,7 @@
 
 #include "base/hash.h"
 #include "base/map.h"
-#include "model/txn/txn_op.h"
+#include "model/txn/txn_tuples.h"
 #include "replica/host/host_internal.h"
 #include "store/rows/history.h"
 
@@ -168,6 +168,7 @@ static struct reader ranges_of(const struct op *op, struct txn_header *out_heade
     struct reader in = reader_of(op->body);
     if (op->opcode != TXN_OP_SCAN || !txn_header_get(&in, out_header) || out_header->flags & TXN_FLAG_FOLLOWS)
         return reader_of(BYTES_LIT(""));
+    txn_read_options_get(op->opcode, out_header->flags, &in);
     reader_varint(&in); /* the time */
     reader_varint(&in); /* the most rows */
     struct reader rest = in;

@@ -10,6 +10,7 @@
 #include "sql/exec/lookahead.h"
 #include "sql/exec/reach.h"
 #include "sql/exec/segment_rows.h"
+#include "sql/storage/late_columns.h"
 #include "sql/storage/pruning.h"
 #include "sql/storage/segment_scan.h"
 
@@ -195,6 +196,25 @@ static void take_ranges_as_row_keys(struct arena *arena, struct table_scan_optio
     options->range_count = 0;
 }
 
+/* False if the expression is too deep. */
+static bool mark_slots(const struct expr *expr, bool *slots)
+{
+    struct sql_error too_deep;
+    if (expr->kind == EXPR_INPUT) slots[expr->slot] = true;
+    for (size_t i = 0; i < expr->arg_count; i++)
+        if (!sql_check_stack(&too_deep) || !mark_slots(expr->args[i], slots)) return false;
+    return true;
+}
+
+/* The xmin of a row without a stamp is made from all its columns. */
+static void read_unfiltered_columns_late(struct exec_operator *op, struct table_scan *scan)
+{
+    const struct plan *plan = op->plan;
+    if (plan->filter == NULL || plan->scan->exact || plan->scan->point || reads_stamps(plan)) return;
+    bool *filtered = ARENA_ARRAY(&op->scratch, bool, plan->width);
+    if (mark_slots(plan->filter, filtered)) table_scan_read_late(scan, filtered);
+}
+
 /* Gives NULL if no row can match, or if it has opened a scan of segments instead. */
 static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan **out)
 {
@@ -253,6 +273,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
     }
     if (!table_scan_open(exec_evaluator(op)->txn, &options, out, exec_error(op))) return false;
     if (extents.keys != NULL) table_scan_narrow(*out, &extents);
+    read_unfiltered_columns_late(op, *out);
     if (op->execution->task == NULL && op->execution->plan->one_scan) table_scan_set_only_read(*out);
     return true;
 }
@@ -270,11 +291,25 @@ void scan_give_rows(struct exec_operator *op, const struct table_row *rows, size
     out->count = count;
 }
 
-static void take_rows(struct scan_state *state, size_t count, struct batch *out)
+/* Gives those of the next rows that pass the filter. */
+static bool take_rows(struct scan_state *state, size_t count, struct batch *out)
 {
-    scan_give_rows(&state->base, state->rows, count, out);
+    struct exec_operator *op = &state->base;
+    const struct table_row *rows = state->rows;
+    bool must_filter = true;
     state->rows += count;
     state->row_count -= count;
+    scan_give_rows(op, rows, count, out);
+    if (state->scan != NULL && table_scan_lacks_columns(state->scan)) {
+        uint32_t *selected;
+        if (!expr_select(exec_evaluator(op), op->plan->filter, out, &op->scratch, &selected, &count)) return false;
+        struct table_row *passed = arena_alloc(&op->scratch, count * sizeof *passed);
+        for (size_t i = 0; i < count; i++) passed[i] = rows[selected[i]];
+        exec_return_to_loop(op->execution);
+        if (!table_scan_complete(state->scan, passed, &count, &must_filter, exec_error(op))) return false;
+        scan_give_rows(op, passed, count, out);
+    }
+    return !must_filter || batch_filter(op, op->plan->filter, out, op->plan->width);
 }
 
 /* *out_ended is set if there are no more rows. A segment may have none that pass. */
@@ -318,8 +353,7 @@ static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out
             break;
         }
         if (state->row_count != 0) {
-            take_rows(state, MIN(MIN(wanted, BATCH_ROWS), state->row_count), out);
-            if (!batch_filter(op, op->plan->filter, out, op->plan->width)) return false;
+            if (!take_rows(state, MIN(MIN(wanted, BATCH_ROWS), state->row_count), out)) return false;
         } else if (!segment_rows_next(op, &state->segment, MIN(wanted, BATCH_ROWS), out)) {
             return false;
         }

@@ -1,8 +1,10 @@
 /* scan.c - reads the rows of tables, sequences and virtual relations.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "base/tuple.h"
 #include "data/changes/changes.h"
 #include "data/txn/cursors.h"
+#include "data/txn/fields.h"
 #include "data/txn/followed.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/covering.h"
@@ -18,6 +20,7 @@
 #include "sql/storage/buckets.h"
 #include "sql/storage/extent_scan.h"
 #include "sql/storage/inverted.h"
+#include "sql/storage/late_columns.h"
 #include "sql/storage/pruning.h"
 #include "sql/storage/routing.h"
 #include "sql/storage/skipping.h"
@@ -28,7 +31,11 @@ enum {
     STARTED_PAGE_ROWS = 64,
     FOLLOWED_ROWS_MIN = 32,
     STARTED_BYTES_MAX = 8 << 20, /* of the rows that table_scans_start fetches */
+    WHOLE_BYTES_MAX =
+        4 << 20, /* of a batch of rows that lack columns, as its caller may lock them and get them whole */
 };
+
+#define ALL_FIELDS ((struct bytes){0})
 
 /* Keys and values of the table or of an index. */
 struct entries {
@@ -64,6 +71,10 @@ struct table_scan {
     bool own_rows_only; /* see snapshot_check_table */
     bool only_read;     /* table_scan_set_only_read */
     const bool *wanted;
+    struct bytes fields;       /* the same as a set (data/txn/fields.h); empty if no long value can be left out */
+    const bool *late;          /* the columns that only table_scan_complete names; NULL: none */
+    struct bytes early_fields; /* the others */
+    bool lacks_columns;
     const struct column_limit *limits; /* which entries must be within */
     size_t limit_count;
     const struct skipping *skipping; /* or NULL */
@@ -107,8 +118,8 @@ unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags)
 }
 
 static bool get_stored(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
-                       enum data_lock lock, unsigned flags, struct data_choice *choice, struct data_value *out,
-                       struct sql_error *err)
+                       enum data_lock lock, unsigned flags, struct data_choice *choice, struct bytes fields,
+                       struct data_value *out, struct sql_error *err)
 {
     const struct placed_storage *placed = count > 0 ? placed_storage_of(txn, keys[0]) : NULL;
     struct arena arena = {0};
@@ -116,9 +127,10 @@ static bool get_stored(struct sql_txn *txn, struct data_session *data, const str
     for (size_t i = 0; stored != NULL && i < count; i++) stored[i] = placed_key_to_stored(&arena, keys[i]);
     uint32_t table = placed != NULL ? placed->table : txn->database->table;
     if (stored != NULL) keys = stored;
-    enum status st = choice != NULL
-                         ? data_get_first_free(data, table, keys, count, lock, flags, choice, out, &txn->data_error)
-                         : data_get(data, table, keys, count, lock, flags, out, &txn->data_error);
+    enum status st;
+    if (choice != NULL) st = data_get_first_free(data, table, keys, count, lock, flags, choice, out, &txn->data_error);
+    else if (lock != DATA_NO_LOCK) st = data_get(data, table, keys, count, lock, flags, out, &txn->data_error);
+    else st = data_get_fields(data, table, keys, count, fields, flags, out, &txn->data_error);
     arena_deinit(&arena);
     return sql_txn_ok(txn, st, err);
 }
@@ -126,13 +138,13 @@ static bool get_stored(struct sql_txn *txn, struct data_session *data, const str
 bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
                          enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err)
 {
-    return get_stored(txn, data, keys, count, lock, flags, NULL, out, err);
+    return get_stored(txn, data, keys, count, lock, flags, NULL, ALL_FIELDS, out, err);
 }
 
 bool storage_get_first_free(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock,
                             struct data_choice *choice, struct data_value *out, struct sql_error *err)
 {
-    return get_stored(txn, txn->data, keys, count, lock, storage_read_flags(txn, 0), choice, out, err);
+    return get_stored(txn, txn->data, keys, count, lock, storage_read_flags(txn, 0), choice, ALL_FIELDS, out, err);
 }
 
 struct data_session *storage_open_past(struct sql_txn *txn, hlc_t time)
@@ -143,12 +155,40 @@ struct data_session *storage_open_past(struct sql_txn *txn, hlc_t time)
     return past;
 }
 
+/* With a lock it gets all fields. */
+static bool get_fields(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock, unsigned flags,
+                       struct bytes fields, struct data_value *out, struct sql_error *err)
+{
+    if (!get_stored(txn, txn->data, keys, count, lock, storage_read_flags(txn, flags), NULL, fields, out, err))
+        return false;
+    if (count > 0) txn->schema_checked = true;
+    return true;
+}
+
 bool storage_get(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock, unsigned flags,
                  struct data_value *out, struct sql_error *err)
 {
-    if (!storage_get_through(txn, txn->data, keys, count, lock, storage_read_flags(txn, flags), out, err)) return false;
-    if (count > 0) txn->schema_checked = true;
-    return true;
+    return get_fields(txn, keys, count, lock, flags, ALL_FIELDS, out, err);
+}
+
+static bool may_be_long(const struct column *column)
+{
+    enum representation representation = type_representation(column->type);
+    return representation != REPR_INTEGER && representation != REPR_FLOAT;
+}
+
+/* Rows may still hold the values of dropped columns. */
+static struct bytes fields_of(const struct relation *table, const bool *wanted, struct arena *arena)
+{
+    size_t last = (size_t)table->columns[table->column_count - 1].number, bytes = tuple_set_bytes(last);
+    bool may_save = last != table->column_count;
+    for (size_t i = 0; !may_save && i < table->column_count; i++)
+        may_save = !wanted[i] && may_be_long(&table->columns[i]);
+    if (!may_save) return ALL_FIELDS;
+    uint8_t *set = ARENA_ARRAY(arena, uint8_t, bytes);
+    for (size_t i = 0; i < table->column_count; i++)
+        if (wanted[i]) tuple_set_add(set, (size_t)table->columns[i].number - 1);
+    return bytes_of(set, bytes);
 }
 
 /* No key encoding begins with 0xff, so `prefix + 0xff` lies after all keys that continue the prefix with a value. A
@@ -302,8 +342,10 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     else if (relation->kind == OBJECT_VIRTUAL && options->wanted != NULL && relation->column_count > 0)
         scan->computed.lookup.wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
     if (relation->kind != OBJECT_TABLE) return scan;
-    if (options->wanted != NULL && relation->column_count > 0)
+    if (options->wanted != NULL && relation->column_count > 0) {
         scan->wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
+        if (scan->covering == NULL) scan->fields = fields_of(relation, scan->wanted, &scan->arena);
+    }
 
     if (options->limit_count != 0 && scan->through != NULL && scan->covering == NULL)
         scan->limits = limits_for_entries(options, &scan->arena, &scan->limit_count);
@@ -476,9 +518,15 @@ static bool compute_rows(struct table_scan *scan, struct sql_error *err)
 
 /* ---- rows that are stored ---- */
 
+/* Of the keys that the spans hold, which may be an index's. */
+static struct bytes fields_of_spans(const struct table_scan *scan)
+{
+    return scan->through == NULL ? scan->fields : ALL_FIELDS;
+}
+
 /* Replaces each value by that of its key, and leaves out the keys that are absent. */
 static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lock lock, unsigned flags,
-                  struct sql_error *err)
+                  struct bytes fields, struct sql_error *err)
 {
     struct arena *arena = &scan->batch_arena;
     struct bytes *keys = arena_alloc(arena, entries->count * sizeof *keys);
@@ -486,7 +534,7 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     for (size_t i = 0; i < entries->count; i++) keys[i] = entries->items[i].key;
     bool tries = lock != DATA_NO_LOCK && scan->locks_if_free;
     unsigned used = (flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY)) | (tries ? DATA_SKIP_LOCKED | DATA_LATEST : 0u);
-    if (!storage_get(scan->txn, keys, entries->count, lock, used, found, err)) return false;
+    if (!get_fields(scan->txn, keys, entries->count, lock, used, fields, found, err)) return false;
     if (scan->txn->run->read_latest && entries->count == 1) scan->txn->run->read_at = found[0].read_at;
     size_t kept = 0;
     /* Another transaction, the statement or its routine has written that key, or is about to. The scan gives the row as it was, and the
@@ -494,7 +542,8 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     hlc_t snapshot = tries ? txn_snapshot_time(scan->txn->data) : 0;
     for (size_t i = 0; lock != DATA_NO_LOCK && i < entries->count; i++) {
         bool may_be_newer = found[i].version != DATA_OWN_VERSION && (!found[i].found || found[i].version > snapshot);
-        if (found[i].skipped || (snapshot != 0 && may_be_newer)) return fetch(scan, entries, DATA_NO_LOCK, flags, err);
+        if (found[i].skipped || (snapshot != 0 && may_be_newer))
+            return fetch(scan, entries, DATA_NO_LOCK, flags, fields, err);
     }
     for (size_t i = 0; i < entries->count; i++) {
         if (!found[i].found) continue;
@@ -514,7 +563,8 @@ static void ask_for_rows_too(struct table_scan *scan)
     if (!follows_entries(scan) || scan->limit_count != 0 || scan->relation->placement.kind != PLACED_IN_DATABASE)
         return;
     put_be32(scan->row_prefix, scan->relation->storage_id);
-    scan->follow = (struct txn_follow){bytes_of(scan->row_prefix, PREFIX_BYTES), index_holds_values(scan->through)};
+    scan->follow = (struct txn_follow){bytes_of(scan->row_prefix, PREFIX_BYTES), index_holds_values(scan->through),
+                                       scan->fields};
     txn_follow_next_read(scan->txn->data, &scan->follow);
 }
 
@@ -527,7 +577,7 @@ static bool next_single_keys(struct table_scan *scan, struct entries *out, struc
     *out = (struct entries){arena_alloc(&scan->batch_arena, count * sizeof *out->items), count};
     for (size_t i = 0; i < count; i++) out->items[i].key = spans[i].range.lo;
     ask_for_rows_too(scan);
-    return fetch(scan, out, scan->lock, scan->flags, err);
+    return fetch(scan, out, scan->lock, scan->flags, fields_of_spans(scan), err);
 }
 
 static bool next_in_buckets(struct table_scan *scan, struct entries *out, struct sql_error *err)
@@ -558,7 +608,7 @@ static bool next_found_rows(struct table_scan *scan, struct entries *out, struct
         if (key.p == NULL) scan->next_span = scan->span_count;
         else out->items[out->count++].key = storage_row_key(&scan->batch_arena, scan->relation, key);
     }
-    return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags, err);
+    return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags, scan->fields, err);
 }
 
 static void search_next_spans(struct table_scan *scan)
@@ -589,9 +639,11 @@ static struct data_cursor *open_next_span(struct table_scan *scan, size_t expect
     struct sql_txn *txn = scan->txn;
     struct span *span = &scan->spans[scan->opened_spans++];
     bool with_rows = scan->placed || table_has_home(scan->relation);
-    return span->cursor = data_scan(txn->data, with_rows ? scan->table : txn->database->table,
-                                    range_without_marker(scan->relation, span->range),
-                                    storage_read_flags(txn, scan->flags), expected_rows);
+    span->cursor = data_scan(txn->data, with_rows ? scan->table : txn->database->table,
+                             range_without_marker(scan->relation, span->range), storage_read_flags(txn, scan->flags),
+                             expected_rows);
+    data_cursor_set_fields(span->cursor, scan->late != NULL ? scan->early_fields : fields_of_spans(scan));
+    return span->cursor;
 }
 
 /* Opens the next span, and with it some that follow. A scan that may soon be stopped begins with one. */
@@ -634,7 +686,9 @@ static bool next_entries(struct table_scan *scan, size_t room, struct entries *o
         txn->schema_checked = true;
         if (scan->skipping != NULL) skip_after_page(scan->skipping, scan->cursor, scan->page, scan->page_left);
     }
-    size_t count = MIN(scan->page_left, room);
+    size_t count = MIN(scan->page_left, room), whole_bytes = data_cursor_whole_bytes(scan->cursor);
+    scan->lacks_columns = scan->late != NULL && whole_bytes != 0;
+    if (whole_bytes != 0) count = MIN(count, MAX(WHOLE_BYTES_MAX / whole_bytes, 1));
     *out = (struct entries){.count = count};
     if (count == 0) {
         data_cursor_close(scan->cursor);
@@ -689,7 +743,7 @@ static bool gather_entries(struct table_scan *scan, struct entries *entries, str
 
 void table_scan_set_only_read(struct table_scan *scan)
 {
-    scan->only_read = scan->routed == NULL && scan->span_count == 1 && !follows_entries(scan) &&
+    scan->only_read = scan->routed == NULL && scan->span_count == 1 && !follows_entries(scan) && scan->late == NULL &&
                       !scan->txn->run->shares_snapshot;
 }
 
@@ -748,6 +802,7 @@ static void name_rows(struct table_scan *scan, struct entries *entries)
 static bool next_rows(struct table_scan *scan, struct entries *out, struct sql_error *err)
 {
     arena_reset(&scan->batch_arena);
+    scan->lacks_columns = false;
     /* A row costs ten times as much as its entry, so below a LIMIT the rows are fetched in smaller steps than the pages. */
     bool saves = follows_entries(scan) && scan->rows_hint != 0;
     size_t room = saves ? MIN(MAX(MAX(scan->rows_hint, scan->rows_followed), (size_t)FOLLOWED_ROWS_MIN),
@@ -758,25 +813,29 @@ static bool next_rows(struct table_scan *scan, struct entries *out, struct sql_e
     scan->rows_followed += out->count;
     if (scan->next_span + 1 < scan->opened_spans && !gather_entries(scan, out, err)) return false;
     name_rows(scan, out);
-    return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags & ~(unsigned)DATA_VALIDATE, err);
+    return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags & ~(unsigned)DATA_VALIDATE, scan->fields, err);
 }
 
 /* ---- scans that start together ---- */
 
 /* As fetch, for the `started` entries of several scans. */
-static bool fetch_started(struct table_scan *const *scans, size_t count, unsigned flags, size_t *bytes,
+static bool fetch_started(struct table_scan *const *scans, size_t count, unsigned flags, bool gets_rows, size_t *bytes,
                           struct sql_error *err)
 {
     struct arena *arena = &scans[0]->batch_arena;
+    struct bytes fields = gets_rows ? scans[0]->fields : ALL_FIELDS;
     size_t total = 0;
-    for (size_t s = 0; s < count; s++) total += scans[s]->started.count;
+    for (size_t s = 0; s < count; s++) {
+        total += scans[s]->started.count;
+        if (!bytes_equal(scans[s]->fields, fields)) fields = ALL_FIELDS;
+    }
     if (total == 0) return true;
     struct bytes *keys = arena_alloc(arena, total * sizeof *keys), *key = keys;
     struct data_value *found = arena_alloc(arena, total * sizeof *found);
     for (size_t s = 0; s < count; s++)
         for (size_t i = 0; i < scans[s]->started.count; i++) *key++ = scans[s]->started.items[i].key;
-    if (!storage_get(scans[0]->txn, keys, total, DATA_NO_LOCK, flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY), found,
-                     err))
+    if (!get_fields(scans[0]->txn, keys, total, DATA_NO_LOCK, flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY), fields,
+                    found, err))
         return false;
     for (size_t s = 0; s < count; s++) {
         struct entries *entries = &scans[s]->started;
@@ -799,10 +858,10 @@ static bool start_single_keys(struct table_scan *const *scans, size_t count, str
         struct data_row entry = {scans[s]->spans[scans[s]->next_span++].range.lo};
         scans[s]->started = (struct entries){arena_copy(&scans[s]->batch_arena, &entry, sizeof entry), 1};
     }
-    if (!fetch_started(scans, count, scans[0]->flags, &bytes, err)) return false;
+    if (!fetch_started(scans, count, scans[0]->flags, scans[0]->through == NULL, &bytes, err)) return false;
     if (!follows_entries(scans[0])) return true;
     for (size_t s = 0; s < count; s++) name_rows(scans[s], &scans[s]->started);
-    return fetch_started(scans, count, scans[0]->flags & ~(unsigned)DATA_VALIDATE, &bytes, err);
+    return fetch_started(scans, count, scans[0]->flags & ~(unsigned)DATA_VALIDATE, true, &bytes, err);
 }
 
 static bool start_searches(struct table_scan *const *scans, size_t count, size_t rows, struct sql_error *err)
@@ -835,7 +894,7 @@ static bool start_ranges(struct table_scan *const *scans, size_t count, struct s
             name_rows(scan, &scan->started);
             total += scan->started.count;
         }
-        if (!fetch_started(scans + first, end - first, scans[0]->flags & ~(unsigned)DATA_VALIDATE, &bytes, err))
+        if (!fetch_started(scans + first, end - first, scans[0]->flags & ~(unsigned)DATA_VALIDATE, true, &bytes, err))
             return false;
     }
     return true;
@@ -865,6 +924,61 @@ bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql
         alike[alike_count++] = scan;
     }
     return alike_count == 0 || (alike[0]->spans[0].single ? start_single_keys : start_ranges)(alike, alike_count, err);
+}
+
+/* ---- late columns ---- */
+
+void table_scan_read_late(struct table_scan *scan, const bool *filtered)
+{
+    const struct relation *table = scan->relation;
+    if (scan->wanted == NULL || scan->through != NULL || scan->terms != NULL || scan->span_count == 0 ||
+        scan->spans[0].single)
+        return;
+    bool *late = ARENA_ARRAY(&scan->arena, bool, table->column_count);
+    for (size_t i = 0; i < table->column_count; i++) {
+        late[i] = scan->wanted[i] && !filtered[i] && may_be_long(&table->columns[i]);
+        if (late[i]) scan->late = late;
+    }
+    if (scan->late != NULL) scan->early_fields = fields_of(table, filtered, &scan->arena);
+}
+
+bool table_scan_lacks_columns(const struct table_scan *scan) { return scan->lacks_columns; }
+
+static bool may_lack_column(const struct table_scan *scan, const struct table_row *row)
+{
+    for (size_t i = 0; i < scan->relation->column_count; i++)
+        if (scan->late[i] && row->values[i].null) return row->version != DATA_OWN_VERSION;
+    return false;
+}
+
+bool table_scan_complete(struct table_scan *scan, struct table_row *rows, size_t *count, bool *out_changed,
+                         struct sql_error *err)
+{
+    struct arena *arena = &scan->batch_arena;
+    struct bytes *keys = arena_alloc(arena, *count * sizeof *keys);
+    struct data_value *found = arena_alloc(arena, *count * sizeof *found);
+    size_t asked = 0, kept = 0;
+    ASSERT(scan->lacks_columns);
+    *out_changed = false;
+    for (size_t i = 0; i < *count; i++)
+        if (may_lack_column(scan, &rows[i])) keys[asked++] = rows[i].key;
+    if (asked == 0) return true;
+    unsigned flags = scan->flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY | DATA_VALIDATE);
+    if (!get_fields(scan->txn, keys, asked, DATA_NO_LOCK, flags, scan->fields, found, err)) return false;
+    for (size_t i = 0; i < *count; i++) {
+        struct table_row row = rows[i];
+        if (may_lack_column(scan, &row)) {
+            const struct data_value *whole = found++;
+            if (!whole->found) continue;
+            *out_changed |= whole->version != row.version;
+            row.version = whole->version;
+            if (!row_decode(scan->relation, arena_bytes(arena, whole->value), scan->wanted, arena, &row.values, err))
+                return false;
+        }
+        rows[kept++] = row;
+    }
+    *count = kept;
+    return true;
 }
 
 /* ---- giving rows ---- */

@@ -5,7 +5,7 @@
 #include "model/kv/types/kv_patched.h"
 
 #include "base/mutation.h"
-#include "base/patch.h"
+#include "base/tuple.h"
 
 #define APART_BYTES_MIN 4096u /* a shorter value is not worth a second row, which each read pays for */
 #define PATCH_SHARE     8u    /* a head's patch has at most this part of the value's length, … */
@@ -80,7 +80,47 @@ enum status kv_patched_read(struct op_view *view, const struct point *at, const 
     return kv_patched_each_part(view, at, head, offset, n, copy_part, &out);
 }
 
+bool kv_project_head(struct kv_head *head, struct bytes fields, struct buf *space)
+{
+    struct patch patch;
+    size_t value_bytes;
+    buf_clear(space);
+    if (!head->is_patched) {
+        if (head->type != KV_STRING || !tuple_project(head->text, fields, space)) return false;
+    } else if (!patch_decode(head->text, &patch) || patch.value_bytes != head->count) {
+        return false;
+    } else if (tuple_project_without_base(&patch, fields, space)) {
+        *head = (struct kv_head){.type = KV_STRING, .version = head->version};
+    } else {
+        if (!tuple_project_patch(&patch, fields, space, &value_bytes)) return false;
+        head->count = value_bytes;
+    }
+    head->text = buf_view(space);
+    return true;
+}
+
 /* ---- writing ---- */
+
+static void put_pieces(struct kv_run *run, const struct kv_key *k, uint64_t incarnation, struct bytes all)
+{
+    for (size_t at = 0; at < all.n; at += KV_PIECE)
+        kv_put_piece(run, k, incarnation, at / KV_PIECE, bytes_of(all.p + at, MIN(KV_PIECE, all.n - at)));
+}
+
+void kv_set_wide_tuple(struct kv_run *run, struct kv_key *k, struct bytes value, uint64_t incarnation)
+{
+    struct buf base = {0}, patch = {0};
+    tuple_split(value, &base, &patch);
+    put_pieces(run, k, incarnation, buf_view(&base));
+    kv_store(run, k,
+             &(struct kv_head){.type = KV_LONG,
+                               .is_patched = true,
+                               .incarnation = incarnation,
+                               .count = value.n,
+                               .text = buf_view(&patch)});
+    buf_deinit(&base);
+    buf_deinit(&patch);
+}
 
 /* A base of which less than half is used would hold on to space that nobody can read. */
 static bool is_worth_keeping(const struct patch *patch, size_t encoded_bytes)
@@ -88,6 +128,13 @@ static bool is_worth_keeping(const struct patch *patch, size_t encoded_bytes)
     return patch->value_bytes >= APART_BYTES_MIN &&
            encoded_bytes <= MIN(patch->value_bytes / PATCH_SHARE, PATCH_BYTES_MAX) &&
            patch->copied_bytes >= patch->base_bytes / 2;
+}
+
+/* The patch of a split tuple has all its short fields, so it may be a larger share. */
+static bool stays_split(const struct patch *patch, size_t encoded_bytes)
+{
+    return patch->value_bytes >= APART_BYTES_MIN && encoded_bytes <= MIN(patch->value_bytes / 2, PATCH_BYTES_MAX) &&
+           patch->copied_bytes >= patch->base_bytes / 2 && tuple_patch_is_split(patch);
 }
 
 static void store_with_patch(struct kv_run *run, struct kv_key *k, const struct patch *patch, struct bytes encoded)
@@ -107,20 +154,22 @@ static void store_with_patch(struct kv_run *run, struct kv_key *k, const struct 
     kv_store(run, k, &head);
 }
 
-static enum status store_whole(struct kv_run *run, struct kv_key *k, const struct patch *change)
+static enum status store_whole(struct kv_run *run, struct kv_key *k, const struct patch *change, bool splits_tuples)
 {
     struct buf old = {0}, value = {0};
     enum status st = kv_read(run, k, 0, kv_length(k), &old);
     if (st == ST_OK) {
         patch_apply(change, buf_view(&old), &value);
-        kv_set_string(run, k, buf_view(&value), NULL);
+        if (splits_tuples && tuple_is_wide(buf_view(&value)))
+            kv_set_wide_tuple(run, k, buf_view(&value), kv_incarnation(run));
+        else kv_set_string(run, k, buf_view(&value), NULL);
     }
     buf_deinit(&old);
     buf_deinit(&value);
     return st;
 }
 
-enum status kv_apply_patch(struct kv_run *run, struct kv_key *k, struct bytes patch)
+enum status kv_apply_patch(struct kv_run *run, struct kv_key *k, struct bytes patch, bool splits_tuples)
 {
     struct patch change, total;
     struct buf joined = {0};
@@ -136,8 +185,11 @@ enum status kv_apply_patch(struct kv_run *run, struct kv_key *k, struct bytes pa
     ASSERT(is_well_formed);
     enum status st = ST_OK;
     /* A string that was edited in place may lack pieces, which invariant 1 forbids. */
-    if (k->head.form == KV_FORM_SET && is_worth_keeping(&total, patch.n)) store_with_patch(run, k, &total, patch);
-    else st = store_whole(run, k, &change);
+    bool keeps = k->head.form == KV_FORM_SET && is_worth_keeping(&total, patch.n);
+    if (splits_tuples && k->head.is_patched) keeps = keeps || stays_split(&total, patch.n);
+    if (splits_tuples && k->head.type == KV_STRING) keeps = keeps && !tuple_is_wide(k->head.text);
+    if (keeps) store_with_patch(run, k, &total, patch);
+    else st = store_whole(run, k, &change, splits_tuples);
     buf_deinit(&joined);
     return st;
 }
@@ -152,9 +204,7 @@ enum status kv_store_unpatched(struct kv_run *run, struct kv_key *k)
         /* As that of an import, it lies below every real timestamp. The key never has this version again. */
         head = (struct kv_head){
             .type = KV_LONG, .incarnation = hash64(k->key, k->head.version) >> 7 | 1, .count = value->n};
-        for (size_t at = 0; at < value->n; at += KV_PIECE)
-            kv_put_piece(run, k, head.incarnation, at / KV_PIECE,
-                         bytes_of(value->p + at, MIN(KV_PIECE, value->n - at)));
+        put_pieces(run, k, head.incarnation, buf_view(value));
     }
     kv_store(run, k, &head);
     return ST_OK;
