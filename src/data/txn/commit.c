@@ -33,6 +33,7 @@
 #include "data/txn/table_locks.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_sorted.h"
+#include "model/txn/txn_tuples.h"
 #include "table/global.h"
 
 #define PIECE_BYTES            (512u << 10)
@@ -76,7 +77,6 @@ struct commit {
     struct buf pieces; /* struct piece: closed, and not yet prepared */
     size_t buffered;
     uint64_t prepared_bytes, prepared_pieces;
-    uint64_t deletes, other_writes;
     size_t decider;
     hlc_t opened;        /* the prepare timestamp of the decider's record, if that was made before all others */
     hlc_t first_prepare; /* the lowest of any record */
@@ -223,7 +223,7 @@ static void append_item(struct commit *c, size_t i, const struct txn_item *item)
     c->buffered += p->piece.n - before;
     p->weight += p->piece.n - before + value_bytes - item->value.n;
     p->items++;
-    p->incarnations += txn_item_makes_incarnation(item);
+    p->incarnations += txn_item_makes_incarnation(item) || txn_item_is_split(item, TXN_FLAG_TUPLES);
     p->writes = p->writes || txn_item_writes(item->kind);
 }
 
@@ -365,6 +365,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     bool feeds = !p->table.internal || c->txn->commit.feeds_changes;
     struct txn_header header = txn_header_for(c->txn, p->table.id, feeds ? 0 : TXN_FLAG_NO_FEED);
     header.above = c->above;
+    header.flags |= tuples_flag_for(c->txn->data, &p->table);
     if (c->txn->commit.announces != 0) header.flags |= TXN_FLAG_CHANGES_GUARDED;
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->locks.need_confirming) header.flags |= TXN_FLAG_CONFIRMS;
@@ -523,7 +524,6 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
         add_item(c, *table, (struct txn_item){ITEM_EXISTS, key, held});
     if (checks->unchanged_since != 0 && !checks->has_version)
         add_item(c, *table, (struct txn_item){ITEM_UNCHANGED, key, .number = checks->unchanged_since});
-    if (write->kind != 0) *(write->kind == ITEM_DELETE ? &c->deletes : &c->other_writes) += 1;
     if (write->must_be_absent) add_item(c, *table, (struct txn_item){ITEM_INSERT, key, write->value});
     if (write->kind != 0 && !(write->must_be_absent && write->kind == ITEM_PUT))
         add_item(c, *table, item_of_write(key, state));
@@ -921,12 +921,10 @@ static enum status prepare_to_retry(struct commit *c, unsigned attempts, struct 
 }
 
 /* Whether a large commit may be written after its client has the answer, as small ones are. The client's next request may then
- * have to wait for it, and so must have no time limit; requests for users' tables always have one. Sorted deletions are quickly
- * written, and the next scan of the table would wait for them. */
+ * have to wait for it, and so must have no time limit; requests for users' tables always have one. */
 static bool may_be_written_later(const struct commit *c)
 {
     const struct data_session *s = c->session;
-    if (c->deletes > 8 * c->other_writes && has_sorted_pieces(c, participant(c, 0))) return false;
     for (size_t i = 0; i < participant_count(c); i++)
         if (!participant(c, i)->table.internal) return false;
     return c->commit_ts != 0 && c->prepared_bytes <= BEHIND_MAX && s->lock_timeout_ns == 0 && s->deadline_ns == 0;

@@ -94,7 +94,7 @@ struct txn_reads {
     struct buf proofs;              /* those that its statement has got: see follower_reads.h */
     struct {
         const struct txn_follow *asked; /* for its next read; or NULL */
-        struct buf rows;                /* as in the answer (model/txn/txn_follow.h) */
+        struct buf rows;                /* their fields (lp), then as in the answer (model/txn/txn_follow.h) */
         size_t next;                    /* where those begin that have not been got */
         uint32_t table;
         hlc_t read_at;

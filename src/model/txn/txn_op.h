@@ -88,7 +88,7 @@ enum txn_flags {
     TXN_FLAG_KEYS_ONLY = 1 << 0,
     TXN_FLAG_REVERSE = 1 << 1,
     TXN_FLAG_HEADS = 1 << 2,       /* READ, LOCK: values are encoded heads, each followed by txn_elements */
-    TXN_FLAG_POINT = 1 << 3,       /* ELEMENTS: only the row `lo` */
+    TXN_FLAG_POINT = 1 << 3,       /* ELEMENTS: only the row `lo`. In other ops it is TXN_FLAG_TUPLES (txn_tuples.h) */
     TXN_FLAG_BULK = 1 << 4,        /* SCAN, PREPARE, RESOLVE: many rows are expected, so a worker runs the op */
     TXN_FLAG_NOWAIT = 1 << 5,      /* LOCK, LOCK_RANGE */
     TXN_FLAG_INSTANT = 1 << 6,     /* LOCK: waits for the lock, but does not keep it */
@@ -125,7 +125,7 @@ enum txn_flags {
     /* These are flags of LOCK, and share their bits with those of other ops. */
     TXN_FLAG_OVERTAKEN = TXN_FLAG_CONTINUES, /* only from release 0.4: see replica/txn/older_statements.h */
     TXN_FLAG_REGISTERS = TXN_FLAG_REVERSE, /* with FEATURE_RELATION_LOCKS: its owner's wait for another lock goes on */
-    TXN_FLAG_SHARES_AT_ONCE = TXN_FLAG_POINT, /* likewise: see data_share_row_locks_at_once */
+    TXN_FLAG_SHARES_AT_ONCE = TXN_FLAG_NO_FEED, /* likewise: see data_share_row_locks_at_once */
 };
 #define TXN_FLAG_STATEMENT (1u << 31) /* with FEATURE_TABLE_LOCKS: the header has a `statement` */
 
