@@ -5,6 +5,7 @@
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
 #include "sql/bind/routine_body.h"
 #include "sql/catalog/extensions.h"
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
@@ -56,9 +57,12 @@ bool may_cascade(struct ddl *ddl, const char *target, const char *dependent, uin
     return sql_hint(ddl->err, "Use DROP ... CASCADE to drop the dependent objects too.");
 }
 
+/* Writers lock a parent before its partitions. */
 static bool lock_for_drop(struct ddl *ddl, const struct relation *object)
 {
-    return (object->kind != OBJECT_SEQUENCE || relation_lock(ddl->txn, object, TABLE_ACCESS_EXCLUSIVE, 0, ddl->err)) &&
+    const struct relation *parent = partition_parent(&ddl->txn->names, object);
+    return (parent == NULL || catalog_lock_beside_writers(ddl->txn, parent, ddl->err)) &&
+           (object->kind != OBJECT_SEQUENCE || relation_lock(ddl->txn, object, TABLE_ACCESS_EXCLUSIVE, 0, ddl->err)) &&
            catalog_lock(ddl->txn, object, DATA_EXCLUSIVE, ddl->err) &&
            (object->version == DATA_OWN_VERSION || catalog_refresh(ddl->txn, ddl->err));
 }

@@ -26,6 +26,7 @@
 #include "sql/catalog/partition_columns.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/schema_lease.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/across.h"
 #include "sql/storage/exclusion.h"

@@ -31,11 +31,12 @@ struct held_lock {
 struct relation_locks {
     struct sql_txn *txn;
     struct link in_shard;
-    uint64_t owner;           /* the data transaction that has them. They have ended if `txn` has another */
-    struct buf held;          /* of struct held_lock, oldest first */
-    struct map newest;        /* oid → the position of its last step, plus one */
-    struct shown_lock wanted; /* its oid is 0 unless the leader is being asked */
-    struct shown_lock missed; /* that a statement has last given way for */
+    uint64_t owner;             /* the data transaction that has them. They have ended if `txn` has another */
+    struct buf held;            /* of struct held_lock, oldest first */
+    struct map newest;          /* oid → the position of its last step, plus one */
+    struct shown_lock wanted;   /* its oid is 0 unless the leader is being asked */
+    struct shown_lock missed;   /* that a statement has last given way for */
+    uint64_t missed_timeout_ns; /* lock_timeout as it was then, which a routine may have set for itself */
 };
 
 /* Of one database. */

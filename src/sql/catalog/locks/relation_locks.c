@@ -95,6 +95,7 @@ static bool ask_leader(struct sql_txn *txn, const struct request_for_lock *reque
     if (st == ST_OK) held_add(txn, *step);
     if (st == ST_LOCKED && gives_way) {
         locks_of(txn)->missed = (struct shown_lock){step->oid, step->asked};
+        locks_of(txn)->missed_timeout_ns = txn->settings->lock_timeout_ns;
         txn->bottom.gave_way = true;
         st = error_set(&txn->data_error, ST_CONFLICT, "another transaction has locked a table");
     }
@@ -256,7 +257,10 @@ bool relation_lock_missed(struct sql_txn *txn, struct sql_error *err)
     ASSERT(txn->bottom.gave_way && held_count(txn) == 0);
     struct shown_lock missed = txn->catalog.locks->missed;
     const struct relation *relation = newest_definition(txn, missed.oid);
-    return relation == NULL || relation_lock(txn, relation, missed.mode, 0, err);
+    data_set_lock_timeout(txn->data, txn->catalog.locks->missed_timeout_ns);
+    bool ok = relation == NULL || relation_lock(txn, relation, missed.mode, 0, err);
+    data_set_lock_timeout(txn->data, txn->settings->lock_timeout_ns);
+    return ok;
 }
 
 /* ---- waiting without a queue ---- */
