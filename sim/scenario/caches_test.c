@@ -163,7 +163,9 @@ static void test_a_writer_hears_of_its_write_with_the_reply(void **state)
         say('a', "MGET a b", 500);
         const char *heard = say('a', "MSET a 1 b 1", 1);
         for (int ms = 0; ms < 1000 && heard[0] == 0; ms++) heard = say('w', "", 1);
-        assert_string_equal(heard, "[a] +OK >2 $10 invalidate *1 $1 a >2 $10 invalidate *1 $1 b");
+        /* The keys' partitions report in any order. */
+        if (strcmp(heard, "[a] +OK >2 $10 invalidate *1 $1 b >2 $10 invalidate *1 $1 a") != 0)
+            assert_string_equal(heard, "[a] +OK >2 $10 invalidate *1 $1 a >2 $10 invalidate *1 $1 b");
         say('w', "", 500);
     }
 }

@@ -36,6 +36,8 @@ static void rig_with_table(struct rig *g, uint64_t seed, unsigned partitions, ui
 
 static void write_key(struct actor *a) { OK(data_put(a->s, table, K(key), K("1"), &a->err)); }
 
+static void delete_key(struct actor *a) { OK(data_delete(a->s, table, K(key), &a->err)); }
+
 static void take_snapshot(struct actor *a)
 {
     txn_begin(a->s, (struct txn_options){.isolation = isolation});
@@ -177,6 +179,8 @@ static enum status read_after_fast_commit(const char *planted, bool cut_off, voi
     key = key_led_by(&g, 2);
     isolation = TXN_READ_COMMITTED;
     if (cut_off) { /* until the reader's node no longer waits for it */
+        actor_run(&g, 2, &(struct actor){0},
+                  delete_key); /* or the commit would wait for the leader's first roll call */
         net_cut(g.c->servers[2].machine, g.c->servers[0].machine);
         actor_run(&g, 0, &reader, take_snapshot);
         actor_run(&g, 0, &reader, end_transaction);

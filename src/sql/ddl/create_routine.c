@@ -260,17 +260,6 @@ static bool lock_used(struct ddl *ddl, uint32_t oid)
     return used == NULL || catalog_lock(ddl->txn, used, DATA_SHARE, ddl->err);
 }
 
-/* Nothing that is stored depends on what a trigger's function does, so only the statements that begin later have to know of the change. */
-static bool store_user(struct ddl *ddl, uint32_t table_oid, bool is_of_trigger)
-{
-    bool was_beside_writers = ddl->beside_writers;
-    ddl->beside_writers |= is_of_trigger;
-    struct relation *table = ddl_edit(ddl, table_oid);
-    bool ok = table != NULL && ddl_store(ddl, table);
-    ddl->beside_writers = was_beside_writers;
-    return ok;
-}
-
 /* A statement on one table does not refresh its view of the schema, but relies on the guard of that table. So the
  * tables whose triggers and expressions may call the routine are stored again, which fails their guards. */
 bool routine_store(struct ddl *ddl, struct relation *object)
@@ -291,7 +280,8 @@ bool routine_store(struct ddl *ddl, struct relation *object)
     const struct relation *const *users = schema_dependents(&ddl->txn->names, ddl->arena, object, &count);
     for (size_t i = 0; i < count && !MUTATION("sql_old_routine_runs"); i++) {
         if (users[i]->kind != OBJECT_TABLE || users[i]->view_sql != NULL) continue;
-        if (!store_user(ddl, users[i]->oid, routine->result == TYPE_TRIGGER)) return false;
+        struct relation *table = ddl_edit(ddl, users[i]->oid);
+        if (table == NULL || !ddl_store(ddl, table)) return false;
     }
     return ddl_store(ddl, object);
 }
