@@ -81,7 +81,7 @@ def check_the_conflicts_of_all_modes(ports, setting, wanted):
     statements["DELETE FROM t WHERE n = 9"] = wanted[2]
     statements["COMMENT ON TABLE t IS 'a'"] = wanted[3]
     for statement, row in statements.items():
-        rows(holder, "BEGIN; SAVEPOINT s; LOCK t; ROLLBACK TO s; ROLLBACK")  # waits out the locks that are still being released
+        rows(holder, "BEGIN; SAVEPOINT s; LOCK t; ROLLBACK TO s; ROLLBACK")  # waits out locks that are being released
         rows(holder, f"BEGIN; {statement}")
         assert conflicts_with(other, statement) == row, (setting, statement, conflicts_with(other, statement))
         rows(holder, "ROLLBACK")
@@ -107,7 +107,8 @@ def check_waits_are_shown(nodes):
         answer.result()
     wait_until(lambda: len(lines()) == 2, "its end is logged")
     for line, state in zip(lines(), ["waiting", "acquired"]):
-        assert re.search(rf'state={state} ms=\d+ lock=relation mode=RowExclusiveLock relation="t" .*"UPDATE t ', line), line
+        wanted = rf'state={state} ms=\d+ lock=relation mode=RowExclusiveLock relation="t" .*"UPDATE t '
+        assert re.search(wanted, line), line
 
 
 def check_a_lone_statement_gives_way_to_a_migration(ports, isolation):
@@ -117,7 +118,8 @@ def check_a_lone_statement_gives_way_to_a_migration(ports, isolation):
     rows(migration, "CREATE TABLE job (id serial PRIMARY KEY, t_id int REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
     rows(writer, f"SET default_transaction_isolation = '{isolation}'")
     statements = ["INSERT INTO job (t_id) VALUES (1)",
-                  "WITH j AS (INSERT INTO job (t_id) VALUES (2) RETURNING t_id) UPDATE t SET n = n + 1 WHERE id IN (TABLE j)"]
+                  "WITH j AS (INSERT INTO job (t_id) VALUES (2) RETURNING t_id) "
+                  "UPDATE t SET n = n + 1 WHERE id IN (TABLE j)"]
     for number, statement in enumerate(statements):
         rows(migration, f"BEGIN; ALTER TABLE t ADD a{number} int")
         with ThreadPoolExecutor(1) as pool:

@@ -163,7 +163,8 @@ class Writers(Case):
         with ThreadPoolExecutor() as pool:
             altered = pool.submit(self.b, "ALTER TABLE t ADD w int")
             locks = "SELECT mode, granted FROM pg_locks WHERE relation = 't'::regclass ORDER BY 1"
-            wait_until(lambda: self.c(locks) == [("AccessExclusiveLock", False), ("RowExclusiveLock", True)], "it waits")
+            wanted = [("AccessExclusiveLock", False), ("RowExclusiveLock", True)]
+            wait_until(lambda: self.c(locks) == wanted, "it waits")
             self.assertEqual({self.a("INSERT INTO u VALUES (2)"), altered.result()}, {None, "40P01"})
 
     def test_a_serializable_reader_misses_no_new_partition(self):
