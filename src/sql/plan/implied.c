@@ -127,10 +127,10 @@ static struct expr *common_bound(struct builder *builder, const struct expr *eit
     bool is_range = false;
     for (size_t i = 0; i < either->arg_count; i++) {
         struct expr *value = bound_in_arm(builder, either->args[i], column, upper, own, &is_range);
-        if (value == NULL || (i != 0 && value->type != values.items[0]->type)) return NULL;
+        if (value == NULL || (values.count != 0 && value->type != values.items[0]->type)) return NULL;
         if (!expr_list_has(builder, values, value)) expr_list_add(builder, &values, value);
     }
-    if (!is_range || may_hold_rows(type_representation(column->type))) return NULL;
+    if (values.count == 0 || !is_range || may_hold_rows(type_representation(column->type))) return NULL;
     struct expr extreme = {.kind = EXPR_EXTREME, .type = values.items[0]->type, .typmod = -1, .number = upper ? 1 : -1};
     struct expr *bound = values.count == 1 ? values.items[0] : expr_make(builder, &extreme, values.items, values.count);
     return expr_compare(builder, upper ? COMPARE_LE : COMPARE_GE, column, expr_simplify(builder, bound));
