@@ -103,7 +103,7 @@ static bool generate_columns(struct table_writer *holder, struct row_change *cha
         const struct row_expression *generated = holder->expressions->generated[i];
         struct value result;
         if (generated == NULL) continue;
-        if (keeps_generated(holder, change, i)) result = change->old->values[i];
+        if (change->old != NULL && keeps_generated(holder, change, i)) result = change->old->values[i];
         else if (!row_expression_eval(holder->txn, generated, change->values, &holder->scratch.arena, &result, err))
             return false;
         change->values[i] = value_copy(change->arena, result);
@@ -245,6 +245,7 @@ struct inherited_condition {
 static bool require_as_named(const struct row_condition *base, const struct value *row, struct sql_error *err)
 {
     const struct inherited_condition *condition = (const struct inherited_condition *)base;
+    ASSERT(condition->change->values != NULL);
     for (size_t i = 0; i < condition->count; i++) condition->change->values[i] = row[condition->positions[i]];
     return require(condition->original, condition->change, err);
 }
@@ -253,7 +254,7 @@ static struct value *own_copy(const struct table_writer *holder, const struct ro
                               const struct value *row)
 {
     ASSERT(partition_is_reordered(holder->table));
-    return (struct value *)row_for_partition(change->arena, holder->table, row);
+    return row != NULL ? (struct value *)row_for_partition(change->arena, holder->table, row) : NULL;
 }
 
 /* As run_steps, for a change whose rows are in the order of the caller's table. */
@@ -278,7 +279,8 @@ static bool run_in_holder(struct table_writer *writer, struct table_writer *hold
                              change->probe,
                              own_copy(holder, change, change->moved_from)};
     if (!run_steps(writer, holder, &own, moves_out, out_moves_to, err)) return false;
-    for (size_t i = 0; own.values != NULL && i < count; i++) change->values[i] = own.values[positions[i]];
+    for (size_t i = 0; change->values != NULL && own.values != NULL && i < count; i++)
+        change->values[i] = own.values[positions[i]];
     row_reorder_for_parent(change->arena, holder->table, own.conflicting.values);
     change->outcome = own.outcome;
     change->conflicting = own.conflicting;
@@ -378,7 +380,7 @@ bool table_change_row(struct table_writer *writer, struct row_change *change, st
     ASSERT(change->old != NULL || change->values != NULL);
     ASSERT(change->old == NULL || change->probe == NULL);
     struct table_writer *holder;
-    const struct relation *moves_to;
+    const struct relation *moves_to = NULL;
     unsigned event = event_of(change);
     if (++writer->changes % CHANGES_PER_POLL == 0 && !sql_txn_poll(writer->txn, err)) return false;
     if ((writer->begun_events & event) == 0 && !table_writer_begin(writer, event, change->assigned, err)) return false;
