@@ -119,7 +119,7 @@ static void choose_with_heirs(struct restore *r, const struct object_survey *sur
     choose_with_partitions(r, survey, table, 0);
     for (size_t i = 0; table->heirs.count != 0 && i < BUF_COUNT(survey->objects, object_pointer); i++) {
         const struct relation *other = BUF_ITEMS(survey->objects, object_pointer)[i];
-        if (oid_list_has(other->inherits, table->oid)) choose_with_heirs(r, survey, other, chosen);
+        if (!other->temporary && oid_list_has(other->inherits, table->oid)) choose_with_heirs(r, survey, other, chosen);
     }
 }
 

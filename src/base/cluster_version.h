@@ -96,6 +96,7 @@ enum cluster_feature {
     FEATURE_PROJECT_SPACE = CLUSTER_VERSION_6,   /* a full disk takes history from the project that has filled it */
 
     FEATURE_REORDERED_PARTITIONS = CLUSTER_VERSION_6, /* a SQL partition has its own order of columns */
+    FEATURE_TEMPORARY_HEIRS = CLUSTER_VERSION_6,      /* a temporary SQL table inherits from a permanent one */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

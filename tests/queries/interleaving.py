@@ -111,6 +111,8 @@ class Sessions:
         if step.waits:
             return WAITS if self.blockers(step.session) else DID_NOT_WAIT
         patience = 0.05 if self.is_postgres else RELEASE_SECONDS
+        if "lock_timeout" in step.sql:  # it may wait, and ends by itself
+            patience = PATIENCE_SECONDS
         if not wait([self.begun[step.session]], patience).done and self.blockers(step.session):
             return WAITS
         return self.begun.pop(step.session).result()

@@ -174,6 +174,19 @@ class Writers(Case):
                 f"{SERIALIZABLE}; TABLE u; INSERT INTO t VALUES (1); COMMIT", by=self.b)
         self.assertEqual(self.a("COMMIT"), "40001")
 
+    def test_a_serializable_reader_misses_no_new_heir(self):
+        self.do("CREATE TABLE t (v int); CREATE TABLE u (v int)")
+        for heir in "first", "second":
+            self.do(f"{SERIALIZABLE}; TABLE t; INSERT INTO u VALUES (1)")
+            self.do(f"CREATE TABLE {heir} () INHERITS (t)",
+                    f"{SERIALIZABLE}; TABLE u; INSERT INTO {heir} VALUES (1); COMMIT", by=self.b)
+            self.assertEqual(self.a("COMMIT"), "40001")
+
+    def test_a_change_of_a_parent_reaches_the_temporary_heir_of_another_session(self):
+        self.do("CREATE TABLE t (v int, w int)", "CREATE TEMP TABLE own () INHERITS (t); INSERT INTO own VALUES (1, 2)")
+        self.do("ALTER TABLE t DROP w, ADD x int DEFAULT 3, ALTER v TYPE bigint", by=self.b)
+        self.do("DO $$ BEGIN ASSERT (SELECT t::text FROM t) = '(1,3)'; END $$", "DROP TABLE own")
+
 
 class LargeInserts(Case):
     def loaded(self):

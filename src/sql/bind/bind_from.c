@@ -11,6 +11,7 @@
 #include "sql/bind/variables.h"
 #include "sql/catalog/editions.h"
 #include "sql/catalog/extensions.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
@@ -124,8 +125,9 @@ struct plan *bind_scan(struct binder *binder, struct from_item *item)
     struct plan *scan = plan_make(binder->builder, &model, NULL, NULL);
     item->scan = scan;
     /* DDL resolves the text of views while some heirs are altered and others are not, and runs no such plan. */
-    return item->with_heirs && relation->heirs.count != 0 && binder->enforces_policies ? bind_heirs(binder, item)
-                                                                                       : scan;
+    bool reads_heirs = item->with_heirs && binder->enforces_policies &&
+                       table_has_visible_heirs(&binder->builder->txn->names, relation);
+    return reads_heirs ? bind_heirs(binder, item) : scan;
 }
 
 bool bind_rename(struct binder *binder, struct named_columns *columns, PgQuery__Node **names, size_t count,

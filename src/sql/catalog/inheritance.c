@@ -18,17 +18,27 @@ static void append(struct arena *arena, struct oid_list *list, uint32_t oid)
     list->items[list->count++] = oid;
 }
 
+enum kin { KIN_ANCESTORS, KIN_ALL_HEIRS, KIN_VISIBLE_HEIRS, KIN_LASTING_HEIRS };
+
+static bool belongs(const struct sql_names *names, const struct relation *table, enum kin kin)
+{
+    if (table == NULL) return false;
+    if (!table->temporary || kin == KIN_ANCESTORS || kin == KIN_ALL_HEIRS) return true;
+    return kin == KIN_VISIBLE_HEIRS && table->namespace_oid == names->temporary_namespace;
+}
+
 static struct oid_list relatives(struct sql_names *names, struct arena *arena, const struct relation *table,
-                                 bool upwards)
+                                 enum kin kin)
 {
     struct oid_list found = {0};
     struct map seen = {0};
     append(arena, &found, table->oid);
     for (size_t i = 0; i < found.count; i++) {
         if (i > 0) table = schema_object(names, found.items[i]);
-        struct oid_list next = upwards ? table->inherits : table->heirs;
+        struct oid_list next = kin == KIN_ANCESTORS ? table->inherits : table->heirs;
         for (size_t k = 0; k < next.count; k++) {
-            if (map_get(&seen, next.items[k]) != NULL || schema_object(names, next.items[k]) == NULL) continue;
+            if (map_get(&seen, next.items[k]) != NULL || !belongs(names, schema_object(names, next.items[k]), kin))
+                continue;
             map_set(&seen, next.items[k], &seen);
             append(arena, &found, next.items[k]);
         }
@@ -39,12 +49,29 @@ static struct oid_list relatives(struct sql_names *names, struct arena *arena, c
 
 struct oid_list table_family(struct sql_names *names, struct arena *arena, const struct relation *table)
 {
-    return relatives(names, arena, table, false);
+    return relatives(names, arena, table, KIN_VISIBLE_HEIRS);
+}
+
+struct oid_list table_whole_family(struct sql_names *names, struct arena *arena, const struct relation *table)
+{
+    return relatives(names, arena, table, KIN_ALL_HEIRS);
+}
+
+struct oid_list table_lasting_family(struct sql_names *names, struct arena *arena, const struct relation *table)
+{
+    return relatives(names, arena, table, table->temporary ? KIN_VISIBLE_HEIRS : KIN_LASTING_HEIRS);
+}
+
+bool table_has_visible_heirs(struct sql_names *names, const struct relation *table)
+{
+    for (size_t i = 0; i < table->heirs.count; i++)
+        if (belongs(names, schema_object(names, table->heirs.items[i]), KIN_VISIBLE_HEIRS)) return true;
+    return false;
 }
 
 struct oid_list table_ancestry(struct sql_names *names, struct arena *arena, const struct relation *table)
 {
-    return relatives(names, arena, table, true);
+    return relatives(names, arena, table, KIN_ANCESTORS);
 }
 
 const int *heir_positions(struct arena *arena, const struct relation *ancestor, const struct relation *heir)

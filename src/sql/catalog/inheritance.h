@@ -5,7 +5,8 @@
  *             the binder scans each table by itself (bind/bind_heirs.h). Locks and changes find a row's table by its key, as
  *             they do for partitions.
  * Invariants: a parent lists its heirs and an heir its parents, so a guard on the parent notices a new heir. An heir has each
- *             of its parents' columns, with the same name and type, at any position. Neither has partitioning.
+ *             of its parents' columns, with the same name and type, at any position. Neither has partitioning. A copy of a
+ *             database lacks the temporary tables, so a listed heir may not exist.
  * Threading:  one shard; nothing here waits. */
 #ifndef CAIRN_SQL_CATALOG_INHERITANCE_H
 #define CAIRN_SQL_CATALOG_INHERITANCE_H
@@ -25,8 +26,13 @@ static inline bool relation_spans_tables(const struct relation *table)
 }
 
 bool oid_list_has(struct oid_list list, uint32_t oid);
-/* The table, and then all that inherit from it, each once, by generations. */
+/* The table, and then all that inherit from it, each once, by generations. Other sessions' temporary tables are left out. */
 struct oid_list table_family(struct sql_names *names, struct arena *arena, const struct relation *table);
+/* With those, for a change that every heir must follow. */
+struct oid_list table_whole_family(struct sql_names *names, struct arena *arena, const struct relation *table);
+/* Without any temporary heir, for what outlasts the session. */
+struct oid_list table_lasting_family(struct sql_names *names, struct arena *arena, const struct relation *table);
+bool table_has_visible_heirs(struct sql_names *names, const struct relation *table); /* in table_family */
 struct oid_list table_ancestry(struct sql_names *names, struct arena *arena,
                                const struct relation *table); /* upwards */
 /* For each column of an ancestor, its position in the heir. NULL if one is missing: the two are then of different moments. */

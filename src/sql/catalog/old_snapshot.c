@@ -5,6 +5,7 @@
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/regional.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/table_group.h"
@@ -62,8 +63,10 @@ static bool keeps_children(struct sql_txn *txn, const struct relation *then, con
             (was->partitioning->bound.is_default && partition_count(now) != partition_count(then)))
             return false;
     }
-    for (size_t i = 0; i < then->heirs.count; i++)
-        if (!oid_list_has(now->heirs, then->heirs.items[i])) return false;
+    for (size_t i = 0; i < then->heirs.count; i++) {
+        const struct relation *heir = schema_view_object(txn->catalog.snapshot->view, then->heirs.items[i]);
+        if (heir != NULL && !heir->temporary && !oid_list_has(now->heirs, heir->oid)) return false;
+    }
     return true;
 }
 
@@ -161,8 +164,8 @@ bool snapshot_check_table(struct sql_txn *txn, const struct relation *table, boo
     struct earlier_table earlier;
     if (!find_earlier(txn, table, &earlier, err)) return false;
     if (earlier.then == NULL) return fail_changed(table, err);
-    /* Its guard accepts a further partition, whose rows a SERIALIZABLE reader would have missed. */
-    if (relation_is_partitioned(table) && !table->partitioning->by_region &&
+    /* Its guard accepts a further partition or heir, whose rows a SERIALIZABLE reader would have missed. */
+    if (relation_spans_tables(table) && !table_is_by_region(table) &&
         schema_view_object(txn->catalog.base, table->oid) == table)
         snapshot_note_definition(txn, table);
     *out_own_rows_only = earlier.own_rows_only;

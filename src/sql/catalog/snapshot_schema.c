@@ -126,18 +126,26 @@ static bool read_last_forms(struct sql_txn *txn, struct snapshot_schema *schema,
     return sql_txn_ok(txn, st, err);
 }
 
-/* Such rows may lie in storage, have columns or hold labels that the snapshot's definitions do not know. */
+/* Such rows may lie in storage, have columns or hold labels that the snapshot's definitions do not know. A partitioned table has no
+ * rows, and whatever changes its columns changes its partitions too. But its list decides what a default partition takes. */
 static bool may_have_written_by_newer(const struct sql_txn *txn, const struct snapshot_schema *schema)
 {
     const struct catalog_session *catalog = &txn->catalog;
+    bool has_newer_parent = false, has_default = false;
     for (size_t i = 0; txn_has_written(txn->data) && i < BUF_COUNT(catalog->guarded, uint32_t); i++) {
         const struct relation *table = schema_view_object(catalog->base, BUF_ITEMS(catalog->guarded, uint32_t)[i]);
         if (table == NULL || table->kind != OBJECT_TABLE) continue;
-        if (table->version > schema->snapshot) return true;
+        const struct relation *then = schema_view_object(schema->view, table->oid);
+        bool is_newer = table->version > schema->snapshot;
+        if (is_newer && (then == NULL || !relation_is_partitioned(table) || table->partitioning->by_region ||
+                         partition_parent_oid(table) != 0 || partition_parent_oid(then) != 0))
+            return true;
+        has_newer_parent |= is_newer;
+        has_default |= partition_parent_oid(table) != 0 && table->partitioning->bound.is_default;
         for (size_t k = 0; schema->types_have_changed && k < table->column_count; k++)
             if (table->columns[k].type >= TYPE_FIRST_USER) return true;
     }
-    return false;
+    return has_newer_parent && has_default;
 }
 
 bool snapshot_pin(struct sql_txn *txn, struct sql_error *err)

@@ -8,6 +8,7 @@
 #include "router/gate/gate.h"
 #include "scalar/func/time_windows.h"
 #include "sql/bind/bind.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
 #include "sql/continuous/clock_expr.h"
 #include "sql/continuous/dataflow_internal.h"
@@ -277,7 +278,7 @@ static struct flow_operator *compile_scan(struct compiler *c, const struct plan 
     struct column_list positions = {0};
     if (table->kind != OBJECT_TABLE || table->unpopulated)
         return refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
-    if (table->heirs.count != 0)
+    if (table_whole_family(&c->builder->txn->names, c->arena, table).count > 1)
         return refuse(c, arena_printf(c->arena, "\"%s\" as a source: other tables inherit from it", table->name), NULL);
     if (table->placement.kind != PLACED_IN_DATABASE || relation_is_partitioned(table)) c->needs_version_3 = true;
     note_number(c, table->oid);

@@ -12,7 +12,7 @@ static const char *const part_names[] = {[INHERITED_COLUMN] = "column", [INHERIT
 
 static bool lock_family(struct ddl *ddl, const struct relation *table, struct oid_list *out)
 {
-    *out = table_family(&ddl->txn->names, ddl->arena, table);
+    *out = table_whole_family(&ddl->txn->names, ddl->arena, table);
     for (size_t i = 0; out->count > 1 && i < out->count; i++) {
         const struct relation *member = ddl_object(ddl, out->items[i]);
         if (!ddl_check_owner(ddl, member) || !ddl_check_nothing_pending(ddl, member, "ALTER TABLE") ||
@@ -132,6 +132,7 @@ static bool list_losers(struct ddl *ddl, const struct relation *table, enum inhe
     losers->items = arena_grow(ddl->arena, losers->items, losers->count, sizeof table->oid);
     losers->items[losers->count++] = table->oid;
     for (size_t i = 0; i < table->heirs.count; i++) {
+        if (ddl_object(ddl, table->heirs.items[i]) == NULL) continue;
         struct relation *heir = ddl_edit(ddl, table->heirs.items[i]);
         if (heir == NULL) return false;
         if (!table_passes_on(heir, part, name) || !*only_inherited(heir, part, name)) continue;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/inheritance_ddl.h"
 
+#include "sql/catalog/grant_changes.h"
 #include "sql/catalog/privileges.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/routine.h"
@@ -73,7 +74,7 @@ static bool take_checks(struct ddl *ddl, uint32_t oid, const struct relation *pa
 bool heirs_follow_checks(struct ddl *ddl, uint32_t oid)
 {
     const struct relation *table = ddl_object(ddl, oid);
-    struct oid_list family = table_family(&ddl->txn->names, ddl->arena, table);
+    struct oid_list family = table_whole_family(&ddl->txn->names, ddl->arena, table);
     for (size_t i = 1; i < family.count; i++)
         if (!take_checks(ddl, family.items[i], table)) return false;
     return true;
@@ -91,6 +92,38 @@ static void remove_oid(struct oid_list *list, uint32_t oid)
 {
     for (size_t i = list->count; i-- > 0;)
         if (list->items[i] == oid) OBJECT_REMOVE(list->items, list->count, i);
+}
+
+/* An heir that comes or goes is locked itself, so the parent's writers may go on. Each of their later statements notices the parent's
+ * new version, as it would a GRANT. But a SERIALIZABLE reader validates the list only of a table that had heirs when it read
+ * (old_snapshot.c), so the first heir that other sessions can see changes the parent as any DDL does. */
+static bool is_first_lasting_heir(struct ddl *ddl, const struct relation *parent, const struct relation *heir)
+{
+    return !heir->temporary && table_lasting_family(&ddl->txn->names, ddl->arena, parent).count == 1;
+}
+
+static bool list_heir(struct ddl *ddl, uint32_t parent_oid, const struct relation *heir, bool is_heir)
+{
+    enum ddl_reach reach = ddl->txn->run->ddl_reach;
+    ddl->txn->run->ddl_reach = DDL_STOPS_LOCKERS;
+    ddl->beside_writers = !is_heir || !is_first_lasting_heir(ddl, ddl_object(ddl, parent_oid), heir);
+    struct relation *parent = ddl_edit(ddl, parent_oid);
+    if (parent != NULL && is_heir) add_oid(parent, &parent->heirs, heir->oid);
+    else if (parent != NULL) remove_oid(&parent->heirs, heir->oid);
+    bool ok = parent != NULL && ddl_store(ddl, parent);
+    ddl->beside_writers = false;
+    ddl->txn->run->ddl_reach = reach;
+    return ok;
+}
+
+/* Keeps the parent's definition as it is, and new continuous views away. */
+static bool lock_parent(struct ddl *ddl, const struct relation *parent)
+{
+    enum ddl_reach reach = ddl->txn->run->ddl_reach;
+    ddl->txn->run->ddl_reach = DDL_STOPS_LOCKERS;
+    bool ok = catalog_lock_beside_writers(ddl->txn, parent, ddl->err);
+    ddl->txn->run->ddl_reach = reach;
+    return ok && catalog_refresh(ddl->txn, ddl->err);
 }
 
 /* The state of a continuous view would lack the heir's rows. */
@@ -119,31 +152,28 @@ static bool add_parent(struct ddl *ddl, struct relation *table, const struct rel
         return sql_fail(ddl->err, "42809", "a partitioned table or a partition cannot take part in inheritance");
     if (parent->temporary && !table->temporary)
         return sql_fail(ddl->err, "42809", "cannot inherit from temporary relation \"%s\"", parent->name);
-    if (table->temporary && !parent->temporary)
-        return sql_unsupported(ddl->err, "a temporary table that inherits from a permanent one");
+    if (table->temporary && !parent->temporary && ddl_cluster_version(ddl) < FEATURE_TEMPORARY_HEIRS)
+        return sql_fail(ddl->err, "0A000",
+                        "a temporary table that inherits from a permanent one: not until all nodes are upgraded");
     if (relation_holds_cql_rows(ddl->txn, parent) || relation_holds_cql_rows(ddl->txn, table))
         return sql_unsupported(ddl->err, "inheritance with a CQL table");
     if (oid_list_has(table->inherits, parent->oid))
         return sql_fail(ddl->err, "42P07", "relation \"%s\" would be inherited from more than once", parent->name);
     add_oid(table, &table->inherits, parent->oid);
-    return catalog_lock(ddl->txn, parent, DATA_EXCLUSIVE, ddl->err) && catalog_refresh(ddl->txn, ddl->err) &&
-           check_not_followed(ddl, parent);
+    return lock_parent(ddl, parent) && check_not_followed(ddl, parent);
 }
 
 /* The locks on all ancestors keep two statements from closing a circle together. */
 static bool add_heir(struct ddl *ddl, uint32_t parent_oid, uint32_t oid)
 {
     struct sql_names *names = &ddl->txn->names;
-    struct relation *parent = ddl_edit(ddl, parent_oid);
-    if (parent == NULL) return false;
-    struct oid_list above = table_ancestry(names, ddl->arena, parent);
+    struct oid_list above = table_ancestry(names, ddl->arena, ddl_object(ddl, parent_oid));
     if (oid_list_has(above, oid)) return sql_fail(ddl->err, "42P07", "circular inheritance not allowed");
-    add_oid(parent, &parent->heirs, oid);
-    if (!ddl_store(ddl, parent)) return false;
+    if (!list_heir(ddl, parent_oid, ddl_object(ddl, oid), true)) return false;
     for (size_t i = 0; i < above.count; i++) {
         const struct relation *ancestor = ddl_object(ddl, above.items[i]);
         if (i > 0 && !catalog_lock(ddl->txn, ancestor, DATA_SHARE, ddl->err)) return false;
-        if (ancestor->inherits.count == 0 && table_family(names, ddl->arena, ancestor).count > HEIRS_MAX + 1)
+        if (ancestor->inherits.count == 0 && table_whole_family(names, ddl->arena, ancestor).count > HEIRS_MAX + 1)
             return sql_fail(ddl->err, "54000", "at most %d tables can inherit from \"%s\"", HEIRS_MAX, ancestor->name);
     }
     return true;
@@ -180,13 +210,6 @@ bool inheritance_attach(struct ddl *ddl, uint32_t oid, uint32_t parent_oid)
     return ddl_store(ddl, table);
 }
 
-static bool remove_heir(struct ddl *ddl, uint32_t parent_oid, uint32_t oid)
-{
-    struct relation *parent = ddl_edit(ddl, parent_oid);
-    if (parent != NULL) remove_oid(&parent->heirs, oid);
-    return parent != NULL && ddl_store(ddl, parent);
-}
-
 bool inheritance_detach(struct ddl *ddl, uint32_t oid, uint32_t parent_oid)
 {
     struct relation *table = ddl_edit(ddl, oid);
@@ -196,7 +219,7 @@ bool inheritance_detach(struct ddl *ddl, uint32_t oid, uint32_t parent_oid)
                         ddl_object(ddl, parent_oid)->name, table->name);
     remove_oid(&table->inherits, parent_oid);
     own_orphans(ddl, table);
-    return ddl_store(ddl, table) && remove_heir(ddl, parent_oid, oid);
+    return ddl_store(ddl, table) && list_heir(ddl, parent_oid, table, false);
 }
 
 bool inheritance_before_drop(struct ddl *ddl, const struct relation *object)
@@ -210,7 +233,7 @@ bool inheritance_before_drop(struct ddl *ddl, const struct relation *object)
     struct oid_list dropping = {BUF_ITEMS(ddl->dropping, uint32_t), BUF_COUNT(ddl->dropping, uint32_t)};
     for (size_t i = 0; i < object->inherits.count; i++)
         if (!oid_list_has(dropping, object->inherits.items[i]) &&
-            !remove_heir(ddl, object->inherits.items[i], object->oid))
+            !list_heir(ddl, object->inherits.items[i], object, false))
             return false;
     return true;
 }

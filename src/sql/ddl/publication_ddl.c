@@ -162,7 +162,7 @@ static bool change_heirs(struct ddl *ddl, struct relation *object, const PgQuery
     struct published *published = object->published;
     const struct relation *table;
     if (!find_table(ddl, node, &table)) return false;
-    struct oid_list family = table_family(&ddl->txn->names, ddl->arena, table);
+    struct oid_list family = table_lasting_family(&ddl->txn->names, ddl->arena, table);
     for (size_t i = 1; node->relation->inh && i < family.count; i++) {
         if (drops) remove_member(published, family.items[i]);
         if (drops || publication_member(published, family.items[i]) != NULL) continue;

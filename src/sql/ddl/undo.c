@@ -490,7 +490,7 @@ static bool find_lost_heirs(struct undo *undo, const struct relation *then)
     if (then->heirs.count == 0) return true;
     struct sql_txn *after = past_open(ddl->txn, undo->at, ddl->err);
     if (after == NULL) return false;
-    struct oid_list family = table_family(&undo->past->names, ddl->arena, then);
+    struct oid_list family = table_lasting_family(&undo->past->names, ddl->arena, then);
     undo->heirs.items = family.items;
     for (size_t i = 1; i < family.count; i++) {
         uint32_t oid = family.items[i];

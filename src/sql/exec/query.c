@@ -60,8 +60,9 @@ bool query_handles(const PgQuery__Node *statement)
     case PG_QUERY__NODE__NODE_INSERT_STMT:
     case PG_QUERY__NODE__NODE_UPDATE_STMT:
     case PG_QUERY__NODE__NODE_MERGE_STMT:
-    case PG_QUERY__NODE__NODE_DELETE_STMT:
-    case PG_QUERY__NODE__NODE_EXPLAIN_STMT: return true;
+    case PG_QUERY__NODE__NODE_DELETE_STMT: return true;
+    case PG_QUERY__NODE__NODE_EXPLAIN_STMT: /* the session first puts the prepared statement in EXECUTE's place */
+        return statement->explain_stmt->query->node_case != PG_QUERY__NODE__NODE_EXECUTE_STMT;
     case PG_QUERY__NODE__NODE_CALL_STMT: return !calls_undo(statement->call_stmt->funccall);
     default: return false;
     }

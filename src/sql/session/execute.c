@@ -369,7 +369,7 @@ static bool describe(struct sql_session *session, struct portal *portal, struct 
     const PgQuery__Node *node = portal->statement->node;
     if (portal->state != PORTAL_READY) return true;
     statement_log_note(session, portal->statement->source);
-    bool has_plan = statement_is_query(node) || (node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXECUTE_STMT);
+    bool has_plan = statement_is_query(node) || execute_in(node) != NULL;
     if (has_plan && (!transaction_check_usable(session, node, err) || !catalog_refresh_if_reachable(session->txn, err)))
         return false;
     if (!portal_plan(session, portal, false, err)) return false;

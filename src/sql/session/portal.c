@@ -148,10 +148,7 @@ static bool leave_check_to_first_read(struct sql_txn *txn, const struct query_de
 static bool plan_portal(struct sql_session *session, struct portal *portal, bool current, bool *out_is_left_to_read,
                         struct sql_error *err)
 {
-    const PgQuery__Node *node = portal->statement->node;
-    if (node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXECUTE_STMT &&
-        !utility_resolve_execute(session, portal, err))
-        return false;
+    if (execute_in(portal->statement->node) != NULL && !utility_resolve_execute(session, portal, err)) return false;
     source_blame(session, portal->statement->source);
     if (!statement_is_query(portal->statement->node))
         return utility_describe(session, portal, err) && set_formats(portal, err);

@@ -29,6 +29,8 @@ struct statement {
     bool of_cursor;    /* as in query_options */
     struct plan *plan; /* or NULL */
     uint64_t query_id; /* statement_stats.c; 0 until it first runs */
+
+    struct explanation *explanation; /* not NULL: it holds `node`; see statement_explaining */
 };
 
 struct source {
@@ -245,6 +247,10 @@ void source_unref(struct source *source);
 void source_blame(struct sql_session *session, struct source *source); /* error positions refer to it from now on */
 struct statement *statement_new(struct source *source, PgQuery__Node *node, const uint32_t *types, size_t type_count,
                                 bool no_parameters);
+/* What `explain`, an EXPLAIN EXECUTE, stands for: an EXPLAIN of `prepared` with the same options. */
+struct statement *statement_explaining(const struct statement *explain, const struct statement *prepared);
+/* The EXECUTE that a statement is or explains; else NULL. */
+const PgQuery__ExecuteStmt *execute_in(const PgQuery__Node *node);
 void statement_unref(struct statement *statement);
 struct bytes statement_text(const struct statement *statement); /* its part of the source, which must not be empty */
 /* From the cache, or parsed. If the text has several statements, *out is NULL and the caller gets *out_source. */

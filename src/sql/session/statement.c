@@ -143,10 +143,38 @@ struct statement *statement_new(struct source *source, PgQuery__Node *node, cons
     return statement;
 }
 
+struct explanation {
+    PgQuery__Node node;
+    PgQuery__ExplainStmt explain;
+    struct source *source; /* of the options */
+};
+
+struct statement *statement_explaining(const struct statement *explain, const struct statement *prepared)
+{
+    struct explanation *own = mem_alloc(sizeof *own);
+    *own = (struct explanation){*explain->node, *explain->node->explain_stmt, explain->source};
+    own->source->references++;
+    own->node.explain_stmt = &own->explain;
+    own->explain.query = prepared->node;
+    struct statement *statement = statement_new(prepared->source, &own->node, prepared->declared_types,
+                                                prepared->declared_count, prepared->no_parameters);
+    statement->position = prepared->position;
+    statement->explanation = own;
+    return statement;
+}
+
+const PgQuery__ExecuteStmt *execute_in(const PgQuery__Node *node)
+{
+    if (node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXPLAIN_STMT) node = node->explain_stmt->query;
+    return node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXECUTE_STMT ? node->execute_stmt : NULL;
+}
+
 void statement_unref(struct statement *statement)
 {
     if (statement == NULL || --statement->references > 0) return;
     plan_unref(statement->plan);
+    if (statement->explanation != NULL) source_unref(statement->explanation->source);
+    mem_free(statement->explanation);
     source_unref(statement->source);
     mem_free(statement->declared_types);
     mem_free(statement);

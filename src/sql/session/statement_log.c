@@ -156,9 +156,8 @@ static void list_parameters(struct sql_session *session, const struct portal *po
 static const struct statement *prepared_statement_of(struct sql_session *session, const PgQuery__Node *node)
 {
     struct sql_error ignored;
-    if (node->node_case == PG_QUERY__NODE__NODE_EXPLAIN_STMT) node = node->explain_stmt->query;
-    if (node->node_case != PG_QUERY__NODE__NODE_EXECUTE_STMT) return NULL;
-    const struct prepared *prepared = prepared_find(session, node->execute_stmt->name, &ignored);
+    const PgQuery__ExecuteStmt *execute = execute_in(node);
+    const struct prepared *prepared = execute != NULL ? prepared_find(session, execute->name, &ignored) : NULL;
     return prepared != NULL && statement_is_query(prepared->statement->node) ? prepared->statement : NULL;
 }
 

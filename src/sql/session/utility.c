@@ -181,11 +181,13 @@ static bool run_prepare(struct sql_session *session, struct portal *portal, cons
 
 bool utility_resolve_execute(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
-    const PgQuery__ExecuteStmt *node = portal->statement->node->execute_stmt;
+    const PgQuery__ExecuteStmt *node = execute_in(portal->statement->node);
+    bool explains = portal->statement->node->node_case == PG_QUERY__NODE__NODE_EXPLAIN_STMT;
     struct prepared *prepared = prepared_find(session, node->name, err);
     if (prepared == NULL) return false;
     prepared->uses++;
-    if (!statement_is_query(prepared->statement->node))
+    if (!statement_is_query(prepared->statement->node) ||
+        (explains && prepared->statement->node->node_case == PG_QUERY__NODE__NODE_EXPLAIN_STMT))
         return sql_unsupported(err, "EXECUTE of a statement that is not a query");
     size_t count = prepared->parameter_count;
     if (count > 0 && node->n_params != count) {
@@ -206,10 +208,15 @@ bool utility_resolve_execute(struct sql_session *session, struct portal *portal,
     portal->parameter_count = count;
     if (count > 0)
         portal->parameter_types = arena_copy(&portal->arena, prepared->parameter_types, count * sizeof(uint32_t));
-    portal->shape_hash = prepared->shape_hash;
-    prepared->statement->references++;
-    statement_unref(portal->statement);
-    portal->statement = prepared->statement;
+    struct statement *asked = portal->statement;
+    if (explains) {
+        portal->statement = statement_explaining(asked, prepared->statement);
+    } else {
+        portal->shape_hash = prepared->shape_hash;
+        portal->statement = prepared->statement;
+        portal->statement->references++;
+    }
+    statement_unref(asked);
     return true;
 }
 

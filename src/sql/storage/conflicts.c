@@ -19,14 +19,27 @@ struct search {
     bool found;
 };
 
+static bool check_in_snapshot(struct sql_txn *txn, const struct data_value *stored, struct sql_error *err)
+{
+    return !stored->found || stored->version == DATA_OWN_VERSION || stored->version <= txn_snapshot_time(txn->data) ||
+           txn->settings->isolation == SQL_READ_COMMITTED || sql_txn_ok(txn, ST_CONFLICT, err);
+}
+
+/* As in PostgreSQL, a row that is newer than a fixed snapshot is a conflict. Without DATA_LATEST, so is one that was deleted since. */
+static bool lock_key(struct sql_txn *txn, struct bytes key, unsigned flags, struct data_value *out,
+                     struct sql_error *err)
+{
+    if (!locking_may_take_freed_key(txn, key)) return storage_get(txn, &key, 1, DATA_UPDATE, flags, out, err);
+    return storage_get(txn, &key, 1, DATA_UPDATE, flags | DATA_LATEST, out, err) && check_in_snapshot(txn, out, err);
+}
+
 /* The newest value of a key as this statement has left it, locked. p == NULL: it is absent. */
 static bool locked_value(struct sql_txn *txn, struct bytes key, struct bytes *out, bool *out_own, struct sql_error *err)
 {
     const struct pending *pending = pending_find(txn, key);
     if (pending == NULL || !(pending->adds || pending->removes || pending->locked)) {
         struct data_value found;
-        /* Without DATA_LATEST, so that a row which is newer than a fixed snapshot is a conflict, as in PostgreSQL. */
-        if (!storage_get(txn, &key, 1, DATA_UPDATE, 0, &found, err)) return false;
+        if (!lock_key(txn, key, 0, &found, err)) return false;
         if (found.skipped) { /* the statement has written it, and passed that on */
             *out_own = found.found;
             *out = found.found ? arena_bytes(&txn->storage->arena, found.value) : (struct bytes){0};
@@ -57,8 +70,7 @@ static bool exists_unlocked(struct table_writer *writer, const struct index *ind
             return false;
     }
     *out = stored.found;
-    bool unseen = stored.found && stored.version != DATA_OWN_VERSION && stored.version > txn_snapshot_time(txn->data);
-    return !unseen || txn->settings->isolation == SQL_READ_COMMITTED || sql_txn_ok(txn, ST_CONFLICT, err);
+    return check_in_snapshot(txn, &stored, err);
 }
 
 /* For DO NOTHING: finds the key taken, or locks it while it is absent. It waits for a transaction that is adding the key without asking
@@ -70,7 +82,7 @@ static bool find_or_lock(struct table_writer *writer, const struct index *index,
     for (struct data_value stored;;) {
         if (!exists_unlocked(writer, index, key, out_found, err)) return false;
         if (*out_found || pending_find(txn, key) != NULL) return true;
-        if (!storage_get(txn, &key, 1, DATA_UPDATE, DATA_SKIP_LOCKED, &stored, err)) return false;
+        if (!lock_key(txn, key, DATA_SKIP_LOCKED, &stored, err)) return false;
         if (!stored.skipped) pending_note_locked(txn, key, &stored);
         if (!stored.skipped || stored.version == DATA_OWN_VERSION) return true;
         if (!storage_get(txn, &key, 1, DATA_UPDATE, DATA_LATEST | DATA_LOCK_NOT_KEPT, &stored, err)) return false;

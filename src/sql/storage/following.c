@@ -293,6 +293,10 @@ static bool follow_row(struct history *history, struct table_row *row, enum row_
         if (trail.fate == FATE_MOVES && !bytes_equal(row->key, scanned_key) &&
             !read_keys_at(history, history->scanned_at, &row->key, 1, &other))
             return false;
+        if (trail.fate == FATE_LEAVES && history->txn->settings->locks_as_postgresql &&
+            !table_is_by_region(history->relation))
+            return sql_fail(history->err, "40001",
+                            "tuple to be locked was already moved to another partition due to concurrent update");
         if (trail.fate != FATE_MOVES || other.found) {
             *outcome = trail.fate == FATE_REPLACED ? ROW_DELETED : ROW_LOST;
             return true;

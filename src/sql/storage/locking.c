@@ -49,6 +49,13 @@ static const enum data_lock locks[] = {[ROW_LOCK_KEY_SHARE] = DATA_KEY_SHARE,
                                        [ROW_LOCK_UPDATE] = DATA_UPDATE,
                                        [ROW_LOCK_EXCLUSIVE] = DATA_EXCLUSIVE};
 
+/* See key_share.h. */
+static unsigned flags_of_mode(const struct sql_txn *txn, enum row_lock_mode mode)
+{
+    bool has_snapshot = txn->settings->isolation == SQL_REPEATABLE_READ && txn_snapshot_time(txn->data) != 0;
+    return mode == ROW_LOCK_KEY_SHARE && has_snapshot ? DATA_LATEST : 0;
+}
+
 static bool take_locked_row(struct sql_txn *txn, const struct relation *table, const struct data_value *found,
                             struct arena *arena, struct table_row *row, enum row_lock_outcome *out_outcome,
                             struct sql_error *err)
@@ -86,10 +93,7 @@ static bool lock_in_table(struct sql_txn *txn, const struct relation *table, str
     if (asked == 0) return true;
     struct data_value *found = arena_alloc(arena, asked * sizeof *found);
     unsigned flags = wait == ROW_NOWAIT ? DATA_NOWAIT : wait == ROW_SKIP_LOCKED ? DATA_SKIP_LOCKED : 0u;
-    if (mode == ROW_LOCK_KEY_SHARE && txn->settings->isolation == SQL_REPEATABLE_READ &&
-        txn_snapshot_time(txn->data) != 0)
-        flags |= DATA_LATEST; /* see key_share.h */
-    if (!storage_get(txn, keys, asked, locks[mode], flags, found, err)) {
+    if (!storage_get(txn, keys, asked, locks[mode], flags | flags_of_mode(txn, mode), found, err)) {
         if (wait == ROW_NOWAIT && strcmp(err->sqlstate, "55P03") == 0)
             sql_error_set(err, "55P03", "could not obtain lock on row in relation \"%s\"", table->name);
         return false;
@@ -144,7 +148,8 @@ bool table_lock_free_rows(struct sql_txn *txn, const struct relation *relation, 
     struct bytes *keys = arena_alloc(arena, asked * sizeof *keys);
     struct data_value *found = arena_alloc(arena, asked * sizeof *found);
     for (size_t i = 0; i < asked; i++) keys[i] = rows[i].key;
-    if (!storage_get_first_free(txn, keys, asked, locks[mode], choice, found, err)) return false;
+    if (!storage_get_first_free(txn, keys, asked, locks[mode], flags_of_mode(txn, mode), choice, found, err))
+        return false;
     for (size_t i = 0; i < choice->examined; i++) {
         if (!take_locked_row(txn, table, &found[i], arena, &rows[i], &outcomes[i], err)) return false;
         if (table != relation) row_reorder_for_parent(arena, table, rows[i].values);
@@ -312,6 +317,15 @@ bool locking_take_freed_keys(struct sql_txn *txn, struct sql_error *err)
     arena_deinit(&rows.arena);
     arena_deinit(&freed.arena);
     return ok;
+}
+
+bool locking_may_take_freed_key(struct sql_txn *txn, struct bytes key)
+{
+    const struct relation *table;
+    if (txn->settings->isolation == SQL_READ_COMMITTED || txn_snapshot_time(txn->data) == 0) return false;
+    if (txn->settings->isolation == SQL_SERIALIZABLE) return true;
+    const struct index *index = index_of_key(txn, key, &table);
+    return index != NULL && index->primary && table->index_count == 1;
 }
 
 static bool await_key(struct sql_txn *txn, struct bytes key, unsigned flags, struct data_value *out,

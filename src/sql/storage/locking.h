@@ -53,6 +53,10 @@ hlc_t locking_scan_time(const struct sql_txn *txn);
 void locking_note_routine(struct sql_txn *txn, uint64_t since);
 /* Takes the locks that pending.changes_key and pending.frees ask for. It comes before the pending writes are checked or passed on. */
 bool locking_take_freed_keys(struct sql_txn *txn, struct sql_error *err);
+/* Whether a transaction with a snapshot may insert this key although another has freed it since. The snapshot still has the old
+ * row's index entries, which would lead to the new row. So the table must have no further index, or else the commit must validate
+ * all that was read. */
+bool locking_may_take_freed_key(struct sql_txn *txn, struct bytes key);
 /* Reads the newest value of a key of a unique index, after any transaction that is giving the key up has ended. It keeps no lock. */
 bool locking_read_settled(struct sql_txn *txn, struct bytes key, bool is_row, struct data_value *out,
                           struct sql_error *err);

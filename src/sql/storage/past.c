@@ -230,7 +230,7 @@ static bool kept_scan_start(struct sql_txn *txn, struct kept_scan *kept, const s
             return sql_hint(err, "Read the table as it was with cairn.as_of.");
         }
     }
-    kept->family = table_family(&past->names, &past->arena, then);
+    kept->family = table_lasting_family(&past->names, &past->arena, then);
     return open_next_member(kept, err);
 }
 

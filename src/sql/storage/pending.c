@@ -223,7 +223,8 @@ static enum status pass_on(struct sql_txn *txn, const struct pending *pending)
     if (pending->adds && pending->is_new && !pending->removes && !txn->storage->marked)
         return data_put_new(data, table, key, pending->value, &txn->data_error);
     /* An entry that is newer than the snapshot is no conflict: an index build has written it, or else its row is newer too. */
-    bool overwrites = pending->is_entry && (!must_be_absent(pending) || pending->was_own);
+    bool overwrites = (pending->is_entry && (!must_be_absent(pending) || pending->was_own)) ||
+                      (must_be_absent(pending) && locking_may_take_freed_key(txn, pending->key));
     if (pending->adds)
         return overwrites ? data_overwrite(data, table, key, &pending->value, &txn->data_error)
                           : data_put(data, table, key, pending->value, &txn->data_error);

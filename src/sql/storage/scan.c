@@ -143,9 +143,9 @@ bool storage_get_through(struct sql_txn *txn, struct data_session *data, const s
 }
 
 bool storage_get_first_free(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock,
-                            struct data_choice *choice, struct data_value *out, struct sql_error *err)
+                            unsigned flags, struct data_choice *choice, struct data_value *out, struct sql_error *err)
 {
-    return get_stored(txn, txn->data, keys, count, lock, storage_read_flags(txn, 0), choice, ALL_FIELDS, out, err);
+    return get_stored(txn, txn->data, keys, count, lock, storage_read_flags(txn, flags), choice, ALL_FIELDS, out, err);
 }
 
 struct data_session *storage_open_past(struct sql_txn *txn, hlc_t time)

@@ -42,7 +42,7 @@ bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, s
 unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags);
 /* As data_get_first_free. */
 bool storage_get_first_free(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock,
-                            struct data_choice *choice, struct data_value *out, struct sql_error *err);
+                            unsigned flags, struct data_choice *choice, struct data_value *out, struct sql_error *err);
 /* As storage_get, in another session than the transaction's. */
 bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
                          enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err);

@@ -171,6 +171,5 @@ INSERT INTO shelf VALUES (4, NULL, '4');
 INSERT INTO rack VALUES (4, 'pine', NULL);
 SELECT num_nulls(label, notes), count(*) FROM shelf WHERE id = 4 GROUP BY id;
 -- refused
-CREATE TEMP TABLE bad () INHERITS (tool);
 SELECT ctid FROM powered;
 CREATE MATERIALIZED VIEW bad WITH (continuous) AS SELECT count(*) FROM powered;
