@@ -21,6 +21,15 @@ def run_block(cairn, block):
     return "\n".join([commands, "----", *lines])
 
 
+def check_estimate_of_remainders(cairn):
+    """Taken for few, a third of a table would be found by workers, sorted, and read again to be changed."""
+    for condition in "id % 3 = 0", "mod(id, 10) IN (1, 2)", "region % 100 = 1":
+        plan = ask(cairn, f"EXPLAIN SELECT * FROM customer WHERE {condition}").rows[0][0]
+        estimate = int(re.search(r"rows=(\d+)", plan)[1])
+        actual = int(ask(cairn, f"SELECT count(*) FROM customer WHERE {condition}").rows[0][0])
+        assert actual / 2 < estimate < actual * 2, (condition, estimate, actual)
+
+
 def check_estimate_of_alternatives(cairn):
     """The planner derives a filter for each table from this OR, and must not count what those remove twice."""
     join = "FROM customer a, customer b WHERE (a.region = 1 AND b.region = 2) OR (a.region = 2 AND b.region = 1)"
@@ -41,6 +50,7 @@ def main():
             else:
                 differences += difflib.unified_diff(expected.splitlines(), got.splitlines(), path.name, lineterm="")
         check_estimate_of_alternatives(cairn)
+        check_estimate_of_remainders(cairn)
     sys.exit("\n".join(differences) or 0)
 
 

@@ -50,6 +50,9 @@ static inline bool txn_has_history(const struct op_view *view, hlc_t ts)
  * says false where that would cost more than reading the keys. */
 enum status txn_probe_keys(struct txn_run *run, struct bytes first, struct bytes last, size_t count, hlc_t since,
                            bool *out_unchanged);
+/* The same for `count` keys (lp each) in any order. It also gives up if they lie too far apart. */
+enum status txn_probe_listed_keys(struct txn_run *run, struct reader keys, size_t count, hlc_t since,
+                                  bool *out_unchanged);
 /* Both say true when the history that would tell is gone. */
 enum status txn_key_changed(struct txn_run *run, struct bytes key, hlc_t since, bool *out_changed);
 enum status txn_range_changed(struct txn_run *run, struct bytes lo_row, struct bytes hi_row, hlc_t since,

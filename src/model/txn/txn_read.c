@@ -26,6 +26,7 @@
 #define SMALL_COLLECTION 64u /* elements: such a collection is sent along with its head */
 #define SMALL_BYTES      (16u << 10)
 #define MANY_KEYS        512u  /* a worker reads the rows that so many locks return */
+#define MANY_ABSENT      16u   /* keys whose past a read looks up one by one, before it probes for all others */
 #define RANGES_MAX       1024u /* of one scan */
 #define GAP_ROWS         8u    /* between two ranges, that one pass steps over */
 #define WINDOW_HEADS     256u  /* a scan of the past gathers the history of this many keys at a time */
@@ -266,16 +267,34 @@ static enum status read_key(struct txn_run *run, struct bytes key, hlc_t read_ts
     return changed ? txn_verdict(run, VERDICT_CONFLICT, 0) : with_key_at(run, key, UINT64_MAX, put_value);
 }
 
-/* It goes on after a missing base for the reason that value_gaps_fill does. */
+/* It goes on after a missing base for the reason that value_gaps_fill does.
+ *
+ * Any later deletion in the partition makes a read look up the past of each absent key. If the history has nothing newer than the
+ * read in the range of the remaining keys, none of those was deleted since, and they are read as if no key had been. */
 static enum status read_keys(struct txn_run *run, size_t count, hlc_t read_ts, bool locking)
 {
+    struct op_view *view = run->kv.view, undeleted;
+    struct op_counters counters;
     enum status st = ST_OK;
-    bool is_corrupt = false;
-    for (size_t i = 0; i < count && run->rest.n < READ_BYTES && txn_going(run, st); i++) {
+    bool is_corrupt = false, looks_up_absent = !locking && !(run->header.flags & TXN_FLAG_UNCERTAIN) && read_ts != 0 &&
+                                               view->counters->last_delete > read_ts;
+    for (size_t i = 0, absent = 0; i < count && run->rest.n < READ_BYTES && txn_going(run, st); i++) {
+        size_t answer_at = run->rest.n;
+        bool is_unchanged = false;
         st = read_key(run, reader_lp(&run->kv.body), read_ts, locking);
         is_corrupt = is_corrupt || st == ST_CORRUPT;
         if (st == ST_CORRUPT) st = ST_OK;
+        if (looks_up_absent && st == ST_OK && run->rest.n > answer_at && !run->rest.p[answer_at] &&
+            ++absent == MANY_ABSENT && count - i > MANY_ABSENT)
+            st = txn_probe_listed_keys(run, run->kv.body, count - i - 1, read_ts, &is_unchanged);
+        if (!is_unchanged) continue;
+        counters = *view->counters;
+        counters.last_delete = read_ts;
+        undeleted = *view;
+        undeleted.counters = &counters;
+        run->kv.view = &undeleted;
     }
+    run->kv.view = view;
     return is_corrupt ? ST_CORRUPT : st;
 }
 

@@ -17,7 +17,7 @@ struct table {
     struct txn_bench bench;
     int key_bytes;
     unsigned values[KEYS]; /* 0: the key is absent */
-    unsigned writes;
+    unsigned writes, scans;
     unsigned visits[KEYS]; /* of history rows, by the last read */
 };
 
@@ -87,6 +87,7 @@ static bool count_row(void *ctx, struct bytes row, struct bytes value)
 static enum status counting_scan(void *view, struct bytes lo, struct bytes hi, bool reverse,
                                  bool (*each)(void *ctx, struct bytes row, struct bytes value), void *ctx)
 {
+    counted->scans++;
     return plain_scan(view, lo, hi, reverse, count_row, &(struct visitor){each, ctx});
 }
 
@@ -121,6 +122,25 @@ static unsigned assert_scan(struct table *t, const struct snapshot *s, unsigned 
     return assert_few_visits(t);
 }
 
+/* By one op. Returns how many scans of the view that took. */
+static unsigned assert_keys(struct table *t, const struct snapshot *s, unsigned count)
+{
+    char space[NAME_BYTES];
+    txn_bench_begin(&t->bench, 0, 0);
+    buf_put_varint(&t->bench.body, s->ts);
+    for (unsigned i = 0; i < count; i++) buf_put_lp(&t->bench.body, key_of(t, i, space));
+    t->scans = 0;
+    struct reader in = reader_of(txn_bench_end(&t->bench, TXN_OP_READ, OP_READ).rest);
+    for (unsigned i = 0; i < count; i++) {
+        struct txn_value read = txn_value_get(&in);
+        assert_int_equal(read.found, s->values[i] != 0);
+        assert_true(!read.found || bytes_equal(read.value, bytes_of(&s->values[i], sizeof(unsigned))));
+    }
+    assert_true(reader_done(&in));
+    memset(t->visits, 0, sizeof t->visits);
+    return t->scans;
+}
+
 static void assert_all_reads(struct table *t, const struct snapshot *s)
 {
     char space[NAME_BYTES];
@@ -134,9 +154,22 @@ static void assert_all_reads(struct table *t, const struct snapshot *s)
         assert_true(!read.found || bytes_equal(read.value, bytes_of(&s->values[i], sizeof(unsigned))));
     }
     assert_few_visits(t);
+    assert_keys(t, s, KEYS);
 }
 
 /* ---- tests ---- */
+
+static void test_many_absent_keys_are_not_looked_up_one_by_one(void **state)
+{
+    struct table *t = *state;
+    update_all(t, 1);
+    for (unsigned i = 0; i < KEYS - 2; i++) write_key(t, i, ITEM_DELETE);
+    struct snapshot s = take_snapshot(t);
+    write_key(t, KEYS - 1, ITEM_DELETE);
+    assert_in_range(assert_keys(t, &s, KEYS - 1), 1, KEYS / 2);
+    write_key(t, KEYS - 2, ITEM_DELETE);
+    assert_true(assert_keys(t, &s, KEYS - 1) >= KEYS - 1);
+}
 
 static void test_a_scan_beside_a_writer_reads_the_history_of_the_newer_rows_alone(void **state)
 {
@@ -244,6 +277,7 @@ int main(void)
         TEST(test_a_scan_beside_a_writer_reads_the_history_of_the_newer_rows_alone),
         TEST(test_an_old_snapshot_passes_over_later_versions_and_deleted_keys),
         TEST(test_long_keys_are_looked_up_however_many_are_newer),
+        TEST(test_many_absent_keys_are_not_looked_up_one_by_one),
         TEST(test_validating_a_range_passes_over_old_versions),
         TEST(test_random_writes_are_read_rightly_at_every_snapshot),
         TEST(test_a_key_among_the_versions_of_its_prefix_is_found),

@@ -73,6 +73,49 @@ enum status txn_probe_keys(struct txn_run *run, struct bytes first, struct bytes
     return st;
 }
 
+/* A probe passes over older blocks without counting them, so this counts what it asks of the view. */
+struct limited_view {
+    struct op_view view;
+    struct op_view *base;
+    size_t rows_left;
+    bool (*each)(void *ctx, struct bytes row, struct bytes value);
+    void *each_ctx;
+};
+
+static bool give_if_allowed(void *ctx, struct bytes row, struct bytes value)
+{
+    struct limited_view *limited = ctx;
+    return limited->rows_left != 0 && --limited->rows_left != 0 && limited->each(limited->each_ctx, row, value);
+}
+
+static enum status scan_within_limit(void *ctx, struct bytes lo, struct bytes hi, bool reverse,
+                                     bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx)
+{
+    struct limited_view *limited = ctx;
+    limited->each = each;
+    limited->each_ctx = each_ctx;
+    return limited->base->scan(limited->base->ctx, lo, hi, reverse, give_if_allowed, limited);
+}
+
+enum status txn_probe_listed_keys(struct txn_run *run, struct reader keys, size_t count, hlc_t since,
+                                  bool *out_unchanged)
+{
+    struct limited_view limited = {*run->kv.view, run->kv.view, .rows_left = 2 * count};
+    struct bytes first = reader_lp(&keys), last = first;
+    for (size_t i = 1; i < count; i++) {
+        struct bytes key = reader_lp(&keys);
+        if (bytes_compare(key, first) < 0) first = key;
+        if (bytes_compare(key, last) > 0) last = key;
+    }
+    limited.view.ctx = &limited;
+    limited.view.scan = scan_within_limit;
+    run->kv.view = &limited.view;
+    enum status st = txn_probe_keys(run, first, last, limited.rows_left, since, out_unchanged);
+    run->kv.view = limited.base;
+    *out_unchanged = *out_unchanged && limited.rows_left != 0;
+    return st;
+}
+
 enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_unchanged)
 {
     hlc_t since = UINT64_MAX;

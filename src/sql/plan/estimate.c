@@ -117,6 +117,19 @@ void estimate_note_renaming(struct planner *planner, const struct plan *map)
     }
 }
 
+/* Of `integer % constant`, by which batches divide their rows; else 0. */
+static double remainder_count(const struct expr *expr)
+{
+    if (expr->kind != EXPR_CALL || expr->arg_count != 2 ||
+        (strcmp(expr->function->name, "%") != 0 && strcmp(expr->function->name, "mod") != 0))
+        return 0;
+    const struct expr *divisor = expr_strip_casts(expr->args[1]);
+    bool is_integer = divisor->type == TYPE_INT2 || divisor->type == TYPE_INT4 || divisor->type == TYPE_INT8;
+    return divisor->kind == EXPR_CONSTANT && is_integer && !divisor->value.null && expr->type != TYPE_NUMERIC
+               ? fabs((double)divisor->value.i)
+               : 0;
+}
+
 double estimate_distinct(struct planner *planner, struct expr *expr, double rows)
 {
     const struct column_info *column = stored_column(planner, expr);
@@ -128,6 +141,7 @@ double estimate_distinct(struct planner *planner, struct expr *expr, double rows
     if (sampled != NULL) rows = fmin(rows, sampled->distinct);
     if (by_bounds != 0) return fmin(rows, by_bounds);
     if (sampled != NULL) return rows;
+    if (remainder_count(bare) != 0) return fmin(remainder_count(bare), estimate_distinct(planner, bare->args[0], rows));
     if (column == NULL) return fmin(rows, expr->type == TYPE_BOOL ? 2 : DEFAULT_DISTINCT);
     const struct relation *relation = column->relation;
     struct table_statistics statistics = statistics_of(planner, relation);
