@@ -295,7 +295,7 @@ static void read_heads_ahead(struct replica *r)
 {
     struct buf lo = {0}, hi = {0};
     row_range_of_space(&lo, &hi, r->table, &r->lo, &r->hi, SPACE_HEAD);
-    read_ahead_step(r->host->rows, buf_view(&lo), buf_view(&hi));
+    read_ahead_after_miss(r->host->rows, buf_view(&lo), buf_view(&hi));
     buf_deinit(&lo);
     buf_deinit(&hi);
 }

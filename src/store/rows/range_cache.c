@@ -6,7 +6,10 @@
  * answer to whatever would be costly to keep up with.
  *
  * A scan that leaves a chain reads all the rest from the engine, and its rows replace the spans that lie there. To return to the
- * cache at each of those would cost an iterator for every gap. */
+ * cache at each of those would cost an iterator for every gap.
+ *
+ * A span that nobody has read for a few periods is *idle*. It costs nothing but memory, so it stays until that is needed, or until a
+ * write would have to keep it up to date. */
 #include "store/rows/range_cache.h"
 
 #include <stdatomic.h>
@@ -23,7 +26,7 @@ enum {
     ROW_HEAD_BYTES = 2,       /* the length of its key; then the key and the value */
     ROW_BYTES_MAX = 2048,     /* also of a bound */
     SPAN_BYTES_MAX = 8192,    /* of its rows; a fuller one is split */
-    SPAN_FILL_BYTES = 4096,   /* a span is made, or merged, no fuller than this and one row */
+    SPAN_FILL_BYTES = 4096,   /* a span is made, or merged, no fuller than this */
     SPAN_COST = 128,          /* counted for its allocations and its place in the index */
     FILL_BYTES_MAX = 1 << 18, /* of one scan */
     READ_AHEAD_ROWS = 32,
@@ -47,7 +50,7 @@ struct span {
     struct packed rows;
     size_t cost; /* as it is counted in range_cache.bytes */
     uint32_t read_in;
-    bool read_since_split;
+    bool read_since_split, is_idle;
     _Atomic bool peeked; /* by another shard, since it last came to the end of by_use */
     uint64_t number;
 };
@@ -55,10 +58,11 @@ struct span {
 struct range_cache {
     struct ordered ends; /* of struct span */
     struct list by_use;  /* the one read longest ago first */
+    struct list idle;    /* likewise; these are not in by_use */
     struct latch *latch; /* NULL: no other shard reads */
     struct map numbered; /* number → struct span, once there is a latch */
     uint64_t last_number;
-    uint64_t bytes, bytes_max;
+    uint64_t bytes, idle_bytes, bytes_max;
     uint32_t period;
     unsigned turned_away; /* scans since the last one that was admitted while it was full */
     struct {
@@ -135,6 +139,7 @@ static void packed_append(struct packed *to, const struct packed *from, size_t f
 {
     if (first >= end) return;
     size_t start = packed_start(from, first);
+    buf_reserve(&to->starts, (end - first) * sizeof(uint32_t));
     for (size_t i = first; i < end; i++)
         buf_put(&to->starts, &(uint32_t){(uint32_t)(to->bytes.n + packed_start(from, i) - start)}, sizeof(uint32_t));
     buf_put(&to->bytes, from->bytes.p + start, packed_start(from, end) - start);
@@ -176,6 +181,7 @@ static struct span *span_with(const struct range_cache *c, struct bytes key)
 
 static void count_again(struct range_cache *c, struct span *s)
 {
+    ASSERT(!s->is_idle);
     c->bytes -= s->cost;
     s->cost = SPAN_COST + sizeof *s + s->end->n + s->lo.cap + s->rows.bytes.cap + s->rows.starts.cap;
     c->bytes += s->cost;
@@ -203,6 +209,7 @@ static void span_drop(struct range_cache *c, struct span *s)
     latch_close(c->latch);
     if (c->latch != NULL) map_remove(&c->numbered, s->number);
     c->bytes -= s->cost;
+    if (s->is_idle) c->idle_bytes -= s->cost;
     link_remove(&s->by_use);
     ordered_remove(&c->ends, span_hi(s));
     buf_deinit(&s->lo);
@@ -210,9 +217,20 @@ static void span_drop(struct range_cache *c, struct span *s)
     mem_free(s);
 }
 
+/* It becomes the first of the spans in use. */
+static void wake(struct range_cache *c, struct span *s)
+{
+    if (!s->is_idle) return;
+    s->is_idle = false;
+    c->idle_bytes -= s->cost;
+    link_remove(&s->by_use);
+    link_insert_after(&c->by_use.head, &s->by_use);
+}
+
 /* The keys below `at`, which lies inside the span, go to a new one. `at` may be one of its rows' keys. */
 static void span_split(struct range_cache *c, struct span *s, struct bytes at)
 {
+    wake(c, s);
     struct span *left = span_new(c, span_lo(s), at);
     struct packed right = {0};
     size_t below = packed_below(&s->rows, at);
@@ -245,6 +263,7 @@ static void merge_at(struct range_cache *c, struct bytes key)
     latch_close(c->latch);
     struct packed rows = {0};
     struct buf lo = right->lo;
+    wake(c, right);
     packed_append(&rows, &left->rows, 0, packed_count(&left->rows));
     packed_append(&rows, &right->rows, 0, packed_count(&right->rows));
     packed_deinit(&right->rows);
@@ -257,8 +276,9 @@ static void merge_at(struct range_cache *c, struct bytes key)
 
 static void note_read(struct range_cache *c, struct span *s)
 {
-    s->read_in = c->period;
     s->read_since_split = true;
+    wake(c, s);
+    s->read_in = c->period;
     link_remove(&s->by_use);
     list_push_back(&c->by_use, &s->by_use);
 }
@@ -271,10 +291,15 @@ static void give_second_chance(struct range_cache *c, struct span *s)
     note_read(c, s);
 }
 
+static struct span *least_used(struct range_cache *c)
+{
+    return CONTAINER_OF(list_first(list_empty(&c->idle) ? &c->by_use : &c->idle), struct span, by_use);
+}
+
 static void make_room(struct range_cache *c)
 {
     for (unsigned chances = SECOND_CHANCES_MAX; c->bytes > c->bytes_max;) {
-        struct span *s = CONTAINER_OF(list_first(&c->by_use), struct span, by_use);
+        struct span *s = least_used(c);
         if (!is_peeked(s) || chances == 0) {
             span_drop(c, s);
             continue;
@@ -291,7 +316,7 @@ void range_cache_write(struct range_cache *c, struct bytes key, const struct byt
     struct span *s = c->ends.rows != 0 ? span_with(c, key) : NULL;
     if (s == NULL) return;
     latch_close(c->latch);
-    if (value != NULL && !range_cache_takes_row(key, *value)) {
+    if (s->is_idle || (value != NULL && !range_cache_takes_row(key, *value))) {
         span_drop(c, s);
         return;
     }
@@ -358,7 +383,7 @@ static bool scan_span(const struct span *s, struct key_range *range, bool revers
 static bool admits(struct range_cache *c, struct key_range range)
 {
     if (range.hi.n == 0 || range.lo.n > ROW_BYTES_MAX || range.hi.n > ROW_BYTES_MAX) return false;
-    if (c->bytes < c->bytes_max - c->bytes_max / 16) return true;
+    if (c->bytes - c->idle_bytes < c->bytes_max - c->bytes_max / 16) return true;
     c->turned_away = (c->turned_away + 1) % FULL_ADMITS_ONE_IN;
     return c->turned_away == 0;
 }
@@ -424,6 +449,7 @@ void range_cache_mark_peeked(struct range_cache *c, uint64_t span)
     struct span *s = map_get(&c->numbered, span);
     if (s == NULL) return;
     s->read_since_split = true;
+    wake(c, s);
     atomic_store_explicit(&s->peeked, true, memory_order_relaxed);
 }
 
@@ -432,7 +458,11 @@ void range_cache_fill_row(struct range_cache *c, struct bytes key, struct bytes 
     struct packed *rows = &c->fill.rows;
     c->fill.taking = c->fill.taking && range_cache_takes_row(key, value) &&
                      rows->bytes.n < MIN(FILL_BYTES_MAX, c->bytes_max / 4);
-    if (c->fill.taking) packed_replace(rows, packed_count(rows), 0, key, &value);
+    if (!c->fill.taking) return;
+    buf_put(&rows->starts, &(uint32_t){(uint32_t)rows->bytes.n}, sizeof(uint32_t));
+    put_u16(buf_extend(&rows->bytes, ROW_HEAD_BYTES), (uint16_t)key.n);
+    buf_put_bytes(&rows->bytes, key);
+    buf_put_bytes(&rows->bytes, value);
 }
 
 bool range_cache_reads_ahead(struct range_cache *c)
@@ -447,8 +477,8 @@ static void add_chain(struct range_cache *c, struct key_range range, const struc
 {
     size_t first = 0, count = packed_count(rows);
     do {
-        size_t end = first;
-        while (end < count && packed_start(rows, end) - packed_start(rows, first) < SPAN_FILL_BYTES) end++;
+        size_t end = MIN(first + 1, count);
+        while (end < count && packed_start(rows, end + 1) - packed_start(rows, first) <= SPAN_FILL_BYTES) end++;
         struct span *s = span_new(c, first == 0 ? range.lo : packed_key(rows, first),
                                   end == count ? range.hi : packed_key(rows, end));
         packed_append(&s->rows, rows, first, end);
@@ -483,28 +513,29 @@ void range_cache_fill_end(struct range_cache *c, bool range_has_no_more)
 
 /* ---- single rows, and gaps ---- */
 
-static struct span *find_row(const struct range_cache *c, struct bytes key, struct bytes *out)
+static enum status find_row(const struct span *s, struct bytes key, struct bytes *out)
+{
+    size_t i = packed_below(&s->rows, key);
+    if (i == packed_count(&s->rows) || !bytes_equal(packed_key(&s->rows, i), key)) return ST_NOT_FOUND;
+    *out = packed_value(&s->rows, i);
+    return ST_OK;
+}
+
+enum status range_cache_get(struct range_cache *c, struct bytes key, struct bytes *out)
 {
     struct span *s = span_with(c, key);
-    if (s == NULL) return NULL;
-    size_t i = packed_below(&s->rows, key);
-    if (i == packed_count(&s->rows) || !bytes_equal(packed_key(&s->rows, i), key)) return NULL;
-    *out = packed_value(&s->rows, i);
-    return s;
+    if (s == NULL) return ST_NOT_READY;
+    if (s->read_in != c->period) note_read(c, s);
+    return find_row(s, key, out);
 }
 
-bool range_cache_get(struct range_cache *c, struct bytes key, struct bytes *out)
+enum status range_cache_peek_row(const struct range_cache *c, struct bytes key, struct bytes *out,
+                                 uint64_t *out_unmarked)
 {
-    struct span *s = find_row(c, key, out);
-    if (s != NULL && s->read_in != c->period) note_read(c, s);
-    return s != NULL;
-}
-
-bool range_cache_peek_row(const struct range_cache *c, struct bytes key, struct bytes *out, uint64_t *out_unmarked)
-{
-    const struct span *s = find_row(c, key, out);
-    if (s != NULL) *out_unmarked = is_peeked(s) ? 0 : s->number;
-    return s != NULL;
+    const struct span *s = span_with(c, key);
+    if (s == NULL) return ST_NOT_READY;
+    *out_unmarked = is_peeked(s) ? 0 : s->number;
+    return find_row(s, key, out);
 }
 
 bool range_cache_find_gaps(const struct range_cache *c, struct key_range range, size_t cached_bytes_max,
@@ -533,12 +564,27 @@ bool range_cache_find_gaps(const struct range_cache *c, struct key_range range, 
 bool range_cache_age(struct range_cache *c, bool same_period)
 {
     c->period += !same_period;
-    for (unsigned dropped = 0; !list_empty(&c->by_use); dropped++) {
+    for (unsigned aged = 0; !list_empty(&c->by_use); aged++) {
         struct span *s = CONTAINER_OF(list_first(&c->by_use), struct span, by_use);
         if (c->period - s->read_in <= IDLE_PERIODS) break;
+        if (aged == AGED_SPANS_MAX) return true;
+        if (is_peeked(s)) {
+            give_second_chance(c, s);
+            continue;
+        }
+        s->is_idle = true;
+        c->idle_bytes += s->cost;
+        link_remove(&s->by_use);
+        list_push_back(&c->idle, &s->by_use);
+    }
+    return false;
+}
+
+bool range_cache_drop_idle(struct range_cache *c)
+{
+    for (unsigned dropped = 0; !list_empty(&c->idle); dropped++) {
         if (dropped == AGED_SPANS_MAX || !latch_try_close(c->latch)) return true;
-        if (is_peeked(s)) give_second_chance(c, s);
-        else span_drop(c, s);
+        span_drop(c, least_used(c));
     }
     return false;
 }
@@ -548,11 +594,13 @@ struct range_cache *range_cache_new(uint64_t bytes_max)
     struct range_cache *c = mem_zalloc(sizeof *c);
     c->bytes_max = bytes_max;
     list_init(&c->by_use);
+    list_init(&c->idle);
     return c;
 }
 
 void range_cache_share(struct range_cache *c, struct latch *latch)
 {
+    ASSERT(list_empty(&c->idle));
     c->latch = latch;
     for (struct link *k = list_first(&c->by_use); k != NULL; k = list_next(&c->by_use, k)) {
         struct span *s = CONTAINER_OF(k, struct span, by_use);
@@ -562,8 +610,8 @@ void range_cache_share(struct range_cache *c, struct latch *latch)
 
 void range_cache_free(struct range_cache *c)
 {
-    while (!list_empty(&c->by_use)) span_drop(c, CONTAINER_OF(list_last(&c->by_use), struct span, by_use));
-    ASSERT(c->bytes == 0);
+    while (c->ends.rows != 0) span_drop(c, least_used(c));
+    ASSERT(c->bytes == 0 && c->idle_bytes == 0);
     map_deinit(&c->numbered);
     ordered_deinit(&c->ends);
     buf_deinit(&c->fill.lo);
@@ -579,3 +627,4 @@ void range_cache_set_limit(struct range_cache *c, uint64_t bytes_max)
 }
 
 uint64_t range_cache_bytes(const struct range_cache *c) { return c->bytes; }
+uint64_t range_cache_idle_bytes(const struct range_cache *c) { return c->idle_bytes; }

@@ -10,6 +10,7 @@
 #define CAIRN_STORE_RANGE_CACHE_H
 
 #include "base/bytes.h"
+#include "base/status.h"
 
 struct latch;
 struct range_cache;
@@ -23,6 +24,7 @@ struct range_cache *range_cache_new(uint64_t bytes_max);
 void range_cache_free(struct range_cache *c);
 void range_cache_set_limit(struct range_cache *c, uint64_t bytes_max); /* drops all that is above it */
 uint64_t range_cache_bytes(const struct range_cache *c);
+uint64_t range_cache_idle_bytes(const struct range_cache *c); /* of those: see range_cache_age */
 
 void range_cache_write(struct range_cache *c, struct bytes key, const struct bytes *value); /* NULL: it is deleted */
 void range_cache_forget(struct range_cache *c, struct key_range range);
@@ -39,8 +41,8 @@ bool range_cache_reads_ahead(struct range_cache *c);
 void range_cache_fill_end(struct range_cache *c, bool range_has_no_more);
 
 bool range_cache_takes_row(struct bytes key, struct bytes value); /* false: it is too large */
-/* False if no cached range has such a row. The value is borrowed until the cache changes. */
-bool range_cache_get(struct range_cache *c, struct bytes key, struct bytes *out);
+/* ST_NOT_READY: the key is in no cached range. ST_NOT_FOUND: it is, and has no row. The value is borrowed until the cache changes. */
+enum status range_cache_get(struct range_cache *c, struct bytes key, struct bytes *out);
 /* Finds a part of the range that begins with its first key that is not cached, and has at most so many bytes of cached rows. False if
  * there is none nearby. Its bounds are borrowed from the range or the cache. */
 bool range_cache_find_gaps(const struct range_cache *c, struct key_range range, size_t cached_bytes_max,
@@ -58,12 +60,14 @@ struct range_peek {
 /* As range_cache_scan, but it changes nothing, and no fill follows. */
 bool range_cache_peek(const struct range_cache *c, struct range_peek peek);
 /* As range_cache_get, but it changes nothing. *out_unmarked is a span that the owner should mark, or 0. */
-bool range_cache_peek_row(const struct range_cache *c, struct bytes key, struct bytes *out, uint64_t *out_unmarked);
+enum status range_cache_peek_row(const struct range_cache *c, struct bytes key, struct bytes *out,
+                                 uint64_t *out_unmarked);
 /* The span counts as read when it is next about to be dropped. It may be gone already. */
 void range_cache_mark_peeked(struct range_cache *c, uint64_t span);
 
-/* Begins a new period, and drops some of the ranges that nobody has read in the last few. True: more are due, so call it again
- * soon with same_period. */
+/* Begins a new period, in which the ranges that nobody has read in the last few are idle: a write drops such a range. True: more
+ * are due, so call it again soon with same_period. */
 bool range_cache_age(struct range_cache *c, bool same_period);
+bool range_cache_drop_idle(struct range_cache *c); /* some of them. True: more are left */
 
 #endif

@@ -193,6 +193,11 @@ static void what_nobody_reads_is_dropped(void **state)
         assert_false(range_cache_age(t->cache, false));
     }
     assert_int_equal(t->misses, 2);
+    assert_in_range(range_cache_bytes(t->cache) - range_cache_idle_bytes(t->cache), 1, 20000);
+    uint64_t idle_bytes = range_cache_idle_bytes(t->cache);
+    put(t, KEYS / 2, 300);
+    assert_in_range(range_cache_idle_bytes(t->cache), 1, idle_bytes - 1);
+    assert_false(range_cache_drop_idle(t->cache));
     assert_in_range(range_cache_bytes(t->cache), 1, 20000);
     table_free(t);
 }

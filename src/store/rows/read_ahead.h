@@ -9,10 +9,11 @@
 
 #include "store/rows/rows.h"
 
-/* Only the misses between these two calls count. True: a step is due. */
+/* Only the misses between these two calls count. True: the read has missed, so call read_ahead_after_miss. */
 void read_ahead_begin_read(struct rows *r);
 bool read_ahead_end_read(struct rows *r);
-/* Reads on from that read's first miss, if it lies in [lo, hi), which the caller must be free to scan. May evict clean rows. */
-void read_ahead_step(struct rows *r, struct bytes lo, struct bytes hi);
+/* Reads on from that read's first miss, if it lies in [lo, hi): a step now if one is due, and more while the store is idle. True: it
+ * took a step now, which may evict clean rows. The range must be free to scan until it is deleted or forgotten. */
+bool read_ahead_after_miss(struct rows *r, struct bytes lo, struct bytes hi);
 
 #endif

@@ -114,10 +114,7 @@ static void owner_reads(unsigned i, bool as_range)
         enum status st = rows_get(now.rows, key_of(i), &value);
         check(i, st, value);
     }
-    if (read_ahead_end_read(now.rows)) {
-        read_ahead_step(now.rows, key_of(0), key_of(now.end));
-        now.steps++;
-    }
+    if (read_ahead_end_read(now.rows)) now.steps += read_ahead_after_miss(now.rows, key_of(0), key_of(now.end));
     test_tasks(now.env);
 }
 
@@ -148,6 +145,26 @@ static void warm_one_half(bool as_range)
 static void test_few_gets_miss(void **state) { warm_one_half(false); }
 static void test_few_scans_miss(void **state) { warm_one_half(true); }
 
+static void test_an_idle_store_reads_on_and_keeps_what_it_has_read(void **state)
+{
+    struct rows_stats before, after;
+    for (unsigned i = 0; i < KEYS; i += KEYS / 40) owner_reads(i, false);
+    assert_int_equal(now.steps, 0);
+    test_run_all(now.env); /* until all ranges are idle */
+    rows_stats(now.rows, &before);
+    for (unsigned n = 0; n < 1000; n++) owner_reads(any_key(), n % 2 == 0);
+    rows_stats(now.rows, &after);
+    assert_int_equal(after.misses + after.scan_misses, before.misses + before.scan_misses);
+}
+
+static void test_one_miss_reads_little(void **state)
+{
+    owner_reads(0, false);
+    test_run_all(now.env);
+    assert_true(reader_finds(100));
+    assert_false(reader_finds(KEYS / 4));
+}
+
 static void test_not_beside_many_writes(void **state)
 {
     for (unsigned n = 0; n < 1000; n++) {
@@ -165,7 +182,7 @@ static void test_it_stops_where_memory_is_short(void **state)
     for (unsigned n = 0; n < 1000; n++) owner_reads(any_key(), false);
     rows_stats(now.rows, &stats);
     assert_true(now.steps != 0);
-    assert_in_range(stats.bytes, 1, FEW_BYTES / 8);
+    assert_in_range(stats.bytes, 1, FEW_BYTES / 5);
 }
 
 static void change(unsigned i, unsigned end)
@@ -194,6 +211,7 @@ static void read_beside_changes(void)
         unsigned i = any_key(), length = 1 + (unsigned)rng_below(&now.rng, 200);
         change(i, MIN(i + length, now.end));
         reader_finds(i);
+        if (n % 100 == 0) test_run_all(now.env);
         for (unsigned k = 0; k < 20; k++) {
             owner_reads(any_key(), k % 4 == 0);
             reader_finds(any_key());
@@ -214,6 +232,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_few_gets_miss),
         TEST(test_few_scans_miss),
+        TEST(test_an_idle_store_reads_on_and_keeps_what_it_has_read),
+        TEST(test_one_miss_reads_little),
         TEST(test_not_beside_many_writes),
         TEST(test_it_stops_where_memory_is_short),
         TEST(test_answers_follow_every_kind_of_change),

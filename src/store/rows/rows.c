@@ -281,7 +281,9 @@ void rows_make_room(struct rows *r, uint64_t more)
 {
     unsigned chances = EVICT_STEPS;
     uint64_t steps = 2 * EVICT_STEPS + more / sizeof(struct row), room = r->bytes_max - range_cache_bytes(r->scanned);
-    if (r->latch != NULL && r->stats.bytes + more > room) rows_take_notes(r);
+    if (r->stats.bytes + more <= room) return;
+    if (r->latch != NULL) rows_take_notes(r);
+    if (!r->wants_idle_ranges && range_cache_idle_bytes(r->scanned) != 0) rows_drop_idle_ranges_soon(r);
     for (; steps > 0 && r->stats.bytes + more > room && r->stats.count > r->stats.dirty; steps--) {
         if (r->cold.n != 0) {
             pop_cold(r);
@@ -489,15 +491,16 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
         return w->kind == ROW_VALUE ? ST_OK : w->kind == ROW_ABSENT ? ST_NOT_FOUND : (enum status)w->status;
     }
     struct bytes scanned;
-    if (rows_has_read_ahead(r) && range_cache_get(r->scanned, key, &scanned)) {
+    enum status st = rows_has_read_ahead(r) ? range_cache_get(r->scanned, key, &scanned) : ST_NOT_READY;
+    if (st != ST_NOT_READY) {
         r->stats.hits++;
-        *out = keep(r, key, hash, w, ROW_VALUE, scanned);
-        return ST_OK;
+        if (st == ST_OK) *out = keep(r, key, hash, w, ROW_VALUE, scanned);
+        return st;
     }
     r->stats.misses++;
     if (rows_deleted_range(r, key) != NULL) return ST_NOT_FOUND;
     struct engine_value v = {0};
-    enum status st = ask_engine(r, key, hash, &v);
+    st = ask_engine(r, key, hash, &v);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     if (st == ST_OK) read_ahead_note_miss(r, key, false);
     struct bytes kept = keep(r, key, hash, w, st == ST_OK ? ROW_VALUE : ROW_ABSENT, v.bytes);
@@ -608,6 +611,7 @@ static void drop_range(struct rows *r, struct bytes lo, struct bytes hi, bool di
     latch_close(r->latch);
     rows_take_in_past(r);
     rows_end_preloads(r, lo, hi);
+    read_ahead_end_runs(r, lo, hi);
     if (dirty_too || !MUTATION("range_complete_after_ingest"))
         range_cache_forget(r->scanned, (struct key_range){lo, hi});
     if (r->written != NULL && bytes_compare(lo, bytes_of(r->watched[1], 4)) < 0 &&
@@ -764,6 +768,7 @@ struct rows *rows_new(struct env_loop *loop, struct engine *e, struct read_pool 
     r->task.run = on_task;
     env_timer_init(loop, &r->sweep, on_sweep);
     env_timer_init(loop, &r->preload.timer, rows_on_preload);
+    env_timer_init(loop, &r->ahead.timer, read_ahead_on_timer);
     r->batch = engine_batch_new();
     return r;
 }
@@ -776,7 +781,9 @@ void rows_free(struct rows *r)
     env_timer_stop(&r->sweep);
     env_timer_stop(&r->ageing);
     env_timer_stop(&r->preload.timer);
+    env_timer_stop(&r->ahead.timer);
     rows_end_preloads(r, (struct bytes){0}, (struct bytes){0});
+    read_ahead_end_runs(r, (struct bytes){0}, (struct bytes){0});
     fetcher_close(&r->fetcher);
     uint32_t hash = 0;
     do {
@@ -830,7 +837,7 @@ bool rows_set_limits(struct rows *r, uint64_t bytes_max, uint64_t dirty_bytes_ma
 
 uint64_t rows_needed_bytes(const struct rows *r)
 {
-    uint64_t scanned = range_cache_bytes(r->scanned);
+    uint64_t scanned = range_cache_bytes(r->scanned) - range_cache_idle_bytes(r->scanned);
     return MAX(r->stats.bytes + scanned, SCANNED_SHARE * scanned);
 }
 

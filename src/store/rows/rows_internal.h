@@ -21,6 +21,7 @@ enum {
     AHEAD = 4,        /* rows fetched into the cache while others are copied */
     SWEEPS_MAX = 100, /* under way; fewer than half of the eras that can be told apart */
     PRELOADS_MAX = 64,
+    AHEAD_RUNS_MAX = 64,
     SCANNED_SHARE = 4, /* scanned ranges take at most one such part of the memory */
 };
 
@@ -95,8 +96,12 @@ struct fetcher {
 struct read_ahead {
     bool counts_misses;
     struct buf from; /* the first miss of the last read; empty: it had none */
-    int64_t credit;
-    uint64_t writes; /* of rows, which the credit has not paid for yet */
+    int64_t credit, idle_credit;
+    uint64_t writes;                   /* of rows, which the credit has not paid for yet */
+    struct range runs[AHEAD_RUNS_MAX]; /* what is left of each */
+    size_t run_count, next_run;
+    struct env_timer timer;
+    uint64_t uses; /* of the store, when the timer was started */
 };
 
 struct rows {
@@ -114,10 +119,10 @@ struct rows {
     struct row_index index_memory;
 
     struct range_cache *scanned;
-    _Atomic bool has_read_ahead; /* until then it is not worth looking there for a single row */
-    struct env_timer ageing;     /* of `scanned` */
-    bool ageing_goes_on;
-    uint64_t absent; /* of its rows */
+    _Atomic bool has_read_ahead;            /* until then it is not worth looking there for a single row */
+    struct env_timer ageing;                /* of `scanned` */
+    bool ageing_goes_on, wants_idle_ranges; /* the latter: single rows need their memory */
+    uint64_t absent;                        /* of its rows */
     struct buf cold; /* a stack of hashes, u32 each: of rows that were cold and whole when they were flushed */
     uint32_t clock_hash, clock_slot; /* the hand of CLOCK: a segment of the index, and a slot of it */
 
@@ -252,12 +257,15 @@ void fetcher_close(struct fetcher *f);
 
 /* read_ahead.c */
 void read_ahead_note_miss(struct rows *r, struct bytes key, bool is_scan);
+void read_ahead_on_timer(struct env_timer *timer);
+void read_ahead_end_runs(struct rows *r, struct bytes lo, struct bytes hi);
 
 /* rows_scan.c, rows_preload.c */
 /* As rows_scan of a range that is not empty, but the failure of a fetch is left for the scan that waits for it. */
 enum status rows_scan_range(struct rows *r, struct key_range range, bool reverse,
                             bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx);
 void rows_on_ageing(struct env_timer *timer);
+void rows_drop_idle_ranges_soon(struct rows *r);
 void rows_on_preload(struct env_timer *timer);
 void rows_end_preloads(struct rows *r, struct bytes lo, struct bytes hi);
 

@@ -115,14 +115,24 @@ static enum status scan_engine(struct rows *r, struct key_range range, bool reve
 
 static void age_soon(struct rows *r)
 {
-    if (range_cache_bytes(r->scanned) != 0 && r->ageing.due_ns == 0)
+    bool has_work = range_cache_bytes(r->scanned) != range_cache_idle_bytes(r->scanned) || r->wants_idle_ranges;
+    if (has_work && r->ageing.due_ns == 0)
         env_timer_start(&r->ageing, r->ageing_goes_on ? STEP_REST_NS : SCANNED_PERIOD_NS);
+}
+
+/* Not at once: a scan may be under way. */
+void rows_drop_idle_ranges_soon(struct rows *r)
+{
+    r->wants_idle_ranges = true;
+    age_soon(r);
 }
 
 void rows_on_ageing(struct env_timer *timer)
 {
     struct rows *r = CONTAINER_OF(timer, struct rows, ageing);
     r->ageing_goes_on = range_cache_age(r->scanned, r->ageing_goes_on);
+    r->wants_idle_ranges = r->wants_idle_ranges && range_cache_drop_idle(r->scanned);
+    r->ageing_goes_on = r->ageing_goes_on || r->wants_idle_ranges;
     age_soon(r);
 }
 
@@ -146,6 +156,7 @@ enum status rows_scan_range(struct rows *r, struct key_range range, bool reverse
     rows_take_in_past(r);
     if (range_cache_scan(r->scanned, &rest, reverse, each, ctx)) {
         r->stats.scan_hits++;
+        age_soon(r);
         return ST_OK;
     }
     struct filling_scan s = {r->scanned, each, ctx};

@@ -34,11 +34,12 @@ static void note_span(void *reader, uint64_t number)
 
 static enum status peek_scanned(const struct rows *r, unsigned reader, struct bytes key, struct bytes *out)
 {
-    uint64_t unmarked;
-    if (!rows_has_read_ahead(r) || !range_cache_peek_row(r->scanned, key, out, &unmarked)) return ST_NOT_READY;
+    uint64_t unmarked = 0;
+    enum status st = rows_has_read_ahead(r) ? range_cache_peek_row(r->scanned, key, out, &unmarked) : ST_NOT_READY;
+    if (st == ST_NOT_READY) return st;
     if (unmarked != 0) note_span(&r->readers[reader], unmarked);
     count_one(&r->readers[reader].hits);
-    return ST_OK;
+    return st;
 }
 
 enum status rows_peek(const struct rows *r, unsigned reader, struct bytes key, bool whole, struct bytes *out)
