@@ -130,20 +130,23 @@ static bool parse_edited(struct edited_text *edited, struct arena *arena, PgQuer
                          struct sql_error *err)
 {
     PgQueryProtobufParseResult result;
+    struct buf messages = {0};
+    void *tree = NULL;
     for (size_t unnamed = 1;; unnamed++) {
-        result = pg_query_parse_protobuf((const char *)edited_text_peek(edited).p);
+        result = sql_parse_to_arena((const char *)edited_text_peek(edited).p, arena, &tree,
+                                    grammar_is_newer() || edited_text_differs(edited) ? &messages : NULL);
         if (result.error == NULL || !add_stand_in_alias(edited, result.error)) break;
         pg_query_free_protobuf_parse_result(result);
-        if (!check_unnamed_count(edited->original, unnamed, err)) return false;
+        if (check_unnamed_count(edited->original, unnamed, err)) continue;
+        buf_deinit(&messages);
+        return false;
     }
     bool ok = result.error == NULL || syntax_error(edited, result.error, err);
     if (ok) {
-        struct buf messages = {0};
-        *out = sql_unpack(&pg_query__parse_result__descriptor, bytes_of(result.parse_tree.data, result.parse_tree.len),
-                          arena, grammar_is_newer() || edited_text_differs(edited) ? &messages : NULL);
+        *out = tree;
         ok = finish_tree(edited, (ProtobufCMessage **)messages.p, messages.n / sizeof(void *), err);
-        buf_deinit(&messages);
     }
+    buf_deinit(&messages);
     pg_query_free_protobuf_parse_result(result);
     return ok;
 }

@@ -13,6 +13,7 @@
 #include "scalar/value/error.h"
 #include "sql/bind/nesting.h"
 #include "sql/bind/print.h"
+#include "sql/bind/unpack.h"
 
 /* A statement is: start, `before` n times, middle, `after` n times. */
 struct form {
@@ -145,12 +146,45 @@ static void an_expression_comes_back_as_text(void **state)
     arena_deinit(&arena);
 }
 
+static void assert_packs_as(const ProtobufCMessage *tree, PgQueryProtobuf expected, struct arena *arena)
+{
+    assert_int_equal(protobuf_c_message_get_packed_size(tree), expected.len);
+    uint8_t *packed = arena_alloc(arena, expected.len);
+    protobuf_c_message_pack(tree, packed);
+    assert_memory_equal(packed, expected.data, expected.len);
+}
+
+static void a_copied_tree_equals_a_decoded_one(void **state)
+{
+    static const char *const texts[] = {
+        "SELECT DISTINCT a, -1, 1.5, '', 'x', true, NULL, B'01', $1, f(*) OVER (ORDER BY b), c[1:] FROM t u JOIN v USING (k)",
+        "WITH q AS (VALUES (1), (2)) INSERT INTO t TABLE q ON CONFLICT (a) DO UPDATE SET b = DEFAULT RETURNING *; ;",
+        "CREATE TABLE t (a int PRIMARY KEY, b text[] CHECK (b <> '{}')); DROP OPERATOR - (NONE, int); GRANT ALL ON t TO r",
+        ""};
+    for (size_t i = 0; i < ARRAY_COUNT(texts); i++) {
+        struct arena arena = {0};
+        struct buf copied = {0}, decoded = {0};
+        void *tree;
+        pg_query_free_protobuf_parse_result(sql_parse_to_arena(texts[i], &arena, &tree, &copied));
+        PgQueryProtobufParseResult result = pg_query_parse_protobuf(texts[i]);
+        struct bytes packed = bytes_of(result.parse_tree.data, result.parse_tree.len);
+        assert_packs_as(tree, result.parse_tree, &arena);
+        assert_packs_as(sql_unpack(&pg_query__parse_result__descriptor, packed, &arena, &decoded), result.parse_tree,
+                        &arena);
+        assert_int_equal(copied.n, decoded.n);
+        pg_query_free_protobuf_parse_result(result);
+        buf_deinit(&copied);
+        buf_deinit(&decoded);
+        arena_deinit(&arena);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(deep_statements_are_refused),      cmocka_unit_test(long_lists_are_not_deep),
         cmocka_unit_test(no_pair_of_labels_hides_a_chain),  cmocka_unit_test(a_syntax_error_has_its_byte_position),
-        cmocka_unit_test(an_expression_comes_back_as_text),
+        cmocka_unit_test(an_expression_comes_back_as_text), cmocka_unit_test(a_copied_tree_equals_a_decoded_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,14 @@
-/* unpack.c - a Protocol Buffers decoder driven by protobuf-c's descriptors.
- * SPDX-License-Identifier: Apache-2.0 */
+/* unpack.c - copies or decodes Protocol Buffers messages, driven by protobuf-c's descriptors.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The library builds the structs that we want, but gives them only packed. Packing takes several times as long as parsing, because it
+ * tries each of a Node's more than 200 fields. So this program defines the two functions by which the library packs a tree, and the
+ * dynamic linker prefers them to the library's own. They copy the tree instead. A library that was linked to call its own functions
+ * (-Bsymbolic) still gives bytes, which are decoded. */
 #include "sql/bind/unpack.h"
 
 #include "base/status.h"
+#include "sql/bind/parse.h"
 
 /* A message that is allocated, but whose fields are still to be read. */
 struct unread {
@@ -71,4 +77,100 @@ void *sql_unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes pack
     }
     buf_deinit(&unread);
     return root;
+}
+
+/* ---- copying ---- */
+
+/* The copy's strings and children are still the original's, until it is taken from `shallow`. */
+static void *copy_message(struct arena *arena, struct buf *shallow, const ProtobufCMessageDescriptor *descriptor,
+                          const void *original)
+{
+    ProtobufCMessage *copy = arena_alloc(arena, descriptor->sizeof_message);
+    if (original != NULL) memcpy(copy, original, descriptor->sizeof_message);
+    else descriptor->message_init(copy);
+    buf_put(shallow, &copy, sizeof(void *));
+    return copy;
+}
+
+static void copy_field(struct arena *arena, struct buf *shallow, uint8_t *message,
+                       const ProtobufCFieldDescriptor *field)
+{
+    void **place = (void **)(message + field->offset);
+    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        size_t *count = (size_t *)(message + field->quantifier_offset), original_count = *count;
+        void **originals = *place;
+        *place = NULL;
+        *count = 0;
+        for (size_t i = 0; i < original_count; i++) {
+            void **item = field_place(arena, message, field);
+            *item = copy_message(arena, shallow, field->descriptor, originals[i]);
+        }
+    } else if (field->type == PROTOBUF_C_TYPE_STRING) {
+        const char *text = *place;
+        *place = text != NULL && *text != 0 ? arena_strdup(arena, text) : (void *)field->default_value;
+    } else if (field->type == PROTOBUF_C_TYPE_MESSAGE && *place != NULL) {
+        *place = copy_message(arena, shallow, field->descriptor, *place);
+    }
+}
+
+static void copy_fields(struct arena *arena, struct buf *shallow, ProtobufCMessage *message)
+{
+    const ProtobufCMessageDescriptor *descriptor = message->descriptor;
+    const ProtobufCFieldDescriptor *field = descriptor->fields, *end = field + descriptor->n_fields;
+    if (descriptor == &pg_query__node__descriptor) {
+        field = protobuf_c_message_descriptor_get_field(descriptor, ((PgQuery__Node *)message)->node_case);
+        end = field != NULL ? field + 1 : NULL;
+    }
+    for (; field != end; field++) {
+        bool is_oneof = field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF;
+        if (!is_oneof || *(uint32_t *)((uint8_t *)message + field->quantifier_offset) == field->id)
+            copy_field(arena, shallow, (uint8_t *)message, field);
+    }
+}
+
+struct wanted_tree {
+    struct arena *arena;
+    struct buf *messages;
+    void *copy;
+};
+
+static _Thread_local struct wanted_tree *wanted; /* NULL: the library's caller wants bytes */
+
+size_t pg_query__parse_result__get_packed_size(const PgQuery__ParseResult *message)
+{
+    return wanted != NULL ? 0 : protobuf_c_message_get_packed_size(&message->base);
+}
+
+size_t pg_query__parse_result__pack(const PgQuery__ParseResult *message, uint8_t *out)
+{
+    if (wanted == NULL) return protobuf_c_message_pack(&message->base, out);
+    struct buf shallow = {0};
+    wanted->copy = copy_message(wanted->arena, &shallow, message->base.descriptor, message);
+    while (shallow.n != 0) {
+        ProtobufCMessage *next;
+        shallow.n -= sizeof(void *);
+        memcpy(&next, shallow.p + shallow.n, sizeof(void *));
+        if (wanted->messages != NULL) buf_put(wanted->messages, &next, sizeof(void *));
+        copy_fields(wanted->arena, &shallow, next);
+    }
+    buf_deinit(&shallow);
+    return 0;
+}
+
+PgQueryProtobufParseResult sql_parse_to_arena(const char *text, struct arena *arena, void **out_tree,
+                                              struct buf *out_messages)
+{
+    struct wanted_tree tree = {arena, out_messages};
+    wanted = &tree;
+    PgQueryProtobufParseResult result = pg_query_parse_protobuf(text);
+    wanted = NULL;
+    if (result.error != NULL) {
+        if (out_messages != NULL) buf_clear(out_messages); /* it has the empty tree */
+        return result;
+    }
+    *out_tree = tree.copy != NULL
+                    ? tree.copy
+                    : sql_unpack(&pg_query__parse_result__descriptor,
+                                 bytes_of(result.parse_tree.data, result.parse_tree.len), arena, out_messages);
+    return result;
 }
