@@ -145,11 +145,24 @@ uint64_t reader_be48(struct reader *r)
     return high << 32 | reader_be32(r);
 }
 
+/* The 56 bits that the first eight bytes of a varint hold. */
+static uint64_t without_continuation_bits(uint64_t word)
+{
+    word = (word & UINT64_C(0x007f007f007f007f)) | (word & UINT64_C(0x7f007f007f007f00)) >> 1;
+    word = (word & UINT64_C(0x00003fff00003fff)) | (word & UINT64_C(0x3fff00003fff0000)) >> 2;
+    return (word & UINT64_C(0x000000000fffffff)) | (word & UINT64_C(0x0fffffff00000000)) >> 4;
+}
+
 uint64_t reader_long_varint(struct reader *r)
 {
+    const uint64_t continued = UINT64_C(0x8080808080808080);
     uint64_t v = 0;
-    size_t most = MIN(reader_left(r), VARINT_MAX);
-    for (size_t i = 0; i < most; i++) {
+    size_t i = 0, most = MIN(reader_left(r), VARINT_MAX);
+    if (most > sizeof v && (get_u64(r->p) & continued) == continued) { /* a timestamp, as each row of a scan has */
+        v = without_continuation_bits(get_u64(r->p));
+        i = sizeof v;
+    }
+    for (; i < most; i++) {
         uint8_t byte = r->p[i];
         v |= (uint64_t)(byte & 0x7f) << 7 * i;
         if (byte >= 0x80) continue;

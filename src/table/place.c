@@ -243,19 +243,18 @@ static void put_unit(struct buf *out, struct bytes unit)
 /* False: it has no end, or is too long. */
 static bool get_unit(struct reader *r, struct point *out)
 {
-    for (size_t n = 0;;) {
-        size_t left = reader_left(r);
-        const uint8_t *zero = left >= 2 ? memchr(r->p, 0, left - 1) : NULL; /* scans take apart millions of rows */
-        size_t run = zero != NULL ? (size_t)(zero - r->p) : 0;
-        if (zero == NULL || run > POINT_UNIT_MAX - n) return false;
-        memcpy(out->unit + n, r->p, run);
-        n += run;
-        r->p = zero + 2;
-        out->n = (uint8_t)n;
-        if (zero[1] == 1) return true;
-        if (zero[1] != 0xff || n == POINT_UNIT_MAX) return false;
-        out->unit[n++] = 0;
+    const uint8_t *p = r->p, *end = p + reader_left(r);
+    for (size_t n = 0; end - p >= 2; n++) { /* units are short and full of zeros, so memchr would be slower */
+        uint8_t byte = *p++;
+        if (byte == 0 && *p++ != 0xff) {
+            r->p = p;
+            out->n = (uint8_t)n;
+            return p[-1] == 1;
+        }
+        if (n == POINT_UNIT_MAX) break;
+        out->unit[n] = byte;
     }
+    return false;
 }
 
 void row_prefix(struct buf *out, uint32_t table, const struct point *at, enum space space)

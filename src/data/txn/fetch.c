@@ -147,6 +147,13 @@ static int compare_fetched(const void *left, const void *right)
     return order != 0 ? order : (a->index > b->index) - (a->index < b->index);
 }
 
+static bool needs_sorting(const struct fetch *f)
+{
+    for (size_t i = 1; i < f->count; i++)
+        if (compare_fetched(&f->keys[i - 1], &f->keys[i]) > 0) return true;
+    return false;
+}
+
 /* The keys that one call asks for: those from `first` up to `end` that are not done. */
 struct batch {
     size_t first, end;
@@ -292,7 +299,7 @@ enum status fetch_run(struct data_session *s, const struct fetch *asked, struct 
     struct call *calls = width > 1 ? mem_alloc(width * sizeof *calls) : &one;
     enum status st = ST_OK;
     for (size_t i = 0; f->count > 1 && i < f->count; i++) f->keys[i].slot = place_slot(f->table->by, f->keys[i].key);
-    if (f->count > 1) qsort(f->keys, f->count, sizeof *f->keys, compare_fetched);
+    if (needs_sorting(f)) qsort(f->keys, f->count, sizeof *f->keys, compare_fetched);
     first = 0;
     if (f->lock != LOCK_NONE) begin_wait(s->txn);
     while (st == ST_OK && first < f->count && (st = data_yield(s, err)) == ST_OK) {

@@ -355,10 +355,16 @@ void heartbeat_add_site(struct txn *t, const struct table_ref *table, const stru
     buf_put(&t->beat.sites, &site, sizeof site);
 }
 
-void heartbeat_add_pin(struct txn *t, uint32_t table)
+static bool is_pinned_whole(const struct txn *t, uint32_t table)
 {
     for (size_t i = 0; i < BUF_COUNT(t->reads.pinning, uint32_t); i++)
-        if (BUF_ITEMS(t->reads.pinning, uint32_t)[i] == table) return;
+        if (BUF_ITEMS(t->reads.pinning, uint32_t)[i] == table) return true;
+    return false;
+}
+
+void heartbeat_add_pin(struct txn *t, uint32_t table)
+{
+    if (is_pinned_whole(t, table)) return;
     buf_put_u32(&t->reads.pinning, table);
     start_beating(t);
 }
@@ -378,7 +384,7 @@ void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
 
 void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys)
 {
-    if (!is_in_pinned_range(t, table, keys)) heartbeat_add_pin(t, table);
+    if (!is_pinned_whole(t, table) && !is_in_pinned_range(t, table, keys)) heartbeat_add_pin(t, table);
 }
 
 void heartbeat_release_sites(struct txn *t)

@@ -90,6 +90,11 @@ static void encode_patched(const struct kv_head *h, struct buf *out)
 
 bool kv_head_decode(struct bytes value, struct kv_head *out)
 {
+    struct bytes text;
+    if (kv_head_plain(value, &text)) { /* as nearly all rows of a scan are */
+        *out = (struct kv_head){KV_STRING, value.p[1], .version = get_u64(value.p + 2), .text = text};
+        return true;
+    }
     struct reader r = reader_of(value);
     struct kv_head h = {.type = reader_u8(&r)};
     uint8_t flags = reader_u8(&r);

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/type.h"
 
+#include <stdatomic.h>
+
 #include "base/status.h"
 #include "scalar/value/added_types.h"
 #include "scalar/value/cube.h"
@@ -127,11 +129,25 @@ static const struct type_info types[] = {
 };
 enum { TYPE_COUNT = sizeof types / sizeof *types, CHARACTERS_MAX = 10485760 };
 
+static size_t find_position(uint32_t type)
+{
+    size_t i = 0;
+    while (i < TYPE_COUNT && types[i].oid != type) i++;
+    return i;
+}
+
+/* This is asked for each value that is decoded, so the positions of PostgreSQL's built-in types are remembered. */
 const struct type_info *type_info(uint32_t type)
 {
-    for (size_t i = 0; i < TYPE_COUNT; i++)
-        if (types[i].oid == type) return &types[i];
-    return NULL;
+    static _Atomic uint8_t known[4096]; /* a position plus 1; every thread would store the same */
+    _Static_assert(TYPE_COUNT < UINT8_MAX, "positions fit");
+    if (type >= ARRAY_COUNT(known)) return type_info_at(find_position(type));
+    size_t position = atomic_load_explicit(&known[type], memory_order_relaxed);
+    if (position == 0) {
+        position = find_position(type) + 1;
+        atomic_store_explicit(&known[type], (uint8_t)position, memory_order_relaxed);
+    }
+    return type_info_at(position - 1);
 }
 
 const struct type_info *type_info_at(size_t index) { return index < TYPE_COUNT ? &types[index] : NULL; }
