@@ -312,7 +312,7 @@ static bool run_now(struct replica *r, const struct op *op, hlc_t ts, struct buf
     bool may_read_ahead = (op->opcode == TXN_OP_READ || op->opcode == TXN_OP_SCAN) && place_ordered(r->by);
     if (may_read_ahead) read_ahead_begin_read(r->host->rows);
     bool done = op_run(op, &view, out) == ST_OK;
-    if (may_read_ahead && read_ahead_end_read(r->host->rows) && done) read_heads_ahead(r);
+    if (may_read_ahead && read_ahead_end_read(r->host->rows)) read_heads_ahead(r);
     return done;
 }
 

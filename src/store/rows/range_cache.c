@@ -33,8 +33,8 @@ enum {
     FULL_ADMITS_ONE_IN = 8,
     IDLE_PERIODS = 6,
     SECOND_CHANCES_MAX = 64,
-    PASSED_SPANS_MAX = 256, /* in search of a gap */
-    AGED_SPANS_MAX = 1024,  /* in one call */
+    PASSED_SPANS_MAX = 2048, /* in search of a gap */
+    AGED_SPANS_MAX = 1024,   /* in one call */
 };
 
 /* Rows one after the other. */
@@ -544,7 +544,10 @@ bool range_cache_find_gaps(const struct range_cache *c, struct key_range range, 
     struct ordered_place place = seek_above(c, range.lo);
     const struct span *s;
     for (unsigned passed = 0; (s = next_span(c, &place, range, false)) != NULL; range.lo = span_hi(s))
-        if (++passed == PASSED_SPANS_MAX) return false;
+        if (++passed == PASSED_SPANS_MAX) {
+            *out = (struct key_range){range.lo, range.lo};
+            return true;
+        }
     if (bytes_compare(range.lo, range.hi) >= 0) return false;
     struct key_range chain = {range.lo, range.lo};
     for (size_t cached = 0; (s = span_at(c, place)) != NULL && bytes_compare(span_lo(s), range.hi) < 0;

@@ -44,7 +44,7 @@ bool range_cache_takes_row(struct bytes key, struct bytes value); /* false: it i
 /* ST_NOT_READY: the key is in no cached range. ST_NOT_FOUND: it is, and has no row. The value is borrowed until the cache changes. */
 enum status range_cache_get(struct range_cache *c, struct bytes key, struct bytes *out);
 /* Finds a part of the range that begins with its first key that is not cached, and has at most so many bytes of cached rows. False if
- * there is none nearby. Its bounds are borrowed from the range or the cache. */
+ * there is none. If there is none nearby, the part is empty and lies where the search has stopped. Its bounds are borrowed from the range or the cache. */
 bool range_cache_find_gaps(const struct range_cache *c, struct key_range range, size_t cached_bytes_max,
                            struct key_range *out);
 

@@ -8,7 +8,7 @@
  * Writes take credit away, as they have to keep cached ranges up to date. All prices are in bytes of rows that are stepped over.
  *
  * Time in which nobody uses the store is worth far less, so a miss earns many times as much for that. It begins a *run*, which goes on
- * from the missed key, in turn with other runs, until it meets the disk or a long stretch that is cached. So a database that fits
+ * from the missed key, in turn with other runs, until it meets a large row or the end of its range. So a database that fits
  * is soon in memory as a whole, where a row costs a tenth of what it costs in the engine's block cache. */
 #include "store/rows/read_ahead.h"
 
@@ -23,8 +23,9 @@ enum {
     FAILURE_PRICE = 8 * STEP_PRICE, /* of a step that meets the disk or a large row */
     REREAD_BYTES_MAX = 32 << 10,    /* of cached rows, between gaps that one scan fills */
     SPARE_BYTES_MIN = 4 * STEP_PRICE,
+    FETCHED_BYTES = 2 * STEP_PRICE,
     IDLE_FACTOR = 64,
-    IDLE_CREDIT_MAX = 1 << 30,
+    IDLE_CREDIT_MAX = INT32_MAX,
     IDLE_USES_MAX = 2, /* the node's own work goes on */
 };
 
@@ -58,40 +59,50 @@ static bool has_room(const struct rows *r)
 bool read_ahead_end_read(struct rows *r)
 {
     r->ahead.counts_misses = false;
-    return r->ahead.from.n != 0 && has_room(r) && rows_read_mode(r) == ENGINE_PAGE_CACHE;
+    return r->ahead.from.n != 0 && has_room(r);
 }
+
+struct purse {
+    int64_t left;
+    bool has_met_large_row;
+};
 
 static bool pay_for_row(void *ctx, struct bytes key, struct bytes value)
 {
-    int64_t *left = ctx;
-    *left -= range_cache_takes_row(key, value) ? ROW_PRICE + (int64_t)(key.n + value.n) : FAILURE_PRICE;
-    return *left > 0;
+    struct purse *p = ctx;
+    p->left -= ROW_PRICE + (int64_t)(key.n + value.n);
+    p->has_met_large_row = p->has_met_large_row || !range_cache_takes_row(key, value);
+    return p->left > 0 && !p->has_met_large_row;
 }
 
-/* Fills the first gaps in [from, hi), and returns the price. It leaves `from` at or before the next gap, or empty if it found none. */
-static int64_t step(struct rows *r, struct buf *from, struct bytes hi)
+/* Fills the first gaps in [from, hi), and returns the price. It leaves `from` at or before the next gap, or empty if it found none.
+ * *out_status is ST_NOT_READY if it has met the disk, and ST_TOO_LARGE for a large row. */
+static int64_t step(struct rows *r, struct buf *from, struct bytes hi, enum status *out_status)
 {
     struct buf end = {0};
     struct key_range gaps;
-    int64_t left = STEP_PRICE;
+    struct purse purse = {STEP_PRICE};
+    enum status st = ST_OK;
     unsigned page_misses = r->page_misses;
     ASSERT(!r->ahead.counts_misses && hi.n != 0);
     rows_take_in_past(r);
     buf_put_bytes(&end, buf_view(from));
-    while (left > SCAN_PRICE) {
+    while (purse.left > SCAN_PRICE && st == ST_OK) {
         buf_clear(from);
         if (!range_cache_find_gaps(r->scanned, (struct key_range){buf_view(&end), hi}, REREAD_BYTES_MAX, &gaps)) break;
         buf_put_bytes(from, gaps.lo);
         buf_clear(&end);
         buf_put_bytes(&end, gaps.hi);
-        left -= SCAN_PRICE;
-        if (rows_scan_range(r, (struct key_range){buf_view(from), buf_view(&end)}, false, pay_for_row, &left) != ST_OK)
-            left -= FAILURE_PRICE;
+        purse.left -= SCAN_PRICE;
+        if (bytes_equal(buf_view(from), buf_view(&end))) break;
+        st = rows_scan_range(r, (struct key_range){buf_view(from), buf_view(&end)}, false, pay_for_row, &purse);
+        if (purse.has_met_large_row) st = ST_TOO_LARGE;
         if (!rows_has_read_ahead(r)) atomic_store_explicit(&r->has_read_ahead, true, memory_order_relaxed);
     }
     r->page_misses = page_misses; /* no fetch follows that would make up for one */
     buf_deinit(&end);
-    return MAX(STEP_PRICE - left, SCAN_PRICE);
+    *out_status = st;
+    return MAX(STEP_PRICE - purse.left, SCAN_PRICE);
 }
 
 /* ---- while the store is idle ---- */
@@ -120,7 +131,7 @@ static uint64_t count_uses(const struct rows *r)
 static void wait_for_idleness(struct rows *r, uint64_t ns)
 {
     r->ahead.uses = count_uses(r);
-    if (r->ahead.run_count != 0) env_timer_start(&r->ahead.timer, ns);
+    if (r->ahead.run_count != 0 && !r->ahead.is_fetching) env_timer_start(&r->ahead.timer, ns);
 }
 
 static void begin_run(struct rows *r, struct bytes from, struct bytes hi)
@@ -134,20 +145,37 @@ static void begin_run(struct rows *r, struct bytes from, struct bytes hi)
     if (a->timer.due_ns == 0) wait_for_idleness(r, IDLE_NS);
 }
 
+static void on_fetched(void *rows)
+{
+    struct rows *r = rows;
+    r->ahead.is_fetching = false;
+    wait_for_idleness(r, STEP_REST_NS);
+}
+
+/* A run that meets the disk has the next turn too, after a worker has brought its blocks. It ends if that was in vain. */
 static void step_next_run(struct rows *r)
 {
     struct read_ahead *a = &r->ahead;
-    size_t i = a->next_run++ % a->run_count;
-    int64_t price = step(r, &a->runs[i].lo, buf_view(&a->runs[i].hi));
-    a->idle_credit -= price;
-    if (a->runs[i].lo.n == 0 || price >= FAILURE_PRICE) end_run(a, i);
+    size_t i = a->next_run % a->run_count;
+    struct range *run = &a->runs[i];
+    uint64_t cached = range_cache_bytes(r->scanned);
+    enum status st;
+    int64_t price = step(r, &run->lo, buf_view(&run->hi), &st);
+    bool goes_on = run->lo.n != 0 && st == ST_OK;
+    if (st == ST_NOT_READY && (!a->has_fetched || range_cache_bytes(r->scanned) > cached))
+        goes_on = a->is_fetching = rows_fetch_range(r, buf_view(&run->lo), buf_view(&run->hi), FETCHED_BYTES,
+                                                    on_fetched, r) == ST_OK;
+    a->has_fetched = a->is_fetching;
+    a->idle_credit -= price + (a->is_fetching ? FETCHED_BYTES : 0);
+    a->next_run += !a->is_fetching;
+    if (!goes_on) end_run(a, i);
 }
 
 void read_ahead_on_timer(struct env_timer *timer)
 {
     struct rows *r = CONTAINER_OF(timer, struct rows, ahead.timer);
     struct read_ahead *a = &r->ahead;
-    if (a->idle_credit < STEP_PRICE || !has_room(r) || rows_read_mode(r) != ENGINE_PAGE_CACHE)
+    if (a->idle_credit < STEP_PRICE || !has_room(r))
         while (a->run_count != 0) end_run(a, 0);
     if (a->run_count == 0) return;
     bool is_idle = count_uses(r) - a->uses <= IDLE_USES_MAX;
@@ -160,7 +188,9 @@ bool read_ahead_after_miss(struct rows *r, struct bytes lo, struct bytes hi)
     struct read_ahead *a = &r->ahead;
     if (!in_range(buf_view(&a->from), lo, hi)) return false;
     begin_run(r, buf_view(&a->from), hi);
-    if (a->credit < STEP_PRICE) return false;
-    a->credit -= step(r, &a->from, hi);
+    if (a->credit < STEP_PRICE || rows_read_mode(r) != ENGINE_PAGE_CACHE) return false;
+    enum status st;
+    a->credit -= step(r, &a->from, hi, &st);
+    if (st != ST_OK) a->credit -= FAILURE_PRICE;
     return true;
 }

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   speed alone. It leaves cached ranges as a scan would, and those then also answer reads of single rows.
- * Bound:     a step reads about 128 KiB, waits for no disk, and uses only memory that is free.
+ * Bound:     a step reads about 128 KiB, waits for no disk, and uses only memory that is free. An idle store also has one
+ *            fetch under way.
  * Threading: the store's shard. */
 #ifndef CAIRN_STORE_ROWS_READ_AHEAD_H
 #define CAIRN_STORE_ROWS_READ_AHEAD_H

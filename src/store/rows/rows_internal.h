@@ -100,6 +100,7 @@ struct read_ahead {
     uint64_t writes;                   /* of rows, which the credit has not paid for yet */
     struct range runs[AHEAD_RUNS_MAX]; /* what is left of each */
     size_t run_count, next_run;
+    bool is_fetching, has_fetched; /* the latter: the last step has ended in a fetch */
     struct env_timer timer;
     uint64_t uses; /* of the store, when the timer was started */
 };
