@@ -134,14 +134,28 @@ static void send_gathered_pins(struct data *d, struct buf *pins)
     buf_deinit(pins);
 }
 
-static bool is_in_pinned_range(const struct txn *t, uint32_t table, struct data_range keys)
+static void move_to_front(struct buf *list, struct bytes item)
 {
+    uint8_t copy[64];
+    if (item.p == list->p || item.n > sizeof copy) return;
+    memcpy(copy, item.p, item.n);
+    memmove(list->p + item.n, list->p, (size_t)(item.p - list->p));
+    memcpy(list->p, copy, item.n);
+}
+
+/* It is asked for each key that a statement reads, and the next key mostly lies in the same range. */
+static bool is_in_pinned_range(struct txn *t, uint32_t table, struct data_range keys)
+{
+    struct reader in = reader_of(buf_view(&t->reads.pinned_ranges));
     struct data_range range;
     uint32_t of;
-    for (struct reader in = reader_of(buf_view(&t->reads.pinned_ranges)); next_pinned_range(&in, &of, &range);)
-        if (of == table && bytes_compare(range.lo, keys.lo) <= 0 &&
-            (range.hi.n == 0 || (keys.hi.n != 0 && bytes_compare(keys.hi, range.hi) <= 0)))
-            return true;
+    for (const uint8_t *at = in.p; next_pinned_range(&in, &of, &range); at = in.p) {
+        if (of != table || bytes_compare(range.lo, keys.lo) > 0 ||
+            (range.hi.n != 0 && (keys.hi.n == 0 || bytes_compare(keys.hi, range.hi) > 0)))
+            continue;
+        move_to_front(&t->reads.pinned_ranges, bytes_of(at, (size_t)(in.p - at)));
+        return true;
+    }
     return false;
 }
 

@@ -25,10 +25,12 @@
 #define SKIPPED_PAGE_ROWS 64u /* at least, after data_cursor_skip */
 #define PAGE_GROWTH       4u
 #define PAGE_ROWS_MAX     16384u
-#define AHEAD_ROWS        4096u /* a page of so many is asked for before it is needed */
-#define BULK_ROWS         1024u /* a page of more than this is read by a worker */
-#define SHARED_RANGES_MAX 128u  /* of one request */
-#define OWN_ROWS_MAX      4096u /* of the transaction's own, for one data_next */
+#define AHEAD_ROWS        4096u      /* a page of so many is asked for before it is needed */
+#define BULK_ROWS         1024u      /* a page of more than this is read by a worker */
+#define LOCAL_PAGES       16u        /* of BULK_ROWS, before a scan of this node's replica is left to workers */
+#define SHARED_RANGES_MAX 128u       /* of one request */
+#define STARTED_BYTES_MAX (1u << 20) /* of first pages, after which the other cursors ask when they are read */
+#define OWN_ROWS_MAX      4096u      /* of the transaction's own, for one data_next */
 #define OWN_BYTES_MAX     (1u << 20)
 
 /* The request for the next page, which a fiber of its own waits for. */
@@ -53,12 +55,14 @@ struct data_cursor {
     uint64_t sequence; /* of the last write that it sees */
     hlc_t snapshot;
     size_t page_rows;
+    size_t rows_read;
     size_t own_rows;   /* of the transaction's own, for the next data_next */
     struct buf lo, hi; /* what no page has been asked for yet */
     bool exhausted;    /* nothing is */
 
-    struct buf page;             /* the answer that `stored` reads */
-    struct reader stored;        /* its rows that have not been returned */
+    struct buf page;             /* the answer that `stored` points into */
+    struct buf stored;           /* struct data_row: its rows */
+    size_t next_stored;          /* the first of them that has not been returned */
     struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
     bool in_page;
     uint8_t largest; /* the highest first byte of a row of the page: see SCANNED_WHOLE */
@@ -132,6 +136,7 @@ void data_cursor_close(struct data_cursor *c)
     buf_deinit(&c->lo);
     buf_deinit(&c->hi);
     buf_deinit(&c->page);
+    buf_deinit(&c->stored);
     buf_deinit(&c->page_lo);
     buf_deinit(&c->page_hi);
     buf_deinit(&c->rows);
@@ -208,13 +213,25 @@ static size_t next_page_rows(size_t rows)
     return MIN(rows < AHEAD_ROWS ? PAGE_GROWTH * rows : rows + rows / 4, PAGE_ROWS_MAX);
 }
 
+/* A worker reads the engine, which costs several times as much as a cached range. Small pages cost little where they cross no network. */
+static bool stays_on_loop(const struct data_cursor *c, const struct call *answered)
+{
+    return !c->is_bulk && !(c->flags & DATA_BACKGROUND) && c->rows_read < (size_t)LOCAL_PAGES * BULK_ROWS &&
+           answered->request.consistency.got.node_id == gate_self(c->session->data->gate);
+}
+
 static enum status take_page(struct data_cursor *c, struct call *call, struct error *err)
 {
     struct data_row row;
-    struct reader in = c->stored = reader_of(call->answer.rest);
-    size_t row_count = 0;
+    struct reader in = reader_of(call->answer.rest);
+    buf_clear(&c->stored);
+    c->next_stored = 0;
     c->largest = SCANNED_WHOLE;
-    for (const uint8_t *at = in.p; next_stored(&in, &row); at = in.p, row_count++) c->largest = MAX(c->largest, *at);
+    for (const uint8_t *at = in.p; next_stored(&in, &row); at = in.p) {
+        c->largest = MAX(c->largest, *at);
+        buf_put(&c->stored, &row, sizeof row);
+    }
+    size_t row_count = BUF_COUNT(c->stored, struct data_row);
     reader_u8(&in);
     struct bytes cut = reader_bytes(&in, reader_left(&in));
     if (in.failed) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
@@ -229,6 +246,8 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     set_key(&c->page_hi, !c->reverse && cut.n != 0 ? cut : buf_view(&c->hi));
     set_key(c->reverse ? &c->hi : &c->lo, cut);
     c->page_rows = next_page_rows(c->page_rows);
+    c->rows_read += row_count;
+    if (stays_on_loop(c, call)) c->page_rows = MIN(c->page_rows, BULK_ROWS);
     if (data_memory_is_short(c->session->data)) c->page_rows = MIN(c->page_rows, FIRST_PAGE_ROWS);
 
     struct txn *t = c->txn;
@@ -507,7 +526,22 @@ static enum status take_share(struct data_session *s, const struct asker *asker,
     return st;
 }
 
-/* Each cursor asks for what data_next would ask for, and treats the answer in the same way. */
+/* Each cursor asks for what data_next would ask for, and treats the answer in the same way. A partition may answer only the first. */
+static enum status ask_together(struct data_session *s, struct asker *askers, size_t count, struct error *err)
+{
+    struct call *calls = mem_alloc(count * sizeof *calls);
+    struct shared_call *shared = mem_alloc(count * sizeof *shared);
+    size_t call_count = 0;
+    for (size_t i = 0; i < count; i++) call_count = add_to_calls(s, &askers[i], shared, calls, call_count);
+    enum status st = ask_for_pages(s, askers[0].cursor, count * askers[0].cursor->page_rows, calls, call_count, err);
+    for (const struct asker *asker = askers; asker < askers + count && st == ST_OK; asker++)
+        st = take_share(s, asker, &shared[asker->call], &calls[asker->call], err);
+    for (size_t i = 0; i < call_count; i++) call_deinit(&calls[i]);
+    mem_free(calls);
+    mem_free(shared);
+    return st;
+}
+
 /* Asking for the snapshot alone would take a request too, and one that neither a follower nor another shard can answer. */
 static bool goes_ahead_for_snapshot(const struct data_cursor *c)
 {
@@ -519,10 +553,8 @@ enum status data_cursors_start(struct data_cursor *const *cursors, size_t count,
 {
     if (count < 2 || cursors[0]->own_session != NULL || cursors[0]->txn == NULL) return ST_OK;
     struct data_session *s = cursors[0]->session;
-    struct call *calls = mem_alloc(count * sizeof *calls);
-    struct shared_call *shared = mem_alloc(count * sizeof *shared);
     struct asker *askers = mem_alloc(count * sizeof *askers);
-    size_t asker_count = 0, call_count = 0;
+    size_t asker_count = 0;
     enum status st = data_yield(s, err);
     size_t first = 0;
     if (st == ST_OK && goes_ahead_for_snapshot(cursors[0])) st = fetch_page(s, cursors[first++], err);
@@ -531,14 +563,16 @@ enum status data_cursors_start(struct data_cursor *const *cursors, size_t count,
         ASSERT(c->session == s && c->page.n == 0);
         if (!c->exhausted) st = prepare_request(s, c, false, &askers[asker_count++].loose, err);
     }
-    for (size_t i = 0; i < asker_count && st == ST_OK; i++)
-        call_count = add_to_calls(s, &askers[i], shared, calls, call_count);
-    if (st == ST_OK) st = ask_for_pages(s, cursors[0], asker_count * cursors[first]->page_rows, calls, call_count, err);
-    for (const struct asker *asker = askers; asker < askers + asker_count && st == ST_OK; asker++)
-        st = take_share(s, asker, &shared[asker->call], &calls[asker->call], err);
-    for (size_t i = 0; i < call_count; i++) call_deinit(&calls[i]);
-    mem_free(calls);
-    mem_free(shared);
+    for (size_t bytes = 0; st == ST_OK && asker_count != 0 && bytes < STARTED_BYTES_MAX;) {
+        st = ask_together(s, askers, asker_count, err);
+        size_t left = 0;
+        for (size_t i = 0; i < asker_count; i++) {
+            bytes += askers[i].cursor->page.n;
+            if (!data_cursor_is_ready(askers[i].cursor)) askers[left++] = askers[i];
+        }
+        asker_count = left < asker_count ? left : 0;
+        if (asker_count != 0 && st == ST_OK) st = data_yield(s, err);
+    }
     mem_free(askers);
     return txn_end_call(s, false, st, err);
 }
@@ -548,11 +582,11 @@ enum status data_cursors_start(struct data_cursor *const *cursors, size_t count,
 /* Returns the stored rows that come before the key, and passes over the one that has it. */
 static void return_stored_before(struct data_cursor *c, const struct bytes *key)
 {
-    struct data_row row;
-    for (struct reader in = c->stored; next_stored(&in, &row); c->stored = in) {
-        int order = key == NULL ? -1 : c->reverse ? bytes_compare(*key, row.key) : bytes_compare(row.key, *key);
+    for (; c->next_stored < BUF_COUNT(c->stored, struct data_row); c->next_stored++) {
+        const struct data_row *row = &BUF_ITEMS(c->stored, struct data_row)[c->next_stored];
+        int order = key == NULL ? -1 : c->reverse ? bytes_compare(*key, row->key) : bytes_compare(row->key, *key);
         if (order > 0) return;
-        if (order < 0) buf_put(&c->rows, &row, sizeof row);
+        if (order < 0) buf_put(&c->rows, row, sizeof *row);
     }
 }
 
@@ -612,6 +646,11 @@ static enum status return_from_page(struct data_cursor *c, struct error *err)
 {
     enum status st = c->sees_writes ? merge_own_writes(c, err) : ST_NOT_FOUND;
     if (st != ST_NOT_FOUND) return st;
+    if (c->rows.n == 0 && c->next_stored == 0) {
+        struct buf empty = c->rows;
+        c->rows = c->stored;
+        c->stored = empty;
+    }
     return_stored_before(c, NULL);
     c->in_page = false;
     return ST_OK;

@@ -76,7 +76,8 @@ void txn_follow_entries(struct txn_run *run, const struct txn_read_options *opti
         buf_clear(key);
         buf_put_bytes(key, follow->prefix);
         buf_put_bytes(key, value);
-        goes_on = (value.n == 0 || add_row(run, buf_view(key), options->fields, row, rows)) &&
+        goes_on = kv_through_rows(&run->kv, 1) == ST_OK &&
+                  (value.n == 0 || add_row(run, buf_view(key), options->fields, row, rows)) &&
                   rows->n < FOLLOWED_BYTES && count + 1 < FOLLOWED_ROWS_MAX;
     }
     buf_put_bytes(&run->rest, buf_view(rows));

@@ -26,6 +26,7 @@
 #define SMALL_COLLECTION 64u /* elements: such a collection is sent along with its head */
 #define SMALL_BYTES      (16u << 10)
 #define MANY_KEYS        512u  /* a worker reads the rows that so many locks return */
+#define SHORT_PAGE_BYTES 2048u /* a scan that has answered so much ends with its budget, and is not left to a worker */
 #define RANGES_MAX       1024u /* of one scan */
 #define GAP_ROWS         8u    /* between two ranges, that one pass steps over */
 #define WINDOW_HEADS     256u  /* a scan of the past gathers the history of this many keys at a time */
@@ -486,17 +487,22 @@ enum status txn_op_time(struct txn_run *run)
 
 /* ---- ranges ---- */
 
+static struct bytes head_row(struct txn_run *run, struct bytes key)
+{
+    struct buf *row = kv_temp(&run->kv);
+    row_head(row, run->kv.view->table, run->kv.view->by, key);
+    return buf_view(row);
+}
+
 struct intent txn_range_rows(struct txn_run *run, struct bytes lo, struct bytes hi)
 {
     const struct op_view *view = run->kv.view;
     struct buf *first = kv_temp(&run->kv), *end = kv_temp(&run->kv);
-    struct buf *from = kv_temp(&run->kv), *to = kv_temp(&run->kv);
+    struct intent rows = {INTENT_READ, head_row(run, lo), head_row(run, hi)};
     row_range_of_space(first, end, view->table, view->lo, view->hi, SPACE_HEAD);
-    row_head(from, view->table, view->by, lo);
-    row_head(to, view->table, view->by, hi);
-    if (bytes_compare(buf_view(from), buf_view(first)) > 0) first = from;
-    if (hi.n != 0 && bytes_compare(buf_view(to), buf_view(end)) < 0) end = to;
-    return (struct intent){INTENT_READ, buf_view(first), buf_view(end)};
+    if (bytes_compare(rows.lo, buf_view(first)) < 0) rows.lo = buf_view(first);
+    if (hi.n == 0 || bytes_compare(rows.hi, buf_view(end)) > 0) rows.hi = buf_view(end);
+    return rows;
 }
 
 void txn_add_range_lock_intent(struct txn_run *run, struct bytes lo, struct bytes hi)
@@ -594,6 +600,13 @@ static bool scan_stop(struct scan *s, struct bytes row, int state)
     return false;
 }
 
+/* A worker would read all the rows again, and from the engine. */
+static bool page_ends_short(const struct txn_run *run)
+{
+    const uint64_t *budget = run->kv.view->budget;
+    return budget != NULL && *budget < OP_ROW_COST && run->rest.n >= SHORT_PAGE_BYTES;
+}
+
 static bool scan_row(void *ctx, struct bytes row, struct bytes value)
 {
     struct scan *s = ctx;
@@ -601,11 +614,12 @@ static bool scan_row(void *ctx, struct bytes row, struct bytes value)
     struct kv_head head;
     struct row_parts parts;
     bool readable = kv_head_decode(value, &head) && row_parse(row, &parts);
-    s->status = readable ? kv_through_rows(&s->run->kv, 1) : ST_CORRUPT;
+    bool ends_short = page_ends_short(s->run);
+    s->status = !readable ? ST_CORRUPT : ends_short ? ST_OK : kv_through_rows(&s->run->kv, 1);
     if (s->status != ST_OK) return false;
     struct bytes key = row_key_of(&parts, s->key);
     bool keys_only = s->run->header.flags & TXN_FLAG_KEYS_ONLY;
-    if (s->rows_left == 0 || out->n >= SCAN_BYTES) return scan_stop(s, row, SCAN_FULL);
+    if (s->rows_left == 0 || out->n >= SCAN_BYTES || ends_short) return scan_stop(s, row, SCAN_FULL);
     if (head.version > s->ts) return scan_stop(s, row, SCAN_AT_NEWER);
     if (head.type != KV_TYPE_LOCK && kv_head_expired(&head, hlc_ms(s->ts))) return true;
     s->rows_left--;
@@ -905,7 +919,7 @@ static enum status scan_ranges(struct scan s, struct reader in)
         struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
         if (in.failed || BUF_COUNT(*ranges, struct asked_range) == RANGES_MAX) return txn_malformed(run);
         if (!range_is_here(run->kv.view, lo, hi) || bytes_compare(lo, hi) >= 0) break;
-        struct asked_range range = {lo, hi, txn_range_rows(run, lo, hi)};
+        struct asked_range range = {lo, hi, {INTENT_READ, head_row(run, lo), head_row(run, hi)}};
         if (ranges->n == 0 || !MUTATION("later_range_ignores_intents")) intents_add(&run->intents, range.rows);
         buf_put(ranges, &range, sizeof range);
     }
@@ -915,7 +929,8 @@ static enum status scan_ranges(struct scan s, struct reader in)
     if (txn_going(run, st)) run->number = s.ts;
     if (count == 0) return st;
     struct range_list l = {s, .range = BUF_ITEMS(*ranges, struct asked_range)};
-    for (l.end = l.range + count; l.range < l.end && run->rest.n < SCAN_BYTES && txn_going(run, st);) {
+    for (l.end = l.range + count;
+         l.range < l.end && run->rest.n < SCAN_BYTES && !page_ends_short(run) && txn_going(run, st);) {
         const struct asked_range *first = l.range;
         st = pass_near_ranges(&l);
         if (st != ST_OK || l.range != first) continue;

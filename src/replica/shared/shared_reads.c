@@ -19,6 +19,7 @@
 enum {
     BODY_BYTES_MAX = 4096,
     READ_ROWS_MAX = 256,
+    SCAN_ROWS_MAX = READ_ROWS_MAX - 16,
     READ_BYTES_MAX = 64 << 10,
 };
 
@@ -155,7 +156,8 @@ static bool run_op(const struct shared_store *store, const struct permit *permit
 {
     struct peek peek = {store->rows, q->shard, READ_ROWS_MAX, READ_BYTES_MAX, q->op->opcode == TXN_OP_SCAN};
     struct op_counters counters = permit->state.counters;
-    uint64_t budget = (uint64_t)READ_ROWS_MAX * OP_ROW_COST;
+    /* A scan's page ends with its budget, which therefore runs out before the peek gives up. */
+    uint64_t budget = (uint64_t)(q->op->opcode == TXN_OP_SCAN ? SCAN_ROWS_MAX : READ_ROWS_MAX) * OP_ROW_COST;
     struct op_view view = {.ctx = &peek,
                            .table = permit->state.table,
                            .by = permit->state.by,
