@@ -225,6 +225,36 @@ struct planned_run query_planned_run(const struct query *query, const struct val
     return (struct planned_run){&query->description, only_explains ? NULL : &query->plan, parameters};
 }
 
+static bool has_exchange(const struct plan *plan)
+{
+    struct sql_error too_deep;
+    bool has = plan != NULL && (plan->kind == PLAN_EXCHANGE || !sql_check_stack(&too_deep));
+    for (size_t i = 0; plan != NULL && i < plan->input_count && !has; i++) has = has_exchange(plan->inputs[i]);
+    return has;
+}
+
+static bool runs_here(const struct finished_plan *plan)
+{
+    bool here = !has_exchange(plan->root);
+    for (size_t i = 0; here && i < plan->subquery_count; i++) here = !has_exchange(plan->subqueries[i]->finished);
+    for (size_t i = 0; here && i < plan->cte_count; i++) here = !has_exchange(plan->ctes[i]->finished);
+    return here;
+}
+
+bool query_is_worth_pausing(const struct query *query)
+{
+    enum { MANY_ROWS = 500 };
+    const struct query_description *description = &query->description;
+    if (query->plan.root->rows < MANY_ROWS || query->plan.root->is_volatile || description->calls_routines ||
+        description->reads_files || !model_reads_are_none(&description->models))
+        return false;
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        enum object_kind kind = description->dependencies[i].relation->kind;
+        if (kind != OBJECT_TABLE && kind != OBJECT_VIEW) return false;
+    }
+    return description->dependency_count != 0 && runs_here(&query->plan);
+}
+
 size_t query_size_bytes(const struct query *query) { return sizeof *query + query->arena.bytes; }
 
 struct query *query_ref(struct query *query)

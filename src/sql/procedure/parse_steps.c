@@ -287,6 +287,13 @@ static void parse_labelled(struct body_parser *parser, struct step *step)
     parser->scope = scope;
 }
 
+/* Of the enclosing loops inside this one, or of all if it is NULL. */
+static void note_early_end(struct body_parser *parser, const struct enclosing *outside)
+{
+    for (const struct enclosing *left = parser->enclosing; left != outside; left = left->outer)
+        left->step->may_end_early = true;
+}
+
 static void parse_exit(struct body_parser *parser, struct step *step)
 {
     const char *label = token_among(parser->token, "when ;") ? NULL : body_name(parser);
@@ -299,6 +306,7 @@ static void parse_exit(struct body_parser *parser, struct step *step)
     else if (left == NULL || (step->kind == STEP_CONTINUE && left->step->kind == STEP_BLOCK))
         body_fail(parser, "42601", "%s cannot be used outside a loop", step->kind == STEP_EXIT ? "EXIT" : "CONTINUE");
     else step->leaves = left->step;
+    if (left != NULL) note_early_end(parser, step->kind == STEP_EXIT ? left->outer : left);
     if (body_accept(parser, "when")) step->value = body_expression(parser, ";");
 }
 
@@ -311,6 +319,7 @@ static void parse_return(struct body_parser *parser, struct step *step)
     for (size_t i = 0; i < routine->parameter_count; i++) has_outputs |= parameter_is_output(&routine->parameters[i]);
     if (body_accept(parser, "next")) step->kind = STEP_RETURN_NEXT;
     else if (body_accept(parser, "query")) step->kind = STEP_RETURN_QUERY;
+    if (step->kind == STEP_RETURN) note_early_end(parser, NULL);
     if (step->kind != STEP_RETURN && !routine->returns_set)
         body_fail(parser, "42804", "cannot use RETURN NEXT or RETURN QUERY in a non-SETOF function");
     bool takes_value = !has_outputs && routine->result != TYPE_VOID && routine->result != TYPE_EVENT_TRIGGER &&

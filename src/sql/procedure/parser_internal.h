@@ -10,7 +10,7 @@
 
 /* A loop or block around the step that is being parsed. */
 struct enclosing {
-    const struct step *step;
+    struct step *step;
     const char *label;
     const struct enclosing *outer;
 };

@@ -126,6 +126,7 @@ struct step {
     int slice;
     const char *level, *sqlstate, *condition; /* of RAISE */
     bool strict, backward, stacked;
+    bool may_end_early;              /* of a loop: an EXIT or RETURN inside leaves it */
     bool absolute, all, counts_rows; /* of FETCH and MOVE: `value` is the distance, or else it is 1 */
 };
 

@@ -354,6 +354,7 @@ bool frame_open_rows(struct routine_frame *frame, const struct step *step, struc
 {
     struct nested_options options = {.stored = true};
     bool opens = step->kind == STEP_OPEN;
+    options.may_stop_early = opens || step->kind == STEP_FOR_CURSOR || step->may_end_early;
     if (opens) options.locking = LOCKS_AT_FETCH;
     if (step->kind == STEP_FOR_CURSOR) options.locking = LOCKS_EACH_ROW;
     if (step->kind == STEP_FOR_ROWS) options.locking = LOCKS_IN_BATCHES;

@@ -196,7 +196,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct nes
     if (portal->plan != NULL)
         return view_routines_allow(txn, query_describe(portal->plan->query), err) &&
                portal_start(session, portal, err) &&
-               (!options.stored || portal->locks_as_fetched || portal_store(session, portal, err));
+               (!options.stored || portal->parks || portal_store(session, portal, err));
     if (utility_needs_data(portal->statement->node) && !snapshot_check_unpinned(txn, err)) return false;
     bool ok = utility_run(session, portal, err) && storage_finish_statement(txn, err);
     portal->state = PORTAL_STORED;
@@ -211,6 +211,7 @@ static bool run_attempt(struct sql_session *session, struct statement *statement
 {
     struct portal *portal;
     if (!portal_new(session, options.cursor, statement, &portal, err)) return false;
+    statement->of_cursor = options.may_stop_early;
     portal->variables = options.variables;
     portal->first_row_only = options.first_row_only;
     portal->scroll = options.cursor != NULL;
@@ -336,8 +337,7 @@ struct portal *nested_find_cursor(struct sql_txn *txn, const char *name)
 {
     struct portal *portal = *name != 0 ? portal_find(session_of_txn(txn), name) : NULL;
     if (portal == NULL || portal->in_use) return NULL;
-    return portal->state == PORTAL_STORED || (portal->state == PORTAL_RUNNING && portal->locks_as_fetched) ? portal
-                                                                                                           : NULL;
+    return portal->state == PORTAL_STORED || (portal->state == PORTAL_RUNNING && portal->parks) ? portal : NULL;
 }
 
 void nested_close(struct sql_txn *txn, struct portal *portal) { portal_free(session_of_txn(txn), portal); }

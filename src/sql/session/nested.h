@@ -56,6 +56,7 @@ struct nested_options {
     bool read_only;      /* it must change nothing, and reads at the snapshot of the statement around it */
     bool stored;         /* all rows are computed now, so that other statements may run while they are read */
     bool first_row_only; /* a SELECT computes and locks no other */
+    bool may_stop_early; /* it is planned as a cursor is, for its first rows; the same in each run of a statement */
     const char *cursor;  /* the name of a cursor that it is to be, or NULL */
     enum nested_locking locking;
 };

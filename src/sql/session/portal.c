@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A portal streams its rows from the executor. It stores the rest of them in memory when it must outlive its snapshot:
- * when another statement runs, when its transaction commits, or when it may be read backward. One that locks its rows
- * does not (locking_cursor.h). */
+ * when another statement runs, when its transaction commits, or when it may be read backward. One that is parked
+ * does not (parked_portal.h). */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -19,7 +19,7 @@
 #include "sql/exec/reach.h"
 #include "sql/exec/row_spool.h"
 #include "sql/session/definitions.h"
-#include "sql/session/locking_cursor.h"
+#include "sql/session/parked_portal.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/table_locks.h"
 #include "sql/storage/routing.h"
@@ -68,7 +68,7 @@ bool portal_new(struct sql_session *session, const char *name, struct statement 
 
 void portal_rewind(struct portal *portal)
 {
-    locking_cursor_end(portal);
+    parked_portal_end(portal);
     query_close(portal->cursor);
     portal->cursor = NULL;
     portal->batch.row_count = portal->batch_at = 0;
@@ -340,9 +340,9 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
 static bool next_batch(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     portal->batch_at = 0;
-    bool ok = portal->locks_as_fetched ? locking_cursor_next(session, portal, err)
-                                       : query_next(portal->cursor, &portal->batch, err);
-    if (!ok || portal->batch.row_count == 0) locking_cursor_end(portal);
+    bool ok = portal->parks ? parked_portal_next(session, portal, err)
+                            : query_next(portal->cursor, &portal->batch, err);
+    if (!ok || portal->batch.row_count == 0) parked_portal_end(portal);
     if (!ok) {
         portal->batch.row_count = 0;
         portal->state = PORTAL_FAILED;
@@ -383,28 +383,29 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     bool keeps_view = session->txn->run->depth == 0 && !description->writes && !description->calls_volatile;
     portal->view = keeps_view ? schema_view_ref(session->txn->names.view) : NULL;
     struct variable_source *variables = portal->variables;
-    portal->locks_as_fetched = locking_cursor_suits(session, portal);
-    bool stays_idle = portal->locks_as_fetched && portal->opens_idle;
+    portal->parks = parked_portal_suits(session, portal);
+    bool stays_idle = portal->parks && portal->opens_idle;
     if (!(portal->variables != NULL ? read_variables(portal, description, err)
                                     : adapt_parameters(session, portal, description, err)))
         return false;
     struct planned_run run = query_planned_run(portal->plan->query, portal->parameters);
     if (!table_locks_take(session->txn, run, err) || !prepare_storage(session, run, err)) return false;
-    if (stays_idle && !locking_cursor_take_snapshot(session->txn, description, err)) return false;
+    if ((stays_idle || (portal->parks && !description->writes)) &&
+        !parked_portal_take_snapshot(session->txn, description, err))
+        return false;
     struct query *query;
     if (!portal_query(session, portal, variables, &query, err)) return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
-    /* A routine has copied the rows that it wants before it changes a variable, unless they are locked as it fetches them. */
-    portal->cursor = query_open(session->txn, query, portal->parameters,
-                                variables != NULL && !portal->locks_as_fetched);
+    /* A routine has copied the rows that it wants before it changes a variable, unless they are read as it fetches them. */
+    portal->cursor = query_open(session->txn, query, portal->parameters, variables != NULL && !portal->parks);
     bool sampled = statement_stats_sample_plan(session, query, err);
     query_unref(query);
     if (portal->first_row_only) query_limit(portal->cursor, 1);
     portal->state = PORTAL_RUNNING;
     if (!sampled || (!stays_idle && !next_batch(session, portal, err))) return false;
-    if (portal->locks_as_fetched) {
-        if (portal->state == PORTAL_RUNNING) locking_cursor_park(session, portal);
-        return storage_finish_statement(session->txn, err);
+    if (portal->parks) {
+        if (portal->state == PORTAL_RUNNING) parked_portal_park(session, portal);
+        return !description->writes || storage_finish_statement(session->txn, err);
     }
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
     bool of_routine = portal->scroll && session->txn->run->depth != 0; /* its further statements run beside it */
@@ -487,7 +488,7 @@ static bool store_batch(struct sql_session *session, struct portal *portal, stru
         ok = portal_keep_row(session, portal, portal->row_buffer, err);
     }
     if (ok && check_stored_bytes(session, portal, err)) return true;
-    locking_cursor_end(portal);
+    parked_portal_end(portal);
     portal->state = PORTAL_FAILED;
     return false;
 }
@@ -543,7 +544,7 @@ bool portals_store_running(struct sql_session *session, const struct portal *exc
 {
     for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link)) {
         struct portal *portal = portal_of(link);
-        if (portal == except || portal->locks_as_fetched || (held_only && !portal->hold)) continue;
+        if (portal == except || portal->parks || (held_only && !portal->hold)) continue;
         if (portal->state == PORTAL_RUNNING) catalog_pin(session->txn, portal->view);
         bool ok = portal_store(session, portal, err);
         catalog_pin(session->txn, NULL);

@@ -116,10 +116,10 @@ struct portal {
     struct value *row_buffer;
     char tag[COMMAND_TAG_BYTES]; /* of a statement that is not a SELECT */
 
-    /* A SELECT that locks rows may do so as they are fetched: see locking_cursor.h. The first two are set by whoever reads it. */
+    /* A SELECT may read and lock its rows as they are fetched: see parked_portal.h. The first two are set by whoever reads it. */
     uint64_t rows_wanted; /* how many it may lock when it has none left; 0 at its start: all of them */
     bool opens_idle;      /* it locks nothing before its first fetch */
-    bool locks_as_fetched;
+    bool parks;
     struct link in_parked;
     struct parked_statement parked;
 

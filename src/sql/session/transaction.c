@@ -16,8 +16,8 @@
 #include "sql/session/audit_ddl.h"
 #include "sql/session/large_object_functions.h"
 #include "sql/session/listen.h"
-#include "sql/session/locking_cursor.h"
 #include "sql/session/lost_locks.h"
+#include "sql/session/parked_portal.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/usage_views.h"
@@ -191,7 +191,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     ASSERT(session->txn->bottom.alone);
     if (!sql_txn_check_attached(session->txn, err)) return false;
     session->txn->run->irrevocable = true;
-    if (!locking_cursors_store(session, err)) return false;
+    if (!parked_portals_store(session, err)) return false;
     if (!commit) transaction_id_abort(session->txn);
     if (!commit) abort_data(session);
     else if (!commit_data(session, err)) return false;

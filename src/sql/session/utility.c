@@ -16,8 +16,8 @@
 #include "sql/session/connection_limits.h"
 #include "sql/session/event_triggers.h"
 #include "sql/session/listen.h"
-#include "sql/session/locking_cursor.h"
 #include "sql/session/node_settings.h"
+#include "sql/session/parked_portal.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
@@ -541,7 +541,7 @@ bool statement_frees_space(const PgQuery__Node *node)
 static bool run_ddl(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     struct sql_run *run = session->txn->run;
-    if (!locking_cursors_store(session, err)) return false;
+    if (!parked_portals_store(session, err)) return false;
     run->portal = portal;
     bool ok = ddl_run(session->txn, portal->statement->node, portal->tag, err);
     run->portal = NULL;

@@ -1,20 +1,30 @@
-/* locking_cursor.c - see locking_cursor.h.
+/* parked_portal.c - see parked_portal.h.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/session/locking_cursor.h"
+#include "sql/session/parked_portal.h"
 
+#include "sql/exec/reach.h"
 #include "sql/storage/triggers.h"
 
-bool locking_cursor_suits(const struct sql_session *session, const struct portal *portal)
+enum { FIRST_ROWS = 64 };
+
+static bool is_long_read(const struct sql_session *session, const struct query *query)
 {
-    const struct query_description *description = query_describe(portal->plan->query);
-    bool only_locks = description->kind == QUERY_SELECT && description->writes && description->writers == 0 &&
-                      !description->calls_volatile && description->procedure_oid == 0;
-    return only_locks && portal->rows_wanted != 0 && !portal->hold && !portal->first_row_only &&
-           !session->txn->run->alone && !session->txn->historic;
+    return session->txn->run->depth != 0 && session->settings.level.kind == LEVEL_STRONG &&
+           !session->txn->storage->marked && query_is_worth_pausing(query);
 }
 
-bool locking_cursor_take_snapshot(struct sql_txn *txn, const struct query_description *description,
-                                  struct sql_error *err)
+bool parked_portal_suits(const struct sql_session *session, const struct portal *portal)
+{
+    const struct query_description *description = query_describe(portal->plan->query);
+    bool changes_nothing = description->kind == QUERY_SELECT && description->writers == 0 &&
+                           !description->calls_volatile && description->procedure_oid == 0;
+    return changes_nothing && portal->rows_wanted != 0 && !portal->hold && !portal->first_row_only &&
+           !session->txn->run->alone && !session->txn->historic &&
+           (description->writes || is_long_read(session, portal->plan->query));
+}
+
+bool parked_portal_take_snapshot(struct sql_txn *txn, const struct query_description *description,
+                                 struct sql_error *err)
 {
     typedef const struct relation *relation_pointer;
     relation_pointer *read = ARENA_ARRAY(&txn->arena, relation_pointer, description->dependency_count);
@@ -25,14 +35,14 @@ bool locking_cursor_take_snapshot(struct sql_txn *txn, const struct query_descri
     return txn_snapshot_time(txn->data) != 0 || storage_snapshot(txn, read, count, err);
 }
 
-void locking_cursor_park(struct sql_session *session, struct portal *portal)
+void parked_portal_park(struct sql_session *session, struct portal *portal)
 {
-    ASSERT(portal->locks_as_fetched && portal->state == PORTAL_RUNNING);
+    ASSERT(portal->parks && portal->state == PORTAL_RUNNING);
     parked_statement_save(session->txn->data, &portal->parked);
     list_push_back(&session->parked_portals, &portal->in_parked);
 }
 
-void locking_cursor_end(struct portal *portal)
+void parked_portal_end(struct portal *portal)
 {
     parked_statement_deinit(&portal->parked);
     if (link_linked(&portal->in_parked)) link_remove(&portal->in_parked);
@@ -54,12 +64,13 @@ static bool next_of_parked(struct sql_txn *txn, struct portal *portal, struct sq
     return ok;
 }
 
-bool locking_cursor_next(struct sql_session *session, struct portal *portal, struct sql_error *err)
+bool parked_portal_next(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     struct sql_txn *txn = session->txn;
     struct sql_run run;
-    ASSERT(portal->locks_as_fetched && portal->rows_wanted != 0);
-    query_limit(portal->cursor, portal->rows_wanted);
+    ASSERT(portal->parks && portal->rows_wanted != 0);
+    bool locks = portal->plan->description->writes;
+    query_limit(portal->cursor, MAX(portal->rows_wanted, locks ? 0 : FIRST_ROWS + portal->position));
     if (!link_linked(&portal->in_parked)) return query_next(portal->cursor, &portal->batch, err);
     if (!sql_txn_push(txn, &run, err)) return false;
     run.alone = false;
@@ -69,7 +80,7 @@ bool locking_cursor_next(struct sql_session *session, struct portal *portal, str
     return ok;
 }
 
-bool locking_cursors_store(struct sql_session *session, struct sql_error *err)
+bool parked_portals_store(struct sql_session *session, struct sql_error *err)
 {
     for (struct link *link = list_first(&session->parked_portals); link != NULL;) {
         struct portal *portal = CONTAINER_OF(link, struct portal, in_parked);

@@ -1,0 +1,46 @@
+-- one session
+-- FOR and OPEN read a long result as it is fetched. They still give the rows of their own snapshot.
+CREATE TABLE item (id int PRIMARY KEY, n int);
+INSERT INTO item SELECT g, g % 10 FROM generate_series(1, 1200) g;
+CREATE INDEX ON item (n);
+CREATE TABLE other (id int PRIMARY KEY, n int);
+INSERT INTO other SELECT g, 1 FROM generate_series(1, 1200) g;
+ANALYZE item, other;
+CREATE FUNCTION total(query text, step text) RETURNS bigint LANGUAGE plpgsql AS $$ DECLARE r record; total bigint = 0; BEGIN FOR r IN EXECUTE query LOOP total = total + r.n; IF r.id = 5 THEN EXECUTE step; END IF; END LOOP; RETURN total; END $$;
+BEGIN;
+SELECT total('TABLE item', 'UPDATE item SET n = n + 1');
+SELECT total('SELECT * FROM item ORDER BY n', 'INSERT INTO item SELECT id + 5000, 99 FROM item');
+SELECT total('SELECT id, (SELECT o.n FROM other o WHERE o.id = item.id) n FROM item WHERE id < 2000', 'UPDATE other SET n = 7');
+SELECT total('TABLE item UNION ALL TABLE other', 'DELETE FROM other');
+SELECT total('TABLE item', 'DELETE FROM item WHERE id > 600');
+SELECT total('TABLE item', 'CREATE TABLE third (id int)');
+ROLLBACK;
+SET cairn.cache_tables = always;
+BEGIN;
+SELECT total('TABLE item UNION ALL TABLE other', 'UPDATE other SET n = 3 WHERE id % 100 = 0');
+SELECT total('TABLE item UNION ALL TABLE other', 'DELETE FROM other WHERE id < 200');
+ROLLBACK;
+RESET cairn.cache_tables;
+-- A loop that ends early does not meet a later row's error.
+CREATE FUNCTION first_quotient() RETURNS int STABLE LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN FOR r IN SELECT 1199 / (1200 - id) q FROM item ORDER BY id LOOP RETURN r.q; END LOOP; END $$;
+SELECT first_quotient();
+CREATE FUNCTION guarded() RETURNS bigint LANGUAGE plpgsql AS $$ DECLARE r record; total bigint = 0; bound int = 1000; BEGIN FOR r IN SELECT * FROM item WHERE n < bound LOOP bound = 0; BEGIN UPDATE item SET n = 1 / (r.id % 2) WHERE id = r.id + 100; EXCEPTION WHEN division_by_zero THEN NULL; END; total = total + r.n; END LOOP; RETURN total; END $$;
+SELECT guarded();
+SELECT sum(n) FROM item;
+CREATE PROCEDURE in_batches(INOUT total bigint) LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN FOR r IN SELECT * FROM other ORDER BY id LOOP total = total + r.n; IF r.id % 400 = 0 THEN UPDATE other SET n = n + 1; COMMIT; END IF; END LOOP; END $$;
+CALL in_batches(0);
+CREATE FUNCTION opened(name refcursor) RETURNS refcursor LANGUAGE plpgsql AS $$ BEGIN OPEN name SCROLL FOR SELECT * FROM other ORDER BY id; UPDATE other SET n = 0; RETURN name; END $$;
+BEGIN;
+SELECT opened('c');
+FETCH 2 c;
+SAVEPOINT s;
+DELETE FROM other;
+FETCH ABSOLUTE 700 c;
+ROLLBACK TO s;
+FETCH LAST c;
+FETCH BACKWARD 2 c;
+SELECT opened('d');
+COMMIT;
+FETCH 1 d;
+SELECT opened('e');
+SELECT sum(n) FROM other;
