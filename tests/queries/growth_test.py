@@ -28,6 +28,11 @@ SCHEMA = """
     CREATE FUNCTION my_teams() RETURNS SETOF int LANGUAGE sql STABLE SECURITY DEFINER
         AS 'SELECT team FROM seat WHERE person = me()';
     CREATE FUNCTION folded(text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT lower($1)';
+    CREATE FUNCTION first_due(wanted int) RETURNS SETOF int LANGUAGE plpgsql AS $$DECLARE r record; BEGIN
+        FOR r IN SELECT * FROM task ORDER BY id LOOP UPDATE task SET due = -1
+        WHERE id = r.id + 70; RETURN NEXT r.due; EXIT WHEN r.id = wanted; END LOOP; END$$;
+    CREATE FUNCTION all_notes() RETURNS refcursor LANGUAGE plpgsql AS $$DECLARE c refcursor = 'c'; n note; BEGIN
+        OPEN c FOR SELECT * FROM note ORDER BY id; FETCH c INTO n; DELETE FROM note WHERE id = 90; RETURN c; END$$;
     GRANT ALL ON task, note, seat, busy TO member;
     ALTER TABLE task ENABLE ROW LEVEL SECURITY; ALTER TABLE note ENABLE ROW LEVEL SECURITY;
     CREATE POLICY own ON task USING (false);
@@ -36,7 +41,7 @@ SCHEMA = """
 # A team has 5 tasks, but team 0 has a tenth of all. An author has 3. Few tasks are open, and only old ones.
 ROWS = """
     INSERT INTO task SELECT g, CASE WHEN g > 5000 AND g % 10 = 0 THEN 0 ELSE g / 5 + 1 END, g / 3, g / 2,
-        CASE WHEN g <= 8 THEN 'open' ELSE 'done' END::stage, 'Task ' || g, ARRAY[g / 4], g < 5, g > 4 FROM {0};
+        CASE WHEN g <= 8 THEN 'open' ELSE 'done' END::stage, 'Task ' || g, ARRAY[g / 4, -1 - g % 2], g < 5, g > 4 FROM {0};
     INSERT INTO note SELECT g, g FROM {0};
     INSERT INTO tagged SELECT g % 50, g FROM {0};
     ANALYZE"""
@@ -83,11 +88,17 @@ COUNTED = [
     ("""SELECT t.id FROM (VALUES (0), (1)) v (n), LATERAL (SELECT id FROM task WHERE team = n
         ORDER BY due DESC, name LIMIT 3) t""", 6, 80),
     ("SELECT * FROM task WHERE labels @> '{7}' ORDER BY id DESC LIMIT 3", 3, 10),
+    ("SELECT * FROM task WHERE labels @> '{-1}' ORDER BY id DESC LIMIT 3", 3, 600),
+    ("SELECT * FROM task WHERE labels && '{-2}' AND shown ORDER BY due DESC, name LIMIT 3", 3, 1100),
     ("SELECT * FROM task WHERE stage = 'open'::text::stage ORDER BY id DESC LIMIT 3", 3, 40),
+    ("""SELECT id FROM task t WHERE NOT EXISTS (SELECT FROM task r WHERE r.author = t.id)
+        ORDER BY id DESC LIMIT 150""", 150, 500),
     ("SELECT * FROM task WHERE folded(name) = 'task 7'", 1, 1),
     ("""WITH first AS MATERIALIZED (SELECT id FROM task ORDER BY id LIMIT 1000)
         SELECT * FROM first WHERE random() < 2 LIMIT 1""", 1, 40),
     ("DECLARE c SCROLL CURSOR FOR SELECT * FROM task ORDER BY due, id; FETCH 100 c; FETCH BACKWARD 50 c", 150, 256),
+    ("SELECT * FROM first_due(100) due WHERE due >= 0", 100, 500),
+    ("SELECT all_notes(); DELETE FROM note WHERE id = 91; MOVE 88 c; FETCH 2 c; FETCH BACKWARD 1 c", 4, 400),
 ]
 
 

@@ -9,10 +9,12 @@
 #include "scalar/value/row_types.h"
 #include "sql/plan/planner_internal.h"
 
-#define LEADING_KEYS_TRIED 3  /* of a grouping whose order is free */
-#define EXTREMES_MAX       16 /* calls of min and max that get a scan each */
-#define FEW_SORTED_ROWS    1000
-#define MERGED_INPUTS_MAX  64
+#define LEADING_KEYS_TRIED  3  /* of a grouping whose order is free */
+#define EXTREMES_MAX        16 /* calls of min and max that get a scan each */
+#define FEW_SORTED_ROWS     1000
+#define ROWS_WORTH_PROBING  10000.0 /* of a table, for how common a term is */
+#define TERM_CONDITIONS_MAX 16
+#define MERGED_INPUTS_MAX   64
 
 static const struct expr_list no_conditions;
 
@@ -381,4 +383,79 @@ struct plan *merge_inputs(struct planner *planner, const struct plan *logical, c
     plan->skipped = fmax(0, 1 - goal.rows / plan->rows);
     plan_derive(builder, plan);
     return any_streams ? plan : NULL;
+}
+
+/* ---- a term that many rows have ---- */
+
+static bool uses_terms(const struct plan *plan)
+{
+    return plan->kind == PLAN_SCAN && plan->scan->term_count != 0 && plan->scan->index == NULL;
+}
+
+/* EXISTS (… OFFSET count) */
+static struct expr *has_more_rows_than(struct planner *planner, struct plan *logical, int64_t count)
+{
+    struct builder *builder = planner->builder;
+    struct plan limit = {.kind = PLAN_LIMIT};
+    expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_int(1)));
+    expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_int(count)));
+    struct subquery exists = {SUBQUERY_EXISTS, plan_make(builder, &limit, logical, NULL)};
+    struct expr model = {.kind = EXPR_SUBQUERY,
+                         .type = TYPE_BOOL,
+                         .typmod = -1,
+                         .location = -1,
+                         .subquery = arena_copy(builder->arena, &exists, sizeof exists)};
+    return expr_make(builder, &model, NULL, 0);
+}
+
+/* The scan for the conditions that no inverted index serves, with the others as a filter. */
+static struct plan *scan_without_terms(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                       struct goal goal)
+{
+    struct expr_list plain = {0}, of_terms = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr_list one = {&conditions.items[i], 1};
+        bool is_of_terms = uses_terms(plan_scan(planner, logical, one, no_conditions, (struct goal){0}));
+        expr_list_add(planner->builder, is_of_terms ? &of_terms : &plain, conditions.items[i]);
+    }
+    struct plan *scan = plan_scan(planner, logical, plain, no_conditions, goal);
+    return scan->ordered != 0 && scan->skipped != 0 ? apply_conditions(planner, scan, of_terms) : NULL;
+}
+
+/* Statistics know nothing of terms, so the statement finds out as it runs. If m of n rows match, the inverted index reads m rows and
+ * the ordered one about limit * n / m, which is less from m = sqrt(limit * n) on. */
+struct plan *plan_for_common_terms(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                   struct goal goal, struct plan *by_terms)
+{
+    struct builder *builder = planner->builder;
+    if (!uses_terms(by_terms) || goal.rows == 0 || goal.order.count == 0 || by_terms->outer.count != 0 ||
+        planner->statement == NULL || planner->statement->is_volatile || by_terms->is_volatile ||
+        logical->scan->barrier != NULL || conditions.count > TERM_CONDITIONS_MAX)
+        return NULL;
+    for (size_t k = 0; k < goal.order.count; k++) {
+        const struct expr *key = goal.order.items[k].column;
+        if (key->kind != EXPR_COLUMN || may_hold_rows(type_representation(key->type))) return NULL;
+    }
+    double table_rows = estimate_table_rows(planner, logical->scan->relation), many = sqrt(goal.rows * table_rows);
+    if (table_rows < ROWS_WORTH_PROBING || 4 * many > table_rows || !plan_may_rewrite(builder)) return NULL;
+    struct plan *in_order = scan_without_terms(planner, logical, conditions, (struct goal){goal.order, 2 * goal.rows});
+    if (in_order == NULL) return NULL;
+    struct expr *is_common = has_more_rows_than(
+        planner, plan_filter(builder, (struct plan *)logical, join_conditions(builder, conditions)), (int64_t)many);
+    struct expr *switches[] = {is_common, expr_test(builder, EXPR_NOT, is_common)};
+    struct plan *arms[] = {in_order, by_terms};
+    struct plan both = {.kind = PLAN_APPEND,
+                        .produces = logical->produces,
+                        .keys = copy_keys(builder, goal.order, goal.order.count),
+                        .ordered = goal.order.count,
+                        .in_order = true,
+                        .rows = by_terms->rows,
+                        .cost = 2 * by_terms->cost};
+    for (size_t a = 0; a < ARRAY_COUNT(arms); a++) {
+        arms[a] = apply_conditions(planner, complete_order(planner, arms[a], both.keys),
+                                   (struct expr_list){&switches[a], 1});
+        for (size_t c = 0; c < both.produces.count; c++)
+            expr_list_add(builder, &both.exprs, expr_column(builder, both.produces.ids[c]));
+    }
+    return plan_make(builder, &both, arms[0], arms[1]);
 }

@@ -138,7 +138,7 @@ static bool postpone_projection(struct builder *builder, enum join_kind kind, co
     return substitute_all(builder, map, &choice->keys) && substitute_all(builder, map, &choice->rest);
 }
 
-static void consider_lookup(struct planner *planner, enum join_kind kind, double left_rows,
+static void consider_lookup(struct planner *planner, enum join_kind kind, double left_rows, bool is_cut_short,
                             const struct join_side *right, struct join_choice *choice)
 {
     struct builder *builder = planner->builder;
@@ -154,10 +154,10 @@ static void consider_lookup(struct planner *planner, enum join_kind kind, double
     for (size_t i = 1; i < by_lookup.keys.count; i += 2) expr_list_add(builder, &keys, by_lookup.keys.items[i]);
     struct plan *lookup = plan_scan(planner, scan, conditions, keys, (struct goal){0});
     if (lookup == NULL) return;
-    /* Beside a scan of segments it counts that each of many lookups reads a block of rows. */
+    /* Beside a scan of segments it counts that each of many lookups reads a block of rows. A LIMIT needs few at a time. */
     bool has_segments = is_filterable(right->physical) &&
                         right->physical->cost < estimate_table_rows(planner, scan->scan->relation);
-    if (has_segments) left_rows += fmax(0, left_rows - FEW_LOOKUPS) * (COLD_LOOKUP_FACTOR - 1);
+    if (has_segments && !is_cut_short) left_rows += fmax(0, left_rows - FEW_LOOKUPS) * (COLD_LOOKUP_FACTOR - 1);
     double cost = COST_ROUND_TRIP + left_rows * lookup->cost +
                   (planner->settings->nested_loop_disabled ? 2 * COST_DISABLED : 0);
     /* Segments have no computed key, and a hash join would compute it for each row. */
@@ -238,8 +238,10 @@ static bool is_kept_between_runs(const struct planner *planner, enum join_kind k
            fits_in_memory(planner, right->rows);
 }
 
-struct join_choice choose_join(struct planner *planner, enum join_kind kind, double left_rows,
-                               struct column_set left_columns, struct join_side *right, struct expr_list conditions)
+/* is_cut_short: these rows are only the first of the left side, as below a LIMIT. */
+static struct join_choice choose_method(struct planner *planner, enum join_kind kind, double left_rows,
+                                        bool is_cut_short, struct column_set left_columns, struct join_side *right,
+                                        struct expr_list conditions)
 {
     struct builder *builder = planner->builder;
     struct join_choice choice = {JOIN_HASH, .right = right->physical};
@@ -271,15 +273,25 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
         bool is_filtered = choice.keys.count != 0 && left_rows < right_rows && is_filterable(right->physical);
         choice.cost = right->physical->cost + fmin(left_rows, right_rows) * COST_KEPT_ROW +
                       fmax(left_rows, right_rows) * (is_filtered ? COST_CACHED_ROW : COST_OPERATOR);
+        /* The left side is then neither the one that is kept, nor read ahead for its keys. */
+        if (is_cut_short && left_rows < right_rows)
+            choice.cost = right->physical->cost + right_rows * COST_KEPT_ROW + left_rows * COST_OPERATOR;
         if (choice.keys.count != 0 && is_kept_between_runs(planner, kind, left_rows, right->physical))
             choice.cost = fmin(choice.cost, (right->physical->cost + right_rows * COST_KEPT_ROW) / planner->runs +
                                                 left_rows * COST_OPERATOR);
         if (choice.keys.count != 0 && planner->settings->hash_join_disabled) choice.cost += COST_DISABLED;
-        if (choice.keys.count != 0 && kind != JOIN_FULL) consider_lookup(planner, kind, left_rows, right, &choice);
+        if (choice.keys.count != 0 && kind != JOIN_FULL)
+            consider_lookup(planner, kind, left_rows, is_cut_short, right, &choice);
     }
     choice.cost += pairs * COST_OPERATOR;
     if (!lateral && kind != JOIN_FULL) consider_lateral(planner, kind, left_rows, right, conditions, &choice);
     return choice;
+}
+
+struct join_choice choose_join(struct planner *planner, enum join_kind kind, double left_rows,
+                               struct column_set left_columns, struct join_side *right, struct expr_list conditions)
+{
+    return choose_method(planner, kind, left_rows, false, left_columns, right, conditions);
 }
 
 double join_selectivity(struct planner *planner, double left_rows, struct column_set left_columns,
@@ -295,7 +307,8 @@ struct join_choice choose_join_after(struct planner *planner, enum join_kind kin
                                      struct column_set left_columns, struct join_side *right,
                                      struct expr_list conditions)
 {
-    struct join_choice choice = choose_join(planner, kind, rows_taken(left), left_columns, right, conditions);
+    struct join_choice choice = choose_method(planner, kind, rows_taken(left), left->skipped != 0, left_columns, right,
+                                              conditions);
     if (left->skipped != 0) choice.rows = estimate_clamp(left->rows * choice.fanout);
     return choice;
 }

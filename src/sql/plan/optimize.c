@@ -133,6 +133,7 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
     struct plan *plan = choose_scan(planner, logical, conditions, goal);
     struct plan *two = plan_switched_scans(planner, logical, conditions, goal, plan);
     if (two == NULL) two = plan_page_among_ties(planner, logical, conditions, goal, plan);
+    if (two == NULL) two = plan_for_common_terms(planner, logical, conditions, goal, plan);
     if (two != NULL) plan = two;
     /* A point is locked as it is read, and a search for the nearest vectors needs its scan right below the sort. */
     bool may_search = goal.order.count != 0 && goal.order.items[0].column->kind != EXPR_COLUMN;

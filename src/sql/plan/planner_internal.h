@@ -110,6 +110,10 @@ struct plan *optimize_groups(struct planner *planner, const struct plan *logical
                              struct goal goal);
 struct plan *optimize_window(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
                              struct goal goal);
+/* `by_terms` reads all rows that an inverted index finds, to be sorted for a LIMIT. This plan reads an index in that order instead if
+ * they turn out to be many. NULL if there is no such index. */
+struct plan *plan_for_common_terms(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                   struct goal goal, struct plan *by_terms);
 /* A UNION ALL that merges its inputs in the goal's order, or NULL. There is a list of conditions for each input. */
 struct plan *merge_inputs(struct planner *planner, const struct plan *logical, const struct expr_list *conditions,
                           struct goal goal);
