@@ -295,7 +295,7 @@ static void read_heads_ahead(struct replica *r)
 {
     struct buf lo = {0}, hi = {0};
     row_range_of_space(&lo, &hi, r->table, &r->lo, &r->hi, SPACE_HEAD);
-    read_ahead_step(r->host->rows, buf_view(&lo), buf_view(&hi));
+    read_ahead_after_miss(r->host->rows, buf_view(&lo), buf_view(&hi));
     buf_deinit(&lo);
     buf_deinit(&hi);
 }
@@ -312,7 +312,7 @@ static bool run_now(struct replica *r, const struct op *op, hlc_t ts, struct buf
     bool may_read_ahead = (op->opcode == TXN_OP_READ || op->opcode == TXN_OP_SCAN) && place_ordered(r->by);
     if (may_read_ahead) read_ahead_begin_read(r->host->rows);
     bool done = op_run(op, &view, out) == ST_OK;
-    if (may_read_ahead && read_ahead_end_read(r->host->rows) && done) read_heads_ahead(r);
+    if (may_read_ahead && read_ahead_end_read(r->host->rows)) read_heads_ahead(r);
     return done;
 }
 

@@ -134,14 +134,28 @@ static void send_gathered_pins(struct data *d, struct buf *pins)
     buf_deinit(pins);
 }
 
-static bool is_in_pinned_range(const struct txn *t, uint32_t table, struct data_range keys)
+static void move_to_front(struct buf *list, struct bytes item)
 {
+    uint8_t copy[64];
+    if (item.p == list->p || item.n > sizeof copy) return;
+    memcpy(copy, item.p, item.n);
+    memmove(list->p + item.n, list->p, (size_t)(item.p - list->p));
+    memcpy(list->p, copy, item.n);
+}
+
+/* It is asked for each key that a statement reads, and the next key mostly lies in the same range. */
+static bool is_in_pinned_range(struct txn *t, uint32_t table, struct data_range keys)
+{
+    struct reader in = reader_of(buf_view(&t->reads.pinned_ranges));
     struct data_range range;
     uint32_t of;
-    for (struct reader in = reader_of(buf_view(&t->reads.pinned_ranges)); next_pinned_range(&in, &of, &range);)
-        if (of == table && bytes_compare(range.lo, keys.lo) <= 0 &&
-            (range.hi.n == 0 || (keys.hi.n != 0 && bytes_compare(keys.hi, range.hi) <= 0)))
-            return true;
+    for (const uint8_t *at = in.p; next_pinned_range(&in, &of, &range); at = in.p) {
+        if (of != table || bytes_compare(range.lo, keys.lo) > 0 ||
+            (range.hi.n != 0 && (keys.hi.n == 0 || bytes_compare(keys.hi, range.hi) > 0)))
+            continue;
+        move_to_front(&t->reads.pinned_ranges, bytes_of(at, (size_t)(in.p - at)));
+        return true;
+    }
     return false;
 }
 
@@ -355,10 +369,16 @@ void heartbeat_add_site(struct txn *t, const struct table_ref *table, const stru
     buf_put(&t->beat.sites, &site, sizeof site);
 }
 
-void heartbeat_add_pin(struct txn *t, uint32_t table)
+static bool is_pinned_whole(const struct txn *t, uint32_t table)
 {
     for (size_t i = 0; i < BUF_COUNT(t->reads.pinning, uint32_t); i++)
-        if (BUF_ITEMS(t->reads.pinning, uint32_t)[i] == table) return;
+        if (BUF_ITEMS(t->reads.pinning, uint32_t)[i] == table) return true;
+    return false;
+}
+
+void heartbeat_add_pin(struct txn *t, uint32_t table)
+{
+    if (is_pinned_whole(t, table)) return;
     buf_put_u32(&t->reads.pinning, table);
     start_beating(t);
 }
@@ -378,7 +398,7 @@ void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
 
 void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys)
 {
-    if (!is_in_pinned_range(t, table, keys)) heartbeat_add_pin(t, table);
+    if (!is_pinned_whole(t, table) && !is_in_pinned_range(t, table, keys)) heartbeat_add_pin(t, table);
 }
 
 void heartbeat_release_sites(struct txn *t)
