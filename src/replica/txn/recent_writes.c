@@ -17,6 +17,7 @@
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_written.h"
 #include "replica/host/host_internal.h"
+#include "replica/txn/saved_watches.h"
 
 #define STORE_BYTES_MAX  (64u << 20)  /* of all watches of a store; less if its row cache is small */
 #define ANSWER_BYTES_MAX (256u << 10) /* more changes are not worth listing */
@@ -256,13 +257,8 @@ void recent_writes_split(const struct replica *parent, struct replica *child)
  *
  * A replica that comes back with the same applied entry has only paused, so its lists are still complete. But its directory may be an
  * older one that an operator has put back, while a reader has kept a copy from the time that was given up. So a watch does not answer
- * for copies that were made while it was down.
- *
- *   the file  for each replica: its id u64 | its state lp | its watches lp
- *   a watch   lo lp | hi lp | floor, asked_ts and down_from, each u64 | the count of its keys, a varint |
- *             for each key: its time above the one before, a varint | the key lp */
+ * for copies that were made while it was down. */
 
-#define SAVED_FORMAT "watches 1"
 enum { PATH_BYTES = 512 };
 
 static const char *saved_path(const struct host *h, char out[PATH_BYTES])
@@ -285,39 +281,38 @@ static void put_watch(const struct watch *w, struct buf *out)
 {
     const struct listed_key *keys = BUF_ITEMS(w->keys, struct listed_key);
     bool has_run = w->down_to <= w->replica->applied_ts;
-    buf_put_lp(out, buf_view(&w->lo));
-    buf_put_lp(out, buf_view(&w->hi));
-    buf_put_u64(out, has_run ? MAX(w->floor, w->down_to) : w->floor);
-    buf_put_u64(out, w->asked_ts);
-    buf_put_u64(out, has_run ? time_now(w->replica->host) : w->down_from);
-    size_t count = MUTATION("restart_forgets_written_keys") ? 0 : BUF_COUNT(w->keys, struct listed_key);
-    buf_put_varint(out, count);
-    for (size_t i = 0; i < count; i++) {
+    struct saved_watch saved = {buf_view(&w->lo),
+                                buf_view(&w->hi),
+                                has_run ? MAX(w->floor, w->down_to) : w->floor,
+                                w->asked_ts,
+                                has_run ? time_now(w->replica->host) : w->down_from,
+                                MUTATION("restart_forgets_written_keys") ? 0 : BUF_COUNT(w->keys, struct listed_key)};
+    saved_watch_put(&saved, out);
+    for (size_t i = 0; i < saved.key_count; i++) {
         struct listed_key before = i != 0 ? keys[i - 1] : (struct listed_key){0};
-        buf_put_varint(out, keys[i].ts - before.ts);
-        buf_put_lp(out, bytes_of(w->text.p + before.end, keys[i].end - before.end));
+        saved_key_put((struct saved_key){keys[i].ts, bytes_of(w->text.p + before.end, keys[i].end - before.end)},
+                      before.ts, out);
     }
 }
 
 void recent_writes_save(struct host *h)
 {
-    struct buf file = {0}, part = {0};
+    struct buf file = {0}, state = {0}, watches = {0};
     struct replica *r;
     char path[PATH_BYTES];
     for (size_t at = 0; host_each_replica(h, &at, &r);) {
         const struct recent_writes *all = writes_of(r);
         if (all == NULL || all->gained != r->gained || r->stopped || r->installing) continue;
-        buf_put_u64(&file, r->replica_id);
-        buf_clear(&part);
-        put_state(r, &part);
-        buf_put_lp(&file, buf_view(&part));
-        buf_clear(&part);
-        for (size_t i = 0; i < watch_count(all); i++) put_watch(watches_of(all)[i], &part);
-        buf_put_lp(&file, buf_view(&part));
+        buf_clear(&state);
+        buf_clear(&watches);
+        put_state(r, &state);
+        for (size_t i = 0; i < watch_count(all); i++) put_watch(watches_of(all)[i], &watches);
+        saved_replica_put(&(struct saved_replica){r->replica_id, buf_view(&state), buf_view(&watches)}, &file);
     }
-    if (file.n != 0) hint_file_write(h->env, saved_path(h, path), SAVED_FORMAT, buf_view(&file));
+    if (file.n != 0) hint_file_write(h->env, saved_path(h, path), SAVED_WATCHES_FORMAT, buf_view(&file));
     buf_deinit(&file);
-    buf_deinit(&part);
+    buf_deinit(&state);
+    buf_deinit(&watches);
 }
 
 struct saved_watches {
@@ -336,34 +331,33 @@ void recent_writes_load(struct host *h)
 {
     struct buf file = {0};
     char path[PATH_BYTES];
-    hint_file_take(h->env, saved_path(h, path), SAVED_FORMAT, &file);
-    for (struct reader in = reader_of(buf_view(&file)); reader_left(&in) != 0 && !in.failed;) {
-        uint64_t replica_id = reader_u64(&in);
+    hint_file_take(h->env, saved_path(h, path), SAVED_WATCHES_FORMAT, &file);
+    struct saved_replica replica;
+    for (struct reader in = reader_of(buf_view(&file)); saved_replica_get(&in, &replica);) {
         struct saved_watches *saved = mem_zalloc(sizeof *saved);
-        buf_put_bytes(&saved->state, reader_lp(&in));
-        buf_put_bytes(&saved->watches, reader_lp(&in));
-        free_saved(in.failed || replica_id == 0 ? saved : map_set(&h->saved_watches, replica_id, saved));
+        buf_put_bytes(&saved->state, replica.state);
+        buf_put_bytes(&saved->watches, replica.watches);
+        free_saved(map_set(&h->saved_watches, replica.replica_id, saved));
     }
     buf_deinit(&file);
 }
 
-static bool resume_watch(struct replica *r, struct reader *in)
+/* `in` is at the watch's keys. */
+static void resume_watch(struct replica *r, const struct saved_watch *saved, struct reader *in)
 {
-    struct bytes lo = reader_lp(in), hi = reader_lp(in);
-    if (in->failed || !is_below(lo, hi)) return false;
-    struct watch *w = watch_range(r, lo, hi);
-    w->floor = reader_u64(in);
-    w->asked_ts = reader_u64(in);
-    w->down_from = reader_u64(in);
+    struct watch *w = watch_range(r, saved->lo, saved->hi);
+    struct saved_key key = {0};
+    w->floor = saved->floor;
+    w->asked_ts = saved->asked_ts;
+    w->down_from = saved->down_from;
     w->down_to = time_now(r->host);
-    hlc_t ts = 0;
-    for (uint64_t left = reader_varint(in); left != 0 && !in->failed; left--) {
-        ts += reader_varint(in);
-        buf_put_bytes(&w->text, reader_lp(in));
-        buf_put(&w->keys, &(struct listed_key){ts, w->text.n}, sizeof(struct listed_key));
+    for (uint64_t i = 0; i < saved->key_count; i++) {
+        bool is_read = saved_key_get(in, key.ts, &key);
+        ASSERT(is_read); /* saved_replica_get has checked them */
+        buf_put_bytes(&w->text, key.key);
+        buf_put(&w->keys, &(struct listed_key){key.ts, w->text.n}, sizeof(struct listed_key));
     }
     keep_within_limits(w);
-    return !in->failed;
 }
 
 void recent_writes_resume(struct replica *r)
@@ -372,10 +366,11 @@ void recent_writes_resume(struct replica *r)
     struct buf state = {0};
     if (saved == NULL) return;
     put_state(r, &state);
-    bool ok = bytes_equal(buf_view(&state), buf_view(&saved->state));
-    for (struct reader in = reader_of(buf_view(&saved->watches)); ok && reader_left(&in) != 0;)
-        ok = resume_watch(r, &in);
-    if (!ok) recent_writes_end(r);
+    bool has_paused = bytes_equal(buf_view(&state), buf_view(&saved->state));
+    struct saved_watch watch;
+    for (struct reader in = reader_of(buf_view(&saved->watches)); has_paused && saved_watch_get(&in, &watch);)
+        resume_watch(r, &watch, &in);
+    if (!has_paused) recent_writes_end(r);
     buf_deinit(&state);
     free_saved(saved);
 }

@@ -17,6 +17,7 @@
 #include "env/hint_file.h"
 #include "env/yielding.h"
 #include "router/gate/gate.h"
+#include "sql/storage/saved_proofs.h"
 
 #define LOOK_NS             NS_PER_S
 #define PROBE_NS            (60 * NS_PER_S)
@@ -385,10 +386,7 @@ struct stored_segment *segment_store_add(struct segment_store *store, struct byt
 
 /* ---- proofs across a restart ----
  *
- * A proof stays true, and is of use if the leaders' watches have outlived the restart too (replica/txn/recent_writes.h).
- * The file has, for each: the id of the segment's file u64 | the time u64 | the changed keys lp. */
-
-#define PROOFS_FORMAT "proofs 1"
+ * A proof stays true, and is of use if the leaders' watches have outlived the restart too (replica/txn/recent_writes.h). */
 
 struct proofs_job {
     const struct segment_files *files;
@@ -401,8 +399,8 @@ static void run_proofs_job(void *ctx)
     struct env *env = job->files->options.env;
     char path[FOLDER_BYTES];
     snprintf(path, sizeof path, "%s/proofs", job->files->options.dir);
-    if (job->proofs.n != 0) hint_file_write(env, path, PROOFS_FORMAT, buf_view(&job->proofs));
-    else hint_file_take(env, path, PROOFS_FORMAT, &job->proofs);
+    if (job->proofs.n != 0) hint_file_write(env, path, SAVED_PROOFS_FORMAT, buf_view(&job->proofs));
+    else hint_file_take(env, path, SAVED_PROOFS_FORMAT, &job->proofs);
 }
 
 /* Blocks. A segment in memory leaves its proof when it is dropped. */
@@ -415,9 +413,8 @@ static void save_proofs(struct segment_store *store)
     for (struct link *k = list_first(&files->by_use); k != NULL; k = list_next(&files->by_use, k)) {
         const struct stored_segment *stored = CONTAINER_OF(k, struct stored_segment, by_use);
         if (stored->as_of == 0) continue;
-        buf_put_u64(&job.proofs, stored->header.id);
-        buf_put_u64(&job.proofs, stored->as_of);
-        buf_put_lp(&job.proofs, buf_view(&stored->changed_keys));
+        saved_proof_put(&(struct saved_proof){stored->header.id, stored->as_of, buf_view(&stored->changed_keys)},
+                        &job.proofs);
     }
     unlock(files);
     if (job.proofs.n != 0) on_worker(store, run_proofs_job, &job);
@@ -436,12 +433,10 @@ static void load_proofs(struct segment_store *store)
         struct stored_segment *stored = CONTAINER_OF(k, struct stored_segment, by_use);
         if (stored->header.id != 0) map_set(&by_id, stored->header.id, stored);
     }
-    for (struct reader in = reader_of(buf_view(&job.proofs)); reader_left(&in) != 0 && !in.failed;) {
-        uint64_t id = reader_u64(&in);
-        hlc_t as_of = reader_u64(&in);
-        struct bytes changed_keys = reader_lp(&in);
-        struct stored_segment *stored = in.failed || id == 0 ? NULL : map_get(&by_id, id);
-        if (stored != NULL) stored_segment_note_proof(stored, as_of, changed_keys);
+    struct saved_proof proof;
+    for (struct reader in = reader_of(buf_view(&job.proofs)); saved_proof_get(&in, &proof);) {
+        struct stored_segment *stored = proof.file_id != 0 ? map_get(&by_id, proof.file_id) : NULL;
+        if (stored != NULL) stored_segment_note_proof(stored, proof.as_of, proof.changed_keys);
     }
     unlock(files);
     map_deinit(&by_id);
