@@ -1,7 +1,8 @@
 /* sql_test.c - SQL under faults: transfers keep their total, indexes equal their tables, and unique and foreign keys hold,
  * also while indexes are built and rebuilt and tables are altered. A second workload does the same with partitioned tables and distributed
  * queries, whose answers must be whole. A third moves a table between partitionings, with hashed and local indexes. A fourth has three
- * regions, between which rows and tables move. A fifth shuffles, with key filters or with workers that are repeated.
+ * regions, between which rows and tables move. A fifth shuffles, with key filters or with workers that are repeated. A sixth joins
+ * and groups aligned tables, whose partitions split among the rows of one key.
  * With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
@@ -132,7 +133,25 @@ static const char shuffles_audit[] =
     "SELECT 'the shuffled join is wrong' FROM item WHERE EXISTS (SELECT FROM sale WHERE sale.code = item.code) "
     "  HAVING count(*) <> 12 OR sum(id) <> 66";
 
-enum workload_kind { WORKLOAD_PLAIN, WORKLOAD_DISTRIBUTED, WORKLOAD_MOVES, WORKLOAD_REGIONS, WORKLOAD_SHUFFLES };
+/* For the sixth workload. The lines are most of the database, so its splits fall among them. */
+static const char aligned_schema[] =
+    "CREATE TABLE IF NOT EXISTS basket (id bigint PRIMARY KEY);"
+    "CREATE TABLE IF NOT EXISTS line (basket int, number int, note text, PRIMARY KEY (basket, number));"
+    "INSERT INTO basket SELECT generate_series(1, 9) ON CONFLICT DO NOTHING;"
+    "INSERT INTO line SELECT g / 43, g, rpad('', 300) FROM generate_series(0, 386) g ON CONFLICT DO NOTHING";
+static const char aligned_audit[] = "SET cairn.distribute = always; SET enable_nestloop = off;"
+                                    "SELECT 'the aligned join is wrong' FROM basket FULL JOIN line ON basket = id "
+                                    "  HAVING count(*) <> 388 OR count(id) <> 345;"
+                                    "SELECT 'a group is not whole' FROM line GROUP BY basket HAVING count(*) <> 43";
+
+enum workload_kind {
+    WORKLOAD_PLAIN,
+    WORKLOAD_DISTRIBUTED,
+    WORKLOAD_MOVES,
+    WORKLOAD_REGIONS,
+    WORKLOAD_SHUFFLES,
+    WORKLOAD_ALIGNED
+};
 enum client_role { ROLE_AUDITOR, ROLE_SCHEMA, ROLE_WRITER };
 
 struct workload;
@@ -148,7 +167,7 @@ struct workload {
     struct sim_cluster *cluster;
     struct rng rng;
     struct client clients[CLIENTS];
-    bool distributed, moves, regions, shuffles, schema_made, stopping;
+    bool distributed, moves, regions, shuffles, aligned, schema_made, stopping;
     bool large; /* statements and commits take the way of large ones */
     uint64_t succeeded[ROLE_WRITER + 1];
     char finding[2100];
@@ -286,8 +305,10 @@ static void choose(struct pg_client *pg)
 static void choose_shuffle(struct pg_client *pg)
 {
     struct workload *workload = client_of(pg)->workload;
+    const char *text = workload->aligned ? (workload->schema_made ? aligned_audit : aligned_schema)
+                                         : (workload->schema_made ? shuffles_audit : shuffles_schema);
     snprintf(pg->request, sizeof pg->request, "SET cairn.repeat_lost_tasks = %s; %s",
-             rng_chance(&workload->rng, 4) ? "off" : "on", workload->schema_made ? shuffles_audit : shuffles_schema);
+             rng_chance(&workload->rng, 4) ? "off" : "on", text);
 }
 
 static void clients_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
@@ -339,7 +360,8 @@ static void run_seed(uint64_t seed, enum workload_kind kind, struct workload *wo
     workload->grouped = seed % 2 != 0;
     workload->large = options.large_transactions;
     workload->regions = options.far_regions;
-    workload->shuffles = kind == WORKLOAD_SHUFFLES;
+    workload->aligned = kind == WORKLOAD_ALIGNED;
+    workload->shuffles = kind == WORKLOAD_SHUFFLES || workload->aligned;
     rng_init(&workload->rng, seed);
     world_run(world, 5 * NS_PER_S);
     world_start(world_node_new(world, "10.9.0.1"), 1, clients_main, workload);
@@ -430,6 +452,16 @@ static void test_shuffles_under_faults(void **state)
     }
 }
 
+static void test_aligned_tables_under_faults(void **state)
+{
+    static struct workload workload;
+    for (uint64_t seed = 1; seed <= seed_count; seed++) {
+        run_seed(seed, WORKLOAD_ALIGNED, &workload);
+        assert_string_equal(workload.finding, "");
+        assert_true(workload.succeeded[ROLE_AUDITOR] > 30);
+    }
+}
+
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_of_large_transactions_are_found(void **state)
 {
@@ -471,6 +503,12 @@ static void test_planted_bugs_of_shuffles_are_found(void **state)
     hunt("moved_worker_misses_taken_frames", WORKLOAD_SHUFFLES);
 }
 
+static void test_planted_bugs_of_aligned_tables_are_found(void **state)
+{
+    hunt("joined_tables_divided_apart", WORKLOAD_ALIGNED);
+    hunt("boundary_among_equal_keys", WORKLOAD_ALIGNED);
+}
+
 static void test_planted_bugs_are_found(void **state)
 {
     static const char *const bugs[] = {"sql_index_entry_left",        "sql_unique_not_checked",
@@ -495,10 +533,12 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_tables_move_under_faults),
         cmocka_unit_test(test_regions_under_faults),
         cmocka_unit_test(test_shuffles_under_faults),
+        cmocka_unit_test(test_aligned_tables_under_faults),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_of_large_transactions_are_found),
         cmocka_unit_test(test_planted_bugs_of_moves_are_found),
         cmocka_unit_test(test_planted_bugs_of_shuffles_are_found),
+        cmocka_unit_test(test_planted_bugs_of_aligned_tables_are_found),
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif
     };

@@ -110,9 +110,16 @@ static int by_node_id(const void *a, const void *b)
     return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
 }
 
+/* Which of so many nodes gets the piece with this number. */
+static size_t turn_of(size_t number, size_t piece_count, size_t node_count)
+{
+    return number * 2 * node_count / piece_count % node_count;
+}
+
 /* Gives the piece with this number a node, and a rank among that node's pieces. Rows are read at the leader. Segments are spread over
  * the replicas' nodes, one for each two pieces, and by a rule that ignores the leader: so they are found again after an
- * election, a split or a restart. */
+ * election, a split or a restart. Each node gets two runs of neighbouring pieces. So tables whose keys are spread alike have
+ * nearly the same values on each node, whatever their sizes, and aligning them (alignment.c) needs few new segments. */
 static void place_piece(struct sql_txn *txn, const struct scan *scan, size_t piece_count, size_t number,
                         struct piece *piece)
 {
@@ -121,17 +128,18 @@ static void place_piece(struct sql_txn *txn, const struct scan *scan, size_t pie
     struct gate *gate = data_gate(data_of(sql_txn_data(txn)));
     const struct gate_partition *p = gate_partition_of(gate, txn->database->table, &at);
     if (p == NULL) return;
-    size_t count = 1;
+    size_t rank = number;
     piece->node_id = p->leader_node;
     if (scan_is_cached(scan) && p->replica_count != 0 &&
         !home_is_set(&gate_table(gate, txn->database->table)->is.home)) {
         uint64_t nodes[ARRAY_COUNT(p->replica_nodes)];
         memcpy(nodes, p->replica_nodes, p->replica_count * sizeof *nodes);
         qsort(nodes, p->replica_count, sizeof *nodes, by_node_id);
-        count = MIN(MAX(piece_count / 2, 1), p->replica_count);
-        piece->node_id = nodes[(txn->database->table + number % count) % p->replica_count];
+        size_t count = MIN(MAX(piece_count / 2, 1), p->replica_count), turn = turn_of(number, piece_count, count);
+        piece->node_id = nodes[(txn->database->table + turn) % p->replica_count];
+        for (size_t earlier = 0; earlier < number; earlier++) rank -= turn_of(earlier, piece_count, count) != turn;
     }
-    piece->rank = piece->node_id != 0 ? (uint16_t)(1 + number / count) : 0;
+    piece->rank = piece->node_id != 0 ? (uint16_t)(1 + rank) : 0;
 }
 
 /* A table that is too small to be divided would have its segments made again wherever its leader goes. */

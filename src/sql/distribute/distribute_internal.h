@@ -165,6 +165,11 @@ const struct share *assignment_share(const struct assignment *assignment, bool o
 void assignment_put_workers(const struct assignment *assignment, struct buf *out);
 bool assignment_get_workers(struct reader *in, struct assignment *out);
 
+/* ---- alignment.c ---- */
+
+/* After assignment_deal: divides the tables that the operators below the gather name as `aligned` at the same values. */
+bool assignment_align(struct exec_operator *gather, struct arena *arena, struct assignment *assignment);
+
 /* ---- repeat.c: lost workers ---- */
 
 bool plan_is_repeatable(const struct plan *gather);

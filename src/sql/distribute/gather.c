@@ -262,7 +262,8 @@ static bool start(struct gather *gather)
     assignment->is_repeatable = assignment->worker_count > 1 &&
                                 strcmp(sql_settings_get(txn->settings, "cairn.repeat_lost_tasks", NULL), "on") == 0 &&
                                 plan_is_repeatable(gather->op->plan);
-    return assignment->worker_count == 0 || start_workers(gather, &setup);
+    return assignment->worker_count == 0 ||
+           (assignment_align(gather->op, &gather->arena, assignment) && start_workers(gather, &setup));
 }
 
 bool gather_start(struct exec_operator *op, struct gather **out)

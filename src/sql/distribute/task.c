@@ -159,10 +159,13 @@ struct table_share task_share_of_scan(const struct task *task, const struct scan
     const struct share *share = assignment_share(&task->assignment, false, share_id_of(scan));
     struct data_range *ranges = ARENA_ARRAY(arena, struct data_range, share->piece_count);
     size_t count = 0;
-    for (size_t i = 0; i < share->piece_count; i++)
-        if (share->pieces[i].worker == task->worker)
-            ranges[count++] = (struct data_range){
-                share->pieces[i].bytes, i + 1 < share->piece_count ? share->pieces[i + 1].bytes : (struct bytes){0}};
+    for (size_t i = 0; i < share->piece_count; i++) {
+        if (share->pieces[i].worker != task->worker) continue;
+        /* A scan of segments asks for the changes of each range, so neighbouring pieces become one. */
+        bool joins_last = scan_is_cached(scan) && i != 0 && share->pieces[i - 1].worker == task->worker;
+        if (!joins_last) ranges[count++].lo = share->pieces[i].bytes;
+        ranges[count - 1].hi = i + 1 < share->piece_count ? share->pieces[i + 1].bytes : (struct bytes){0};
+    }
     return (struct table_share){ranges, count};
 }
 

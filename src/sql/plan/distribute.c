@@ -4,13 +4,15 @@
  * One pass goes up the plan. A subtree is *spread* if each worker can compute a part of its rows. It stays so for as long
  * as exchanges can bring together the rows that an operator needs; then a gather takes its rows to the client's session.
  * With a single worker every exchange does nothing, so the same plan also runs in that session alone. */
+#include "sql/catalog/leading_key.h"
 #include "sql/catalog/txn.h"
 #include "sql/plan/planner_internal.h"
 
 #define WORK_WORTH_SPREADING 20000.0 /* in rows read: starting the workers costs about as much */
 
 #define ROWS_WORTH_A_SAMPLE  200000.0
-#define ROWS_READ_FOR_A_FEW  10.0 /* a plan that reads so many rows for each that it gives finds few */
+#define ROWS_READ_FOR_A_FEW  10.0   /* a plan that reads so many rows for each that it gives finds few */
+#define ALIGNED_VALUES_MIN   1000.0 /* of a leading key. With fewer, the workers' shares might be very uneven */
 
 enum { HASH_KEYS_MAX = 4 };
 
@@ -21,6 +23,14 @@ struct partitioning {
     uint32_t group_oid; /* as in struct plan */
 };
 
+/* Columns that equal the leading key of a table, whose rows are still on the workers that have read them. An operator that names
+ * the table as `aligned` finds all rows with one value on one worker (distribute/alignment.c). */
+struct leading_columns {
+    const struct relation *table; /* NULL: there are none */
+    struct column_set columns;
+    bool is_divided; /* this table, or one that is aligned with it, is read by several workers */
+};
+
 struct subtree {
     struct plan *local;  /* runs in the client's session. It has no exchange if `spread` is set */
     struct plan *spread; /* or NULL */
@@ -29,6 +39,7 @@ struct subtree {
     bool computes;                  /* it does more than read rows and pass them on */
     bool everywhere;                /* each node has all rows that `local` reads */
     const struct subtree *unsorted; /* if it is a sort that runs on the workers, and gives all rows: its input */
+    struct leading_columns leading;
 };
 
 static struct subtree distribute(struct planner *planner, struct plan *plan, bool repeated);
@@ -71,9 +82,24 @@ static void shuffle(struct builder *builder, struct subtree *subtree, struct exp
     subtree->spread = exchange(
         builder, (struct plan){.exchange = EXCHANGE_SHUFFLE, .exprs = keys, .group_oid = group_oid}, subtree->spread);
     subtree->by = (struct partitioning){{columns}, columns.count == keys.count, group_oid};
+    subtree->leading = (struct leading_columns){0};
 }
 
 /* ---- scans ---- */
+
+/* Rows are best read at their leader, so only a scan of segments may go wherever another table's pieces are. */
+static struct leading_columns leading_columns_of(struct planner *planner, const struct plan *plan)
+{
+    struct builder *builder = planner->builder;
+    const struct relation *table = plan->scan->relation;
+    int position = leading_key_column(table);
+    bool always = planner->settings->distribute == DISTRIBUTE_ALWAYS;
+    if (position < 0 || (!always && plan->scan->caching == NOT_CACHED)) return (struct leading_columns){0};
+    struct expr *column = expr_column(builder, plan->produces.ids[position]);
+    if (!always && estimate_distinct(planner, column, estimate_table_rows(planner, table)) < ALIGNED_VALUES_MIN)
+        return (struct leading_columns){0};
+    return (struct leading_columns){table, column->columns, always || estimate_is_divided(planner, table)};
+}
 
 static struct subtree spread_scan(struct planner *planner, struct plan *plan)
 {
@@ -84,6 +110,7 @@ static struct subtree spread_scan(struct planner *planner, struct plan *plan)
     if (scan != NULL && scan->term_count != 0) return (struct subtree){plan}; /* a search can't be divided */
     if (scan == NULL || (scan->index != NULL && !scan->index->primary)) return result;
     const struct placement *placement = &scan->relation->placement;
+    result.leading = leading_columns_of(planner, plan);
     result.everywhere = placement->replicas == PLACEMENT_ALL_NODES;
     if (placement->partitions > 1 && scan->index == NULL && scan->key_count == 0) result.work += WORK_WORTH_SPREADING;
     if (placement->kind != PLACED_BY_HASH) return result;
@@ -126,6 +153,20 @@ static bool are_copartitioned(struct builder *builder, const struct plan *join, 
     return false;
 }
 
+static bool is_leading(struct expr *expr, struct leading_columns leading)
+{
+    return expr_strip_casts(expr)->kind == EXPR_COLUMN &&
+           column_set_has(leading.columns, expr_strip_casts(expr)->number);
+}
+
+static bool can_align(const struct plan *join, const struct subtree sides[2])
+{
+    if (join->method != JOIN_HASH || !(sides[0].leading.is_divided || sides[1].leading.is_divided)) return false;
+    for (struct expr **pair = join->exprs.items; pair < join->exprs.items + join->exprs.count; pair += 2)
+        if (is_leading(pair[0], sides[0].leading) && is_leading(pair[1], sides[1].leading)) return true;
+    return false;
+}
+
 /* Whether a side can stay where it is in a shuffle join. The other is then shuffled by `out`. */
 static bool can_stay(struct builder *builder, const struct plan *join, size_t side, struct partitioning by,
                      struct expr_list *out)
@@ -159,6 +200,7 @@ static enum join_site move_rows(struct planner *planner, const struct plan *join
     if (may_copy(join, copied) && (prefers_broadcast || join->exprs.count == 0)) {
         sides[copied].spread = exchange(builder, (struct plan){.exchange = EXCHANGE_BROADCAST}, sides[copied].spread);
         sides[copied].by.count = 0;
+        sides[copied].leading = (struct leading_columns){0};
         return SITE_BROADCAST;
     }
     if (join->exprs.count == 0) return SITE_ANY;
@@ -177,10 +219,12 @@ static enum join_site choose_site(struct planner *planner, const struct plan *jo
     enum join_site site = SITE_ANY;
     if (are_copartitioned(planner->builder, join, sides)) site = SITE_COPARTITIONED;
     if (site != SITE_ANY && free_choice && join->method == JOIN_HASH) return site;
+    if (free_choice && can_align(join, sides)) return SITE_ALIGNED;
     for (size_t side = 2; side-- > 0;) {
         bool looks_up = side == 1 && join->method == JOIN_LOOKUP;
         if (!looks_up && !(free_choice && sides[side].everywhere && may_copy(join, side))) continue;
         sides[side].spread = sides[side].local;
+        sides[side].leading = (struct leading_columns){0};
         if (site == SITE_ANY) sides[side].by.count = 0;
         return site == SITE_ANY && sides[side].everywhere ? SITE_REPLICATED : site;
     }
@@ -196,8 +240,15 @@ static bool spread_join(struct planner *planner, const struct plan *join, const 
     result->spread = with_inputs(planner->builder, join, sides[0].spread, sides[1].spread);
     result->spread->site = site;
     if (join->method == JOIN_LOOKUP) result->work = sides[0].work + join->cost - join->inputs[0]->cost;
+    ASSERT(site == SITE_ALIGNED || sides[0].leading.table == NULL || sides[1].leading.table == NULL);
     /* The columns of a side say nothing of a row in which they may be NULL for want of a match. */
     for (size_t side = 0; side < 2; side++) {
+        struct leading_columns own = sides[side].leading;
+        if (site == SITE_ALIGNED) result->spread->aligned[side] = own.table;
+        if (own.table != NULL && may_copy(join, 1 - side))
+            result->leading = (struct leading_columns){
+                own.table, column_set_union(planner->builder->arena, result->leading.columns, own.columns),
+                own.is_divided || site == SITE_ALIGNED};
         for (size_t i = 0; i < sides[side].by.count && may_copy(join, 1 - side); i++) {
             result->by.group_oid = sides[side].by.group_oid;
             if (result->by.count < HASH_KEYS_MAX) result->by.keys[result->by.count++] = sides[side].by.keys[i];
@@ -223,6 +274,13 @@ static bool groups_are_whole(struct builder *builder, const struct plan *plan, s
     for (size_t i = 0; i < by.count; i++)
         if (column_set_within(column_set_of(builder->arena, by.keys[i]), column_set_of(builder->arena, keys)))
             return true;
+    return false;
+}
+
+static bool groups_by_leading_key(const struct plan *plan, struct leading_columns leading)
+{
+    for (size_t i = 0; i < plan->keys.count && leading.is_divided; i++)
+        if (is_leading(plan->keys.items[i].column, leading)) return true;
     return false;
 }
 
@@ -253,11 +311,13 @@ static bool has_few_rows_a_group(struct planner *planner, const struct plan *pla
 static void spread_by_keys(struct planner *planner, const struct plan *plan, struct subtree *below)
 {
     struct builder *builder = planner->builder;
-    if (plan->phase != AGGREGATE_PARTIAL && !groups_are_whole(builder, plan, below->by)) {
+    bool aligns = plan->phase != AGGREGATE_PARTIAL && groups_by_leading_key(plan, below->leading);
+    if (plan->phase != AGGREGATE_PARTIAL && !aligns && !groups_are_whole(builder, plan, below->by)) {
         if (phases_can_split(plan) && !has_few_rows_a_group(planner, plan)) plan = split_phases(builder, plan, below);
         shuffle(builder, below, key_exprs(builder, plan), 0);
     }
     below->spread = with_inputs(builder, plan, below->spread, NULL);
+    below->spread->aligned[0] = aligns ? below->leading.table : NULL;
 }
 
 /* If all calls are count(DISTINCT x) of one column, the workers remove the duplicates together, and the result counts plainly. */
@@ -266,7 +326,8 @@ static const struct plan *spread_distinct_values(struct planner *planner, const 
 {
     struct builder *builder = planner->builder;
     struct column_list columns = {0};
-    if (plan->call_count == 0 || plan->phase != AGGREGATE_WHOLE || groups_are_whole(builder, plan, below->by))
+    if (plan->call_count == 0 || plan->phase != AGGREGATE_WHOLE || groups_are_whole(builder, plan, below->by) ||
+        groups_by_leading_key(plan, below->leading))
         return plan;
     for (const struct plan_call *call = plan->calls; call < plan->calls + plan->call_count; call++)
         if (!call->distinct || call->filter != NULL || call->args.count != 1 ||
@@ -303,6 +364,7 @@ static bool spread_groups(struct planner *planner, const struct plan *plan, stru
     spread_by_keys(planner, plan, &below);
     result->spread = below.spread;
     result->by = below.by;
+    result->leading = below.leading;
     return true;
 }
 
@@ -376,8 +438,15 @@ static struct plan *input_in_lock_order(struct planner *planner, const struct pl
 /* ---- the pass ---- */
 
 /* A projection that renames a column keeps the partitioning under both names. */
-static void follow_renames(struct builder *builder, const struct plan *map, struct partitioning *by)
+static void follow_renames(struct builder *builder, const struct plan *map, struct subtree *subtree)
 {
+    struct partitioning *by = &subtree->by;
+    struct column_list leading = {0};
+    for (size_t i = 0; i < map->exprs.count; i++)
+        if (is_leading(map->exprs.items[i], subtree->leading))
+            column_list_add(builder->arena, &leading, map->produces.ids[i]);
+    subtree->leading.columns = column_set_union(builder->arena, subtree->leading.columns,
+                                                column_set_of(builder->arena, leading));
     for (size_t i = 0, count = by->count; i < count && by->count < HASH_KEYS_MAX; i++) {
         struct column_list renamed = {0};
         for (size_t k = 0; k < by->keys[i].count; k++) {
@@ -399,8 +468,9 @@ static bool spread_operator(struct planner *planner, struct plan *plan, struct s
     case PLAN_EXPAND:
         result->spread = with_inputs(builder, plan, inputs[0].spread, NULL);
         result->by = inputs[0].by;
+        result->leading = inputs[0].leading;
         result->computes = plan->kind != PLAN_MAP || inputs[0].computes;
-        if (plan->kind == PLAN_MAP) follow_renames(builder, plan, &result->by);
+        if (plan->kind == PLAN_MAP) follow_renames(builder, plan, result);
         return true;
     case PLAN_APPEND:
         result->spread = plan_copy(builder, plan);

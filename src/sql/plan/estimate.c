@@ -54,6 +54,11 @@ double estimate_table_rows(struct planner *planner, const struct relation *relat
     return statistics_of(planner, relation).rows;
 }
 
+bool estimate_is_divided(struct planner *planner, const struct relation *relation)
+{
+    return statistics_of(planner, relation).piece_keys.n != 0;
+}
+
 void estimate_note_source(struct planner *planner, const struct plan *logical)
 {
     struct arena *arena = planner->builder->arena;

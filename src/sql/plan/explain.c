@@ -210,6 +210,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
         [EXCHANGE_GATHER] = "Gather", [EXCHANGE_BROADCAST] = "Broadcast", [EXCHANGE_SHUFFLE] = "Shuffle"};
     static const char *const sites[] = {[SITE_ANY] = "",
                                         [SITE_COPARTITIONED] = "Co-partitioned ",
+                                        [SITE_ALIGNED] = "Aligned ",
                                         [SITE_REPLICATED] = "Replicated ",
                                         [SITE_BROADCAST] = "Broadcast ",
                                         [SITE_SHUFFLE] = "Shuffle "};

@@ -50,7 +50,7 @@ enum exchange_kind {
 };
 
 /* How the rows of a distributed join meet. */
-enum join_site { SITE_ANY, SITE_COPARTITIONED, SITE_REPLICATED, SITE_BROADCAST, SITE_SHUFFLE };
+enum join_site { SITE_ANY, SITE_COPARTITIONED, SITE_REPLICATED, SITE_BROADCAST, SITE_SHUFFLE, SITE_ALIGNED };
 
 enum aggregate_phase {
     AGGREGATE_WHOLE,
@@ -291,6 +291,8 @@ struct plan {
     enum exchange_kind exchange;
     uint32_t group_oid; /* a shuffle sends rows to where this colocation group has their hash; 0: evenly */
     enum join_site site;
+    /* It counts on one worker reading all rows of these tables that have one value of the leading key. Each may be NULL. */
+    const struct relation *aligned[2];
     enum aggregate_phase phase;
 
     /* Set when the plan is finished. The operator works on rows of `width` columns: those that its inputs give, then

@@ -136,7 +136,9 @@ bool estimate_is_sampled(struct planner *planner, const struct expr *column);   
 void estimate_note_renaming(struct planner *planner,
                             const struct plan *map); /* copies of columns get their statistics */
 double estimate_table_rows(struct planner *planner, const struct relation *relation);
-double estimate_distinct(struct planner *planner, struct expr *expr, double rows);          /* among so many rows */
+bool estimate_is_divided(struct planner *planner,
+                         const struct relation *relation);                         /* into pieces for several workers */
+double estimate_distinct(struct planner *planner, struct expr *expr, double rows); /* among so many rows */
 double estimate_key_distinct(struct planner *planner, struct expr *key, double table_rows); /* of an index's key */
 /* The fraction of rows that pass. Columns that are not `own` count as constants. */
 double estimate_selectivity(struct planner *planner, struct expr_list conditions, struct column_set own);

@@ -18,6 +18,7 @@
 #include "router/gate/gate.h"
 #include "rowset/sample.h"
 #include "scalar/value/distribution.h"
+#include "sql/catalog/leading_key.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/table_group.h"
 #include "sql/storage/storage_internal.h"
@@ -102,22 +103,31 @@ bool statistics_lack_pieces(const struct stored_statistics *statistics, const st
            !find_pieces(statistics, &column);
 }
 
-/* The counts have many divisors, so that the usual numbers of workers get equal shares. */
-static void put_pieces(const struct sample *sample, struct buf *out)
+/* A piece begins with the first row of a value of the leading key, where a query that aligns the table will divide it too. But a
+ * value that reaches back to the block before may have too many rows for that. */
+static struct bytes piece_key(const struct relation *table, const struct sample *sample, size_t block)
+{
+    struct bytes first = sample->blocks[block].first;
+    if (block == 0 || leading_key_column(table) < 0) return first;
+    struct bytes boundary = leading_key_boundary(table, first);
+    return bytes_compare(boundary, sample->blocks[block - 1].first) > 0 ? boundary : first;
+}
+
+/* The counts have many divisors, so that the usual numbers of workers get equal shares. Six pieces are for three nodes. */
+static void put_pieces(const struct relation *table, const struct sample *sample, struct buf *out)
 {
     enum { KEY_BYTES_MAX = 64 };
-    static const unsigned counts[] = {2, 4, 6, 12, 24, 48};
+    static const unsigned larger_counts[] = {12, 24, 48};
     struct buf keys = {0};
-    unsigned count = 1, made = 1;
+    unsigned count = sample->rows >= 3 * PIECE_ROWS_MIN ? 6 : 2, made = 1;
     double before = 0;
-    for (size_t i = 0; i < ARRAY_COUNT(counts) && sample->rows >= (double)counts[i] * PIECE_ROWS_MIN; i++)
-        count = counts[i];
-    for (const struct sample_block *block = sample->blocks; block < sample->blocks + sample->block_count; block++) {
-        if (made < count && before + block->rows / 2 >= sample->rows * made / count) {
-            buf_put_lp(&keys, bytes_of(block->first.p, MIN(block->first.n, KEY_BYTES_MAX)));
-            made++;
-        }
-        before += block->rows;
+    for (size_t i = 0; i < ARRAY_COUNT(larger_counts) && sample->rows >= (double)larger_counts[i] * PIECE_ROWS_MIN; i++)
+        count = larger_counts[i];
+    for (size_t block = 0; block < sample->block_count; before += sample->blocks[block++].rows) {
+        if (made == count || before + sample->blocks[block].rows / 2 < sample->rows * made / count) continue;
+        struct bytes key = piece_key(table, sample, block);
+        buf_put_lp(&keys, bytes_of(key.p, MIN(key.n, KEY_BYTES_MAX)));
+        made++;
     }
     buf_put_varint(out, (uint16_t)PIECES_NUMBER);
     buf_put_varint(out, 0);
@@ -328,7 +338,7 @@ enum status analyze_table(struct data_session *data, const struct sql_database *
     }
     bool is_shared = statistics_are_shared(data_of(data));
     if (st == ST_OK) st = summarise(&analysis, sample.rows, is_shared, out, err);
-    if (st == ST_OK && is_shared && is_divided(table, round(sample.rows))) put_pieces(&sample, out);
+    if (st == ST_OK && is_shared && is_divided(table, round(sample.rows))) put_pieces(table, &sample, out);
     analysis_deinit(&analysis);
     return st;
 }
