@@ -23,6 +23,7 @@ ALIGNED = [
     "SELECT count(*), sum(id) FROM basket b WHERE NOT EXISTS (SELECT FROM line WHERE basket = b.id AND price > 900)",
     "SELECT count(*), sum(n * n), sum(kind) FROM basket "
     "JOIN (SELECT basket AS id, count(DISTINCT price) AS n FROM line GROUP BY 1) counts USING (id)",
+    "SELECT count(*), sum(basket * total) FROM (SELECT basket, sum(price) AS total FROM line GROUP BY 1) totals",
 ]
 # The key is NULL in rows without a match, which all workers have; and three values can't be divided evenly.
 EXCHANGING = [

@@ -33,6 +33,15 @@ SPILLING = [
     "SELECT count(*) FROM (SELECT DISTINCT note || item FROM visit) notes",
     "SELECT item, note, count(*) FROM visit GROUP BY ROLLUP (item, note) ORDER BY 1, 2, 3",
 ]
+# A sort tells a grouping which groups can still be among the first.
+FIRST_GROUPS = [
+    "SELECT count(*), sum(price) FROM purchase GROUP BY customer, item ORDER BY 1 DESC, 2, customer LIMIT 9",
+    "SELECT max(item), avg(price) FROM purchase GROUP BY id ORDER BY id DESC LIMIT 5 OFFSET 3",
+    "SELECT min(item) FROM visit GROUP BY note ORDER BY 1 NULLS FIRST LIMIT 7",
+    "SELECT item, count(*) FROM visit GROUP BY ROLLUP (item) ORDER BY 1 DESC, 2 LIMIT 4",
+    "SELECT count(DISTINCT item) FILTER (WHERE id % 3 = 0), sum(DISTINCT nullif(item % 5, 1)), customer FROM purchase "
+    "GROUP BY customer ORDER BY 1 DESC, 2 DESC, 3 LIMIT 20",
+]
 FRAMES = ["ROWS BETWEEN 300 PRECEDING AND 2 FOLLOWING", "RANGE BETWEEN 400 PRECEDING AND 3 PRECEDING",
           "GROUPS BETWEEN 16 PRECEDING AND 32 FOLLOWING"]
 # The operator that must spill, and run on the workers.
@@ -81,6 +90,14 @@ def check_joins(postgres, cairn):
     assert sum(step.get("Bytes Between Nodes", 0) for step in operators(cairn, JOINS["Shuffle Hash"])) > 50_000
     for sql in ("SELECT * FROM purchase WHERE customer = 7", "SELECT * FROM visit WHERE note = md5('7')"):
         assert [step["Actual Rows"] <= 5 for step in operators(cairn, sql)] == [True], sql
+
+
+def check_first_groups(postgres, cairn):
+    for settings in ("cairn.distribute = never", "cairn.statement_memory = '64kB'", "cairn.distribute = always"):
+        rows(cairn, f"SET {settings}")
+        for sql in FIRST_GROUPS:
+            check_same(postgres, cairn, sql)
+    rows(cairn, "RESET ALL")
 
 
 def check_spilling(postgres, cairn):
@@ -187,6 +204,7 @@ def main():
                 rows(connection, f"INSERT INTO {definition.split()[0]} {query}")
         rows(cairn, "ANALYZE")
         check_joins(postgres, cairn)
+        check_first_groups(postgres, cairn)
         check_spilling(postgres, cairn)
         check_collations(postgres, cairn)
         check_own_writes(postgres, cairn)

@@ -14,7 +14,7 @@
 #define BYTES_PER_WORK    64 /* of arguments or results, which count as much as one row */
 #define SMALL_EXPR_MAX    16 /* nodes: it needs no check of the stack, and no poll */
 #define SELECTED_ROWS_MIN 16 /* a smaller batch gains nothing from comparison_select */
-#define SORTED_ARRAY_MIN  8  /* from this many elements on, a fixed IN list is sorted and searched */
+#define SORTED_ARRAY_MIN  4  /* from this many elements on, a fixed IN list is sorted and searched */
 
 /* Some rows of a batch. A result has one value for each of them, without gaps. */
 struct rows {

@@ -6,13 +6,17 @@
  * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass.
  * The first of two phases gives its groups instead, and starts anew. It also does so if a large table saves it few rows.
  * While the only key is an integer that never falls, as in a scan by the primary key, groups need no index.
+ * If the scan is known to have that order, they are also given a few thousand at a time, so the table stays in the processor's cache.
  * Groups are given in the order of their first rows, so those of a presorted input keep its order. */
 #include "scalar/expr/heavy.h"
+#include "sql/catalog/leading_key.h"
+#include "sql/catalog/partitions.h"
 #include "sql/exec/key_repeats.h"
 #include "sql/exec/segments.h"
+#include "sql/exec/sort_bound.h"
 #include "sql/exec/spill.h"
 
-enum { RUNS_MAX = 32, CACHED_GROUPS_MAX = 1 << 15, FOUND_ONE_IN = 8 };
+enum { RUNS_MAX = 32, CACHED_GROUPS_MAX = 1 << 15, FOUND_ONE_IN = 8, ARGUMENT_COLUMNS = 12, RISING_GROUPS_MAX = 2048 };
 
 struct running_aggregate {
     const struct plan_call *plan;
@@ -30,9 +34,11 @@ struct aggregate_state {
     struct spill_parts parts;
     struct segment_reader segments;
     struct key_repeats repeats;
+    struct sort_bound bound;
     size_t searches, finds; /* of groups, in the last batch */
     bool full;
-    bool has_input_left; /* of a first phase that gives its groups early */
+    bool key_rises;      /* the only key is an integer, and the input has its order */
+    bool has_input_left; /* it gives its groups early */
 };
 
 /* Otherwise equal rows of a DISTINCT are left out after they are sorted. */
@@ -60,6 +66,19 @@ static void set_up_collecting(struct exec_operator *op, struct running_aggregate
     aggregate->collected = (struct row_sorter){op, table, order, 1 + sort_count + distinct_count};
 }
 
+/* A scan of segments gives its rows in the order of the primary key, also if it reads only a worker's share. */
+static bool groups_by_stored_order(const struct plan *plan)
+{
+    const struct plan *input = plan->inputs[0];
+    if (plan->keys.count != 1 || plan->grouping_sets != NULL || plan->presorted.count != 0 || input->kind != PLAN_SCAN)
+        return false;
+    const struct scan *scan = input->scan;
+    const struct expr *key = plan->keys.items[0].column;
+    return scan_is_cached(scan) && !scan_is_nearest(scan) && !relation_is_partitioned(scan->relation) &&
+           type_representation(key->type) == REPR_INTEGER &&
+           input->picks[key->slot] == leading_key_column(scan->relation);
+}
+
 static void set_up(struct aggregate_state *state)
 {
     struct exec_operator *op = &state->base;
@@ -78,6 +97,7 @@ static void set_up(struct aggregate_state *state)
         if (plan->phase == AGGREGATE_WHOLE && (call->distinct || call->args.count != call->argument_count))
             set_up_collecting(op, aggregate);
     }
+    state->key_rises = groups_by_stored_order(plan);
     state->groups = row_table_new(op->execution, width, key_count);
     state->groups->memory_kind = key_count != 0 ? MEMORY_SPILLABLE : MEMORY_PINNED;
     for (size_t k = 0; k < key_count; k++)
@@ -183,6 +203,35 @@ static bool step_each(struct aggregate_state *state, struct running_aggregate *a
     return collected == NULL || row_sorter_make_room(&aggregate->collected);
 }
 
+/* As step_each, for a DISTINCT of small arguments in one set. The table is searched for the whole batch at once. */
+static bool collect_distinct(struct aggregate_state *state, struct running_aggregate *aggregate,
+                             const struct batch_groups *groups, const uint32_t *selected, const struct batch *args)
+{
+    struct arena *scratch = &state->base.scratch;
+    struct row_table *collected = aggregate->collected.table;
+    size_t width = collected->width, count = 0;
+    const struct value **keys = ARENA_ARRAY(scratch, const struct value *, width);
+    struct value *numbers = arena_alloc(scratch, args->count * sizeof *numbers);
+    uint32_t *rows = arena_alloc(scratch, args->count * sizeof *rows);
+    bool takes_null = (aggregate->plan->resolved.function->flags & FUNCTION_TAKES_NULL) != 0;
+    for (size_t r = 0; r < args->count; r++) {
+        uint32_t group = groups->numbers[selected != NULL ? selected[r] : r];
+        bool is_taken = group != NO_ROW;
+        for (size_t a = 0; a + 1 < width && !takes_null; a++) is_taken &= !args->columns[a][r].null;
+        numbers[r] = value_int(group);
+        rows[count] = (uint32_t)r;
+        count += is_taken;
+    }
+    if (count == 0) return true;
+    keys[0] = numbers;
+    memcpy(keys + 1, args->columns, (width - 1) * sizeof *keys);
+    if (count != args->count) batch_gather(scratch, keys, width, rows, count, keys);
+    const uint32_t *hashes = row_table_find_all(collected, keys, count, scratch, rows);
+    for (size_t r = 0; r < count; r++)
+        if (rows[r] == NO_ROW) row_table_intern_keys(collected, keys, r, hashes[r]);
+    return row_sorter_make_room(&aggregate->collected);
+}
+
 /* The final phase has neither filters nor grouping sets. */
 static bool combine_each(struct aggregate_state *state, struct running_aggregate *aggregate,
                          const struct batch_groups *groups, const struct batch *args)
@@ -232,7 +281,11 @@ static bool accumulate(struct aggregate_state *state, struct running_aggregate *
         return combine_each(state, aggregate, groups, &args) && evaluator_work(exec_evaluator(op), rows.count);
     bool at_once = call->resolved.function->aggregate->step_all != NULL && op->plan->phase != AGGREGATE_FINAL &&
                    aggregate->collected.table == NULL && !are_large(call, &args);
-    return (at_once ? step_all : step_each)(state, aggregate, groups, selected, &args) &&
+    bool only_distinct = hashes_distinct(call) && call->args.count == call->argument_count &&
+                         op->plan->set_count == 1 && !are_large(call, &args);
+    return (at_once         ? step_all
+            : only_distinct ? collect_distinct
+                            : step_each)(state, aggregate, groups, selected, &args) &&
            evaluator_work(exec_evaluator(op), rows.count * op->plan->set_count);
 }
 
@@ -383,6 +436,17 @@ static bool search_groups(struct aggregate_state *state, const struct batch *in,
     return true;
 }
 
+/* The arguments of all aggregates are computed in this room, so they use the same lines of the cache, and few need the heap. */
+static struct arena_mark mark_with_room(struct arena *arena, size_t bytes)
+{
+    uint8_t *room = arena_alloc(arena, bytes);
+    struct arena_mark mark = arena_mark(arena);
+    mark.left += (size_t)(mark.next - room);
+    mark.next = room;
+    arena_release(arena, mark);
+    return mark;
+}
+
 static bool consume(struct aggregate_state *state, const struct batch *in)
 {
     struct exec_operator *op = &state->base;
@@ -392,7 +456,7 @@ static bool consume(struct aggregate_state *state, const struct batch *in)
     if (state->groups->index.key_count == 0) groups.run_ends[groups.run_count++] = in->count;
     else if (!search_groups(state, in, &groups)) return false;
     find_group_rows(state, groups.numbers, NULL, in->count, groups.first_rows);
-    struct arena_mark mark = arena_mark(&op->scratch); /* so that all arguments use the same lines of the cache */
+    struct arena_mark mark = mark_with_room(&op->scratch, ARGUMENT_COLUMNS * in->count * sizeof(struct value));
     for (size_t i = 0; i < plan->call_count; i++) {
         if (!accumulate(state, &state->aggregates[i], in, &groups)) return false;
         arena_release(&op->scratch, mark);
@@ -410,11 +474,29 @@ static bool gives_groups_early(const struct aggregate_state *state)
             (state->groups->count >= CACHED_GROUPS_MAX && state->finds * FOUND_ONE_IN < state->searches));
 }
 
+/* If the table has enough groups and the last one ends in this batch, gives the later rows back to the input, and returns true. */
+static bool end_with_last_group(struct aggregate_state *state, struct batch *in)
+{
+    const struct plan *plan = state->base.plan;
+    const struct row_table *groups = state->groups;
+    if (!state->key_rises || groups->count < RISING_GROUPS_MAX || state->full || state->parts.current.depth != 0)
+        return false;
+    const struct value *keys = in->columns[plan->keys.items[0].column->slot];
+    int64_t last = groups->rows[groups->count - 1]->i;
+    size_t count = 0;
+    while (count < in->count && keys[count].i == last) count++;
+    if (count == in->count) return false;
+    ASSERT(keys[count].i > last);
+    exec_give_back(state->base.execution, plan->inputs[0], in->count - count);
+    in->count = count;
+    return true;
+}
+
 /* Reads the input, or a part that was put aside: to its end, unless it sets has_input_left. */
 static bool run_pass(struct aggregate_state *state)
 {
     struct exec_operator *op = &state->base;
-    for (state->has_input_left = false; !state->has_input_left; state->has_input_left = gives_groups_early(state)) {
+    for (state->has_input_left = false; !state->has_input_left;) {
         struct batch in;
         arena_reset(&op->scratch);
         if (!(op->plan->presorted.count != 0 && state->parts.current.depth == 0
@@ -422,7 +504,9 @@ static bool run_pass(struct aggregate_state *state)
                   : spill_parts_input(op, &state->parts, 0, op->plan->inputs[0]->layout.count + 1, BATCH_ROWS, &in)))
             return false;
         if (in.count == 0) break;
-        if (!consume(state, &in)) return false;
+        bool groups_are_whole = end_with_last_group(state, &in);
+        if (in.count != 0 && !consume(state, &in)) return false;
+        state->has_input_left = groups_are_whole || gives_groups_early(state);
     }
     for (size_t i = 0; i < op->plan->call_count; i++)
         if (state->aggregates[i].collected.table != NULL && !take_collected(state, &state->aggregates[i])) return false;
@@ -451,6 +535,7 @@ static bool aggregate_start(struct exec_operator *op)
     if (state->groups == NULL) set_up(state);
     aggregate_close(op);
     forget_groups(state);
+    state->bound = (struct sort_bound){0};
     state->context = exec_context(op, &op->scratch);
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
     /* A set without keys has its group even if there are no rows. */
@@ -468,40 +553,76 @@ static bool aggregate_start(struct exec_operator *op)
     return true;
 }
 
-static bool aggregate_next(struct exec_operator *op, size_t wanted, struct batch *out)
+/* Leaves no groups at the end. */
+static bool next_groups(struct aggregate_state *state, size_t wanted)
 {
-    struct aggregate_state *state = (struct aggregate_state *)op;
-    const struct plan *plan = op->plan;
-    state->context = exec_context(op, &op->scratch);
+    struct exec_operator *op = &state->base;
     for (bool more; state->position == state->groups->count;) {
         forget_groups(state);
         more = state->has_input_left;
         if (!more && !spill_parts_next(op, &state->parts, &more)) return false;
-        if (!more && plan->presorted.count != 0) {
+        if (!more && op->plan->presorted.count != 0) {
             spill_parts_clear(op, &state->parts);
             if (!segments_next(op, &state->segments, wanted, &more)) return false;
         }
         if (!more) return true;
         if (!run_pass(state)) return false;
     }
-    if (plan->phase == AGGREGATE_PARTIAL) {
-        row_table_give(state->groups, plan->width, &state->position, wanted, &op->scratch, out);
+    return true;
+}
+
+/* One column of a group's result. */
+static bool finish_column(struct aggregate_state *state, const struct value *group, size_t column, struct value *out)
+{
+    const struct plan *plan = state->base.plan;
+    size_t key_count = plan->keys.count;
+    if (column < key_count || column == key_count + plan->call_count) { /* the last is the number of its set */
+        *out = group[MIN(column, key_count)];
         return true;
     }
-    size_t count = out->count = MIN(wanted, state->groups->count - state->position);
-    struct value *values = batch_allocate(&op->scratch, out->columns, plan->width, count);
+    struct running_aggregate *aggregate = &state->aggregates[column - key_count];
+    return heavy_finish(&aggregate->call, group + aggregate->state_slot, out);
+}
+
+/* Takes up to `wanted` groups, and gives those that the bound does not rule out. */
+static bool finish_groups(struct aggregate_state *state, size_t wanted, struct batch *out)
+{
+    struct exec_operator *op = &state->base;
+    const struct sort_bound *bound = &state->bound;
+    size_t count = MIN(wanted, state->groups->count - state->position), width = op->plan->width;
+    struct value *values = batch_allocate(&op->scratch, out->columns, width, count);
     for (size_t r = 0; r < count; r++) {
         const struct value *group = state->groups->rows[state->position++];
-        for (size_t k = 0; k < plan->keys.count; k++) values[k * count + r] = group[k];
-        for (size_t i = 0; i < plan->call_count; i++) {
-            struct running_aggregate *aggregate = &state->aggregates[i];
-            if (!heavy_finish(&aggregate->call, group + aggregate->state_slot,
-                              &values[(plan->keys.count + i) * count + r]))
+        struct value *row = values + out->count;
+        if (bound->is_set && !finish_column(state, group, bound->column, &row[bound->column * count])) return false;
+        if (bound->is_set && sort_bound_rules_out(bound, row[bound->column * count])) continue;
+        for (size_t c = 0; c < width; c++)
+            if ((!bound->is_set || c != bound->column) && !finish_column(state, group, c, &row[c * count]))
                 return false;
-        }
-        if (plan->grouping_sets != NULL) values[(plan->width - 1) * count + r] = group[plan->keys.count];
+        out->count++;
+    }
+    return evaluator_work(exec_evaluator(op), count - out->count);
+}
+
+static bool aggregate_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct aggregate_state *state = (struct aggregate_state *)op;
+    state->context = exec_context(op, &op->scratch);
+    for (;; arena_reset(&op->scratch)) {
+        if (!next_groups(state, wanted)) return false;
+        if (state->groups->count == 0) break;
+        if (op->plan->phase == AGGREGATE_PARTIAL)
+            row_table_give(state->groups, op->plan->width, &state->position, wanted, &op->scratch, out);
+        else if (!finish_groups(state, wanted, out)) return false;
+        if (out->count != 0) break;
     }
     return true;
+}
+
+void aggregate_set_bound(struct exec_operator *op, struct sort_bound bound)
+{
+    ASSERT(op->class == &aggregate_operator && bound.column < op->plan->width);
+    ((struct aggregate_state *)op)->bound = bound;
 }
 
 const struct operator_class aggregate_operator = {sizeof(struct aggregate_state), aggregate_start, aggregate_next,

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/exec/nearest.h"
 #include "sql/exec/segments.h"
+#include "sql/exec/sort_bound.h"
 #include "sql/exec/spill.h"
 
 enum { WIDENING = 16 };
@@ -31,25 +32,37 @@ static bool cut(struct sort_state *state, size_t needed)
     return true;
 }
 
-/* Whether an integer as the first key shows that the row comes after the bound. That spares reading the rest of most rows. */
-static bool is_surely_later(const struct row_order *key, struct value own, struct value bound)
+/* After a cut, the last row that was kept is one that each later row must beat. Rows as keys have their types checked, so all
+ * of them must be seen. */
+static struct sort_bound bound_after_cut(const struct sort_state *state)
 {
-    return key->representation == REPR_INTEGER && !own.null && !bound.null &&
-           (key->descending ? own.i < bound.i : own.i > bound.i);
+    const struct row_sorter *sorter = &state->sorter;
+    const struct row_order *first = sorter->order;
+    if (sorter->key_count == 0 || first->representation != REPR_INTEGER) return (struct sort_bound){0};
+    struct value last = sorter->table->rows[state->needed - 1][first->slot];
+    struct sort_bound bound = {!last.null, first->descending, sorter->key_count == 1, (size_t)first->slot, last.i};
+    for (size_t k = 0; k < sorter->key_count; k++) bound.is_set &= !may_hold_rows(first[k].representation);
+    return bound;
 }
 
-/* After a cut, the last row that was kept is one that each later row must beat. */
+/* A sort of runs starts anew with each, so its bound does not last. */
+static void tell_bound_to_input(struct sort_state *state)
+{
+    const struct plan *plan = state->base.plan, *input = plan->inputs[0];
+    struct sort_bound bound = bound_after_cut(state);
+    if (!bound.is_set || input->kind != PLAN_AGGREGATE || input->is_volatile || plan->presorted.count != 0) return;
+    bound.column = (size_t)input->picks[bound.column];
+    aggregate_set_bound(exec_operator_of(state->base.execution, input), bound);
+}
+
 static bool add_better_rows(struct sort_state *state, const struct batch *batch, size_t needed)
 {
     struct exec_operator *op = &state->base;
     struct row_table *table = state->sorter.table;
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->plan->width);
-    const struct row_order *first = state->sorter.order;
-    bool may_skip = state->sorter.key_count != 0;
-    for (size_t k = 0; k < state->sorter.key_count; k++) may_skip &= !may_hold_rows(first[k].representation);
+    struct sort_bound bound = bound_after_cut(state);
     for (size_t r = 0; r < batch->count; r++) {
-        if (may_skip && is_surely_later(first, batch->columns[first->slot][r], table->rows[needed - 1][first->slot]))
-            continue;
+        if (bound.is_set && sort_bound_rules_out(&bound, batch->columns[bound.column][r])) continue;
         batch_read_row(batch->columns, op->plan->width, r, row);
         if (!row_table_check_keys(table, state->sorter.order, state->sorter.key_count, &row, 1)) return false;
         if (row_compare(state->sorter.order, state->sorter.key_count, row, table->rows[needed - 1]) < 0)
@@ -80,6 +93,7 @@ static bool sort_rows(struct sort_state *state)
         if (cuts && sorter->table->count >= 2 * needed + BATCH_ROWS / 2) {
             if (!cut(state, needed)) return false;
             was_cut = true;
+            tell_bound_to_input(state);
         }
         if (!row_sorter_make_room(sorter)) return false;
     }
