@@ -838,6 +838,9 @@ static bool next_rows(struct table_scan *scan, struct entries *out, struct sql_e
     size_t room = saves ? MIN(MAX(MAX(scan->rows_hint, scan->rows_followed), (size_t)FOLLOWED_ROWS_MIN),
                               (size_t)TABLE_BATCH_ROWS)
                         : TABLE_BATCH_ROWS;
+    /* The values of a batch should stay in the processor's cache until they are used, also if the table has many columns. */
+    enum { BATCH_VALUES_MAX = 32 * TABLE_BATCH_ROWS };
+    if (!follows_entries(scan)) room = MIN(room, BATCH_VALUES_MAX / (scan->relation->column_count + 1));
     if (!next_entries(scan, room, out, err)) return false;
     if (!follows_entries(scan)) return true;
     scan->rows_followed += out->count;

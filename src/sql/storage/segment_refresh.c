@@ -31,7 +31,7 @@ bool segment_ask_written(struct segment_scan *scan, struct data_range range, hlc
     return true;
 }
 
-/* ---- fetching the rows of keys ---- */
+/* ---- lists of keys ---- */
 
 static int by_key(const void *a, const void *b)
 {
@@ -59,6 +59,84 @@ static size_t sort_row_keys(struct segment_scan *scan, struct bytes listed, stru
     return count;
 }
 
+/* ---- asking for a whole range at once ---- */
+
+static bool get_rows(struct segment_scan *scan, const struct bytes *keys, size_t count, struct data_value *out,
+                     struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    enum status st = data_get(txn->data, scan->rows_table, keys, count, DATA_NO_LOCK, storage_read_flags(txn, 0), out,
+                              &txn->data_error);
+    return sql_txn_ok(txn, st, err);
+}
+
+/* Fills scan->writes for the keys from scan->segment on. Their rows are fetched too if one request holds them. */
+static bool ask_for_range(struct segment_scan *scan, hlc_t since, struct sql_error *err)
+{
+    struct range_writes *writes = &scan->writes;
+    struct arena *arena = &writes->arena;
+    struct data_range own = cached_segment_range(scan->segment);
+    struct buf listed = {0}, sorted = {0};
+    enum written_outcome outcome;
+    writes->state = RANGE_UNKNOWN;
+    if (own.hi.n == 0 || !is_below(own.hi, buf_view(&scan->end))) return true; /* no other segment follows */
+    writes->range = (struct data_range){arena_bytes(arena, own.lo), arena_bytes(arena, buf_view(&scan->end))};
+    bool ok = segment_ask_written(scan, writes->range, since, &listed, &outcome, err);
+    if (ok && outcome == WRITTEN_LISTED && scan->own_keys.n == 0) {
+        writes->state = RANGE_LISTED;
+        writes->since = since;
+        writes->snapshot = snapshot_of(scan);
+        writes->count = sort_row_keys(scan, arena_bytes(arena, buf_view(&listed)), BYTES_LIT(""), &sorted);
+        writes->keys = arena_copy(arena, sorted.p, writes->count * sizeof *writes->keys);
+    }
+    buf_deinit(&listed);
+    buf_deinit(&sorted);
+    if (writes->count == 0 || writes->count > FETCHED_KEYS) return ok;
+    struct data_value *rows = ARENA_ARRAY(arena, struct data_value, writes->count);
+    if (!get_rows(scan, writes->keys, writes->count, rows, err)) return false;
+    for (size_t i = 0; i < writes->count; i++) {
+        if (arena->bytes + rows[i].value.n > segment_draft_bytes_max(scan)) return true;
+        if (rows[i].found) rows[i].value = arena_bytes(arena, rows[i].value);
+    }
+    writes->rows = rows;
+    return true;
+}
+
+/* As segment_ask_written for scan->segment, but from scan->writes if that can answer. */
+static bool ask_for_segment(struct segment_scan *scan, hlc_t as_of, struct buf *out_keys, enum written_outcome *out,
+                            struct sql_error *err)
+{
+    const struct range_writes *writes = &scan->writes;
+    struct data_range own = cached_segment_range(scan->segment);
+    if (scan->is_of_worker && writes->state == RANGE_NOT_ASKED && as_of != 0 && !ask_for_range(scan, as_of, err))
+        return false;
+    bool is_covered = bytes_compare(own.lo, writes->range.lo) >= 0 &&
+                      (writes->range.hi.n == 0 || (own.hi.n != 0 && bytes_compare(own.hi, writes->range.hi) <= 0));
+    if (writes->state != RANGE_LISTED || !is_covered || writes->since != as_of || writes->snapshot != snapshot_of(scan))
+        return segment_ask_written(scan, own, as_of, out_keys, out, err);
+    for (const struct bytes *key = writes->keys; key < writes->keys + writes->count && is_below(*key, own.hi); key++)
+        if (bytes_compare(*key, own.lo) >= 0) buf_put_lp(out_keys, *key);
+    buf_clear(&scan->own_keys);
+    *out = WRITTEN_LISTED;
+    return true;
+}
+
+/* False unless scan->writes has the rows of all these keys. */
+static bool take_fetched_rows(const struct segment_scan *scan, const struct bytes *keys, size_t count,
+                              struct data_value *out)
+{
+    const struct range_writes *writes = &scan->writes;
+    if (writes->rows == NULL || writes->snapshot != snapshot_of(scan)) return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct bytes *key = bsearch(&keys[i], writes->keys, writes->count, sizeof *key, by_key);
+        if (key == NULL) return false;
+        out[i] = writes->rows[key - writes->keys];
+    }
+    return true;
+}
+
+/* ---- turning keys into changes ---- */
+
 /* `are_shared`: the segment may take these changes over. */
 static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, size_t count, bool are_shared,
                           struct buf *out, struct sql_error *err)
@@ -68,9 +146,8 @@ static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, s
     arena_reset(&scan->scratch);
     struct data_value *found = ARENA_ARRAY(&scan->scratch, struct data_value, count);
     struct table_row *rows = ARENA_ARRAY(&scan->scratch, struct table_row, count);
-    enum status st = data_get(txn->data, scan->rows_table, keys, count, DATA_NO_LOCK, storage_read_flags(txn, 0), found,
-                              &txn->data_error);
-    if (!sql_txn_ok(txn, st, err)) return false;
+    if (!(are_shared && take_fetched_rows(scan, keys, count, found)) && !get_rows(scan, keys, count, found, err))
+        return false;
     for (size_t i = 0; i < count; i++) {
         struct value *values = NULL;
         ASSERT(!are_shared || found[i].version != DATA_OWN_VERSION);
@@ -164,7 +241,7 @@ static bool list_written(struct segment_scan *scan, struct buf *written, enum wr
         set_key(&scan->changes, buf_view(&segment->changes));
         set_key(written, buf_view(&segment->stale_keys));
         segment_table_unlock(scan->table);
-        if (!segment_ask_written(scan, cached_segment_range(segment), as_of, written, out, err)) return false;
+        if (!ask_for_segment(scan, as_of, written, out, err)) return false;
         if (*out != WRITTEN_PRIVATE && as_of == 0) *out = WRITTEN_UNKNOWN;
         if (*out == WRITTEN_UNKNOWN && as_of == snapshot_of(scan)) *out = WRITTEN_LISTED;
         if (*out != WRITTEN_UNKNOWN) return true;

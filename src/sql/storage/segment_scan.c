@@ -71,8 +71,12 @@ bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *opt
 {
     ASSERT(options->authorized && options->range_count == 0 && !options->backward);
     struct segment_scan *scan = mem_alloc(sizeof *scan);
-    *scan = (struct segment_scan){txn, options->wanted, at_once, options->wanted,
-                                  .by_primary_key = options->index != NULL};
+    *scan = (struct segment_scan){txn,
+                                  options->wanted,
+                                  at_once,
+                                  options->wanted,
+                                  .by_primary_key = options->index != NULL,
+                                  .is_of_worker = options->share != NULL};
     size_t count = options->share != NULL ? options->share->count : 1;
     struct data_range *ranges = ARENA_ARRAY(&scan->arena, struct data_range, count);
     for (size_t i = 0; options->share != NULL && i < count; i++)
@@ -120,6 +124,7 @@ void segment_scan_close(struct segment_scan *scan)
     for (size_t i = 0; i < ARRAY_COUNT(buffers); i++) buf_deinit(buffers[i]);
     arena_deinit(&scan->arena);
     arena_deinit(&scan->scratch);
+    arena_deinit(&scan->writes.arena);
     mem_free(scan);
 }
 
@@ -204,6 +209,8 @@ bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, st
 static void begin_range(struct segment_scan *scan)
 {
     struct data_range own = scan->share.ranges[scan->next_range++];
+    arena_deinit(&scan->writes.arena);
+    scan->writes = (struct range_writes){RANGE_NOT_ASKED};
     set_key(&scan->at, bytes_compare(own.lo, scan->all.lo) > 0 ? own.lo : scan->all.lo);
     set_key(&scan->end, lower_end(own.hi, scan->all.hi));
     scan->has_keys_left = is_below(buf_view(&scan->at), buf_view(&scan->end));

@@ -10,6 +10,18 @@
 #include "sql/storage/segment_scan.h"
 #include "sql/storage/storage_internal.h"
 
+/* What has been written in the rest of a worker's range since one time. The last scan has usually left all its segments at that
+ * time, so one round trip serves them all. */
+struct range_writes {
+    enum { RANGE_NOT_ASKED, RANGE_LISTED, RANGE_UNKNOWN } state;
+    hlc_t since, snapshot;
+    struct data_range range;
+    struct bytes *keys; /* sorted, each once */
+    size_t count;
+    struct data_value *rows; /* of these keys at the snapshot; NULL if they are too many */
+    struct arena arena;
+};
+
 struct segment_scan {
     struct sql_txn *txn;
     const bool *wanted;
@@ -22,6 +34,7 @@ struct segment_scan {
     struct table_share share;
     unsigned folds;
     bool by_primary_key; /* the plan relies on its order, so the scan counts as one of that index */
+    bool is_of_worker;   /* of a distributed query, whose transaction writes nothing */
     bool only_prepares;  /* see segment_scan_prepare */
     struct buf kept;     /* struct kept_view */
     size_t kept_bytes;
@@ -39,6 +52,7 @@ struct segment_scan {
     /* The keys of the share's range that no stretch has begun on. */
     struct buf at, end;
     bool has_keys_left;
+    struct range_writes writes;
 
     /* The stretch at hand. */
     struct table_scan *rows;
