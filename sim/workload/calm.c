@@ -18,7 +18,7 @@
 #define TICK_NS       (100 * NS_PER_MS)
 #define HICCUP_MAX_NS (10 * NS_PER_S)
 #define SHORT_MAX_NS  (3 * NS_PER_S) /* of half of the hiccups, so that a run has several */
-#define STREAM_LAG_NS (8 * NS_PER_S) /* not counting the hiccups. A wake-up that a reset connection loses takes six */
+#define STREAM_LAG_NS (4 * NS_PER_S) /* not counting the hiccups */
 #define REST_NS       (2 * NS_PER_S) /* between hiccups */
 #define PATIENCE_NS   (60 * NS_PER_S)
 #define GUARDS_MAX    24u

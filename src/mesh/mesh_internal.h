@@ -105,7 +105,7 @@ struct mesh_peer {
     struct incarnation known; /* the latest that is known of it */
     struct mesh_link links[MESH_LANES];
     uint64_t rtt_ns, pings, pongs;
-    uint64_t broke_ns; /* see mesh_broke_ns */
+    uint64_t broke_ns, mended_ns; /* see mesh_silence.h */
     uint64_t sent_frames, sent_bytes, dropped_frames, received_frames, received_bytes, reconnects;
 };
 
@@ -121,7 +121,7 @@ struct mesh_mailbox; /* from this shard to another, per lane */
 
 struct mesh {
     uint64_t mistaken_for, mistaken_ns; /* mesh_mistaken_for, and when that last happened */
-    uint64_t broke_ns;                  /* the latest of all peers */
+    uint64_t broke_ns, mended_ns;       /* the latest of all peers */
     struct mesh_options o;
     uint16_t cluster_version; /* 0: not known yet */
     struct lineage lineage;

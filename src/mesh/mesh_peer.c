@@ -207,6 +207,7 @@ static void link_ready(struct mesh_link *l)
         diag(DIAG_INFO, "mesh.connected node=%" PRIu64 " shard=%u peer=%" PRIu64 " lane=%s address=%s attempts=%u",
              m->o.node_id, m->o.shard, l->peer->node_id, lane_name(l), l->peer->address, l->failures);
     }
+    if (l->lane == MESH_URGENT && l->failures > 0) m->mended_ns = l->peer->mended_ns = now_ns(l);
     l->state = LINK_READY;
     l->was_refused = false;
     l->peer->other_cluster = false;
@@ -366,6 +367,14 @@ uint64_t mesh_broke_ns(const struct mesh *m, uint64_t node_id)
 }
 
 uint64_t mesh_any_broke_ns(const struct mesh *m) { return m->broke_ns; }
+
+uint64_t mesh_mended_ns(const struct mesh *m, uint64_t node_id)
+{
+    const struct mesh_peer *p = map_get(&m->peers, node_id);
+    return p != NULL ? p->mended_ns : 0;
+}
+
+uint64_t mesh_any_mended_ns(const struct mesh *m) { return m->mended_ns; }
 
 bool mesh_is_silent(const struct mesh *m, uint64_t node_id)
 {

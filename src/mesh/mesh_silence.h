@@ -15,4 +15,8 @@ bool mesh_is_silent(const struct mesh *m, uint64_t node_id);
 uint64_t mesh_broke_ns(const struct mesh *m, uint64_t node_id);
 uint64_t mesh_any_broke_ns(const struct mesh *m); /* the latest of all nodes */
 
+/* When that connection was last made again, so that the node can be told of the loss. 0: never. */
+uint64_t mesh_mended_ns(const struct mesh *m, uint64_t node_id);
+uint64_t mesh_any_mended_ns(const struct mesh *m);
+
 #endif

@@ -4,7 +4,10 @@
  * Purpose:   with FEATURE_WOKEN_READERS, the timeout_ns of a REQUEST_AWAIT says for how long its leader keeps it. The router sends
  *            any await again that it has not heard of for AWAIT_MS. So a store sends each router one list of all its longer
  *            awaits every few seconds. A lost request, answer or node thus costs a long await no more time than a short one.
- * Format:    a MESH_REPLY with ST_NOT_READY and partition 0, whose result is request ids (u64 each).
+ *            A broken connection may have lost answers. Once it is made again, the store sends that node's routers a *complete*
+ *            list, and they send their other awaits again at once.
+ * Format:    a MESH_REPLY with ST_NOT_READY and partition 0, whose result is request ids (u64 each). In a complete list the
+ *            `leader` is the store that sends it, and otherwise 0.
  * Threading: the store's shard. */
 #ifndef CAIRN_REPLICA_SERVE_LONG_AWAITS_H
 #define CAIRN_REPLICA_SERVE_LONG_AWAITS_H

@@ -4,6 +4,7 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "mesh/mesh_silence.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_proof.h"
 #include "replica/host/host_internal.h"
@@ -203,31 +204,49 @@ static void note(struct remote *m, uint64_t bytes)
     answer(m->host, m->node, m->endpoint, &p, NULL);
 }
 
-static void list_long_awaits(struct host *h)
+static bool may_have_lost_answers(const struct host *h, uint64_t node)
 {
-    struct map lists = {0}; /* node << 16 | endpoint → struct buf */
-    uint64_t router;
-    void *ids;
+    return mesh_mended_ns(h->mesh, node) > h->notes_ns && !MUTATION("answer_lost_with_connection");
+}
+
+static struct buf *list_for(struct map *lists, uint64_t node, uint16_t endpoint)
+{
+    uint64_t router = node << 16 | endpoint;
+    if (map_get(lists, router) == NULL) map_set(lists, router, mem_zalloc(sizeof(struct buf)));
+    return map_get(lists, router);
+}
+
+/* See long_awaits.h. */
+static void list_awaits(struct host *h, bool long_ones_are_due)
+{
+    struct map lists = {0};
+    uint64_t key;
+    void *value;
+    for (size_t i = 0; map_each(&h->replays, &i, &key, &value);) /* it has every router that has asked this store */
+        if (may_have_lost_answers(h, key >> 17)) list_for(&lists, key >> 17, MESH_SHARD + (uint16_t)(key >> 1));
     for (struct link *k = list_first(&h->remotes); k != NULL; k = list_next(&h->remotes, k)) {
         const struct remote *m = CONTAINER_OF(k, struct remote, link);
-        if (m->request.kind != REPLICA_AWAIT || m->request.wait_ms <= AWAIT_MS) continue;
-        router = m->node << 16 | m->endpoint;
-        if (map_get(&lists, router) == NULL) map_set(&lists, router, mem_zalloc(sizeof(struct buf)));
-        buf_put_u64(map_get(&lists, router), m->request_id);
+        if (m->request.kind != REPLICA_AWAIT) continue;
+        if ((long_ones_are_due && m->request.wait_ms > AWAIT_MS) || may_have_lost_answers(h, m->node))
+            buf_put_u64(list_for(&lists, m->node, m->endpoint), m->request_id);
     }
-    for (size_t i = 0; map_each(&lists, &i, &router, &ids);) {
-        send_reply(h, router >> 16, (uint16_t)router,
-                   &(struct reply_head){.status = ST_NOT_READY, .result = buf_view(ids)}, NULL);
-        buf_deinit(ids);
-        mem_free(ids);
+    for (size_t i = 0; map_each(&lists, &i, &key, &value);) {
+        struct reply_head list = {.status = ST_NOT_READY,
+                                  .leader = may_have_lost_answers(h, key >> 16) ? h->self : 0,
+                                  .result = buf_view(value)};
+        send_reply(h, key >> 16, (uint16_t)key, &list, NULL);
+        buf_deinit(value);
+        mem_free(value);
     }
     map_deinit(&lists);
 }
 
 void request_tick(struct host *h, uint64_t now)
 {
-    if (list_empty(&h->remotes) || now < h->notes_ns + NOTE_NS) return;
-    if (now / NS_PER_MS / AWAIT_LIST_MS != h->notes_ns / NS_PER_MS / AWAIT_LIST_MS) list_long_awaits(h);
+    bool has_mended = mesh_any_mended_ns(h->mesh) > h->notes_ns;
+    if (!has_mended && (list_empty(&h->remotes) || now < h->notes_ns + NOTE_NS)) return;
+    bool long_ones_are_due = now / NS_PER_MS / AWAIT_LIST_MS != h->notes_ns / NS_PER_MS / AWAIT_LIST_MS;
+    if (has_mended || long_ones_are_due) list_awaits(h, long_ones_are_due);
     h->notes_ns = now;
     for (struct link *k = list_first(&h->remotes); k != NULL; k = list_next(&h->remotes, k)) {
         struct remote *m = CONTAINER_OF(k, struct remote, link);

@@ -248,7 +248,8 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         void_op(f);
     }
     /* A transaction has few requests under way, so waiting is what slows its client down, and a refusal would waste its work. */
-    bool waits_for_room = st == ST_OVERLOADED && g->has_patience && txn_is_op(f->request->opcode);
+    bool waits_for_room = st == ST_OVERLOADED && g->has_patience && txn_is_op(f->request->opcode) &&
+                          !MUTATION("full_queue_fails_commits");
     f->busy = f->busy || waits_for_room;
     if (st == ST_OVERLOADED && !f->unknown && !waits_for_room) {
         flight_finish(f, ST_OVERLOADED, (struct bytes){0}, "the partition's queue is full: try again later");
@@ -351,16 +352,23 @@ static void on_note(struct flight *f, const struct reply_head *p)
     f->patient_ns = env_now_ns(f->gate->env) + REQUEST_PATIENCE_NS + bytes * SLOW_NS_PER_BYTE;
 }
 
-/* A store still has these awaits, so they count as just sent. */
-static void on_awaits_listed(struct gate *g, struct bytes ids)
+/* A store still has these awaits, so they count as just sent. `complete_for` is that store if it has no others, and otherwise 0. */
+static void on_awaits_listed(struct gate *g, struct bytes ids, store_addr_t complete_for)
 {
+    uint64_t now = env_now_ns(g->env);
+    struct link *next;
     for (struct reader in = reader_of(ids); reader_left(&in) >= sizeof(uint64_t);) {
         uint64_t id = reader_u64(&in);
         struct flight *f = map_get(&g->flights, id >> TAG_BITS);
         if (f == NULL || !is_await(f) || f->state != FLIGHT_SENT || id % TAGS != f->tag) continue;
         unqueue(f);
-        f->sent_ns = env_now_ns(g->env);
+        f->sent_ns = now;
         list_push_back(&g->awaits_sent, &f->queue);
+    }
+    for (struct link *k = list_first(&g->awaits_sent); k != NULL && complete_for != 0; k = next) {
+        struct flight *f = CONTAINER_OF(k, struct flight, queue);
+        next = list_next(&g->awaits_sent, k);
+        if (f->target == complete_for && f->sent_ns < now) flight_retry_later(f, now);
     }
 }
 
@@ -378,7 +386,7 @@ void gate_deliver(struct gate *g, const struct mesh_frame *frame)
     struct reply_head p;
     if (!reply_decode(frame->body, &p)) return;
     if (p.status == ST_NOT_READY && p.partition_id == 0) {
-        on_awaits_listed(g, p.result);
+        on_awaits_listed(g, p.result, p.leader);
         return;
     }
     struct flight *f = map_get(&g->flights, p.request_id >> TAG_BITS);
