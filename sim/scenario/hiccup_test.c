@@ -7,13 +7,14 @@
 #include "sim/scenario/data_test_util.h"
 #include "sim/world/net.h"
 
-enum { NODES_MAX = 3, STALL_S = 10 };
+enum { NODES_MAX = 3, STALL_S = 10, QUEUE_BYTES = 8192 };
 
 static struct {
     struct rig g;
     uint64_t partition;
     unsigned leader;
     int64_t sum;
+    uint8_t writers;
     bool is_about_to_wait;
 } now;
 
@@ -197,6 +198,74 @@ static bool grace_is_no_lock_wait(uint64_t seed)
     return ends(locker.outcome == ST_OK);
 }
 
+/* The other table decides, so the disks stall between the client's answer and the RESOLVE of "row". */
+static void commit_before_a_stall(struct actor *a)
+{
+    struct bytes key = K("row");
+    uint32_t other;
+    OK(data_internal_table(a->s, "other", &other, &a->err));
+    update(a);
+    OK(data_get(a->s, other, &key, 1, DATA_EXCLUSIVE, 0, &(struct data_value){0}, &a->err));
+    OK(data_put(a->s, other, key, K("new"), &a->err));
+    OK(txn_commit(a->s, &a->err));
+    stall_all(STALL_S);
+}
+
+static void read_with_timeout(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    a->outcome = lock_key(a, "row", DATA_NO_LOCK, DATA_LATEST);
+}
+
+static bool outwaits_a_stalled_resolve(uint64_t seed, void (*act)(struct actor *a))
+{
+    struct actor client = {0};
+    start(seed, 3);
+    actor_run(&now.g, follower(seed % 2), &client, commit_before_a_stall);
+    actor_start(&now.g, follower(seed % 2), &client, act);
+    uint64_t took_ms = actor_wait(&client);
+    return ends(client.outcome == ST_OK && took_ms > (STALL_S - 1) * 1000ull);
+}
+
+static bool resolve_is_no_lock_wait(uint64_t seed) { return outwaits_a_stalled_resolve(seed, lock_with_timeout); }
+static bool resolve_is_no_intent_wait(uint64_t seed) { return outwaits_a_stalled_resolve(seed, read_with_timeout); }
+
+static void test_a_rival_still_causes_a_lock_timeout(void **state)
+{
+    struct actor holder = {0}, locker = {0};
+    start(1, 3);
+    actor_run(&now.g, follower(1), &holder, update);
+    stall_all(STALL_S);
+    actor_start(&now.g, follower(2), &locker, lock_with_timeout);
+    assert_in_range(actor_wait(&locker), 1000, 1400);
+    assert_true(ends(locker.outcome == ST_LOCKED));
+}
+
+static void write_large_value(struct actor *a)
+{
+    static const uint8_t value[QUEUE_BYTES / 4];
+    uint8_t key = now.writers++;
+    txn_begin(a->s, (struct txn_options){0});
+    OK(data_put(a->s, a->table, bytes_of(&key, 1), bytes_of(value, sizeof value), &a->err));
+    commit(a);
+}
+
+/* The leader's queue has room for three of these commits. */
+static bool commits_wait_for_room(uint64_t seed)
+{
+    struct actor writers[30] = {0};
+    bool good = true;
+    start(seed, 3);
+    for (unsigned i = 0; i < 3; i++) host_of(&now.g, i)->limits.pending_bytes_max = QUEUE_BYTES;
+    stall_all(STALL_S);
+    for (unsigned i = 0; i < ARRAY_COUNT(writers); i++) actor_start(&now.g, i % 3, &writers[i], write_large_value);
+    for (unsigned i = 0; i < ARRAY_COUNT(writers); i++) {
+        actor_wait(&writers[i]);
+        good = good && writers[i].outcome == ST_OK;
+    }
+    return ends(good);
+}
+
 static void note_lost(void *actor) { ((struct actor *)actor)->outcome = ST_CONFLICT; }
 
 static void hold_advisory(struct actor *a)
@@ -236,13 +305,38 @@ static void await_write(struct actor *a)
     wakeup_free(wakeup);
 }
 
+static void start_reader(struct actor *reader)
+{
+    now.is_about_to_wait = false;
+    actor_start(&now.g, follower(1), reader, await_write);
+    while (!now.is_about_to_wait) world_run(now.g.w, NS_PER_MS);
+}
+
+/* Each round resets one of the leader's connections, and some round hits the one that carries the answer. */
+static bool answer_outlasts_a_reset(uint64_t seed)
+{
+    struct actor reader = {0}, writer = {0};
+    bool good = true;
+    start(seed, 3);
+    for (unsigned round = 0; round < 30 && good; round++) {
+        start_reader(&reader);
+        world_run(now.g.w, NS_PER_S);
+        net_cut(machine(now.leader), machine(follower(1)));
+        actor_run(&now.g, now.leader, &writer, write_key);
+        world_run(now.g.w, 20 * NS_PER_MS);
+        net_reset_one(machine(now.leader));
+        world_run(now.g.w, 20 * NS_PER_MS);
+        net_heal(machine(now.leader), machine(follower(1)));
+        good = writer.outcome == ST_OK && actor_wait(&reader) < 1500;
+    }
+    return ends(good);
+}
+
 static bool reader_outlasts_a_reset(uint64_t seed)
 {
     struct actor reader = {0}, writer = {0};
     start(seed, 3);
-    now.is_about_to_wait = false;
-    actor_start(&now.g, follower(1), &reader, await_write);
-    while (!now.is_about_to_wait) world_run(now.g.w, NS_PER_MS);
+    start_reader(&reader);
     net_cut(machine(follower(1)), machine(now.leader));
     world_run(now.g.w, 20 * NS_PER_MS);
     net_reset(machine(follower(1)), machine(now.leader));
@@ -331,6 +425,17 @@ static void test_a_cut_off_node_sends_no_write(void **state)
 
 static void test_a_failover_meets_a_stall(void **state) { check(grace_is_no_lock_wait, "grace_counts_as_lock_wait"); }
 static void test_a_reset_loses_an_await(void **state) { check(reader_outlasts_a_reset, "await_lost_with_connection"); }
+static void test_a_reset_loses_an_answer(void **state)
+{
+    check(answer_outlasts_a_reset, "answer_lost_with_connection");
+}
+static void test_a_queue_is_full(void **state) { check(commits_wait_for_room, "full_queue_fails_commits"); }
+
+static void test_a_resolve_stalls(void **state)
+{
+    check(resolve_is_no_lock_wait, "resolve_counts_as_lock_wait");
+    check(resolve_is_no_intent_wait, "resolve_counts_as_intent_wait");
+}
 
 static void test_a_leader_wakes(void **state)
 {
@@ -357,6 +462,10 @@ int main(void)
                                        cmocka_unit_test(test_a_large_commit_whose_last_op_expires),
                                        cmocka_unit_test(test_a_leader_wakes),
                                        cmocka_unit_test(test_a_failover_meets_a_stall),
-                                       cmocka_unit_test(test_a_reset_loses_an_await)};
+                                       cmocka_unit_test(test_a_reset_loses_an_await),
+                                       cmocka_unit_test(test_a_reset_loses_an_answer),
+                                       cmocka_unit_test(test_a_queue_is_full),
+                                       cmocka_unit_test(test_a_resolve_stalls),
+                                       cmocka_unit_test(test_a_rival_still_causes_a_lock_timeout)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -507,6 +507,7 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, s
         if (st == ST_OK && !q->near && op.opcode == KV_WRITTEN) written_keys_answer(r, &op, &result, 0);
         if (st == ST_STALE) st = ST_MOVED;
         if (st == ST_LOCKED && waits_for_intent(r, q)) done = false;
+        if (st == ST_LOCKED && done) txn_leader_explain_block(r, &op, &result);
         if (st == ST_NOT_READY) done = read_fetch_missing(r, q, &op, &view, fetch);
         if (st == ST_TOO_LARGE) done = disk_read_begin(r, q, ts, LANE_LARGE, fetch);
     }

@@ -31,6 +31,7 @@
 #include "data/memory_pressure.h"
 #include "data/shares.h"
 #include "data/txn/table_locks.h"
+#include "data/txn/waits.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_sorted.h"
 #include "model/txn/txn_tuples.h"
@@ -91,8 +92,9 @@ struct commit {
     enum status (*remedy)(struct data_session *s, struct error *err);
     unsigned key_reruns;
     unsigned waits, retakes;
-    uint64_t holds_epoch; /* a partition has been told of the holds of this catalog */
-    uint64_t began_ns;
+    uint64_t holds_epoch;   /* a partition has been told of the holds of this catalog */
+    uint64_t waited_ns;     /* toward the lock timeout */
+    uint64_t counted_ns;    /* up to when that is counted */
     uint64_t void_after_ns; /* the last COMMIT that was sent cannot take effect after this */
     /* The key whose lock ended the attempt, if one did. */
     struct table_ref locked_table;
@@ -298,8 +300,9 @@ static bool sent_any(const struct commit *c)
 static enum status wait_a_moment(struct commit *c, struct error *err)
 {
     struct data_session *s = c->session;
-    if (s->lock_timeout_ns != 0 && env_now_ns(s->data->env) - c->began_ns >= s->lock_timeout_ns && !c->large)
+    if (!c->large && waits_reach_lock_timeout(s, &c->waited_ns, c->counted_ns))
         return error_set(err, ST_LOCKED, "a key was not released within the lock timeout");
+    c->counted_ns = env_now_ns(s->data->env);
     return session_back_off(s, c->waits++, err);
 }
 
@@ -327,7 +330,7 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
     case VERDICT_LOCKED: return note_locked_key(c, i, items, answer->number, err);
     case VERDICT_ABORTED: /* by a deadline, or by recovery during a pause: that time does not count toward the lock timeout */
         c->above = MAX(c->above, answer->number);
-        c->began_ns = env_now_ns(c->txn->data->env);
+        c->counted_ns = env_now_ns(c->txn->data->env);
         return ST_BUSY;
     case VERDICT_HOLDS_CHANGED: c->holds_epoch = answer->number; return ST_BUSY;
     case VERDICT_LOCK_LOST:
@@ -756,9 +759,6 @@ static enum status decide(struct commit *c, struct error *err)
         c->remedy = appends_fall_back;
         st = ST_BUSY;
     } else {
-        uint64_t now_ns = env_now_ns(c->txn->data->env);
-        /* The time until a COMMIT expired was spent waiting for the log, and does not count toward the lock timeout. */
-        if (now_ns + CLOCK_LAG_MS * NS_PER_MS >= c->void_after_ns) c->began_ns = now_ns;
         st = piece_refused(c, c->decider, buf_view(&items), &call, err);
         /* A large commit need not prepare again. If it has also been aborted, the next COMMIT is refused before its deadline. */
         bool has_expired = st == ST_BUSY && call.answer.verdict == VERDICT_ABORTED && call.answer.number > deadline;
@@ -986,7 +986,7 @@ enum status commit_logged(struct data_session *s, struct error *err)
 {
     struct txn *t = s->txn;
     struct commit c = {
-        .session = s, .txn = t, .decider = NONE, .above = s->token, .began_ns = env_now_ns(s->data->env)};
+        .session = s, .txn = t, .decider = NONE, .above = s->token, .counted_ns = env_now_ns(s->data->env)};
     enum status st = session_check(s, err);
     if (st == ST_OK && (t->written.adds_data || (t->written.note_bytes != 0 && !frees_space(t))))
         st = share_check_own_storage(s->data, t->written.added_bytes, err);
@@ -1014,7 +1014,7 @@ enum status txn_confirm_locks(struct data_session *s, struct error *err)
     ASSERT(s->txn != NULL);
     if (!s->txn->locks.need_confirming) return ST_OK;
     struct commit c = {
-        .session = s, .txn = s->txn, .decider = NONE, .only_confirms = true, .began_ns = env_now_ns(s->data->env)};
+        .session = s, .txn = s->txn, .decider = NONE, .only_confirms = true, .counted_ns = env_now_ns(s->data->env)};
     enum status st = add_keys(&c, err);
     if (st == ST_OK) st = add_other_locks(&c, err);
     while (st == ST_OK && c.buffered != 0) {

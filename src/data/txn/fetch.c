@@ -48,7 +48,7 @@ void results_keep(struct buf *results, struct buf *result)
 /* ---- waiting for locks ---- */
 
 struct lock_wait {
-    uint64_t since_ns;  /* 0: it has not had to wait */
+    uint64_t waited_ns; /* toward the lock timeout */
     bool queued;        /* a leader may have it in a queue */
     uint64_t queued_ns; /* since about when */
     bool suspects;      /* it has had a probe of its own back, and has sent a new one */
@@ -81,17 +81,16 @@ static void end_wait(struct data_session *s, const struct lock_wait *wait, enum 
 static enum status check_lock_timeout(struct data_session *s, struct lock_wait *wait, uint64_t asked_ns,
                                       struct error *err)
 {
-    if (wait->since_ns == 0) wait->since_ns = asked_ns;
-    if (s->lock_timeout_ns != 0 && env_now_ns(s->data->env) - wait->since_ns >= s->lock_timeout_ns)
+    if (waits_reach_lock_timeout(s, &wait->waited_ns, asked_ns))
         return error_set(err, ST_LOCKED, "a lock was not granted within the lock timeout");
     return ST_OK;
 }
 
-/* A leader has answered VERDICT_BLOCKED. A failover is no wait for a lock, and must not look like a conflict. */
+/* A leader has answered VERDICT_BLOCKED. A failover or a stalled log is no wait for a lock, and must not look like a conflict. */
 static enum status still_blocked(struct data_session *s, const struct call *c, struct lock_wait *wait,
                                  uint64_t asked_ns, struct error *err)
 {
-    if (bytes_equal(c->answer.rest, BLOCKED_BY_GRACE) && !MUTATION("grace_counts_as_lock_wait")) return ST_OK;
+    if (bytes_equal(c->answer.rest, BLOCKED_BY_NO_RIVAL) && !MUTATION("grace_counts_as_lock_wait")) return ST_OK;
     return check_lock_timeout(s, wait, asked_ns, err);
 }
 
@@ -259,7 +258,7 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
             s->txn->locks.watch.asked_running_ns = heartbeat_running_ns(s->data) -
                                                    (env_now_ns(s->data->env) - asked_ns);
         }
-        wait->since_ns = 0;
+        wait->waited_ns = 0;
         if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, f->follow, &c->answer, err);
         return st == ST_OK ? take_values(s, f, batch, c, err) : st;
     }

@@ -53,3 +53,10 @@ bool data_lock_blocks(const struct data_lock_info *held, const struct data_lock_
            lock_modes_conflict((enum lock_mode)held->exact_mode, (enum lock_mode)wanted->exact_mode) &&
            ends_after(held, wanted->key) && ends_after(wanted, held->key);
 }
+
+bool waits_reach_lock_timeout(const struct data_session *s, uint64_t *waited_ns, uint64_t asked_ns)
+{
+    if (s->lock_timeout_ns == 0) return false;
+    *waited_ns += MIN(env_now_ns(s->data->env) - asked_ns, 2 * TXN_LOCK_POLL_MS * NS_PER_MS);
+    return *waited_ns >= s->lock_timeout_ns;
+}

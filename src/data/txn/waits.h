@@ -24,4 +24,9 @@ void data_observe_waits(struct data_session *s, struct wait_observer *observer);
 /* Whether `held` is granted, and keeps `wanted` from being granted. */
 bool data_lock_blocks(const struct data_lock_info *held, const struct data_lock_info *wanted);
 
+/* A leader has refused a request that was sent at asked_ns, because another transaction is in its way. Adds that wait to *waited_ns,
+ * and returns whether the session's lock timeout has passed. A leader holds such a request only briefly, so the rest of a long delay
+ * was a pause, a failover or a stalled disk, and does not count. */
+bool waits_reach_lock_timeout(const struct data_session *s, uint64_t *waited_ns, uint64_t asked_ns);
+
 #endif

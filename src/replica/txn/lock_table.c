@@ -146,6 +146,13 @@ static bool may_pass_queue(const struct lock_table *t, const struct lock_claim *
            find_blockers(t, claim, (struct blockers){.passes_queue = true}).first == NULL;
 }
 
+uint64_t lock_blocker_of(const struct lock_table *t, const struct lock_owner *waiter)
+{
+    if (waiter->waiting == NULL) return 0;
+    const struct lock_owner *blocker = find_blockers(t, waiter->waiting, (struct blockers){0}).first;
+    return blocker != NULL ? blocker->id : 0;
+}
+
 bool lock_range_is_taken(const struct lock_table *t, const struct lock_owner *owner, struct bytes lo, struct bytes hi)
 {
     const struct lock asked = {.key = lo, .range_hi = hi, .is_range = true};
@@ -621,8 +628,7 @@ void lock_owner_describe(const struct lock_table *t, const struct lock_owner *ow
 {
     if (owner->waiting != NULL) {
         struct txn_lock_info info = describe(owner->waiting, false);
-        const struct lock_owner *blocker = find_blockers(t, owner->waiting, (struct blockers){0}).first;
-        info.blocked_by = blocker != NULL ? blocker->id : 0;
+        info.blocked_by = lock_blocker_of(t, owner);
         if (!each(ctx, &info)) return;
     }
     for (struct link *k = list_first(&owner->claims); k != NULL; k = list_next(&owner->claims, k)) {

@@ -79,6 +79,7 @@ bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct l
                   struct txn_probes *out_probes);
 /* Installs a lock that an earlier leader has granted, whoever else holds it. The `last` of a range is its end. */
 void lock_restore(struct lock_table *t, struct lock_owner *owner, const struct packed_lock *lock, bool is_range);
+uint64_t lock_blocker_of(const struct lock_table *t, const struct lock_owner *waiter); /* the first one; 0: none */
 void lock_stop_waiting(struct lock_table *t, struct lock_owner *owner);
 void lock_release_temporary(struct lock_table *t, struct lock_owner *owner);
 /* Takes back what the owner was granted under the savepoints from `first` on: a lock that it had before gets its earlier mode. It does

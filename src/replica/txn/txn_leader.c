@@ -134,6 +134,18 @@ bool is_committing(const struct txn_leader *l, uint64_t id)
     return false;
 }
 
+/* Whether the owner has ended, and only the log keeps its locks from being released. */
+static bool is_being_resolved(const struct txn_leader *l, uint64_t id)
+{
+    for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
+        const struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
+        if (t->op.opcode == TXN_OP_RESOLVE && t->header.owner == id &&
+            (t->header.above != 0 || !(t->header.flags & TXN_FLAG_KEEP_LOCKS)))
+            return !MUTATION("resolve_counts_as_lock_wait");
+    }
+    return false;
+}
+
 /* Recovery by an older binary says so too, of an attempt whose coordinator may make another. */
 static void release_aborted(struct txn_leader *l, struct holder *h)
 {
@@ -282,6 +294,9 @@ static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_
     if (lock_acquire(&t->leader->locks, &h->locks, request, expired ? &probes : NULL)) return true;
     if (holders_revoke_blocker(t->leader)) {
         ticket_hold_back(t);
+    } else if (expired && request->wait &&
+               is_being_resolved(t->leader, lock_blocker_of(&t->leader->locks, &h->locks))) {
+        ticket_verdict(t, VERDICT_BLOCKED, 0, BLOCKED_BY_NO_RIVAL);
     } else if (expired || !request->wait) {
         ticket_locked(t, index, &probes);
     } else {
@@ -578,7 +593,7 @@ static bool admit(struct txn_ticket *t, bool expired)
     grace_begin_if_due(t->leader);
     bool is_reclaiming = asks_for_lock(t) && grace_is_reclaiming(t->leader, t->header.owner);
     if (needs_grant(t) && (!grace_allows_grants(t->leader) || is_reclaiming)) {
-        if (expired && asks_for_lock(t)) ticket_verdict(t, VERDICT_BLOCKED, 0, BLOCKED_BY_GRACE);
+        if (expired && asks_for_lock(t)) ticket_verdict(t, VERDICT_BLOCKED, 0, BLOCKED_BY_NO_RIVAL);
         else ticket_hold_back(t);
         return false;
     }
@@ -814,6 +829,19 @@ enum status txn_leader_finish_read(struct replica *r, const struct op *op, struc
     if (op->opcode != TXN_OP_DRAW || !replica_leads(r)) return ST_OK;
     struct txn_leader *l = leader_needed(r);
     return counters_answer(&l->counters, &l->locks, op, result, result_at);
+}
+
+void txn_leader_explain_block(const struct replica *r, const struct op *op, struct buf *result)
+{
+    const struct txn_leader *l = leader_of(r);
+    if (l == NULL || (op->opcode != TXN_OP_READ && op->opcode != TXN_OP_LOCK) || result->n != 0) return;
+    uint64_t now_ns = host_now(r->host);
+    for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
+        const struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
+        if (t->op.opcode != TXN_OP_RESOLVE || now_ns < t->came_ns + POLL_NS / 2) continue;
+        if (!MUTATION("resolve_counts_as_intent_wait")) txn_answer_put(VERDICT_BLOCKED, 0, BLOCKED_BY_NO_RIVAL, result);
+        return;
+    }
 }
 
 bool txn_leader_settle_counters(struct replica *r)
