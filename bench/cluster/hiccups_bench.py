@@ -4,8 +4,9 @@ Every node has a client of each kind in steady_clients.py: SQL statements, SQL t
 a replication slot, transactions of Redis, MongoDB and Kafka, and SQL jobs. Any error fails the run. A killed node has
 no clients. "The leader" is that of the SQL database, and --seconds is the length of a pause or stall.
 
-Under load, pgbench runs beside those clients. Its useful work is the CPU time that a transaction takes at the load that
-fits, divided by what it takes now. The overload offers five times that load, through 400 connections.
+Under load, pgbench runs beside those clients. Useful work is the CPU time that all their transactions would take at the
+load that fits, divided by the CPU time that the servers got, or by their fair share if that is more. The overload
+offers five times the load that fits, through 400 connections.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15 python3-kafka python3-psycopg2 python3-pymongo
@@ -28,7 +29,7 @@ from typing import Callable, Iterator, Sequence
 from cluster import Cluster, Node, wait_until
 from figures import CAIRN, CPU_MICROSECONDS, SECONDS, Sample, Unit, Work
 from postgres import BIN
-from processes import peak_mib
+from processes import await_rest, peak_mib
 from rounds import Failed, Run, Stopwatch, arguments
 from servers import cairn_of, output, program_beside_cairn, server
 from steady_clients import SCHEMA, Client, Endpoint, Step, sql_statement, steady_clients
@@ -38,6 +39,7 @@ WINDOW_SECONDS, RECOVERED = 1, 0.8  # the rate is back once so long a window has
 CALM_SECONDS = 3  # before a hiccup, which give the rate
 RECOVERY_SECONDS_MAX = 20
 BUSY_PROCESSES, OVERLOAD = 20, 5
+BUSY, OVERLOADED = f"{BUSY_PROCESSES} busy processes", f"an overload of {OVERLOAD} times"
 CONNECTIONS_THAT_FIT, OVERLOAD_CONNECTIONS = 32, 400
 LOG_LINES = 60  # of each node, shown after an error
 SHARE = Unit("", True)
@@ -175,38 +177,75 @@ def pgbench(at: Endpoint, *words: object) -> str:
                   *words, "cairn", env=os.environ | {"PGPASSWORD": at.login[1]})
 
 
-def pgbench_turn(setup: Setup, seconds: int, connections: int, rate: float = 0) -> Sample:
-    """Through all nodes. It fails at pgbench's first error."""
+def run_pgbench(setup: Setup, seconds: int, connections: int, rate: float = 0) -> int:
+    """Through all nodes. It fails at pgbench's first error, and returns the number of transactions."""
     share = len(setup.endpoints)
     words = ["-nN", "-M", "prepared", "-T", seconds, "-c", connections // share, *(["-R", rate / share] * (rate != 0))]
-    with Stopwatch(cairn_of(setup.cluster), rests=False) as watch, ThreadPoolExecutor(share) as pool:
+    with ThreadPoolExecutor(share) as pool:
         reports = "".join(pool.map(lambda at: pgbench(at, *words), setup.endpoints))
     if set(re.findall(r"number of failed transactions: (\d+)", reports)) != {"0"}:
         raise Failed(f"transactions of pgbench have failed:\n{reports}")
-    return watch.rate(sum(map(int, re.findall(r"actually processed: (\d+)", reports))))
+    return sum(map(int, re.findall(r"actually processed: (\d+)", reports)))
+
+
+@dataclass
+class Rates:
+    """For each second."""
+    pgbench: float
+    steady: float  # commits of the steady clients
+    cores: float  # CPU time of the servers
+
+
+def rates_during(setup: Setup, clients: Sequence[Client], work: Callable[[], int | None]) -> Rates:
+    """`work` returns pgbench's number of transactions, if that runs."""
+    before = sum(len(client.commits) for client in clients)
+    with Stopwatch(cairn_of(setup.cluster), rests=False) as watch:
+        transactions = work() or 0
+    commits = sum(len(client.commits) for client in clients) - before
+    return Rates(transactions / watch.seconds, commits / watch.seconds, watch.cpu_seconds / watch.seconds)
+
+
+def useful_cores(loaded: Rates, idle: Rates, calm: Rates, fit: Rates) -> float:
+    """What the transactions of `loaded` would cost at the load that fits. What an idle cluster uses is not useful."""
+    steady_cost = (calm.cores - idle.cores) / calm.steady
+    pgbench_cost = (fit.cores - idle.cores - fit.steady * steady_cost) / fit.pgbench
+    return loaded.steady * steady_cost + loaded.pgbench * pgbench_cost
+
+
+def measure_load(run: Run, setup: Setup, name: str, seconds: int, idle: Rates, calm: Rates) -> None:
+    with steady_clients(setup.endpoints) as clients, ExitStack() as processes:
+        fit = rates_during(setup, clients, lambda: run_pgbench(setup, max(seconds // 4, 5), CONNECTIONS_THAT_FIT))
+        if name == BUSY:
+            for _ in range(BUSY_PROCESSES):
+                processes.enter_context(server(["sh", "-c", "while :; do :; done"]))
+            nodes = len(setup.endpoints)
+            fair_cores = min(len(os.sched_getaffinity(0)) * nodes / (nodes + BUSY_PROCESSES), fit.cores)
+            connections, rate = CONNECTIONS_THAT_FIT, 0.0
+        else:
+            fair_cores, connections, rate = fit.cores, OVERLOAD_CONNECTIONS, OVERLOAD * fit.pgbench
+        loaded = rates_during(setup, clients, lambda: run_pgbench(setup, seconds, connections, rate))
+    share = useful_cores(loaded, idle, calm, fit) / max(loaded.cores, fair_cores)
+    details = {"pgbench/s": loaded.pgbench, "pgbench/s before": fit.pgbench, "others/s": loaded.steady,
+               "others/s before": fit.steady, "cores": loaded.cores, "cores before": fit.cores}
+    run.record(Work(f"Useful work for {seconds} s beside {name}", SHARE), CAIRN,
+               Sample(share, maxima=setup.tally(name, clients), medians=details))
 
 
 def measure_loads(run: Run, options: argparse.Namespace, errors: list[str]) -> None:
-    busy, overload = f"{BUSY_PROCESSES} busy processes", f"an overload of {OVERLOAD} times"
-    chosen = [name for name in (busy, overload) if re.search(options.only, name)]
+    chosen = [name for name in (BUSY, OVERLOADED) if re.search(options.only, name)]
     if not chosen:
         return
     with set_up(options, errors) as setup:
+        idle = rates_during(setup, [], lambda: time.sleep(CALM_SECONDS))
+        with steady_clients(setup.endpoints) as clients:
+            time.sleep(CALM_SECONDS)
+            calm = rates_during(setup, clients, lambda: time.sleep(CALM_SECONDS))
+        setup.tally("calm", clients)
         pgbench(setup.endpoints[0], "-iq", "-s", 2)
-        pgbench_turn(setup, 5, CONNECTIONS_THAT_FIT)  # warms the caches
+        run_pgbench(setup, 5, CONNECTIONS_THAT_FIT)  # warms the caches
         for _, name in itertools.product(run.rounds, chosen):
-            with steady_clients(setup.endpoints) as clients, ExitStack() as processes:
-                fit = pgbench_turn(setup, max(options.load_seconds // 4, 5), CONNECTIONS_THAT_FIT)
-                if name == busy:
-                    for _ in range(BUSY_PROCESSES):
-                        processes.enter_context(server(["sh", "-c", "while :; do :; done"]))
-                    loaded = pgbench_turn(setup, options.load_seconds, CONNECTIONS_THAT_FIT)
-                else:
-                    loaded = pgbench_turn(setup, options.load_seconds, OVERLOAD_CONNECTIONS, OVERLOAD * fit.figure)
-            assert fit.cpu_us is not None and loaded.cpu_us is not None
-            run.record(Work(f"Useful work for {options.load_seconds} s beside {name}", SHARE), CAIRN,
-                       Sample(fit.cpu_us / loaded.cpu_us, maxima=setup.tally(name, clients),
-                              medians={"transactions/s": loaded.figure, "before": fit.figure}))
+            await_rest(cairn_of(setup.cluster).pids(), steps=100)  # so that no earlier compaction counts
+            measure_load(run, setup, name, options.load_seconds, idle, calm)
 
 
 def measure_update(run: Run, options: argparse.Namespace, errors: list[str], rows: int) -> None:
