@@ -316,6 +316,30 @@ static void test_small_writes_pass_checks_of_keys(void **state)
                               "ERROR 23505 duplicate key value violates unique constraint \"names_name_key\"", 200);
 }
 
+static uint64_t fetches(void)
+{
+    struct rows_stats stats;
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < NODES; i++) {
+        rows_stats(host_of(&now.rig, i)->rows, &stats);
+        sum += stats.fetches;
+    }
+    return sum;
+}
+
+/* One by one, each replica would fetch each row. */
+static void test_a_large_commit_reads_neighbours_by_ranges(void **state)
+{
+    delays_of(now.sql, "BEGIN; UPDATE big SET n = n WHERE id <= 20000", "UPDATE 18000");
+    make_cold();
+    uint64_t before = fetches();
+    delays_of(now.sql, "COMMIT", "COMMIT");
+    for (unsigned i = 0; i < 1000 && !all_have_applied(); i++) world_run(now.rig.w, 50 * DELAY_NS);
+    printf("%d fetches for %d reads in a commit of 18,000 neighbours\n", (int)(fetches() - before), (int)disk_reads());
+    assert_true(all_have_applied());
+    assert_in_range(fetches() - before, 1, 18000 / 2);
+}
+
 static uint64_t entries_applied(unsigned node)
 {
     struct replica *r;
@@ -382,6 +406,7 @@ int main(void)
         cmocka_unit_test(test_small_writes_pass_a_large_update),
         cmocka_unit_test(test_small_writes_pass_a_commit_of_few_pieces),
         cmocka_unit_test(test_small_writes_pass_checks_of_keys),
+        cmocka_unit_test(test_a_large_commit_reads_neighbours_by_ranges),
         cmocka_unit_test(test_a_restarted_replica_fetches_for_many_entries_at_once),
         cmocka_unit_test(test_the_replicas_agree),
     };

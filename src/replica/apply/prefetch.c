@@ -38,6 +38,7 @@ struct plan {
     uint64_t index, term;
     struct entry *e;        /* NULL: it will not be looked at again */
     struct fetch_set *rows; /* NULL: nothing was missing */
+    enum cold_stage stage;  /* of a step of a large commit */
     unsigned looks;
     bool is_fetching;
     bool awaited; /* apply has stopped for it */
@@ -156,9 +157,9 @@ static void look_at_ops(struct look *look)
 
 static void on_fetched(void *plan);
 
-static void fetch(struct plan *p, const struct row_names *names)
+static void fetch(struct plan *p, enum read_lane lane, const struct row_names *names)
 {
-    if (p->rows == NULL) p->rows = fetch_set_new(p->r->host->rows, LANE_APPLY, on_fetched, p);
+    if (p->rows == NULL) p->rows = fetch_set_new(p->r->host->rows, lane, on_fetched, p);
     p->is_fetching = true;
     fetch_set_add(p->rows, names);
 }
@@ -168,10 +169,12 @@ static void look_at(struct plan *p)
     struct look look = {.plan = p};
     struct op op;
     bool is_bulk = entry_is_bulk_step(p->e, &op);
-    if (is_bulk) look.names_more = !cold_rows_name(p->r, &op, 0, &look.missing);
+    struct cold_search search = {p->stage, p->rows};
+    if (is_bulk) look.names_more = !cold_rows_name(p->r, &op, 0, &search, &look.missing);
     else look_at_ops(&look);
+    p->stage = search.stage;
     if (++p->looks == (is_bulk ? COLD_ROWS_LOOKS_MAX : 2) || !look.names_more) drop_entry(p);
-    if (look.missing.count != 0) fetch(p, &look.missing);
+    if (look.missing.count != 0) fetch(p, is_bulk ? LANE_BULK : LANE_APPLY, &look.missing);
     p->r->host->stats.prefetches += look.missing.count;
     row_names_deinit(&look.missing);
 }
@@ -265,13 +268,19 @@ void prefetch_missed(struct replica *r, const struct entry *e, const struct row_
     struct plan *p = plan_of(r, e);
     if (p == NULL) p = plan_new(r, e, first_plan(r));
     p->awaited = true;
-    fetch(p, names);
+    fetch(p, LANE_APPLY, names);
 }
 
 struct fetch_set *prefetch_rows_of(struct replica *r, const struct entry *e)
 {
     const struct plan *p = plan_of(r, e);
     return p != NULL ? p->rows : NULL;
+}
+
+bool prefetch_allows_scan(struct replica *r, const struct entry *e)
+{
+    const struct plan *p = plan_of(r, e);
+    return p != NULL && p->stage == COLD_SCANNABLE;
 }
 
 size_t prefetch_warm(struct host *h, const struct list *busy)

@@ -521,8 +521,9 @@ static void give_fetched_rows(struct long_run *o)
 {
     struct fetch_set *rows = prefetch_rows_of(o->a.r, o->e);
     if (rows != NULL) fetch_set_copy_rows(rows, &o->disk.copies);
+    bool scans_may_be_cold = entry_is_bulk_step(o->e, &(struct op){0}) && !prefetch_allows_scan(o->a.r, o->e);
     if (may_fetch_again(o->a.r, o->e))
-        o->disk.misses = entry_is_bulk_step(o->e, &(struct op){0}) ? DISK_MISSES_HEADS_AND_SCANS : DISK_MISSES_HEADS;
+        o->disk.misses = scans_may_be_cold ? DISK_MISSES_HEADS_AND_SCANS : DISK_MISSES_HEADS;
 }
 
 /* Has a worker run the entry. */

@@ -6,9 +6,12 @@
 #include "model/txn/txn_new_key.h"
 #include "replica/host/host_internal.h"
 
-#define SAMPLES     32u
-#define MANY_ROWS   128u /* an op that runs on the loop and names fewer holds up its partition only for a few reads */
-#define SAMPLE_STEP 16u  /* among the rows of such an op */
+#define SAMPLES      32u
+#define MANY_ROWS    128u  /* an op that runs on the loop and names fewer holds up its partition only for a few reads */
+#define SAMPLE_STEP  16u   /* among the rows of such an op */
+#define RUN_KEYS     1024u /* of a piece, for which one range is read */
+#define PROBED_KEYS  16u   /* at the start of each run */
+#define ROWS_PER_KEY 4u    /* in a range of neighbours, at most */
 
 struct look {
     struct rows *rows;
@@ -55,13 +58,67 @@ static bool piece_is_cold(struct rows *rows, const struct op_view *view, struct 
 
 static void name_row(void *names, struct bytes lo, struct bytes hi, bool more) { row_names_add(names, lo); }
 
-static bool name_piece(struct look *look, const struct op *op, struct op_view *view, uint32_t earlier)
+struct run {
+    struct bytes first, last; /* of the keys that its range covers */
+    unsigned covered, keys;
+};
+
+static void name_run(const struct run *run, const struct op_view *view, struct row_names *out)
+{
+    struct buf lo = {0}, hi = {0};
+    if (run->covered == 0) return;
+    row_head(&lo, view->table, view->by, run->first);
+    row_head(&hi, view->table, view->by, run->last);
+    buf_put_u8(&hi, 0);
+    if (bytes_compare(buf_view(&lo), buf_view(&hi)) < 0)
+        row_names_add_run(out, buf_view(&lo), buf_view(&hi), run->covered * ROWS_PER_KEY);
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+}
+
+/* Names a range for the first covered_max keys of each run. */
+static void name_runs(struct bytes items, const struct op_view *view, unsigned covered_max, struct row_names *out)
+{
+    struct run run = {0};
+    struct txn_item item;
+    struct bytes previous = {0};
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
+        if (!txn_item_reads_head(item.kind) || txn_item_is_new_key(&item)) continue;
+        int order = run.keys != 0 ? bytes_compare(item.key, previous) : 1;
+        if (order == 0) continue;
+        previous = item.key;
+        if (order < 0 || run.keys == RUN_KEYS) {
+            name_run(&run, view, out);
+            run = (struct run){0};
+        }
+        if (run.keys++ >= covered_max) continue;
+        if (run.covered++ == 0) run.first = item.key;
+        run.last = item.key;
+    }
+    name_run(&run, view, out);
+}
+
+static enum cold_stage next_stage(const struct cold_search *search, struct rows *rows, const struct op_view *view,
+                                  struct bytes items)
+{
+    if (search->stage == COLD_UNSEEN && !piece_is_cold(rows, view, items)) return COLD_SCANNABLE;
+    if (search->stage == COLD_UNSEEN) return view->by.kind == ORDERED ? COLD_PROBING : COLD_KEYS_NAMED;
+    ASSERT(search->stage == COLD_PROBING || search->stage == COLD_READING);
+    if (fetch_set_has_long_run(search->rows)) return COLD_KEYS_NAMED;
+    return search->stage == COLD_PROBING ? COLD_READING : COLD_SCANNABLE;
+}
+
+static bool name_piece(struct look *look, const struct op *op, struct op_view *view, uint32_t earlier,
+                       struct cold_search *search)
 {
     view->get = get_or_name;
     struct bytes items = txn_step_items(op, view, earlier, ignore_hint, NULL);
     if (look->names->count != 0) return false;
-    if (piece_is_cold(look->rows, view, items)) txn_name_heads(items, view, name_row, look->names);
-    return true;
+    search->stage = next_stage(search, look->rows, view, items);
+    if (search->stage == COLD_PROBING) name_runs(items, view, PROBED_KEYS, look->names);
+    if (search->stage == COLD_READING) name_runs(items, view, RUN_KEYS, look->names);
+    if (search->stage == COLD_KEYS_NAMED) txn_name_heads(items, view, name_row, look->names);
+    return search->stage >= COLD_SCANNABLE || look->names->count == 0;
 }
 
 /* ---- any other op ---- */
@@ -95,12 +152,13 @@ static void name_op(struct look *look, const struct op *op, struct op_view *view
     buf_deinit(&look->samples);
 }
 
-bool cold_rows_name(struct replica *r, const struct op *op, uint32_t earlier, struct row_names *out)
+bool cold_rows_name(struct replica *r, const struct op *op, uint32_t earlier, struct cold_search *search,
+                    struct row_names *out)
 {
     struct look look = {r->host->rows, out};
     struct op_view view = {.ctx = &look, .table = r->table, .by = r->by, .lo = &r->lo, .hi = &r->hi};
     ASSERT(out->count == 0);
-    if (txn_bulk_attempt(op) != 0) return name_piece(&look, op, &view, earlier);
+    if (txn_bulk_attempt(op) != 0) return name_piece(&look, op, &view, earlier, search);
     name_op(&look, op, &view, r->counters.retention_ms != 0);
     return true;
 }

@@ -4,6 +4,9 @@
  * Purpose:   a write of thousands of rows that the engine has in memory is quickest if it just reads them there, often by a scan.
  *            Fetching them into the row cache pays only if they are on the disk. A few cold rows that the sample overlooks are fetched
  *            when the op misses them.
+ *            The keys of a large commit are mostly neighbours, and fetching them one by one would cost more than all its other work.
+ *            So a cold piece has a few short runs of its keys probed. If hardly any other rows lie between them, its ranges are read
+ *            into the engine's caches instead, where its scan finds them.
  * Threading: the store's shard. */
 #ifndef CAIRN_REPLICA_COLD_ROWS_H
 #define CAIRN_REPLICA_COLD_ROWS_H
@@ -11,11 +14,27 @@
 #include "replica/replica.h"
 #include "store/rows/fetch_set.h"
 
-#define COLD_ROWS_LOOKS_MAX 8u /* calls for one op, as each may name one more row of the transactions' directory */
+#define COLD_ROWS_LOOKS_MAX \
+    10u /* calls for one op: two name ranges, and the others rows of the transactions' directory */
+
+enum cold_stage {
+    COLD_UNSEEN,     /* the piece has not been sampled */
+    COLD_PROBING,    /* the probes have been named */
+    COLD_READING,    /* the ranges have been named */
+    COLD_SCANNABLE,  /* it is done, and a scan of the piece hardly waits for the disk */
+    COLD_KEYS_NAMED, /* it is done, and the rows will be in the row cache */
+};
+
+/* What the calls for one op share. It begins zeroed, and `rows` is set once the caller has a set for the names. */
+struct cold_search {
+    enum cold_stage stage;
+    struct fetch_set *rows;
+};
 
 /* `earlier`: how many RESOLVEs of the same transaction will be applied before this one. False: the names are those of rows that have
  * to be read first, so ask again when they are fetched. */
-bool cold_rows_name(struct replica *r, const struct op *op, uint32_t earlier, struct row_names *out);
+bool cold_rows_name(struct replica *r, const struct op *op, uint32_t earlier, struct cold_search *search,
+                    struct row_names *out);
 
 /* Whether an ENTRY_OPS is a PREPARE or RESOLVE of a large commit, which is then in *out. */
 bool entry_is_bulk_step(const struct entry *e, struct op *out);

@@ -29,7 +29,7 @@ struct write_fetch {
                  struct bytes result); /* the request's own */
     size_t op_bytes;
     uint64_t resolves; /* the attempt of a RESOLVE; else 0 */
-    struct fetch_set *rows;
+    struct cold_search search;
     enum write_state state;
     unsigned looks_left; /* 0: all of its rows have been named */
 };
@@ -62,7 +62,7 @@ static void end_write(struct write_fetch *w, enum status st, bool maybe_executed
     w->replica->host->write_fetch_bytes -= w->op_bytes;
     w->replica->jobs--;
     q->done = w->done;
-    fetch_set_free(w->rows);
+    fetch_set_free(w->search.rows);
     mem_free(w);
     q->done(q, st, maybe_executed, result);
 }
@@ -87,8 +87,9 @@ static void look_again(struct write_fetch *w)
     struct op op;
     bool decoded = op_decode(w->request->op, &op);
     ASSERT(decoded);
-    w->looks_left = cold_rows_name(w->replica, &op, count_earlier(w, WRITE_SUBMITTED), &names) ? 0 : w->looks_left - 1;
-    fetch_set_add(w->rows, &names);
+    bool has_all = cold_rows_name(w->replica, &op, count_earlier(w, WRITE_SUBMITTED), &w->search, &names);
+    w->looks_left = has_all ? 0 : w->looks_left - 1;
+    fetch_set_add(w->search.rows, &names);
     row_names_deinit(&names);
 }
 
@@ -127,7 +128,8 @@ bool write_fetch_holds_back(struct replica *r, struct replica_request *q)
     /* Background work is paced by how long it takes, and has a wrapper of its own for `done`. */
     if (!has_room(h, q->op.n) || !op_decode(q->op, &op) || op.flags & OP_BACKGROUND) return false;
     uint64_t resolves = is_resolve ? txn_bulk_attempt(&op) : 0;
-    if (!is_resolve) cold_rows_name(r, &op, 0, &names);
+    struct cold_search search = {0};
+    bool has_all = !is_resolve && cold_rows_name(r, &op, 0, &search, &names);
     if (resolves == 0 && names.count == 0) return false;
 
     struct write_fetch *w = mem_alloc(sizeof *w);
@@ -136,9 +138,10 @@ bool write_fetch_holds_back(struct replica *r, struct replica_request *q)
                               .done = q->done,
                               .op_bytes = q->op.n,
                               .resolves = resolves,
-                              .looks_left = is_resolve ? COLD_ROWS_LOOKS_MAX : 0};
-    w->rows = fetch_set_new(h->rows, LANE_REQUESTS, on_fetched, w);
-    fetch_set_add(w->rows, &names);
+                              .search = search,
+                              .looks_left = has_all ? 0 : COLD_ROWS_LOOKS_MAX};
+    w->search.rows = fetch_set_new(h->rows, txn_bulk_attempt(&op) != 0 ? LANE_BULK : LANE_REQUESTS, on_fetched, w);
+    fetch_set_add(w->search.rows, &names);
     row_names_deinit(&names);
     list_push_back(&h->write_fetches, &w->link);
     h->write_fetch_count++;

@@ -652,6 +652,8 @@ void prefetch_committed(struct replica *r, struct entry *e); /* it may have come
 struct row_names;
 void prefetch_missed(struct replica *r, const struct entry *e, const struct row_names *names);
 struct fetch_set *prefetch_rows_of(struct replica *r, const struct entry *e); /* of the next entry; NULL: it has none */
+/* The entry is a step of a large commit whose scans hardly wait for the disk, so they need not give up at a block that is not at hand. */
+bool prefetch_allows_scan(struct replica *r, const struct entry *e);
 size_t prefetch_warm(struct host *h, const struct list *busy); /* about to have their turn; how many were seen to */
 void prefetch_applied(struct replica *r);
 void prefetch_forget_all(struct replica *r);

@@ -24,6 +24,7 @@ enum {
     LANE_KEYS_MAX = 256,       /* under way, in a lane other than the bulk lane */
     BULK_REQUEST_NAMES = 256,  /* more than these, added at once, make a request's set a bulk set */
     BULK_APPLY_NAMES = 1024,
+    RUN_BYTES_MAX = 1 << 20,
     NAMES_PER_TASK = 1024,
     COPY_BYTES_MAX = 8 << 20,
     NAMED_ROW_BYTES = 256, /* what a row is expected to take */
@@ -31,11 +32,12 @@ enum {
 
 enum name_kind { NAME_KEY, NAME_RANGE, NAME_REVERSE_RANGE };
 
-/* Encoded as kind u8, lo lp, and for a range hi lp, bytes_max varint. */
+/* Encoded as kind u8, lo lp, and for a range hi lp, bytes_max varint, rows_max varint. */
 struct name {
     enum name_kind kind;
     struct bytes lo, hi;
     uint64_t bytes_max;
+    uint32_t rows_max; /* of a run; else 0 */
 };
 
 struct fetch_set {
@@ -50,7 +52,7 @@ struct fetch_set {
     uint32_t count, unasked, under_way;
     struct buf pins; /* uint32_t hashes */
     uint64_t pinned_bytes;
-    bool overflowed;
+    bool overflowed, has_long_run;
     bool is_freed; /* its memory stays until the reads that it waits for are back */
 };
 
@@ -76,6 +78,7 @@ static bool add_name(struct row_names *names, struct name name)
     names->ranges++;
     buf_put_lp(&names->encoded, name.hi);
     buf_put_varint(&names->encoded, name.bytes_max);
+    buf_put_varint(&names->encoded, name.rows_max);
     return true;
 }
 
@@ -86,6 +89,7 @@ static struct name take_name(struct reader *in)
     if (name.kind != NAME_KEY) {
         name.hi = reader_lp(in);
         name.bytes_max = reader_varint(in);
+        name.rows_max = (uint32_t)reader_varint(in);
     }
     ASSERT(!in->failed);
     return name;
@@ -96,6 +100,12 @@ bool row_names_add(struct row_names *names, struct bytes key) { return add_name(
 bool row_names_add_range(struct row_names *names, struct bytes lo, struct bytes hi, bool reverse, uint64_t bytes_max)
 {
     return add_name(names, (struct name){reverse ? NAME_REVERSE_RANGE : NAME_RANGE, lo, hi, bytes_max});
+}
+
+bool row_names_add_run(struct row_names *names, struct bytes lo, struct bytes hi, uint32_t rows_max)
+{
+    ASSERT(rows_max != 0);
+    return add_name(names, (struct name){NAME_RANGE, lo, hi, RUN_BYTES_MAX, rows_max});
 }
 
 void row_names_deinit(struct row_names *names)
@@ -139,10 +149,12 @@ static void read_range(struct engine *e, struct fetch *f)
 {
     struct engine_iter *it = engine_iter_new(e, NULL, buf_view(&f->key), buf_view(&f->hi), ENGINE_DISK);
     (f->reverse ? engine_iter_last : engine_iter_first)(it);
-    for (uint64_t bytes = 0; engine_iter_valid(it) && bytes <= f->bytes_max;) {
+    uint64_t rows_left = f->rows_max != 0 ? f->rows_max : UINT64_MAX;
+    for (uint64_t bytes = 0; engine_iter_valid(it) && bytes <= f->bytes_max && rows_left != 0; rows_left--) {
         bytes += engine_iter_key(it).n + engine_iter_value(it).n;
         (f->reverse ? engine_iter_prev : engine_iter_next)(it);
     }
+    f->is_long_run = f->rows_max != 0 && engine_iter_valid(it);
     f->status = engine_iter_status(it, NULL);
     engine_iter_free(it);
 }
@@ -238,6 +250,7 @@ static void end_fetch(struct rows *r, struct fetch *f)
             mem_free(set);
         } else if (!set->is_freed && !r->closed) {
             if (w != NULL) pin(set, w);
+            set->has_long_run = set->has_long_run || f->is_long_run;
             note_if_finished(set);
         }
     }
@@ -279,8 +292,10 @@ static void wait_for(struct fetch_set *set, struct fetch *f)
 static struct fetch *fetch_new(struct fetch_set *set, struct name name)
 {
     struct fetch *f = mem_alloc(sizeof *f);
-    *f = (struct fetch){
-        .is_range = name.kind != NAME_KEY, .reverse = name.kind == NAME_REVERSE_RANGE, .bytes_max = name.bytes_max};
+    *f = (struct fetch){.is_range = name.kind != NAME_KEY,
+                        .reverse = name.kind == NAME_REVERSE_RANGE,
+                        .bytes_max = name.bytes_max,
+                        .rows_max = name.rows_max};
     buf_put_bytes(&f->key, name.lo);
     buf_put_bytes(&f->hi, name.hi);
     set->rows->stats.fetches++;
@@ -403,6 +418,7 @@ void fetch_set_free(struct fetch_set *set)
 }
 
 bool fetch_set_overflowed(const struct fetch_set *set) { return set->overflowed; }
+bool fetch_set_has_long_run(const struct fetch_set *set) { return set->has_long_run; }
 
 void fetch_set_copy_rows(struct fetch_set *set, struct buf *out)
 {

@@ -29,14 +29,17 @@ struct row_names {
 bool row_names_add(struct row_names *names, struct bytes key);
 /* About bytes_max of the rows of [lo, hi) are read, from hi down if `reverse`. */
 bool row_names_add_range(struct row_names *names, struct bytes lo, struct bytes hi, bool reverse, uint64_t bytes_max);
+/* A range that is expected to have few rows. It is read up to rows_max of them. */
+bool row_names_add_run(struct row_names *names, struct bytes lo, struct bytes hi, uint32_t rows_max);
 void row_names_deinit(struct row_names *names); /* leaves it empty */
 
-/* The lane is LANE_REQUESTS or LANE_APPLY. A set that is given many names moves to LANE_BULK by itself. */
+/* The lane is LANE_REQUESTS, LANE_APPLY or LANE_BULK. A set that is given many names moves to the last by itself. */
 struct fetch_set *fetch_set_new(struct rows *r, enum read_lane lane, void (*done)(void *ctx), void *ctx);
 /* `done` runs later, once all that has been added so far is fetched. The list may be empty. */
 void fetch_set_add(struct fetch_set *set, const struct row_names *names);
 void fetch_set_free(struct fetch_set *set); /* NULL is fine */
 bool fetch_set_overflowed(const struct fetch_set *set);
+bool fetch_set_has_long_run(const struct fetch_set *set); /* one of its runs was not read to its end */
 /* As rows_fetch, for several: a set that is freed after `done`. */
 enum status rows_fetch_all(struct rows *r, const struct row_names *names, void (*done)(void *ctx), void *ctx);
 

@@ -72,6 +72,8 @@ struct fetch {
     struct buf key, hi; /* of a range, its bounds */
     bool is_range, reverse;
     uint64_t bytes_max;
+    uint32_t rows_max; /* of a run; else 0 */
+    bool is_long_run;  /* the worker has stopped before its end */
     struct buf value;
     enum status status;
     struct row *row; /* its placeholder; NULL: overtaken by a newer state of the row */
