@@ -43,9 +43,11 @@ static enum memory_pressure current_pressure(const struct data *d)
 
 bool data_memory_is_short(const struct data *d) { return current_pressure(d) != PRESSURE_NONE; }
 
+bool data_memory_is_exhausted(const struct data *d) { return current_pressure(d) == PRESSURE_CRITICAL; }
+
 enum status session_check_memory(const struct data_session *s, struct error *err)
 {
-    if (current_pressure(s->data) != PRESSURE_CRITICAL) return ST_OK;
+    if (!data_memory_is_exhausted(s->data)) return ST_OK;
     if (s->is_committing || s->frees_space || fiber_current_share() == NULL) return ST_OK;
     s->data->shard->options.memory->refusals++;
     return error_set(err, ST_OVERLOADED, "out of memory: the node is near its memory-limit");

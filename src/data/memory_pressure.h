@@ -8,6 +8,7 @@
 #include "data/data.h"
 
 bool data_memory_is_short(const struct data *d); /* then buffers are kept small. d may be NULL */
+bool data_memory_is_exhausted(const struct data *d);
 
 /* ST_OVERLOADED while the node's memory is exhausted, for a client's request that neither commits nor frees space. Ask where a request
  * is about to hold much, and where it has run for long: the small ones go on, so that clients can end what they have begun. */

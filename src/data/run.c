@@ -178,7 +178,7 @@ enum status data_sequence(struct data_session *s, uint32_t table, struct bytes k
         data_session_close(own);
     }
     struct reader in = reader_of(buf_view(&encoded));
-    if (st == ST_OUTCOME_UNKNOWN) /* at worst some numbers are skipped */
+    if (st == ST_OUTCOME_UNKNOWN && (st = session_check(s, err)) == ST_OK) /* at worst some numbers are skipped */
         st = error_set(err, ST_UNAVAILABLE, "the counter's partition did not answer in time");
     if (st == ST_OK && (!result_next(&in, &result) || result.tag != 'i'))
         st = error_set(err, ST_INVALID, "the counter is not a number, or would overflow");

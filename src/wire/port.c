@@ -44,6 +44,7 @@ struct port {
     struct list waiting;
     struct list silent;     /* have said nothing in time: connections that a pool of clients keeps for later */
     struct env_timer timer; /* for the oldest; all wait equally long */
+    uint64_t timer_due_ns; /* 0: it is not set */
     struct port_stats stats;
     uint64_t said_ns; /* when a foreign protocol was last written to the log */
     uint64_t unsaid;  /* since then */
@@ -51,15 +52,29 @@ struct port {
 
 static uint64_t now_ns(const struct port *p) { return env_now_ns(env_loop_env(p->o.loop)); }
 
+#define PAUSE_NS NS_PER_S /* the timer comes this often, and if it is later by as much, the node has stood still */
+
+/* A client can't finish its handshake with a node that does not run. */
+static void discount_pause(struct port *p)
+{
+    uint64_t now = now_ns(p);
+    if (p->timer_due_ns == 0 || now < p->timer_due_ns + PAUSE_NS) return;
+    for (struct link *k = list_first(&p->waiting); k != NULL; k = list_next(&p->waiting, k))
+        CONTAINER_OF(k, struct unidentified, link)->until_ns = now + p->o.identify_ns;
+}
+
 static void timer_set(struct port *p)
 {
+    discount_pause(p);
     struct link *k = list_first(&p->waiting);
     if (k == NULL) {
+        p->timer_due_ns = 0;
         env_timer_stop(&p->timer);
         return;
     }
     uint64_t now = now_ns(p), until = CONTAINER_OF(k, struct unidentified, link)->until_ns;
-    env_timer_start(&p->timer, until > now ? until - now : 0);
+    p->timer_due_ns = MIN(MAX(until, now), now + PAUSE_NS);
+    env_timer_start(&p->timer, p->timer_due_ns - now);
 }
 
 static void leave_list(struct unidentified *u)
@@ -402,6 +417,7 @@ static void on_closed(struct env_stream *s, void *ctx, enum status st, const cha
 static void on_timer(struct env_timer *timer)
 {
     struct port *p = CONTAINER_OF(timer, struct port, timer);
+    discount_pause(p);
     uint64_t now = now_ns(p);
     for (struct link *k; (k = list_first(&p->waiting)) != NULL;) {
         struct unidentified *u = CONTAINER_OF(k, struct unidentified, link);

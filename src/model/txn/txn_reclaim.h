@@ -31,7 +31,7 @@ struct reclaim_slice {
 void reclaim_slice_put(const struct reclaim_slice *slice, struct buf *out);
 bool reclaim_slice_get(struct reader in, struct reclaim_slice *out);
 
-/* The rest of a VERDICT_BLOCKED whose request has waited for a grace period, a roster, or the RESOLVE of a transaction that has ended. */
+/* The rest of a VERDICT_BLOCKED whose request has waited for a grace period, a roster or the log, and for no open transaction. */
 #define BLOCKED_BY_NO_RIVAL BYTES_LIT("no rival")
 
 #endif

@@ -77,8 +77,8 @@ static enum status write_first_summary(struct data_session *s, void *table_point
 enum status id_records_start(struct data_session *s, uint32_t table, struct error *err)
 {
     enum status st = txn_run(s, TXN_READ_COMMITTED, write_first_summary, &table, err);
-    return st == ST_OUTCOME_UNKNOWN ? error_set(err, ST_UNAVAILABLE, "the counter's partition did not answer in time")
-                                    : st;
+    if (st != ST_OUTCOME_UNKNOWN || (st = data_yield(s, err)) != ST_OK) return st; /* which reports a cancel */
+    return error_set(err, ST_UNAVAILABLE, "the counter's partition did not answer in time");
 }
 
 enum status id_records_end(struct data_session *s, uint32_t table, uint64_t id, struct id_outcome outcome,

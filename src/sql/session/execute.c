@@ -19,6 +19,7 @@
 #include "sql/session/detached.h"
 #include "sql/session/large_object_functions.h"
 #include "sql/session/lost_locks.h"
+#include "sql/session/memory_wait.h"
 #include "sql/session/session_internal.h"
 #include "sql/storage/copy_lines.h"
 #include "sql/system/call_by_oid.h"
@@ -91,6 +92,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     if (!portals_store_running(session, portal, false, err)) return false;
     if (list_empty(&session->parked_portals)) txn_end_read_guards(session->txn->data, 0);
     const struct sql_error *first_error = NULL; /* with the definitions of its first choice */
+    uint64_t room_deadline_ns = 0;
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
         catalog_pin(session->txn, NULL);
         session->txn->catalog.runs_queries = true;
@@ -117,6 +119,8 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         portal->state = PORTAL_FAILED;
         transaction_roll_back(session, out_mark);
         enum retry_cause cause = retry_cause_of(session, view_version, err);
+        bool lacks_room = cause == RETRY_NEVER && is_query(portal) && memory_is_held_by_others(session->txn, err);
+        if (lacks_room) cause = RETRY_STALE;
         if (cause == RETRY_NEVER && definitions_switch(session->txn, portal->plan, err)) {
             if (!session->txn->run->stale) first_error = arena_copy(&session->txn->arena, err, sizeof *err);
             cause = RETRY_STALE;
@@ -127,7 +131,9 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         bool gave_way = session->txn->run->gave_way;
         bool keeps_locks = session->txn->run->overtaken && !gave_way && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
         if (cause != RETRY_NEVER && session->txn->run->alone && !keeps_locks) txn_abort(session->txn->data);
-        if (!sql_txn_retry(session->txn, &retry, cause, err)) return false;
+        if (lacks_room ? !memory_wait_for_room(session->txn, &room_deadline_ns, err)
+                       : !sql_txn_retry(session->txn, &retry, cause, err))
+            return false;
         if (gave_way && !(transaction_enter_without_snapshot(session, err) && relation_lock_missed(session->txn, err)))
             return false;
         portal->state = PORTAL_READY;

@@ -52,6 +52,7 @@ struct script {
     uint8_t proto; /* redis.setresp */
     struct rng rng;
     uint64_t began_ns, waited_ns; /* waited: what does not count against its time */
+    uint64_t used_ns;             /* what did count, at the last tick */
     uint64_t began_wall_us;       /* what TIME has given; 0 before its first call */
     uint64_t ticks;
     uint64_t comparisons; /* by table.sort */

@@ -43,6 +43,17 @@ void script_check_size(lua_State *lua, size_t bytes)
     if (bytes > SCRIPT_MEMORY_MAX) script_end(lua, OUT_OF_MEMORY);
 }
 
+/* Ticks come far more often than this, so the rest of a longer gap was a pause of the node. */
+#define TICK_GAP_NS_MAX (500 * NS_PER_MS)
+
+static uint64_t time_used_ns(struct script *s)
+{
+    uint64_t passed_ns = env_now_ns(s->program->door->env) - s->began_ns - s->waited_ns;
+    s->used_ns = MIN(passed_ns, s->used_ns + TICK_GAP_NS_MAX);
+    s->waited_ns += passed_ns - s->used_ns;
+    return s->used_ns;
+}
+
 void script_tick(lua_State *lua)
 {
     struct script *s = script_of(lua);
@@ -52,8 +63,7 @@ void script_tick(lua_State *lua)
     if (s->allocated > TICK_ALLOCATED) tick_every(s, TICK_INSTRUCTIONS);
     s->allocated = 0;
     s->ticks++;
-    uint64_t used_ns = MAX(env_now_ns(p->door->env) - s->began_ns - s->waited_ns,
-                           s->ticks * TICK_INSTRUCTIONS * INSTRUCTION_NS);
+    uint64_t used_ns = MAX(time_used_ns(s), s->ticks * TICK_INSTRUCTIONS * INSTRUCTION_NS);
     if (used_ns > p->door->config.script_ns) script_end(lua, OUT_OF_TIME);
     s->failure = data_yield(p->session, &p->err);
     if (s->failure != ST_OK) script_end(lua, "");
@@ -365,7 +375,7 @@ static void begin(struct script *s, struct resp_program *p, const struct script_
     s->flags |= call->read_only ? SCRIPT_READ_ONLY : 0;
     s->proto = 2;
     s->began_ns = env_now_ns(p->door->env);
-    s->began_wall_us = 0;
+    s->began_wall_us = s->used_ns = 0;
     s->waited_ns = s->ticks = s->allocated = 0;
     s->error_line = 0;
     rng_init(&s->rng, env_random_u64(p->door->env));

@@ -1,0 +1,18 @@
+/* memory_wait.h - a statement that has failed because others hold the node's memory waits for its turn.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a large message queues before it runs (wire/admission.h), but a short statement shows only later that it needs large
+ *            values. It then gives up what it holds, so that those before it can end, and starts again when there is room.
+ * Deadlocks: its transaction may hold a lock that they want. So it waits only while memory is seen to be given back.
+ * Threading: the session's fiber. */
+#ifndef CAIRN_SQL_SESSION_MEMORY_WAIT_H
+#define CAIRN_SQL_SESSION_MEMORY_WAIT_H
+
+#include "sql/catalog/txn.h"
+
+/* Call both after the failed attempt has been rolled back. A statement that is too large by itself leaves room, and gets false. */
+bool memory_is_held_by_others(struct sql_txn *txn, const struct sql_error *err);
+/* False if it is to fail: with `err` as it was, or as a cancel has set it. *deadline_ns begins as 0, and serves all its waits. */
+bool memory_wait_for_room(struct sql_txn *txn, uint64_t *deadline_ns, struct sql_error *err);
+
+#endif
