@@ -603,12 +603,10 @@ struct range_cache *range_cache_new(uint64_t bytes_max)
 
 void range_cache_share(struct range_cache *c, struct latch *latch)
 {
-    ASSERT(list_empty(&c->idle));
+    struct ordered_place place = {0};
     c->latch = latch;
-    for (struct link *k = list_first(&c->by_use); k != NULL; k = list_next(&c->by_use, k)) {
-        struct span *s = CONTAINER_OF(k, struct span, by_use);
+    for (struct span *s; (s = span_at(c, place)) != NULL; ordered_next(&c->ends, &place))
         map_set(&c->numbered, s->number, s);
-    }
 }
 
 void range_cache_free(struct range_cache *c)

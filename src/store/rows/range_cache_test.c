@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/status.h"
+#include "env/latch.h"
 #include "store/rows/range_cache.h"
 
 enum { KEYS = 600, VALUE_MAX = 2100 };
@@ -195,11 +196,17 @@ static void what_nobody_reads_is_dropped(void **state)
     assert_int_equal(t->misses, 2);
     assert_in_range(range_cache_bytes(t->cache) - range_cache_idle_bytes(t->cache), 1, 20000);
     uint64_t idle_bytes = range_cache_idle_bytes(t->cache);
-    put(t, KEYS / 2, 300);
+    struct latch *latch = latch_new(2);
+    range_cache_share(t->cache, latch); /* a store begins to share whenever another shard first asks */
+    for (uint64_t span = 1; span < 10000; span += 2) range_cache_mark_peeked(t->cache, span);
+    assert_in_range(range_cache_idle_bytes(t->cache), 1, idle_bytes - 1);
+    idle_bytes = range_cache_idle_bytes(t->cache);
+    for (unsigned i = KEYS / 4; i < KEYS / 2; i++) put(t, i, 300);
     assert_in_range(range_cache_idle_bytes(t->cache), 1, idle_bytes - 1);
     assert_false(range_cache_drop_idle(t->cache));
-    assert_in_range(range_cache_bytes(t->cache), 1, 20000);
+    assert_int_equal(range_cache_idle_bytes(t->cache), 0);
     table_free(t);
+    latch_free(latch);
 }
 
 int main(void)
