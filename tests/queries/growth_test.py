@@ -41,7 +41,8 @@ SCHEMA = """
 # A team has 5 tasks, but team 0 has a tenth of all. An author has 3. Few tasks are open, and only old ones.
 ROWS = """
     INSERT INTO task SELECT g, CASE WHEN g > 5000 AND g % 10 = 0 THEN 0 ELSE g / 5 + 1 END, g / 3, g / 2,
-        CASE WHEN g <= 8 THEN 'open' ELSE 'done' END::stage, 'Task ' || g, ARRAY[g / 4, -1 - g % 2], g < 5, g > 4 FROM {0};
+        CASE WHEN g <= 8 THEN 'open' ELSE 'done' END::stage, 'Task ' || g, ARRAY[g / 4, -1 - g % 2], g < 5, g > 4
+        FROM {0};
     INSERT INTO note SELECT g, g FROM {0};
     INSERT INTO tagged SELECT g % 50, g FROM {0};
     ANALYZE"""

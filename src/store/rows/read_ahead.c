@@ -24,6 +24,7 @@ enum {
     REREAD_BYTES_MAX = 32 << 10,    /* of cached rows, between gaps that one scan fills */
     SPARE_BYTES_MIN = 4 * STEP_PRICE,
     FETCHED_BYTES = 2 * STEP_PRICE,
+    DISK_CREDIT_MIN = 32 << 20, /* a few misses, as of the node's own work, cause no reads of the disk */
     IDLE_FACTOR = 64,
     IDLE_CREDIT_MAX = INT32_MAX,
     IDLE_USES_MAX = 2, /* the node's own work goes on */
@@ -112,6 +113,7 @@ static void end_run(struct read_ahead *a, size_t i)
     buf_deinit(&a->runs[i].lo);
     buf_deinit(&a->runs[i].hi);
     a->runs[i] = a->runs[--a->run_count];
+    if (a->run_count == 0) a->idle_credit = 0; /* or a lone miss would spend what others have left */
 }
 
 void read_ahead_end_runs(struct rows *r, struct bytes lo, struct bytes hi)
@@ -162,7 +164,8 @@ static void step_next_run(struct rows *r)
     enum status st;
     int64_t price = step(r, &run->lo, buf_view(&run->hi), &st);
     bool goes_on = run->lo.n != 0 && st == ST_OK;
-    if (st == ST_NOT_READY && (!a->has_fetched || range_cache_bytes(r->scanned) > cached))
+    if (st == ST_NOT_READY && a->idle_credit >= DISK_CREDIT_MIN &&
+        (!a->has_fetched || range_cache_bytes(r->scanned) > cached))
         goes_on = a->is_fetching = rows_fetch_range(r, buf_view(&run->lo), buf_view(&run->hi), FETCHED_BYTES,
                                                     on_fetched, r) == ST_OK;
     a->has_fetched = a->is_fetching;
