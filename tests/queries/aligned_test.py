@@ -19,7 +19,7 @@ SCHEMA = [
 ]
 CHANGES = ["DELETE FROM basket WHERE id % 1000 = 1", "UPDATE line SET basket = -basket WHERE basket IN (5, 80000)"]
 ALIGNED = [
-    "SELECT count(*), count(b.id), count(l.basket), sum(kind * price) FROM basket b FULL JOIN line l ON b.id = l.basket",
+    "SELECT count(*), count(id), count(l.basket), sum(kind * price) FROM basket b FULL JOIN line l ON b.id = l.basket",
     "SELECT count(*), sum(id) FROM basket b WHERE NOT EXISTS (SELECT FROM line WHERE basket = b.id AND price > 900)",
     "SELECT count(*), sum(n * n), sum(kind) FROM basket "
     "JOIN (SELECT basket AS id, count(DISTINCT price) AS n FROM line GROUP BY 1) counts USING (id)",
