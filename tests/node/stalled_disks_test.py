@@ -49,6 +49,11 @@ def counters(node):
     ]
 
 
+def update_in_transaction(client):
+    with client.start_session() as own, own.start_transaction():
+        return client.test.apart.update_one({"_id": 1}, {"$inc": {"n": 1}}, session=own).modified_count
+
+
 def count_on(counter):
     for expected in itertools.count(2):
         is_last = stop.wait(0.05)
@@ -75,14 +80,21 @@ with cluster, ThreadPoolExecutor(20) as pool:
     clients = counters(cluster.nodes[0]) + counters(cluster.nodes[1])
     assert [counter() for counter in clients] == [1] * len(clients)
     holder.execute("BEGIN; SELECT pg_advisory_lock(1); UPDATE counts SET n = n + 1 WHERE id = 0")
+    mongo, hasty = pymongo.MongoClient(cluster.nodes[0].address, retryWrites=False), session(cluster.nodes[0])
+    mongo.test.apart.insert_one({"_id": 1})
+    hasty.execute("SET statement_timeout = 500")
     running = [pool.submit(count_on, counter) for counter in clients]
     try:
         delay_syncs(faults, STALL_SECONDS)
         wait_until(lambda: all("store.stalled" in node.log.read_text() for node in cluster.nodes), "the disks stall")
         delay_syncs(faults, 0)  # the syncs that have begun go on waiting
+        begun_in_stall = pool.submit(update_in_transaction, mongo)  # it may wait one second for a lock
+        timed_out = pool.submit(hasty.execute, "CREATE TABLE late ()")
         holder.execute("COMMIT")
     finally:
         stop.set()
     assert value(holder, "SELECT n FROM counts WHERE id = 0") == 1 and value(holder, "SELECT pg_advisory_unlock(1)")
+    assert begun_in_stall.result() == 1
+    assert timed_out.exception().pgcode == "57014", timed_out.exception()
     for client in running:
         client.result()

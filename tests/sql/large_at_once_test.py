@@ -57,6 +57,15 @@ def inserts_queue():
     assert ask(bystander, "SELECT count(*) FROM t") == [(count * 20_000,)]
 
 
+def updates_of_large_rows_queue():
+    cursors = [session() for _ in range(40)]
+    ask(cursors[0], "CREATE TABLE large (id int PRIMARY KEY, v text)")
+    for number in range(len(cursors)):
+        ask(cursors[0], f"INSERT INTO large VALUES ({number}, repeat('x', 4000000))")
+    list(pool.map(ask, cursors, (f"UPDATE large SET v = 'y' || v WHERE id = {n}" for n in range(len(cursors)))))
+    assert ask(cursors[0], "SELECT count(*) FROM large WHERE length(v) = 4000001") == [(len(cursors),)]
+
+
 def commits_queue():
     bystander, cursors = session(), [session() for _ in range(by_tier(6, 40))]
     ask(bystander, "CREATE TABLE c (v text)")
@@ -86,7 +95,7 @@ def the_queue_makes_no_deadlock():
 
 
 with Cluster(sys.argv[1], 1, ["--memory-limit", "1GiB"], aged=False) as cluster, ThreadPoolExecutor(41) as pool:
-    for check in (with_queries_spill, held_cursors_spill, inserts_queue, commits_queue, documents_queue,
-                  the_queue_makes_no_deadlock):
+    for check in (with_queries_spill, held_cursors_spill, inserts_queue, updates_of_large_rows_queue, commits_queue,
+                  documents_queue, the_queue_makes_no_deadlock):
         print(check.__name__, flush=True)
         check()

@@ -834,10 +834,11 @@ enum status txn_leader_finish_read(struct replica *r, const struct op *op, struc
 void txn_leader_explain_block(const struct replica *r, const struct op *op, struct buf *result)
 {
     const struct txn_leader *l = leader_of(r);
-    if (l == NULL || (op->opcode != TXN_OP_READ && op->opcode != TXN_OP_LOCK) || result->n != 0) return;
+    if ((op->opcode != TXN_OP_READ && op->opcode != TXN_OP_LOCK) || result->n != 0) return;
     /* Without a prepared transaction there is no intent, so the read has waited for writes that are on their way through the log. */
     bool is_log_slow = r->counters.transactions == 0;
-    for (struct link *k = list_first(&l->logging); k != NULL && !is_log_slow; k = list_next(&l->logging, k))
+    for (struct link *k = l != NULL ? list_first(&l->logging) : NULL; k != NULL && !is_log_slow;
+         k = list_next(&l->logging, k))
         is_log_slow = host_now(r->host) >= CONTAINER_OF(k, struct txn_ticket, link)->came_ns + POLL_NS / 2;
     if (is_log_slow && !MUTATION("resolve_counts_as_intent_wait"))
         txn_answer_put(VERDICT_BLOCKED, 0, BLOCKED_BY_NO_RIVAL, result);

@@ -92,7 +92,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     if (!portals_store_running(session, portal, false, err)) return false;
     if (list_empty(&session->parked_portals)) txn_end_read_guards(session->txn->data, 0);
     const struct sql_error *first_error = NULL; /* with the definitions of its first choice */
-    uint64_t room_deadline_ns = 0;
+    struct memory_wait memory = {0};
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
         catalog_pin(session->txn, NULL);
         session->txn->catalog.runs_queries = true;
@@ -109,6 +109,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         txn_accept_compatible(session->txn->data, view_version);
         session->txn->run->may_give_way = session->txn->run->alone && is_query(portal) &&
                                           retry.failures < FAILURES_BEFORE_HOLDING_ON;
+        memory_note_attempt(session->txn, &memory);
         bool ok = run_attempt(session, portal, retry.failures == 0, err);
         session->txn->run->may_give_way = false;
         txn_accept_compatible(session->txn->data, COMPATIBLE_ALL);
@@ -119,7 +120,8 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         portal->state = PORTAL_FAILED;
         transaction_roll_back(session, out_mark);
         enum retry_cause cause = retry_cause_of(session, view_version, err);
-        bool lacks_room = cause == RETRY_NEVER && is_query(portal) && memory_is_held_by_others(session->txn, err);
+        bool lacks_room = cause == RETRY_NEVER && is_query(portal) &&
+                          memory_was_held_by_others(session->txn, &memory, err);
         if (lacks_room) cause = RETRY_STALE;
         if (cause == RETRY_NEVER && definitions_switch(session->txn, portal->plan, err)) {
             if (!session->txn->run->stale) first_error = arena_copy(&session->txn->arena, err, sizeof *err);
@@ -131,7 +133,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         bool gave_way = session->txn->run->gave_way;
         bool keeps_locks = session->txn->run->overtaken && !gave_way && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
         if (cause != RETRY_NEVER && session->txn->run->alone && !keeps_locks) txn_abort(session->txn->data);
-        if (lacks_room ? !memory_wait_for_room(session->txn, &room_deadline_ns, err)
+        if (lacks_room ? !memory_wait_for_room(session->txn, &memory, err)
                        : !sql_txn_retry(session->txn, &retry, cause, err))
             return false;
         if (gave_way && !(transaction_enter_without_snapshot(session, err) && relation_lock_missed(session->txn, err)))

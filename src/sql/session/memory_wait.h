@@ -10,9 +10,17 @@
 
 #include "sql/catalog/txn.h"
 
-/* Call both after the failed attempt has been rolled back. A statement that is too large by itself leaves room, and gets false. */
-bool memory_is_held_by_others(struct sql_txn *txn, const struct sql_error *err);
-/* False if it is to fail: with `err` as it was, or as a cancel has set it. *deadline_ns begins as 0, and serves all its waits. */
-bool memory_wait_for_room(struct sql_txn *txn, uint64_t *deadline_ns, struct sql_error *err);
+/* Of one statement. It begins zeroed. */
+struct memory_wait {
+    size_t bytes_before; /* of the node's values, when the attempt began */
+    uint64_t deadline_ns;
+    unsigned failures_with_room;
+};
+
+void memory_note_attempt(struct sql_txn *txn, struct memory_wait *wait);
+/* After the failed attempt has been rolled back: whether it may have failed only for what others hold. */
+bool memory_was_held_by_others(struct sql_txn *txn, struct memory_wait *wait, const struct sql_error *err);
+/* False if the statement is to fail: with `err` as it was, or as a cancel has set it. */
+bool memory_wait_for_room(struct sql_txn *txn, struct memory_wait *wait, struct sql_error *err);
 
 #endif
