@@ -273,6 +273,7 @@ def measure_update(run: Run, options: argparse.Namespace, errors: list[str], row
                 time.sleep(0.2)
             leader.kill()
             update.result()
+            watcher(f"SELECT n FROM large WHERE id = {rows}")  # COMMIT may return before the last rows are written
         if (total := watcher("SELECT sum(n) FROM large")) != rows:
             raise Failed(f"the UPDATE of {rows:,} rows has changed {total:,}")
         sample = watch.cost(rows)
