@@ -332,19 +332,24 @@ static bool answer_outlasts_a_reset(uint64_t seed)
     return ends(good);
 }
 
+/* Likewise for the reader's connections, one of which carries the await. */
 static bool reader_outlasts_a_reset(uint64_t seed)
 {
     struct actor reader = {0}, writer = {0};
+    bool good = true;
     start(seed, 3);
-    start_reader(&reader);
-    net_cut(machine(follower(1)), machine(now.leader));
-    world_run(now.g.w, 20 * NS_PER_MS);
-    net_reset(machine(follower(1)), machine(now.leader));
-    world_run(now.g.w, 20 * NS_PER_MS);
-    net_heal(machine(follower(1)), machine(now.leader));
-    world_run(now.g.w, NS_PER_S);
-    actor_run(&now.g, now.leader, &writer, write_key);
-    return ends(writer.outcome == ST_OK && actor_wait(&reader) < 1000);
+    for (unsigned round = 0; round < 30 && good; round++) {
+        start_reader(&reader);
+        net_cut(machine(follower(1)), machine(now.leader));
+        world_run(now.g.w, 20 * NS_PER_MS);
+        net_reset_one(machine(follower(1)));
+        world_run(now.g.w, 20 * NS_PER_MS);
+        net_heal(machine(follower(1)), machine(now.leader));
+        world_run(now.g.w, NS_PER_S);
+        actor_run(&now.g, now.leader, &writer, write_key);
+        good = writer.outcome == ST_OK && actor_wait(&reader) < 1000;
+    }
+    return ends(good);
 }
 
 static bool fails_after(unsigned node, void (*act)(struct actor *a), uint64_t seconds)
