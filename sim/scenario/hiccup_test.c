@@ -439,7 +439,7 @@ static void test_a_queue_is_full(void **state) { check(commits_wait_for_room, "f
 static void test_a_resolve_stalls(void **state)
 {
     check(resolve_is_no_lock_wait, "resolve_counts_as_lock_wait");
-    check(resolve_is_no_intent_wait, "resolve_counts_as_intent_wait");
+    check(resolve_is_no_intent_wait, "read_counts_as_lock_wait");
 }
 
 static void test_a_leader_wakes(void **state)

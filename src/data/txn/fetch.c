@@ -267,6 +267,8 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
     case VERDICT_BLOCKED:
         /* While it has prepared records of its own, it must not wait for those of others. */
         if (s->txn->attempt != 0) return error_set(err, ST_BUSY, "a key is being committed by another transaction");
+        /* A plain read waits only for commits under way, and its snapshot even for those of other keys. That is no conflict. */
+        if (f->lock == LOCK_NONE && !MUTATION("read_counts_as_lock_wait")) return ST_OK;
         return still_blocked(s, c, wait, asked_ns, err);
     case VERDICT_LOCKED:
         if (f->skip_locked) {

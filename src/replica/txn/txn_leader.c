@@ -834,12 +834,12 @@ enum status txn_leader_finish_read(struct replica *r, const struct op *op, struc
 void txn_leader_explain_block(const struct replica *r, const struct op *op, struct buf *result)
 {
     const struct txn_leader *l = leader_of(r);
-    if (l == NULL || (op->opcode != TXN_OP_READ && op->opcode != TXN_OP_LOCK) || result->n != 0) return;
+    if (l == NULL || op->opcode != TXN_OP_LOCK || result->n != 0) return;
     uint64_t now_ns = host_now(r->host);
     for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
         const struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
         if (t->op.opcode != TXN_OP_RESOLVE || now_ns < t->came_ns + POLL_NS / 2) continue;
-        if (!MUTATION("resolve_counts_as_intent_wait")) txn_answer_put(VERDICT_BLOCKED, 0, BLOCKED_BY_NO_RIVAL, result);
+        txn_answer_put(VERDICT_BLOCKED, 0, BLOCKED_BY_NO_RIVAL, result);
         return;
     }
 }

@@ -36,7 +36,7 @@ void txn_leader_end(struct replica *r);
 /* Completes the result of a read that has just run on the leader's applied rows, which begins at result_at, from the leader's memory.
  * ST_LOCKED: the read has to wait, and run again. */
 enum status txn_leader_finish_read(struct replica *r, const struct op *op, struct buf *result, size_t result_at);
-/* For a read that has waited for an intent in vain. If the log holds up a RESOLVE, the result says so, and no lock timeout fires. */
+/* For a locking read that an intent has held up. If the log holds up a RESOLVE, the result says so, and no lock timeout fires. */
 void txn_leader_explain_block(const struct replica *r, const struct op *op, struct buf *result);
 /* For a leader that stops without a successor: logs the exact sums of its counters. False: ask again soon. */
 bool txn_leader_settle_counters(struct replica *r);
