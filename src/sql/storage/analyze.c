@@ -123,8 +123,10 @@ static void put_pieces(const struct relation *table, const struct sample *sample
     double before = 0;
     for (size_t i = 0; i < ARRAY_COUNT(larger_counts) && sample->rows >= (double)larger_counts[i] * PIECE_ROWS_MIN; i++)
         count = larger_counts[i];
-    for (size_t block = 0; block < sample->block_count; before += sample->blocks[block++].rows) {
-        if (made == count || before + sample->blocks[block].rows / 2 < sample->rows * made / count) continue;
+    for (size_t block = 0; block < sample->block_count && made < count; block++) {
+        double middle = before + sample->blocks[block].rows / 2;
+        before += sample->blocks[block].rows;
+        if (middle < sample->rows * made / count) continue;
         struct bytes key = piece_key(table, sample, block);
         buf_put_lp(&keys, bytes_of(key.p, MIN(key.n, KEY_BYTES_MAX)));
         made++;
