@@ -9,6 +9,7 @@ enum { NODES = 3, LIMIT_BYTES = 32 << 20, ROWS = 2000, SCANS = 40, PAGE_SLOTS_MA
 
 static struct rig g;
 static size_t filler_bytes;
+static uint32_t table;
 
 static struct node *node(unsigned i) { return g.c->servers[i].node; }
 
@@ -32,6 +33,7 @@ static int set_up(void **state)
     world_run(g.w, 5 * NS_PER_S);
     assert_true(sim_cluster_ready(g.c));
     actor_run(&g, 0, &loader, fill_table);
+    table = loader.table;
     filler_bytes = 0;
     return 0;
 }
@@ -65,12 +67,16 @@ static void scan_table(struct actor *a)
     ASSERT(a->outcome != ST_OK || total == ROWS);
 }
 
+/* The leader's own node would answer each page at once, from its cache. */
 static void test_scans_take_turns_for_the_spare_memory(void **state)
 {
     struct actor scans[SCANS] = {0};
-    const struct data *data = node(0)->shards[0].data;
+    struct catalog_partition partition;
+    assert_true(catalog_each_of(cluster_catalog(g.c), table, &(struct catalog_at){0}, &partition));
+    unsigned follower = (leader_of(&g, partition.id) + 1) % NODES;
+    const struct data *data = node(follower)->shards[0].data;
     unsigned most = 0;
-    for (size_t i = 0; i < SCANS; i++) actor_start(&g, 0, &scans[i], scan_table);
+    for (size_t i = 0; i < SCANS; i++) actor_start(&g, follower, &scans[i], scan_table);
     for (size_t i = 0; i < SCANS; i++) {
         for (uint64_t until_ns = world_now_ns(g.w) + 10 * NS_PER_S; !scans[i].done && world_now_ns(g.w) < until_ns;) {
             world_run(g.w, 20 * NS_PER_US);
@@ -81,7 +87,7 @@ static void test_scans_take_turns_for_the_spare_memory(void **state)
     }
     assert_in_range(most, 5, PAGE_SLOTS_MAX);
     assert_int_equal(data->shard->page_slots.count, 0);
-    assert_int_equal(node_memory_account(node(0)->memory)->page_slots, 0);
+    assert_int_equal(node_memory_account(node(follower)->memory)->page_slots, 0);
 }
 
 static void use_one_key(struct actor *a)

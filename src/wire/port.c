@@ -44,7 +44,7 @@ struct port {
     struct list waiting;
     struct list silent;     /* have said nothing in time: connections that a pool of clients keeps for later */
     struct env_timer timer; /* for the oldest; all wait equally long */
-    uint64_t timer_due_ns; /* 0: it is not set */
+    uint64_t timer_due_ns;  /* 0: it is not set */
     struct port_stats stats;
     uint64_t said_ns; /* when a foreign protocol was last written to the log */
     uint64_t unsaid;  /* since then */
