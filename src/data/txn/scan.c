@@ -55,7 +55,7 @@ struct data_cursor {
     uint64_t sequence; /* of the last write that it sees */
     hlc_t snapshot;
     size_t page_rows;
-    size_t rows_read;
+    size_t rows_read, rows_expected;
     size_t own_rows;   /* of the transaction's own, for the next data_next */
     struct buf lo, hi; /* what no page has been asked for yet */
     bool exhausted;    /* nothing is */
@@ -94,6 +94,7 @@ struct data_cursor *data_scan(struct data_session *s, uint32_t table, struct dat
     c->sequence = flags & DATA_BEFORE_MARK ? t->written.mark : t->sequence;
     c->snapshot = t->reads.snapshot;
     c->page_rows = expected_rows != 0 ? MIN(expected_rows, PAGE_ROWS_MAX) : FIRST_PAGE_ROWS;
+    c->rows_expected = expected_rows;
     c->own_rows = expected_rows != 0 ? MIN(expected_rows, OWN_ROWS_MAX) : OWN_ROWS_MAX;
     c->expects_few = expected_rows != 0 && expected_rows < PAGE_ROWS_MAX;
     buf_put_bytes(&c->lo, range.lo);
@@ -247,6 +248,8 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     set_key(c->reverse ? &c->hi : &c->lo, cut);
     c->page_rows = next_page_rows(c->page_rows);
     c->rows_read += row_count;
+    /* A page can end short, with its partition or its budget. The next one then has only the rest of what is expected. */
+    if (c->rows_read < c->rows_expected) c->page_rows = MIN(c->page_rows, c->rows_expected - c->rows_read);
     if (stays_on_loop(c, call)) c->page_rows = MIN(c->page_rows, BULK_ROWS);
     if (data_memory_is_short(c->session->data)) c->page_rows = MIN(c->page_rows, FIRST_PAGE_ROWS);
 
