@@ -5,7 +5,7 @@
  * Its result is then right only if one worker reads all rows with a value, in all the tables that the operator names. Tables that
  * are named together, also by way of others, form a class. The pieces of its largest table decide for all.
  *
- * This runs after the pieces have been dealt, and depends on nothing but their workers. So it holds whatever the partitions, the
+ * This runs after the pieces have been assigned, and depends on nothing but their workers. So it holds whatever the partitions, the
  * statistics and the nodes are by then. */
 #include "base/mutation.h"
 #include "sql/catalog/catalog.h"
