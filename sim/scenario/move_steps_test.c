@@ -288,6 +288,13 @@ static void test_rows_instead_of_a_long_log(void **state)
 #endif
 }
 
+static void set_move_rate(struct rig *g, const char *bytes_per_second)
+{
+    struct buf setting = {0};
+    catalog_op_setting(&setting, MOVE_RATE, bytes_per_second);
+    assert_int_equal(propose(g->c, &g->c->servers[0], CATALOG_SETTING, &setting), 'i');
+}
+
 /* Its rows come slowly, and what is written meanwhile is fewer entries than a voter may lack, but more bytes. */
 static bool votes_only_after_catching_up(void)
 {
@@ -302,15 +309,20 @@ static bool votes_only_after_catching_up(void)
         limits->raft.tail_bytes_max = limits->raft.inflight_bytes_max = 2048;
         g.c->servers[i].node->shards[0].options.limits.raft.tail_bytes_max = 2048; /* the store follows this cap */
     }
-    struct buf setting = {0};
-    catalog_op_setting(&setting, MOVE_RATE, "4000");
-    assert_int_equal(propose(g.c, &g.c->servers[0], CATALOG_SETTING, &setting), 'i');
-    world_run(g.w, 5 * NS_PER_S); /* every node learns the rate, and there are enough rows to keep the copy busy */
+    set_move_rate(&g, "10");
+    world_run(g.w, 5 * NS_PER_S); /* every node learns the rate */
     begin_move(&g);
     for (unsigned i = 0; i < NODES; i++)
         if (i != g.to) net_slow(g.c->servers[g.to].machine, g.c->servers[i].machine, 20 * NS_PER_MS, 0);
     raft_view(leader(&g)->raft, &view);
     uint64_t began_at = view.last_index;
+    /* The copy crawls until enough has been written, however few rows the clients have left in the partition. */
+    for (int i = 0; i < 600 && view.last_index < began_at + 150; i++) {
+        world_run(g.w, 100 * NS_PER_MS);
+        raft_view(leader(&g)->raft, &view);
+    }
+    assert_int_equal(raft_config_find(view.config, g.new_id)->roles, RAFT_LEARNER);
+    set_move_rate(&g, "4000");
     bool votes = false;
     for (int i = 0; i < 600000 && !votes; i++) {
         world_run(g.w, 100 * NS_PER_US);
