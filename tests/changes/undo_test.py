@@ -219,7 +219,18 @@ def check_refusals(sql):
     assert fails(sql, "CALL cairn.undo('later')") == "42P07"
 
 
+def check_a_new_cluster():
+    """Its first drops come before it has made its default retention."""
+    with Cluster(sys.argv[1], aged=False) as cluster:
+        sql = connect(cluster.port)
+        for statement in ("CREATE DATABASE early", "CREATE TABLE first AS SELECT 1 AS k", "DROP DATABASE early",
+                          "DROP TABLE first", "SELECT cairn.undo_database('early')", "CALL cairn.undo('first')"):
+            run(sql, statement)
+        assert run(sql, "TABLE first") == run(connect(cluster.port, "early"), "SELECT 1") == [(1,)]
+
+
 def main():
+    check_a_new_cluster()
     with Cluster(sys.argv[1], 3) as cluster:
         sql = connect(cluster.nodes[0].port)
         wait_until(lambda: run(sql, "SELECT state FROM cairn.holds") == [("active",)], "the retention has begun")

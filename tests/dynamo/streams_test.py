@@ -105,7 +105,6 @@ def check_a_death(cluster, client, readers, arn):
     def holds():
         cursor.execute("SELECT name FROM cairn.holds")
         return cursor.fetchall()
-    # Known fault: new-cluster-lacks-undo
     same([hold for hold in holds() if hold != ("retention",)], [])
     wait_until(lambda: holds() == [("retention",)], "the new cluster has begun its default retention")
 

@@ -103,12 +103,6 @@ def slot_size_omits_long_values():
         assert size >= 2**20, f"the slot is said to keep {size} bytes"
 
 
-def new_cluster_lacks_undo():
-    for _ in range(5):  # a slow client may come too late to see it
-        with Cluster(CAIRN, aged=False) as cluster:
-            assert run(connect(cluster.port), "SELECT name FROM cairn.holds") == [("retention",)], "no retention"
-
-
 try:
     globals()[NAME.replace("-", "_")]()
 except AssertionError as error:

@@ -92,6 +92,29 @@ uint64_t data_cluster_number(struct data *d) { return get_be64(data_holds(d)->cl
 
 uint64_t data_hold_limit(const struct data *d) { return d->shard->options.hold_limit_bytes; }
 
+static bool wants_default_retention(const struct data *d, const struct catalog *catalog)
+{
+    return d->shard->options.default_retention_ms != 0 && catalog != NULL &&
+           catalog->cluster_version >= CLUSTER_VERSION_3;
+}
+
+static struct catalog_hold default_retention(const struct data *d)
+{
+    return (struct catalog_hold){DEFAULT_HOLD, "default", HOLD_ALL_DATABASES, HOLD_NEEDS_HISTORY,
+                                 .window_ms = d->shard->options.default_retention_ms};
+}
+
+/* A new cluster makes its default retention after some seconds, and that reaches back to the start (inherited_position).
+ * So what is dropped before then must be kept too. */
+static bool awaits_default_retention(struct data *d, const struct catalog_table *table)
+{
+    const struct catalog *c = data_holds(d);
+    struct catalog_hold found, wanted = default_retention(d);
+    if (table == NULL || !wants_default_retention(d, c)) return false;
+    bool has_begun = catalog_find_hold(c, DEFAULT_HOLD, &found) && found.state != HOLD_STARTING;
+    return !has_begun && catalog_hold_covers(c, &wanted, table);
+}
+
 bool data_is_held_before(struct data *d, uint32_t table_id, hlc_t time)
 {
     const struct catalog *c = data_holds(d);
@@ -106,7 +129,7 @@ bool data_is_held_before(struct data *d, uint32_t table_id, hlc_t time)
             catalog_hold_covers(c, &hold, table))
             return true;
     }
-    return false;
+    return !is_short_of_tables && awaits_default_retention(d, table);
 }
 
 bool data_has_retention(struct data *d, uint32_t table_id)
@@ -115,7 +138,7 @@ bool data_has_retention(struct data *d, uint32_t table_id)
     struct catalog_hold hold;
     for (size_t at = 0; table != NULL && catalog_next_hold(data_holds(d), &at, &hold);)
         if (hold_is_retention(&hold) && catalog_hold_covers(data_holds(d), &hold, table)) return true;
-    return false;
+    return awaits_default_retention(d, table);
 }
 
 bool data_is_unarchived(struct data *d, hlc_t time)
@@ -688,17 +711,10 @@ uint64_t data_holds_given_way(const struct data *d) { return d->shard->giving_wa
 
 /* ---- the fiber ---- */
 
-static bool wants_default_retention(const struct data *d, const struct catalog *catalog)
-{
-    return d->shard->options.default_retention_ms != 0 && catalog != NULL &&
-           catalog->cluster_version >= CLUSTER_VERSION_3;
-}
-
 static enum status keep_default_retention(struct data_session *s, struct error *err)
 {
     struct data *d = s->data;
-    struct catalog_hold found, hold = {DEFAULT_HOLD, "default", HOLD_ALL_DATABASES, HOLD_NEEDS_HISTORY,
-                                       .window_ms = d->shard->options.default_retention_ms};
+    struct catalog_hold found, hold = default_retention(d);
     bool exists = catalog_find_hold(data_holds(d), DEFAULT_HOLD, &found);
     if (!wants_default_retention(d, data_holds(d))) return exists ? replace(s, &found, NULL, err) : ST_OK;
     if (!exists || found.state == HOLD_STARTING) return data_hold_ensure(s, &hold, err);
