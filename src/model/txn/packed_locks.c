@@ -145,14 +145,13 @@ static size_t block_of(const struct packed_locks *set, struct bytes key)
     return lo;
 }
 
-static void append(struct packed_locks *set, struct block *b, struct packed_series *series,
-                   const struct packed_lock *lock)
+/* After the lock has been written into the block, whose buffer had `old_cap` bytes. */
+static void count_added(struct packed_locks *set, struct block *b, size_t old_cap, const struct packed_lock *lock)
 {
-    size_t before = b->series.cap;
-    packed_series_put(series, lock, &b->series);
-    set->bytes += b->series.cap - before;
-    *set->budget += b->series.cap - before;
+    set->bytes += b->series.cap - old_cap;
+    *set->budget += b->series.cap - old_cap;
     set->count++;
+    set->encoded_count++;
     if (set->cursor != NULL) set->cursor->is_valid = false;
     if (b->count++ == 0) b->first_savepoint = UINT64_MAX;
     for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= lock->mode; mode++) {
@@ -160,6 +159,14 @@ static void append(struct packed_locks *set, struct block *b, struct packed_seri
         b->last_savepoint = MAX(b->last_savepoint, lock->granted_under[mode]);
     }
     set->last_savepoint = MAX(set->last_savepoint, b->last_savepoint);
+}
+
+static void append(struct packed_locks *set, struct block *b, struct packed_series *series,
+                   const struct packed_lock *lock)
+{
+    size_t old_cap = b->series.cap;
+    packed_series_put(series, lock, &b->series);
+    count_added(set, b, old_cap, lock);
 }
 
 static void empty_block(struct packed_locks *set, struct block *b)
@@ -344,6 +351,59 @@ static void add_by_rewriting(struct packed_locks *set, const struct packed_lock 
     arena_deinit(&all.arena);
 }
 
+static void replace_bytes(struct buf *buf, size_t from, size_t to, struct bytes with)
+{
+    size_t following = buf->n - to, size = from + with.n + following;
+    if (size > buf->n) buf_extend(buf, size - buf->n);
+    memmove(buf->p + from + with.n, buf->p + to, following);
+    memcpy(buf->p + from, with.p, with.n);
+    buf->n = size;
+}
+
+/* For a single key outside any span, in a block with room; false otherwise. A lock's encoding depends only on the lock before it, so
+ * only this one and its successor are encoded. A change that finds its rows through an index locks most of them this way. */
+static bool add_in_place(struct packed_locks *set, struct packed_lock lock)
+{
+    size_t block = block_of(set, lock.key), at = 0, shared = 0;
+    struct block *b = block_at(set, block);
+    if (packed_lock_is_span(&lock) || is_full(b)) return false;
+    struct packed_series read = {0}, *written = &set->tail.series;
+    struct reader in = reader_of(buf_view(&b->series));
+    bool has_next;
+    set->tail.is_valid = false;
+    written->lock.mode = LOCK_NONE;
+    while ((has_next = packed_series_get(&read, &in)) && bytes_compare(packed_lock_last(&read.lock), lock.key) < 0) {
+        written->lock = read.lock;
+        shared = shared_bytes(read.lock.key, lock.key);
+        at = b->series.n - reader_left(&in);
+    }
+    written->lock.key = written->lock.last = (struct bytes){0}; /* they were borrowed */
+    if (has_next && bytes_compare(read.lock.key, lock.key) <= 0) {
+        if (packed_lock_is_span(&read.lock)) {
+            packed_series_deinit(&read);
+            return false;
+        }
+        join(&lock, &read.lock);
+        has_next = packed_series_get(&read, &in);
+        b->count--;
+        set->count--;
+    }
+    struct buf encoded = {0};
+    size_t old_cap = b->series.cap;
+    buf_clear(&written->key);
+    buf_put(&written->key, lock.key.p, shared); /* of the key before, only this prefix matters */
+    packed_series_put(written, &lock, &encoded);
+    if (has_next) packed_series_put(written, &read.lock, &encoded);
+    replace_bytes(&b->series, at, b->series.n - reader_left(&in), buf_view(&encoded));
+    count_added(set, b, old_cap, &lock);
+    set->encoded_count += has_next;
+    set->tail.block = block;
+    set->tail.is_valid = !has_next;
+    buf_deinit(&encoded);
+    packed_series_deinit(&read);
+    return true;
+}
+
 void packed_locks_add(struct packed_locks *set, const struct packed_lock *lock)
 {
     ASSERT(!lock_is_of_table(lock->mode)); /* a span could not cover it */
@@ -354,7 +414,7 @@ void packed_locks_add(struct packed_locks *set, const struct packed_lock *lock)
         size_t at = is_next ? set->tail.block + 1 : 0;
         insert_block(set, at);
         pack(set, at, lock, 1);
-    } else {
+    } else if (!add_in_place(set, *lock)) {
         add_by_rewriting(set, lock);
     }
 }

@@ -42,6 +42,7 @@ struct packed_locks {
     size_t *budget; /* the bytes that all its sets take */
     size_t bytes;
     size_t count;            /* of keys and spans */
+    size_t encoded_count;    /* how often a lock was encoded, which is most of the set's work */
     uint64_t last_savepoint; /* no lock was granted under a later one */
     struct buf blocks;
     /* Keys mostly come in ascending order, so the set remembers the end of the block that it has last added to. */

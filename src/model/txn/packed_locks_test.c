@@ -94,6 +94,20 @@ static void test_ascending_keys_take_a_few_bytes(void **state)
     packed_locks_deinit(&set);
 }
 
+static void test_a_scattered_key_does_not_encode_its_block_again(void **state)
+{
+    size_t budget = 0;
+    struct packed_locks set = {.budget = &budget};
+    for (enum lock_mode mode = LOCK_UPDATE; mode <= LOCK_EXCLUSIVE; mode++) {
+        set.encoded_count = 0;
+        for (uint64_t i = 0; i < KEYS; i++) add(&set, i * 7919 % KEYS, mode, 1 + i / 1024, 0);
+        assert_int_equal(set.count, KEYS);
+        assert_in_range(set.encoded_count, KEYS, 5 * KEYS);
+    }
+    for (uint64_t i = 0; i < KEYS; i++) assert_int_equal(find(&set, i * 7919 % KEYS).since, 1 + i / 1024);
+    packed_locks_deinit(&set);
+}
+
 static void test_spans_stop_the_growth_and_spare_other_tables(void **state)
 {
     const uint64_t table = 1ull << 40;
@@ -112,6 +126,7 @@ int main(void)
         cmocka_unit_test(test_within_the_budget_a_set_is_exact),
         cmocka_unit_test(test_beyond_it_a_set_only_becomes_stricter),
         cmocka_unit_test(test_ascending_keys_take_a_few_bytes),
+        cmocka_unit_test(test_a_scattered_key_does_not_encode_its_block_again),
         cmocka_unit_test(test_spans_stop_the_growth_and_spare_other_tables),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
