@@ -82,6 +82,7 @@ struct routine_frame {
     size_t statement_number; /* of a body in SQL, from 1, once it runs */
     bool has_context;        /* the error names this frame already */
     uint64_t row_count;
+    size_t copied_bytes; /* into its variables */
 
     struct full_type result_type;
     struct arena result_memory;
@@ -134,7 +135,7 @@ bool variable_declare(struct routine_frame *frame, int number); /* and gives it 
 bool frame_convert(struct routine_frame *frame, struct typed_value from, struct full_type to, struct value *out);
 bool frame_to_text(struct routine_frame *frame, struct typed_value from, const char **out); /* NULL for NULL */
 bool variable_assign(struct routine_frame *frame, int number, struct typed_value value);
-bool variable_is_editable_array(const struct variable *variable);
+bool variable_is_editable(const struct variable *variable);
 bool variable_append(struct routine_frame *frame, const struct nested_append *append, struct value added);
 bool target_assign(struct routine_frame *frame, const struct target *target, struct typed_value value);
 bool targets_assign_row(struct routine_frame *frame, const struct target *targets, struct typed_value row);

@@ -109,7 +109,7 @@ bool run_assign_step(struct routine_frame *frame, const struct step *step)
     struct nested_append append = {target->variable};
     struct typed_value value;
     bool may_append = target->field == NULL && target->subscripts == NULL &&
-                      variable_is_editable_array(&frame->variables[target->variable]);
+                      variable_is_editable(&frame->variables[target->variable]);
     if (!(may_append ? evaluate_by_plan(frame, step->value, &append, &value)
                      : frame_evaluate(frame, step->value, &value)))
         return false;

@@ -1,5 +1,6 @@
 /* variables.c - the variables of a running routine: their types, their values, and what statements see of them.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/diag.h"
 #include "sql/bind/bind.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
@@ -292,6 +293,7 @@ static bool take_memory(struct routine_frame *frame, struct variable *variable, 
 {
     size_t *bytes = &frame->txn->routines->variable_bytes, copied = variable->room.copied_bytes;
     *bytes += variable->memory.n - old_bytes;
+    frame->copied_bytes += copied;
     variable->room.copied_bytes = 0;
     variable->value.p = variable->memory.p;
     variable->value.n = (uint32_t)variable->memory.n;
@@ -332,17 +334,40 @@ bool variable_assign(struct routine_frame *frame, int number, struct typed_value
     return frame_convert(frame, value, variable->is, &value.value) && keep(frame, variable, value.value);
 }
 
-/* A parameter's value is still its caller's, and a domain has to check the whole array. */
-bool variable_is_editable_array(const struct variable *variable)
+/* A parameter's value is still its caller's, and a domain has to check the whole value. */
+bool variable_is_editable(const struct variable *variable)
 {
-    return variable->value.n != 0 && variable->value.p == variable->memory.p && type_is_array(variable->is.type) &&
-           !modifier_is_domain(variable->is.typmod);
+    if (variable->value.n == 0 || variable->value.p != variable->memory.p) return false;
+    if (type_is_array(variable->is.type)) return !modifier_is_domain(variable->is.typmod);
+    return (variable->is.type == TYPE_TEXT || variable->is.type == TYPE_VARCHAR) && variable->is.typmod == -1;
+}
+
+static bool append_by_copying(struct routine_frame *frame, const struct nested_append *append, uint32_t type,
+                              struct value added)
+{
+    struct variable *variable = &frame->variables[append->variable];
+    const uint32_t types[] = {type, append->type};
+    struct call call = {&frame->context, append->function, types, ARRAY_COUNT(types), type};
+    struct value whole;
+    return function_call(&call, (struct value[]){variable->value, added}, &whole) && keep(frame, variable, whole);
+}
+
+static bool append_text(struct routine_frame *frame, const struct nested_append *append, struct value added)
+{
+    struct variable *variable = &frame->variables[append->variable];
+    size_t old_bytes = variable->memory.n;
+    if (added.null) return variable_assign(frame, append->variable, (struct typed_value){TYPE_TEXT, added});
+    if (old_bytes + added.n >= VALUE_BYTES_MAX) return append_by_copying(frame, append, TYPE_TEXT, added);
+    buf_put_bytes(&variable->memory, value_view(added));
+    variable->room.copied_bytes = added.n;
+    return take_memory(frame, variable, old_bytes);
 }
 
 bool variable_append(struct routine_frame *frame, const struct nested_append *append, struct value added)
 {
     struct variable *variable = &frame->variables[append->variable];
     size_t old_bytes = variable->memory.n;
+    if (!type_is_array(variable->is.type)) return append_text(frame, append, added);
     bool is_array = append->type == variable->is.type;
     if (is_array && (added.null || array_count(added) == 0)) return true;
     if (!frame_convert(frame, (struct typed_value){append->type, added},
@@ -353,10 +378,7 @@ bool variable_append(struct routine_frame *frame, const struct nested_append *ap
                           is_array ? array_elements(frame->scratch, added, 0) : &added,
                           is_array ? array_count(added) : 1))
         return take_memory(frame, variable, old_bytes);
-    const uint32_t types[] = {variable->is.type, append->type};
-    struct call call = {&frame->context, append->function, types, ARRAY_COUNT(types), variable->is.type};
-    struct value whole;
-    return function_call(&call, (struct value[]){variable->value, added}, &whole) && keep(frame, variable, whole);
+    return append_by_copying(frame, append, variable->is.type, added);
 }
 
 /* Unless it has changed the variable in place, *value becomes the new array. */
@@ -385,7 +407,7 @@ static bool assign_element(struct routine_frame *frame, const struct target *tar
         return false;
     struct variable *variable = &frame->variables[target->variable];
     size_t old_bytes = variable->memory.n;
-    *out_in_place = variable_is_editable_array(variable) &&
+    *out_in_place = variable_is_editable(variable) &&
                     array_edit_assign(&variable->memory, &variable->room, subscripts, count, element);
     if (*out_in_place) return take_memory(frame, variable, old_bytes);
     value->type = array.type;
@@ -521,6 +543,8 @@ void variables_init(struct routine_frame *frame)
 
 void variables_deinit(struct routine_frame *frame)
 {
+    enum { LOGGED_BYTES_MIN = 256 << 10 };
+    if (frame->copied_bytes >= LOGGED_BYTES_MIN) diag(DIAG_DEBUG, "routine.copied bytes=%zu", frame->copied_bytes);
     for (size_t i = 0; i < frame->compiled->program.variable_count; i++) {
         frame->txn->routines->variable_bytes -= frame->variables[i].memory.n;
         buf_deinit(&frame->variables[i].memory);

@@ -118,6 +118,31 @@ static bool appends_to(const struct expr *expr, const struct variable_use *uses,
     return array->number == variable && array->field == NULL && array->type == expr->type;
 }
 
+static size_t count_uses(const struct expr *expr, const struct variable_use *uses, int variable)
+{
+    size_t count = expr->kind == EXPR_PARAMETER && uses[expr->number].number == variable;
+    for (size_t i = 0; i < expr->arg_count; i++) count += count_uses(expr->args[i], uses, variable);
+    return count;
+}
+
+static bool concatenates_text(const struct expr *expr)
+{
+    return expr->kind == EXPR_CALL && expr->type == TYPE_TEXT && (expr->function->flags & FUNCTION_ROUTINE) == 0 &&
+           expr->arg_count == 2 && strcmp(expr->function->name, "||") == 0;
+}
+
+/* For `v || a || b`, with no other use of the variable v: its parameter. If that is empty, the expression gives what it appends. */
+static const struct expr *extended_string(const struct expr *expr, const struct variable_use *uses, int variable)
+{
+    enum { NODES_MAX = 128 }; /* which bounds the recursion */
+    const struct expr *first = expr;
+    if (!concatenates_text(expr) || expr->size > NODES_MAX || (expr->flags & EXPR_HAS_SUBQUERY) != 0) return NULL;
+    while (concatenates_text(first)) first = first->args[0];
+    if (first->kind == EXPR_CAST && first->type == TYPE_TEXT && first->typmod == -1) first = first->args[0];
+    bool is_string = first->kind == EXPR_PARAMETER && (first->type == TYPE_TEXT || first->type == TYPE_VARCHAR);
+    return is_string && uses[first->number].number == variable && count_uses(expr, uses, variable) == 1 ? first : NULL;
+}
+
 bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
                      bool (*prepare)(struct variable_source *variables), struct nested_append *append,
                      struct arena *arena, struct query_column *out_column, struct value *out, struct sql_error *err)
@@ -136,7 +161,13 @@ bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct va
         ok = !description->calls_routines || prepare(variables);
         bool may_mark = description->calls_routines && !txn->storage->marked;
         const struct expr *expr = plan->expression;
-        if (append != NULL && appends_to(expr, description->variables, append->variable)) {
+        const struct expr *string = append != NULL ? extended_string(expr, description->variables, append->variable)
+                                                   : NULL;
+        if (string != NULL) {
+            append->function = expr->function;
+            append->type = TYPE_TEXT;
+            parameters[string->number] = value_string("");
+        } else if (append != NULL && appends_to(expr, description->variables, append->variable)) {
             append->function = expr->function;
             append->type = expr->argument_types[1];
             expr = expr->args[1];

@@ -26,11 +26,11 @@ void nested_release(struct statement *statement); /* NULL is fine */
 const PgQuery__Node *nested_syntax(const struct statement *statement);
 bool nested_send_notices(struct sql_txn *txn, struct sql_error *err); /* waits for a client that reads slowly */
 
-/* If an expression only appends to the array in this variable, nested_evaluate gives what it appends, and sets the other fields. */
+/* If an expression only appends to this array or string, nested_evaluate gives what it appends, and sets the other fields. */
 struct nested_append {
     int variable;
     const struct function *function;
-    uint32_t type; /* that of the array, or of an element */
+    uint32_t type; /* that of the array, or of an element; text for a string */
 };
 
 /* Computes `SELECT expression` if that needs no executor; else out_column->type is TYPE_NONE. Before it calls a user's

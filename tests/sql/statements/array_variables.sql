@@ -35,3 +35,24 @@ BEGIN
     RETURN total;
 END $$;
 SELECT filled(100000);
+-- So are strings.
+CREATE DOMAIN word AS text CHECK (length(VALUE) < 4);
+CREATE FUNCTION marked(s text) RETURNS text LANGUAGE plpgsql AS $$ BEGIN s := s || '!'; s := s || '?'; RETURN s; END $$;
+CREATE FUNCTION strings() RETURNS SETOF text LANGUAGE plpgsql AS $$
+DECLARE s text := 'a'; t text; v varchar := 'v'; b varchar(3) := 'b'; p char(3) := 'p'; w word := 'w'; c refcursor;
+    required text NOT NULL := 'r'; j text := '[1]'; zero int := 0;
+BEGIN
+    s := s || 1 || true || p || 2.50; t := s;
+    OPEN c FOR SELECT s FROM generate_series(1, 2);
+    s := s || s; s := s || '-' || length(s); s := s || ''; s := s || marked(t); s := s || marked(s); RETURN NEXT s;
+    FETCH c INTO t; RETURN NEXT t; RETURN NEXT marked(t); RETURN NEXT t;
+    s := t || 'other'; s := '<' || s || '>'; s := s::varchar(4) || 'cut'; s := s || (SELECT s); RETURN NEXT s;
+    FOR t IN SELECT s || i FROM generate_series(1, 3) i LOOP s := s || t; END LOOP;
+    BEGIN s := s || 'lost' || 1 / zero; EXCEPTION WHEN OTHERS THEN RETURN NEXT s; END;
+    s := s || 'x' || NULL::text; RETURN NEXT s; s := s || 'x'; RETURN NEXT s;
+    v := v || 'w' || v; v := v || 7; p := p || 'q'; j := j::jsonb || '2'; RETURN NEXT v || p || j;
+    BEGIN b := b || 'c'; b := b || 'long'; EXCEPTION WHEN OTHERS THEN RETURN NEXT SQLSTATE || b; END;
+    BEGIN w := w || 'c'; w := w || 'long'; EXCEPTION WHEN OTHERS THEN RETURN NEXT SQLSTATE || w; END;
+    BEGIN required := required || s; EXCEPTION WHEN OTHERS THEN RETURN NEXT SQLSTATE || required; END;
+END $$;
+SELECT * FROM strings() WITH ORDINALITY ORDER BY 2;
