@@ -21,6 +21,7 @@
 #define RANGES_MAX      1000000u
 #define RETRY_FOR_NS    (30 * NS_PER_S)
 #define RECHECK_KEYS    1000u /* at a time */
+#define RECHECK_SHARE   64u   /* keys for each call of txn_recheck, on average */
 #define DELETE_BATCH    1000u
 #define DELETE_REST     5u  /* times as long as a batch took */
 #define PRIORITY_RANDOM 20u /* bits below the time that a transaction began */
@@ -633,14 +634,14 @@ static enum status recheck_batch(struct data_session *s, uint32_t table_id, stru
 }
 
 /* The write set has not spilled, so the keys of its states stay valid. */
-static enum status recheck_reads(struct data_session *s, bool only_present, struct error *err)
+static enum status recheck_reads(struct data_session *s, bool only_present, size_t *out_visited, struct error *err)
 {
     struct write_set_iterator *it = write_set_iterate(s->txn->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
     struct buf states = {0};
     struct key_state state;
     uint32_t table = 0;
     enum status st = ST_OK;
-    while (st == ST_OK && write_set_next(it, &state, err) == ST_OK) {
+    for (*out_visited = 0; st == ST_OK && write_set_next(it, &state, err) == ST_OK; ++*out_visited) {
         if (only_present && state.checks.version == 0) continue;
         if (states.n != 0 && (get_be32(state.key.p) != table || BUF_COUNT(states, struct key_state) == RECHECK_KEYS))
             st = recheck_batch(s, table, &states, err);
@@ -653,10 +654,20 @@ static enum status recheck_reads(struct data_session *s, bool only_present, stru
     return st;
 }
 
+/* An import that catches each duplicate calls this for every row, which must not take quadratic time. So the more keys a check has
+ * visited, the more calls go without one. That risks only the choice of the error: the commit validates all keys anyway. */
 enum status txn_recheck(struct data_session *s, struct error *err)
 {
-    struct write_set *writes = s->txn->writes;
-    return writes != NULL && write_set_spilled_bytes(writes) == 0 ? recheck_reads(s, true, err) : ST_OK;
+    struct txn *t = s->txn;
+    size_t visited;
+    if (t->writes == NULL || write_set_spilled_bytes(t->writes) != 0) return ST_OK;
+    if (t->checks.rechecks_to_skip != 0) {
+        t->checks.rechecks_to_skip--;
+        return ST_OK;
+    }
+    enum status st = recheck_reads(s, true, &visited, err);
+    if (st == ST_OK) t->checks.rechecks_to_skip = visited / RECHECK_SHARE;
+    return st;
 }
 
 static enum status commit(struct data_session *s, struct error *err)
@@ -669,7 +680,8 @@ static enum status commit(struct data_session *s, struct error *err)
     bool spilled = t->writes != NULL && write_set_spilled_bytes(t->writes) != 0;
     if (t->written.has_any || (t->checks.validates_reads && (spilled || t->checks.ranges.n != 0)))
         return commit_logged(s, err);
-    if (t->checks.validates_reads && t->writes != NULL) st = recheck_reads(s, false, err);
+    size_t visited;
+    if (t->checks.validates_reads && t->writes != NULL) st = recheck_reads(s, false, &visited, err);
     if (st == ST_OK) st = txn_confirm_locks(s, err);
     s->data->shard->stats.commits_read_only += st == ST_OK;
     return st;

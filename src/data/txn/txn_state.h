@@ -131,6 +131,7 @@ struct txn_checks {
     hlc_t accepts_until;      /* txn_accept_compatible */
     uint64_t guards_advanced; /* how often a guard has accepted another version */
     uint64_t read_sequence;   /* `sequence` at the last read that the commit validates */
+    size_t rechecks_to_skip;  /* calls of txn_recheck */
 };
 
 /* The locks that it has been granted, besides those that the write set notes. */

@@ -41,6 +41,7 @@ struct note {
 struct timing {
     uint32_t constraint_oid;
     bool deferred;
+    size_t checked_bytes; /* the deferred notes up to here have passed a SET CONSTRAINTS, this one or an earlier one */
 };
 
 bool foreign_reference_of(struct sql_txn *txn, const struct relation *child, const struct constraint *constraint,
@@ -691,10 +692,15 @@ bool foreign_run_notes(struct sql_txn *txn, struct buf notes, bool validates, st
     return ok;
 }
 
+static struct timing *timing_at(const struct sql_txn *txn, size_t i)
+{
+    return &BUF_ITEMS(txn->storage->timings, struct timing)[i];
+}
+
 bool storage_is_deferred(const struct sql_txn *txn, uint32_t oid, bool deferrable, bool initially_deferred)
 {
     for (size_t i = BUF_COUNT(txn->storage->timings, struct timing); deferrable && i > 0; i--) {
-        const struct timing *timing = &BUF_ITEMS(txn->storage->timings, struct timing)[i - 1];
+        const struct timing *timing = timing_at(txn, i - 1);
         if (timing->constraint_oid == 0 || timing->constraint_oid == oid) return timing->deferred;
     }
     return initially_deferred;
@@ -757,22 +763,32 @@ bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err)
         return false;
     struct buf notes = txn->storage->deferred;
     txn->storage->deferred = (struct buf){0};
+    for (size_t i = 0; i < BUF_COUNT(txn->storage->timings, struct timing); i++) timing_at(txn, i)->checked_bytes = 0;
     return foreign_run_notes(txn, notes, false, err);
 }
 
-/* The notes stay, since a rollback to a savepoint may undo what made the check pass; the commit checks them again. */
+/* The notes stay, since a rollback to a savepoint may undo what made the check pass; the commit checks them again.
+ * A later SET CONSTRAINTS skips them: a change that breaks what has passed leaves its own note, and a rollback that undoes the check
+ * also removes the timing that remembers it. */
 bool storage_set_timing(struct sql_txn *txn, uint32_t constraint_oid, bool deferred, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
-    struct timing timing = {constraint_oid, deferred};
+    size_t count = BUF_COUNT(storage->timings, struct timing), all_bytes = storage->deferred.n;
+    struct timing timing = {constraint_oid, deferred, count != 0 ? timing_at(txn, count - 1)->checked_bytes : 0};
     enum { TIMINGS_MAX = 1000000 };
-    if (BUF_COUNT(storage->timings, struct timing) >= TIMINGS_MAX)
+    if (count >= TIMINGS_MAX)
         return sql_fail(err, "54000", "a transaction can run SET CONSTRAINTS at most %d times", TIMINGS_MAX);
     buf_put(&storage->timings, &timing, sizeof timing);
     if (deferred) return true;
     struct buf due = {0};
-    sort_notes(txn, buf_view(&storage->deferred), NULL, &due, NULL);
-    return foreign_run_notes(txn, due, false, err) && triggers_fire_deferred(txn, false, err);
+    struct reader notes = reader_of(buf_view(&storage->deferred));
+    ASSERT(timing.checked_bytes <= all_bytes);
+    if (timing.checked_bytes != 0) reader_bytes(&notes, timing.checked_bytes);
+    sort_notes(txn, bytes_of(notes.p, reader_left(&notes)), NULL, &due, NULL);
+    bool all_are_due = due.n == reader_left(&notes);
+    if (!foreign_run_notes(txn, due, false, err)) return false;
+    if (all_are_due) timing_at(txn, count)->checked_bytes = all_bytes;
+    return triggers_fire_deferred(txn, false, err);
 }
 
 bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)

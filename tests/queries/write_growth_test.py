@@ -1,0 +1,126 @@
+#!/usr/bin/python3
+"""The work of large changes and of loops in routines is linear in their size, and independent of the table's."""
+# SPDX-License-Identifier: Apache-2.0
+import re
+import sys
+from pathlib import Path
+
+from cluster import Cluster
+from oracle import ask, connect
+from reads import count_table_reads, run
+
+PURGED, APPENDS, DUPLICATES, CHECKS = 15000, 20000, 1000, 300
+SIZES = (20000, 40000)
+ROWS_PER_REQUEST = 100  # at least, on average
+SCHEMA = """
+    CREATE TABLE event (id int PRIMARY KEY, at int, body text); CREATE INDEX ON event (at);
+    CREATE TABLE team (id int PRIMARY KEY);
+    CREATE TABLE topic (id int PRIMARY KEY, team int REFERENCES team ON DELETE CASCADE); CREATE INDEX ON topic (team);
+    CREATE TABLE post (id int PRIMARY KEY, topic int REFERENCES topic ON DELETE CASCADE,
+        quotes int REFERENCES topic ON DELETE SET NULL); CREATE INDEX ON post (topic); CREATE INDEX ON post (quotes)"""
+# The order of `at` scatters the rows. A team has 100 topics. A topic has 10 posts, and one of another team quotes it.
+ROWS = """
+    INSERT INTO event SELECT {0} + g * 7919 % ({1} - {0}), {0} + g, 'body' FROM generate_series(0, {1} - {0} - 1) g;
+    INSERT INTO team SELECT generate_series({0} / 1000, {1} / 1000 - 1);
+    INSERT INTO topic SELECT g, g / 100 FROM generate_series({0} / 10, {1} / 10 - 1) g;
+    INSERT INTO post SELECT g, g / 10, CASE WHEN g % 10 = 0 AND g >= 10000 THEN g / 10 - 1000 END
+        FROM generate_series({0}, {1} - 1) g;
+    ANALYZE"""
+# Statements, and the rows that they change.
+CHANGES = [
+    (f"DELETE FROM event WHERE at < {PURGED}", PURGED),
+    ("DELETE FROM team WHERE id < 5", 5 + 500 + 5000 + 500),
+]
+# A variable, a step that makes it grow, and its size afterwards.
+LOOPS = [
+    ("v int[]", "v := v || i", "cardinality(v)"),
+    ("v text[] := '{}'", "v := array_append(v, 'item ' || i)", "cardinality(v)"),
+    ("v int[]", "v := array_cat(v, ARRAY[i])", "cardinality(v)"),
+    ("v int[]", "v[i] := i", "cardinality(v)"),
+    ("v text := ''", "v := v || 'item ' || lpad(i::text, 14) || ','", "length(v) / 20"),
+    ("v varchar := ''", "v := v || lpad(i::text, 20)", "length(v) / 20"),
+]
+
+
+def check_changes(node, cairn):
+    def requests(sql):
+        before = node.metric("cairn_transaction_reads_total")
+        run(cairn, f"BEGIN; {sql}; ROLLBACK")
+        return node.metric("cairn_transaction_reads_total") - before
+
+    for sql, changed in CHANGES:
+        read, _ = count_table_reads(cairn, "BEGIN", sql, "ROLLBACK")
+        asked = min(requests(sql) for _ in range(2))  # statistics are sampled in the background
+        print(f"{sql}: read {read} rows in {asked} requests")
+        assert changed <= read <= 1.4 * changed and asked <= changed / ROWS_PER_REQUEST, (sql, read, asked)
+
+
+def check_caught_duplicates(node, cairn):
+    """A duplicate has the locked rows read again, which must not happen for all of them each time."""
+    before = node.metric("cairn_rows_hits_total")
+    run(cairn, f"""DO $$BEGIN FOR i IN 1..{DUPLICATES} LOOP
+                   BEGIN INSERT INTO event VALUES (i);
+                   EXCEPTION WHEN unique_violation THEN UPDATE event SET body = 'again' WHERE id = i; END;
+                   END LOOP; END$$""")
+    looked_up = node.metric("cairn_rows_hits_total") - before
+    assert run(cairn, "SELECT count(*) FROM event WHERE body = 'again'") == [(str(DUPLICATES),)]
+    print(f"{DUPLICATES} duplicates: {looked_up} keys looked up")
+    assert DUPLICATES <= looked_up <= 100 * DUPLICATES, looked_up
+
+
+def check_deferred_constraints(cairn):
+    """SET CONSTRAINTS checks a row once, unless a rollback has undone that check."""
+    run(cairn, "CREATE TABLE draft (team int REFERENCES team DEFERRABLE INITIALLY DEFERRED)")
+    check = "SET CONSTRAINTS ALL IMMEDIATE; SET CONSTRAINTS ALL DEFERRED"
+    read, _ = count_table_reads(cairn, f"""DO $$BEGIN FOR i IN 1..{CHECKS} LOOP
+        INSERT INTO team VALUES (-i); INSERT INTO draft VALUES (-i); {check}; END LOOP; END$$""")
+    assert CHECKS <= read <= 2 * CHECKS, read  # the commit checks them again
+    for sql in (f"INSERT INTO draft VALUES (999); SAVEPOINT s; INSERT INTO team VALUES (999); {check}; ROLLBACK TO s",
+                f"INSERT INTO draft VALUES (39); {check}; DELETE FROM team WHERE id = 39"):
+        run(cairn, f"BEGIN; {sql}")
+        assert ask(cairn, check).sqlstate == "23503", sql
+        run(cairn, "ROLLBACK")
+
+
+def check_loops(node, cairn):
+    for variable, step, size in LOOPS:
+        logged = len(node.log.read_text())
+        run(cairn, f"""DO $$DECLARE {variable}; BEGIN FOR i IN 1..{APPENDS} LOOP {step}; END LOOP;
+                       ASSERT {size} = {APPENDS}; END$$""")
+        (copied,) = re.findall(r"routine.copied bytes=(\d+)", node.log.read_text()[logged:])
+        print(f"{step}: copied {copied} bytes")
+        assert int(copied) <= 200 * APPENDS, (step, copied)
+
+
+def check_large_documents(node, cairn):
+    """A member of a large jsonb is found at once, so no worker is woken for it."""
+    def wakings():
+        threads = [status.read_text() for status in Path(f"/proc/{node.process.pid}/task").glob("*/status")]
+        return sum(int(re.findall(r"\nvoluntary_ctxt_switches:\s+(\d+)", status)[0])
+                   for status in threads if status.startswith("Name:\tvalues"))
+
+    before = wakings()
+    run(cairn, f"""DO $$DECLARE total int := 0;
+                   items jsonb := (SELECT jsonb_agg(jsonb_build_object('n', 1)) FROM generate_series(1, {APPENDS}));
+                   BEGIN FOR i IN 1..{APPENDS} LOOP
+                   total := total + (items -> (jsonb_array_length(items) - i) ->> 'n')::int; END LOOP;
+                   ASSERT total = {APPENDS}; END$$""")
+    assert 0 < wakings() - before < 100, wakings() - before
+
+
+def main():
+    with Cluster(sys.argv[1], 1, ["--log-level", "debug"], aged=False) as cluster:  # splits would change the counts
+        node, cairn = cluster.nodes[0], connect(cluster.port)
+        run(cairn, SCHEMA)
+        for first, last in zip((0, *SIZES), SIZES):
+            for sql in ROWS.format(first, last).split(";\n"):
+                run(cairn, sql)
+            check_changes(node, cairn)
+        check_caught_duplicates(node, cairn)
+        check_deferred_constraints(cairn)
+        check_loops(node, cairn)
+        check_large_documents(node, cairn)
+
+
+if __name__ == "__main__":
+    main()
