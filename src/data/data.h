@@ -170,7 +170,7 @@ enum status txn_wrote_since_mark(struct data_session *s, uint32_t table, struct 
 size_t txn_memory_bytes(const struct data_session *s); /* beyond which a transaction's writes go to a file */
 
 /* ST_CONFLICT if a key that the transaction found and locked was changed all the same, after a failover. Ask before blaming the
- * client for an error that may only follow from that. A very large transaction is not checked. */
+ * client for an error that may only follow from that. A very large transaction is not checked, and a large one not at each call. */
 enum status txn_recheck(struct data_session *s, struct error *err);
 
 /* ST_CONFLICT if the transaction has lost one of its locks. */
