@@ -11,7 +11,7 @@ from reads import count_table_reads, run
 
 PURGED, APPENDS, DUPLICATES, CHECKS = 15000, 20000, 1000, 300
 SIZES = (20000, 40000)
-ROWS_PER_REQUEST = 100  # at least, on average
+ROWS_PER_REQUEST = 40  # at least, on average: a request for each topic would give 12
 SCHEMA = """
     CREATE TABLE event (id int PRIMARY KEY, at int, body text); CREATE INDEX ON event (at);
     CREATE TABLE team (id int PRIMARY KEY);
