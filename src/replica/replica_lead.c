@@ -311,7 +311,9 @@ static bool run_now(struct replica *r, const struct op *op, hlc_t ts, struct buf
     view.budget = &budget;
     bool may_read_ahead = (op->opcode == TXN_OP_READ || op->opcode == TXN_OP_SCAN) && place_ordered(r->by);
     if (may_read_ahead) read_ahead_begin_read(r->host->rows);
+    rows_set_worker_repeats_scans(r->host->rows, read_scans_one_range(op));
     bool done = op_run(op, &view, out) == ST_OK;
+    rows_set_worker_repeats_scans(r->host->rows, false);
     if (may_read_ahead && read_ahead_end_read(r->host->rows)) read_heads_ahead(r);
     return done;
 }
@@ -495,6 +497,7 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, s
         bool heeds_all = is_weak_read(q) || (q->consistency.after != 0 && (op.opcode & 0xff00) == OPCODE_KV);
         if (q->first_ts == 0) q->first_ts = ignores_intents(q) ? 1 : heeds_all ? UINT64_MAX : ts;
         view.intents_up_to = q->first_ts;
+        rows_set_worker_repeats_scans(r->host->rows, q->tries == 0 && read_scans_one_range(&op));
         st = replica_run_read(&op, &view, q->read_ts, r->last_ts, &result);
         if (scan_moves_on(r, q, &op, ts, st)) {
             buf_clear(&result);
@@ -502,6 +505,7 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, s
             view.intents_up_to = q->first_ts;
             st = replica_run_read(&op, &view, q->read_ts, r->last_ts, &result);
         }
+        rows_set_worker_repeats_scans(r->host->rows, false);
         q->seen_hi = *view.hi;
         if (st == ST_OK && !q->near) st = txn_leader_finish_read(r, &op, &result, 0);
         if (st == ST_OK && !q->near && op.opcode == KV_WRITTEN) written_keys_answer(r, &op, &result, 0);

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "model/kv/kv_build.h"
+#include "model/txn/txn_op.h"
 #include "replica/fetch/survey.h"
 #include "replica/host/host_internal.h"
 
@@ -78,6 +79,8 @@ bool read_fetch_copy_rows(struct read_fetch *fetch, struct buf *out)
     fetch_set_copy_rows(fetch->rows, out);
     return !fetch_set_overflowed(fetch->rows);
 }
+
+bool read_scans_one_range(const struct op *op) { return op->opcode == TXN_OP_SCAN && !survey_passes_ranges(op); }
 
 bool read_fetch_missing(struct replica *r, struct replica_request *q, const struct op *op, const struct op_view *view,
                         struct read_fetch **fetch)

@@ -29,5 +29,7 @@ void replica_resume_read(struct replica *r, struct replica_request *q, hlc_t ts,
 /* disk_read.c. Has a worker answer a confirmed read, or answers it with what was read for it already. False: not now. */
 bool disk_read_begin(struct replica *r, struct replica_request *q, hlc_t ts, enum read_lane lane,
                      struct read_fetch **fetch);
+/* Such a read goes to a worker at once if it misses its range. */
+bool read_scans_one_range(const struct op *op);
 
 #endif

@@ -21,6 +21,7 @@
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "model/txn/txn_op.h"
+#include "model/txn/txn_tuples.h"
 #include "model/view/history_view.h"
 #include "replica/fetch/read_fetch.h"
 #include "replica/fetch/survey.h"
@@ -44,6 +45,10 @@ struct disk_read {
     bool goes_on; /* it is not the first part of its range */
     enum status status;
     struct buf op, result;
+    struct {
+        hlc_t after;
+        struct buf fronts; /* each lp */
+    } deleted;             /* for view.deleted_after */
     struct read_fetch *fetch;
     struct row_names missed; /* with ST_NOT_READY */
     struct quota *quota;
@@ -65,6 +70,7 @@ static void free_read(struct disk_read *d)
 {
     buf_deinit(&d->op);
     buf_deinit(&d->result);
+    buf_deinit(&d->deleted.fronts);
     quota_release(d->quota, &d->held);
     disk_view_deinit(&d->disk);
     read_fetch_free(d->fetch);
@@ -111,6 +117,41 @@ static bool is_part_of_long_scan(struct bytes encoded)
     struct reader body = reader_of(op.body);
     return op.opcode == TXN_OP_EXPORT ||
            (op.opcode == TXN_OP_SCAN && txn_header_get(&body, &header) && header.flags & TXN_FLAG_BULK);
+}
+
+/* 0 if the op is no SCAN, or reads the present. */
+static hlc_t time_of_scan(struct bytes encoded)
+{
+    struct op op;
+    struct txn_header header;
+    if (!op_decode(encoded, &op) || op.opcode != TXN_OP_SCAN) return 0;
+    struct reader body = reader_of(op.body);
+    if (!txn_header_get(&body, &header)) return 0;
+    txn_read_options_get(op.opcode, header.flags, &body);
+    return reader_varint(&body);
+}
+
+static void keep_front(void *fronts, struct bytes front) { buf_put_lp(fronts, front); }
+
+static bool name_deleted_rows(void *read, hlc_t ts, void (*each)(void *ctx, struct bytes front), void *ctx)
+{
+    const struct disk_read *d = read;
+    if (ts < d->deleted.after) return false;
+    for (struct reader in = reader_of(buf_view(&d->deleted.fronts)); reader_left(&in) != 0;) each(ctx, reader_lp(&in));
+    return true;
+}
+
+/* Without them, any deletion in the partition would make a scan of the past read its whole range through history. They are copied
+ * in the same turn in which the snapshot is taken, so none of its deletions is missing. */
+static void copy_recent_deletes(struct disk_read *d)
+{
+    hlc_t ts = time_of_scan(buf_view(&d->op));
+    if (ts == 0 || ts >= d->counters.last_delete ||
+        !recent_deletes_after(&d->replica->host->deletes, ts, keep_front, &d->deleted.fronts))
+        return;
+    d->deleted.after = ts;
+    d->view.deleted_after = name_deleted_rows;
+    d->view.deleted_after_ctx = d;
 }
 
 /* NULL: the engine takes no rows now. */
@@ -340,6 +381,7 @@ bool disk_read_begin(struct replica *r, struct replica_request *q, hlc_t ts, enu
     if (goes_on && take_next(p, q)) return true;
     struct disk_read *d = read_new(r, q->op, q->read_ts, ts, q->first_ts);
     if (d == NULL) return false;
+    copy_recent_deletes(d);
     d->fetch = *fetch;
     *fetch = NULL;
     /* The row cache has just been flushed, so its rows are those of the snapshot. */

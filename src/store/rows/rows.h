@@ -101,6 +101,11 @@ void rows_worker_has_read(struct rows *r);
  * hi down. */
 enum status rows_scan(struct rows *r, struct bytes lo, struct bytes hi, bool reverse,
                       bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx);
+/* For a caller that has a worker repeat a scan which is not ready. While this is set and the disk is evidently cold, most scans that
+ * miss the cached ranges are not ready at once: building an iterator in vain costs a third of what the worker then spends. */
+void rows_set_worker_repeats_scans(struct rows *r, bool repeats);
+#define ROWS_COLD_SCANS \
+    8 /* after so many in a row were not ready, the engine is asked for only one of so many, until one is */
 
 /* Writes the dirty rows to the engine. ST_BUSY: refused, they stay dirty; call again later. */
 enum status rows_flush(struct rows *r, struct error *err);

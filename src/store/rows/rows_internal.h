@@ -168,6 +168,10 @@ struct rows {
         struct env_timer timer;
         bool fetching, fetched; /* fetched: the last step was a fetch */
     } preload;
+    struct {
+        bool worker_repeats;
+        unsigned not_ready, skipped; /* in a row */
+    } cold_scans;
     struct range failed_range; /* of the last fetch that failed … */
     enum status failed_status; /* … and how; ST_OK: none */
     struct buf uncached;       /* the value that rows_get has last lent without caching it */

@@ -149,6 +149,21 @@ enum status rows_scan(struct rows *r, struct bytes lo, struct bytes hi, bool rev
     return rows_scan_range(r, (struct key_range){lo, hi}, reverse, each, ctx);
 }
 
+void rows_set_worker_repeats_scans(struct rows *r, bool repeats) { r->cold_scans.worker_repeats = repeats; }
+
+static bool leaves_scan_to_worker(struct rows *r)
+{
+    if (!r->cold_scans.worker_repeats || r->cold_scans.not_ready < ROWS_COLD_SCANS) return false;
+    r->cold_scans.skipped = (r->cold_scans.skipped + 1) % ROWS_COLD_SCANS;
+    return r->cold_scans.skipped != 0;
+}
+
+static void note_engine_scan(struct rows *r, enum status st)
+{
+    if (r->cold_scans.worker_repeats)
+        r->cold_scans.not_ready = st == ST_NOT_READY ? MIN(r->cold_scans.not_ready + 1, (unsigned)ROWS_COLD_SCANS) : 0;
+}
+
 enum status rows_scan_range(struct rows *r, struct key_range range, bool reverse,
                             bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx)
 {
@@ -159,11 +174,16 @@ enum status rows_scan_range(struct rows *r, struct key_range range, bool reverse
         age_soon(r);
         return ST_OK;
     }
+    if (leaves_scan_to_worker(r)) {
+        range_cache_fill_end(r->scanned, false);
+        return ST_NOT_READY;
+    }
     struct filling_scan s = {r->scanned, each, ctx};
     uint64_t cached = range_cache_bytes(r->scanned);
     bool was_open = latch_is_open(r->latch); /* caching a range changes no answer */
     r->stats.scan_misses++;
     enum status st = scan_engine(r, rest, reverse, &s);
+    note_engine_scan(r, s.caller_has_enough ? ST_OK : st);
     if (st == ST_OK) read_ahead_note_miss(r, reverse ? rest.hi : rest.lo, true);
     range_cache_fill_end(r->scanned, st == ST_OK && !s.stopped);
     if (range_cache_bytes(r->scanned) > cached) rows_make_room(r, range_cache_bytes(r->scanned) - cached);

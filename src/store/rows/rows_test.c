@@ -1317,6 +1317,35 @@ static bool count_scanned(void *count, struct bytes key, struct bytes value)
     return true;
 }
 
+/* How many of so many scans, each of a new range, ask the engine. */
+static uint64_t engine_scans(struct fixture *f, unsigned scans)
+{
+    static uint64_t next;
+    uint64_t before = stats(f).scan_misses;
+    for (unsigned i = 0, count = 0; i < scans; i++, next += 2) {
+        uint8_t lo[8], hi[8];
+        enum status st = rows_scan(f->r, numbered(next, lo), numbered(next + 1, hi), false, count_scanned, &count);
+        assert_true(st == ST_OK || st == ST_NOT_READY);
+        test_run_all(f->t);
+    }
+    return stats(f).scan_misses - before;
+}
+
+static void cold_scans_are_left_to_a_worker_until_one_succeeds(void **state)
+{
+    struct fixture *f = *state;
+    disk_status = ST_NOT_READY;
+    rows_set_worker_repeats_scans(f->r, true);
+    assert_int_equal(engine_scans(f, ROWS_COLD_SCANS), ROWS_COLD_SCANS);
+    assert_int_equal(engine_scans(f, 3 * ROWS_COLD_SCANS), 3);
+    rows_set_worker_repeats_scans(f->r, false);
+    assert_int_equal(engine_scans(f, 5), 5); /* a caller that fetches would otherwise never get its rows */
+    rows_set_worker_repeats_scans(f->r, true);
+    disk_status = ST_OK;
+    assert_int_equal(engine_scans(f, ROWS_COLD_SCANS), 1);
+    assert_int_equal(engine_scans(f, 5), 5);
+}
+
 static void a_lower_limit_is_reached_in_steps_and_keeps_dirty_rows(void **state)
 {
     enum { COUNT = 20000, LOW_BYTES = 64 << 10 };
@@ -1393,6 +1422,7 @@ int main(void)
         TEST(page_cache_reads_are_bounded_in_each_loop_iteration),
         TEST(a_slow_disk_is_left_to_the_workers),
         TEST(only_two_looks_for_a_cold_row_are_skipped),
+        TEST(cold_scans_are_left_to_a_worker_until_one_succeeds),
         cmocka_unit_test(fetches_race_with_writes_on_real_threads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
