@@ -149,6 +149,7 @@ static void copy_recent_deletes(struct disk_read *d)
     if (ts == 0 || ts >= d->counters.last_delete ||
         !recent_deletes_after(&d->replica->host->deletes, ts, keep_front, &d->deleted.fronts))
         return;
+    if (MUTATION("worker_overlooks_deletes")) buf_clear(&d->deleted.fronts);
     d->deleted.after = ts;
     d->view.deleted_after = name_deleted_rows;
     d->view.deleted_after_ctx = d;
