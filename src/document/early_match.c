@@ -104,17 +104,58 @@ static bool place_conditions(struct doc_context *context, struct place *first, s
     return has_moved;
 }
 
-static bool has_late_match(struct bson stages)
+/* ---- a page: $sort, perhaps $skip, and $limit ---- */
+
+static bool follows_at_once(const struct place *place, const char *name)
+{
+    return place->conditions.count == 0 && bson_get(place->stage, name).type != BSON_MISSING;
+}
+
+/* How many stages the page that begins here has; 0 if there is none. */
+static size_t page_length(const struct place *place)
+{
+    if (bson_get(place->stage, "$sort").type == BSON_MISSING) return 0;
+    size_t length = follows_at_once(place + 1, "$skip") ? 2 : 1;
+    return follows_at_once(place + length, "$limit") ? length + 1 : 0;
+}
+
+/* The stage before it must give one document for each that it takes, with the same sort keys. */
+static bool page_may_move(struct doc_context *context, const struct place *page)
+{
+    struct bson_field stage = bson_first(page[-1].stage);
+    for (struct bson_field key = bson_fields(bson_get(page->stage, "$sort")); bson_next(&key);)
+        if (key.name[0] == '$' || !bson_is_number(key.value) || !stage_keeps(context, stage, key.name)) return false;
+    return page->conditions.count == 0 &&
+           doc_name_in(stage.name, "$project $set $addFields $unset $lookup $graphLookup");
+}
+
+/* Returns whether any has moved. */
+static bool move_pages(struct doc_context *context, struct place *first, const struct place *last)
+{
+    bool has_moved = false;
+    for (struct place *place = first; place < last; place++) {
+        size_t length = page_length(place);
+        for (struct place *page = place; length != 0 && page > first && page_may_move(context, page); page--) {
+            struct bson passed = page[-1].stage;
+            for (struct place *own = page; own < page + length; own++) own[-1].stage = own->stage;
+            page[length - 1].stage = passed;
+            has_moved = true;
+        }
+    }
+    return has_moved;
+}
+
+static bool has_late_selection(struct bson stages)
 {
     struct bson_field stage = bson_first(stages);
     while (bson_next(&stage))
-        if (bson_get(stage.value, "$match").type != BSON_MISSING) return true;
+        if (doc_name_in(bson_first(stage.value).name, "$match $sort")) return true;
     return false;
 }
 
 struct bson pipeline_match_early(struct doc_context *context, struct bson stages)
 {
-    if (!doc_ok(context) || !has_late_match(stages)) return stages;
+    if (!doc_ok(context) || !has_late_selection(stages)) return stages;
     struct place *first = ARENA_ARRAY(&context->arena, struct place, bson_count(stages) + 1), *last = first;
     bool has_moved = false;
     for (struct bson_field stage = bson_fields(stages); bson_next(&stage);) {
@@ -122,6 +163,7 @@ struct bson pipeline_match_early(struct doc_context *context, struct bson stages
         if (query.type == BSON_DOCUMENT) has_moved |= place_conditions(context, first, last, query);
         else last++->stage = stage.value;
     }
+    has_moved |= move_pages(context, first, last);
     if (!has_moved) return stages;
     struct doc_builder moved = doc_begin(context, BSON_ARRAY);
     for (const struct place *place = first; place <= last; place++) {

@@ -1,4 +1,4 @@
-"""A $match moves ahead of the stages that leave its fields alone: it then uses an index, and the answer stays."""
+"""A $match or a page moves ahead of the stages that leave its fields alone: it uses an index, and the answer stays."""
 # SPDX-License-Identifier: Apache-2.0
 # test-cluster: default
 import random
@@ -20,6 +20,8 @@ CONDITIONS = [{"k": 1}, {"k": None}, {"n": {"$gt": 0}}, {"a": 1}, {"a.b": 1}, {"
               {"$and": [{"k": {"$lt": 2}}, {"a": {"$size": 1}}]}, {"$expr": {"$eq": ["$k", "$n"]}},
               {"$expr": {"$eq": ["$$ROOT.n", 1]}}, {"$expr": {"$eq": [{"$getField": "n"}, 1]}},
               {"$jsonSchema": {"required": ["a"]}}]
+PAGES = [[{"$sort": {**keys, "_id": 1}}, *window] for keys in ({"k": -1}, {"n": 1, "k": 1}, {"a.b": 1})
+         for window in ([{"$limit": 5}], [{"$skip": 2}, {"$limit": 7}], [{"$match": {"n": 1}}, {"$limit": 3}])]
 FENCE = {"$skip": 0}
 
 
@@ -34,6 +36,10 @@ with shared_cluster(sys.argv[1]) as cluster:
     for stages in [*([stage] for stage in PASSED), PASSED]:
         pipeline = [*stages, {"$match": {"n": {"$ne": -1}, "k": 7}}]
         assert examined({"aggregate": "many", "pipeline": pipeline, "cursor": {}}) == 1, stages
+    for stage in (stage for stage in PASSED if not {"$sort", "$unwind"} & set(stage)):
+        pipeline = [stage, PASSED[1], {"$sort": {"k": -1}}, {"$skip": 2}, {"$limit": 3}]
+        assert examined({"aggregate": "many", "pipeline": pipeline, "cursor": {}}) <= 10, stage
+        assert [document["k"] for document in db.many.aggregate(pipeline)] == [497, 496, 495], stage
 
     # The division would fail for each document but the wanted one.
     stages = [{"$set": {"q": {"$divide": [1, {"$toInt": {"$eq": ["$k", 7]}}]}}}, {"$match": {"k": 7}}]
@@ -52,7 +58,7 @@ with shared_cluster(sys.argv[1]) as cluster:
         free, fenced = [], []
         for _ in range(choices.randint(1, 2)):
             stages = choices.choices(PASSED + OTHERS, k=choices.randint(1, 2))
-            match = {"$match": choices.choice(CONDITIONS)}
-            free += [*stages, match]
-            fenced += [*stages, FENCE, match]
+            moving = choices.choice(PAGES) if choices.random() < 0.4 else [{"$match": choices.choice(CONDITIONS)}]
+            free += [*stages, *moving]
+            fenced += [*stages, FENCE, *moving]
         assert list(db.few.aggregate(free)) == list(db.few.aggregate(fenced)), free
