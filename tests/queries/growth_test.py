@@ -18,6 +18,10 @@ SCHEMA = """
     CREATE INDEX ON task (team, due); CREATE INDEX ON task (author); CREATE INDEX ON task (due);
     CREATE INDEX ON task (stage); CREATE INDEX ON task (lower(name)); CREATE INDEX ON task USING gin (labels);
     CREATE TABLE note (id int PRIMARY KEY, task int); CREATE INDEX ON note (task);
+    CREATE TABLE visit (at int, task int) PARTITION BY RANGE (at); CREATE INDEX ON visit (at);
+    CREATE TABLE visit_1 PARTITION OF visit FOR VALUES FROM (MINVALUE) TO (6000);
+    CREATE TABLE visit_2 PARTITION OF visit FOR VALUES FROM (6000) TO (50000);
+    CREATE TABLE visit_3 PARTITION OF visit FOR VALUES FROM (50000) TO (MAXVALUE);
     CREATE TABLE tagged (tag int, task int, PRIMARY KEY (tag, task));
     CREATE TABLE seat (person int, team int, since int, PRIMARY KEY (person, team));
     INSERT INTO seat SELECT g / 2, g, 0 FROM generate_series(1, 1000) g;
@@ -33,6 +37,11 @@ SCHEMA = """
         WHERE id = r.id + 70; RETURN NEXT r.due; EXIT WHEN r.id = wanted; END LOOP; END$$;
     CREATE FUNCTION all_notes() RETURNS refcursor LANGUAGE plpgsql AS $$DECLARE c refcursor = 'c'; n note; BEGIN
         OPEN c FOR SELECT * FROM note ORDER BY id; FETCH c INTO n; DELETE FROM note WHERE id = 90; RETURN c; END$$;
+    CREATE FUNCTION last_task() RETURNS int LANGUAGE sql STABLE AS 'SELECT id FROM task ORDER BY due DESC, id DESC';
+    CREATE FUNCTION next_task() RETURNS text LANGUAGE plpgsql AS $$DECLARE t task; BEGIN
+        SELECT * INTO t FROM task WHERE shown ORDER BY due, id; RETURN t.name; END$$;
+    PREPARE sorted (text) AS SELECT id FROM task
+        ORDER BY CASE WHEN $1 = 'name' THEN name END, CASE $1 WHEN 'due' THEN due END DESC, id DESC LIMIT 5;
     GRANT ALL ON task, note, seat, busy TO member;
     ALTER TABLE task ENABLE ROW LEVEL SECURITY; ALTER TABLE note ENABLE ROW LEVEL SECURITY;
     CREATE POLICY own ON task USING (false);
@@ -44,6 +53,7 @@ ROWS = """
         CASE WHEN g <= 8 THEN 'open' ELSE 'done' END::stage, 'Task ' || g, ARRAY[g / 4, -1 - g % 2], g < 5, g > 4
         FROM {0};
     INSERT INTO note SELECT g, g FROM {0};
+    INSERT INTO visit SELECT g, g FROM {0};
     INSERT INTO tagged SELECT g % 50, g FROM {0};
     ANALYZE"""
 MY_TEAMS = "team IN (SELECT team FROM seat WHERE person = me())"
@@ -100,6 +110,18 @@ COUNTED = [
     ("DECLARE c SCROLL CURSOR FOR SELECT * FROM task ORDER BY due, id; FETCH 100 c; FETCH BACKWARD 50 c", 150, 256),
     ("SELECT * FROM first_due(100) due WHERE due >= 0", 100, 500),
     ("SELECT all_notes(); DELETE FROM note WHERE id = 91; MOVE 88 c; FETCH 2 c; FETCH BACKWARD 1 c", 4, 400),
+    ("SELECT last_task(), next_task()", 1, 40),
+    ("SELECT * FROM task WHERE stage = 'done' ORDER BY stage, due DESC, id DESC LIMIT 5", 5, 40),
+    ("SELECT * FROM task WHERE shown ORDER BY author, shown DESC, id LIMIT 5", 5, 40),
+    ("SELECT 'task' kind, t.id FROM task t JOIN note n ON n.id = t.id ORDER BY kind, due, t.id LIMIT 5", 5, 80),
+    ("SELECT * FROM task WHERE stage IN ('open', 'done') ORDER BY stage DESC, id DESC LIMIT 5", 5, 40),
+    ("SELECT * FROM visit WHERE at < 6", 5, 10),
+    ("SELECT * FROM visit WHERE at <= 5 OR at > 36000", 5, 10),
+    ("EXECUTE sorted ('due')", 5, 40),
+    ("""SELECT t.id FROM task t LEFT JOIN task r ON r.author = t.id WHERE r.id IS NULL
+        ORDER BY t.id DESC LIMIT 10""", 10, 80),
+    ("SELECT * FROM task WHERE lower(name) SIMILAR TO 'task 777%'", 11, 20),
+    ("SELECT * FROM task WHERE lower(name) ~ '^task 777 ?$'", 1, 20),
 ]
 
 

@@ -6,6 +6,7 @@
 
 #include "data/txn/written.h"
 #include "scalar/value/array.h"
+#include "scalar/value/row_types.h"
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/partition_columns.h"
@@ -287,31 +288,59 @@ static bool is_constant(const struct request *request, const struct path *path, 
     return false;
 }
 
-/* How many leading keys of the goal's order the entries have. Sets the direction of the scan. */
+/* Whether all rows that pass the filter have the same value, even if the index knows nothing of it. */
+static bool is_same_in_result(const struct request *request, struct expr *expr)
+{
+    if ((expr->flags & EXPR_VOLATILE) != 0 || may_hold_rows(type_representation(expr->type))) return false;
+    struct scan_key found;
+    for (size_t i = 0; i < request->filter.count; i++)
+        if (gives_key_value(request, request->filter.items[i], expr, &found) && found.kind != SCAN_KEY_ANY) return true;
+    return expr->columns.count == 0;
+}
+
+/* The first key from the k-th on in which the entries of the result can differ. */
+static size_t next_varying_key(const struct request *request, const struct path *path, size_t k)
+{
+    for (;; k++) {
+        struct expr *expr;
+        const struct index_key *key = entry_key(&path->scan, k, &expr);
+        if (!is_constant_key(path, k) && (key == NULL || key->form != FORM_PLAIN || !is_same_in_result(request, expr)))
+            return k;
+    }
+}
+
+/* How many leading keys of the goal's order the entries have. Sets the direction of the scan. A key that only the filter makes
+ * constant counts beside one that varies: by itself it would let every index claim an order that stops no sort early. */
 static size_t count_ordered_keys(const struct request *request, struct path *path)
 {
     struct sort_keys order = request->goal.order;
     const struct scan *scan = &path->scan;
     bool has_direction = false, is_bounded = scan->not_null || scan->low != NULL || scan->high != NULL;
+    size_t count = 0;
     for (size_t g = 0, k = 0; g < order.count; g++) {
         struct sort_key wanted = order.items[g];
-        if (is_constant(request, path, wanted.column)) continue;
-        while (is_constant_key(path, k)) k++;
+        bool is_given = is_constant(request, path, wanted.column);
+        if (is_given || is_same_in_result(request, wanted.column)) {
+            if (is_given || has_direction) count = g + 1;
+            continue;
+        }
+        k = next_varying_key(request, path, k);
         struct expr *expr;
         const struct index_key *key = entry_key(scan, k, &expr);
         if (key == NULL) /* no two entries have the same primary key */
-            return scan->index->primary || index_of_row_key(scan->relation, scan->index) != NULL ? order.count : g;
+            return scan->index->primary || index_of_row_key(scan->relation, scan->index) != NULL ? order.count : count;
         bool backward = wanted.descending != key->descending;
         bool has_nulls = may_be_null(request, key) && !(k == scan->key_count && is_bounded);
         if (key->form != FORM_PLAIN || !is_key(request, wanted.column, expr) ||
             (has_direction && backward != scan->backward) ||
             (has_nulls && (wanted.nulls_first != key->nulls_first) != backward))
-            return g;
+            return count;
         path->scan.backward = backward;
         has_direction = true;
+        count = g + 1;
         k++;
     }
-    return order.count;
+    return count;
 }
 
 /* Partitions are merged only for their first rows: reading them in turn and sorting needs less memory. */
@@ -495,7 +524,8 @@ static double rows_for_goal(const struct request *request, const struct path *pa
     if (goal.rows == 0 || path->ordered == goal.order.count) return goal.rows != 0 ? goal.rows : result_rows;
     double ties = result_rows;
     for (size_t g = 0; g < path->ordered; g++)
-        if (!is_constant(request, path, goal.order.items[g].column))
+        if (!is_constant(request, path, goal.order.items[g].column) &&
+            !is_same_in_result(request, goal.order.items[g].column))
             ties /= estimate_distinct(request->planner, goal.order.items[g].column, INFINITY);
     return goal.rows + ties;
 }

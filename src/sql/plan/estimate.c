@@ -6,6 +6,7 @@
 #include "scalar/expr/eval.h"
 #include "scalar/value/array.h"
 #include "scalar/value/distribution.h"
+#include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
 #include "sql/plan/planner_internal.h"
 
@@ -24,6 +25,7 @@
 #define BEYOND_FRACTION       0.001  /* of rows may lie beyond the sample's least or greatest value */
 #define PREFIX_FRACTION_MIN   0.005  /* for LIKE 'abc%' on a column without an index */
 #define ROWS_WORTH_SAMPLING   2000.0 /* of a source */
+#define PARTITIONS_ADDED_MAX  16     /* on one side of a bound; more are taken to be equally large */
 #define LIST_ITEMS_MAX        100    /* of a longer list, the values are not looked at */
 
 double estimate_clamp(double rows) { return fmin(fmax(rows, 1), 1e30); }
@@ -183,6 +185,14 @@ static double null_fraction(struct planner *planner, struct expr *expr)
 
 /* ---- comparisons of a stored column with a constant ---- */
 
+/* The key of PARTITION BY RANGE has no histogram of its own. The partitions' bounds, and the histogram of one, take its place. */
+static bool is_range_key(const struct column_info *column)
+{
+    const struct partitioning *partitioning = column != NULL ? column->relation->partitioning : NULL;
+    return partitioning != NULL && partitioning->strategy == BY_RANGE && partitioning->key_count == 1 &&
+           partitioning->expressions == NULL && partition_key_column(column->relation, 0) == column->position;
+}
+
 /* NULL unless the expression is one of the own columns, and the spread of its values is known. */
 static const struct column_statistics *sampled_column(struct planner *planner, struct expr *expr, struct column_set own)
 {
@@ -191,7 +201,7 @@ static const struct column_statistics *sampled_column(struct planner *planner, s
     const struct column_info *column = stored_column(planner, expr);
     const struct column_statistics *all = column != NULL ? statistics_of(planner, column->relation).columns : NULL;
     const struct column_statistics *known = all != NULL ? &all[column->position] : source_column(planner, expr);
-    return known != NULL && known->distribution.n != 0 ? known : NULL;
+    return known != NULL && (known->distribution.n != 0 || is_range_key(column)) ? known : NULL;
 }
 
 bool estimate_is_skewed(struct planner *planner, struct expr *expr, struct column_set own)
@@ -279,6 +289,68 @@ struct value_range {
     double from, to;
 };
 
+static double fraction_below(const struct column_statistics *column, struct restriction bound)
+{
+    return distribution_below(column->distribution, bound.constant->type, bound.constant->value,
+                              bound.comparison == COMPARE_LE || bound.comparison == COMPARE_GT);
+}
+
+static const struct relation *attached_partition(struct planner *planner, const struct relation *parent, size_t index)
+{
+    const struct relation *partition = partition_at(&planner->builder->txn->names, parent, index);
+    return partition != NULL && partition_parent_oid(partition) == parent->oid ? partition : NULL;
+}
+
+enum side { SIDE_BELOW, SIDE_AT, SIDE_ABOVE, SIDE_COUNT };
+
+/* A default partition mostly takes the rows for which no later one has been made yet. */
+static enum side side_of_partition(const struct relation *partition, struct bytes key)
+{
+    const struct partition_bound *bound = &partition->partitioning->bound;
+    if (bound->is_default || bytes_compare(key, bound->keys[0]) < 0) return SIDE_ABOVE;
+    return bytes_compare(key, bound->keys[1]) < 0 ? SIDE_AT : SIDE_BELOW;
+}
+
+static double rows_of_side(struct planner *planner, const struct relation *parent, struct bytes key, enum side side)
+{
+    double rows = 0;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = attached_partition(planner, parent, i);
+        if (partition != NULL && side_of_partition(partition, key) == side)
+            rows += estimate_table_rows(planner, partition);
+    }
+    return rows;
+}
+
+static double fraction_below_in_partitions(struct planner *planner, const struct column_info *column,
+                                           struct restriction bound)
+{
+    const struct relation *parent = column->relation;
+    struct buf encoded = {0};
+    value_encode_key(bound.constant->type, bound.constant->value, 0, &encoded);
+    struct bytes key = bytes_of(arena_copy(planner->builder->arena, encoded.p, encoded.n), encoded.n);
+    buf_deinit(&encoded);
+    double counts[SIDE_COUNT] = {0}, own_rows = 0, own_part = 0;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = attached_partition(planner, parent, i);
+        if (partition == NULL) continue;
+        enum side side = side_of_partition(partition, key);
+        counts[side]++;
+        if (side != SIDE_AT) continue;
+        struct table_statistics own = statistics_of(planner, partition);
+        int position = relation_find_column(partition, parent->columns[column->position].name);
+        own_part = own.columns != NULL && position >= 0 ? fraction_below(&own.columns[position], bound) : -1;
+        own_rows = own.rows;
+    }
+    if (own_part < 0) return -1;
+    double rows = estimate_table_rows(planner, parent);
+    if (counts[SIDE_ABOVE] <= PARTITIONS_ADDED_MAX)
+        return fmax(0, 1 - (rows_of_side(planner, parent, key, SIDE_ABOVE) + own_rows * (1 - own_part)) / rows);
+    if (counts[SIDE_BELOW] <= PARTITIONS_ADDED_MAX)
+        return fmin(1, (rows_of_side(planner, parent, key, SIDE_BELOW) + own_rows * own_part) / rows);
+    return (counts[SIDE_BELOW] + own_part) / (double)partition_count(parent);
+}
+
 /* False if the condition is no bound that the column's histogram can place. */
 static bool as_value_range(struct planner *planner, const struct expr *expr, struct column_set own,
                            struct value_range *out)
@@ -287,8 +359,9 @@ static bool as_value_range(struct planner *planner, const struct expr *expr, str
     enum comparison comparison = expr_comparison(expr);
     if (comparison == COMPARE_EQ || comparison == COMPARE_NE || !as_restriction(planner, expr, own, &bound))
         return false;
-    double below = distribution_below(bound.column->distribution, bound.constant->type, bound.constant->value,
-                                      bound.comparison == COMPARE_LE || bound.comparison == COMPARE_GT);
+    const struct column_info *column = &planner->builder->columns[bound.column_id];
+    double below = bound.column->distribution.n != 0 ? fraction_below(bound.column, bound)
+                                                     : fraction_below_in_partitions(planner, column, bound);
     bool upper = bound.comparison == COMPARE_LT || bound.comparison == COMPARE_LE;
     *out = (struct value_range){bound.column, bound.column_id, upper ? 0 : below, upper ? below : 1};
     return below >= 0;
@@ -312,13 +385,15 @@ static struct bytes like_prefix(struct arena *arena, struct bytes pattern)
     return bytes_of(prefix, length);
 }
 
-/* The letters and digits after `^`, or after `^(` in `^(abc)$`, which is how psql asks for a name. */
+static bool stands_for_itself(uint8_t c) { return c != 0 && c < 0x80 && (isalnum(c) || strchr("_ -/:@,=", c) != NULL); }
+
+/* The plain characters after `^`; or in `^(abc)$`, which is how psql asks for a name; or in the `^(?:abc.*)$` of SIMILAR TO. */
 static struct bytes regex_prefix(struct bytes pattern)
 {
     if (pattern.n < 2 || pattern.p[0] != '^' || memchr(pattern.p, '|', pattern.n) != NULL) return (struct bytes){0};
     bool grouped = pattern.p[1] == '(';
-    size_t first = 1 + grouped, end = first;
-    while (end < pattern.n && pattern.p[end] < 0x80 && (isalnum(pattern.p[end]) || pattern.p[end] == '_')) end++;
+    size_t first = pattern.n >= 4 && memcmp(pattern.p, "^(?:", 4) == 0 ? 4 : 1 + (size_t)grouped, end = first;
+    while (end < pattern.n && stands_for_itself(pattern.p[end])) end++;
     struct bytes rest = bytes_of(pattern.p + end, pattern.n - end);
     if (grouped && !bytes_equal(rest, BYTES_LIT(")$")) && !bytes_equal(rest, BYTES_LIT(".*)$")))
         return (struct bytes){0};
@@ -363,6 +438,8 @@ static double prefix_fraction(struct planner *planner, const struct expr *like, 
     struct bytes low, high;
     if (!like_prefix_bounds(planner->builder, like, &low, &high)) return -1;
     struct value_range range = {sampled_column(planner, like->args[0], own)};
+    if (range.column == NULL && strcmp(like->function->name, "~~") != 0) /* pattern_fraction reads only LIKE */
+        return fmin(fmax(pow(LETTER_FRACTION, (double)low.n), PATTERN_FRACTION_MIN), OTHER_FRACTION);
     if (range.column == NULL) return -1;
     range.from = distribution_below(range.column->distribution, TYPE_TEXT, value_bytes(low), false);
     range.to = distribution_below(range.column->distribution, TYPE_TEXT, value_bytes(high), false);

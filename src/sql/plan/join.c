@@ -364,6 +364,40 @@ static struct expr_list take_conditions_without(struct builder *builder, struct 
     return kept;
 }
 
+/* The share of the left rows that a left join fills with NULLs. */
+static double share_without_partner(struct planner *planner, const struct plan *left, const struct join_side *right,
+                                    struct expr_list on)
+{
+    struct builder *builder = planner->builder;
+    struct join_side hashed = {&(struct plan){.kind = PLAN_VALUES, .outputs = right->logical->outputs},
+                               .physical = right->physical};
+    struct join_choice anti = choose_join(planner, JOIN_ANTI, left->rows, left->outputs, &hashed, on);
+    double share = anti.fanout;
+    for (size_t i = 0; i < anti.keys.count; i += 2) {
+        struct expr *is_null = expr_test(builder, EXPR_IS_NULL, anti.keys.items[i]);
+        if (key_source_rows(planner, anti.keys.items[i], 0) != 0)
+            share = fmax(share, estimate_selectivity(planner, (struct expr_list){&is_null, 1}, left->outputs));
+    }
+    return share;
+}
+
+/* For `LEFT JOIN b … WHERE b.id IS NULL LIMIT 10`: how many left rows give the goal's. The statistics of `b.id` know nothing of the
+ * NULLs that the join adds. Infinite if no condition asks for those. */
+static double rows_to_find_unmatched(struct planner *planner, const struct plan *left, const struct join_side *right,
+                                     struct expr_list on, struct expr_list conditions, struct goal goal)
+{
+    struct expr_list others = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        if (condition->kind != EXPR_IS_NULL || condition->args[0]->kind != EXPR_COLUMN ||
+            !column_set_within(condition->columns, right->logical->outputs))
+            expr_list_add(planner->builder, &others, condition);
+    }
+    if (others.count == conditions.count) return INFINITY;
+    struct column_set both = column_set_union(planner->builder->arena, left->outputs, right->logical->outputs);
+    return goal_before(planner, goal, others, both).rows / share_without_partner(planner, left, right, on);
+}
+
 struct plan *optimize_outer_join(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                  struct goal goal)
 {
@@ -381,14 +415,16 @@ struct plan *optimize_outer_join(struct planner *planner, const struct plan *log
     while (left_keys < goal.order.count &&
            !column_set_overlaps(goal.order.items[left_keys].column->columns, right.logical->outputs))
         left_keys++;
-    goal = kind == JOIN_LEFT && (conditions.count == 0 || goal.rows != 0)
-               ? goal_before(planner, goal_prefix(goal, left_keys), conditions, logical->outputs)
-               : (struct goal){0};
+    struct goal wanted = kind == JOIN_LEFT && (conditions.count == 0 || goal.rows != 0) ? goal_prefix(goal, left_keys)
+                                                                                        : (struct goal){0};
+    goal = goal_before(planner, wanted, conditions, logical->outputs);
     struct plan *outer = optimize(planner, left, on_left, goal);
     right.physical = optimize(planner, right.logical, right.conditions, (struct goal){0});
     struct join_choice choice = choose_join_after(planner, kind, outer, left->outputs, &right, on);
-    if (goal.rows > 1 && choice.fanout > 2 && may_plan_again(planner)) {
-        goal.rows = estimate_clamp(goal.rows / choice.fanout);
+    double enough = choice.fanout > 2 ? goal.rows / choice.fanout : goal.rows;
+    if (goal.rows > 1) enough = fmin(enough, rows_to_find_unmatched(planner, outer, &right, on, conditions, wanted));
+    if (goal.rows > 1 && enough < goal.rows / 2 && may_plan_again(planner)) {
+        goal.rows = estimate_clamp(enough);
         outer = optimize(planner, left, on_left, goal);
         choice = choose_join_after(planner, kind, outer, left->outputs, &right, on);
     }

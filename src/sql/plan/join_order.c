@@ -393,7 +393,7 @@ static int compare_sizes(const void *a, const void *b, void *region)
 /* The sort key in terms of this member's columns, or NULL. A column of another member may be joined with one of them. */
 static struct expr *own_sort_key(const struct region *region, const struct member *member, struct expr *key)
 {
-    if (!column_set_overlaps(key->columns, member->others)) return key->columns.count != 0 ? key : NULL;
+    if (!column_set_overlaps(key->columns, member->others)) return key;
     for (size_t i = 0; i < 2 * member->links.count && key->kind == EXPR_COLUMN; i++) {
         const struct expr *link = region->links[member->links.ids[i / 2]].condition;
         if (expr_comparison(link) != COMPARE_EQ) continue;

@@ -13,6 +13,7 @@
 #define UNKNOWN_LIMIT        100.0
 #define ROWS_OF_A_SET        100.0
 #define ROWS_OF_A_ROUND      10.0
+#define ROWS_WORTH_AN_ORDER  1000.0 /* sorting fewer costs less than planning again */
 
 static const struct expr_list no_conditions;
 static const struct goal no_goal;
@@ -215,6 +216,12 @@ struct plan *with_input(struct planner *planner, const struct plan *logical, str
     return plan;
 }
 
+/* As in `ORDER BY CASE WHEN $1 = 'new' THEN created END`. */
+static bool is_chosen_by_parameter(const struct expr *key)
+{
+    return key->kind == EXPR_CASE && key->args[0]->columns.count == 0 && (key->args[0]->flags & EXPR_LATE) != 0;
+}
+
 static struct plan *optimize_map(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                  struct goal goal)
 {
@@ -232,9 +239,13 @@ static struct plan *optimize_map(struct planner *planner, const struct plan *log
         wish.order.items[i].column = substitute_columns(builder, goal.order.items[i].column, logical->produces,
                                                         logical->exprs.items);
         if (wish.order.items[i].column == NULL) wish = goal_prefix(wish, i);
+        else if (wish.order.items[i].column->kind == EXPR_CASE)
+            wish.order.items[i].column = expr_simplify(builder, wish.order.items[i].column);
     }
     struct plan *plan = with_input(planner, logical, optimize(planner, logical->inputs[0], below, wish));
     plan->ordered = plan->inputs[0]->ordered;
+    if (wish.rows != 0 && plan->ordered < wish.order.count && plan->rows >= ROWS_WORTH_AN_ORDER)
+        planner->wants_values |= is_chosen_by_parameter(wish.order.items[plan->ordered].column);
     estimate_note_renaming(planner, logical);
     return apply_conditions(planner, plan, above);
 }

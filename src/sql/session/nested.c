@@ -242,7 +242,7 @@ static bool run_attempt(struct sql_session *session, struct statement *statement
 {
     struct portal *portal;
     if (!portal_new(session, options.cursor, statement, &portal, err)) return false;
-    statement->of_cursor = options.may_stop_early;
+    statement->of_cursor = options.may_stop_early || options.first_row_only;
     portal->variables = options.variables;
     portal->first_row_only = options.first_row_only;
     portal->scroll = options.cursor != NULL;
