@@ -205,8 +205,10 @@ def compare_seed(cairn, seed, seen):
     for sql in setup + [f"GRANT ALL ON {what} seed{seed} TO member" for what in ("SCHEMA", "ALL TABLES IN SCHEMA")]:
         run(cairn, sql)
     generator.wraps = True
-    with_rows = 0
-    for _ in range(STATEMENTS_PER_SEED):
+    tried = with_rows = 0
+    while tried < STATEMENTS_PER_SEED or with_rows <= STATEMENTS_PER_SEED / 3:  # an empty answer proves little
+        assert tried < 3 * STATEMENTS_PER_SEED, (seed, with_rows)
+        tried += 1
         sql, role, answers = generator.statement(), generator.pick("member", "NONE"), []
         method = generator.pick("enable_seqscan", "enable_hashjoin", "enable_sort")
         for disabled in (["cairn.rewrites", "enable_indexscan", "enable_nestloop"], [method]):
@@ -218,7 +220,6 @@ def compare_seed(cairn, seed, seen):
             run(cairn, "ROLLBACK")
         assert answers[0] == answers[1], (seed, role, method, sql, answers)
         with_rows += bool(answers[0].rows)
-    assert with_rows > STATEMENTS_PER_SEED / 3, (seed, with_rows)
 
 
 def main():
