@@ -16,10 +16,13 @@
  *   check-schedule   -: fails unless this node can run the schedule  -
  *   remove-schedule  -                                             whether there was one u8
  *   record-window    place: location, endpoint; the other numbers of struct backup_window  -
+ *   record-older     the same, the last number that `verified` gave, and those of struct backup_older  -
  *   record-chain     place, and likewise of struct backup_chain    -
  *   record-check     place, enum check_outcome, whether it was of the newest backup and the archive, the backup's ms, cause  -
  *   record-failure   enum backup_activity, its cause, or none after a success  -
- *   verified   place: location, endpoint                           the ms of the schedule's newest verified backup there, or 0
+ *   verified   place: location, endpoint                           the ms of the schedule's newest verified backup there, or 0.
+ *                                                                  If the record is of that place: the other numbers of struct backup_older,
+ *                                                                  and the ms of the window's newest backup, or 0 while a backup runs
  *   allows     place: location, endpoint                           -
  *   reaches    place, region, key, secret, token, witness's folder and name, the backups' key lp  -
  *   task       the same, and a task (task.h)                       notes lp, the task's answer
@@ -67,7 +70,7 @@
 
 enum check_outcome {
     CHECK_WHOLE,
-    CHECK_ARCHIVE_DAMAGED, /* and the backup is whole */
+    CHECK_ARCHIVE_DAMAGED, /* or an older backup is; the one that was asked for is whole */
     CHECK_BACKUP_DAMAGED,
     CHECK_BACKUP_UNREADABLE, /* its manifest is damaged or missing, so it is not known of which cluster it is */
     CHECK_OUTCOMES,

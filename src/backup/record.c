@@ -18,6 +18,26 @@ static void put_place(const struct backup_run *run, struct buf *out)
     protocol_put_text(run->options.place.account.endpoint, out);
 }
 
+/* What the cluster has recorded of the place. */
+struct known {
+    uint64_t verified_ms, damaged_ms, turn;
+    uint64_t settled_ms; /* the window's newest backup; 0 while a backup runs, which may be removing others */
+};
+
+/* A node of an earlier release knows no such request, or answers with the first number only. */
+static enum status ask_known(struct backup_run *run, struct known *out, struct error *err)
+{
+    struct buf body = {0}, answer = {0};
+    put_place(run, &body);
+    enum status st = run_call(run, "verified", &body, &answer, err);
+    struct reader in = reader_of(buf_view(&answer));
+    uint64_t *const numbers[] = {&out->verified_ms, &out->damaged_ms, &out->turn, &out->settled_ms};
+    for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(numbers) && reader_left(&in) != 0; i++)
+        *numbers[i] = reader_varint(&in);
+    buf_deinit(&answer);
+    return st == ST_STALE ? ST_OK : st;
+}
+
 /* ---- the window ---- */
 
 static int digits_at(const char *name, size_t offset, size_t count)
@@ -40,10 +60,10 @@ static uint64_t ms_of_name(const char *name)
     return (uint64_t)MAX(seconds, 0) * 1000 + (uint64_t)digits_at(name, 16, 3);
 }
 
-/* A span is of use from the first of these backups that lies in it. False if none does. */
-static bool begin_at_backup(const struct buf *names, struct archived_span span, struct backup_span *out)
+/* A span is of use from the first backup that lies in it, among those from `first` on. False if none does. */
+static bool begin_at_backup(const struct buf *names, size_t first, struct archived_span span, struct backup_span *out)
 {
-    for (size_t i = 0; i < names->n / BACKUP_NAME_BYTES; i++) {
+    for (size_t i = first; i < names->n / BACKUP_NAME_BYTES; i++) {
         uint64_t second = ms_of_name(backup_name_at(names, i)) / 1000 + 1;
         if (second < span.first_second || second > span.last_second) continue;
         *out = (struct backup_span){second, span.last_second};
@@ -52,34 +72,43 @@ static bool begin_at_backup(const struct buf *names, struct archived_span span, 
     return false;
 }
 
-struct backup_window window_of_backups(struct backup_run *run, const struct buf *names)
+struct backup_window window_of_backups(struct backup_run *run, const struct buf *names, uint64_t damaged_ms)
 {
+    size_t first = 0, total = names->n / BACKUP_NAME_BYTES;
+    while (first < total && damaged_ms != 0 && ms_of_name(backup_name_at(names, first)) <= damaged_ms) first++;
     const struct backup_place *place = &run->options.place;
-    struct backup_window window = {backup_place_id(place->location, place->account.endpoint),
-                                   names->n / BACKUP_NAME_BYTES};
+    struct backup_window window = {backup_place_id(place->location, place->account.endpoint), total - first};
     struct buf spans = {0};
     if (window.backups == 0) return window;
-    window.oldest_ms = ms_of_name(backup_name_at(names, 0));
-    window.newest_ms = ms_of_name(backup_name_at(names, window.backups - 1));
+    window.oldest_ms = ms_of_name(backup_name_at(names, first));
+    window.newest_ms = ms_of_name(backup_name_at(names, total - 1));
     (void)backup_archived_spans(run, &spans); /* a span that can't be read is left out */
     for (size_t i = 0, count = 0; i < BUF_COUNT(spans, struct archived_span) && count < BACKUP_SPANS_MAX; i++)
-        count += begin_at_backup(names, BUF_ITEMS(spans, struct archived_span)[i], &window.spans[count]);
+        count += begin_at_backup(names, first, BUF_ITEMS(spans, struct archived_span)[i], &window.spans[count]);
     buf_deinit(&spans);
     return window;
 }
 
+static void put_window(struct backup_run *run, const struct buf *names, uint64_t damaged_ms, struct buf *out)
+{
+    struct backup_window window = window_of_backups(run, names, damaged_ms);
+    put_place(run, out);
+    buf_put_varint(out, window.backups);
+    buf_put_varint(out, window.oldest_ms);
+    buf_put_varint(out, window.newest_ms);
+    for (size_t i = 0; i < BACKUP_SPANS_MAX; i++) {
+        buf_put_varint(out, window.spans[i].first_second);
+        buf_put_varint(out, window.spans[i].last_second);
+    }
+}
+
 enum status record_window(struct backup_run *run, const struct buf *names, struct error *err)
 {
-    struct backup_window window = window_of_backups(run, names);
+    struct known known = {0};
     struct buf body = {0};
-    put_place(run, &body);
-    buf_put_varint(&body, window.backups);
-    buf_put_varint(&body, window.oldest_ms);
-    buf_put_varint(&body, window.newest_ms);
-    for (size_t i = 0; i < BACKUP_SPANS_MAX; i++) {
-        buf_put_varint(&body, window.spans[i].first_second);
-        buf_put_varint(&body, window.spans[i].last_second);
-    }
+    enum status st = ask_known(run, &known, err);
+    if (st != ST_OK) return st;
+    put_window(run, names, known.damaged_ms, &body);
     return run_call(run, "record-window", &body, NULL, err);
 }
 
@@ -107,18 +136,15 @@ void record_attempt(struct backup_run *run, enum backup_activity activity, const
 
 enum status record_ask_verified(struct backup_run *run, uint64_t *out_ms)
 {
-    struct buf body = {0}, answer = {0};
-    put_place(run, &body);
-    enum status st = run_call(run, "verified", &body, &answer, &run->err);
-    struct reader in = reader_of(buf_view(&answer));
-    *out_ms = st == ST_OK ? reader_varint(&in) : 0;
-    buf_deinit(&answer);
-    return st == ST_STALE ? ST_OK : st; /* a node of an earlier release, whose cluster has no schedule */
+    struct known known = {0};
+    enum status st = ask_known(run, &known, &run->err);
+    *out_ms = known.verified_ms;
+    return st;
 }
 
 struct verification {
     struct backup_run *run;
-    const char *wanted; /* NULL: the newest backup, and the archive */
+    const char *wanted; /* NULL: the newest backup, the older ones, and the archive */
     void (*on_whole)(const struct backup_run *run, const char *name);
     uint8_t cluster_id[CLUSTER_ID_BYTES]; /* zeros until the manifest has been read */
     uint64_t backup_ms;
@@ -188,13 +214,55 @@ static enum status verify_beside_retention(struct verification *v, enum status (
 }
 
 /* A command asks once, because it verifies also where the cluster is gone. A node of another cluster refuses by the id. */
+static struct backup_run sender_of(const struct verification *v)
+{
+    struct backup_run sender = {v->run->options, .host = v->run->host};
+    if (sender.host == NULL) sender.options.patience_ns = 0;
+    memcpy(sender.cluster.cluster_id, v->cluster_id, CLUSTER_ID_BYTES);
+    return sender;
+}
+
+/* The cluster is asked before the place is listed, so that it can tell whether the list is out of date. */
+static enum status record_older(const struct verification *v, const struct older_findings *findings)
+{
+    struct backup_run sender = sender_of(v);
+    struct known known = {0};
+    struct buf names = {0}, body = {0};
+    uint64_t damaged_ms = findings->damaged[0] != 0 ? ms_of_name(findings->damaged) : 0;
+    enum status st = ask_known(&sender, &known, &sender.err);
+    if (st == ST_OK) st = backup_list(&sender, &names);
+    if (st == ST_OK) {
+        put_window(&sender, &names, damaged_ms, &body);
+        buf_put_varint(&body, known.settled_ms);
+        buf_put_varint(&body, damaged_ms);
+        buf_put_varint(&body, findings->turn);
+        st = run_call(&sender, "record-older", &body, NULL, &sender.err);
+    }
+    buf_deinit(&names);
+    return st == ST_OK || st == ST_STALE || sender.host == NULL
+               ? ST_OK
+               : error_set(&v->run->err, ST_UNAVAILABLE, "%s", sender.err.text);
+}
+
+/* If no cluster keeps the turn, chance decides. */
+static enum status verify_older(struct verification *v, struct older_findings *out)
+{
+    struct backup_run sender = sender_of(v);
+    struct known known = {.turn = env_random_u64(env_loop_env(sender.options.loop))};
+    char verified[BACKUP_NAME_BYTES];
+    bool has_cluster = sender.host != NULL || sender.options.address != NULL;
+    if (has_cluster && ask_known(&sender, &known, &sender.err) != ST_OK) has_cluster = sender.host != NULL;
+    *out = (struct older_findings){known.turn};
+    backup_name(hlc_from_ms(v->backup_ms), verified);
+    enum status st = check_older_backups(v->run, verified, out);
+    return st == ST_OK && has_cluster ? record_older(v, out) : st;
+}
+
 static bool record_check(const struct verification *v, enum check_outcome outcome)
 {
     const struct backup_run *run = v->run;
-    struct backup_run sender = {run->options, .host = run->host};
+    struct backup_run sender = sender_of(v);
     struct buf body = {0};
-    if (run->host == NULL) sender.options.patience_ns = 0;
-    memcpy(sender.cluster.cluster_id, v->cluster_id, CLUSTER_ID_BYTES);
     put_place(run, &body);
     buf_put_varint(&body, outcome);
     buf_put_varint(&body, v->wanted == NULL);
@@ -210,7 +278,11 @@ enum status backup_verify_place(struct backup_run *run, const char *name,
     enum status st = verify_beside_retention(&v, verify_backup, backup_list);
     enum check_outcome outcome = v.backup_ms != 0 ? CHECK_BACKUP_DAMAGED : CHECK_BACKUP_UNREADABLE;
     if (st == ST_OK && name == NULL) {
-        st = verify_beside_retention(&v, verify_archive, segment_list);
+        struct older_findings older;
+        st = verify_older(&v, &older);
+        if (st == ST_OK) st = verify_beside_retention(&v, verify_archive, segment_list);
+        if (st == ST_OK && older.damaged[0] != 0) st = error_set(&run->err, ST_CORRUPT, "%s", older.cause.text);
+        else if (older.damaged[0] != 0) run_note(run, "%s", older.cause.text);
         outcome = CHECK_ARCHIVE_DAMAGED;
     }
     bool has_outcome = st == ST_OK || st == ST_CORRUPT || (st == ST_NOT_FOUND && name == NULL);

@@ -52,6 +52,12 @@ void repair_after_full_backup(struct backup_run *run)
     (void)storage->ops->remove(storage, (struct storage_name){BLOCKS, HIDDEN_REPORT}, NULL);
 }
 
+enum status repair_list_reports(struct backup_run *run, struct buf *out_names, struct error *err)
+{
+    struct storage *storage = run->options.storage;
+    return storage->ops->list(storage, (struct storage_name){BLOCKS, REPORT_PREFIX}, out_names, err);
+}
+
 bool repair_parse_report(const char *name, struct block_ref *out)
 {
     uint64_t size;
@@ -87,7 +93,7 @@ bool repair_reported_blocks(struct backup_run *run)
     struct error err = {0};
     uint64_t removed = 0;
     bool some_are_hidden = false;
-    enum status st = storage->ops->list(storage, (struct storage_name){BLOCKS, REPORT_PREFIX}, &names, &err);
+    enum status st = repair_list_reports(run, &names, &err);
     struct bytes left = buf_view(&names);
     for (const char *name; st == ST_OK && !run_must_stop(run) && (name = repository_next_name(&left)) != NULL;) {
         struct block_ref block;

@@ -7,6 +7,7 @@
 
 #include "backup/server_internal.h"
 #include "base/diag.h"
+#include "data/bulk/transfer.h"
 #include "data/clock.h"
 
 enum status served_read_record(struct served *r, struct backup_record *out)
@@ -54,11 +55,9 @@ static bool replaces_window(const struct backup_record *record, const struct bac
            (window->newest_ms == known->newest_ms && window->backups <= known->backups);
 }
 
-enum status serve_record_window(struct served *r)
+static struct backup_window take_window(struct served *r, const char **out_location)
 {
-    struct backup_record record;
-    const char *location;
-    struct backup_window window = {take_place(&r->in, &location)};
+    struct backup_window window = {take_place(&r->in, out_location)};
     window.backups = reader_varint(&r->in);
     window.oldest_ms = reader_varint(&r->in);
     window.newest_ms = reader_varint(&r->in);
@@ -66,9 +65,35 @@ enum status serve_record_window(struct served *r)
         window.spans[i].first_second = reader_varint(&r->in);
         window.spans[i].last_second = reader_varint(&r->in);
     }
+    return window;
+}
+
+enum status serve_record_window(struct served *r)
+{
+    struct backup_record record;
+    const char *location;
+    struct backup_window window = take_window(r, &location);
     enum status st = reader_done(&r->in) ? served_read_record(r, &record) : served_malformed(r);
     if (st != ST_OK) return st;
     return replaces_window(&record, &window) ? served_write_window(r, &window, location) : ST_OK;
+}
+
+/* Every backup records its window before it removes others. So if none was running when the sender asked, and none has been recorded
+ * since, the sender's list is what the place holds: also if that has lost its newest backup, or a damaged one was mended. */
+enum status serve_record_older(struct served *r)
+{
+    struct backup_record record;
+    const char *location;
+    struct backup_window window = take_window(r, &location);
+    uint64_t settled_ms = reader_varint(&r->in);
+    struct backup_older older = {window.place};
+    older.damaged_ms = reader_varint(&r->in);
+    older.turn = reader_varint(&r->in);
+    enum status st = reader_done(&r->in) ? served_read_record(r, &record) : served_malformed(r);
+    if (st != ST_OK || window.place != record.place) return st;
+    bool is_current = settled_ms != 0 && settled_ms == record.window.newest_ms;
+    if (is_current || replaces_window(&record, &window)) st = served_write_window(r, &window, location);
+    return st == ST_OK ? served_write(r, backup_older_setting(&older)) : st;
 }
 
 /* ---- the archive ---- */
@@ -120,6 +145,8 @@ static enum status record_verified(struct served *r, const struct backup_record 
         verified.checked_ms = now_ms(r);
         verified.checked_backup_ms = report->backup_ms != 0 ? report->backup_ms : record->window.newest_ms;
     }
+    if (report->is_complete && verified.whole_backup_ms > record->window.newest_ms)
+        verified.whole_backup_ms = 0; /* the place has lost that backup */
     /* Backups share their blocks, so one that is damaged puts the others in doubt. */
     bool is_backup_whole = report->outcome == CHECK_WHOLE || report->outcome == CHECK_ARCHIVE_DAMAGED;
     verified.whole_backup_ms = is_backup_whole ? MAX(verified.whole_backup_ms, report->backup_ms) : 0;
@@ -175,6 +202,10 @@ enum status serve_verified(struct served *r)
     if (st != ST_OK) return st;
     catalog_backup_record(gate_catalog(r->gate), &record);
     buf_put_varint(r->out, record.schedule.id != 0 && record.place == place ? record.verified.whole_backup_ms : 0);
+    if (record.place != place) return ST_OK;
+    buf_put_varint(r->out, record.older.damaged_ms);
+    buf_put_varint(r->out, record.older.turn);
+    buf_put_varint(r->out, data_history_held(gate_catalog(r->gate)) ? 0 : record.window.newest_ms);
     return ST_OK;
 }
 

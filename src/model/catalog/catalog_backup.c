@@ -14,6 +14,7 @@
 #define WINDOW_SETTING              "backup-window"
 #define CHAIN_SETTING               "backup-chain"
 #define VERIFIED_SETTING            "backup-verified"
+#define OLDER_SETTING               "backup-older"
 #define DAMAGE_SETTING              "backup-damage"
 
 /* Each struct begins with the numbers that are stored. */
@@ -148,6 +149,11 @@ struct backup_setting backup_verified_setting(const struct backup_verified *veri
     return setting_of(VERIFIED_SETTING, verified, NUMBERS_OF(struct backup_verified), "");
 }
 
+struct backup_setting backup_older_setting(const struct backup_older *older)
+{
+    return setting_of(OLDER_SETTING, older, NUMBERS_OF(struct backup_older), "");
+}
+
 struct backup_setting backup_damage_setting(const struct backup_damage *damage)
 {
     return setting_of(DAMAGE_SETTING, damage, NUMBERS_BEFORE(struct backup_damage, cause), damage->cause);
@@ -209,11 +215,13 @@ void catalog_backup_record(const struct catalog *catalog, struct backup_record *
     catalog_backup_schedule(catalog, &out->schedule);
     read_numbers(catalog, WINDOW_SETTING, &out->window, NUMBERS_OF(struct backup_window));
     read_numbers(catalog, VERIFIED_SETTING, &out->verified, NUMBERS_OF(struct backup_verified));
+    read_numbers(catalog, OLDER_SETTING, &out->older, NUMBERS_OF(struct backup_older));
     read_numbers(catalog, CHAIN_SETTING, &out->chain, NUMBERS_OF(struct backup_chain));
     read_problems(catalog, out);
     out->place = out->schedule.id != 0 ? backup_schedule_place(&out->schedule) : out->window.place;
     if (out->window.place != out->place) out->window = (struct backup_window){0};
     if (out->verified.place != out->place) out->verified = (struct backup_verified){0};
+    if (out->older.place != out->place) out->older = (struct backup_older){0};
     out->last_ms = strtoull(catalog_setting(catalog, BACKUP_LAST_SETTING), NULL, 10);
     out->max_age_ms = strtoull(catalog_setting(catalog, BACKUP_MAX_AGE_SETTING), NULL, 10);
     follow_hold(catalog, out);

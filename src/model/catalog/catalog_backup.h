@@ -11,6 +11,7 @@
  *               backup-window                 struct backup_window
  *               backup-chain                  struct backup_chain
  *               backup-verified               struct backup_verified
+ *               backup-older                  struct backup_older
  *               backup-damage                 struct backup_damage
  *               backup-failure-ACTIVITY       struct backup_failure
  * Times:      milliseconds or seconds since 1970; 0: never. A backup is known by the millisecond of its moment.
@@ -86,10 +87,17 @@ struct backup_verified {
     uint64_t whole_backup_ms;   /* the newest backup that was found whole, unless a backup was found damaged since */
 };
 
+/* What the last verification has found of the backups before the newest. */
+struct backup_older {
+    uint64_t place;
+    uint64_t damaged_ms; /* the newest that can't be restored. The window begins after it */
+    uint64_t turn;       /* decides which of their blocks the next verification reads */
+};
+
 struct backup_damage {
     uint64_t place, found_ms;
     uint64_t newest_backup_ms; /* when it was first found */
-    uint64_t is_in_archive;    /* 0 or 1, like the next */
+    uint64_t is_in_archive;    /* or in an older backup; 0 or 1, like the next */
     uint64_t is_repaired;      /* a later verification has found nothing */
     char cause[BACKUP_CAUSE_BYTES];
 };
@@ -111,9 +119,10 @@ struct backup_failure {
 
 struct backup_record {
     struct backup_schedule schedule;
-    uint64_t place; /* the schedule's, or without one the window's. The next two are zero unless they are about it */
+    uint64_t place; /* the schedule's, or without one the window's. The next three are zero unless they are about it */
     struct backup_window window; /* its newest span ends where the archive does now */
     struct backup_verified verified;
+    struct backup_older older;
     struct backup_chain chain; /* likewise with until_ms */
     struct backup_damage damage;
     struct backup_failure failures[BACKUP_ACTIVITIES];
@@ -130,6 +139,7 @@ void catalog_backup_record(const struct catalog *catalog, struct backup_record *
 struct backup_setting backup_window_setting(const struct backup_window *window);
 struct backup_setting backup_chain_setting(const struct backup_chain *chain);
 struct backup_setting backup_verified_setting(const struct backup_verified *verified);
+struct backup_setting backup_older_setting(const struct backup_older *older);
 struct backup_setting backup_damage_setting(const struct backup_damage *damage);
 struct backup_setting backup_failure_setting(enum backup_activity activity, const struct backup_failure *failure);
 
