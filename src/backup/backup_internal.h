@@ -69,6 +69,7 @@ void run_begin_stage(struct backup_run *run, const char *stage, uint64_t total);
 /* Counts bytes as progress, and waits as long as the rate limit says. */
 void run_count_bytes(struct backup_run *run, uint64_t bytes);
 void run_note(struct backup_run *run, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void run_note_each(struct backup_run *run, struct bytes texts); /* each has its terminating zero */
 
 /* Lets fibers use something in turn, in the order in which they ask. A zeroed one is free. */
 struct turns {

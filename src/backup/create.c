@@ -240,6 +240,15 @@ static void record_and_prune(struct backup_run *run, struct create_options optio
     buf_deinit(&kept);
 }
 
+static void note_rules_of_store(struct backup_run *run)
+{
+    struct storage *storage = run->options.storage;
+    struct buf warnings = {0};
+    if (storage->ops->check_rules != NULL) storage->ops->check_rules(storage, &warnings);
+    run_note_each(run, buf_view(&warnings));
+    buf_deinit(&warnings);
+}
+
 enum status backup_create(struct backup_run *run, struct create_options options, char out_name[BACKUP_NAME_BYTES])
 {
     struct creation c = {run, .main = fiber_current(), .mode = options.full ? PUT_ALWAYS : PUT_IF_ABSENT};
@@ -256,6 +265,7 @@ enum status backup_create(struct backup_run *run, struct create_options options,
         run_note(run, "a restore into this cluster is unfinished, and the backup has only what it has written so far");
     if (st == ST_OK) record_and_prune(run, options, out_name);
     if (c.holding) release_hold(&c, st == ST_OK ? run->cluster.moment : 0);
+    if (st == ST_OK && c.previous.inventory.moment == 0) note_rules_of_store(run); /* the place's first backup */
     run->progress.stage = NULL;
     backup_manifest_deinit(&c.previous);
     return st;

@@ -12,7 +12,7 @@
  *   release    owner, the moment of the finished backup, or 0      -
  *   expect     the age in ms at which a backup is overdue, or 0    -
  *   version    -                                                   the cluster's version
- *   set-schedule     a schedule (schedule/policy.h)                -
+ *   set-schedule     a schedule (schedule/policy.h)                warnings of the store's rules, each with its terminating zero
  *   check-schedule   -: fails unless this node can run the schedule  -
  *   remove-schedule  -                                             whether there was one u8
  *   record-window    place: location, endpoint; the other numbers of struct backup_window  -

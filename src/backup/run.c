@@ -27,6 +27,12 @@ void run_note(struct backup_run *run, const char *format, ...)
     else if (run->host != NULL) buf_put_lp(&run->host->notes, bytes_str(text));
 }
 
+void run_note_each(struct backup_run *run, struct bytes texts)
+{
+    if (texts.n == 0 || texts.p[texts.n - 1] != 0) return;
+    for (const char *text; (text = repository_next_name(&texts)) != NULL;) run_note(run, "%s", text);
+}
+
 bool run_must_stop(struct backup_run *run)
 {
     if (http_stop_is_due(run_stop(run)))

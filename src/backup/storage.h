@@ -31,6 +31,8 @@ struct storage_ops {
     void (*close)(struct storage *s);
     /* As storage_remove_each, for up to 1000 names and in any order. May be NULL. */
     enum status (*remove_batch)(struct storage *s, const char *folder, struct bytes names, struct error *err);
+    /* Appends a warning, with its terminating zero, for each of the store's own rules that endangers backups. May be NULL. */
+    void (*check_rules)(struct storage *s, struct buf *out_warnings);
 };
 
 struct storage {

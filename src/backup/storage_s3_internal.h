@@ -41,4 +41,6 @@ struct s3_call {
 /* Replaces the content of `answer`, and frees the call's buffers. */
 enum status s3_send(struct s3_storage *s3, struct s3_call *call, struct buf *answer, struct error *err);
 
+void s3_check_rules(struct storage *s, struct buf *out_warnings);
+
 #endif

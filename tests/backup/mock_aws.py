@@ -209,6 +209,7 @@ class Store:
         self.identities = identities
         self.objects: dict[str, bytes] = {}  # by BUCKET/KEY
         self.served: list[tuple[str, str, Key | None]] = []  # the method, the object or bucket, and who signed
+        self.configurations: dict[str, str] = {}  # of all buckets, by the query that asks for one
         self.refused: list[str] = []
         self.interfere: Callable[[Request], Answer | None] = lambda request: None
         self.undeletable_in_batches: Callable[[str], bool] = lambda name: False
@@ -241,6 +242,8 @@ class Store:
             return error(400, "InvalidRequest")
         if request.command == "POST":
             return self.delete_batch(name, request.body)
+        if configuration := self.configurations.get(query.rstrip("=")):
+            return 200, configuration.encode()
         if "list-type" in parameters:
             return self.listing(name, parameters)
         if request.command == "PUT":

@@ -34,11 +34,13 @@ static enum status check_node(void *ctx, size_t index, struct error *err)
 
 enum status backup_set_schedule(struct backup_run *run, const struct backup_schedule *schedule)
 {
-    struct buf body = {0};
+    struct buf body = {0}, warnings = {0};
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
     if (st != ST_OK) return st;
     schedule_encode(schedule, &body);
-    st = explain_refusal(run, run_call(run, "set-schedule", &body, NULL, &run->err));
+    st = explain_refusal(run, run_call(run, "set-schedule", &body, &warnings, &run->err));
+    if (st == ST_OK) run_note_each(run, buf_view(&warnings));
+    buf_deinit(&warnings);
     if (st != ST_OK) return st;
     return run_steps(run, (struct steps){run->cluster.node_count, CHECKS_AT_ONCE, check_node, run}, &run->err);
 }

@@ -144,6 +144,8 @@ enum status serve_set_schedule(struct served *r)
     if (st != ST_OK) return st;
     struct trial *trial = trial_new(r, &schedule);
     st = set_schedule(r, &record, &trial->place);
+    struct storage *storage = trial->place.impatient;
+    if (st == ST_OK && storage->ops->check_rules != NULL) storage->ops->check_rules(storage, r->out);
     trial_free(trial);
     return st;
 }

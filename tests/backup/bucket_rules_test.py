@@ -1,0 +1,63 @@
+#!/usr/bin/python3
+"""Setting a schedule, and a place's first backup, name the bucket's rules that endanger backups."""
+# SPDX-License-Identifier: Apache-2.0
+import re
+import sys
+
+from backup_client import cairn
+from cluster import Cluster
+from mock_aws import Identities, Store, error
+
+EXPIRES = "<Expiration><Days>30</Days></Expiration>"
+TAG = "<Tag><Key>a</Key><Value>b</Value></Tag>"
+HARMFUL = {
+    "all": "<Filter/>" + EXPIRES,
+    "above": "<Filter><Prefix>sh</Prefix></Filter>" + EXPIRES,
+    "below": "<Prefix>shop/blocks/a</Prefix><Expiration><Date>2040-01-01T00:00:00Z</Date></Expiration>",
+    "large": "<Filter><And><Prefix>shop/</Prefix><ObjectSizeGreaterThan>9</ObjectSizeGreaterThan></And></Filter>"
+             + EXPIRES,
+    "cold": "<Transition><Days>9</Days><StorageClass>GLACIER</StorageClass></Transition>"}
+HARMLESS = {
+    "beside": "<Filter><Prefix>shop2/</Prefix></Filter>" + EXPIRES,
+    "logs": "<Prefix>shop/logs/</Prefix>" + EXPIRES,
+    "tagged": f"<Filter><And><Prefix>shop/</Prefix>{TAG}</And></Filter>" + EXPIRES,
+    "versions": "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>"
+                "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>",
+    "instant": "<Transition><Days>9</Days><StorageClass>GLACIER_IR</StorageClass></Transition>"}
+
+
+def set_schedule():
+    return cairn(node, "backup", "schedule", "set", "--to", "s3://vault/shop", "--every", "1h", "--retain", "14d",
+                 **variables)
+
+
+def create(place):
+    return cairn(node, "backup", "create", "--to", place, **variables)
+
+
+def lifecycle_rules_are_named():
+    assert set_schedule() == "the schedule is set, and 1 of 1 nodes can run it\n"
+    rules = "".join(f"<Rule><ID>{name}</ID><Status>Enabled</Status>{rule}</Rule>"
+                    for name, rule in (HARMLESS | HARMFUL).items())
+    rules += f"<Rule><ID>off</ID><Status>Disabled</Status>{EXPIRES}</Rule>"
+    store.configurations = {"lifecycle": f"<LifecycleConfiguration>{rules}</LifecycleConfiguration>"}
+    said = set_schedule()
+    assert re.findall(r"lifecycle rule '(\w+)'", said) == list(HARMFUL), said
+    assert "'all' expires objects of this place after 30 days" in said
+    assert re.findall(r"lifecycle rule '(\w+)'", create("s3://vault/other")) == ["all", "cold"]
+    assert "lifecycle" not in create("s3://vault/other")
+    store.interfere = lambda request: error(403, "AccessDenied") if "?lifecycle" in request.path else None
+    assert "s3:GetLifecycleConfiguration" in set_schedule()
+    store.interfere = lambda request: None
+
+
+with Cluster(sys.argv[1], 0) as cluster:
+    identities = Identities(cluster.directory)
+    store = Store(identities)
+    variables = store.variables | identities.issue("test").variables()
+    node = cluster.new_node()
+    node.options += ["--backup-places", store.service.url]
+    node.variables |= variables
+    node.start()
+    node.wait_ready()
+    lifecycle_rules_are_named()
