@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Lifecycle rules and Object Lock both count an object's age from when it was written. But a block is written once, and serves all later
- * backups in which its data is unchanged. So a rule removes blocks of the newest backup, however long its days are. */
+ * backups in which its data is unchanged. So a rule removes blocks of the newest backup, however long its days are, and a lock
+ * leaves them open. */
 #include <stdio.h>
 
 #include "backup/segment.h"
@@ -102,8 +103,25 @@ static void check_lifecycle(struct s3_storage *s3, struct buf *out)
     s3_xml_free(root);
 }
 
+static void check_object_lock(struct s3_storage *s3, struct buf *out)
+{
+    struct s3_element *root = read_configuration(s3, "object-lock", "ObjectLockConfiguration",
+                                                 "GetBucketObjectLockConfiguration", out);
+    const struct s3_element *retention = child_of(child_of(root, "Rule"), "DefaultRetention");
+    bool is_in_years = child_of(retention, "Years") != NULL;
+    if (retention != NULL)
+        warn(
+            out,
+            "warning: the bucket's Object Lock protects a block for %.20s %s from when it was written, and Cairn does not "
+            "extend that. New backups share old blocks, so they are protected for less long, and in the end not at all. "
+            "`cairn backup create --full` writes every block again: run it well within each such period",
+            text_of(retention, is_in_years ? "Years" : "Days"), is_in_years ? "years" : "days");
+    s3_xml_free(root);
+}
+
 void s3_check_rules(struct storage *s, struct buf *out_warnings)
 {
     struct s3_storage *s3 = CONTAINER_OF(s, struct s3_storage, storage);
     check_lifecycle(s3, out_warnings);
+    check_object_lock(s3, out_warnings);
 }

@@ -4,7 +4,7 @@
 import re
 import sys
 
-from backup_client import cairn
+from backup_client import cairn, keys_client
 from cluster import Cluster
 from mock_aws import Identities, Store, error
 
@@ -51,6 +51,25 @@ def lifecycle_rules_are_named():
     store.interfere = lambda request: None
 
 
+def object_lock_is_named():
+    lock = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{}</ObjectLockConfiguration>"
+    store.configurations = {"object-lock": lock.format("")}
+    assert "warning" not in set_schedule()
+    for unit in "Days", "Years":
+        rule = f"<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><{unit}>7</{unit}></DefaultRetention></Rule>"
+        store.configurations = {"object-lock": lock.format(rule)}
+        for said in set_schedule(), create(f"s3://locked/{unit}"):
+            assert f"Object Lock protects a block for 7 {unit.lower()}" in said, said
+
+    # The advice holds: a full backup relies on no object that it has not written.
+    store.served.clear()
+    cairn(node, "backup", "create", "--to", "s3://locked/Days", "--full", **variables)
+    written = {name for method, name, _ in list(store.served) if method == "PUT"}
+    for name in set(store.names("locked/Days/")) - written:
+        del store.objects[name]
+    assert "is whole" in cairn(node, "backup", "verify", "--from", "s3://locked/Days", **variables)
+
+
 with Cluster(sys.argv[1], 0) as cluster:
     identities = Identities(cluster.directory)
     store = Store(identities)
@@ -60,4 +79,6 @@ with Cluster(sys.argv[1], 0) as cluster:
     node.variables |= variables
     node.start()
     node.wait_ready()
+    keys_client(node).set("key", "value")
     lifecycle_rules_are_named()
+    object_lock_is_named()
