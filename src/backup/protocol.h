@@ -21,7 +21,7 @@
  *   record-check     place, enum check_outcome, whether it was of the newest backup and the archive, the backup's ms, cause  -
  *   record-failure   enum backup_activity, its cause, or none after a success  -
  *   verified   place: location, endpoint                           the ms of the schedule's newest verified backup there, or 0.
- *                                                                  If the record is of that place: the other numbers of struct backup_older,
+ *                                                                  From version 6, if the record is of that place: the other numbers of struct backup_older,
  *                                                                  and the ms of the window's newest backup, or 0 while a backup runs
  *   allows     place: location, endpoint                           -
  *   reaches    place, region, key, secret, token, witness's folder and name, the backups' key lp  -

@@ -78,6 +78,9 @@ enum status serve_record_window(struct served *r)
     return replaces_window(&record, &window) ? served_write_window(r, &window, location) : ST_OK;
 }
 
+/* A node of 0.4.0 would claim a damaged backup again, and leave the finding behind when it is out of date. */
+static bool records_older(const struct served *r) { return gate_cluster_version(r->gate) >= CLUSTER_VERSION_6; }
+
 /* Every backup records its window before it removes others. So if none was running when the sender asked, and none has been recorded
  * since, the sender's list is what the place holds: also if that has lost its newest backup, or a damaged one was mended. */
 enum status serve_record_older(struct served *r)
@@ -90,7 +93,7 @@ enum status serve_record_older(struct served *r)
     older.damaged_ms = reader_varint(&r->in);
     older.turn = reader_varint(&r->in);
     enum status st = reader_done(&r->in) ? served_read_record(r, &record) : served_malformed(r);
-    if (st != ST_OK || window.place != record.place) return st;
+    if (st != ST_OK || window.place != record.place || !records_older(r)) return st;
     bool is_current = settled_ms != 0 && settled_ms == record.window.newest_ms;
     if (is_current || replaces_window(&record, &window)) st = served_write_window(r, &window, location);
     return st == ST_OK ? served_write(r, backup_older_setting(&older)) : st;
@@ -202,7 +205,7 @@ enum status serve_verified(struct served *r)
     if (st != ST_OK) return st;
     catalog_backup_record(gate_catalog(r->gate), &record);
     buf_put_varint(r->out, record.schedule.id != 0 && record.place == place ? record.verified.whole_backup_ms : 0);
-    if (record.place != place) return ST_OK;
+    if (record.place != place || !records_older(r)) return ST_OK;
     buf_put_varint(r->out, record.older.damaged_ms);
     buf_put_varint(r->out, record.older.turn);
     buf_put_varint(r->out, data_history_held(gate_catalog(r->gate)) ? 0 : record.window.newest_ms);

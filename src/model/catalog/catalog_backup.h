@@ -11,7 +11,7 @@
  *               backup-window                 struct backup_window
  *               backup-chain                  struct backup_chain
  *               backup-verified               struct backup_verified
- *               backup-older                  struct backup_older
+ *               backup-older                  struct backup_older, from cluster version 6
  *               backup-damage                 struct backup_damage
  *               backup-failure-ACTIVITY       struct backup_failure
  * Times:      milliseconds or seconds since 1970; 0: never. A backup is known by the millisecond of its moment.
