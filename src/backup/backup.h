@@ -166,6 +166,9 @@ struct restore_options {
 enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
                            const struct restore_options *options);
 
+/* The status no longer names what a restore has not brought back (unrestored.h). */
+enum status backup_dismiss_reminders(struct backup_run *run);
+
 struct restore_time {
     uint64_t second;                  /* 0: the newest moment, be it of the archive or of a backup */
     const char *backup;               /* to begin with; NULL: the newest before that time */

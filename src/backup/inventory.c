@@ -9,6 +9,7 @@
  * A list of dropped tables has, for each: time of the drop varint | next table varint | table */
 #include "backup/inventory.h"
 
+#include "backup/unrestored.h"
 #include "base/mem.h"
 #include "data/access/policy.h"
 #include "data/bulk/transfer.h"
@@ -36,6 +37,7 @@ static void encode_settings(const struct catalog *catalog, struct buf *out)
         buf_put_lp(&settings, bytes_str(name));
         buf_put_lp(&settings, bytes_str(value));
     }
+    unrestored_put_items(catalog, &settings);
     put_settings(buf_view(&settings), out);
     buf_deinit(&settings);
 }

@@ -31,7 +31,7 @@ struct inventory {
     size_t node_count;
     struct bytes restore_mark; /* the catalog's DATA_RESTORE_SETTING */
     struct bytes policy;       /* data/access/policy.h, without the cluster's key */
-    struct bytes settings;     /* that are stored for the cluster: each name lp and value lp */
+    struct bytes settings;     /* that are stored for the cluster: each name lp and value lp. See also unrestored.h */
     struct inventory_table *tables;
     size_t table_count;
 };

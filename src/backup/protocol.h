@@ -52,6 +52,7 @@
  *   import-buckets    that id, rows (blob/files/import.h)          -
  *   open-project      whether it gets new credentials u8, a policy with that project  those credentials, in JSON
  *   settings   an inventory's; those that the cluster has stay     those that were stored, as text
+ *   dismiss    -: removes the reminders of unrestored.h            -
  *   finish     a policy whose roles are added; clears the mark     the names that existed already, as text */
 #ifndef CAIRN_BACKUP_PROTOCOL_H
 #define CAIRN_BACKUP_PROTOCOL_H

@@ -12,6 +12,7 @@
 #include "backup/replay.h"
 #include "backup/restore_internal.h"
 #include "backup/task.h"
+#include "backup/unrestored.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/bulk/transfer.h"
@@ -278,6 +279,21 @@ static enum status restore_settings(struct restore *r)
     return st;
 }
 
+static void note_unrestored(struct restore *r)
+{
+    char text[UNRESTORED_TEXT_BYTES];
+    struct bytes item;
+    for (struct reader in = reader_of(r->manifest->inventory.settings); unrestored_next_item(&in, &item);)
+        if (!unrestored_has_item(r->run->cluster.settings, item))
+            run_note(r->run, "not restored: %s", unrestored_describe(item, text));
+}
+
+enum status backup_dismiss_reminders(struct backup_run *run)
+{
+    enum status st = run_call(run, "dismiss", &(struct buf){0}, NULL, &run->err);
+    return st == ST_STALE ? ST_OK : st; /* a node of an earlier release, whose cluster has none */
+}
+
 static enum status finish(struct restore *r)
 {
     struct buf body = {0}, kept = {0};
@@ -307,6 +323,7 @@ static enum status write_all(struct restore *r)
     if (st == ST_OK && r->options->scope == RESTORE_COLLECTION) st = alone_publish_collection(r);
     if (st == ST_OK) st = restore_settings(r);
     if (st == ST_OK) st = finish(r);
+    if (st == ST_OK && r->options->scope == RESTORE_ALL) note_unrestored(r);
     if (st != ST_OK && r->options->scope == RESTORE_PROJECT) restore_discard_project(r);
     if (r->options->scope == RESTORE_SQL_TABLE || r->options->scope == RESTORE_PROJECT)
         return st; /* nothing is left to resume */

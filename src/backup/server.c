@@ -226,6 +226,7 @@ static const struct {
     {"adopt", serve_adopt},
     {"imported", serve_imported},
     {"settings", serve_settings},
+    {"dismiss", serve_dismiss},
     {"finish", serve_finish},
     {"reserve-projects", serve_reserve_projects},
     {"finish-projects", serve_finish_projects},

@@ -96,6 +96,7 @@ enum status serve_put_chunk(struct served *r);
 enum status serve_adopt(struct served *r);
 enum status serve_imported(struct served *r);
 enum status serve_settings(struct served *r);
+enum status serve_dismiss(struct served *r);
 enum status serve_finish(struct served *r);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "backup/restored_roles.h"
 #include "backup/server_internal.h"
+#include "backup/unrestored.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "blob/transfer.h"
@@ -217,19 +218,25 @@ enum status serve_imported(struct served *r)
 enum status serve_settings(struct served *r)
 {
     char key[CLUSTER_SETTING_KEY_BYTES], text[CATALOG_NAME_MAX + 1];
+    struct bytes settings = bytes_of(r->in.p, reader_left(&r->in));
     enum status st = gate_require_version(r->gate, FEATURE_CLUSTER_SETTINGS, "cluster settings", r->err);
     if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
     while (st == ST_OK && reader_left(&r->in) != 0) {
         struct bytes name = reader_lp(&r->in), value = reader_lp(&r->in);
         if (r->in.failed || !cluster_setting_key(name, key) || value.n == 0 || value.n >= sizeof text)
             return served_malformed(r);
-        if (catalog_setting(gate_catalog(r->gate), key)[0] != 0) continue;
+        if (bytes_equal(name, BYTES_LIT(UNRESTORED)) || catalog_setting(gate_catalog(r->gate), key)[0] != 0) continue;
         snprintf(text, sizeof text, "%.*s", (int)value.n, (const char *)value.p);
         st = data_set_setting(r->session, key, text, r->err);
         if (st == ST_OK)
             buf_printf(r->out, "%s%.*s = %s", r->out->n != 0 ? ", " : "", (int)name.n, (const char *)name.p, text);
     }
-    return st;
+    return st == ST_OK ? unrestored_remind(r->session, settings, r->err) : st;
+}
+
+enum status serve_dismiss(struct served *r)
+{
+    return reader_done(&r->in) ? unrestored_dismiss(r->session, r->err) : served_malformed(r);
 }
 
 /* ---- users ---- */

@@ -205,6 +205,13 @@ static enum status end_archive(struct backup_run *run, const char *unused)
     return st;
 }
 
+static enum status dismiss(struct backup_run *run, const char *unused)
+{
+    enum status st = backup_dismiss_reminders(run);
+    if (st == ST_OK) printf("the status no longer names what was not restored\n");
+    return st;
+}
+
 static enum status list_archive(struct backup_run *run)
 {
     struct buf spans = {0};
@@ -371,6 +378,7 @@ static const struct verb {
     {"expect", expect, NULL, true},
     {"archive", archive, &options.to},
     {"end-archive", end_archive},
+    {"dismiss", dismiss},
 };
 
 /* ---- running one ---- */
@@ -387,7 +395,7 @@ static const char *misuse(const struct verb *verb, int argc)
     int parts = (options.table != NULL || options.database != NULL) + (options.bucket != NULL) +
                 (options.collection != NULL) + (options.project != NULL);
     if (verb == NULL || (argc == 3 && !verb->takes_argument))
-        return "write: cairn backup create | schedule [set | show | remove] | archive | end-archive | list | verify [NAME] | restore [NAME] | expect AGE";
+        return "write: cairn backup create | schedule [set | show | remove] | archive | end-archive | list | verify [NAME] | restore [NAME] | dismiss | expect AGE";
     if ((verb->place == &options.to) != (options.to != NULL))
         return "create, schedule and archive, and nothing else, need --to PLACE";
     if ((verb->place == &options.from) != (options.from != NULL))

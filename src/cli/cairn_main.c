@@ -117,11 +117,12 @@ static const struct cli_command commands[] = {
     {"backup",
      "schedule set --to PLACE --every TIME | schedule show | schedule remove | "
      "create --to PLACE | schedule --to PLACE --every TIME | archive --to PLACE | end-archive | list | verify [NAME] | "
-     "restore [NAME] [--at TIME] --from PLACE | expect AGE",
+     "restore [NAME] [--at TIME] --from PLACE | dismiss | expect AGE",
      "backs up a whole cluster as it was at one moment, and restores it",
      "A backup runs while the cluster serves, and stores only what the place lacks. It can be restored into a cluster of\n"
      "any size. NAME defaults to the newest backup. expect raises an alert when the last good backup is older than AGE.\n"
      "archive stays in the foreground and stores every change, so that restore --at can give any second.\n"
+     "dismiss ends the status's reminders of the schedule, the webhook and the slots that a restore has not brought back.\n"
      "schedule set has the cluster itself make, archive, verify and remove backups; schedule alone stays in the foreground.",
      backup_main, backup_help},
     {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are copies of one node",

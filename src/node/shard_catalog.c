@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "backup/server.h"
+#include "backup/unrestored.h"
 #include "base/mutation.h"
 #include "cluster/control/leads.h"
 #include "data/bulk/transfer.h"
@@ -103,6 +104,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     struct catalog *c = arg;
     uint64_t since = s->catalog != NULL ? catalog_since(c, s->catalog->epoch) : 0;
     if (s->index == 0) backup_watch_hold(s->data, s->catalog, c);
+    if (s->index == 0) unrestored_watch(s->data, s->catalog, c);
     if (s->index == 0) backup_watch_schedule(s->backups, s->data, s->blobs, c);
     if (s->index == 0)
         data_watch_dropped_tables(s->data, c, &(struct dropped_tables_node){leads_metadata, reported_bytes, s->node});

@@ -7,6 +7,7 @@
 
 #include "backup/backup.h"
 #include "backup/schedule/runner.h"
+#include "backup/unrestored.h"
 #include "data/bulk/transfer.h"
 
 struct backup_view {
@@ -134,6 +135,18 @@ static void put_problems(struct json *j, const struct backup_view *view)
     json_end_array(j);
 }
 
+static void put_unrestored(struct json *j, const struct catalog *catalog)
+{
+    char text[UNRESTORED_TEXT_BYTES];
+    size_t at = 0;
+    const char *item = unrestored_next_reminder(catalog, &at);
+    if (item == NULL) return;
+    json_begin_array(j, "unrestored");
+    for (; item != NULL; item = unrestored_next_reminder(catalog, &at))
+        json_put_text(j, NULL, unrestored_describe(bytes_str(item), text));
+    json_end_array(j);
+}
+
 void node_put_backups(struct json *j, const struct shard *s)
 {
     struct backup_view view;
@@ -153,6 +166,7 @@ void node_put_backups(struct json *j, const struct shard *s)
         json_end_object(j);
     }
     put_problems(j, &view);
+    put_unrestored(j, s->catalog);
 }
 
 /* ---- metrics ---- */

@@ -6,10 +6,10 @@
 #define CAIRN_NODE_ALERT_ALERT_H
 
 #include "base/json.h"
+#include "model/catalog/catalog_webhook.h"
 #include "node/node_internal.h"
 
 /* Settings of the catalog. */
-#define ALERT_WEBHOOK_SETTING          "alert-webhook"
 #define ALERT_LONG_TRANSACTION_SETTING "alert-long-transaction-ms"
 #define ALERT_LAG_SETTING              "alert-lag-ms"
 #define ALERT_DISK_FREE_SETTING        "alert-disk-free-percent"
