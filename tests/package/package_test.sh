@@ -17,6 +17,8 @@ cairn=$work/root/usr/bin/cairn
 
 sed "s|/usr/bin/cairn|$cairn|" root/lib/systemd/system/cairn.service >cairn.service
 grep -qx OOMPolicy=continue cairn.service # a job's program that runs out of memory must not stop the node
+place=$(sed -n 's/^cairn serve .* --backup-places \([^ ,]*\) .*/\1/p' "$repository/docs/operations/backup.md")
+grep -qx "ReadWritePaths=-$place" cairn.service # the nodes can write where the guide to backups says
 complaints=$(systemd-analyze verify --man=no ./cairn.service 2>&1)
 [[ $complaints != *cairn.service* ]]
 

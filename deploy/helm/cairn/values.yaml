@@ -87,6 +87,11 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 podAnnotations: {}
+# For all pods, also those of jobs. The chart's own labels can't be replaced.
+podLabels: {}
+serviceAccount:
+  # Such as eks.amazonaws.com/role-arn, which gives the pods a role for backups.
+  annotations: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

@@ -45,9 +45,16 @@ for text in ("--client-networks=external=$(POD_NAME).example.com:7000@7100", "{n
              '"db.example.com"', '"db-2.example.com"', "pod-name: db-2"):
     assert text in exposed, text
 assert exposed.count("targetPort: external") == 4
+ROLE = '{"eks.amazonaws.com/role-arn":"arn:aws:iam::1:role/backups"}'
+labelled = helm("template", "--is-upgrade", "--set", "initAgain=true,backup.to=/mnt/backups", "--set-json",
+                f'podLabels={{"azure.workload.identity/use":"true"}},serviceAccount.annotations={ROLE}')
+assert labelled.count('\n        "azure.workload.identity/use": "true"\n') == labelled.count("\n  template:") == 4
+assert [part.count("kind: ServiceAccount\n") for part in labelled.split("---") if ROLE in part] == [1]
+assert helm("template", "--set", "podLabels=null,serviceAccount=null") == helm("template")
+assert "the chart sets it" in helm("template", "--set-json", 'podLabels={"app.kubernetes.io/name":"db"}', code=1)
 assert "ClusterRole" not in helm("template", "--set", "zoneLabel=")
 for value in ("replicas=0", "replicaCount=3", "image.repository=", "settings.join=db:7000", "storage.class=fast",
               "image.pullSecrets={registry}", "podAnnotations.scrape=true", "service.annotations.port=7000",
               "nodeSelector.ssd=true", "backup.to=relative", "backup.every=often", "backup.keep=3",
-              "external.domain=https://db"):
+              "external.domain=https://db", "podLabels.tier=1", "serviceAccount.name=db"):
     assert value.split("=")[0].split(".")[-1] in helm("template", "--set", value, code=1), value

@@ -9,6 +9,16 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: node
 {{- end }}
 
+{{/* It follows the chart's own labels of a pod. Selectors rest on those, and a StatefulSet's can't change. */}}
+{{- define "cairn.podLabels" -}}
+{{- range $name, $value := .Values.podLabels }}
+{{- if has $name (list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component") }}
+{{- fail (printf "podLabels.%s can't be given: the chart sets it" $name) }}
+{{- end }}
+{{- printf "%s: %s" (quote $name) (quote $value) | nindent 8 }}
+{{- end }}
+{{- end }}
+
 {{- define "cairn.domain" -}}
 {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}

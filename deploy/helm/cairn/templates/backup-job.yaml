@@ -14,6 +14,7 @@ spec:
   template:
     metadata:
       labels: {{- include "cairn.labels" . | nindent 8 }}
+        {{- include "cairn.podLabels" . }}
     spec:
       {{- include "cairn.pod" . | nindent 6 }}
       restartPolicy: OnFailure

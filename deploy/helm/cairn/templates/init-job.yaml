@@ -1,6 +1,7 @@
 {{- define "cairn.initPod" }}
     metadata:
       labels: {{- include "cairn.labels" . | nindent 8 }}
+        {{- include "cairn.podLabels" . }}
     spec:
       serviceAccountName: {{ .Release.Name }}
       {{- include "cairn.pod" . | nindent 6 }}

@@ -3,6 +3,9 @@ kind: ServiceAccount
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "cairn.labels" . | nindent 4 }}
+  {{- with (.Values.serviceAccount | default dict).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 ---
 # `helm rollback` runs the shrink hook of the older chart. That of 0.3.0 reads the number of pods with this account.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -35,6 +35,7 @@ spec:
   template:
     metadata:
       labels: {{- include "cairn.labels" . | nindent 8 }}
+        {{- include "cairn.podLabels" . }}
     spec:
       serviceAccountName: {{ .Release.Name }}-shrink
       {{- include "cairn.pod" . | nindent 6 }}

@@ -16,6 +16,7 @@ spec:
   template:
     metadata:
       labels: {{- include "cairn.nodeLabels" . | nindent 8 }}
+        {{- include "cairn.podLabels" . }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       serviceAccountName: {{ .Release.Name }}
