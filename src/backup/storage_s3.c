@@ -1,4 +1,4 @@
-/* storage_s3.c - backups in an S3 bucket, addressed by path and signed with version 4.
+/* storage_s3.c - backups in an S3 bucket, addressed by path or by host, and signed with version 4.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
@@ -19,7 +19,7 @@ static enum status call_object(struct storage *s, struct s3_call call, struct st
 {
     struct s3_storage *s3 = s3_of(s);
     struct buf answer = {0};
-    buf_printf(&call.path, "/%s/", s3->bucket);
+    buf_printf(&call.path, "%s/", s3->bucket_path);
     http_escape(s3->prefix, true, &call.path);
     buf_printf(&call.path, "%s/", name.folder);
     http_escape(name.name, false, &call.path);
@@ -32,7 +32,7 @@ static enum status call_object(struct storage *s, struct s3_call call, struct st
 enum status storage_s3_fetch(struct storage *s, const struct s3_fetch *fetch, struct buf *out, struct error *err)
 {
     struct s3_call call = {"GET", .fetch = fetch};
-    buf_printf(&call.path, "/%s%s", s3_of(s)->bucket, fetch->key[0] != 0 ? "/" : "");
+    buf_printf(&call.path, "%s%s", s3_of(s)->bucket_path, fetch->key[0] != 0 ? "/" : "");
     http_escape(fetch->key, true, &call.path);
     buf_put_bytes(&call.params, fetch->params);
     return s3_send(s3_of(s), &call, out, err);
@@ -92,7 +92,7 @@ static bool send_batch(struct s3_storage *s3, const char *folder, struct bytes n
     struct s3_element *result = NULL;
     put_batch(s3, folder, names, &body);
     struct s3_call call = {"POST", .body = buf_view(&body), .is_optional = true};
-    buf_printf(&call.path, "/%s", s3->bucket);
+    buf_printf(&call.path, "%s", s3->bucket_path);
     pairs_put(&call.params, "delete", "");
     if (s3_send(s3, &call, &answer, NULL) == ST_OK)
         (void)s3_xml_parse(buf_view(&answer), "DeleteResult", 0, &result, NULL);
@@ -121,7 +121,7 @@ static enum status list_page(struct s3_storage *s3, struct storage_name wanted, 
     struct s3_call call = {"GET"};
     struct s3_element *root = NULL;
     struct buf answer = {0};
-    buf_printf(&call.path, "/%s", s3->bucket);
+    buf_printf(&call.path, "%s", s3->bucket_path);
     if (token->n != 0) pairs_put(&call.params, "continuation-token", (const char *)token->p);
     pairs_put(&call.params, "list-type", "2");
     char prefix[sizeof s3->prefix + 256];
@@ -195,6 +195,26 @@ static bool parse_endpoint(const char *endpoint, struct http_url *out)
     return http_url_parse(bytes_str(endpoint), out) && out->path.n <= 1;
 }
 
+/* With AWS_BUCKET_IN_HOST, the bucket is addressed by its own host name. */
+static enum status choose_endpoint(struct s3_storage *s3, const char *endpoint, struct error *err)
+{
+    char with_bucket[HTTP_ADDRESS_BYTES + sizeof s3->bucket + 16];
+    bool is_valid = parse_endpoint(endpoint, &s3->endpoint);
+    if (is_valid && strncmp(s3->endpoint.address, AWS_BUCKET_IN_HOST, strlen(AWS_BUCKET_IN_HOST)) == 0) {
+        snprintf(with_bucket, sizeof with_bucket, "http%s://%s.%s", s3->endpoint.is_https ? "s" : "", s3->bucket,
+                 s3->endpoint.address + strlen(AWS_BUCKET_IN_HOST));
+        is_valid = parse_endpoint(with_bucket, &s3->endpoint);
+        s3->endpoint.path = (struct bytes){0};
+    } else {
+        snprintf(s3->bucket_path, sizeof s3->bucket_path, "/%s", s3->bucket);
+    }
+    if (is_valid && strchr(s3->endpoint.address, '{') == NULL) return ST_OK;
+    return error_set(err, ST_INVALID,
+                     "the endpoint '%.100s' is not of the form https://HOST[:PORT] or https://" AWS_BUCKET_IN_HOST
+                     "HOST[:PORT]",
+                     endpoint);
+}
+
 /* A proxy or a service may resolve ".." in a path, and so leave the prefix. */
 static bool climbs_up(const char *path)
 {
@@ -254,10 +274,9 @@ enum status storage_open_s3(const struct s3_client *client, const char *url, con
     struct s3_storage *s3 = mem_zalloc(sizeof *s3);
     *s3 = (struct s3_storage){{&ops, url, .charges_for_writes = true}, *client, client->tls};
     s3->connections = client->connections != NULL ? client->connections : http_pool_new(client->loop);
+    s3->may_use_proxy = !account->is_users;
     enum status st = parse_url(url, s3, err);
-    if (st == ST_OK && !parse_endpoint(account->endpoint, &s3->endpoint))
-        st = error_set(err, ST_INVALID, "the endpoint '%.100s' is not of the form https://HOST[:PORT]",
-                       account->endpoint);
+    if (st == ST_OK) st = choose_endpoint(s3, account->endpoint, err);
     if (st == ST_OK && s3->endpoint.is_https && s3->tls == NULL) st = tls_context_open(NULL, TLS_CLIENT, &s3->tls, err);
     if (st == ST_OK) st = choose_region(s3, account, err);
     if (st == ST_OK) st = choose_keys(s3, account, err);

@@ -163,7 +163,8 @@ static enum status exchange(struct sending *s)
                                                                           : STORAGE_OBJECT_MAX,
                                         .is_cancelled = s3->client.stop.is_due,
                                         .cancel_ctx = s3->client.stop.ctx};
-    enum status st = http_pool_request(s3->connections, &s3->endpoint, s3->tls, &request, &s->err);
+    enum status st = (s3->may_use_proxy ? http_pool_request_by_proxy : http_pool_request)(
+        s3->connections, &s3->endpoint, s3->tls, &request, &s->err);
     *s->answer = request.answer;
     if (st == ST_OK) call->status = request.status;
     buf_deinit(&headers);
@@ -253,6 +254,7 @@ static void send_until_final(struct sending *s)
 enum status s3_send(struct s3_storage *s3, struct s3_call *call, struct buf *answer, struct error *err)
 {
     struct sending s = {s3, call, answer};
+    if (call->path.n == 0) buf_put_u8(&call->path, '/');
     buf_put_bytes(&s.target, buf_view(&call->path));
     if (call->params.n != 0) buf_put_u8(&s.target, '?');
     s3_put_query(&s.target, buf_view(&call->params));

@@ -33,7 +33,7 @@ static struct s3_element *read_configuration(struct s3_storage *s3, const char *
     struct s3_call call = {"GET", .is_optional = true};
     struct s3_element *configuration = NULL;
     struct buf answer = {0};
-    buf_printf(&call.path, "/%s", s3->bucket);
+    buf_printf(&call.path, "%s", s3->bucket_path);
     pairs_put(&call.params, query, "");
     if (s3_send(s3, &call, &answer, NULL) == ST_OK)
         (void)s3_xml_parse(buf_view(&answer), root, 0, &configuration, NULL);

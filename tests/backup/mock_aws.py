@@ -104,7 +104,8 @@ def make_certificate(directory: Path) -> Path:
     path = directory / "mock.pem"
     path.write_bytes(subprocess.run(
         ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-keyout", "-",
-         "-subj", "/CN=mock", "-addext", "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True).stdout)
+         "-subj", "/CN=mock", "-addext", "subjectAltName=IP:127.0.0.1,DNS:127.1"],
+        check=True, capture_output=True).stdout)
     return path
 
 
@@ -210,6 +211,7 @@ class Store:
         self.objects: dict[str, bytes] = {}  # by BUCKET/KEY
         self.served: list[tuple[str, str, Key | None]] = []  # the method, the object or bucket, and who signed
         self.configurations: dict[str, str] = {}  # of all buckets, by the query that asks for one
+        self.bucket_of_host: dict[str, str] = {}  # requests to these hosts have no bucket in their paths
         self.refused: list[str] = []
         self.interfere: Callable[[Request], Answer | None] = lambda request: None
         self.undeletable_in_batches: Callable[[str], bool] = lambda name: False
@@ -229,6 +231,8 @@ class Store:
 
     def answer(self, request: Request) -> Answer:
         path, _, query = request.path.partition("?")
+        if bucket := self.bucket_of_host.get(request.headers["Host"]):
+            path = f"/{bucket}{path.rstrip('/')}"
         name, parameters = urllib.parse.unquote(path[1:]), dict(urllib.parse.parse_qsl(query))
         refusal = self.identities.check(request, "s3")
         if name.split("/")[0] == "public" and "Authorization" not in request.headers:

@@ -151,7 +151,10 @@ const char *aws_s3_endpoint(const struct aws_config *config)
 static bool find_region_in_endpoint(const char *endpoint, char out[AWS_REGION_BYTES])
 {
     struct http_url url;
-    if (!http_url_parse(bytes_str(endpoint), &url) || strncmp(url.host, "s3", 2) != 0) return false;
+    if (!http_url_parse(bytes_str(endpoint), &url)) return false;
+    if (strncmp(url.host, "s3", 2) != 0 &&
+        strncmp(url.host, AWS_BUCKET_IN_HOST "s3", strlen(AWS_BUCKET_IN_HOST "s3")) != 0)
+        return false;
     char *end = strstr(url.host, ".amazonaws.com");
     if (end == NULL) return false;
     *end = 0;

@@ -31,6 +31,8 @@ const char *aws_setting(const struct aws_config *config, const char *variable, c
 
 const char *aws_region(const struct aws_config *config);      /* NULL: none is set */
 const char *aws_s3_endpoint(const struct aws_config *config); /* NULL: none is set */
+/* An endpoint's host may begin with this, which stands for the bucket's name. */
+#define AWS_BUCKET_IN_HOST "{bucket}."
 enum { AWS_REGION_BYTES = 64 };
 /* The region to sign for: that of the variables, of an endpoint of Amazon's, or of the profile; or else us-east-1. */
 const char *aws_s3_region(const struct aws_config *config, const char *endpoint, char room[AWS_REGION_BYTES]);

@@ -12,7 +12,8 @@
 
 enum { ANSWER_BYTES_MAX = 64 << 10, SOURCE_PROFILES_MAX = 5 };
 
-enum status providers_request(struct key_search *search, const struct http_url *url, struct http_link_request *request)
+static enum status send_request(struct key_search *search, const struct http_url *url, bool may_use_proxy,
+                                struct http_link_request *request)
 {
     struct buf path = {0};
     enum status st = url->is_https ? http_load_tls(search->worker, search->tls, search->err) : ST_OK;
@@ -25,10 +26,22 @@ enum status providers_request(struct key_search *search, const struct http_url *
     request->is_cancelled = search->stop.is_due;
     request->cancel_ctx = search->stop.ctx;
     buf_clear(&request->answer);
-    st = http_pool_request(search->connections, url, *search->tls, request, search->err);
+    st = (may_use_proxy ? http_pool_request_by_proxy : http_pool_request)(search->connections, url, *search->tls,
+                                                                          request, search->err);
     request->target = target;
     buf_deinit(&path);
     return st;
+}
+
+enum status providers_request(struct key_search *search, const struct http_url *url, struct http_link_request *request)
+{
+    return send_request(search, url, false, request);
+}
+
+enum status providers_request_by_proxy(struct key_search *search, const struct http_url *url,
+                                       struct http_link_request *request)
+{
+    return send_request(search, url, true, request);
 }
 
 static enum status from_variables(struct key_search *search, struct aws_keys *out)

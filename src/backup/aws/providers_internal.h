@@ -29,6 +29,9 @@ struct key_search {
 enum status providers_find(struct key_search *search, struct aws_keys *out);
 /* Replaces request->answer. A request without a target goes to the URL's path. */
 enum status providers_request(struct key_search *search, const struct http_url *url, struct http_link_request *request);
+/* Likewise through the process's proxy. The service of a container or an instance must never get one: it would give the proxy's keys. */
+enum status providers_request_by_proxy(struct key_search *search, const struct http_url *url,
+                                       struct http_link_request *request);
 
 /* ---- sts.c ---- */
 

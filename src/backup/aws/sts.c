@@ -76,7 +76,7 @@ static enum status call(struct key_search *search, const char *action, const str
     buf_printf(&headers, "Content-Type: application/x-www-form-urlencoded\r\n%c", 0);
     struct http_link_request request = {"POST", signed_part.path, (const char *)headers.p, .body = buf_view(&body),
                                         .timeout_ns = TIMEOUT_NS};
-    st = providers_request(search, &url, &request);
+    st = providers_request_by_proxy(search, &url, &request);
     if (st == ST_OK && request.status != 200) st = refusal(search, &url, &request);
     if (st == ST_OK) st = aws_keys_from_sts(buf_view(&request.answer), action, out, search->err);
     buf_deinit(&request.answer);

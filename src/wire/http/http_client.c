@@ -10,6 +10,7 @@
 #include "env/tls.h"
 #include "wire/http/http.h"
 #include "wire/http/http_link.h"
+#include "wire/http/http_proxy.h"
 
 enum {
     ANSWER_HEAD_MAX = 16 * 1024,
@@ -32,8 +33,9 @@ struct http_link {
     char *address;
     uint64_t timeout_ns, progress_ns;
     size_t answer_max;
-    bool is_outside;         /* it leads to another program than a node */
-    struct tls_context *tls; /* then; NULL: none */
+    bool is_outside;          /* it leads to another program than a node */
+    struct tls_context *tls;  /* then; NULL: none */
+    struct http_proxy *proxy; /* then; NULL: none */
     struct env_stream *stream;
     bool reusable;
     void (*on_progress)(struct http_link *link); /* the last thing that an event does; it may free the link */
@@ -175,8 +177,25 @@ static bool is_word(const char *s)
 static struct env_stream *connect_link(struct http_link *link)
 {
     static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
+    if (link->proxy != NULL) return tls_connect_plain(link->loop, link->proxy->address, &events, link, on_connected);
     if (link->tls != NULL) return tls_connect(link->loop, link->tls, link->address, &events, link, on_connected);
     return (link->is_outside ? tls_connect_plain : env_connect)(link->loop, link->address, &events, link, on_connected);
+}
+
+static void drop_spent_connection(struct http_link *link)
+{
+    if (!link->reusable || now_ns(link) - link->progress_ns > HTTP_LINK_REUSE_NS) disconnect(link);
+}
+
+/* The proxy's login goes only to the proxy, and never through a tunnel. */
+static void put_head(const struct http_link *link, const struct http_link_request *r, const char *framing,
+                     struct buf *out)
+{
+    const char *host = r->host != NULL ? r->host : link->address;
+    bool is_forwarded = link->proxy != NULL && link->tls == NULL;
+    const char *login = is_forwarded ? link->proxy->login_header : link->is_outside ? "" : login_header;
+    buf_printf(out, "%s %s%s%s HTTP/1.1\r\nHost: %s\r\n%s%s%s\r\n", r->method, is_forwarded ? "http://" : "",
+               is_forwarded ? host : "", r->target, host, framing, login, r->headers != NULL ? r->headers : "");
 }
 
 /* Sends the head, connecting first if need be. `framing` is the header lines about the body and the connection. It does not
@@ -186,24 +205,23 @@ static void begin_request(struct http_link *link, struct http_link_request *r, c
     static const llhttp_settings_t settings = {
         .on_headers_complete = on_headers_complete, .on_body = on_body, .on_message_complete = on_message_complete};
     ASSERT(link->request == NULL);
-    if (!link->reusable || now_ns(link) - link->progress_ns > HTTP_LINK_REUSE_NS) disconnect(link);
+    bool opens_tunnel = link->proxy != NULL && strcmp(r->method, "CONNECT") == 0;
     link->request = r;
     link->head_bytes = 0;
-    link->expects_no_body = strcmp(r->method, "HEAD") == 0;
+    link->expects_no_body = opens_tunnel || strcmp(r->method, "HEAD") == 0;
     link->head_done = link->complete = link->reusable = false;
     link->failure = (struct error){0};
     link->failure_source = FAILED_IN_CALLER;
     link->progress_ns = now_ns(link);
-    if (!is_word(r->method) || !is_word(r->target) || r->target[0] != '/' || !is_word(link->address)) {
+    if (!is_word(r->method) || !is_word(r->target) || (r->target[0] != '/' && !opens_tunnel) ||
+        !is_word(link->address)) {
         fail(link, ST_INVALID, FAILED_ON_THE_WIRE, "the method, path or address is no word of HTTP");
         return;
     }
     llhttp_init(&link->parser, HTTP_RESPONSE, &settings);
     if (link->stream == NULL) link->stream = connect_link(link);
     struct buf head = {0};
-    buf_printf(&head, "%s %s HTTP/1.1\r\nHost: %s\r\n%s%s%s\r\n", r->method, r->target,
-               r->host != NULL ? r->host : link->address, framing, link->is_outside ? "" : login_header,
-               r->headers != NULL ? r->headers : "");
+    put_head(link, r, framing, &head);
     env_stream_write(link->stream, buf_view(&head));
     buf_deinit(&head);
 }
@@ -271,7 +289,7 @@ static bool send_chunks(struct http_link *link, struct http_link_request *r)
     return sent;
 }
 
-enum status http_link_request(struct http_link *link, struct http_link_request *r, struct error *err)
+static enum status exchange(struct http_link *link, struct http_link_request *r, struct error *err)
 {
     char framing[48] = "";
     ASSERT(r->source == NULL || r->body.n == 0);
@@ -288,6 +306,9 @@ enum status http_link_request(struct http_link *link, struct http_link_request *
     if (!sent || !link->complete) disconnect(link);
     if (link->complete) return ST_OK;
     if (link->failure_source == FAILED_IN_CALLER) return error_set(err, link->failure.status, "%s", link->failure.text);
+    if (link->proxy != NULL)
+        return error_set(err, link->failure.status, "%s is not reached through the proxy %s: %s", link->address,
+                         link->proxy->address, link->failure.text);
     if (link->is_outside)
         return error_set(err, link->failure.status, "%s %s: %s", link->address,
                          link->failure_source == FAILED_IN_TLS ? "can't be asked" : "does not answer",
@@ -296,6 +317,36 @@ enum status http_link_request(struct http_link *link, struct http_link_request *
                      link->failure_source == FAILED_TO_CONNECT
                          ? "no node answers there; --address HOST:PORT asks another one"
                          : link->failure.text);
+}
+
+/* The certificate must name the service, so the proxy can't read what passes. */
+static enum status open_tunnel(struct http_link *link, const struct http_link_request *r, struct error *err)
+{
+    struct http_link_request request = {"CONNECT",
+                                        link->address,
+                                        link->proxy->login_header,
+                                        .timeout_ns = r->timeout_ns,
+                                        .is_cancelled = r->is_cancelled,
+                                        .cancel_ctx = r->cancel_ctx};
+    char host[HTTP_ADDRESS_BYTES];
+    enum status st = exchange(link, &request, err);
+    buf_deinit(&request.answer);
+    if (st != ST_OK) return st;
+    if (request.status / 100 != 2) {
+        disconnect(link);
+        return error_set(err, ST_UNAVAILABLE, "the proxy %s refuses a tunnel to %s: HTTP status %d",
+                         link->proxy->address, link->address, request.status);
+    }
+    tls_start(link->stream, link->tls, http_host_of_address(link->address, host), true);
+    return ST_OK;
+}
+
+enum status http_link_request(struct http_link *link, struct http_link_request *r, struct error *err)
+{
+    drop_spent_connection(link);
+    bool needs_tunnel = link->proxy != NULL && link->tls != NULL && link->stream == NULL;
+    enum status st = needs_tunnel ? open_tunnel(link, r, err) : ST_OK;
+    return st == ST_OK ? exchange(link, r, err) : st;
 }
 
 struct http_link *http_link_new(struct env_loop *loop, const char *address, uint64_t timeout_ns)
@@ -315,9 +366,16 @@ struct http_link *http_link_new_outside(struct env_loop *loop, const char *addre
     return link;
 }
 
+void http_link_use_proxy(struct http_link *link, const struct http_proxy *proxy)
+{
+    ASSERT(link->is_outside && link->stream == NULL && link->proxy == NULL);
+    link->proxy = mem_copy(proxy, sizeof *proxy);
+}
+
 void http_link_free(struct http_link *link)
 {
     disconnect(link);
+    mem_free(link->proxy);
     mem_free(link->address);
     mem_free(link);
 }

@@ -13,6 +13,7 @@
 #define HTTP_LINK_REUSE_NS (10 * NS_PER_S)
 
 struct http_link;
+struct http_proxy;
 struct tls_context;
 
 struct http_link_request {
@@ -40,6 +41,8 @@ struct http_link *http_link_new(struct env_loop *loop, const char *address, uint
 /* To another program than a node: it gets no login, and is reached with `tls`, or without TLS if that is NULL. */
 struct http_link *http_link_new_outside(struct env_loop *loop, const char *address, struct tls_context *tls,
                                         uint64_t timeout_ns);
+/* For a new link to another program, at "HOST:PORT". With TLS it asks the proxy for a tunnel, and otherwise sends it the requests. */
+void http_link_use_proxy(struct http_link *link, const struct http_proxy *proxy);
 void http_link_free(struct http_link *link);
 enum status http_link_request(struct http_link *link, struct http_link_request *request, struct error *err);
 
