@@ -140,7 +140,7 @@ enum restore_scope {
     RESTORE_BUCKET,
     RESTORE_COLLECTION,
     RESTORE_SQL_TABLE,
-    RESTORE_PROJECT /* the other parts are the default project's */
+    RESTORE_PROJECT
 };
 /* What a role could do with a restored SQL table, or with one of its partitions or sequences. */
 struct restored_grant {
@@ -160,6 +160,8 @@ struct restore_options {
     void (*take_grant)(void *ctx,
                        const struct restored_grant *grant); /* RESTORE_SQL_TABLE: for the caller to give again */
     void *ctx;
+    const char *
+        project; /* RESTORE_TABLE, RESTORE_SQL_TABLE: the table's, which must be open in the cluster; NULL: the default one */
     struct buf *out_login; /* RESTORE_PROJECT under another name: gets its new credentials, in JSON */
 };
 /* Writes nothing unless all that it needs is undamaged, and all that it would fill is empty. */

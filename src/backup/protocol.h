@@ -40,6 +40,7 @@
  *   configure  definition: the default table gets its options      -
  *   salt       table name lp, key lp, kind, parts                  the id of the table of its parts
  *   database   name: an SQL database, which is created if need be  its oid
+ *   project-database  the id of an open project, and the same      likewise
  *   import     table, kind and argument of the source, salt, records
  *   insert     table, key lp, value                                -
  *   put-chunk  blob id, index, data slots, parity slots, bytes     -

@@ -96,6 +96,7 @@ static uint64_t restore_identity(const struct restore *r)
     const struct restore_options *options = r->options;
     uint64_t hash = hash64(buf_view(&r->manifest->inventory.encoded), options->scope);
     if (r->replay != NULL) hash = hash_u64(hash ^ r->replay->second);
+    if (options->project != NULL) hash = hash_u64(hash ^ r->part_of.target);
     if (options->scope == RESTORE_ALL) return hash64(bytes_str(options->except != NULL ? options->except : ""), hash);
     return hash64(bytes_str(options->name), hash64(bytes_str(options->new_name), hash));
 }
@@ -152,8 +153,10 @@ static enum status open_database(struct restore *r)
 {
     struct buf body = {0};
     uint32_t oid = 0;
+    bool is_in_project = r->part_of.target != PROJECT_DEFAULT;
+    if (is_in_project) buf_put_varint(&body, r->part_of.target);
     buf_put_bytes(&body, bytes_str(r->options->new_name));
-    enum status st = restore_call_for_id(r, "database", &body, &oid);
+    enum status st = restore_call_for_id(r, is_in_project ? "project-database" : "database", &body, &oid);
     return st == ST_OK ? restore_name_database(r, oid) : st;
 }
 

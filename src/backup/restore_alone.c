@@ -99,13 +99,13 @@ static void report_grants(struct restore *r, const struct policy *users, const s
 static void choose_with_partitions(struct restore *r, const struct object_survey *survey, const struct relation *table,
                                    unsigned level)
 {
+    const struct policy *users = r->project != NULL ? &r->project->policy : &r->users;
     add_id(&r->ids, table->storage_id);
     if (table->placement.kind != PLACED_IN_DATABASE) restore_choose_placed(r, table->placement.home_oid);
-    report_grants(r, &r->users, table);
+    report_grants(r, users, table);
     for (size_t i = 0; i < BUF_COUNT(survey->objects, object_pointer); i++) {
         const struct relation *other = BUF_ITEMS(survey->objects, object_pointer)[i];
-        if (other->kind == OBJECT_SEQUENCE && other->sequence.owner_oid == table->oid)
-            report_grants(r, &r->users, other);
+        if (other->kind == OBJECT_SEQUENCE && other->sequence.owner_oid == table->oid) report_grants(r, users, other);
         if (level < PARTITION_LEVELS_MAX && partition_parent_oid(other) == table->oid)
             choose_with_partitions(r, survey, other, level + 1);
     }
@@ -217,7 +217,7 @@ enum status alone_choose_collection(struct restore *r)
     }
     sort_ids(&r->ids);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
-        r->tables[i].chosen = strcmp(restore_default_name(r, i), DOCUMENTS) == 0;
+        r->tables[i].chosen = strcmp(restore_local_name(r, i), DOCUMENTS) == 0;
     return good ? ST_OK : error_set(&r->run->err, ST_CORRUPT, "the backup has a collection that can't be decoded");
 }
 

@@ -35,9 +35,9 @@ static const char *source_name(const struct restore *r, uint32_t table)
     return r->manifest->inventory.tables[table].definition.name;
 }
 
-const char *restore_default_name(const struct restore *r, uint32_t table)
+const char *restore_local_name(const struct restore *r, uint32_t table)
 {
-    return source_project(r, table) == PROJECT_DEFAULT ? source_name(r, table) : "";
+    return source_project(r, table) == r->part_of.source ? source_name(r, table) : "";
 }
 
 static bool has_prefix(struct bytes text, struct bytes prefix)
@@ -52,7 +52,7 @@ static enum status replay_if_needed(struct restore *r, const char *name)
     if (r->replay == NULL) return ST_OK;
     bool *wanted = mem_zalloc(count + 1);
     for (uint32_t i = 0; i < count; i++)
-        wanted[i] = name != NULL ? strcmp(restore_default_name(r, i), name) == 0 : r->tables[i].chosen;
+        wanted[i] = name != NULL ? strcmp(restore_local_name(r, i), name) == 0 : r->tables[i].chosen;
     enum status st = replay_tables(r->replay, wanted);
     mem_free(wanted);
     return st;
@@ -69,7 +69,7 @@ enum status restore_each_record(struct restore *r, const char *table,
     bool stop = false, ignored;
     for (size_t i = 0; st == ST_OK && !stop && i < r->manifest->range_count; i++) {
         struct block_list_cursor cursor = {r->run, &r->manifest->ranges[i]};
-        if (strcmp(restore_default_name(r, cursor.range->table), table) != 0) continue;
+        if (strcmp(restore_local_name(r, cursor.range->table), table) != 0) continue;
         for (struct block_ref block; st == ST_OK && !stop && block_list_has_more(&cursor);) {
             buf_clear(&content);
             st = block_list_next_ref(&cursor, &block, &r->run->err);
@@ -145,14 +145,14 @@ static enum status choose_database(struct restore *r)
     if (st == ST_OK && r->source_oid == 0)
         return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no SQL database '%.80s'", r->options->name);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
-        r->tables[i].chosen = within_database(restore_default_name(r, i), r->source_oid) != NULL;
+        r->tables[i].chosen = within_database(restore_local_name(r, i), r->source_oid) != NULL;
     return st;
 }
 
 void restore_choose_placed(struct restore *r, uint32_t home_oid)
 {
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++) {
-        const char *rest = within_database(restore_default_name(r, i), r->source_oid);
+        const char *rest = within_database(restore_local_name(r, i), r->source_oid);
         if (rest != NULL && *rest != 0 && strtoul(rest + 1, NULL, 10) == home_oid) r->tables[i].chosen = true;
     }
 }
@@ -162,7 +162,7 @@ static enum status choose_sql_table(struct restore *r)
     struct table_name own;
     enum status st = choose_database(r);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
-        r->tables[i].chosen = strcmp(restore_default_name(r, i), database_table(&own, r->source_oid)) == 0;
+        r->tables[i].chosen = strcmp(restore_local_name(r, i), database_table(&own, r->source_oid)) == 0;
     return st == ST_OK ? alone_choose_sql_table(r, database_table(&own, r->source_oid)) : st;
 }
 
@@ -172,7 +172,7 @@ enum status restore_name_database(struct restore *r, uint32_t oid)
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++) {
         if (!r->tables[i].chosen) continue;
         int length = snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s%s", database_table(&own, oid),
-                              within_database(restore_default_name(r, i), r->source_oid));
+                              within_database(restore_local_name(r, i), r->source_oid));
         if (length > (int)TABLE_NAME_MAX)
             return error_set(&r->run->err, ST_TOO_LARGE, "a table's name would be too long");
     }
@@ -240,7 +240,7 @@ static enum status choose_files(struct restore *r, bool *out_found)
     *out_found = survey.found;
     if (r->blobs.n != 0) qsort(r->blobs.p, r->blobs.n / sizeof(struct blob_id), sizeof(struct blob_id), compare_blobs);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
-        r->tables[i].chosen = survey.found && strcmp(restore_default_name(r, i), FILES_TABLE) == 0;
+        r->tables[i].chosen = survey.found && strcmp(restore_local_name(r, i), FILES_TABLE) == 0;
     return st;
 }
 
@@ -289,7 +289,7 @@ static const struct table_gap *dropped_table(const struct restore *r, const char
         bool present = false;
         for (size_t i = 0; i < r->manifest->inventory.table_count; i++)
             present = present || r->manifest->inventory.tables[i].id == gap->table;
-        bool is_meant = name != NULL ? gap->project == PROJECT_DEFAULT && strcmp(gap->name, name) == 0
+        bool is_meant = name != NULL ? gap->project == r->part_of.source && strcmp(gap->name, name) == 0
                                      : !is_left_out(r, gap->project, gap->name);
         if (!present && is_meant) break;
     }
@@ -300,7 +300,7 @@ static const struct table_gap *dropped_table(const struct restore *r, const char
 static enum status choose_table(struct restore *r)
 {
     const struct inventory *inventory = &r->manifest->inventory;
-    const struct inventory_table *table = inventory_table_named(inventory, PROJECT_DEFAULT, r->options->name);
+    const struct inventory_table *table = inventory_table_named(inventory, r->part_of.source, r->options->name);
     if (dropped_table(r, r->options->name) != NULL)
         return replay_refuse_gap(r->replay, dropped_table(r, r->options->name));
     if (table == NULL || !definition_is_shown(&table->definition))
@@ -334,7 +334,8 @@ static enum status choose_all(struct restore *r)
 
 static enum status choose_project(struct restore *r)
 {
-    enum status st = restore_find_project(r);
+    enum status st = project_check_name(r->options->new_name, &r->run->err);
+    if (st == ST_OK) st = restore_find_project(r, r->options->name);
     if (st != ST_OK) return st;
     if (dropped_table(r, NULL) != NULL) return replay_refuse_gap(r->replay, dropped_table(r, NULL));
     st = choose_files(r, &(bool){false});
@@ -354,6 +355,12 @@ enum status restore_choose(struct restore *r)
                                                                   [RESTORE_PROJECT] = choose_project};
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
         snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s", source_name(r, i));
+    if (r->options->project != NULL) {
+        ASSERT(r->options->scope == RESTORE_TABLE || r->options->scope == RESTORE_SQL_TABLE);
+        enum status st = restore_find_project(r, r->options->project);
+        if (st != ST_OK) return st;
+        r->part_of.source = r->project->id;
+    }
     return choosers[r->options->scope](r);
 }
 
@@ -472,7 +479,7 @@ static bool may_renumber_roles(const struct restore *r, const char *table)
 struct import_target restore_target(const struct restore *r, uint32_t table)
 {
     const struct inventory *source = &r->manifest->inventory;
-    struct import_target target = {r->tables[table].id, restore_default_name(r, table),
+    struct import_target target = {r->tables[table].id, restore_local_name(r, table),
                                    source->tables[table].definition.by, r->rules};
     if (r->options->scope == RESTORE_PROJECT) {
         target.source_name = source_name(r, table);

@@ -42,7 +42,10 @@ struct restore {
     struct buf ids;                /* for the rules */
     struct buf descriptor;         /* RESTORE_COLLECTION: as the backup has it */
     struct policy users;           /* and projects, of the moment that is restored */
-    const struct project *project; /* RESTORE_PROJECT: among those */
+    const struct project *project; /* among those: the one that is restored, or whose table is */
+    struct {
+        uint32_t source, target;
+    } part_of; /* the ids of options->project, in the backup and in the cluster; else PROJECT_DEFAULT */
     struct {
         bool is_wanted;
         struct fiber *builder, *renewer;
@@ -68,11 +71,11 @@ enum status restore_call_for_id(struct restore *r, const char *verb, struct buf 
 /* ---- restore_projects.c ---- */
 
 enum status restore_read_users(struct restore *r);
-/* RESTORE_PROJECT: the open project of that name, or else the one that was dropped last. */
-enum status restore_find_project(struct restore *r);
+/* The open project of that name, or else the one that was dropped last. */
+enum status restore_find_project(struct restore *r, const char *name);
 bool restore_has_project(const struct restore *r, uint32_t project); /* whether its tables may be chosen */
 uint32_t restored_project(const struct restore *r, size_t table);    /* of a table, in the cluster */
-/* These three do nothing unless the restore brings projects. The first writes nothing. */
+/* These three do nothing unless the restore brings projects, or a table of one. The first writes nothing. */
 enum status restore_check_projects(struct restore *r);
 enum status restore_begin_projects(struct restore *r);
 enum status restore_open_projects(struct restore *r);
@@ -80,8 +83,8 @@ void restore_discard_project(struct restore *r); /* after RESTORE_PROJECT has fa
 
 /* ---- restore_choose.c ---- */
 
-/* The name that a table of the backup has in the default project. It is empty for a table of another project. */
-const char *restore_default_name(const struct restore *r, uint32_t table);
+/* The name that a table of the backup has in the project `part_of`. It is empty for a table of another project. */
+const char *restore_local_name(const struct restore *r, uint32_t table);
 /* Sets `chosen`, and the names but for those of a database. Needs no cluster. */
 enum status restore_choose(struct restore *r);
 /* With a replay: has the chosen tables replayed. */

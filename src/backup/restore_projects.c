@@ -40,9 +40,8 @@ enum status restore_read_users(struct restore *r)
     return ST_OK;
 }
 
-enum status restore_find_project(struct restore *r)
+enum status restore_find_project(struct restore *r, const char *name)
 {
-    const char *name = r->options->name;
     const struct project *dropped = NULL;
     for (size_t i = 0; i < r->users.project_count; i++) {
         const struct project *project = &r->users.projects[i];
@@ -52,7 +51,6 @@ enum status restore_find_project(struct restore *r)
     r->project = policy_open_project(&r->users, bytes_str(name));
     if (r->project == NULL) r->project = dropped;
     enum status st = project_check_name(name, &r->run->err);
-    if (st == ST_OK) st = project_check_name(r->options->new_name, &r->run->err);
     if (st != ST_OK || r->project != NULL) return st;
     return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no project '%s'", name);
 }
@@ -67,6 +65,7 @@ bool restore_has_project(const struct restore *r, uint32_t project)
 uint32_t restored_project(const struct restore *r, size_t table)
 {
     uint32_t source = definition_project(&r->manifest->inventory.tables[table].definition);
+    if (source == r->part_of.source) return r->part_of.target;
     return source != PROJECT_DEFAULT && r->options->scope == RESTORE_PROJECT ? r->rules.project : source;
 }
 
@@ -79,15 +78,28 @@ static bool brings_projects(const struct restore *r)
 
 static bool has_unfinished_restore(const struct restore *r) { return r->run->cluster.restore_mark.n != 0; }
 
+static enum status find_target(struct restore *r, const struct policy *existing)
+{
+    const struct project *target = policy_open_project(existing, bytes_str(r->options->project));
+    if (target == NULL)
+        return error_set(&r->run->err, ST_NOT_FOUND, "the cluster has no project '%s': create it, or restore all of it",
+                         r->options->project);
+    r->part_of.target = target->id;
+    return ST_OK;
+}
+
 enum status restore_check_projects(struct restore *r)
 {
     struct error *err = &r->run->err;
     struct policy existing;
     uint32_t version = 0;
-    if (!brings_projects(r)) return ST_OK;
+    bool is_part = r->options->project != NULL;
+    if (!brings_projects(r) && !is_part) return ST_OK;
     enum status st = restore_call_for_id(r, "version", &(struct buf){0}, &version);
     if (st != ST_OK && st != ST_STALE) return st;
     if (version < FEATURE_PROJECTS) return error_set(err, ST_UNSUPPORTED, "projects: not until all nodes are upgraded");
+    if (is_part && cluster_version_require(version, CLUSTER_VERSION_6, "one table of a project", err) != ST_OK)
+        return ST_UNSUPPORTED;
     if (!policy_decode(r->run->cluster.policy, &existing))
         return error_set(err, ST_VERSION, "the cluster's users can't be read: use the version of Cairn that it runs");
     if (r->options->scope == RESTORE_PROJECT && policy_open_project(&existing, bytes_str(r->options->new_name)) != NULL)
@@ -97,6 +109,7 @@ enum status restore_check_projects(struct restore *r)
         st = error_set(err, ST_EXISTS,
                        "the cluster is not empty: it has had projects. Restore into a new cluster, or %s",
                        has_unfinished_restore(r) ? "finish its restore with --resume" : "restore one project");
+    if (is_part) st = find_target(r, &existing);
     policy_deinit(&existing);
     return st;
 }

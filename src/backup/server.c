@@ -220,6 +220,7 @@ static const struct {
     {"configure", serve_configure},
     {"salt", serve_salt},
     {"database", serve_database},
+    {"project-database", serve_project_database},
     {"import", serve_import},
     {"insert", serve_insert},
     {"put-chunk", serve_put_chunk},

@@ -82,6 +82,9 @@ enum status serve_discard_project(struct served *r);
 enum status serve_import_buckets(struct served *r);
 enum status serve_open_project(struct served *r);
 enum status served_check_building(struct served *r, uint32_t project); /* ST_NOT_FOUND */
+bool served_project_is_open(const struct served *r, uint32_t project);
+/* A session of the node in an open project, for the restore of one of its tables. The caller closes it. */
+enum status served_enter_project(struct served *r, uint32_t project, struct data_session **out);
 
 /* server_restore.c */
 enum status serve_mark(struct served *r);
@@ -90,6 +93,7 @@ enum status serve_split(struct served *r);
 enum status serve_configure(struct served *r);
 enum status serve_salt(struct served *r);
 enum status serve_database(struct served *r);
+enum status serve_project_database(struct served *r);
 enum status serve_import(struct served *r);
 enum status serve_insert(struct served *r);
 enum status serve_put_chunk(struct served *r);

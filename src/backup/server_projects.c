@@ -8,6 +8,7 @@
 #include "data/access/project_life.h"
 #include "data/access/project_login.h"
 #include "data/clock.h"
+#include "data/projects.h"
 
 static struct access *access_of(const struct served *r) { return data_access(data_of(r->session)); }
 static uint64_t now_ms(const struct served *r) { return data_wall_ms(data_of(r->session)); }
@@ -25,6 +26,25 @@ enum status served_check_building(struct served *r, uint32_t project)
     enum status st = is_known ? ST_OK : data_catch_up_settings(r->session, r->err);
     if (st != ST_OK || is_building(policy_project(access_policy(access_of(r)), project))) return st;
     return refuse_abandoned(r->err);
+}
+
+bool served_project_is_open(const struct served *r, uint32_t id)
+{
+    const struct project *project = policy_project(access_policy(access_of(r)), id);
+    return project != NULL && project->state == PROJECT_OPEN;
+}
+
+enum status served_enter_project(struct served *r, uint32_t project, struct data_session **out)
+{
+    enum status st = gate_require_version(r->gate, CLUSTER_VERSION_6, "one table of a project", r->err);
+    if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
+    if (st != ST_OK) return st;
+    if (!served_project_is_open(r, project)) return error_set(r->err, ST_NOT_FOUND, "the project is not open");
+    struct data *data = data_of_project(data_of(r->session), project);
+    if (data == NULL) return error_set(r->err, ST_UNAVAILABLE, "the node does not serve the project now");
+    *out = data_session_open(data, PRINCIPAL_NODE);
+    data_set_deadline(*out, REQUEST_NS);
+    return ST_OK;
 }
 
 static enum status copy_users_and_share(struct policy *policy, struct project *project, const struct project *source,

@@ -53,7 +53,9 @@ enum status serve_create(struct served *r)
     change.borders.at = (void *)borders.p;
     uint32_t project = definition_project(&change.definition);
     enum status st = reader_done(&r->in) ? ST_OK : served_malformed(r);
+    struct data_session *in_project = NULL; /* so the limit on an open project's tables applies */
     if (st == ST_OK && project != PROJECT_DEFAULT) st = served_check_building(r, project);
+    if (st == ST_NOT_FOUND && served_project_is_open(r, project)) st = served_enter_project(r, project, &in_project);
     if (st != ST_OK) {
         buf_deinit(&borders);
         return st;
@@ -64,7 +66,8 @@ enum status serve_create(struct served *r)
     bool is_copy = change.definition.extra[TABLE_EXTRA_COPIED_AT] != 0;
     bool records_family = is_copy && gate_has_feature(r->gate, FEATURE_STORE_MOVES);
     change.definition.extra[TABLE_EXTRA_FAMILY] = records_family ? CLONE_FAMILY_OWN : 0;
-    enum status created = data_change_table(r->session, &change, &refusal);
+    enum status created = data_change_table(in_project != NULL ? in_project : r->session, &change, &refusal);
+    data_session_close(in_project);
     st = data_catch_up(r->session, r->err);
     if (st != ST_OK) return st;
     const struct catalog_table *table = gate_any_table_named(r->gate, project, bytes_str(change.definition.name));
@@ -139,7 +142,7 @@ enum status serve_salt(struct served *r)
     return st == ST_OK ? error_set(r->err, ST_BUSY, "a key is still being salted") : st;
 }
 
-enum status serve_database(struct served *r)
+static enum status open_database(struct served *r, struct data_session *session)
 {
     char name[DATABASE_NAME_MAX + 1];
     struct bytes given = served_rest(r);
@@ -147,9 +150,21 @@ enum status serve_database(struct served *r)
     if (given.n == 0 || given.n >= sizeof name || memchr(given.p, 0, given.n) != NULL)
         return error_set(r->err, ST_INVALID, "the name of a database has 1 to %d bytes", DATABASE_NAME_MAX);
     snprintf(name, sizeof name, "%.*s", (int)given.n, (const char *)given.p);
-    enum status st = database_registry_add(r->session, name, r->err);
-    if (st == ST_OK || st == ST_EXISTS) st = database_registry_find(r->session, name, &oid, r->err);
+    enum status st = database_registry_add(session, name, r->err);
+    if (st == ST_OK || st == ST_EXISTS) st = database_registry_find(session, name, &oid, r->err);
     if (st == ST_OK) buf_put_varint(r->out, oid);
+    return st;
+}
+
+enum status serve_database(struct served *r) { return open_database(r, r->session); }
+
+enum status serve_project_database(struct served *r)
+{
+    struct data_session *session = NULL;
+    uint32_t project = (uint32_t)reader_varint(&r->in);
+    enum status st = r->in.failed ? served_malformed(r) : served_enter_project(r, project, &session);
+    if (st == ST_OK) st = open_database(r, session);
+    data_session_close(session);
     return st;
 }
 

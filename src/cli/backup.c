@@ -18,9 +18,10 @@
 #include "base/units.h"
 #include "cli/backup_schedule.h"
 #include "cli/cli.h"
+#include "cli/connection.h"
 #include "cli/project_environment.h"
 #include "cli/restore_table.h"
-#include "data/access/project.h"
+#include "data/access/project_login.h"
 #include "env/real.h"
 #include "env/yielding.h"
 
@@ -29,7 +30,7 @@
 
 static struct {
     const char *address, *to, *from, *endpoint, *table, *database, *bucket, *collection, *as, *except, *via, *at,
-        *key_file, *project;
+        *key_file, *project, *project_user;
     uint64_t keep, every_ns, rate, parallel;
     bool full, resume, quiet;
 } options = {.address = DEFAULT_ADDRESS, .rate = 256u << 20, .parallel = 4};
@@ -50,7 +51,9 @@ static const struct cli_option option_table[] = {
     {"at", CLI_TEXT, &options.at, "TIME",
      "restore: this second of the archive, such as 2026-12-28T09:14:00Z; or latest, the place's newest moment"},
     {"project", CLI_TEXT, &options.project, "NAME",
-     "restore: only this project; with --as, it prints a new environment file"},
+     "restore: only this project, or its --table; a project with --as prints a new environment file"},
+    {"project-user", CLI_TEXT, &options.project_user, "NAME",
+     "restore of a project's SQL table: its administrator, with $CAIRN_PROJECT_PASSWORD [" PROJECT_FIRST_ROLE "]"},
     {"table", CLI_TEXT, &options.table, "NAME",
      "restore: only this key-value table, or with --database this SQL table"},
     {"database", CLI_TEXT, &options.database, "NAME", "restore: only this SQL database"},
@@ -333,6 +336,8 @@ static enum status restore_backup(struct backup_run *run, const char *backup, co
     return st;
 }
 
+static bool restores_whole_project(void) { return options.project != NULL && options.table == NULL; }
+
 static enum status restore(struct backup_run *run, const char *wanted)
 {
     struct restore_options what = {.except = options.except, .resume = options.resume, .out_login = &new_login};
@@ -340,7 +345,7 @@ static enum status restore(struct backup_run *run, const char *wanted)
                                  [RESTORE_DATABASE] = options.database,
                                  [RESTORE_BUCKET] = options.bucket,
                                  [RESTORE_COLLECTION] = options.collection,
-                                 [RESTORE_PROJECT] = options.project};
+                                 [RESTORE_PROJECT] = restores_whole_project() ? options.project : NULL};
     for (enum restore_scope scope = RESTORE_TABLE; scope <= RESTORE_PROJECT; scope++)
         if (names[scope] != NULL) what.scope = scope;
     what.name = names[what.scope];
@@ -350,13 +355,14 @@ static enum status restore(struct backup_run *run, const char *wanted)
                                         sql_table.scratch,       .schema = sql_table.schema,
                                         .table = sql_table.name, .take_grant = table_restore_take_grant,
                                         .ctx = &sql_table};
+    if (options.table != NULL) what.project = options.project;
 
     char name[BACKUP_NAME_BYTES], keys[32], bytes[32], took[32];
     uint64_t began_ns = now_ns(run);
     enum status st = (options.at != NULL ? restore_at : restore_backup)(run, wanted, &what, name);
     clear_progress();
     if (st != ST_OK) return st;
-    FILE *report = options.project != NULL ? stderr : stdout; /* the output may go into an environment file */
+    FILE *report = restores_whole_project() ? stderr : stdout; /* the output may go into an environment file */
     fprintf(report, "%s %s keys and %s of %s in %s", sql_table.database != NULL ? "read" : "restored",
             cli_thousands(run->progress.keys, keys), cli_bytes(run->progress.bytes, bytes), name,
             cli_time(now_ns(run) - began_ns, took));
@@ -393,7 +399,7 @@ static enum backup_via chosen_via(void)
 static const char *misuse(const struct verb *verb, int argc)
 {
     int parts = (options.table != NULL || options.database != NULL) + (options.bucket != NULL) +
-                (options.collection != NULL) + (options.project != NULL);
+                (options.collection != NULL) + restores_whole_project();
     if (verb == NULL || (argc == 3 && !verb->takes_argument))
         return "write: cairn backup create | schedule [set | show | remove] | archive | end-archive | list | verify [NAME] | restore [NAME] | dismiss | expect AGE";
     if ((verb->place == &options.to) != (options.to != NULL))
@@ -415,10 +421,12 @@ static const char *misuse(const struct verb *verb, int argc)
         return "--via is for create, schedule, archive and restore";
     if (chosen_via() == VIA_CLIENT && strcmp(options.via, "client") != 0) return "--via takes nodes or client";
     if (parts + (options.except != NULL) > 1)
-        return "give only one of --project, --table or --database, --collection, --bucket and --except";
+        return "give only one of --project, --table or --database, --collection, --bucket and --except; or --project with --table";
+    if (options.project_user != NULL && (options.project == NULL || options.database == NULL))
+        return "--project-user is for the restore of a project's SQL table";
     if (options.table != NULL && options.database != NULL && options.resume)
         return "the restore of an SQL table is atomic: run it again without --resume";
-    if (options.project != NULL && options.resume)
+    if (restores_whole_project() && options.resume)
         return "the restore of a project is atomic: run it again without --resume";
     return options.as != NULL && parts == 0 ? "--as needs --table, --database, --collection, --bucket or --project"
                                             : NULL;
@@ -512,11 +520,31 @@ static void run_in_loop(struct command *c)
     env_real_free(env);
 }
 
+/* The cluster's administrators can't run SQL in a project, so that takes a second login. */
+static enum status take_project_login(struct error *err)
+{
+    static char login[FULL_ROLE_NAME_MAX + 1];
+    const char *user = options.project_user != NULL ? options.project_user : PROJECT_FIRST_ROLE;
+    enum status st = project_check_name(options.project, err);
+    if (st != ST_OK) return st;
+    if (strchr(user, '~') != NULL || snprintf(login, sizeof login, "%s~%s", user, options.project) >= (int)sizeof login)
+        return error_set(err, ST_INVALID, "--project-user takes a role's name, without its project");
+    sql_table.user = login;
+    sql_table.password = variable("CAIRN_PROJECT_PASSWORD", NULL);
+    if (sql_table.password == NULL && isatty(STDIN_FILENO))
+        sql_table.password = connection_ask_secret("Password of the project's administrator: ");
+    if (sql_table.password != NULL) return ST_OK;
+    return error_set(
+        err, ST_INVALID,
+        "set CAIRN_PROJECT_PASSWORD to the password of %s, or name another administrator with --project-user", login);
+}
+
 static void restore_sql_table(struct command *c)
 {
     struct error err = {0};
     sql_table = (struct table_restore){options.address, options.database};
-    c->status = table_restore_begin(&sql_table, options.table, options.as, &err);
+    c->status = options.project != NULL ? take_project_login(&err) : ST_OK;
+    if (c->status == ST_OK) c->status = table_restore_begin(&sql_table, options.table, options.as, &err);
     if (c->status == ST_OK) {
         run_in_loop(c);
         if (c->status == ST_OK) c->status = table_restore_copy(&sql_table, &err);

@@ -148,6 +148,13 @@ static const char SETTINGS[] =
 
 /* ---- statements ---- */
 
+static enum status open_database(const struct table_restore *t, const char *database, struct sql_client **out,
+                                 struct error *err)
+{
+    if (t->user == NULL) return sql_client_open(t->address, database, out, err);
+    return sql_client_open_as(t->address, database, t->user, t->password, out, err);
+}
+
 /* Runs `before`, a quoted name or literal, and `after`. */
 static enum status run_with(struct sql_client *client, const char *before, void (*quote)(struct bytes, struct buf *),
                             const char *text, const char *after, const struct sql_client_handler *handler,
@@ -324,8 +331,8 @@ enum status table_restore_copy(const struct table_restore *t, struct error *err)
 {
     struct copier c = {.err = err};
     put_prefix(t, &c.prefix);
-    enum status st = sql_client_open(t->address, t->scratch, &c.source, err);
-    if (st == ST_OK) st = sql_client_open(t->address, t->database, &c.target, err);
+    enum status st = open_database(t, t->scratch, &c.source, err);
+    if (st == ST_OK) st = open_database(t, t->database, &c.target, err);
     if (st == ST_OK) st = sql_client_query(c.source, SETTINGS, NULL, err);
     if (st == ST_OK) st = sql_client_query(c.target, SETTINGS, NULL, err);
     if (st == ST_OK) st = sql_client_query(c.target, "BEGIN ISOLATION LEVEL READ COMMITTED", NULL, err);
@@ -358,7 +365,7 @@ static enum status check_name_is_free(const struct table_restore *t, struct erro
     struct sql_client *client = NULL;
     struct buf path = {0}, found = {0};
     put_path(t->schema, t->new_name, &path);
-    enum status st = sql_client_open(t->address, t->database, &client, err);
+    enum status st = open_database(t, t->database, &client, err);
     if (st == ST_OK)
         st = run_with(client, "SELECT 1 WHERE to_regclass(", sql_quote_literal, (const char *)path.p, ") IS NOT NULL",
                       &(struct sql_client_handler){.row = add_values, .ctx = &found}, err);
@@ -394,10 +401,10 @@ void table_restore_end(const struct table_restore *t)
 {
     struct sql_client *scratch = NULL, *client = NULL;
     struct error err;
-    if (sql_client_open(t->address, t->scratch, &scratch, &err) != ST_OK) return;
+    if (open_database(t, t->scratch, &scratch, &err) != ST_OK) return;
     (void)!sql_client_query(scratch, "SELECT cairn.set_retention('1 second')", NULL, &err);
     sql_client_close(scratch);
-    if (sql_client_open(t->address, t->database, &client, &err) != ST_OK ||
+    if (open_database(t, t->database, &client, &err) != ST_OK ||
         run_with(client, "DROP DATABASE ", sql_quote_identifier, t->scratch, "", NULL, &err) != ST_OK)
         cli_error("drop the database %s, which was only needed for this restore: %s", t->scratch, err.text);
     sql_client_close(client);

@@ -13,12 +13,13 @@ enum { SQL_NAME_BYTES = 64 };
 
 struct table_restore {
     const char *address, *database;
+    const char *user, *password; /* of an administrator of the table's project; NULL: the command's login */
     char schema[SQL_NAME_BYTES], name[SQL_NAME_BYTES], new_name[SQL_NAME_BYTES];
     char scratch[SQL_NAME_BYTES]; /* the name of that database */
     struct buf grants;            /* rows of a VALUES list; the caller frees it */
 };
 
-/* Set the address and the database first. `table` may begin with a schema; `new_name` may be NULL. ST_EXISTS: the name is taken. */
+/* Set the address, the database and any login first. `table` may begin with a schema; `new_name` may be NULL. ST_EXISTS: the name is taken. */
 enum status table_restore_begin(struct table_restore *t, const char *table, const char *new_name, struct error *err);
 void table_restore_take_grant(void *t, const struct restored_grant *grant);
 enum status table_restore_copy(const struct table_restore *t, struct error *err);

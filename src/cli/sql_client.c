@@ -17,6 +17,8 @@ enum { COPY_PIECE_BYTES = 1 << 20, INTERRUPTS_MAX = 3 };
 
 enum client_state { CLIENT_WAITING, CLIENT_READY, CLIENT_COPYING, CLIENT_LOST };
 
+enum secret_kind { SECRET_NONE, SECRET_PASSWORD, SECRET_TOKEN /* the command's */ };
+
 struct sql_client {
     struct env *env;
     struct env_loop *loop;
@@ -37,6 +39,7 @@ struct sql_client {
     int interrupts_seen;
     struct scram scram;
     struct bytes password; /* borrowed while it logs in */
+    enum secret_kind secret;
     bool awaits_signature; /* the server has yet to prove that it knows the password */
 };
 
@@ -100,13 +103,13 @@ static void take_authentication(struct sql_client *client, struct reader *reader
     struct buf answer = {0}, message = {0};
     uint8_t random[SCRAM_NONCE_BYTES];
     bool valid = step == AUTHENTICATION_OK && !client->awaits_signature;
-    if (!valid && connection_password() == NULL) {
+    if (!valid && client->secret == SECRET_NONE) {
         char why[160];
         snprintf(why, sizeof why, "this cluster needs a login%s", connection_login_hint());
         lose(client, why);
         return;
     }
-    if (step == CLEAR_PASSWORD && !connection_has_token()) { /* a password is never sent as it is */
+    if (step == CLEAR_PASSWORD && client->secret != SECRET_TOKEN) { /* a password is never sent as it is */
         lose(client, "this user has no password, and logs in with a token (--token-file)");
         return;
     }
@@ -250,11 +253,12 @@ static enum status exchange(struct sql_client *client, struct error *err)
 
 /* Returns the client also if it has failed. */
 static struct sql_client *log_in(const char *address, const char *user, const char *database, struct bytes password,
-                                 struct error *err)
+                                 enum secret_kind secret, struct error *err)
 {
     static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
     struct sql_client *client = mem_zalloc(sizeof *client);
     client->password = password;
+    client->secret = secret;
     client->address = mem_strdup(address);
     client->env = env_real_new();
     client->loop = env_real_loop_new(client->env);
@@ -263,7 +267,7 @@ static struct sql_client *log_in(const char *address, const char *user, const ch
     size_t begun = pg_message_begin(&client->out, 0);
     buf_put_be32(&client->out, PG_PROTOCOL_3);
     for (size_t i = 0; i < ARRAY_COUNT(parameters); i++) pg_put_string(&client->out, parameters[i]);
-    if (connection_has_token()) buf_put_bytes(&client->out, BYTES_LIT("cairn.login\0token\0"));
+    if (secret == SECRET_TOKEN) buf_put_bytes(&client->out, BYTES_LIT("cairn.login\0token\0"));
     buf_put_u8(&client->out, 0);
     pg_message_end(&client->out, begun);
     env_timer_init(client->loop, &client->interrupt_timer, on_interrupt_timer);
@@ -274,24 +278,37 @@ static struct sql_client *log_in(const char *address, const char *user, const ch
     return client;
 }
 
-enum status sql_client_open(const char *address, const char *database, struct sql_client **out, struct error *err)
+static enum status open_with(const char *address, const char *database, const char *user, struct bytes typed,
+                             enum secret_kind secret, struct sql_client **out, struct error *err)
 {
-    char user[FULL_ROLE_NAME_MAX + 1];
-    if (connection_sql_user(address, user, err) != ST_OK) return ST_UNAVAILABLE;
     struct buf storage = {0};
-    struct bytes typed = bytes_str(connection_password() != NULL ? connection_password() : "");
     struct bytes prepared = saslprep(typed, &storage);
-    struct sql_client *client = log_in(address, user, database, prepared, err);
+    struct sql_client *client = log_in(address, user, database, prepared, secret, err);
     /* A password that was set below cluster version 3 is stored as it was typed. */
     if (strcmp(sql_client_sqlstate(client), "28P01") == 0 && !bytes_equal(prepared, typed)) {
         sql_client_close(client);
-        client = log_in(address, user, database, typed, err);
+        client = log_in(address, user, database, typed, secret, err);
     }
     buf_deinit(&storage);
     enum status st = client->error.status;
     if (st == ST_OK) *out = client;
     else sql_client_close(client);
     return st;
+}
+
+enum status sql_client_open(const char *address, const char *database, struct sql_client **out, struct error *err)
+{
+    char user[FULL_ROLE_NAME_MAX + 1];
+    if (connection_sql_user(address, user, err) != ST_OK) return ST_UNAVAILABLE;
+    if (connection_password() == NULL) return open_with(address, database, user, bytes_str(""), SECRET_NONE, out, err);
+    return open_with(address, database, user, bytes_str(connection_password()),
+                     connection_has_token() ? SECRET_TOKEN : SECRET_PASSWORD, out, err);
+}
+
+enum status sql_client_open_as(const char *address, const char *database, const char *user, const char *password,
+                               struct sql_client **out, struct error *err)
+{
+    return open_with(address, database, user, bytes_str(password), SECRET_PASSWORD, out, err);
 }
 
 void sql_client_close(struct sql_client *client)

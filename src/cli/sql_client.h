@@ -31,6 +31,9 @@ struct sql_client_handler {
 };
 
 enum status sql_client_open(const char *address, const char *database, struct sql_client **out, struct error *err);
+/* With this login, in place of the command's. */
+enum status sql_client_open_as(const char *address, const char *database, const char *user, const char *password,
+                               struct sql_client **out, struct error *err);
 void sql_client_close(struct sql_client *client); /* NULL is fine */
 
 /* Runs one statement or several, until all have ended or one begins COPY FROM STDIN. The handler may be NULL. */
