@@ -76,6 +76,7 @@ struct backup_run {
     size_t node; /* which is asked: 0 is options.address, and the cluster's addresses follow */
     uint64_t throttled_until_ns;
     bool failed;                  /* the other fibers should stop */
+    struct buf listed_blocks;     /* their hashes, sorted (listed_blocks.h) */
     struct run_host *host;        /* NULL in the client */
     struct task_node *task_nodes; /* dispatch.c */
     size_t task_node_count, task_turn;

@@ -150,13 +150,6 @@ static enum status check_range(struct older_check *c, const struct manifest_rang
     return st;
 }
 
-static uint64_t count_blocks(const struct backup_manifest *manifest)
-{
-    uint64_t blocks = manifest->chunks.blocks;
-    for (size_t i = 0; i < manifest->range_count; i++) blocks += manifest->ranges[i].blocks;
-    return blocks;
-}
-
 /* Retention removes a manifest before its blocks. So a backup that still has its manifest has not lost a block to retention. */
 static enum status judge_damage(struct older_check *c, size_t index)
 {
@@ -178,7 +171,7 @@ static enum status check_backup(struct older_check *c, size_t index, bool is_new
     c->damage = (struct error){0};
     buf_clear(&c->batch);
     enum status st = backup_open(c->run, backup_name_at(c->names, index), &manifest);
-    if (is_newest) c->newest_blocks = count_blocks(&manifest);
+    if (is_newest) c->newest_blocks = backup_manifest_blocks(&manifest);
     for (size_t i = 0; st == ST_OK && i < manifest.range_count; i++)
         st = check_range(c, &manifest.ranges[i], is_newest);
     if (st == ST_OK) st = check_range(c, &manifest.chunks, is_newest);
@@ -196,7 +189,7 @@ static enum status choose_digits(struct older_check *c, size_t count)
 {
     struct backup_manifest newest;
     enum status st = backup_open(c->run, backup_name_at(c->names, count - 1), &newest);
-    uint64_t blocks = count_blocks(&newest) * count;
+    uint64_t blocks = backup_manifest_blocks(&newest) * count;
     backup_manifest_deinit(&newest);
     while (c->digits < DIGITS_MAX && blocks >> 4 * c->digits > c->run->options.limits.prune_blocks) c->digits++;
     return st == ST_NOT_FOUND ? ST_OK : st;

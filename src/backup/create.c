@@ -1,6 +1,7 @@
 /* create.c - makes a backup: holds the cluster's history, chooses a moment, and has tables and chunks copied as they were then.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/block_list.h"
+#include "backup/listed_blocks.h"
 #include "backup/protocol.h"
 #include "backup/schedule/policy.h"
 #include "backup/task.h"
@@ -8,7 +9,7 @@
 #include "base/mutation.h"
 
 #define RENEW_EVERY_NS (BACKUP_HOLD_NS / 10)
-enum { MOMENTS_MAX = 3 };
+enum { MOMENTS_MAX = 3, LISTED_BLOCKS_MIN = 32 /* fewer are asked for with fewer requests than a listing takes */ };
 
 struct creation {
     struct backup_run *run;
@@ -16,6 +17,7 @@ struct creation {
     bool holding, lapsed;
     struct fiber *renewer, *main;
 
+    uint64_t cluster_version; /* 0: the node does not tell */
     enum put_mode mode;
     struct backup_manifest previous;
     struct backup_manifest made; /* its inventory is the run's */
@@ -102,14 +104,29 @@ static struct point end_of_range(const struct creation *c, size_t index)
     return end;
 }
 
+/* The previous backup's range that began at the same point. NULL: there is none, or the tasks can't use a forecast. */
+static const struct manifest_range *range_to_forecast(const struct creation *c, const struct manifest_range *range)
+{
+    const struct backup_run *run = c->run;
+    if (run->listed_blocks.n == 0 || run->task_node_count == 0 || c->cluster_version < CLUSTER_VERSION_6) return NULL;
+    for (size_t i = 0; i < c->previous.range_count; i++) {
+        const struct manifest_range *before = &c->previous.ranges[i];
+        if (c->previous.inventory.tables[before->table].id == run->cluster.tables[range->table].id &&
+            point_equal(&before->lo, &range->lo))
+            return before;
+    }
+    return NULL;
+}
+
 /* Lists the blocks that a task has stored, and takes the cursor at which the next one goes on. */
-static enum status take_copied(struct task_call *call, struct block_list_writer *index, struct copy_cursor *out,
-                               struct error *err)
+static enum status take_copied(struct task_call *call, struct block_list_writer *index, struct forecast *forecast,
+                               struct copy_cursor *out, struct error *err)
 {
     struct reader blocks = reader_of(reader_lp(&call->result));
     enum status st = ST_OK;
     *out = copy_cursor_get(&call->result);
     if (!reader_done(&call->result)) return dispatch_cut_short(err);
+    forecast_advance(forecast, bytes_of(blocks.p, reader_left(&blocks)));
     if (MUTATION("backup_skips_moved_task") && call->repeats != 0) return ST_OK;
     while (st == ST_OK && reader_left(&blocks) != 0) {
         struct table_block block = table_block_get(&blocks);
@@ -126,6 +143,7 @@ static enum status copy_range(void *ctx, size_t number, struct error *err)
     struct point at = range->lo, until = end_of_range(c, number);
     struct task_call call = {TASK_COPY_RANGE, .table = table->id, .at = &at};
     struct block_list_writer index = {c->run, range, c->made.format};
+    struct forecast forecast = {{c->run, range_to_forecast(c, range)}};
     struct buf start = {0};
     enum status st = ST_OK;
     export_position_put(&(struct export_position){range->lo}, &start);
@@ -139,12 +157,14 @@ static enum status copy_range(void *ctx, size_t number, struct error *err)
         buf_put_varint(&call.body, c->run->cluster.moment);
         point_put(&until, &call.body);
         copy_cursor_put(&cursor, &call.body);
+        forecast_put(&forecast, &call.body);
         st = dispatch_task(c->run, &call, err);
-        if (st == ST_OK) st = take_copied(&call, &index, &cursor, err);
+        if (st == ST_OK) st = take_copied(&call, &index, &forecast, &cursor, err);
     }
     if (st == ST_OK && !c->run->failed) st = block_list_finish(&index, err);
     c->run->progress.done++;
     block_list_writer_deinit(&index);
+    forecast_deinit(&forecast);
     task_call_deinit(&call);
     buf_deinit(&start);
     return st;
@@ -158,7 +178,8 @@ static enum status choose_format(struct creation *c)
     struct buf answer = {0};
     enum status st = run_call(c->run, "version", &(struct buf){0}, &answer, &c->run->err);
     struct reader in = reader_of(buf_view(&answer));
-    c->made.format = st == ST_OK && reader_varint(&in) >= CLUSTER_VERSION_3 ? MANIFEST_TREES : MANIFEST_FLAT;
+    c->cluster_version = st == ST_OK ? reader_varint(&in) : 0;
+    c->made.format = c->cluster_version >= CLUSTER_VERSION_3 ? MANIFEST_TREES : MANIFEST_FLAT;
     buf_deinit(&answer);
     if (st != ST_OK && st != ST_STALE) return st;
     if (c->made.format == MANIFEST_TREES || c->run->options.key == NULL) return ST_OK;
@@ -240,6 +261,12 @@ static void record_and_prune(struct backup_run *run, struct create_options optio
     buf_deinit(&kept);
 }
 
+static bool is_worth_listing(const struct creation *c)
+{
+    return c->mode == PUT_IF_ABSENT && c->run->options.storage->has_fresh_listings &&
+           backup_manifest_blocks(&c->previous) >= LISTED_BLOCKS_MIN;
+}
+
 static void note_rules_of_store(struct backup_run *run)
 {
     struct storage *storage = run->options.storage;
@@ -257,7 +284,9 @@ enum status backup_create(struct backup_run *run, struct create_options options,
     if (st == ST_OK) st = take_hold(&c);
     if (st == ST_OK && !repair_reported_blocks(run)) c.mode = PUT_ALWAYS;
     if (st == ST_OK) st = dispatch_begin(run, NULL);
+    if (st == ST_OK && is_worth_listing(&c)) listed_blocks_read(run);
     if (st == ST_OK) st = copy_any_moment(&c);
+    buf_deinit(&run->listed_blocks);
     dispatch_end(run);
     if (st == ST_OK && c.mode == PUT_ALWAYS) repair_after_full_backup(run);
     if (st == ST_OK) backup_name(run->cluster.moment, out_name);

@@ -255,6 +255,13 @@ enum status backup_manifest_decode(struct bytes encoded, struct backup_manifest 
     return error_set(err, ST_CORRUPT, "its manifest can't be decoded");
 }
 
+uint64_t backup_manifest_blocks(const struct backup_manifest *manifest)
+{
+    uint64_t blocks = manifest->chunks.blocks;
+    for (size_t i = 0; i < manifest->range_count; i++) blocks += manifest->ranges[i].blocks;
+    return blocks;
+}
+
 void backup_manifest_deinit(struct backup_manifest *manifest)
 {
     inventory_deinit(&manifest->inventory);

@@ -70,6 +70,7 @@ struct backup_manifest {
 void backup_manifest_encode(const struct backup_manifest *manifest, struct buf *out);
 /* ST_CORRUPT; ST_VERSION for a later format. */
 enum status backup_manifest_decode(struct bytes encoded, struct backup_manifest *out, struct error *err);
+uint64_t backup_manifest_blocks(const struct backup_manifest *manifest); /* of tables and of files */
 void backup_manifest_deinit(struct backup_manifest *manifest);
 
 /* A backup is named by its moment, as in "20261226T193000.123Z", so names sort by time. */

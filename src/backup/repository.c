@@ -7,6 +7,7 @@
 #include <zstd.h>
 
 #include "backup/backup_internal.h"
+#include "backup/listed_blocks.h"
 #include "base/hex.h"
 #include "blob/digest.h"
 
@@ -36,7 +37,8 @@ static struct storage_name block_name(const struct block_home *home, const struc
 bool repository_has_block(struct backup_run *run, const struct block_ref *block)
 {
     char text[BLOCK_NAME_BYTES];
-    return run->options.storage->ops->has(run->options.storage, block_name(&shared_blocks, block, text));
+    return listed_blocks_have(run, block) ||
+           run->options.storage->ops->has(run->options.storage, block_name(&shared_blocks, block, text));
 }
 
 struct packing {

@@ -295,6 +295,7 @@ static enum status with_storage(struct served *r, enum status (*work)(struct nod
     if (task.run.options.storage != NULL) task.run.options.storage->ops->close(task.run.options.storage);
     r->service->tasks--;
     buf_deinit(&task.host.notes);
+    buf_deinit(&task.run.listed_blocks);
     return st;
 }
 

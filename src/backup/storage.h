@@ -39,6 +39,7 @@ struct storage {
     const struct storage_ops *ops;
     const char *location;    /* as the user gave it; borrowed */
     bool charges_for_writes; /* each costs money, so those that can wait should */
+    bool has_fresh_listings; /* it lists no object that is gone, as a cache of NFS may */
     bool was_used;           /* a directory has given or taken an object, so it must not turn up empty */
 };
 

@@ -272,7 +272,8 @@ enum status storage_open_s3(const struct s3_client *client, const char *url, con
     static const struct storage_ops ops = {s3_put,  s3_get,   s3_remove,       s3_has,        s3_list,
                                            s3_sync, s3_close, s3_remove_batch, s3_check_rules};
     struct s3_storage *s3 = mem_zalloc(sizeof *s3);
-    *s3 = (struct s3_storage){{&ops, url, .charges_for_writes = true}, *client, client->tls};
+    *s3 = (struct s3_storage){
+        {&ops, url, .charges_for_writes = true, .has_fresh_listings = true}, *client, client->tls};
     s3->connections = client->connections != NULL ? client->connections : http_pool_new(client->loop);
     s3->may_use_proxy = !account->is_users;
     enum status st = parse_url(url, s3, err);

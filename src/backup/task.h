@@ -6,7 +6,8 @@
  * Threading:  fibers.
  *
  *   task            rest of the request                                        rest of the answer
- *   COPY_RANGE      put mode, table, rows, name lp, moment, until, cursor      table blocks lp, the next cursor
+ *   COPY_RANGE      put mode, table, rows, name lp, moment, until, cursor;     table blocks lp, the next cursor
+ *                   from cluster version 6, perhaps a forecast lp (listed_blocks.h)
  *   COPY_CHUNK      put mode, blob id, index                                   its block
  *   CHECK           table blocks                                               how many were checked
  *   RESTORE_RANGE   struct import_target, table blocks                         how many were restored

@@ -1,5 +1,6 @@
 /* task_copy.c - the tasks of a backup: they read a stretch of a table, or a chunk, and store it as blocks.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "backup/listed_blocks.h"
 #include "backup/task.h"
 #include "base/hash.h"
 #include "base/mutation.h"
@@ -131,6 +132,7 @@ enum status task_copy_range(struct task *t)
     struct table_reader reader = {&table, reader_varint(&t->in)};
     reader.until = point_get(&t->in);
     struct copy_cursor cursor = copy_cursor_get(&t->in);
+    if (reader_left(&t->in) != 0 && !listed_blocks_take(t->run, reader_lp(&t->in))) return task_malformed(t);
     if (!reader_done(&t->in) || name.n == 0 || name.n > TABLE_NAME_MAX ||
         cursor.records.n / BLOCK_BYTES_FACTOR_MAX >= t->run->options.limits.block_bytes)
         return task_malformed(t);
