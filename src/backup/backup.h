@@ -62,6 +62,7 @@ struct backup_progress {
     uint64_t stored_bytes; /* that a backup has added to the storage */
     unsigned nodes;        /* that run the tasks; 0: the client does */
     uint64_t repeated_tasks;
+    bool has_used_other_key;     /* a manifest, segment or mark that was read is not sealed with the first key */
     hlc_t chain_began, archived; /* the archiver has all changes between these times */
 };
 

@@ -14,6 +14,7 @@
 #include "backup/cipher.h"
 
 #include <ctype.h>
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include "base/hash.h"
@@ -26,8 +27,42 @@ enum { STEP_BYTES = 1 << 30 }; /* OpenSSL counts in ints */
 
 bool backup_key_parse(struct bytes file, struct backup_key *out)
 {
-    while (file.n != 0 && isspace(file.p[file.n - 1])) file.n--;
-    return hex_parse(file, out->bytes, sizeof out->bytes);
+    uint8_t keys[BACKUP_KEYS_MAX][BACKUP_KEY_BYTES];
+    size_t count = 0;
+    bool is_valid = true;
+    for (size_t at = 0; is_valid && at < file.n; count++) {
+        size_t start = at;
+        while (at < file.n && !isspace(file.p[at])) at++;
+        is_valid = count < BACKUP_KEYS_MAX &&
+                   hex_parse(bytes_of(file.p + start, at - start), keys[count], BACKUP_KEY_BYTES);
+        while (at < file.n && isspace(file.p[at])) at++;
+    }
+    is_valid = is_valid && backup_key_get(bytes_of(keys, count * BACKUP_KEY_BYTES), out);
+    OPENSSL_cleanse(keys, sizeof keys);
+    return is_valid;
+}
+
+void backup_key_put(const struct backup_key *key, struct buf *out)
+{
+    buf_put(out, key->bytes, sizeof key->bytes);
+    for (size_t i = 0; i < key->other_count; i++) buf_put(out, key->others[i], BACKUP_KEY_BYTES);
+}
+
+bool backup_key_get(struct bytes keys, struct backup_key *out)
+{
+    size_t count = keys.n / BACKUP_KEY_BYTES;
+    if (count == 0 || count > BACKUP_KEYS_MAX || keys.n % BACKUP_KEY_BYTES != 0) return false;
+    *out = (struct backup_key){.other_count = (uint8_t)(count - 1)};
+    memcpy(out->bytes, keys.p, BACKUP_KEY_BYTES);
+    memcpy(out->others, keys.p + BACKUP_KEY_BYTES, keys.n - BACKUP_KEY_BYTES);
+    return true;
+}
+
+bool backup_key_includes(const struct backup_key *key, const uint8_t wanted[BACKUP_KEY_BYTES])
+{
+    for (size_t i = 0; i < key->other_count; i++)
+        if (CRYPTO_memcmp(key->others[i], wanted, BACKUP_KEY_BYTES) == 0) return true;
+    return CRYPTO_memcmp(key->bytes, wanted, BACKUP_KEY_BYTES) == 0;
 }
 
 static struct digest_value keyed_hash(const struct backup_key *key, const char *label, struct bytes message)
@@ -42,6 +77,19 @@ struct digest_value cipher_block_hash(const struct backup_key *key, struct bytes
 }
 
 static struct digest_value key_id(const struct backup_key *key) { return keyed_hash(key, "key id", BYTES_LIT("")); }
+
+static bool has_sealed(const struct backup_key *key, struct bytes object)
+{
+    return object.n >= HEADER_BYTES && memcmp(object.p + KEY_ID_AT, key_id(key).bytes, KEY_ID_BYTES) == 0;
+}
+
+const struct backup_key *backup_key_choose(const struct backup_key *key, struct bytes object, struct backup_key *room)
+{
+    if (key == NULL || key->other_count == 0 || has_sealed(key, object)) return key;
+    for (size_t i = 0; i < key->other_count; i++)
+        if (backup_key_get(bytes_of(key->others[i], BACKUP_KEY_BYTES), room) && has_sealed(room, object)) return room;
+    return key;
+}
 
 /* Encrypts or decrypts in place what lies between the header and the tag, and writes or checks the tag. */
 static bool run_cipher(const struct backup_key *key, const char *name, struct buf *object, bool encrypts)
@@ -90,7 +138,7 @@ enum unsealed cipher_unseal(const struct backup_key *key, const char *name, stru
     if (object->n < HEADER_BYTES + TAG_BYTES || get_u32(object->p + CRC_AT) != crc32c(0, object->p, CRC_AT))
         return UNSEAL_DAMAGED;
     if (key == NULL) return UNSEAL_NEEDS_KEY;
-    if (memcmp(object->p + KEY_ID_AT, key_id(key).bytes, KEY_ID_BYTES) != 0) return UNSEAL_WRONG_KEY;
+    if (!has_sealed(key, buf_view(object))) return UNSEAL_WRONG_KEY;
     if (!run_cipher(key, name, object, false)) return UNSEAL_DAMAGED;
     object->n -= TAG_BYTES;
     buf_consume(object, HEADER_BYTES);

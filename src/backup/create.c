@@ -18,6 +18,7 @@ struct creation {
     struct fiber *renewer, *main;
 
     uint64_t cluster_version; /* 0: the node does not tell */
+    bool has_new_key;         /* so it must share no block with the previous backup */
     enum put_mode mode;
     struct backup_manifest previous;
     struct backup_manifest made; /* its inventory is the run's */
@@ -205,7 +206,8 @@ static enum status copy_cluster(struct creation *c)
     list_ranges(c);
     run_begin_stage(run, "copying tables", c->made.range_count);
     st = run_parallel(run, c->made.range_count, copy_range, c);
-    if (st == ST_OK) st = copy_chunks(run, &c->previous.chunks, c->mode, &c->made);
+    if (st == ST_OK)
+        st = copy_chunks(run, c->has_new_key ? &(struct manifest_range){0} : &c->previous.chunks, c->mode, &c->made);
     /* Had the hold lapsed, another backup could have removed blocks that this one relies on. */
     if (st == ST_OK) st = send_hold(c, &run->err);
     return st == ST_OK ? write_manifest(c) : st;
@@ -280,7 +282,9 @@ enum status backup_create(struct backup_run *run, struct create_options options,
 {
     struct creation c = {run, .main = fiber_current(), .mode = options.full ? PUT_ALWAYS : PUT_IF_ABSENT};
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
+    run->progress.has_used_other_key = false;
     if (st == ST_OK) st = repository_read_previous(run, &c.previous);
+    c.has_new_key = run->progress.has_used_other_key;
     if (st == ST_OK) st = take_hold(&c);
     if (st == ST_OK && !repair_reported_blocks(run)) c.mode = PUT_ALWAYS;
     if (st == ST_OK) st = dispatch_begin(run, NULL);

@@ -47,8 +47,10 @@ static void put_access(const struct backup_run *run, const struct aws_keys *lent
     protocol_put_text(lends ? lent->session_token : account->session_token, out);
     protocol_put_text(run->witness_folder, out);
     protocol_put_text(run->witness, out);
-    const struct backup_key *key = run->options.key;
-    buf_put_lp(out, key != NULL ? bytes_of(key->bytes, sizeof key->bytes) : (struct bytes){0});
+    struct buf keys = {0};
+    if (run->options.key != NULL) backup_key_put(run->options.key, &keys);
+    buf_put_lp(out, buf_view(&keys));
+    buf_deinit(&keys);
 }
 
 /* How long a request is repeated. */

@@ -24,7 +24,7 @@
  *                                                                  From version 6, if the record is of that place: the other numbers of struct backup_older,
  *                                                                  and the ms of the window's newest backup, or 0 while a backup runs
  *   allows     place: location, endpoint                           -
- *   reaches    place, region, key, secret, token, witness's folder and name, the backups' key lp  -
+ *   reaches    place, region, key, secret, token, witness's folder and name, the backups' keys lp  -
  *   task       the same, and a task (task.h)                       notes lp, the task's answer
  *   locate     table, point                                        the address of its leader, if that is known
  *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records

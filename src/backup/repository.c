@@ -110,10 +110,11 @@ static void unpack(void *ctx)
     struct unpacking *u = ctx;
     size_t size = u->block->size;
     char text[BLOCK_NAME_BYTES];
-    u->good = cipher_unseal(u->key, block_name(&shared_blocks, u->block, text).name, &u->packed) == UNSEALED &&
+    struct backup_key room;
+    const struct backup_key *key = backup_key_choose(u->key, buf_view(&u->packed), &room);
+    u->good = cipher_unseal(key, block_name(&shared_blocks, u->block, text).name, &u->packed) == UNSEALED &&
               ZSTD_decompress(u->content, size, u->packed.p, u->packed.n) == size &&
-              memcmp(cipher_block_hash(u->key, bytes_of(u->content, size)).bytes, u->block->hash, BLOCK_HASH_BYTES) ==
-                  0;
+              memcmp(cipher_block_hash(key, bytes_of(u->content, size)).bytes, u->block->hash, BLOCK_HASH_BYTES) == 0;
 }
 
 /* ST_NOT_FOUND if it is missing. */
@@ -201,7 +202,11 @@ enum status repository_get_object(struct backup_run *run, struct storage_name na
         [UNSEAL_NOT_ENCRYPTED] = "is not encrypted, or damaged, and a key was given"};
     struct storage *storage = run->options.storage;
     enum status st = storage->ops->get(storage, name, out, &run->err);
-    enum unsealed outcome = st == ST_OK ? cipher_unseal(run->options.key, name.name, out) : UNSEALED;
+    if (st != ST_OK) return st;
+    struct backup_key room;
+    const struct backup_key *key = backup_key_choose(run->options.key, buf_view(out), &room);
+    run->progress.has_used_other_key = run->progress.has_used_other_key || key != run->options.key;
+    enum unsealed outcome = cipher_unseal(key, name.name, out);
     if (outcome == UNSEALED) return st;
     if (outcome == UNSEAL_DAMAGED) return error_set(&run->err, ST_CORRUPT, "it fails its authentication");
     return error_set(&run->err, ST_DENIED, "%s/%s/%s %s", storage->location, name.folder, name.name, refusals[outcome]);

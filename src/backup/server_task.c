@@ -238,10 +238,10 @@ static enum status open_storage(struct node_task *task)
     task->witness.folder = protocol_take_text(&r->in);
     task->witness.name = protocol_take_text(&r->in);
     struct bytes key = reader_lp(&r->in);
-    if (key.n == sizeof task->key.bytes) {
-        memcpy(task->key.bytes, key.p, key.n);
-        options->key = &task->key;
-    }
+    if (backup_key_get(key, &task->key)) options->key = &task->key;
+    if (task->key.other_count != 0)
+        st = gate_require_version(r->gate, CLUSTER_VERSION_6, "several keys for backups", r->err);
+    if (st != ST_OK) return st;
     if (r->in.failed || !is_witness(task->witness) || (key.n != 0 && options->key == NULL) ||
         (account->key != NULL && account->secret == NULL))
         return served_malformed(r);

@@ -43,7 +43,7 @@ static const struct cli_option option_table[] = {
     {"from", CLI_TEXT, &options.from, "PLACE", "list, verify, restore: likewise"},
     {"s3-endpoint", CLI_TEXT, &options.endpoint, "URL", "the S3 service of an s3:// place [$AWS_ENDPOINT_URL]"},
     {"key-file", CLI_TEXT, &options.key_file, "FILE",
-     "the place is encrypted with the 64 hexadecimal digits in this file"},
+     "the place is encrypted with the 64 hexadecimal digits in this file; further lines have earlier keys"},
     {"keep", CLI_NUMBER, &options.keep, "N", "create, schedule: removes all but the newest N backups [keeps all]", 1},
     {"full", CLI_FLAG, &options.full, NULL, "create, schedule: writes every block, also those that the place has"},
     {"every", CLI_DURATION, &options.every_ns, "TIME", "schedule: the time between two backups", NS_PER_S,
@@ -294,6 +294,9 @@ static enum status verify(struct backup_run *run, const char *wanted)
 {
     bool is_recorded;
     enum status st = backup_verify_place(run, wanted, print_whole, &is_recorded);
+    if (st == ST_OK && wanted == NULL && run->options.key != NULL && run->options.key->other_count != 0)
+        printf("the place %s\n",
+               run->progress.has_used_other_key ? "still needs more than the first key" : "needs only the first key");
     if (st == ST_CORRUPT && !is_recorded)
         print_note("no cluster raises an alert for this: that needs --address of the backup's cluster, and a login");
     return st;
@@ -442,8 +445,7 @@ static enum status read_key(struct command *c)
     fclose(file);
     run->options.key = &c->key;
     if (size < sizeof text && backup_key_parse(bytes_of(text, size), &c->key)) return ST_OK;
-    return error_set(&run->err, ST_INVALID, "%s must hold 64 hexadecimal digits, as `openssl rand -hex 32` prints them",
-                     options.key_file);
+    return error_set(&run->err, ST_INVALID, "%s must hold " BACKUP_KEY_FORM, options.key_file);
 }
 
 static const char *absolute_path(const char *path, struct buf *out)

@@ -55,11 +55,16 @@ static bool prove_key(struct scheduled_place *place)
     return st == ST_OK;
 }
 
-static void compare_until_over(struct scheduled_place *place, struct data_session *session)
+/* Returns true if the key is being rotated, so that the mark must prove the file again. */
+static bool compare_until_over(struct scheduled_place *place, struct data_session *session)
 {
     struct error err;
-    do report(place, scheduled_place_check_key_file(place, &err) == ST_DENIED ? &err : NULL);
-    while (data_sleep(session, READ_FILE_NS, &err) == ST_OK && !is_over(place));
+    do {
+        enum status st = scheduled_place_check_key_file(place, &err);
+        if (st == ST_STALE) return true;
+        report(place, st == ST_DENIED ? &err : NULL);
+    } while (data_sleep(session, READ_FILE_NS, &err) == ST_OK && !is_over(place));
+    return false;
 }
 
 static void watch_key(void *ctx)
@@ -72,9 +77,9 @@ static void watch_key(void *ctx)
            find_schedule_with_key(catalog_of(place), &place->schedule)) {
         if (place->schedule.id != schedule_id) report(place, NULL);
         schedule_id = place->schedule.id;
-        if (!place->schedule.is_torn && prove_key(place)) compare_until_over(place, session);
+        bool is_rotated = !place->schedule.is_torn && prove_key(place) && compare_until_over(place, session);
         scheduled_place_close(place);
-        pause_ns = is_over(place) ? NS_PER_MS : READ_MARK_NS;
+        pause_ns = is_rotated || is_over(place) ? NS_PER_MS : READ_MARK_NS;
     }
     *service_key_watch(place->service) = (struct key_watch){0};
     data_session_close(session);

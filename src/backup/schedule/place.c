@@ -56,8 +56,7 @@ static void read_key(void *ctx)
     if (st == ST_OK) st = env_file_size(file, &size, reading->err);
     if (st == ST_OK && size <= sizeof text) st = env_file_read(file, 0, text, size, reading->err);
     if (st == ST_OK && (size > sizeof text || !backup_key_parse(bytes_of(text, size), reading->out)))
-        st = error_set(reading->err, ST_INVALID,
-                       "%s must hold 64 hexadecimal digits, as `openssl rand -hex 32` prints them", path);
+        st = error_set(reading->err, ST_INVALID, "%s must hold " BACKUP_KEY_FORM, path);
     env_file_close(file);
     OPENSSL_cleanse(text, sizeof text);
     reading->status = st;
@@ -86,7 +85,9 @@ enum status scheduled_place_check_key_file(struct scheduled_place *place, struct
         err->status = ST_DENIED;
         st = error_prefix(err, ST_DENIED, "the schedule's key file: ");
     }
-    if (st == ST_OK && CRYPTO_memcmp(&in_file, &place->key, sizeof in_file) != 0) st = wrong_key(place, err);
+    if (st == ST_OK && CRYPTO_memcmp(&in_file, &place->key, sizeof in_file) != 0)
+        st = backup_key_includes(&in_file, place->key.bytes) ? error_set(err, ST_STALE, "the key is being rotated")
+                                                             : wrong_key(place, err);
     OPENSSL_cleanse(&in_file, sizeof in_file);
     return st;
 }
@@ -171,13 +172,15 @@ static enum status try_writing(struct scheduled_place *place, struct error *err)
     return st == ST_NOT_FOUND ? ST_OK : st; /* a backup has removed it while it was written */
 }
 
-enum status scheduled_place_read_mark(struct scheduled_place *place, bool *out_has_other_key, struct error *err)
+static enum status read_mark(struct scheduled_place *place, bool *out_has_other_key, bool *out_has_earlier_key,
+                             struct error *err)
 {
     struct backup_run run = scheduled_place_impatient_run(place);
     struct buf content = {0};
     char text[BACKUP_NAME_BYTES];
     enum status st = repository_get_object(&run, mark_name(place->schedule.id, text), &content);
     buf_deinit(&content);
+    *out_has_earlier_key = run.progress.has_used_other_key;
     *out_has_other_key = st == ST_DENIED && place->options.key != NULL && strstr(run.err.text, text) != NULL;
     if (st == ST_OK) return ST_OK;
     if (*out_has_other_key) return wrong_key(place, err);
@@ -186,10 +189,17 @@ enum status scheduled_place_read_mark(struct scheduled_place *place, bool *out_h
                      place->options.place.location, text);
 }
 
+enum status scheduled_place_read_mark(struct scheduled_place *place, bool *out_has_other_key, struct error *err)
+{
+    return read_mark(place, out_has_other_key, &(bool){false}, err);
+}
+
+/* The mark gets the first key before a backup does, so it never keeps an earlier key in use. */
 enum status scheduled_place_check_mark(struct scheduled_place *place, struct error *err)
 {
-    bool has_other_key;
-    enum status st = scheduled_place_read_mark(place, &has_other_key, err);
+    bool has_other_key, has_earlier_key;
+    enum status st = read_mark(place, &has_other_key, &has_earlier_key, err);
+    if (st == ST_OK && has_earlier_key) return scheduled_place_write_mark(place, err);
     return st == ST_OK ? try_writing(place, err) : st;
 }
 

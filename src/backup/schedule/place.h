@@ -33,7 +33,8 @@ enum status scheduled_place_open(struct scheduled_place *place, struct error *er
 void scheduled_place_close(struct scheduled_place *place);
 struct backup_run scheduled_place_run(struct scheduled_place *place);
 struct backup_run scheduled_place_impatient_run(struct scheduled_place *place);
-/* ST_DENIED: the key file no longer holds the key that the place was opened with. */
+/* ST_DENIED: the key file no longer holds the key that the place was opened with.
+ * ST_STALE: the file has changed, but still has the key in use. The place should be opened again. */
 enum status scheduled_place_check_key_file(struct scheduled_place *place, struct error *err);
 
 enum status scheduled_place_write_mark(struct scheduled_place *place, struct error *err);

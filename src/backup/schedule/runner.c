@@ -149,9 +149,15 @@ static void note_unusable_place(struct term *term, const struct error *err)
 static bool check_place(struct term *term)
 {
     struct error err = {0};
+    struct error of_file = {0};
+    enum status file_status = scheduled_place_check_key_file(&term->place, &of_file);
+    if (file_status == ST_STALE) { /* the next term begins with the new keys */
+        term->is_over = true;
+        return false;
+    }
     enum status st = scheduled_place_check_mark(&term->place, &err);
     if (st != ST_OK) note_unusable_place(term, &err);
-    else if ((st = scheduled_place_check_key_file(&term->place, &err)) != ST_OK) note_blocked_step(term, &err);
+    else if ((st = file_status) != ST_OK) note_blocked_step(term, &of_file);
     term->has_failed_trial = st != ST_OK;
     if (st == ST_NOT_FOUND) term->is_over = true;
     return st == ST_OK;
