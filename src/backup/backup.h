@@ -128,7 +128,7 @@ enum status backup_open(struct backup_run *run, const char *name, struct backup_
  * storage, so that the next backup writes them again. */
 enum status backup_verify(struct backup_run *run, const struct backup_manifest *manifest);
 /* Verifies the named backup, or with NULL the newest, the older ones (check_older.c) and the archive.
- * It calls `on_whole`, unless that is NULL, with the backup's name
+ * For a command, damage in an older backup is only a note. It calls `on_whole`, unless that is NULL, with the backup's name
  * and then with NULL for the archive. It tells the cluster what it has found, if options.address is a node of the backup's cluster.
  * *out_is_recorded says whether that has happened; the pointer may be NULL. */
 enum status backup_verify_place(struct backup_run *run, const char *name,

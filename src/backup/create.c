@@ -109,7 +109,8 @@ static struct point end_of_range(const struct creation *c, size_t index)
 static const struct manifest_range *range_to_forecast(const struct creation *c, const struct manifest_range *range)
 {
     const struct backup_run *run = c->run;
-    if (run->listed_blocks.n == 0 || run->task_node_count == 0 || c->cluster_version < CLUSTER_VERSION_6) return NULL;
+    if (run->listed_blocks.n == 0 || run->task_node_count == 0 || c->cluster_version < FEATURE_LISTED_BLOCKS)
+        return NULL;
     for (size_t i = 0; i < c->previous.range_count; i++) {
         const struct manifest_range *before = &c->previous.ranges[i];
         if (c->previous.inventory.tables[before->table].id == run->cluster.tables[range->table].id &&

@@ -277,16 +277,19 @@ enum status backup_verify_place(struct backup_run *run, const char *name,
     struct verification v = {run, name, on_whole};
     enum status st = verify_beside_retention(&v, verify_backup, backup_list);
     enum check_outcome outcome = v.backup_ms != 0 ? CHECK_BACKUP_DAMAGED : CHECK_BACKUP_UNREADABLE;
+    struct older_findings older = {0};
     if (st == ST_OK && name == NULL) {
-        struct older_findings older;
         st = verify_older(&v, &older);
         if (st == ST_OK) st = verify_beside_retention(&v, verify_archive, segment_list);
-        if (st == ST_OK && older.damaged[0] != 0) st = error_set(&run->err, ST_CORRUPT, "%s", older.cause.text);
-        else if (older.damaged[0] != 0) run_note(run, "%s", older.cause.text);
         outcome = CHECK_ARCHIVE_DAMAGED;
     }
+    bool only_older_is_damaged = st == ST_OK && older.damaged[0] != 0;
+    if (only_older_is_damaged) st = error_set(&run->err, ST_CORRUPT, "%s", older.cause.text);
     bool has_outcome = st == ST_OK || st == ST_CORRUPT || (st == ST_NOT_FOUND && name == NULL);
     bool is_recorded = has_outcome && record_check(&v, st == ST_OK ? CHECK_WHOLE : outcome);
     if (out_is_recorded != NULL) *out_is_recorded = is_recorded;
+    /* Scripts take the command's success to mean that the newest moment can be restored, and that is still so. */
+    if (only_older_is_damaged && run->host == NULL) st = ST_OK;
+    if (older.damaged[0] != 0 && (st == ST_OK || !only_older_is_damaged)) run_note(run, "%s", older.cause.text);
     return st;
 }

@@ -98,7 +98,8 @@ enum status restore_check_projects(struct restore *r)
     enum status st = restore_call_for_id(r, "version", &(struct buf){0}, &version);
     if (st != ST_OK && st != ST_STALE) return st;
     if (version < FEATURE_PROJECTS) return error_set(err, ST_UNSUPPORTED, "projects: not until all nodes are upgraded");
-    if (is_part && cluster_version_require(version, CLUSTER_VERSION_6, "one table of a project", err) != ST_OK)
+    if (is_part &&
+        cluster_version_require(version, FEATURE_PROJECT_TABLE_RESTORE, "one table of a project", err) != ST_OK)
         return ST_UNSUPPORTED;
     if (!policy_decode(r->run->cluster.policy, &existing))
         return error_set(err, ST_VERSION, "the cluster's users can't be read: use the version of Cairn that it runs");

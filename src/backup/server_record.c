@@ -79,7 +79,7 @@ enum status serve_record_window(struct served *r)
 }
 
 /* A node of 0.4.0 would claim a damaged backup again, and leave the finding behind when it is out of date. */
-static bool records_older(const struct served *r) { return gate_cluster_version(r->gate) >= CLUSTER_VERSION_6; }
+static bool records_older(const struct served *r) { return gate_cluster_version(r->gate) >= FEATURE_OLDER_BACKUPS; }
 
 /* Every backup records its window before it removes others. So if none was running when the sender asked, and none has been recorded
  * since, the sender's list is what the place holds: also if that has lost its newest backup, or a damaged one was mended. */

@@ -240,7 +240,7 @@ static enum status open_storage(struct node_task *task)
     struct bytes key = reader_lp(&r->in);
     if (backup_key_get(key, &task->key)) options->key = &task->key;
     if (task->key.other_count != 0)
-        st = gate_require_version(r->gate, CLUSTER_VERSION_6, "several keys for backups", r->err);
+        st = gate_require_version(r->gate, FEATURE_SEVERAL_BACKUP_KEYS, "several keys for backups", r->err);
     if (st != ST_OK) return st;
     if (r->in.failed || !is_witness(task->witness) || (key.n != 0 && options->key == NULL) ||
         (account->key != NULL && account->secret == NULL))

@@ -97,6 +97,12 @@ enum cluster_feature {
 
     FEATURE_REORDERED_PARTITIONS = CLUSTER_VERSION_6, /* a SQL partition has its own order of columns */
     FEATURE_TEMPORARY_HEIRS = CLUSTER_VERSION_6,      /* a temporary SQL table inherits from a permanent one */
+
+    FEATURE_OLDER_BACKUPS = CLUSTER_VERSION_6,         /* the catalog records damage in an older backup */
+    FEATURE_UNRESTORED = CLUSTER_VERSION_6,            /* backups and the catalog name what a restore does not bring */
+    FEATURE_LISTED_BLOCKS = CLUSTER_VERSION_6,         /* a task brings blocks that the place is known to have */
+    FEATURE_SEVERAL_BACKUP_KEYS = CLUSTER_VERSION_6,   /* a task brings all keys of a key file */
+    FEATURE_PROJECT_TABLE_RESTORE = CLUSTER_VERSION_6, /* one table is restored into a project */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

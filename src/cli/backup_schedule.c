@@ -118,14 +118,13 @@ static bool print_backups(const json_t *backups, const char *before)
 
 void backup_print_status(const json_t *backups) { print_backups(backups, "\n"); }
 
-size_t backup_print_unrestored(const json_t *backups)
+void backup_print_unrestored(const json_t *backups)
 {
     const json_t *items = json_object_get(backups, "unrestored");
     size_t i;
     json_t *item;
-    if (json_array_size(items) != 0) printf("\nNot restored ('cairn backup dismiss' ends these warnings)\n");
+    if (json_array_size(items) != 0) printf("\nNot restored ('cairn backup dismiss' ends these reminders)\n");
     json_array_foreach(items, i, item) { printf("  - %s\n", json_is_string(item) ? json_string_value(item) : "?"); }
-    return json_array_size(items);
 }
 
 static int show(void)

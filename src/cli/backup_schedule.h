@@ -13,7 +13,7 @@ void backup_schedule_help(void);
 
 /* `backups` is that member of /status.json, and may be NULL. Prints nothing for a cluster that has neither backups nor a schedule. */
 void backup_print_status(const json_t *backups);
-/* What a restore has not brought back, and the cluster still lacks. Returns their number. */
-size_t backup_print_unrestored(const json_t *backups);
+/* What a restore has not brought back, and the cluster still lacks. It is no warning, as a drill checks the status after its restore. */
+void backup_print_unrestored(const json_t *backups);
 
 #endif

@@ -989,8 +989,8 @@ int print_status(struct cluster *c)
     status_print_files(json_object_get(c->seen, "files"));
     backup_print_status(json_object_get(c->seen, "backups"));
     settings_print_disagreements(c);
-    size_t warnings = backup_print_unrestored(json_object_get(c->seen, "backups"));
-    warnings += status_print_warnings(json_object_get(c->seen, "alerts"));
+    backup_print_unrestored(json_object_get(c->seen, "backups"));
+    size_t warnings = status_print_warnings(json_object_get(c->seen, "alerts"));
     size_t problems = print_critical_alerts(c, print_problems(c));
     if (problems == 0) printf("\nHealthy.\n");
     forget_copies(c);

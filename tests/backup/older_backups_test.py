@@ -2,10 +2,9 @@
 """Verification finds what older backups have lost, and the status then claims only what can be restored."""
 # SPDX-License-Identifier: Apache-2.0
 import random
-import subprocess
 import sys
 
-from backup_client import ENVIRONMENT, cairn, command, keys_client, next_second, put_file, refused, request, time_text
+from backup_client import cairn, keys_client, next_second, put_file, refused, request, time_text
 from cluster import Cluster, wait_until
 from schedule_client import alerts, restorable, wait_archived
 
@@ -39,10 +38,10 @@ def the_claim_follows_the_place(place):
     for path, damaged in (own_blocks[1], None), (own_blocks[1], b"rotten"), (manifests[1], b"rotten"):
         content = path.read_bytes()
         path.write_bytes(damaged) if damaged else path.unlink()
-        refused(f"the older backup {names[1]} can't be restored", node, *verify(place))
+        assert f"the older backup {names[1]} can't be restored" in cairn(node, *verify(place))
         assert claim() == (2, times[2], times[3]) and restorable(node)["verified_backup_ms"] == times[3]
         path.write_bytes(content)
-        cairn(node, *verify(place))
+        assert "older backup" not in cairn(node, *verify(place))
         assert claim() == (4, times[0], times[3])
 
     manifests[0].unlink()
@@ -50,7 +49,7 @@ def the_claim_follows_the_place(place):
     cairn(node, *verify(place))
     assert claim() == (2, times[1], times[2]) and restorable(node)["verified_backup_ms"] == times[2]
     own_blocks[1].unlink()
-    refused(names[1], node, *verify(place))
+    assert names[1] in cairn(node, *verify(place))
     create(place)
     assert claim()[:2] == (2, times[2]), "a new backup must not bring the claim back"
 
@@ -78,7 +77,7 @@ def blocks_are_read_in_turn(place):
         path.write_bytes(b"rotten")
     found = []
     for _ in range(8):
-        assert subprocess.run(command(node, *verify(place)), env=ENVIRONMENT, capture_output=True).returncode == 1
+        assert "can't be restored" in cairn(node, *verify(place))
         found.append(len(list(place.glob("blocks/damaged-*"))))
     assert 0 < found[0] < len(chunks) == found[-1], found
 

@@ -52,7 +52,7 @@ def reminders_last_until_dealt_with(node, directory):
     node.wait_ready()
     wait_for_reminders(node, ALL)
     wait_until(lambda: subprocess.run(command(node, "status", "--check"), env=ENVIRONMENT,
-                                      capture_output=True).returncode == 3, "the status has only warnings")
+                                      capture_output=True).returncode == 0, "a drill's check passes")
     status = cairn(node, "status")
     assert all(f"  - {item}: " in status for item in ALL) and "Healthy." in status, status
 

@@ -14,7 +14,7 @@ from projects import create_project
 from steps import must_run
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "backup"))
-from backup_client import cairn, keys_client, refused, request, sql  # noqa: E402
+from backup_client import cairn, keys_client, request, sql  # noqa: E402
 from schedule_client import restorable  # noqa: E402
 
 S3 = {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
@@ -48,7 +48,7 @@ def check_features(place, are_there):
     older, newer = sorted(place.glob("manifests/*"))
     assert (b"slot.feed" in newer.read_bytes()) == are_there
     older.write_bytes(b"rotten")
-    refused("the older backup", node, "backup", "verify", "--from", place)
+    assert "the older backup" in cairn(node, "backup", "verify", "--from", place)
     assert restorable(node)["backups"] == (1 if are_there else 2)
     needs_version_6("restore", "--from", place, "--project", "shop", "--table", "default", "--as", "copy")
     needs_version_6("create", "--to", f"{place}-sealed", "--key-file", key_file, "--via", "nodes")
