@@ -62,6 +62,7 @@ struct backup_progress {
     uint64_t stored_bytes; /* that a backup has added to the storage */
     unsigned nodes;        /* that run the tasks; 0: the client does */
     uint64_t repeated_tasks;
+    bool has_used_other_key;     /* a manifest, segment or mark that was read is not sealed with the first key */
     hlc_t chain_began, archived; /* the archiver has all changes between these times */
 };
 
@@ -76,6 +77,7 @@ struct backup_run {
     size_t node; /* which is asked: 0 is options.address, and the cluster's addresses follow */
     uint64_t throttled_until_ns;
     bool failed;                  /* the other fibers should stop */
+    struct buf listed_blocks;     /* their hashes, sorted (listed_blocks.h) */
     struct run_host *host;        /* NULL in the client */
     struct task_node *task_nodes; /* dispatch.c */
     size_t task_node_count, task_turn;
@@ -125,7 +127,8 @@ enum status backup_open(struct backup_run *run, const char *name, struct backup_
 /* Reads every block, and checks it against its hash. ST_CORRUPT: some are damaged. It has then tried to record them in the
  * storage, so that the next backup writes them again. */
 enum status backup_verify(struct backup_run *run, const struct backup_manifest *manifest);
-/* Verifies the named backup, or with NULL the newest and the archive. It calls `on_whole`, unless that is NULL, with the backup's name
+/* Verifies the named backup, or with NULL the newest, the older ones (check_older.c) and the archive.
+ * For a command, damage in an older backup is only a note. It calls `on_whole`, unless that is NULL, with the backup's name
  * and then with NULL for the archive. It tells the cluster what it has found, if options.address is a node of the backup's cluster.
  * *out_is_recorded says whether that has happened; the pointer may be NULL. */
 enum status backup_verify_place(struct backup_run *run, const char *name,
@@ -139,7 +142,7 @@ enum restore_scope {
     RESTORE_BUCKET,
     RESTORE_COLLECTION,
     RESTORE_SQL_TABLE,
-    RESTORE_PROJECT /* the other parts are the default project's */
+    RESTORE_PROJECT
 };
 /* What a role could do with a restored SQL table, or with one of its partitions or sequences. */
 struct restored_grant {
@@ -159,11 +162,16 @@ struct restore_options {
     void (*take_grant)(void *ctx,
                        const struct restored_grant *grant); /* RESTORE_SQL_TABLE: for the caller to give again */
     void *ctx;
+    const char *
+        project; /* RESTORE_TABLE, RESTORE_SQL_TABLE: the table's, which must be open in the cluster; NULL: the default one */
     struct buf *out_login; /* RESTORE_PROJECT under another name: gets its new credentials, in JSON */
 };
 /* Writes nothing unless all that it needs is undamaged, and all that it would fill is empty. */
 enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
                            const struct restore_options *options);
+
+/* The status no longer names what a restore has not brought back (unrestored.h). */
+enum status backup_dismiss_reminders(struct backup_run *run);
 
 struct restore_time {
     uint64_t second;                  /* 0: the newest moment, be it of the archive or of a backup */

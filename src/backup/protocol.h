@@ -12,16 +12,19 @@
  *   release    owner, the moment of the finished backup, or 0      -
  *   expect     the age in ms at which a backup is overdue, or 0    -
  *   version    -                                                   the cluster's version
- *   set-schedule     a schedule (schedule/policy.h)                -
+ *   set-schedule     a schedule (schedule/policy.h)                warnings of the store's rules, each with its terminating zero
  *   check-schedule   -: fails unless this node can run the schedule  -
  *   remove-schedule  -                                             whether there was one u8
  *   record-window    place: location, endpoint; the other numbers of struct backup_window  -
+ *   record-older     the same, the last number that `verified` gave, and those of struct backup_older  -
  *   record-chain     place, and likewise of struct backup_chain    -
  *   record-check     place, enum check_outcome, whether it was of the newest backup and the archive, the backup's ms, cause  -
  *   record-failure   enum backup_activity, its cause, or none after a success  -
- *   verified   place: location, endpoint                           the ms of the schedule's newest verified backup there, or 0
+ *   verified   place: location, endpoint                           the ms of the schedule's newest verified backup there, or 0.
+ *                                                                  From version 6, if the record is of that place: the other numbers of struct backup_older,
+ *                                                                  and the ms of the window's newest backup, or 0 while a backup runs
  *   allows     place: location, endpoint                           -
- *   reaches    place, region, key, secret, token, witness's folder and name, the backups' key lp  -
+ *   reaches    place, region, key, secret, token, witness's folder and name, the backups' keys lp  -
  *   task       the same, and a task (task.h)                       notes lp, the task's answer
  *   locate     table, point                                        the address of its leader, if that is known
  *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records
@@ -37,6 +40,7 @@
  *   configure  definition: the default table gets its options      -
  *   salt       table name lp, key lp, kind, parts                  the id of the table of its parts
  *   database   name: an SQL database, which is created if need be  its oid
+ *   project-database  the id of an open project, and the same      likewise
  *   import     table, kind and argument of the source, salt, records
  *   insert     table, key lp, value                                -
  *   put-chunk  blob id, index, data slots, parity slots, bytes     -
@@ -49,6 +53,7 @@
  *   import-buckets    that id, rows (blob/files/import.h)          -
  *   open-project      whether it gets new credentials u8, a policy with that project  those credentials, in JSON
  *   settings   an inventory's; those that the cluster has stay     those that were stored, as text
+ *   dismiss    -: removes the reminders of unrestored.h            -
  *   finish     a policy whose roles are added; clears the mark     the names that existed already, as text */
 #ifndef CAIRN_BACKUP_PROTOCOL_H
 #define CAIRN_BACKUP_PROTOCOL_H
@@ -67,7 +72,7 @@
 
 enum check_outcome {
     CHECK_WHOLE,
-    CHECK_ARCHIVE_DAMAGED, /* and the backup is whole */
+    CHECK_ARCHIVE_DAMAGED, /* or an older backup is; the one that was asked for is whole */
     CHECK_BACKUP_DAMAGED,
     CHECK_BACKUP_UNREADABLE, /* its manifest is damaged or missing, so it is not known of which cluster it is */
     CHECK_OUTCOMES,

@@ -12,6 +12,7 @@
 #include "backup/replay.h"
 #include "backup/restore_internal.h"
 #include "backup/task.h"
+#include "backup/unrestored.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/bulk/transfer.h"
@@ -95,6 +96,7 @@ static uint64_t restore_identity(const struct restore *r)
     const struct restore_options *options = r->options;
     uint64_t hash = hash64(buf_view(&r->manifest->inventory.encoded), options->scope);
     if (r->replay != NULL) hash = hash_u64(hash ^ r->replay->second);
+    if (options->project != NULL) hash = hash_u64(hash ^ r->part_of.target);
     if (options->scope == RESTORE_ALL) return hash64(bytes_str(options->except != NULL ? options->except : ""), hash);
     return hash64(bytes_str(options->name), hash64(bytes_str(options->new_name), hash));
 }
@@ -151,8 +153,10 @@ static enum status open_database(struct restore *r)
 {
     struct buf body = {0};
     uint32_t oid = 0;
+    bool is_in_project = r->part_of.target != PROJECT_DEFAULT;
+    if (is_in_project) buf_put_varint(&body, r->part_of.target);
     buf_put_bytes(&body, bytes_str(r->options->new_name));
-    enum status st = restore_call_for_id(r, "database", &body, &oid);
+    enum status st = restore_call_for_id(r, is_in_project ? "project-database" : "database", &body, &oid);
     return st == ST_OK ? restore_name_database(r, oid) : st;
 }
 
@@ -278,6 +282,21 @@ static enum status restore_settings(struct restore *r)
     return st;
 }
 
+static void note_unrestored(struct restore *r)
+{
+    char text[UNRESTORED_TEXT_BYTES];
+    struct bytes item;
+    for (struct reader in = reader_of(r->manifest->inventory.settings); unrestored_next_item(&in, &item);)
+        if (!unrestored_has_item(r->run->cluster.settings, item))
+            run_note(r->run, "not restored: %s", unrestored_describe(item, text));
+}
+
+enum status backup_dismiss_reminders(struct backup_run *run)
+{
+    enum status st = run_call(run, "dismiss", &(struct buf){0}, NULL, &run->err);
+    return st == ST_STALE ? ST_OK : st; /* a node of an earlier release, whose cluster has none */
+}
+
 static enum status finish(struct restore *r)
 {
     struct buf body = {0}, kept = {0};
@@ -307,6 +326,7 @@ static enum status write_all(struct restore *r)
     if (st == ST_OK && r->options->scope == RESTORE_COLLECTION) st = alone_publish_collection(r);
     if (st == ST_OK) st = restore_settings(r);
     if (st == ST_OK) st = finish(r);
+    if (st == ST_OK && r->options->scope == RESTORE_ALL) note_unrestored(r);
     if (st != ST_OK && r->options->scope == RESTORE_PROJECT) restore_discard_project(r);
     if (r->options->scope == RESTORE_SQL_TABLE || r->options->scope == RESTORE_PROJECT)
         return st; /* nothing is left to resume */

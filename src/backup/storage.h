@@ -31,12 +31,15 @@ struct storage_ops {
     void (*close)(struct storage *s);
     /* As storage_remove_each, for up to 1000 names and in any order. May be NULL. */
     enum status (*remove_batch)(struct storage *s, const char *folder, struct bytes names, struct error *err);
+    /* Appends a warning, with its terminating zero, for each of the store's own rules that endangers backups. May be NULL. */
+    void (*check_rules)(struct storage *s, struct buf *out_warnings);
 };
 
 struct storage {
     const struct storage_ops *ops;
     const char *location;    /* as the user gave it; borrowed */
     bool charges_for_writes; /* each costs money, so those that can wait should */
+    bool has_fresh_listings; /* it lists no object that is gone, as a cache of NFS may */
     bool was_used;           /* a directory has given or taken an object, so it must not turn up empty */
 };
 

@@ -32,8 +32,7 @@ static const struct cli_option set_options[] = {
      NS_PER_S, (SCHEDULE_RETAIN_MS_MAX * NS_PER_MS)},
     {"archive", CLI_FLAG, &options.archive, NULL, "also stores every change, so that restore --at can give any second"},
     {"verify-every", CLI_DURATION, &options.verify_every_ns, "TIME",
-     "how often the newest backup and the archive are read and checked [24h]", NS_PER_S,
-     (SCHEDULE_EVERY_MS_MAX * NS_PER_MS)},
+     "how often the backups and the archive are checked [24h]", NS_PER_S, (SCHEDULE_EVERY_MS_MAX * NS_PER_MS)},
     {"key-file", CLI_TEXT, &options.key_file, "FILE", "encrypts with the key in this file, which each node must have"},
     {"s3-endpoint", CLI_TEXT, &options.endpoint, "URL", "the S3 service of an s3:// place [$AWS_ENDPOINT_URL]"},
     {"rate", CLI_SIZE, &options.rate, "SIZE", "bytes a second to read from the cluster; 0: no limit [256MiB]"},
@@ -118,6 +117,15 @@ static bool print_backups(const json_t *backups, const char *before)
 }
 
 void backup_print_status(const json_t *backups) { print_backups(backups, "\n"); }
+
+void backup_print_unrestored(const json_t *backups)
+{
+    const json_t *items = json_object_get(backups, "unrestored");
+    size_t i;
+    json_t *item;
+    if (json_array_size(items) != 0) printf("\nNot restored ('cairn backup dismiss' ends these reminders)\n");
+    json_array_foreach(items, i, item) { printf("  - %s\n", json_is_string(item) ? json_string_value(item) : "?"); }
+}
 
 static int show(void)
 {
