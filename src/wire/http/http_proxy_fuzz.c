@@ -4,7 +4,6 @@
  * The input is the proxy, a zero byte, and the exceptions. */
 #include <stdlib.h>
 
-#include "base/buf.h"
 #include "wire/http/http_proxy.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
