@@ -133,6 +133,7 @@ static uint64_t count_uses(const struct rows *r)
 static void wait_for_idleness(struct rows *r, uint64_t ns)
 {
     r->ahead.uses = count_uses(r);
+    r->ahead.worker_has_read = false;
     if (r->ahead.run_count != 0 && !r->ahead.is_fetching) env_timer_start(&r->ahead.timer, ns);
 }
 
@@ -181,7 +182,8 @@ void read_ahead_on_timer(struct env_timer *timer)
     if (a->idle_credit < STEP_PRICE || !has_room(r))
         while (a->run_count != 0) end_run(a, 0);
     if (a->run_count == 0) return;
-    bool is_idle = count_uses(r) - a->uses <= IDLE_USES_MAX;
+    /* An index build or a report hardly uses this cache, but its workers need the cores. */
+    bool is_idle = count_uses(r) - a->uses <= IDLE_USES_MAX && !a->worker_has_read;
     if (is_idle) step_next_run(r);
     wait_for_idleness(r, is_idle ? STEP_REST_NS : IDLE_NS);
 }

@@ -145,6 +145,22 @@ static void warm_one_half(bool as_range)
 static void test_few_gets_miss(void **state) { warm_one_half(false); }
 static void test_few_scans_miss(void **state) { warm_one_half(true); }
 
+static void test_a_store_whose_workers_read_is_not_idle(void **state)
+{
+    struct rows_stats before, after;
+    for (unsigned i = 0; i < KEYS; i += KEYS / 40) owner_reads(i, false);
+    rows_stats(now.rows, &before);
+    for (unsigned turn = 0; turn < 10; turn++) {
+        rows_worker_has_read(now.rows);
+        test_turn(now.env);
+    }
+    rows_stats(now.rows, &after);
+    assert_int_equal(after.scan_misses, before.scan_misses);
+    test_turn(now.env);
+    rows_stats(now.rows, &after);
+    assert_true(after.scan_misses > before.scan_misses);
+}
+
 static void test_an_idle_store_reads_on_and_keeps_what_it_has_read(void **state)
 {
     struct rows_stats before, after;
@@ -232,6 +248,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_few_gets_miss),
         TEST(test_few_scans_miss),
+        TEST(test_a_store_whose_workers_read_is_not_idle),
         TEST(test_an_idle_store_reads_on_and_keeps_what_it_has_read),
         TEST(test_one_miss_reads_little),
         TEST(test_not_beside_many_writes),

@@ -431,6 +431,7 @@ void rows_count_page_reads(struct rows *r, unsigned reads, enum status st)
 void rows_worker_has_read(struct rows *r)
 {
     if (r->page_misses != 0) r->page_misses--;
+    r->ahead.worker_has_read = true;
 }
 
 /* A read that finds its row not ready is queued, runs once more, and is surveyed, before it fetches the row. Those two look-ups

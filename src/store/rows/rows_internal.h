@@ -104,7 +104,8 @@ struct read_ahead {
     size_t run_count, next_run;
     bool is_fetching, has_fetched; /* the latter: the last step has ended in a fetch */
     struct env_timer timer;
-    uint64_t uses; /* of the store, when the timer was started */
+    uint64_t uses;        /* of the store, when the timer was started */
+    bool worker_has_read; /* since then */
 };
 
 struct rows {
