@@ -50,7 +50,7 @@ def by_hand(place):
     write_keys(NEW)  # too early
     cairn(node, *words("restore", place, "--bucket", "files", "--as", "again"))
     assert request(node, "GET", "/again/picture") == (200, PICTURE)
-    refused("another key", node, *words("verify", place))
+    assert "another key" in cairn(node, *words("verify", place))
     assert restorable(node)["backups"] == 1
     create(place, "fourth", "--keep", "3")
     write_keys(NEW, OLD)
