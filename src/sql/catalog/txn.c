@@ -198,8 +198,17 @@ static bool fail_dropped_storage(struct sql_txn *txn, struct sql_error *err)
     return sql_fail(err, "72000", "snapshot too old: a table with partitions of its own was dropped or moved since");
 }
 
+/* A timeout or a cancel makes a request give up sooner, so they are the cause if it then found no leader. Either way it had no effect. */
+static enum status cause_of_giving_up(struct sql_txn *txn)
+{
+    struct error ignored;
+    enum status st = data_yield(txn->data, &ignored);
+    return st == ST_TIMEOUT || st == ST_CANCELLED ? st : ST_UNAVAILABLE;
+}
+
 bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
 {
+    if (st == ST_UNAVAILABLE) st = cause_of_giving_up(txn);
     if (st == ST_TOO_OLD && !txn->historic) txn->run->conflicted = true; /* a new snapshot helps */
     if (st == ST_DEADLOCK) usage_add_to_database(txn, USAGE_DEADLOCKS);
     switch (st) {
