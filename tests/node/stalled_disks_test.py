@@ -89,12 +89,12 @@ with cluster, ThreadPoolExecutor(20) as pool:
         wait_until(lambda: all("store.stalled" in node.log.read_text() for node in cluster.nodes), "the disks stall")
         delay_syncs(faults, 0)  # the syncs that have begun go on waiting
         begun_in_stall = pool.submit(update_in_transaction, mongo)  # it may wait one second for a lock
-        timed_out = pool.submit(hasty.execute, "CREATE TABLE late ()")
+        timed_out = pool.submit(hasty.execute, "SELECT txid_current()")  # it writes a counter, and commits nothing
         holder.execute("COMMIT")
     finally:
         stop.set()
     assert value(holder, "SELECT n FROM counts WHERE id = 0") == 1 and value(holder, "SELECT pg_advisory_unlock(1)")
     assert begun_in_stall.result() == 1
-    assert timed_out.exception().pgcode == "57014", timed_out.exception()
+    assert timed_out.exception().pgcode == "57014", (timed_out.exception().pgcode, timed_out.exception())
     for client in running:
         client.result()
