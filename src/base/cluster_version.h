@@ -103,6 +103,21 @@ enum cluster_feature {
     FEATURE_LISTED_BLOCKS = CLUSTER_VERSION_6,         /* a task brings blocks that the place is known to have */
     FEATURE_SEVERAL_BACKUP_KEYS = CLUSTER_VERSION_6,   /* a task brings all keys of a key file */
     FEATURE_PROJECT_TABLE_RESTORE = CLUSTER_VERSION_6, /* one table is restored into a project */
+    FEATURE_UNCHANGED_PARTITIONS = CLUSTER_VERSION_6,  /* a backup learns which partitions it need not read */
+    FEATURE_DAMAGED_CLAIMS = CLUSTER_VERSION_6,        /* the catalog records damage in the archive */
+    FEATURE_STANDBY = CLUSTER_VERSION_6,               /* a cluster follows an archive, or is read-only for a switch */
+
+    FEATURE_VIEW_CHANGES = CLUSTER_VERSION_6,     /* continuous views are paused, altered and replaced */
+    FEATURE_VIEW_WATERMARKS = CLUSTER_VERSION_6,  /* a watermark for each partition of each input */
+    FEATURE_LOOKUP_JOINS = CLUSTER_VERSION_6,     /* an event meets a table's row once */
+    FEATURE_BOUNDED_VIEWS = CLUSTER_VERSION_6,    /* views without rows, or with a retention; more kinds of sinks */
+    FEATURE_TOPOLOGY_CHANGES = CLUSTER_VERSION_6, /* topologies are paused and replaced, and use Kafka's topics */
+    FEATURE_SCHEDULES = CLUSTER_VERSION_6,        /* pg_cron */
+
+    FEATURE_PROJECT_LIMITS = CLUSTER_VERSION_6,    /* limits of a branch, and of a project's connections and spill */
+    FEATURE_MEASURED_SIZES = CLUSTER_VERSION_6,    /* leaders report the bytes of tables, indexes and history */
+    FEATURE_PROJECT_OVERSIGHT = CLUSTER_VERSION_6, /* the cluster's administrator sees and enters projects */
+    FEATURE_LISTED_MASKS = CLUSTER_VERSION_6,      /* a branch's mask lists what is kept */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
