@@ -5,15 +5,21 @@
  *   table: id varint | rows varint | definition | salted in varint | salted key lp | boundaries lp
  * If the cluster has stored settings, which takes cluster version 5, they stand in place of the catalog's own table:
  *   TABLE_CATALOG varint | settings lp, each name lp and value lp
+ * A demoted cluster has no restore under way. Its mark is "demoted SECOND", with the second that has its last write.
  *
  * A list of dropped tables has, for each: time of the drop varint | next table varint | table */
 #include "backup/inventory.h"
+
+#include <inttypes.h>
 
 #include "backup/unrestored.h"
 #include "base/mem.h"
 #include "data/access/policy.h"
 #include "data/bulk/transfer.h"
 #include "model/catalog/catalog_cluster_settings.h"
+#include "model/catalog/catalog_standby.h"
+
+#define DEMOTED_MARK "demoted "
 
 /* Appends the content of `field` after its length, and empties it. */
 static void move_field(struct buf *field, struct buf *out)
@@ -75,7 +81,9 @@ void inventory_encode(const struct catalog *catalog, const struct policy *policy
     for (size_t i = 0; i < catalog->node_count; i++)
         if (catalog->nodes[i].state == NODE_UP) buf_put_lp(&field, bytes_str(catalog->nodes[i].address));
     move_field(&field, out);
-    buf_put_lp(out, bytes_str(catalog_setting(catalog, DATA_RESTORE_SETTING)));
+    if (catalog_final_second(catalog) != 0) buf_printf(&field, DEMOTED_MARK "%" PRIu64, catalog_final_second(catalog));
+    else buf_put_bytes(&field, bytes_str(catalog_setting(catalog, DATA_RESTORE_SETTING)));
+    move_field(&field, out);
     memset(users.cluster_key, 0, sizeof users.cluster_key);
     if (users.last_role_id != 0 || users.last_project_id != 0) policy_encode(&users, &field);
     move_field(&field, out);
@@ -175,4 +183,13 @@ const struct inventory_table *inventory_table_named(const struct inventory *inve
             return table;
     }
     return NULL;
+}
+
+uint64_t inventory_final_second(const struct inventory *inventory)
+{
+    struct reader in = reader_of(inventory->restore_mark);
+    uint64_t second = 0;
+    if (!bytes_equal(reader_bytes(&in, strlen(DEMOTED_MARK)), bytes_str(DEMOTED_MARK))) return 0;
+    while (reader_left(&in) != 0) second = second * 10 + (uint8_t)(reader_u8(&in) - '0');
+    return second;
 }

@@ -49,6 +49,7 @@ void inventory_encode_again(const struct inventory *inventory, struct buf *out);
 void inventory_encode_dropped(const struct catalog *catalog, struct buf *out);
 /* Appends struct dropped_table, which point into `encoded`. */
 bool inventory_decode_dropped(struct bytes encoded, struct buf *out_tables);
+uint64_t inventory_final_second(const struct inventory *inventory); /* as catalog_final_second */
 void inventory_deinit(struct inventory *inventory);
 
 /* NULL: there is none. The parts of salted keys have no name. */

@@ -54,6 +54,11 @@
  *   open-project      whether it gets new credentials u8, a policy with that project  those credentials, in JSON
  *   settings   an inventory's; those that the cluster has stay     those that were stored, as text
  *   dismiss    -: removes the reminders of unrestored.h            -
+ *   standby-check, standby-start  a schedule, of which the texts count  -; notes, each with its terminating zero
+ *   standby-newest   -                                             the last second that the standby's place has
+ *   standby-state    -                                             role, its id, the ms that it or its archive has reached, problem, stale tables
+ *   standby-promote  that id, whether it is planned u8             the numbers ms and final_second, whether nothing is lost u8
+ *   standby-demote   whether unarchived tables are accepted u8     the second that has the last write
  *   finish     a policy whose roles are added; clears the mark     the names that existed already, as text */
 #ifndef CAIRN_BACKUP_PROTOCOL_H
 #define CAIRN_BACKUP_PROTOCOL_H

@@ -180,12 +180,12 @@ static bool is_backup_name(const char *name)
 
 static int compare_names(const void *a, const void *b) { return strcmp(a, b); }
 
-enum status repository_list_times(struct backup_run *run, const char *folder, bool (*is_wanted)(const char *name),
+enum status repository_list_times(struct backup_run *run, struct storage_name prefix, bool (*is_wanted)(const char *name),
                                   struct buf *out_names)
 {
     struct storage *storage = run->options.storage;
     struct buf names = {0};
-    enum status st = storage->ops->list(storage, (struct storage_name){folder, ""}, &names, &run->err);
+    enum status st = storage->ops->list(storage, prefix, &names, &run->err);
     struct bytes left = buf_view(&names);
     for (const char *name; (name = repository_next_name(&left)) != NULL;)
         if (is_wanted(name)) snprintf((char *)buf_extend(out_names, BACKUP_NAME_BYTES), BACKUP_NAME_BYTES, "%s", name);
@@ -229,7 +229,7 @@ enum status repository_publish(struct backup_run *run, const char *block_folder,
 
 enum status backup_list(struct backup_run *run, struct buf *out_names)
 {
-    return repository_list_times(run, MANIFESTS, is_backup_name, out_names);
+    return repository_list_times(run, (struct storage_name){MANIFESTS, ""}, is_backup_name, out_names);
 }
 
 static enum status read_manifest(struct backup_run *run, const char *name, struct backup_manifest *out)

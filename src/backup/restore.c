@@ -163,7 +163,7 @@ static enum status open_database(struct restore *r)
 /* ---- tables ---- */
 
 /* An ordered table begins with the source's partitions, so that all nodes take part in filling it. */
-static uint32_t put_boundaries(struct bytes boundaries, struct buf *out)
+uint32_t restore_put_boundaries(struct bytes boundaries, struct buf *out)
 {
     size_t count = 0;
     uint32_t kept = 0;
@@ -201,7 +201,7 @@ static enum status create_table(struct restore *r, size_t index)
     } else if (place_ordered(definition.by) && r->options->scope == RESTORE_COLLECTION) {
         definition.partitions = 1; /* its keys change */
     } else if (place_ordered(definition.by)) {
-        definition.partitions = 1 + (is_directory(definition.by) ? 0 : put_boundaries(source->boundaries, &boundaries));
+        definition.partitions = 1 + (is_directory(definition.by) ? 0 : restore_put_boundaries(source->boundaries, &boundaries));
     } else if (definition.by.kind == EVERYWHERE) {
         definition.partitions = sets_count(definition.by);
         definition.by.argument = 0;
@@ -237,7 +237,7 @@ static enum status split_table(struct restore *r, size_t index)
         chooses_files(r->options->scope) || r->ids.n != 0)
         return ST_OK;
     buf_put_varint(&body, r->tables[index].id);
-    put_boundaries(source->boundaries, &body);
+    restore_put_boundaries(source->boundaries, &body);
     enum status st = run_call(r->run, "split", &body, NULL, &r->run->err);
     return st == ST_STALE ? ST_OK : st;
 }

@@ -481,8 +481,8 @@ struct import_target restore_target(const struct restore *r, uint32_t table)
     const struct inventory *source = &r->manifest->inventory;
     struct import_target target = {r->tables[table].id, restore_local_name(r, table),
                                    source->tables[table].definition.by, r->rules};
-    if (r->options->scope == RESTORE_PROJECT) {
-        target.source_name = source_name(r, table);
+    if (r->is_exact || r->options->scope == RESTORE_PROJECT) {
+        target.source_name = r->is_exact ? "" : source_name(r, table);
         return target;
     }
     if (strcmp(target.source_name, JOBS_TABLE) != 0 && !may_renumber_roles(r, target.source_name)) return target;

@@ -37,6 +37,7 @@ struct restore {
     struct replay *replay;         /* NULL, or what gives the manifest its ranges */
     struct restored_table *tables; /* as in the manifest's inventory */
     struct restore_rules rules;
+    bool is_exact;                 /* no row is translated, as for a standby */
     uint32_t source_oid;           /* of a database */
     struct buf blobs;              /* if chooses_files: struct blob_id, sorted */
     struct buf ids;                /* for the rules */
@@ -65,11 +66,15 @@ static inline bool fills_database(enum restore_scope scope)
 
 /* ---- restore.c ---- */
 
+/* Appends as many of a table's boundaries as a new table may have, and returns their number. */
+uint32_t restore_put_boundaries(struct bytes boundaries, struct buf *out);
 /* For requests whose answer is a number. */
 enum status restore_call_for_id(struct restore *r, const char *verb, struct buf *body, uint32_t *out);
 
 /* ---- restore_projects.c ---- */
 
+/* The archiver has seen the projects some time after the second that is restored. Gives them their states at that time. */
+void restore_rewind_projects(struct policy *users, uint64_t ms);
 enum status restore_read_users(struct restore *r);
 /* The open project of that name, or else the one that was dropped last. */
 enum status restore_find_project(struct restore *r, const char *name);

@@ -18,8 +18,7 @@
 
 /* ---- the projects of the backup ---- */
 
-/* The archiver has seen the projects some time after the second that is restored. */
-static void rewind_projects(struct policy *users, uint64_t ms)
+void restore_rewind_projects(struct policy *users, uint64_t ms)
 {
     for (size_t i = 0; i < users->project_count; i++)
         if (users->projects[i].built_ms >= ms) users->projects[i].state = PROJECT_BUILDING;
@@ -36,7 +35,7 @@ enum status restore_read_users(struct restore *r)
 {
     if (!policy_decode(r->manifest->inventory.policy, &r->users))
         return error_set(&r->run->err, ST_CORRUPT, "the users can't be decoded");
-    if (r->replay != NULL) rewind_projects(&r->users, r->replay->second * 1000);
+    if (r->replay != NULL) restore_rewind_projects(&r->users, r->replay->second * 1000);
     return ST_OK;
 }
 

@@ -150,10 +150,12 @@ static bool are_versions_of_one(const char *a, const char *b)
            strtoul(a + length, NULL, 16) / VERSIONS_MAX == strtoul(b + length, NULL, 16) / VERSIONS_MAX;
 }
 
-enum status segment_list(struct backup_run *run, struct buf *out_names)
+enum status segment_list(struct backup_run *run, struct buf *out_names) { return segment_list_with(run, "", out_names); }
+
+enum status segment_list_with(struct backup_run *run, const char *prefix, struct buf *out_names)
 {
     struct buf names = {0};
-    enum status st = repository_list_times(run, SEGMENTS, is_segment_name, &names);
+    enum status st = repository_list_times(run, (struct storage_name){SEGMENTS, prefix}, is_segment_name, &names);
     for (size_t i = 0, count = names.n / BACKUP_NAME_BYTES; i < count; i++)
         if (i + 1 == count || !are_versions_of_one(backup_name_at(&names, i), backup_name_at(&names, i + 1)))
             buf_put(out_names, backup_name_at(&names, i), BACKUP_NAME_BYTES);

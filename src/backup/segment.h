@@ -71,6 +71,7 @@ bool change_batch_get(struct reader *in, struct change_batch *out); /* as txn_it
 struct block_home segment_home(hlc_t from);
 /* Appends the names of the segments, oldest first, each in BACKUP_NAME_BYTES. */
 enum status segment_list(struct backup_run *run, struct buf *out_names);
+enum status segment_list_with(struct backup_run *run, const char *prefix, struct buf *out_names); /* likewise */
 /* If that version has been removed meanwhile, it reads the last one. */
 enum status segment_read(struct backup_run *run, const char *name, struct segment *out);
 /* Of the first `count` names, which must not be 0, reads the segment that ends last. `out_index` may be NULL. */

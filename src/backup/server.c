@@ -14,6 +14,7 @@
 #include "blob/transfer.h"
 #include "data/access/project.h"
 #include "data/audited.h"
+#include "data/read_only.h"
 #include "model/catalog/catalog.h"
 
 static uint64_t setting_number(const struct catalog *catalog, const char *name)
@@ -248,6 +249,12 @@ static const struct {
     {"dropped", serve_dropped},
     {"list-changes", serve_list_changes},
     {"export-changes", serve_export_changes},
+    {"standby-check", serve_standby_check},
+    {"standby-start", serve_standby_start},
+    {"standby-newest", serve_standby_newest},
+    {"standby-state", serve_standby_state},
+    {"standby-promote", serve_standby_promote},
+    {"standby-demote", serve_standby_demote},
 };
 
 static int http_status_of(enum status st)
@@ -260,11 +267,21 @@ static int http_status_of(enum status st)
     case ST_NOT_FOUND: return 404;
     case ST_DENIED:
     case ST_EXISTS:
+    case ST_READ_ONLY:
     case ST_DISK_FULL: return 409;
     case ST_TOO_OLD: return 410;
     case ST_CORRUPT: return 500;
     default: return 503;
     }
+}
+
+/* A standby has no backups of its own: they would be of another cluster's place, or have its progress in them. */
+static enum status check_role(struct served *r, const char *verb)
+{
+    bool begins_backups = strcmp(verb, "hold") == 0 || strcmp(verb, "archive") == 0 || strcmp(verb, "set-schedule") == 0;
+    bool is_standby = catalog_standby_id(gate_catalog(r->gate)) != 0;
+    bool is_refused = strcmp(verb, "mark") == 0 || (is_standby && begins_backups);
+    return is_refused ? data_check_writable(data_of(r->session), r->err) : ST_OK;
 }
 
 static enum status serve(struct served *r, const char *verb)
@@ -278,6 +295,7 @@ static enum status serve(struct served *r, const char *verb)
     if (memcmp(wanted, any, sizeof any) != 0 && memcmp(wanted, catalog->cluster_id, sizeof wanted) != 0)
         return error_set(r->err, ST_UNAVAILABLE, "the node belongs to another cluster");
     enum status st = gate_require_version(r->gate, CLUSTER_VERSION_2, "backups", r->err);
+    if (st == ST_OK) st = check_role(r, verb);
     if (st != ST_OK) return st;
     for (size_t i = 0; i < ARRAY_COUNT(handlers); i++)
         if (strcmp(verb, handlers[i].verb) == 0) return handlers[i].serve(r);

@@ -9,10 +9,13 @@
 #include "data/access/access.h"
 
 struct storage;
+struct table_users;
 
 struct backup_service_options {
     const char *places;        /* the directories and S3 endpoints that tasks may use, separated by commas; borrowed */
     struct storage *simulated; /* stands for every directory. NULL, but in the simulator */
+    void (*count_users)(void *ctx, struct table_users *u); /* as in struct table_guard */
+    void *ctx;
 };
 /* One for each shard. It starts no thread until a task comes. */
 struct backup_service *backup_service_new(const struct backup_service_options *options);
@@ -28,5 +31,8 @@ void backup_watch_hold(struct data *data, const struct catalog *old, const struc
 /* Likewise. While the catalog has a schedule, a fiber takes this node's turns at running it. */
 void backup_watch_schedule(struct backup_service *service, struct data *data, struct blob_service *files,
                            const struct catalog *catalog);
+/* Likewise. While the cluster is a standby, a fiber takes this node's turns at following the archive. */
+void backup_watch_standby(struct backup_service *service, struct data *data, struct blob_service *files,
+                          const struct catalog *catalog);
 
 #endif

@@ -47,6 +47,17 @@ enum status service_open_place(struct backup_service *service, struct data *data
                                struct backup_options *options, char directory[ENV_PATH_BYTES], struct error *err);
 bool *service_watches_schedule(struct backup_service *service); /* whether that fiber runs */
 
+bool *service_watches_standby(struct backup_service *service);
+const struct backup_service_options *service_options(const struct backup_service *service);
+
+/* standby/start.c, standby/promote.c */
+enum status serve_standby_check(struct served *r);
+enum status serve_standby_start(struct served *r);
+enum status serve_standby_newest(struct served *r);
+enum status serve_standby_state(struct served *r);
+enum status serve_standby_promote(struct served *r);
+enum status serve_standby_demote(struct served *r);
+
 /* server_record.c */
 enum status serve_record_window(struct served *r);
 enum status serve_record_older(struct served *r);
@@ -87,6 +98,7 @@ bool served_project_is_open(const struct served *r, uint32_t project);
 enum status served_enter_project(struct served *r, uint32_t project, struct data_session **out);
 
 /* server_restore.c */
+void restored_definition_fit(struct gate *gate, struct table_definition *definition); /* to this cluster */
 enum status serve_mark(struct served *r);
 enum status serve_create(struct served *r);
 enum status serve_split(struct served *r);

@@ -31,14 +31,23 @@ enum status serve_mark(struct served *r)
 /* ---- tables ---- */
 
 /* A backup must open in a cluster with other regions, or none. */
-static void leave_unmet_home(struct served *r, struct table_definition *d)
+static void leave_unmet_home(struct gate *gate, struct table_definition *d)
 {
     struct catalog_regions regions;
     struct error unmet;
-    catalog_regions(gate_catalog(r->gate), 0, &regions);
+    catalog_regions(gate_catalog(gate), 0, &regions);
     if (home_check(&regions, &d->home, d->replicas, &unmet) == ST_OK) return;
     diag(DIAG_WARN, "restore.home_dropped table=%s why=\"%s\"", d->name, unmet.text);
     d->home = (struct home){0};
+}
+
+void restored_definition_fit(struct gate *gate, struct table_definition *definition)
+{
+    leave_unmet_home(gate, definition);
+    /* A restored copy shares no files, and its family was named by an id of another cluster. */
+    bool is_copy = definition->extra[TABLE_EXTRA_COPIED_AT] != 0;
+    bool records_family = is_copy && gate_has_feature(gate, FEATURE_STORE_MOVES);
+    definition->extra[TABLE_EXTRA_FAMILY] = records_family ? CLONE_FAMILY_OWN : 0;
 }
 
 enum status serve_create(struct served *r)
@@ -61,11 +70,7 @@ enum status serve_create(struct served *r)
         return st;
     }
     struct error refusal = {0};
-    leave_unmet_home(r, &change.definition);
-    /* A restored copy shares no files, and its family was named by an id of another cluster. */
-    bool is_copy = change.definition.extra[TABLE_EXTRA_COPIED_AT] != 0;
-    bool records_family = is_copy && gate_has_feature(r->gate, FEATURE_STORE_MOVES);
-    change.definition.extra[TABLE_EXTRA_FAMILY] = records_family ? CLONE_FAMILY_OWN : 0;
+    restored_definition_fit(r->gate, &change.definition);
     enum status created = data_change_table(in_project != NULL ? in_project : r->session, &change, &refusal);
     data_session_close(in_project);
     st = data_catch_up(r->session, r->err);
@@ -204,19 +209,12 @@ enum status serve_adopt(struct served *r)
     return blobs_adopt_imported(r->files, served_rest(r));
 }
 
-static bool is_database(const struct catalog_table *table)
-{
-    struct database_table_name own;
-    const char *number = table != NULL && definition_is_internal(&table->is) ? strchr(table->is.name, '.') : NULL;
-    return number != NULL &&
-           strcmp(table->is.name + 1, database_table_name(&own, (uint32_t)strtoul(number + 1, NULL, 10))) == 0;
-}
-
 static enum status announce_change(struct data_session *s, void *ctx, struct error *err)
 {
     uint32_t table = *(uint32_t *)ctx;
     txn_changes_guarded(s, table);
-    return is_database(gate_table(data_gate(data_of(s)), table)) ? database_note_restored(s, table, err) : ST_OK;
+    const struct catalog_table *known = gate_table(data_gate(data_of(s)), table);
+    return known != NULL && database_has_table_name(known->is.name) ? database_note_restored(s, table, err) : ST_OK;
 }
 
 enum status serve_imported(struct served *r)

@@ -44,11 +44,13 @@ struct backup_service {
     struct http_pool *connections; /* this and the next: once a task has used S3 */
     struct aws_keychain *keychain;
     unsigned tasks;
-    bool watches_schedule;
+    bool watches_schedule, watches_standby;
     struct key_watch key_watch;
 };
 
 bool *service_watches_schedule(struct backup_service *service) { return &service->watches_schedule; }
+bool *service_watches_standby(struct backup_service *service) { return &service->watches_standby; }
+const struct backup_service_options *service_options(const struct backup_service *service) { return &service->options; }
 struct key_watch *service_key_watch(struct backup_service *service) { return &service->key_watch; }
 
 struct backup_service *backup_service_new(const struct backup_service_options *options)

@@ -16,6 +16,7 @@ const char *status_name(enum status st)
         "not_leader", "unavailable", "outcome_unknown", "stale",     "timeout",     "closed",
         "too_large",  "version",     "denied",          "stopped",   "moved",       "session_lost",
         "conflict",   "deadlock",    "locked",          "cancelled", "too_old",     "quota",
+        "read_only",
     };
     return (unsigned)st < ST_COUNT ? names[st] : "?";
 }

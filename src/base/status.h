@@ -43,6 +43,7 @@ enum status {
     ST_CANCELLED,       /* the client asked to stop */
     ST_TOO_OLD,         /* the history that a snapshot needs is gone */
     ST_QUOTA,           /* not executed: the user stores as much as its share allows. Never sent between nodes */
+    ST_READ_ONLY,       /* not executed: the cluster is a standby, or was demoted */
     ST_COUNT
 };
 

@@ -106,3 +106,76 @@ enum status blobs_adopt_imported(struct blob_client *c, struct bytes ids)
 {
     return blob_transact(c, BLOB_LATEST, adopt_body, &ids);
 }
+
+/* ---- a standby's copies ---- */
+
+enum status chunk_find(struct blob_client *c, struct chunk_id id)
+{
+    struct chunk_row row;
+    return get_row(c, id, DATA_NO_LOCK, &row);
+}
+
+static enum status skip_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop) { return ST_OK; }
+
+/* The collector deletes chunks only while it has this lock. */
+static enum status lock_ticket(struct blob_client *c, struct blob_id id, uint8_t out_key[TICKET_KEY_BYTES],
+                               struct data_value *out)
+{
+    ASSERT(txn_active(c->session)); /* blob invariant 2 */
+    ticket_key(id, out_key);
+    return blob_get(c, bytes_of(out_key, TICKET_KEY_BYTES), DATA_EXCLUSIVE, out);
+}
+
+enum status blob_adopt_copy(struct blob_client *c, struct blob_id id, uint32_t chunks)
+{
+    uint8_t key[TICKET_KEY_BYTES], first[CHUNK_KEY_BYTES];
+    struct data_value ticket;
+    struct buf end = {0};
+    enum status st = lock_ticket(c, id, key, &ticket);
+    if (st != ST_OK || !ticket.found) return st;
+    chunk_key((struct chunk_id){id, 0}, first);
+    struct blob_scan scan = {blob_prefix_range(bytes_of(first, 1 + sizeof id), &end), 0, true, skip_row};
+    st = blob_scan(c, &scan);
+    buf_deinit(&end);
+    if (st == ST_OK && scan.count != chunks) return error_set(&c->err, ST_CONFLICT, "a blob was freed as it came back");
+    return st == ST_OK ? blob_delete(c, bytes_of(key, sizeof key)) : st;
+}
+
+enum status blob_release_copy(struct blob_client *c, struct blob_id id)
+{
+    uint8_t key[TICKET_KEY_BYTES], value[TICKET_VALUE_BYTES];
+    struct data_value found;
+    struct ticket ticket;
+    enum status st = lock_ticket(c, id, key, &found);
+    if (st != ST_OK || (found.found && ticket_decode(found.value, &ticket) && ticket.state != TICKET_UPLOADING))
+        return st;
+    st = chunk_find(c, (struct chunk_id){id, 0});
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
+    uint64_t free_after_ms = c->service->options.limits.free_after_ns / NS_PER_MS;
+    ticket_encode((struct ticket){TICKET_DELETED, blob_wall_ms(c) + free_after_ms}, value);
+    return blob_put(c, bytes_of(key, sizeof key), bytes_of(value, sizeof value));
+}
+
+/* files/files_internal.h has the format of the row. */
+static enum status fit_bucket(struct blob_client *c, void *nodes, const struct data_row *row, bool *stop)
+{
+    struct buf value = {0};
+    struct layout layout = row->value.n >= 2 ? (struct layout){row->value.p[0], row->value.p[1]} : LAYOUT_DEFAULT;
+    if (!layout_is_coded(layout) || layout_slots(layout) <= *(const size_t *)nodes) return ST_OK;
+    buf_put_bytes(&value, row->value);
+    value.p[0] = LAYOUT_DEFAULT.data;
+    value.p[1] = LAYOUT_DEFAULT.parity;
+    enum status st = blob_put(c, row->key, buf_view(&value));
+    buf_deinit(&value);
+    return st;
+}
+
+enum status buckets_fit_nodes(struct blob_client *c, size_t nodes)
+{
+    const uint8_t kind = ROW_BUCKET;
+    struct buf end = {0};
+    struct blob_scan scan = {blob_prefix_range(bytes_of(&kind, 1), &end), 0, false, fit_bucket, &nodes};
+    enum status st = blob_scan(c, &scan);
+    buf_deinit(&end);
+    return st;
+}

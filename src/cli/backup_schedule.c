@@ -177,67 +177,83 @@ static enum status take_text(const char *what, const char *value, bool is_path, 
     return error_set(err, ST_INVALID, "%s is longer than %d bytes", what, BACKUP_TEXT_MAX);
 }
 
-static enum status take_schedule(struct backup_schedule *out, struct error *err)
+enum status backup_schedule_take_place(const char *location, const char *endpoint, const char *key_file,
+                                       struct backup_schedule *out, struct error *err)
 {
-    if (options.to == NULL || options.every_ns == 0)
-        return error_set(err, ST_INVALID, "schedule set needs --to PLACE and --every TIME");
-    *out = (struct backup_schedule){.every_ms = options.every_ns / NS_PER_MS,
-                                    .verify_every_ms = options.verify_every_ns / NS_PER_MS,
-                                    .retain_ms = options.retain_ns / NS_PER_MS,
-                                    .archives = options.archive,
-                                    .bytes_per_s = options.rate,
-                                    .parallel = options.parallel};
-    bool is_directory = strstr(options.to, "://") == NULL;
-    const char *endpoint = options.endpoint, *region = NULL;
+    bool is_directory = strstr(location, "://") == NULL;
+    const char *region = NULL;
     if (!is_directory && endpoint == NULL)
         endpoint = variable("AWS_ENDPOINT_URL_S3", variable("AWS_ENDPOINT_URL", NULL));
     if (!is_directory) region = variable("AWS_REGION", variable("AWS_DEFAULT_REGION", NULL));
-    enum status st = take_text("the place", options.to, is_directory, out->texts[SCHEDULE_LOCATION], err);
+    enum status st = take_text("the place", location, is_directory, out->texts[SCHEDULE_LOCATION], err);
     if (st == ST_OK) st = take_text("the endpoint", endpoint, false, out->texts[SCHEDULE_ENDPOINT], err);
     if (st == ST_OK) st = take_text("the region", region, false, out->texts[SCHEDULE_REGION], err);
-    if (st == ST_OK) st = take_text("the key file's path", options.key_file, true, out->texts[SCHEDULE_KEY_FILE], err);
+    if (st == ST_OK) st = take_text("the key file's path", key_file, true, out->texts[SCHEDULE_KEY_FILE], err);
     return st == ST_OK ? schedule_check(out, err) : st;
 }
 
-struct change {
+static struct backup_schedule chosen;
+
+static enum status take_schedule(struct error *err)
+{
+    if (options.to == NULL || options.every_ns == 0)
+        return error_set(err, ST_INVALID, "schedule set needs --to PLACE and --every TIME");
+    chosen = (struct backup_schedule){.every_ms = options.every_ns / NS_PER_MS,
+                                      .verify_every_ms = options.verify_every_ns / NS_PER_MS,
+                                      .retain_ms = options.retain_ns / NS_PER_MS,
+                                      .archives = options.archive,
+                                      .bytes_per_s = options.rate,
+                                      .parallel = options.parallel};
+    return backup_schedule_take_place(options.to, options.endpoint, options.key_file, &chosen, err);
+}
+
+static enum status set_schedule(struct backup_run *run)
+{
+    enum status st = backup_set_schedule(run, &chosen);
+    if (st == ST_OK)
+        printf("the schedule is set, and %u of %zu nodes can run it\n", run->progress.nodes, run->cluster.node_count);
+    return st;
+}
+
+static enum status remove_schedule(struct backup_run *run)
+{
+    bool existed = false;
+    enum status st = backup_remove_schedule(run, &existed);
+    if (st == ST_OK)
+        printf("%s\n", existed ? "the schedule is removed, and its backups stay" : "the cluster has no schedule");
+    return st;
+}
+
+struct question {
     struct backup_run run;
-    const struct backup_schedule *schedule; /* NULL: it is removed */
+    enum status (*ask)(struct backup_run *run);
     enum status status;
 };
 
 static void print_note(const char *note) { cli_error("%s", note); }
 
-static void send_change(void *ctx)
+static void ask_in_fiber(void *ctx)
 {
-    struct change *change = ctx;
-    struct backup_run *run = &change->run;
-    bool existed = false;
-    change->status = change->schedule != NULL ? backup_set_schedule(run, change->schedule)
-                                              : backup_remove_schedule(run, &existed);
-    if (change->status != ST_OK) print_note(run->err.text);
-    else if (change->schedule != NULL)
-        printf("the schedule is set, and %u of %zu nodes can run it\n", run->progress.nodes, run->cluster.node_count);
-    else printf("%s\n", existed ? "the schedule is removed, and its backups stay" : "the cluster has no schedule");
-    env_real_loop_stop(run->options.loop);
+    struct question *question = ctx;
+    question->status = question->ask(&question->run);
+    if (question->status != ST_OK) print_note(question->run.err.text);
+    env_real_loop_stop(question->run.options.loop);
 }
 
-static int change_schedule(const struct backup_schedule *schedule)
+int backup_schedule_ask(const char *address, enum status (*ask)(struct backup_run *run))
 {
     struct env *env = env_real_new();
     struct env_loop *loop = env_real_loop_new(env);
-    struct backup_options run_options = {.loop = loop,
-                                         .fibers = fiber_pool_new(loop),
-                                         .address = options.address,
-                                         .patience_ns = PATIENCE_NS,
-                                         .note = print_note};
-    struct change change = {{run_options}, schedule};
-    fiber_start(run_options.fibers, send_change, &change);
+    struct backup_options run_options = {
+        .loop = loop, .fibers = fiber_pool_new(loop), .address = address, .patience_ns = PATIENCE_NS, .note = print_note};
+    struct question question = {{run_options}, ask};
+    fiber_start(run_options.fibers, ask_in_fiber, &question);
     env_real_loop_run(loop);
-    backup_run_deinit(&change.run);
+    backup_run_deinit(&question.run);
     fiber_pool_free(run_options.fibers);
     env_real_loop_free(loop);
     env_real_free(env);
-    return change.status == ST_OK ? EXIT_OK : EXIT_FAILED;
+    return question.status == ST_OK ? EXIT_OK : EXIT_FAILED;
 }
 
 /* ---- the command ---- */
@@ -256,14 +272,13 @@ bool backup_schedule_is_meant(int argc, char **argv) { return verb_of(argc, argv
 int backup_schedule_main(int argc, char **argv)
 {
     const char *verb = verb_of(argc, argv);
-    struct backup_schedule schedule;
     struct error err;
     if (strcmp(verb, "show") == 0)
         return cli_options(show_options, ARRAY_COUNT(show_options), &argc, argv, 2) ? show() : EXIT_USAGE;
     if (strcmp(verb, "remove") == 0) /* it takes only the address */
-        return cli_options(show_options, 1, &argc, argv, 2) ? change_schedule(NULL) : EXIT_USAGE;
+        return cli_options(show_options, 1, &argc, argv, 2) ? backup_schedule_ask(options.address, remove_schedule) : EXIT_USAGE;
     if (!cli_options(set_options, ARRAY_COUNT(set_options), &argc, argv, 2)) return EXIT_USAGE;
-    if (take_schedule(&schedule, &err) == ST_OK) return change_schedule(&schedule);
+    if (take_schedule(&err) == ST_OK) return backup_schedule_ask(options.address, set_schedule);
     cli_error("%s", err.text);
     return EXIT_USAGE;
 }

@@ -6,6 +6,8 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "base/status.h"
+
 /* Whether the arguments of cairn backup are those of one of these commands. */
 bool backup_schedule_is_meant(int argc, char **argv);
 int backup_schedule_main(int argc, char **argv);
@@ -15,5 +17,13 @@ void backup_schedule_help(void);
 void backup_print_status(const json_t *backups);
 /* What a restore has not brought back, and the cluster still lacks. It is no warning, as a drill checks the status after its restore. */
 void backup_print_unrestored(const json_t *backups);
+
+/* These two also serve cairn standby. The first sets the texts, with what the environment adds, and checks the schedule. */
+struct backup_run;
+struct backup_schedule;
+enum status backup_schedule_take_place(const char *location, const char *endpoint, const char *key_file,
+                                       struct backup_schedule *out, struct error *err);
+/* Runs `ask` with a run that has no storage, and prints its error. Returns the exit code. */
+int backup_schedule_ask(const char *address, enum status (*ask)(struct backup_run *run));
 
 #endif

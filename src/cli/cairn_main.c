@@ -14,6 +14,7 @@
 #include "cli/job.h"
 #include "cli/project.h"
 #include "cli/settings.h"
+#include "cli/standby.h"
 #include "cli/topic.h"
 #include "cli/upgrade.h"
 #include "cql/value/cql_sql.h"
@@ -125,6 +126,12 @@ static const struct cli_command commands[] = {
      "dismiss ends the status's reminders of the schedule, the webhook and the slots that a restore has not brought back.\n"
      "schedule set has the cluster itself make, archive, verify and remove backups; schedule alone stays in the foreground.",
      backup_main, backup_help},
+    {"standby", "start --from PLACE | show | demote | promote",
+     "keeps a second cluster a second or two behind this one, and switches to it",
+     "start makes an empty cluster follow the backups and the archive in the primary's place. It serves reads, and refuses writes.\n"
+     "promote opens it, and says what may be lost. For a planned switch, which loses nothing, demote the primary first: that\n"
+     "makes it read-only, and waits for its archive. promote also opens a demoted cluster again.",
+     standby_main, standby_help},
     {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are copies of one node",
      "A checkpoint is a directory of hard links in DATA/checkpoints/. Copy it to other storage to "
      "keep it safe.",
@@ -219,7 +226,7 @@ static const struct {
     {"Set up a cluster", {"serve", "init", "cert", "user", "settings", "upgrade"}},
     {"Find out what is wrong", {"alerts", "top", "hot", "locks", "check", "debug"}},
     {"Add and remove nodes, and move data", {"node", "moves", "rebalance", "partition"}},
-    {"Back up and recover", {"backup", "undo", "checkpoint", "restore", "recover"}},
+    {"Back up and recover", {"backup", "standby", "undo", "checkpoint", "restore", "recover"}},
     {"Learn about Cairn", {"demo", "sim", "bench", "version", "help"}},
 };
 

@@ -15,6 +15,7 @@
 #include "cli/escape.h"
 #include "cli/files/status_files.h"
 #include "cli/settings.h"
+#include "cli/standby.h"
 #include "cli/status.h"
 #include "cli/status_alerts.h"
 #include "cli/status_names.h"
@@ -988,6 +989,7 @@ int print_status(struct cluster *c)
     print_partitions(c);
     status_print_files(json_object_get(c->seen, "files"));
     backup_print_status(json_object_get(c->seen, "backups"));
+    standby_print_status(c->seen, "\n");
     settings_print_disagreements(c);
     backup_print_unrestored(json_object_get(c->seen, "backups"));
     size_t warnings = status_print_warnings(json_object_get(c->seen, "alerts"));

@@ -339,6 +339,8 @@ enum status call_each_partition(struct data_session *s, const struct table_ref *
     return call_each_partition_above(s, table, opcode, 0, answered, ctx, err);
 }
 
+enum { NO_ATTEMPT = 2 }; /* those of transactions are odd */
+
 enum status call_each_partition_above(struct data_session *s, const struct table_ref *table, uint16_t opcode,
                                       hlc_t above, void (*answered)(void *ctx, const struct txn_answer *answer),
                                       void *ctx, struct error *err)
@@ -357,7 +359,7 @@ enum status call_each_partition_above(struct data_session *s, const struct table
         left = (struct buf){0};
         for (size_t i = 0; i < count; i++) {
             struct txn_address to = table_address(table, &parts[i].lo);
-            call_init(&calls[i], &to, opcode, (struct txn_header){.owner = 1, .above = above});
+            call_init(&calls[i], &to, opcode, (struct txn_header){.owner = 1, .attempt = opcode == TXN_OP_FORGET ? NO_ATTEMPT : 0, .above = above});
         }
         session_calls_run(s, calls, count);
         for (size_t i = 0; i < count; i++) {

@@ -216,6 +216,7 @@ struct data_session *data_session_fork(const struct data_session *s)
     other->authorized = s->authorized;
     other->frees_space = s->frees_space;
     other->patient = s->patient;
+    other->passes_read_only = s->passes_read_only;
     return other;
 }
 

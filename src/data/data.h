@@ -18,6 +18,7 @@
  *             ST_EXISTS        a key given to data_insert exists (see txn_failed_key)
  *             ST_DENIED        the session's principal lacks a grant
  *             ST_QUOTA         its user stores as much as it may (shares.h)
+ *             ST_READ_ONLY     the cluster is a standby, or was demoted (read_only.h)
  *             ST_UNAVAILABLE, ST_OVERLOADED, ST_TOO_LARGE, ST_UNSUPPORTED, ST_NOT_FOUND (no such table), ST_STOPPED
  *             None of these has committed anything. Only ST_OUTCOME_UNKNOWN, from a commit, may have; it is returned only
  *             once the commit can no longer take effect, so a read that follows tells the outcome.

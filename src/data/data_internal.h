@@ -94,6 +94,7 @@ struct data_session {
     bool cancelled;
     bool frees_space;
     bool is_committing;
+    bool passes_read_only;          /* data_pass_read_only */
     bool shares_at_once;            /* data_share_row_locks_at_once */
     bool patient;                   /* data_set_patient */
     struct wait_observer *observer; /* or NULL */
@@ -115,6 +116,10 @@ enum status session_permit(struct data_session *s, uint32_t table, enum table_us
 /* txn_table for the session's transaction, and session_permit. */
 enum status session_table(struct data_session *s, uint32_t table, enum table_use use, struct table_ref *out,
                           struct error *err);
+
+/* ---- read_only.c ---- */
+
+enum status session_check_role(const struct data_session *s, enum table_use use, struct error *err);
 
 /* ---- data.c ---- */
 

@@ -46,6 +46,8 @@ enum status data_authorize_any(struct data_session *s, struct access_object obje
 
 enum status session_permit(struct data_session *s, uint32_t table_id, enum table_use use, struct error *err)
 {
+    enum status st = session_check_role(s, use, err);
+    if (st != ST_OK) return st;
     const struct access *access = session_access(s);
     bool is_node = s->principal.is_node && s->principal.only_database == NULL;
     bool needs_no_grant = is_node || (!access_is_locked(access) && !s->principal.set_role.is_set);

@@ -137,6 +137,7 @@ enum status data_change_table(struct data_session *s, const struct table_change 
     if (s->data->project != PROJECT_DEFAULT && !table_is_of_all_projects(&change->definition))
         w.change.definition.extra[TABLE_EXTRA_PROJECT] = s->data->project;
     w.change.done = on_changed;
+    w.change.passes_read_only = s->passes_read_only;
     table_change_submit(s->data->gate, &w.change);
     while (!w.done) fiber_suspend();
     return w.change.status == ST_OK ? ST_OK : error_set(err, w.change.status, "%s", w.change.err.text);
@@ -343,6 +344,19 @@ enum status data_internal_table_drop(struct data_session *s, const char *name, s
     if (st == ST_OK) st = data_internal_table_open(s, name, &table, err);
     if (st == ST_OK) st = await_decisions(s, table, err);
     return st == ST_OK ? change_table(s, TABLE_DROP, &definition, err) : st;
+}
+
+enum status data_drop_table(struct data_session *s, uint32_t table, struct error *err)
+{
+    const struct catalog_table *known = gate_table(s->data->gate, table);
+    enum status st = known != NULL && definition_is_internal(&known->is) ? await_decisions(s, table, err) : ST_OK;
+    known = gate_table(s->data->gate, table);
+    if (known == NULL) return ST_OK;
+    if (st != ST_OK) return st;
+    /* The epoch keeps the drop from a later table with the same name. */
+    struct table_change change = {.verb = TABLE_DROP, .definition = known->is, .if_epoch = known->epoch};
+    st = data_change_table(s, &change, err);
+    return st == ST_NOT_FOUND ? data_catch_up(s, err) : st;
 }
 
 /* One that is colocated with another comes first. */

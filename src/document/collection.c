@@ -129,6 +129,8 @@ void collection_check_unchanged(struct collection *collection, const struct data
 
 /* ---- descriptors ---- */
 
+bool collection_is_descriptor_key(struct bytes key) { return key.n != 0 && key.p[0] == 'c'; }
+
 static struct bytes descriptor_key(struct doc_context *context, const char *database, const char *name)
 {
     struct bytes key = stored_key_join(context, BYTES_LIT("c"), bytes_str(database));

@@ -178,4 +178,7 @@ void collection_change_each(struct collection *collection, const struct filter *
 /* The definitions of the indexes that collection_find would read, and whether it would sort. */
 struct doc_list collection_explain(struct collection *collection, struct selection selection, bool *out_sorts);
 
+/* Whether a key of the documents' table is that of a descriptor, which shards cache under a guard. */
+bool collection_is_descriptor_key(struct bytes key);
+
 #endif

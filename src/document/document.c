@@ -50,6 +50,7 @@ static enum doc_code code_of_status(enum status st)
     case ST_EXISTS: return DOC_DUPLICATE_KEY;
     case ST_TOO_LARGE: return DOC_TOO_LARGE;
     case ST_QUOTA: return DOC_QUOTA_EXCEEDED;
+    case ST_READ_ONLY: return DOC_NOT_WRITABLE_PRIMARY;
     case ST_DENIED: return DOC_UNAUTHORIZED;
     default: return DOC_OPERATION_FAILED;
     }
@@ -116,6 +117,7 @@ const char *doc_code_name(enum doc_code code)
     case DOC_CONVERSION_FAILURE: return "ConversionFailure";
     case DOC_UNAVAILABLE: return "ExceededTimeLimit";
     case DOC_QUOTA_EXCEEDED: return "QuotaExceeded";
+    case DOC_NOT_WRITABLE_PRIMARY: return "NotWritablePrimary";
     case DOC_TOO_LARGE: return "BSONObjectTooLarge";
     case DOC_DUPLICATE_KEY: return "DuplicateKey";
     case DOC_USER_NOT_FOUND: return "UserNotFound";

@@ -245,6 +245,7 @@ static int http_status_of(enum status st)
     case ST_UNSUPPORTED: return 400;
     case ST_DENIED: return 403;
     case ST_NOT_FOUND: return 404;
+    case ST_READ_ONLY:
     case ST_EXISTS: return 409;
     case ST_TOO_LARGE: return 413;
     case ST_CORRUPT: return 500;

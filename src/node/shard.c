@@ -270,7 +270,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     s->blobs = blob_service_new(&blobs);
     s->outside = bucket_reader_new(s->loop);
     s->backups = backup_service_new(
-        &(struct backup_service_options){n->options.backup_places, n->options.backup_storage});
+        &(struct backup_service_options){n->options.backup_places, n->options.backup_storage, users_count, s});
     s->salvage = salvage_new(s);
     enum status st = shard_open_port(s, err);
     if (st != ST_OK) return st;

@@ -106,6 +106,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     if (s->index == 0) backup_watch_hold(s->data, s->catalog, c);
     if (s->index == 0) unrestored_watch(s->data, s->catalog, c);
     if (s->index == 0) backup_watch_schedule(s->backups, s->data, s->blobs, c);
+    if (s->index == 0) backup_watch_standby(s->backups, s->data, s->blobs, c);
     if (s->index == 0)
         data_watch_dropped_tables(s->data, c, &(struct dropped_tables_node){leads_metadata, reported_bytes, s->node});
     mark_changed(s, s->catalog, c);

@@ -4,6 +4,7 @@
 #include "model/kv/kv_build.h"
 #include "model/op_table.h"
 #include "model/txn/txn_erase.h"
+#include "replica/read_only.h"
 #include "replica/replica_lead_internal.h"
 #include "replica/shared/permits.h"
 #include "replica/txn/node_time.h"
@@ -143,6 +144,11 @@ void replica_close_batch(struct replica *r)
         if (op.opcode == TXN_OP_ERASE && !replica_may_erase(r, op_above(&op))) { /* it is not worth an entry */
             qs->pending_bytes -= q->op.n;
             finish(q, ST_LOCKED, false, (struct bytes){0});
+            continue;
+        }
+        if (read_only_refuses(r, q, &op)) {
+            qs->pending_bytes -= q->op.n;
+            finish(q, ST_READ_ONLY, false, (struct bytes){0});
             continue;
         }
         weak_prepare(r, q, &op);

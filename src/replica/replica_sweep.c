@@ -18,6 +18,7 @@
 #include "model/txn/txn_erase.h"
 #include "replica/eviction.h"
 #include "replica/host/host_internal.h"
+#include "replica/read_only.h"
 #include "replica/replica_lead_internal.h"
 #include "replica/serve/long_awaits.h"
 #include "replica/txn/txn_leader.h"
@@ -563,10 +564,10 @@ void replica_sweep(struct replica *r, uint64_t now)
         r->sweep_at = mem_zalloc(sizeof *r->sweep_at);
     unsigned looks = 0; /* at workers */
     if (r->counters.garbage > 0) looks += look(r, KV_GARBAGE_FIND);
-    if (r->counters.expires > 0) looks += look(r, KV_EXPIRED_FIND);
+    if (r->counters.expires > 0 && replica_removes_keys(r)) looks += look(r, KV_EXPIRED_FIND);
     if (r->counters.expires > 0) look_for_locks(r);
     if (has_history(r) && !raise_watermark(r)) looks += sweep_history(r);
-    eviction_sweep(r);
+    if (replica_removes_keys(r)) eviction_sweep(r);
     /* While there is much to do, go on soon. */
     if (r->sweeps > looks || hold_looks(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
     else if (is_amid_round(r)) keep_pace(r);

@@ -115,6 +115,46 @@ def second(trial: Trial, cluster: Cluster) -> None:
     restore_after_loss(trial, cluster, f"--at {moment}")
 
 
+def standby(trial: Trial, cluster: Cluster) -> None:
+    """The standby is seeded before any object exists, so all come through the archive. It answers the reads while it
+    follows, and does all else after a planned switch."""
+    def shown(node: Node) -> dict[str, object]:
+        return dict(json.loads(must_run(node, "cairn standby show --json --address $address")))
+
+    place = cluster.directory / "place"
+    place.mkdir()
+    first = cluster.nodes[0]
+    command = [str(cluster.binary), "backup", "archive", "--address", cluster.nodes[1].address, "--to", str(place)]
+    with (subprocess.Popen(command, env=os.environ | login_variables(first)) as archiver,
+          Cluster(cluster.binary, 0, [*cluster.options, "--backup-places", str(place)]) as other):
+        try:
+            found(other)
+            wait_until(lambda: not run_step(other.nodes[0], f"cairn standby start --from {place} --address $address")
+                       .failed, "the standby starts")
+            log_in(other)
+            fill(trial, first)
+            assert not run_when_repartitioned(first, "cairn standby demote --accept-unarchived --address $address").failed
+            wait_until(lambda: "last_write_ms" in shown(other.nodes[0]), "the standby has all")
+        finally:
+            archiver.kill()
+        for node in cluster.nodes:
+            node.kill()
+        stale = str(shown(other.nodes[0])["stale_tables"] or "")
+        trial.note(None, f"the standby does not follow {stale}", is_refusal=True)
+        absent: dict[Part, str | None] = {Part("table", name): None for name in stale.split(", ")}
+        trial.dump = {part: items for part, items in trial.dump.items() if part not in absent}
+        trial.say("followed")
+        trial.compare_answers(other.nodes[1], lambda _, step: redirect(step, absent))
+        must_run(other.nodes[2], "cairn standby promote --planned --address $address")
+        trial.say("promoted")
+        with sql_session(other.nodes[1]) as query:
+            homes = trial.dump[Part("cluster", "")]["homes"]
+            wait_until(lambda: rows_of(query, CLUSTER_QUERIES["homes"]) == homes, "all homes are back")
+        trial.compare_parts(other.nodes[1], {part: part.name for part in trial.dump})
+        trial.use(other.nodes[0], lambda _, step: redirect(step, absent))
+        trial.check_indexes(other.nodes[0])
+
+
 # ---- branches ----
 
 def run_when_repartitioned(node: Node, step: str) -> Outcome:

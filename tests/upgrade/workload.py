@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROUNDS = ("engine", "log")  # where the data of a round lies when the nodes are killed
-OPERATIONS = ("backup", "second", "branch", "branch-project", "undo-database", "undo-table", "move", "rebuild",
-              "full-disk", "upgrade")
+OPERATIONS = ("backup", "second", "standby", "branch", "branch-project", "undo-database", "undo-table", "move",
+              "rebuild", "full-disk", "upgrade")
 # For the nodes that run workloads. It is no option, as an earlier release would refuse that.
 os.environ["CAIRN_EXTENSION_DIR"] = str(Path(__file__).resolve().with_name("extensions"))
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/diag.h"
+#include "data/read_only.h"
 #include "env/encrypted.h"
 
 #define PATIENCE_NS (120 * NS_PER_S) /* more than the hold of a backup takes to lapse after its node has died */
@@ -23,6 +24,7 @@ static int serve_here(struct run_host *host, const char *verb, struct bytes mess
         return 503;
     }
     blob_client_open(&client, place->files, PRINCIPAL_NODE);
+    if (place->is_standby) data_pass_read_only(client.session);
     int status = backup_serve_scheduled(place->service, &client, verb, message, out);
     if (status != 200) *err = client.err;
     blob_client_close(&client);

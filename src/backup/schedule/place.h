@@ -13,13 +13,14 @@
 #include "backup/backup_internal.h"
 #include "backup/server_internal.h"
 
-/* Set the first five members, and zero the rest. */
+/* Set the members up to the blank line, and zero the rest. */
 struct scheduled_place {
     struct backup_service *service;
     struct data *data;
     struct blob_service *files;
     struct backup_schedule schedule;
     struct http_stop stop; /* once it is due, it must stay so */
+    bool is_standby; /* it is the primary's place, and the runs' requests may write to this cluster */
 
     struct backup_options options;
     struct storage *impatient; /* the same place. It reports a store that is busy or down, and does not wait for it */

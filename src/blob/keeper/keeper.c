@@ -11,6 +11,7 @@
 #include "blob/attached/saved.h"
 #include "blob/chunk/fragment_store.h"
 #include "blob/keeper/keeper_internal.h"
+#include "data/read_only.h"
 
 #define HOUR_NS (3600 * NS_PER_S)
 
@@ -256,9 +257,17 @@ static void pause_after(struct task *task)
     }
 }
 
+/* A standby's files and buckets are the primary's, but its chunks are its own. A demoted cluster takes no commit at all. */
+static bool rests_in_role(const struct task *task, enum cluster_role role)
+{
+    return role == CLUSTER_DEMOTED ||
+           (role != CLUSTER_PRIMARY && (task->kind == TASK_EXPIRE || task->kind == TASK_REHOME));
+}
+
 static enum status run_pass(struct task *task)
 {
     struct keeper *k = task->keeper;
+    if (rests_in_role(task, data_role(k->service->options.data))) return ST_OK;
     turns_take(&k->reviving);
     enum status st = attachments_revive(&task->client);
     turns_give(&k->reviving);
@@ -273,6 +282,7 @@ static void run_task(void *ctx)
     task->fiber = fiber_current();
     blob_client_open(&task->client, s, PRINCIPAL_NODE);
     data_set_frees_space(task->client.session, true); /* its rows only say where fragments are */
+    if (!rests_in_role(task, CLUSTER_STANDBY)) data_pass_read_only(task->client.session);
     while (!s->stopping) {
         task->rest_ns = 0;
         enum status st = run_pass(task);

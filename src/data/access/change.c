@@ -4,10 +4,12 @@
 #include "base/diag.h"
 #include "data/access/access_internal.h"
 #include "data/access/draft.h"
+#include "data/access/follow.h"
 #include "data/access/prefix_grants.h"
 #include "data/access/role_options.h"
 #include "data/clock.h"
 #include "data/data.h"
+#include "data/read_only.h"
 #include "model/catalog/catalog_access.h"
 #include "model/result.h"
 #include "router/gate/gate.h"
@@ -140,7 +142,7 @@ static enum status compare_and_set(struct access *access,
 {
     struct access *of_default = access->of_default;
     struct buf encoded = {0};
-    enum status st = ST_OK;
+    enum status st = data_check_writable(access->data, err);
     bool applied = false;
     for (int attempt = 0; st == ST_OK && !applied; attempt++) {
         struct policy policy;
@@ -169,6 +171,49 @@ enum status access_edit_projects(struct access *access,
     enum status st = gate_require_version(data_gate(access->data), FEATURE_PROJECTS, "projects", err);
     if (st == ST_OK) st = access_catch_up(access, err);
     return st == ST_OK ? compare_and_set(access->of_default, edit, ctx, err) : st;
+}
+
+/* Exchanges the users, and leaves the projects. */
+static void swap_users(struct policy *a, struct policy *b)
+{
+    struct policy first = *a, second = *b;
+    *a = second;
+    *b = first;
+    a->projects = first.projects;
+    a->project_count = first.project_count;
+    a->last_project_id = first.last_project_id;
+    b->projects = second.projects;
+    b->project_count = second.project_count;
+    b->last_project_id = second.last_project_id;
+}
+
+enum status access_follow_primary(struct access *access, struct policy *primary,
+                                  enum status (*confirm)(void *ctx, struct error *err), void *ctx, struct error *err)
+{
+    struct policy own;
+    struct buf present = {0}, wanted = {0};
+    bool applied = false;
+    ASSERT(access == access->of_default);
+    enum status st = access_catch_up(access, err);
+    if (st != ST_OK) return st;
+    uint64_t epoch = access->epoch;
+    access_copy_policy(access, &own);
+    policy_encode(&own, &present);
+    if (!policy_has_users(primary) && policy_has_users(&own)) swap_users(primary, &own);
+    memcpy(primary->cluster_key, access->policy.cluster_key, sizeof primary->cluster_key);
+    if (policy_has_users(primary) && !policy_has_users(&access->policy))
+        access_make_password(access, primary->cluster_key, CLUSTER_KEY_LENGTH);
+    policy_stamp_projects(primary, &access->policy, data_wall_ms(access->data));
+    st = access_encode_policy(primary, &wanted, err);
+    if (st == ST_OK && !bytes_equal(buf_view(&present), buf_view(&wanted))) {
+        st = confirm(ctx, err);
+        if (st == ST_OK && access->epoch == epoch) st = propose(access, buf_view(&wanted), &applied, err);
+        if (st == ST_OK && !applied) st = error_set(err, ST_CONFLICT, "another node has changed the users");
+    }
+    policy_deinit(&own);
+    buf_deinit(&present);
+    buf_deinit(&wanted);
+    return st;
 }
 
 struct project_edit {

@@ -105,7 +105,8 @@ enum status data_erase(struct data_session *s, const struct retired_keys *keys, 
 {
     struct table_ref table;
     ASSERT(!txn_active(s) && keys->since != 0);
-    if (data_is_being_restored(s->data)) return error_set(err, ST_NOT_READY, "a restore may bring more of the keys");
+    if (data_is_being_restored(s->data) && !s->passes_read_only)
+        return error_set(err, ST_NOT_READY, "a restore may bring more of the keys");
     enum status st = table_ref_of(s->data, keys->table, &table, err);
     if (st == ST_OK) st = session_permit(s, keys->table, TABLE_WRITE, err);
     if (st != ST_OK) return st;

@@ -7,6 +7,7 @@
 #include "model/catalog/catalog_dropped.h"
 #include "model/result.h"
 #include "model/txn/txn_transfer.h"
+#include "router/gate/gate_role.h"
 #include "table/replica_sets.h"
 
 enum {
@@ -35,7 +36,8 @@ const char *data_setting(struct data *d, const char *name)
 
 bool data_is_being_restored(struct data *d)
 {
-    return strncmp(data_setting(d, DATA_RESTORE_SETTING), DATA_RESTORING_ALL, strlen(DATA_RESTORING_ALL)) == 0;
+    return gate_role(d->gate) != CLUSTER_PRIMARY ||
+           strncmp(data_setting(d, DATA_RESTORE_SETTING), DATA_RESTORING_ALL, strlen(DATA_RESTORING_ALL)) == 0;
 }
 
 enum status catalog_await_epoch(struct data_session *s, uint64_t epoch, struct error *err)

@@ -23,7 +23,8 @@ uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct ca
  * default database, is being restored. */
 #define DATA_RESTORE_SETTING CATALOG_RESTORE_SETTING
 #define DATA_RESTORING_ALL   "all "
-/* Then jobs and expiry must wait, because rows, index entries and users are not all there yet. Does not block. */
+/* Then jobs and expiry must wait, because rows, index entries and users are not all there yet. They also wait in a cluster
+ * that is read-only. Does not block. */
 bool data_is_being_restored(struct data *d);
 
 /* Picks a node for a task of the whole cluster; for a moment there may be two, or none. Does not block. */
@@ -35,6 +36,8 @@ enum status data_catch_up(struct data_session *s, struct error *err);
 enum status data_catch_up_settings(struct data_session *s, struct error *err);
 /* Submits the change (router/admin/table_change.h) and waits for it. Takes over its borders. */
 enum status data_change_table(struct data_session *s, const struct table_change *change, struct error *err);
+/* Drops a table of any project, unless it is gone. As data_internal_table_drop, it first waits for the commits that it has decided. */
+enum status data_drop_table(struct data_session *s, uint32_t table, struct error *err);
 /* As this node's catalog has it; "" if it has none. Does not block, and is valid until the fiber does. */
 const char *data_setting(struct data *d, const char *name);
 /* Returns once this node's catalog has the value. */

@@ -988,6 +988,7 @@ enum status commit_logged(struct data_session *s, struct error *err)
     struct commit c = {
         .session = s, .txn = t, .decider = NONE, .above = s->token, .counted_ns = env_now_ns(s->data->env)};
     enum status st = session_check(s, err);
+    if (st == ST_OK && t->written.has_any) st = session_check_role(s, TABLE_WRITE, err);
     if (st == ST_OK && (t->written.adds_data || (t->written.note_bytes != 0 && !frees_space(t))))
         st = share_check_own_storage(s->data, t->written.added_bytes, err);
     for (unsigned attempts = 1; st == ST_OK; attempts++) {

@@ -67,6 +67,28 @@ bool key_record_fits_run(const struct key_record *record, struct bytes *out)
            record->elements.n == 0 && record->key.n <= KV_KEY_MAX;
 }
 
+bool key_record_plain_string(const struct key_record *record, struct buf *out)
+{
+    struct kv_head head;
+    struct txn_element piece;
+    size_t start = out->n;
+    if (!kv_head_decode(record->head, &head) || head.has_expiry || head.is_patched) return false;
+    if (head.type == KV_STRING) buf_put_bytes(out, head.text);
+    if (head.type != KV_LONG) return head.type == KV_STRING;
+    for (struct reader in = reader_of(record->elements); txn_element_get(&in, &piece);) buf_put_bytes(out, piece.value);
+    if (out->n - start == head.count) return true;
+    out->n = start;
+    return false;
+}
+
+/* The version of such an item is the time at which its writer saw the deadlines of the fields (txn_piece.c). */
+void key_record_put_head_item(const struct key_record *record, struct buf *out)
+{
+    buf_put_lp(out, record->head);
+    if (record->head.n >= STRING_AT) put_u64(out->p + out->n - record->head.n + VERSION_AT, INT64_MAX);
+    buf_put_bytes(out, record->elements);
+}
+
 static void put_string_record(struct bytes key, uint16_t slot, struct bytes value, struct buf *out)
 {
     const uint8_t front[STRING_AT] = {KV_STRING};

@@ -33,6 +33,10 @@ bool key_record_get(struct reader *in, struct key_record *out); /* as txn_item_g
 bool key_record_string(const struct key_record *record, struct bytes *out);
 /* Likewise, if a bulk run would write the key just as an import does. */
 bool key_record_fits_run(const struct key_record *record, struct bytes *out);
+/* Appends the value of a string of any length that has no expiry, if the record has all of it. Otherwise false. */
+bool key_record_plain_string(const struct key_record *record, struct buf *out);
+/* Appends the value of an ITEM_HEAD that writes the record's head and elements, whichever of the key's fields have expired. */
+void key_record_put_head_item(const struct key_record *record, struct buf *out);
 void key_record_put_string(struct bytes key, struct bytes value, struct buf *out);
 const char *key_record_type(const struct key_record *record); /* as Redis's TYPE says it */
 bool key_record_is_ordered_hash(const struct key_record *record);

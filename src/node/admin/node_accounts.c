@@ -317,6 +317,7 @@ int accounts_http_status(enum status st)
     case ST_DENIED: return 403;
     case ST_NOT_FOUND: return 404;
     case ST_EXISTS:
+    case ST_READ_ONLY:
     case ST_CONFLICT:
     case ST_TOO_LARGE:
     case ST_UNSUPPORTED: return 409;

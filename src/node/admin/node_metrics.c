@@ -10,6 +10,7 @@
 #include "model/catalog/catalog_loss.h"
 #include "node/admin/node_backups.h"
 #include "node/admin/node_pages.h"
+#include "node/admin/node_standby.h"
 #include "node/memory/node_memory.h"
 #include "scalar/value/time_zone_version.h"
 
@@ -501,6 +502,7 @@ void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)
     put_memory(s, out);
     put_losses(s, out);
     node_put_backup_metrics(s, out);
+    node_put_standby_metrics(s, out);
     if (has_every_shard(r)) {
         put_sums(r, out);
         put_latencies_and_alerts(r, out);

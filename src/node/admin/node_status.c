@@ -15,6 +15,7 @@
 #include "node/admin/node_backups.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/node_regions.h"
+#include "node/admin/node_standby.h"
 #include "node/memory/node_memory.h"
 #include "scalar/value/time_zone_version.h"
 #include "table/place.h"
@@ -578,6 +579,7 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     json_begin_object(&j, "backups");
     node_put_backups(&j, s);
     json_end_object(&j);
+    node_put_standby(&j, s);
     put_nodes(&j, s, r);
     put_regions(&j, s, r);
     put_losses(&j, s->catalog);

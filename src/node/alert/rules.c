@@ -75,6 +75,11 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
          "The archive is over a minute behind, so recent writes could not be restored.",
          "'cairn status' gives the cause. Mend the storage or its keys, or start the archiver. 'cairn backup "
          "end-archive' turns off an archive that no schedule keeps."},
+    [ALERT_STANDBY_LAGGING] =
+        {"StandbyLagging", "critical", 2,
+         "The standby is over a minute behind, so a promotion would lose the primary's recent writes.",
+         "'cairn standby show' gives the cause if it lies here. Otherwise the primary's archive has stopped: look at the "
+         "primary, and promote the standby if that is lost."},
     [ALERT_JOB_FAILING] = {"JobFailing", "warning", 5,
                            "A continuous view or a topology keeps failing, or a job has failed within five minutes.",
                            "'cairn job list' names the job, and 'cairn job logs' shows why."},
@@ -155,6 +160,7 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
     if (facts->backup_failing) add(out_findings, ALERT_BACKUP_FAILING, 0, 0);
     if (facts->backup_damaged) add(out_findings, ALERT_BACKUP_DAMAGED, 0, 0);
     if (facts->archive_lagging) add(out_findings, ALERT_ARCHIVE_LAGGING, 0, 0);
+    if (facts->standby_lagging) add(out_findings, ALERT_STANDBY_LAGGING, 0, 0);
     if (facts->hold_growing) add(out_findings, ALERT_HOLD_GROWING, 0, 0);
     for (enum alert_kind kind = 0; kind < ALERT_KINDS; kind++)
         if (facts->lagging_readers & ALERT_BIT(kind)) add(out_findings, kind, 0, 0);

@@ -40,6 +40,7 @@ enum alert_kind {
     ALERT_ARCHIVE_LAGGING,
     ALERT_BACKUP_KEY_LOST,
     ALERT_PROJECT_FILLS_DISK,
+    ALERT_STANDBY_LAGGING,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))
@@ -63,7 +64,7 @@ struct cluster_facts {
     size_t without_majority, short_of_replicas; /* partitions */
     bool lost_writes;
     unsigned lagging_readers; /* ALERT_BIT of each kind */
-    bool backup_overdue, backup_failing, backup_damaged, archive_lagging;
+    bool backup_overdue, backup_failing, backup_damaged, archive_lagging, standby_lagging;
     bool jobs_failing;
     bool hold_growing;
     bool goal_unmet;

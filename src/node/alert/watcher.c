@@ -21,6 +21,7 @@
 #include "node/admin/node_backups.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/node_regions.h"
+#include "node/admin/node_standby.h"
 #include "node/alert/alert.h"
 #include "node/alert/disk_trend.h"
 #include "node/alert/lag.h"
@@ -385,6 +386,7 @@ static void evaluate(struct alerts *alerts)
     gather_nodes(alerts, nodes);
     gather_partitions(alerts, nodes, &facts);
     struct backup_health backups = node_backup_health(s);
+    facts.standby_lagging = node_standby_is_lagging(s);
     facts.backup_overdue = backups.is_overdue;
     facts.backup_failing = backups.is_failing;
     facts.backup_damaged = backups.is_damaged;

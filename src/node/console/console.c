@@ -168,6 +168,7 @@ static int http_status_of(enum status st)
     case ST_INVALID:
     case ST_UNSUPPORTED: return 400;
     case ST_DENIED: return 403;
+    case ST_READ_ONLY: return 409;
     case ST_NOT_FOUND: return 404;
     default: return 503;
     }

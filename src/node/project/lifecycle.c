@@ -9,6 +9,7 @@
 #include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
+#include "data/read_only.h"
 
 struct edit {
     struct data *data;
@@ -97,6 +98,7 @@ enum status project_change_run(struct data *d, struct principal by, struct proje
     char *user = audited_name != NULL ? mem_strdup(audited_name) : NULL; /* the policy will change */
     enum status st = project_check_name(change->name, err);
     if (st == ST_OK && change->new_name != NULL) st = project_check_name(change->new_name, err);
+    if (st == ST_OK) st = data_check_writable(d, err);
     if (st == ST_OK && data_is_being_restored(d))
         st = error_set(err, ST_UNAVAILABLE, "projects can't be changed while the cluster is being restored");
     if (st == ST_OK && (change->verb == PROJECT_CREATE || change->verb == PROJECT_CREDENTIALS))

@@ -19,6 +19,7 @@
 #include "data/clock.h"
 #include "data/project_tables.h"
 #include "data/projects.h"
+#include "data/read_only.h"
 #include "data/shares.h"
 #include "data/sweeper.h"
 #include "model/catalog/catalog_access.h"
@@ -186,6 +187,7 @@ static void run(void *of_default)
     data_set_frees_space(p.client.session, true);
     while (data_sleep(p.client.session, PASS_EVERY_NS, &p.client.err) == ST_OK) {
         if (gate_catalog(data_gate(p.data)) == NULL) continue; /* a node that starts knows its users earlier */
+        if (data_role(p.data) != CLUSTER_PRIMARY) continue;
         expire(&p);
         for (uint32_t id = 0; is_in_charge(&p) && (id = next_to_purge(&p, id)) != 0;) purge(&p, id);
         if (now_ns(&p) < p.next_buckets_ns || MUTATION("late_bucket_outlives_project")) continue;

@@ -378,6 +378,7 @@ struct host {
     struct mesh *mesh;
     store_addr_t self;
     const struct catalog *catalog; /* the shard's; NULL: none yet */
+    uint8_t role;                  /* enum cluster_role, by that catalog */
     uint64_t required_epoch;       /* host_require_catalog */
     struct eviction *eviction;     /* NULL: it has led no partition of a cache table */
     struct log *log;

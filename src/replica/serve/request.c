@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "mesh/mesh_silence.h"
 #include "model/catalog/catalog.h"
+#include "model/catalog/catalog_standby.h"
 #include "model/txn/txn_proof.h"
 #include "replica/host/host_internal.h"
 #include "replica/host/host_stall.h"
@@ -299,6 +300,7 @@ void host_set_catalog(struct host *h, const struct catalog *c)
     if (h->catalog == NULL && c != NULL && !MUTATION("fence_forgotten_at_restart"))
         host_require_catalog(h, c->tables_epoch);
     h->catalog = c;
+    h->role = (uint8_t)catalog_role(c);
     permits_follow_catalog(h);
 }
 

@@ -16,6 +16,7 @@
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "router/gate/gate_role.h"
 
 static void submit(struct table_change *t, void (*done)(struct request *r))
 {
@@ -288,11 +289,23 @@ static enum status check_fits_project(const struct table_change *t, struct error
                      "a project can't have %s, because it must be able to copy all its data at one moment", what);
 }
 
-/* True: the options need a newer cluster version, or the default project.
+/* Where a table's replicas lie is each cluster's own choice. An internal table is created by its first reader, and stays empty. */
+static enum status check_writable(const struct table_change *t, struct error *err)
+{
+    const uint32_t placement = 1u << TABLE_OPTION_REPLICAS | 1u << TABLE_OPTION_HOME | 1u << TABLE_OPTION_SURVIVE |
+                               1u << TABLE_OPTION_READ_REPLICAS;
+    bool only_places = t->verb == TABLE_ALTER && t->given != 0 && (t->given & ~placement) == 0;
+    bool creates_internal = t->verb == TABLE_CREATE && definition_is_internal(&t->definition);
+    if (t->passes_read_only || t->verb == TABLE_LOOK || only_places || creates_internal) return ST_OK;
+    return cluster_role_check_writable(gate_role(t->gate), err);
+}
+
+/* True: the options need a newer cluster version, the default project, or a cluster that takes writes.
  * The change then ends after a read, as `done` must not run inside submit. */
 static bool refuse_options(struct table_change *t)
 {
-    t->status = check_fits_project(t, &t->err);
+    t->status = check_writable(t, &t->err);
+    if (t->status == ST_OK) t->status = check_fits_project(t, &t->err);
     if (t->status == ST_OK) t->status = check_keeps_default(t, &t->err);
     if (t->status == ST_OK && (t->verb == TABLE_CREATE || t->verb == TABLE_ALTER || t->verb == TABLE_REPARTITION))
         t->status = gate_require_version(t->gate, definition_cluster_version(&t->definition), "this table option",

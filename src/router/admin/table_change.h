@@ -68,6 +68,7 @@ struct table_change {
     const char
         *former_name; /* ALTER of a hidden table: it gets the definition's name and number. FEATURE_SWAPPED_RESETS */
     struct table_guard guard; /* DROP; ALTER: who asks the other nodes */
+    bool passes_read_only;    /* it keeps a standby's tables like the primary's */
     void (*done)(struct table_change *t);
 
     /* set before done */

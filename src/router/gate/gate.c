@@ -16,9 +16,11 @@
 #include "model/kv/kv_span.h"
 #include "model/kv/kv_written.h"
 #include "model/op.h"
+#include "model/txn/txn_op.h"
 #include "replica/host/host.h"
 #include "replica/shared/shared_reads.h"
 #include "router/gate/flight_internal.h"
+#include "router/gate/gate_role.h"
 #include "router/gate/gate_shared.h"
 #include "router/gate/gate_writer.h"
 #include "router/multi/agreed.h"
@@ -273,12 +275,21 @@ static bool beyond_limit(const struct flight *f)
     return (is_await(f) ? g->stats.awaiting : g->stats.under_way) > g->options.requests_max;
 }
 
+/* Transactions are refused by their coordinator, which knows those of the standby's own runner. The creation of a table asks its
+ * partitions for their size. */
+static bool awaits_seed(const struct gate *g, const struct request *r)
+{
+    return g->role == CLUSTER_SEEDING && r->kind != REQUEST_WRITE && r->table != TABLE_CATALOG &&
+           !txn_is_op(r->opcode) && r->opcode != KV_DBSIZE;
+}
+
 static void on_answer(struct env_task *task)
 {
     struct gate *g = CONTAINER_OF(task, struct gate, answer);
     for (struct link *k; (k = list_pop_front(&g->answered)) != NULL;) {
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
         if (g->refusal != NULL) flight_give_up(f, g->refusal);
+        else if (awaits_seed(g, f->request)) flight_give_up(f, SEEDING_TEXT);
         else if (flight_end_if_gone(f)) continue;
         else if (f->place == NULL || beyond_limit(f))
             flight_finish(f, ST_OVERLOADED, (struct bytes){0},
@@ -311,7 +322,7 @@ void gate_submit(struct gate *g, struct request *r)
     *(await ? &g->stats.awaiting : &g->stats.under_way) += 1;
     if (r->kind == REQUEST_WRITE) g->stats.writes++;
     else g->stats.reads++;
-    if (g->refusal != NULL || beyond_limit(f)) {
+    if (g->refusal != NULL || awaits_seed(g, r) || beyond_limit(f)) {
         list_push_back(&g->answered, &f->queue);
         env_defer(g->options.loop, &g->answer);
         return;
@@ -428,7 +439,7 @@ static bool read_other_shard(struct gate *g, store_addr_t store, uint64_t partit
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
 {
     if (g->catalog == NULL || g->catalog->epoch < r->epoch || g->refusal != NULL || is_agreed_on(g, r)) return false;
-    if (gate_is_barred_by_drop(g, r)) return false;
+    if (gate_is_barred_by_drop(g, r) || awaits_seed(g, r)) return false;
     if ((r->near_node != 0 && r->near_node != g->node_id) || gate_unmet_need(g, r).version != 0) return false;
     if ((!g->in_touch && r->consistency.level.kind != LEVEL_STRONG) || aim(g, r) != FITS) return false;
     uint64_t id, unused;

@@ -12,6 +12,7 @@
 #include "model/txn/txn_op.h"
 #include "replica/host/host_stall.h"
 #include "router/gate/flight_internal.h"
+#include "router/gate/gate_role.h"
 #include "table/global.h"
 
 #define CUTOVER_BACKOFF (6 * NS_PER_MS) /* a closed partition refuses through its log, which the cutover needs, too */
@@ -260,11 +261,17 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
                       "the disk is full: only deletes and drops are taken until there is space again");
         return;
     }
+    if (st == ST_READ_ONLY && !f->unknown && g->role != CLUSTER_PRIMARY) { /* else one of the two catalogs is behind */
+        struct error why;
+        (void)cluster_role_check_writable(gate_role(g), &why);
+        flight_finish(f, ST_READ_ONLY, (struct bytes){0}, why.text);
+        return;
+    }
     if (st == ST_INVALID) {
         flight_finish(f, ST_INVALID, (struct bytes){0}, "the op is malformed");
         return;
     }
-    if (st == ST_STALE) { /* that store's catalog is on its way here */
+    if (st == ST_STALE || st == ST_READ_ONLY) { /* that store's catalog is on its way here, or this one's there */
         flight_retry_later(f, now);
         return;
     }

@@ -61,6 +61,7 @@ struct gate {
     struct gate_stats stats;
     struct agreed *agreed; /* requests to tables whose replicas agree on each write */
     bool any_agree;        /* the catalog has some */
+    uint8_t role;          /* enum cluster_role */
     bool keeps_dropped;    /* the catalog has dropped tables whose partitions still exist */
     struct {
         struct request read; /* of the cluster version, from the metadata leader (gate_version.c) */

@@ -4,6 +4,7 @@
 #include "base/mutation.h"
 #include "mesh/mesh_silence.h"
 #include "router/gate/flight_internal.h"
+#include "router/gate/gate_role.h"
 
 #define NEAR_NS        (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
 #define LOST_AWAITS_NS (250 * NS_PER_MS) /* between searches for them, at least */
@@ -256,6 +257,8 @@ static bool forget_places(struct gate *g)
     return all;
 }
 
+enum cluster_role gate_role(const struct gate *g) { return (enum cluster_role)g->role; }
+
 void gate_set_catalog(struct gate *g, struct catalog *c)
 {
     uint64_t since = g->catalog != NULL ? g->catalog->epoch : 0;
@@ -264,6 +267,7 @@ void gate_set_catalog(struct gate *g, struct catalog *c)
     g->catalog = catalog_ref(c);
     gate_note_losses(g);
     g->map_version++;
+    g->role = (uint8_t)catalog_role(c);
     g->any_agree = false;
     for (size_t i = 0; i < c->table_count; i++) g->any_agree = g->any_agree || definition_agrees(&c->tables[i].is);
     for (struct catalog_at at = {0}; catalog_each_since(c, since, &at, &q);) {

@@ -7,6 +7,7 @@
 
 #include "data/txn/regional.h"
 #include "sql/catalog/txn.h"
+#include "table/definition.h"
 
 const char *database_table_name(struct database_table_name *name, uint32_t oid)
 {
@@ -118,4 +119,10 @@ uint32_t database_oid_of_table(const char *name)
 {
     const char *dot = strchr(name, '.');
     return dot != NULL ? (uint32_t)strtoul(dot + 1, NULL, 10) : 0;
+}
+
+bool database_has_table_name(const char *name)
+{
+    struct database_table_name own;
+    return name[0] == TABLE_INTERNAL_MARK && strcmp(name + 1, database_table_name(&own, database_oid_of_table(name))) == 0;
 }

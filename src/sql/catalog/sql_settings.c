@@ -54,11 +54,17 @@ static struct setting_value *find_value(const struct sql_settings *settings, con
     return NULL;
 }
 
+static bool is_on_in_standby(const char *name)
+{
+    return strcmp(name, "in_hot_standby") == 0 || strcmp(name, "transaction_read_only") == 0;
+}
+
 const char *sql_settings_get(const struct sql_settings *settings, const char *name, const char **out_name)
 {
     const struct setting_definition *definition = setting_definition_find(name);
     const struct setting_value *value = find_value(settings, name);
     if (out_name != NULL) *out_name = definition != NULL ? definition->name : name;
+    if (settings->is_standby && definition != NULL && is_on_in_standby(definition->name)) return "on";
     for (int scope = SETTING_LOCAL; value != NULL && scope >= SETTING_STARTUP; scope--)
         if (value->texts[scope] != NULL) return value->texts[scope];
     if (definition == NULL) return value != NULL ? "" : NULL;
@@ -393,6 +399,13 @@ static bool normalise(const struct sql_settings *settings, const struct setting_
     }
     *value = given;
     return true;
+}
+
+void sql_settings_note_standby(struct sql_settings *settings, bool is_standby)
+{
+    if (settings->is_standby == is_standby) return;
+    settings->is_standby = is_standby;
+    derive(settings);
 }
 
 static bool check_timing(const struct sql_settings *settings, const char *name, const char *value,

@@ -53,6 +53,7 @@ struct sql_settings {
     struct query_settings query;
     uint64_t plan_hash; /* of all that a plan may depend on */
 
+    bool is_standby;          /* sql_settings_note_standby */
     bool transaction_started; /* set by the session: the isolation level is fixed */
 
     struct setting_value *values; /* those that were ever set */
@@ -78,6 +79,9 @@ bool sql_settings_takes_names(const char *name); /* its value is a list of ident
 /* Settings of the transaction: roll back to an earlier undo_count, or end it (roll back to 0 first to abort). */
 void sql_settings_roll_back(struct sql_settings *settings, size_t undo_count);
 void sql_settings_end_transaction(struct sql_settings *settings);
+
+/* In a cluster that takes no writes, in_hot_standby and transaction_read_only are on, whatever the session has set. */
+void sql_settings_note_standby(struct sql_settings *settings, bool is_standby);
 
 bool sql_settings_next_report(struct sql_settings *settings, const char **out_name, const char **out_value);
 

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "data/clock.h"
 #include "data/projects.h"
+#include "data/read_only.h"
 #include "env/fiber_away.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/editions.h"
@@ -92,8 +93,11 @@ bool sql_txn_check_attached(struct sql_txn *txn, struct sql_error *err)
 
 bool sql_txn_check_writable(struct sql_txn *txn, const char *command, struct sql_error *err)
 {
-    if (!txn->settings->read_only && !txn->historic) return sql_txn_check_attached(txn, err);
+    struct error why;
+    bool is_standby = data_check_writable(data_of(txn->data), &why) != ST_OK;
+    if (!txn->settings->read_only && !txn->historic && !is_standby) return sql_txn_check_attached(txn, err);
     sql_error_set(err, "25006", "cannot execute %s in a read-only transaction", command);
+    if (is_standby) return sql_hint(err, "Write to the primary: %s.", why.text);
     return txn->historic ? sql_hint(err, "cairn.as_of and SET TRANSACTION SNAPSHOT allow only reading.") : false;
 }
 
@@ -176,6 +180,7 @@ static const char *sqlstate_of(enum status st)
     case ST_DISK_FULL: return "53100";
     case ST_NO_MEMORY: return "53200";
     case ST_QUOTA: return "53400";
+    case ST_READ_ONLY: return "25006";
     case ST_TOO_LARGE: return "54000";
     case ST_UNSUPPORTED: return "0A000";
     case ST_DENIED: return "42501";

@@ -64,6 +64,7 @@ bool files_ok(const struct blob_client *client, enum status st, struct sql_error
     case ST_UNSUPPORTED: sqlstate = "0A000"; break;
     case ST_DISK_FULL: sqlstate = "53100"; break;
     case ST_QUOTA: sqlstate = "53400"; break;
+    case ST_READ_ONLY: sqlstate = "25006"; break;
     case ST_CONFLICT:
     case ST_DEADLOCK: sqlstate = "40001"; break;
     case ST_TOO_OLD: sqlstate = "72000"; break;

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/backends.h"
+#include "data/read_only.h"
 #include "data/shares.h"
 #include "data/txn/table_locks.h"
 #include "scalar/expr/heavy.h"
@@ -305,6 +306,7 @@ void session_begin_message(struct sql_session *session, struct sql_error *err)
     ASSERT(session->txn->run == &session->txn->bottom);
     session->txn->bottom = (struct sql_run){0};
     set_active(session, true);
+    sql_settings_note_standby(&session->settings, data_role(data_of(session->txn->data)) != CLUSTER_PRIMARY);
     share_enter(data_of(session->txn->data), data_principal(session->txn->data));
     session->txn->context.error = err;
     session->txn->context.statement_time_us = sql_txn_clock_us(session->txn);

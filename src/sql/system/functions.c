@@ -3,6 +3,8 @@
 #include <strings.h>
 
 #include "scalar/func/support.h"
+#include "data/read_only.h"
+#include "router/gate/gate.h"
 #include "sql/bind/print.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
@@ -345,6 +347,18 @@ static bool no_such_object(struct call *call, const struct value *args, struct v
     return give(out, value_null());
 }
 
+static bool is_in_recovery(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(data_role(data_of(call->context->txn->data)) != CLUSTER_PRIMARY));
+}
+
+static bool last_replay_time(struct call *call, const struct value *args, struct value *out)
+{
+    const struct catalog *catalog = gate_catalog(data_gate(data_of(call->context->txn->data)));
+    uint64_t ms = catalog_standby_applied(catalog, catalog_standby_id(catalog)).ms;
+    return give(out, ms != 0 ? value_int((int64_t)ms * 1000 - SQL_EPOCH_UNIX_US) : value_null());
+}
+
 static bool empty_text(struct call *call, const struct value *args, struct value *out) { return give_text(out, ""); }
 
 static bool options_to_table(struct call *call, const struct value *args, struct set_state *state, struct value *row)
@@ -544,10 +558,10 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_client_encoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_last_wal_receive_lsn", no_such_object, TYPE_PG_LSN, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_last_wal_replay_lsn", no_such_object, TYPE_PG_LSN, (TYPE_NONE), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_last_xact_replay_timestamp", no_such_object, TYPE_TIMESTAMPTZ, (TYPE_NONE),
-                 .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_is_in_recovery", constant_answer, TYPE_BOOL, (TYPE_NONE), .flags = FUNCTION_STABLE,
-                 .variant = false),
+    SQL_FUNCTION("pg_last_xact_replay_timestamp", last_replay_time, TYPE_TIMESTAMPTZ, (TYPE_NONE),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_is_in_recovery", is_in_recovery, TYPE_BOOL, (TYPE_NONE),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS, TYPE_TEXT),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
     SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),

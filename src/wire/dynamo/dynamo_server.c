@@ -53,6 +53,7 @@ static const struct exception {
     {DYNAMO_TRIMMED, 400, "TrimmedDataAccessException"},
     {DYNAMO_DUPLICATE, 400, "DuplicateItemException"},
     {"42501", 400, "AccessDeniedException"},
+    {"25006", 400, "AccessDeniedException"}, /* the cluster is a standby */
     {"42P01", 400, "ResourceNotFoundException"},
     {"2BP01", 400, "ResourceInUseException"}, /* a SQL view depends on the table */
     {"0A000", 400, "ValidationException"},

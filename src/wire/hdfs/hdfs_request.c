@@ -164,6 +164,7 @@ static void answer_error(struct hdfs_request *r, enum status st)
         {ST_EXISTS, BLOB_NOT_DIRECTORY, 403, "org.apache.hadoop.fs.ParentNotDirectoryException"},
         {ST_EXISTS, BLOB_NO_DETAIL, 403, "org.apache.hadoop.fs.FileAlreadyExistsException"},
         {ST_DENIED, BLOB_NO_DETAIL, 403, "org.apache.hadoop.security.AccessControlException"},
+        {ST_READ_ONLY, BLOB_NO_DETAIL, 403, "org.apache.hadoop.ipc.StandbyException"},
         {ST_QUOTA, BLOB_NO_DETAIL, 403, "org.apache.hadoop.hdfs.protocol.DSQuotaExceededException"},
         {ST_INVALID, BLOB_NO_DETAIL, 400, "java.lang.IllegalArgumentException"},
         {ST_UNSUPPORTED, BLOB_NO_DETAIL, 400, "java.lang.UnsupportedOperationException"},

@@ -18,6 +18,7 @@ int16_t kafka_group_error(enum status st)
 {
     switch (st) {
     case ST_OK: return KAFKA_OK;
+    case ST_READ_ONLY: /* clients try again after most other codes */
     case ST_DENIED: return KAFKA_GROUP_AUTHORIZATION_FAILED;
     case ST_TOO_LARGE: return KAFKA_GROUP_MAX_SIZE_REACHED;
     case ST_UNSUPPORTED: return KAFKA_UNSUPPORTED_VERSION;

@@ -28,6 +28,7 @@ int16_t kafka_topic_error(enum status st, enum kafka_error passing)
     case ST_DENIED: return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     case ST_EXISTS: return KAFKA_TOPIC_ALREADY_EXISTS;
     case ST_QUOTA:
+    case ST_READ_ONLY:
     case ST_TOO_LARGE: return KAFKA_POLICY_VIOLATION;
     case ST_UNSUPPORTED: return KAFKA_UNSUPPORTED_VERSION;
     case ST_CORRUPT: return KAFKA_UNKNOWN_SERVER_ERROR;

@@ -28,6 +28,7 @@ int16_t kafka_transaction_error(enum status st)
 {
     switch (st) {
     case ST_UNSUPPORTED: /* clients try again after most other codes */
+    case ST_READ_ONLY:
     case ST_DENIED: return KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     case ST_INVALID: return KAFKA_INVALID_REQUEST;
     case ST_QUOTA:

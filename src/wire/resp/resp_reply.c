@@ -234,6 +234,7 @@ void resp_put_status(struct buf *out, bool write, enum status st, const char *te
             why);
         break;
     case ST_MOVED: resp_put_errorf(out, "TRYAGAIN not executed: %s", why); break;
+    case ST_READ_ONLY: resp_put_errorf(out, "READONLY not executed: %s", why); break;
     case ST_QUOTA:
     case ST_NO_MEMORY: resp_put_errorf(out, "OOM not executed: %s", why); break;
     case ST_TIMEOUT: resp_put_errorf(out, "TIMEOUT not executed: %s", why); break;

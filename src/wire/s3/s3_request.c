@@ -61,6 +61,7 @@ const char *s3_error_code(const struct s3_request *r, enum status st, int *out_s
         {ST_TOO_LARGE, BLOB_NO_DETAIL, 400, "EntityTooLarge"},
         {ST_DENIED, BLOB_NO_DETAIL, 403, "AccessDenied"},
         {ST_UNSUPPORTED, BLOB_NO_DETAIL, 501, "NotImplemented"},
+        {ST_READ_ONLY, BLOB_NO_DETAIL, 403, "AccessDenied"},
         {ST_QUOTA, BLOB_NO_DETAIL, 403, "QuotaExceeded"},
         {ST_DISK_FULL, BLOB_NO_DETAIL, 507, "InsufficientStorage"},
         {ST_OVERLOADED, BLOB_NO_DETAIL, 503, "SlowDown"},

@@ -10,6 +10,7 @@
 #include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
 #include "data/projects.h"
+#include "data/read_only.h"
 #include "data/shares.h"
 #include "job/storage_meter.h"
 #include "node/project/branch/build_internal.h"
@@ -145,6 +146,7 @@ static enum status prepare(const struct branch_request *request, struct error *e
     if (st == ST_OK) st = data_catch_up_settings(session, err);
     data_session_close(session);
     if (st != ST_OK) return st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st;
+    if (data_check_writable(request->data, err) != ST_OK) return ST_READ_ONLY;
     if (data_is_being_restored(request->data))
         return error_set(err, ST_BUSY, "a restore into this cluster is unfinished");
     struct data *own = data_of_project(request->data, request->principal.project);

@@ -1,0 +1,187 @@
+/* client.c - asks a cluster to become a standby, to take over, or to give way.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "backup/backup_internal.h"
+#include "backup/protocol.h"
+#include "backup/schedule/policy.h"
+#include "backup/standby/standby.h"
+#include "backup/task.h"
+
+#define POLL_NS       (100 * NS_PER_MS)
+#define HELD_UP_NS    (3 * NS_PER_S)  /* a promotion does not wait longer for a runner that has a problem */
+#define NOTE_EVERY_NS (5 * NS_PER_S)  /* while a command waits */
+#define DRAIN_NS      (60 * NS_PER_S) /* that a demotion waits for an archive which does not move */
+enum { CHECKS_AT_ONCE = 32 };
+
+struct state {
+    enum cluster_role role;
+    uint64_t id;         /* of the standby, or of the demotion */
+    uint64_t reached_ms; /* of the standby, or else of the cluster's archive */
+    char problem[BACKUP_TEXT_MAX + 1], stale_tables[BACKUP_CAUSE_BYTES];
+};
+
+/* An earlier release knows none of these requests. */
+static enum status call(struct backup_run *run, const char *verb, struct buf *body, struct buf *out)
+{
+    enum status st = run_call(run, verb, body, out, &run->err);
+    if (st != ST_STALE) return st;
+    return error_set(&run->err, ST_UNSUPPORTED, "a standby: not until all nodes are upgraded");
+}
+
+static enum status ask_state(struct backup_run *run, struct state *out)
+{
+    struct buf answer = {0};
+    enum status st = call(run, "standby-state", &(struct buf){0}, &answer);
+    struct reader in = reader_of(buf_view(&answer));
+    *out = (struct state){(enum cluster_role)(reader_varint(&in) % (CLUSTER_DEMOTED + 1))};
+    out->id = reader_varint(&in);
+    out->reached_ms = reader_varint(&in);
+    const char *problem = protocol_take_text(&in), *stale_tables = protocol_take_text(&in);
+    backup_copy_text(problem != NULL ? problem : "", out->problem, sizeof out->problem);
+    backup_copy_text(stale_tables != NULL ? stale_tables : "", out->stale_tables, sizeof out->stale_tables);
+    if (st == ST_OK && in.failed) st = dispatch_cut_short(&run->err);
+    buf_deinit(&answer);
+    return st;
+}
+
+/* ---- starting ---- */
+
+struct node_checks {
+    struct backup_run *run;
+    struct buf message;
+};
+
+static enum status check_node(void *ctx, size_t index, struct error *err)
+{
+    struct node_checks *checks = ctx;
+    struct backup_run *run = checks->run;
+    struct reader addresses = reader_of(run->cluster.addresses);
+    struct bytes listed = reader_lp(&addresses);
+    struct buf answer = {0};
+    char address[300];
+    for (size_t i = 0; i < index; i++) listed = reader_lp(&addresses);
+    snprintf(address, sizeof address, "%.*s", (int)listed.n, (const char *)listed.p);
+    enum status st = run_call_node(run, address, "standby-check", buf_view(&checks->message), &answer, err);
+    if (st == ST_OK) run->progress.nodes++;
+    else run_note(run, "the node at %s can't follow the place: %s", address, err->text);
+    buf_deinit(&answer);
+    return ST_OK;
+}
+
+/* The nodes are checked first, since the login may not work once the standby has the primary's users. */
+enum status standby_start(struct backup_run *run, const struct backup_schedule *place)
+{
+    struct node_checks checks = {run};
+    struct buf body = {0}, notes = {0};
+    enum status st = run_call_inventory(run, "inventory", &body);
+    if (st != ST_OK) return st;
+    schedule_encode(place, &body);
+    st = call(run, "standby-check", &body, NULL);
+    buf_put(&checks.message, run->cluster.cluster_id, CLUSTER_ID_BYTES);
+    schedule_encode(place, &checks.message);
+    if (st == ST_OK)
+        st = run_steps(run, (struct steps){run->cluster.node_count, CHECKS_AT_ONCE, check_node, &checks}, &run->err);
+    buf_deinit(&checks.message);
+    if (st != ST_OK) return st;
+    schedule_encode(place, &body);
+    st = call(run, "standby-start", &body, &notes);
+    if (st == ST_OK) run_note_each(run, buf_view(&notes));
+    buf_deinit(&notes);
+    return st;
+}
+
+/* ---- promoting ---- */
+
+/* Returns ST_BUSY, with the reason, if the standby can't get all that the place has. */
+static enum status catch_up(struct backup_run *run, struct state *state)
+{
+    struct buf answer = {0};
+    char time[BACKUP_NAME_BYTES];
+    enum status st = call(run, "standby-newest", &(struct buf){0}, &answer);
+    struct reader in = reader_of(buf_view(&answer));
+    uint64_t newest_second = reader_varint(&in);
+    buf_deinit(&answer);
+    if (st == ST_DENIED) error_prefix(&run->err, st, "the place can't be read: ");
+    if (st != ST_OK) return st == ST_DENIED ? ST_BUSY : st;
+    uint64_t well_ns = run_now_ns(run), noted_ns = well_ns;
+    for (uint64_t before_ms = state->reached_ms; (st = ask_state(run, state)) == ST_OK; fiber_sleep(POLL_NS)) {
+        if (state->role != CLUSTER_STANDBY || state->reached_ms / 1000 >= newest_second) break;
+        if (state->problem[0] == 0 || state->reached_ms != before_ms) well_ns = run_now_ns(run);
+        before_ms = state->reached_ms;
+        if (run_now_ns(run) - well_ns > HELD_UP_NS)
+            return error_set(&run->err, ST_BUSY, "the archive reaches %s, but the standby can't follow: %s",
+                             backup_time_text(newest_second, time), state->problem);
+        if (run_now_ns(run) - noted_ns < NOTE_EVERY_NS) continue;
+        noted_ns = run_now_ns(run);
+        run_note(run, "the standby has yet to apply %" PRIu64 " s of the archive; --now would give those up",
+                 newest_second - state->reached_ms / 1000);
+    }
+    return st;
+}
+
+enum status standby_promote(struct backup_run *run, enum promotion how, struct promoted *out)
+{
+    struct buf body = {0}, answer = {0};
+    struct state state;
+    enum status st = run_call_inventory(run, "inventory", &body);
+    if (st == ST_OK) st = ask_state(run, &state);
+    if (st != ST_OK) return st;
+    *out = (struct promoted){state.role};
+    uint64_t id = state.id;
+    if (state.role == CLUSTER_PRIMARY) return ST_OK;
+    if (state.role == CLUSTER_DEMOTED && how == PROMOTE_PLANNED)
+        return error_set(&run->err, ST_INVALID, "this is the demoted primary: name a node of the standby");
+    if (state.role == CLUSTER_STANDBY && how != PROMOTE_NOW) st = catch_up(run, &state);
+    if (st == ST_BUSY && how == PROMOTE_CAUGHT_UP) run_note(run, "%s", run->err.text);
+    else if (st != ST_OK) return st;
+    buf_put_varint(&body, id);
+    buf_put_u8(&body, how == PROMOTE_PLANNED);
+    st = call(run, "standby-promote", &body, &answer);
+    struct reader in = reader_of(buf_view(&answer));
+    out->applied.ms = reader_varint(&in);
+    out->applied.final_second = reader_varint(&in);
+    out->lost_nothing = reader_u8(&in) != 0;
+    buf_deinit(&answer);
+    if (st == ST_OK && state.stale_tables[0] != 0)
+        run_note(run, "these tables are missing or out of date, as the archive leaves them out: %s", state.stale_tables);
+    return st;
+}
+
+/* ---- demoting ---- */
+
+static enum status drain_archive(struct backup_run *run, uint64_t final_second)
+{
+    struct state state;
+    uint64_t moved_ns = run_now_ns(run), before_ms = 0;
+    enum status st;
+    for (; (st = ask_state(run, &state)) == ST_OK && state.reached_ms / 1000 < final_second; fiber_sleep(POLL_NS)) {
+        if (state.role != CLUSTER_DEMOTED) return error_set(&run->err, ST_INVALID, "it was promoted again meanwhile");
+        if (state.reached_ms != before_ms) moved_ns = run_now_ns(run);
+        before_ms = state.reached_ms;
+        if (run_now_ns(run) - moved_ns > DRAIN_NS)
+            return error_set(&run->err, ST_TIMEOUT,
+                             "the cluster is read-only, but its archive does not move%s%s. Run the command again, or "
+                             "open the cluster with `cairn standby promote`",
+                             state.problem[0] != 0 ? ": " : "", state.problem);
+    }
+    return st;
+}
+
+enum status standby_demote(struct backup_run *run, bool accepts_unarchived, uint64_t *out_final_second)
+{
+    struct buf body = {0}, answer = {0};
+    enum status st = run_call_inventory(run, "inventory", &body);
+    if (st != ST_OK) return st;
+    buf_put_u8(&body, accepts_unarchived);
+    st = call(run, "standby-demote", &body, &answer);
+    struct reader in = reader_of(buf_view(&answer));
+    *out_final_second = reader_varint(&in);
+    buf_deinit(&answer);
+    if (st == ST_OK && *out_final_second == 0)
+        return error_set(&run->err, ST_INVALID, "it was promoted again meanwhile");
+    if (st == ST_UNAVAILABLE)
+        error_prefix(&run->err, st, "the cluster may be read-only; run the command again, or `cairn standby promote`: ");
+    return st == ST_OK ? drain_archive(run, *out_final_second) : st;
+}
