@@ -8,17 +8,13 @@
  * A demoted cluster had clients a moment ago, and a coordinator may not have heard of the change. So its leaders refuse commits too. */
 #include "replica/read_only.h"
 
-#include "base/mutation.h"
 #include "model/catalog/catalog_standby.h"
 #include "model/kv/kv_build.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
 #include "replica/host/host_internal.h"
 
-bool replica_removes_keys(const struct replica *r)
-{
-    return r->host->role == CLUSTER_PRIMARY || MUTATION("standby_expires_keys");
-}
+bool replica_removes_keys(const struct replica *r) { return r->host->role == CLUSTER_PRIMARY; }
 
 /* A SERIALIZABLE transaction that only reads may have its reads validated by a commit. */
 static bool piece_writes(const struct op *op)
@@ -53,7 +49,6 @@ bool read_only_refuses(const struct replica *r, const struct replica_request *wr
     if (op->opcode == TXN_OP_IMPORT || op->opcode == TXN_OP_RUN || op->opcode == TXN_OP_CLONE)
         return role != CLUSTER_SEEDING;
     if (op_has(op->opcode, OP_HAS_ITEMS))
-        return role == CLUSTER_DEMOTED && (piece_writes(op) || decides_other_pieces(op)) &&
-               !MUTATION("demoted_leader_commits");
+        return role == CLUSTER_DEMOTED && (piece_writes(op) || decides_other_pieces(op));
     return !txn_is_op(op->opcode) && !op_has(op->opcode, OP_HANDS_OVER);
 }

@@ -123,7 +123,7 @@ def files_are_replaced():
 
 
 def unarchived_tables_are_named():
-    cairn(primary, "table", "create", "merged", "--replication", "multi")
+    cairn(primary, "table", "create", "merged", "--replication", "multi", "--replicas", "1")
     wait_until(lambda: standby(copy).get("stale_tables") == "merged", "the standby names the table")
     refused("table 'merged'", primary, "standby", "demote")
     keys_client(primary).set("still", "writable")

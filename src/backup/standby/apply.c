@@ -14,7 +14,6 @@
 #include "backup/standby/standby_internal.h"
 #include "backup/task.h"
 #include "base/buf_array.h"
-#include "base/mutation.h"
 #include "blob/rows.h"
 #include "blob/transfer.h"
 #include "data/bulk/erase.h"
@@ -252,8 +251,6 @@ static enum status write_step(struct application *a, struct copied_tables *next)
     txn_feed_changes(s->session);
     enum status st = announce_definitions(a);
     if (st == ST_OK) st = key_changes_write(a->keys, &s->err);
-    if (st == ST_OK && MUTATION("standby_commits_in_halves") && (st = txn_commit(s->session, &s->err)) == ST_OK)
-        txn_begin(s->session, (struct txn_options){0});
     if (st == ST_OK) st = write_blobs(a);
     return st == ST_OK ? standby_commit(s, progress, next) : st;
 }

@@ -128,7 +128,7 @@ static enum status check_may_demote(struct served *r, bool accepts_unarchived)
     if (!record.has_hold || record.is_hold_lost)
         return error_set(r->err, ST_INVALID, "the cluster has no working archive, so no standby would get its writes");
     for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++) {
-        if (t->id == TABLE_CATALOG || catalog_table_is_dropped(t)) continue;
+        if (t->id == TABLE_CATALOG || catalog_table_is_dropped(t) || t->repartition == REPARTITION_SETTLED) continue;
         if (t->successor_of != 0 || (t->salt.of != 0 && t->salt.state != SALT_SALTED))
             return error_set(r->err, ST_INVALID, "table '%s' is being repartitioned or salted: wait until that has ended",
                              t->is.name);

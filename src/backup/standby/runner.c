@@ -11,7 +11,6 @@
 #include "backup/standby/standby_internal.h"
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/mutation.h"
 #include "data/access/project_life.h"
 #include "data/clock.h"
 #include "model/catalog/catalog.h"
@@ -53,7 +52,13 @@ struct standby_applied standby_applied_of(const struct standby *s)
                                     gate_self(s->gate)};
 }
 
-static void end_term(void *term) { ((struct term *)term)->is_over = !MUTATION("standby_commits_unfenced"); }
+/* Nothing may rely on the news of a lost lock, so the simulator often withholds it. */
+static void end_term(void *ctx)
+{
+    struct term *term = ctx;
+    struct env *env = env_loop_env(data_loop(term->standby.data));
+    term->is_over = term->is_over || !env->simulated || env_random_u64(env) % 4 == 0;
+}
 
 static bool term_is_over(const void *ctx)
 {

@@ -190,7 +190,7 @@ enum status standby_prepare_tables(struct standby *s, struct copied_tables *next
     return st;
 }
 
-/* Nodes remember the ids of the internal tables that they have created, so those stay unless the primary has dropped them. */
+/* Nodes remember the ids of the tables that they have created for readers, so those stay unless the primary has dropped them. */
 void standby_list_retired(const struct standby *s, struct copied_tables *next)
 {
     const struct catalog *catalog = gate_catalog(s->gate);
@@ -203,7 +203,7 @@ void standby_list_retired(const struct standby *s, struct copied_tables *next)
         if (table->id == TABLE_CATALOG || table->id == TABLE_DEFAULT || catalog_table_is_dropped(table) ||
             !catalog_table_is_own(table) || map_get(&after, table->id) != NULL)
             continue;
-        if (map_get(&before, table->id) != NULL || !definition_is_internal(&table->is))
+        if (map_get(&before, table->id) != NULL || !definition_is_implied(&table->is))
             buf_put(&next->retired, &table->id, sizeof table->id);
     }
     map_deinit(&before);

@@ -267,7 +267,6 @@ static bool rests_in_role(const struct task *task, enum cluster_role role)
 static enum status run_pass(struct task *task)
 {
     struct keeper *k = task->keeper;
-    if (rests_in_role(task, data_role(k->service->options.data))) return ST_OK;
     turns_take(&k->reviving);
     enum status st = attachments_revive(&task->client);
     turns_give(&k->reviving);
@@ -284,6 +283,10 @@ static void run_task(void *ctx)
     data_set_frees_space(task->client.session, true); /* its rows only say where fragments are */
     if (!rests_in_role(task, CLUSTER_STANDBY)) data_pass_read_only(task->client.session);
     while (!s->stopping) {
+        if (rests_in_role(task, data_role(s->options.data))) {
+            fiber_suspend_for(s->options.limits.pause_ns);
+            continue;
+        }
         task->rest_ns = 0;
         enum status st = run_pass(task);
         if (st != ST_OK && st != last && !s->stopping)

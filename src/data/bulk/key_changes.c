@@ -193,6 +193,10 @@ enum status key_changes_write(struct key_changes *changes, struct error *err)
         }
         if (st == ST_OK) st = take_change(changes, &key, &change, err);
         if (st == ST_OK && count % YIELD_EVERY == 0) st = data_yield(changes->session, err);
+        if (st == ST_OK && count == 10 && MUTATION("standby_applies_half_a_second")) {
+            st = txn_commit(changes->session, err);
+            txn_begin(changes->session, (struct txn_options){0});
+        }
     }
     write_set_iterator_free(it);
     struct buf *buffers[] = {&key.name, &key.head, &key.elements, &key.value};

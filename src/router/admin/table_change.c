@@ -289,14 +289,19 @@ static enum status check_fits_project(const struct table_change *t, struct error
                      "a project can't have %s, because it must be able to copy all its data at one moment", what);
 }
 
-/* Where a table's replicas lie is each cluster's own choice. An internal table is created by its first reader, and stays empty. */
+bool definition_is_implied(const struct table_definition *d)
+{
+    return definition_is_internal(d) || (d->database == 0 && strcmp(d->name, "default") == 0);
+}
+
+/* Where a table's replicas lie is each cluster's own choice. A table that its first reader creates stays empty. */
 static enum status check_writable(const struct table_change *t, struct error *err)
 {
     const uint32_t placement = 1u << TABLE_OPTION_REPLICAS | 1u << TABLE_OPTION_HOME | 1u << TABLE_OPTION_SURVIVE |
                                1u << TABLE_OPTION_READ_REPLICAS;
     bool only_places = t->verb == TABLE_ALTER && t->given != 0 && (t->given & ~placement) == 0;
-    bool creates_internal = t->verb == TABLE_CREATE && definition_is_internal(&t->definition);
-    if (t->passes_read_only || t->verb == TABLE_LOOK || only_places || creates_internal) return ST_OK;
+    bool is_implied = t->verb == TABLE_CREATE && definition_is_implied(&t->definition);
+    if (t->passes_read_only || t->verb == TABLE_LOOK || only_places || is_implied) return ST_OK;
     return cluster_role_check_writable(gate_role(t->gate), err);
 }
 

@@ -86,6 +86,8 @@ struct table_change {
 /* Checks and sets the key, the number of its parts and what it is (empty: what it is now). ST_INVALID. */
 enum status table_change_key(struct table_change *t, struct bytes key, uint64_t parts, struct bytes kind,
                              struct error *err);
+/* An internal table, or a project's default table: its first user creates it. */
+bool definition_is_implied(const struct table_definition *d);
 void table_change_submit(struct gate *g, struct table_change *t);
 /* Of a change that is done: which nodes have not confirmed it, and what that means, for people. False: all have. */
 bool table_change_warning(const struct table_change *t, char *out, size_t max);
