@@ -31,7 +31,7 @@
 
 #define PLACE   "/shared"
 #define F(name) (1u << FAULT_##name)
-enum { ACCOUNTS = 12, FILES = 3, WRITE_SECONDS = 40, SECONDS_MAX = 600, SEEDS = 6, LATE_RUNNERS = 8 };
+enum { ACCOUNTS = 12, FILES = 3, WRITE_SECONDS = 40, SECONDS_MAX = 600, SEEDS = 6 };
 
 static const uint32_t faults = F(KILL) | F(POWER) | F(CUT_BOTH) | F(CUT_ONE_WAY) | F(ISOLATE) | F(RESET) |
                                F(SLOW_LINK) | F(PAUSE) | F(STALL_LOOP) | F(DISK_SLOW) | F(STOP) | F(FRAME_DROP) |
@@ -51,6 +51,7 @@ static struct scenario {
     uint64_t digests[SECONDS_MAX]; /* of the primary, from first_second on; 0: it could not be read */
     struct promoted promoted;
     unsigned reads, late_runners;
+    uint64_t next_pause_ns;
     char finding[500];
 } now;
 
@@ -98,9 +99,10 @@ static enum status memory_put(struct storage *s, struct storage_name name, struc
 
 static enum status memory_get(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
 {
-    if (now.holds_readers_up && now.late_runners < LATE_RUNNERS && strcmp(name.folder, CHANGES) == 0 && rng_chance(&now.rng, 12)) {
+    if (now.holds_readers_up && world_now_ns(now.world) > now.next_pause_ns && strcmp(name.folder, CHANGES) == 0 && rng_chance(&now.rng, 12)) {
         now.late_runners++;
         world_pause(now.world->context.process->node, 7 * NS_PER_S);
+        now.next_pause_ns = world_now_ns(now.world) + 10 * NS_PER_S;
     }
     fiber_sleep(NS_PER_MS + rng_below(&now.rng, 5 * NS_PER_MS));
     if (now.holds_readers_up && rng_chance(&now.rng, 100)) return error_set(err, ST_IO, "the storage fails");
@@ -504,7 +506,7 @@ static bool run_seed(uint64_t seed)
     world_free(now.world);
 
     now.is_standby = true;
-    client = begin_world(seed + 1000, seed % 3 == 0 ? 5 : 3, 4 * NS_PER_S);
+    client = begin_world(seed + 1000, seed % 3 == 0 ? 3 : 5, 5 * NS_PER_S);
     run_act(client, start_standby);
     sim_cluster_disturb(now.cluster, true);
     now.holds_readers_up = true;
