@@ -748,7 +748,8 @@ static void start_client(void *unused, struct env *env, struct env_loop **loops,
                                                      .index_entries = 2,
                                                      .batch_chunks = 3,
                                                      .prune_blocks = 40,
-                                                     .segment_seconds = 5},
+                                                     .segment_seconds = 5,
+                                                     .replay_bytes = 4096},
                                           .place = {PLACE}};
     fiber_start(now.options.fibers, act_and_finish, NULL);
 }

@@ -3,7 +3,8 @@
  *
  * Purpose:    the result is a manifest, which is restored like any other. It shares the blocks that have not changed. The others are
  *             written to a scratch storage. While a replay is open, the run's storage is a view of both.
- * Memory:     each key that has changed since the backup, and the elements of patches.
+ * Memory:     limits.replay_bytes, beyond which changes are sorted in a file in the directory that is the scratch's location. Also
+ *             the ranges that were erased, and an entry of a map for each block of the scratch and each chunk of the archive.
  * Threading:  a fiber. Errors are left in run->err. */
 #ifndef CAIRN_BACKUP_REPLAY_H
 #define CAIRN_BACKUP_REPLAY_H

@@ -1,50 +1,26 @@
 /* replay_tables.c - applies the archive's changes to the tables of a backup.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The changes of a table are numbered from 1, and the backup's records have the number 0. A first pass over the archive finds, for
- * each key, the last change that replaced it, and gathers the patches that came later. A second pass, over the backup and the
- * archive, keeps the records that have that number and were not erased later. So values are never held in memory, apart from patches,
- * and a restore still writes each key once. */
+ * The changes of a table are numbered from 1, and the backup's records have the number 0. There are three passes:
+ *   1. The archive's changes go into a sort (replay_sort.h), and their keys into a Bloom filter.
+ *   2. The backup's records go into the sort if the filter has their key. The others stay, and a block of only such is shared.
+ *   3. The sort gives what each key has become, which is written unless it was erased later.
+ * So memory is fixed, and a restore still writes each key once. A false hit of the filter only sends a key through the sort.
+ *
+ * Blobs go the same way. A changed one is a head whose value is the address of its home and its chunks, and the chunks that a blob
+ * has in the backup are its elements. */
 #include "backup/block_list.h"
 #include "backup/replay.h"
-#include "base/buf_array.h"
+#include "backup/replay_sort.h"
+#include "base/hash.h"
 #include "base/mem.h"
 
-enum { BLOCK_BYTES_FACTOR = 4, RECORD_BYTES = 64 << 10 };
-
-struct patched_element {
-    struct patched_element *next;
-    struct buf name, value;
-    bool deleted;
-};
-
-struct patch {
-    uint64_t number; /* of its last change */
-    bool applied;
-    struct buf head;
-    struct bytes_map by_name;
-    struct patched_element *elements;
-};
-
-struct changed {
-    struct changed *next;
-    uint64_t replaced_by;
-    struct patch *patch; /* NULL: none */
-    size_t key_size;
-    uint8_t key[];
-};
+/* The filter takes one share of limits.replay_bytes, and the sort the others. */
+enum { BLOCK_BYTES_FACTOR = 4, RECORD_BYTES = 64 << 10, MEMORY_SHARES = 8, FILTER_PROBES = 3 };
 
 struct erasure {
     uint64_t number;
     struct buf lo, hi, suffix;
-};
-
-struct changed_blob {
-    struct changed_blob *next;
-    uint64_t number;
-    const struct block_home *home;
-    struct buf chunks;
-    struct blob_id id;
 };
 
 /* Cuts records into the blocks of one range. */
@@ -56,21 +32,21 @@ struct range_writer {
 };
 
 struct replayed_table {
-    struct replay *replay;
-    uint32_t index; /* in the manifest */
-    uint64_t number;
+    uint32_t index;      /* in the manifest */
+    uint64_t number;     /* of the last change */
+    uint64_t key_number; /* of the last CHANGE_KEY */
     uint64_t emptied_by; /* 0: never */
-    struct bytes_map keys, blobs;
-    struct changed *changed;
-    struct changed_blob *changed_blobs;
-    struct buf erasures;       /* struct erasure */
-    struct range_writer later; /* the records that come from the archive */
-    bool keeps_key;            /* of the last CHANGE_KEY */
+    struct buf erasures; /* struct erasure */
 };
 
 struct table_replay {
     struct replay *replay;
-    struct map tables; /* by id */
+    struct map tables;                  /* by id */
+    const struct replayed_table *files; /* NULL: it is not among them */
+    struct block_list_writer chunks;
+    struct replay_sort sort;
+    uint8_t *filter;
+    size_t filter_bytes;
 };
 
 static enum status damaged(struct replay *replay)
@@ -84,64 +60,67 @@ static void set_bytes(struct buf *out, struct bytes content)
     buf_put_bytes(out, content);
 }
 
-/* ---- the first pass ---- */
+/* ---- keys that may have changed ---- */
 
-static void patch_free(struct patch *patch)
+static uint64_t filter_bit(const struct table_replay *all, uint64_t hash, unsigned probe)
 {
-    if (patch == NULL) return;
-    for (struct patched_element *e = patch->elements, *next; e != NULL; e = next) {
-        next = e->next;
-        buf_deinit(&e->name);
-        buf_deinit(&e->value);
-        mem_free(e);
-    }
-    bytes_map_deinit(&patch->by_name);
-    buf_deinit(&patch->head);
-    mem_free(patch);
+    return hash_u64(hash + probe) % (8 * (uint64_t)all->filter_bytes);
 }
 
-static bool patch_add(struct patch *patch, const struct key_record *record)
+static void filter_add(struct table_replay *all, const struct replayed_table *t, struct bytes key)
+{
+    uint64_t hash = hash64(key, t->index);
+    for (unsigned probe = 0; probe < FILTER_PROBES; probe++) {
+        uint64_t bit = filter_bit(all, hash, probe);
+        all->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
+    }
+}
+
+static bool may_have_changed(const struct table_replay *all, const struct replayed_table *t, struct bytes key)
+{
+    uint64_t hash = hash64(key, t->index);
+    for (unsigned probe = 0; probe < FILTER_PROBES; probe++) {
+        uint64_t bit = filter_bit(all, hash, probe);
+        if ((all->filter[bit / 8] >> bit % 8 & 1) == 0) return false;
+    }
+    return true;
+}
+
+/* `head` is the piece that the record's head becomes, but for its key and value. */
+static enum status sort_record(struct table_replay *all, struct piece head, const struct key_record *record,
+                               struct error *err)
 {
     struct reader in = reader_of(record->elements);
-    set_bytes(&patch->head, record->head);
-    for (struct txn_element element; txn_element_get(&in, &element);) {
-        struct patched_element *e = bytes_map_get(&patch->by_name, element.name);
-        if (e == NULL) {
-            e = mem_alloc(sizeof *e);
-            *e = (struct patched_element){patch->elements};
-            patch->elements = e;
-            buf_put_bytes(&e->name, element.name);
-            bytes_map_add(&patch->by_name, buf_view(&e->name), e);
-        }
-        e->deleted = element.deleted;
-        buf_deinit(&e->value);
-        buf_put_bytes(&e->value, element.value);
+    head.key = record->key;
+    head.value = record->head;
+    enum status st = record->head.n != 0 ? replay_sort_add(&all->sort, &head, err) : ST_OK;
+    for (struct txn_element e; st == ST_OK && txn_element_get(&in, &e);) {
+        struct piece piece = {
+            head.table, e.deleted ? PIECE_DELETED : PIECE_ELEMENT, false, head.number, head.key, e.name, e.value};
+        st = replay_sort_add(&all->sort, &piece, err);
     }
-    return !in.failed && record->head.n != 0;
+    return st == ST_OK && in.failed ? error_set(err, ST_CORRUPT, "the elements of a key can't be decoded") : st;
 }
 
-static bool note_key(struct replayed_table *t, const struct key_change *change)
+/* ---- the first pass ---- */
+
+static enum status note_key(struct table_replay *all, struct replayed_table *t, const struct key_change *change)
 {
+    struct error *err = &all->replay->run->err;
     struct reader in = reader_of(change->content);
     struct key_record record;
-    if (!key_record_get(&in, &record)) return false;
-    struct changed *key = bytes_map_get(&t->keys, record.key);
-    if (key == NULL) {
-        key = mem_alloc(sizeof *key + record.key.n);
-        *key = (struct changed){t->changed, .key_size = record.key.n};
-        t->changed = key;
-        if (record.key.n != 0) memcpy(key->key, record.key.p, record.key.n);
-        bytes_map_add(&t->keys, bytes_of(key->key, key->key_size), key);
-    }
-    if (change->kind != CHANGE_PATCH) {
-        patch_free(key->patch);
-        key->patch = NULL;
-        key->replaced_by = t->number;
-        return true;
-    }
-    if (key->patch == NULL) key->patch = mem_zalloc(sizeof *key->patch);
-    key->patch->number = t->number;
-    return patch_add(key->patch, &record);
+    if (!key_record_get(&in, &record) || (change->kind == CHANGE_PATCH && record.head.n == 0))
+        return damaged(all->replay);
+    filter_add(all, t, record.key);
+    if (change->kind == CHANGE_PATCH)
+        return sort_record(all, (struct piece){t->index, PIECE_PATCH, .number = t->number}, &record, err);
+    if (change->kind == CHANGE_KEY) t->key_number = t->number;
+    /* A key of several records is replaced from its first on, and exists once its last has brought the head. */
+    struct piece gone = {t->index, PIECE_GONE, .number = t->number, .key = record.key};
+    bool is_gone = change->kind == CHANGE_GONE || (change->kind == CHANGE_KEY && record.head.n == 0);
+    enum status st = is_gone ? replay_sort_add(&all->sort, &gone, err) : ST_OK;
+    if (st != ST_OK || change->kind == CHANGE_GONE) return st;
+    return sort_record(all, (struct piece){t->index, PIECE_HEAD, .number = t->key_number}, &record, err);
 }
 
 /* The ops that erase one range differ only in where they begin, and nothing is written there between them. */
@@ -165,23 +144,20 @@ static bool note_erasure(struct replayed_table *t, struct bytes content)
     return reader_done(&in);
 }
 
-static bool note_blob(struct replayed_table *t, struct bytes content, const struct block_home *home)
+static enum status note_blob(struct table_replay *all, const struct replayed_table *t, struct bytes content,
+                             const struct block_home *home)
 {
     struct reader in = reader_of(content);
-    struct bytes id = reader_bytes(&in, sizeof(struct blob_id));
-    if (in.failed) return false;
-    struct changed_blob *blob = bytes_map_get(&t->blobs, id);
-    if (blob == NULL) {
-        blob = mem_alloc(sizeof *blob);
-        *blob = (struct changed_blob){t->changed_blobs};
-        t->changed_blobs = blob;
-        memcpy(&blob->id, id.p, id.n);
-        bytes_map_add(&t->blobs, bytes_of(&blob->id, id.n), blob);
-    }
-    blob->number = t->number;
-    blob->home = home;
-    set_bytes(&blob->chunks, reader_bytes(&in, reader_left(&in)));
-    return true;
+    struct buf value = {0};
+    struct piece piece = {t->index, PIECE_HEAD, true, t->number, reader_bytes(&in, sizeof(struct blob_id))};
+    if (in.failed || t != all->files) return damaged(all->replay);
+    filter_add(all, t, piece.key);
+    buf_put(&value, (const void *)&home, sizeof(struct block_home *));
+    buf_put_bytes(&value, reader_bytes(&in, reader_left(&in)));
+    piece.value = buf_view(&value);
+    enum status st = replay_sort_add(&all->sort, &piece, &all->replay->run->err);
+    buf_deinit(&value);
+    return st;
 }
 
 static enum status note_batch(void *ctx, const struct change_batch *batch, const struct block_home *home)
@@ -189,14 +165,14 @@ static enum status note_batch(void *ctx, const struct change_batch *batch, const
     struct table_replay *all = ctx;
     struct replayed_table *t = map_get(&all->tables, batch->table);
     struct reader in = reader_of(batch->changes);
-    bool good = true;
-    for (struct key_change change; t != NULL && good && key_change_get(&in, &change);) {
+    enum status st = ST_OK;
+    for (struct key_change change; t != NULL && st == ST_OK && key_change_get(&in, &change);) {
         t->number++;
-        if (change.kind == CHANGE_ERASED) good = note_erasure(t, change.content);
-        else if (change.kind == CHANGE_BLOB) good = note_blob(t, change.content, home);
-        else if (change.kind != CHANGE_MORE) good = change.kind != CHANGE_SALTED && note_key(t, &change);
+        if (change.kind == CHANGE_ERASED) st = note_erasure(t, change.content) ? ST_OK : damaged(all->replay);
+        else if (change.kind == CHANGE_BLOB) st = note_blob(all, t, change.content, home);
+        else st = change.kind != CHANGE_SALTED ? note_key(all, t, &change) : damaged(all->replay);
     }
-    return good && !in.failed ? ST_OK : damaged(all->replay);
+    return st == ST_OK && in.failed ? damaged(all->replay) : st;
 }
 
 /* ---- which records stay ---- */
@@ -213,25 +189,19 @@ static bool is_erased(const struct replayed_table *t, struct bytes key, uint64_t
     return t->emptied_by > number;
 }
 
-static bool stays(const struct replayed_table *t, struct bytes key, uint64_t number)
-{
-    const struct changed *changed = bytes_map_get(&t->keys, key);
-    return (changed != NULL ? changed->replaced_by : 0) == number && !is_erased(t, key, number);
-}
-
-static bool is_untouched(const struct replayed_table *t, struct bytes records)
+static bool is_untouched(const struct table_replay *all, const struct replayed_table *t, struct bytes records)
 {
     struct key_record record;
     for (struct reader in = reader_of(records); key_record_get(&in, &record);)
-        if (bytes_map_get(&t->keys, record.key) != NULL || is_erased(t, record.key, 0)) return false;
+        if (may_have_changed(all, t, record.key) || is_erased(t, record.key, 0)) return false;
     return true;
 }
 
 /* ---- writing ---- */
 
-static void writer_init(struct range_writer *w, struct replayed_table *t, struct point lo)
+static void writer_init(struct range_writer *w, struct replay *replay, const struct replayed_table *t, struct point lo)
 {
-    *w = (struct range_writer){{t->index, lo}, {t->replay->run, &w->range, MANIFEST_TREES}};
+    *w = (struct range_writer){{t->index, lo}, {replay->run, &w->range, MANIFEST_TREES}};
 }
 
 static enum status end_block(struct range_writer *w, bool within_key, struct error *err)
@@ -261,26 +231,6 @@ static enum status write_elements(struct range_writer *w, struct bytes key, stru
     return st;
 }
 
-/* The elements of a patch follow the key's last record, and its head ends the key. */
-static enum status write_patched(struct range_writer *w, const struct replayed_table *t,
-                                 const struct key_record *record, struct error *err)
-{
-    const struct changed *changed = bytes_map_get(&t->keys, record->key);
-    struct patch *patch = changed != NULL ? changed->patch : NULL;
-    struct txn_element element;
-    if (patch == NULL) return write_record(w, record, err);
-    for (struct reader in = reader_of(record->elements); txn_element_get(&in, &element);)
-        if (bytes_map_get(&patch->by_name, element.name) == NULL) txn_element_put(&element, &w->elements);
-    enum status st = write_elements(w, record->key, (struct bytes){0}, err);
-    if (record->head.n == 0) return st;
-    for (const struct patched_element *e = patch->elements; st == ST_OK && e != NULL; e = e->next) {
-        if (!e->deleted) txn_element_put(&(struct txn_element){buf_view(&e->name), buf_view(&e->value)}, &w->elements);
-        if (w->elements.n >= RECORD_BYTES) st = write_elements(w, record->key, (struct bytes){0}, err);
-    }
-    patch->applied = true;
-    return st == ST_OK ? write_elements(w, record->key, buf_view(&patch->head), err) : st;
-}
-
 /* The manifest takes the range over. */
 static void add_range(struct backup_manifest *manifest, const struct manifest_range *range)
 {
@@ -302,18 +252,21 @@ static enum status writer_finish(struct range_writer *w, struct replay *replay, 
 /* ---- the second pass ---- */
 
 /* A block without a changed key is shared. A key that continues in it has then not changed either, so it was written as it is. */
-static enum status rewrite_block(struct range_writer *w, const struct replayed_table *t,
+static enum status rewrite_block(struct table_replay *all, struct range_writer *w, const struct replayed_table *t,
                                  const struct table_block *block, struct bytes records, struct error *err)
 {
     struct key_record record;
     enum status st = ST_OK;
-    if (is_untouched(t, records)) {
+    if (is_untouched(all, t, records)) {
         st = end_block(w, false, err);
         return st == ST_OK ? block_list_add_block(&w->list, block, err) : st;
     }
     if (w->records.n == 0) w->open.continues |= block->continues;
-    for (struct reader in = reader_of(records); st == ST_OK && key_record_get(&in, &record);)
-        if (stays(t, record.key, 0)) st = write_patched(w, t, &record, err);
+    for (struct reader in = reader_of(records); st == ST_OK && key_record_get(&in, &record);) {
+        if (is_erased(t, record.key, 0)) continue;
+        st = may_have_changed(all, t, record.key) ? sort_record(all, (struct piece){t->index, PIECE_HEAD}, &record, err)
+                                                  : write_record(w, &record, err);
+    }
     return st;
 }
 
@@ -328,12 +281,12 @@ static enum status rewrite_range(void *ctx, size_t index, struct error *err)
     struct buf records = {0};
     enum status st = ST_OK;
     if (t == NULL || t->emptied_by != 0) return ST_OK;
-    writer_init(&writer, t, range->lo);
+    writer_init(&writer, replay, t, range->lo);
     for (struct table_block block; st == ST_OK && !replay->run->failed && block_list_has_more(&cursor);) {
         buf_clear(&records);
         st = block_list_next_block(&cursor, &block, err);
         if (st == ST_OK && t->number != 0) st = repository_get_block(replay->run, &block.block, &records, err);
-        if (st == ST_OK) st = rewrite_block(&writer, t, &block, buf_view(&records), err);
+        if (st == ST_OK) st = rewrite_block(all, &writer, t, &block, buf_view(&records), err);
     }
     replay->run->progress.done++;
     block_list_cursor_deinit(&cursor);
@@ -341,58 +294,113 @@ static enum status rewrite_range(void *ctx, size_t index, struct error *err)
     return writer_finish(&writer, replay, st, err);
 }
 
-static enum status write_batch(void *ctx, const struct change_batch *batch, const struct block_home *home)
+static enum status rewrite_chunks(struct table_replay *all)
 {
-    struct table_replay *all = ctx;
-    struct replayed_table *t = map_get(&all->tables, batch->table);
-    struct key_change change;
-    struct key_record record;
+    struct replay *replay = all->replay;
+    struct error *err = &replay->run->err;
+    struct block_list_cursor cursor = {replay->run, &replay->base.chunks};
+    struct buf entry = {0};
+    struct chunk_block chunk;
     enum status st = ST_OK;
-    for (struct reader in = reader_of(batch->changes); t != NULL && st == ST_OK && key_change_get(&in, &change);) {
-        struct reader content = reader_of(change.content);
-        t->number++;
-        if (change.kind != CHANGE_KEY && change.kind != CHANGE_MORE) continue;
-        if (!key_record_get(&content, &record)) return damaged(all->replay);
-        if (change.kind == CHANGE_KEY) t->keeps_key = stays(t, record.key, t->number);
-        if (t->keeps_key) st = write_patched(&t->later, t, &record, &all->replay->run->err);
+    while (st == ST_OK && all->files->emptied_by == 0 && block_list_has_more(&cursor)) {
+        uint8_t name[4];
+        if ((st = block_list_next_chunk(&cursor, &chunk, err)) != ST_OK) break;
+        struct bytes id = bytes_of(&chunk.id.blob, sizeof chunk.id.blob);
+        put_be32(name, chunk.id.index);
+        buf_clear(&entry);
+        chunk_block_put(&chunk, &entry);
+        struct piece piece = {all->files->index,           PIECE_ELEMENT,   true, 0, id,
+                              bytes_of(name, sizeof name), buf_view(&entry)};
+        st = may_have_changed(all, all->files, id) ? replay_sort_add(&all->sort, &piece, err)
+                                                   : block_list_add_chunk(&all->chunks, &chunk, err);
     }
+    block_list_cursor_deinit(&cursor);
+    buf_deinit(&entry);
     return st;
 }
 
-static enum status check_patches(const struct replayed_table *t)
+/* ---- the third pass ---- */
+
+struct merge {
+    struct table_replay *all;
+    const struct piece *piece; /* the next; NULL at the end */
+    bool begins_key;
+    struct buf key, head;
+};
+
+static enum status advance(struct merge *m)
 {
-    for (const struct changed *key = t->changed; key != NULL; key = key->next)
-        if (key->patch != NULL && !key->patch->applied &&
-            !is_erased(t, bytes_of(key->key, key->key_size), key->patch->number))
-            return error_set(&t->replay->run->err, ST_CORRUPT,
-                             "the archive changes a key of table '%s' that the backup lacks: name an earlier backup",
-                             t->replay->manifest.inventory.tables[t->index].definition.name);
-    return ST_OK;
+    return replay_sort_next(&m->all->sort, &m->piece, &m->begins_key, &m->all->replay->run->err);
 }
 
-static enum status list_chunks(const struct replayed_table *files)
+/* Takes all pieces of one key. */
+static enum status merge_key(struct merge *m, struct range_writer *w, const struct replayed_table *t)
 {
-    struct replay *replay = files->replay;
+    struct replay *replay = m->all->replay;
     struct error *err = &replay->run->err;
-    struct block_list_cursor cursor = {replay->run, &replay->base.chunks};
-    struct block_list_writer list = {replay->run, &replay->manifest.chunks, MANIFEST_TREES};
-    struct chunk_block chunk;
+    uint64_t patched_by = m->piece->kind == PIECE_PATCH ? m->piece->number : 0;
+    bool exists = false;
     enum status st = ST_OK;
-    while (st == ST_OK && files->emptied_by == 0 && block_list_has_more(&cursor)) {
-        st = block_list_next_chunk(&cursor, &chunk, err);
-        if (st == ST_OK && bytes_map_get(&files->blobs, bytes_of(&chunk.id.blob, sizeof chunk.id.blob)) == NULL)
-            st = block_list_add_chunk(&list, &chunk, err);
-    }
-    for (const struct changed_blob *blob = files->changed_blobs; blob != NULL; blob = blob->next)
-        for (struct reader in = reader_of(buf_view(&blob->chunks));
-             st == ST_OK && blob->number > files->emptied_by && reader_left(&in) != 0;) {
-            chunk = chunk_block_get(&in);
-            replay_storage_add(replay, &chunk.block, blob->home);
-            st = in.failed ? damaged(replay) : block_list_add_chunk(&list, &chunk, err);
+    set_bytes(&m->key, m->piece->key);
+    set_bytes(&m->head, m->piece->value); /* of the patch, if there is one */
+    struct bytes key = buf_view(&m->key);
+    do {
+        const struct piece *piece = m->piece;
+        if (piece->kind == PIECE_HEAD) exists = !is_erased(t, key, piece->number);
+        if (piece->kind == PIECE_ELEMENT && exists) {
+            if (w->elements.n >= RECORD_BYTES) st = write_elements(w, key, (struct bytes){0}, err);
+            txn_element_put(&(struct txn_element){piece->name, piece->value}, &w->elements);
         }
-    if (st == ST_OK) st = block_list_finish(&list, err);
-    block_list_cursor_deinit(&cursor);
-    block_list_writer_deinit(&list);
+        if (st == ST_OK) st = advance(m);
+    } while (st == ST_OK && !m->begins_key);
+    if (st != ST_OK) return st;
+    if (exists) return write_elements(w, key, buf_view(&m->head), err);
+    if (patched_by == 0 || is_erased(t, key, patched_by)) return ST_OK;
+    return error_set(err, ST_CORRUPT,
+                     "the archive changes a key of table '%s' that the backup lacks: name an earlier backup",
+                     replay->manifest.inventory.tables[t->index].definition.name);
+}
+
+static enum status merge_table(struct merge *m)
+{
+    struct replay *replay = m->all->replay;
+    const struct inventory_table *table = &replay->manifest.inventory.tables[m->piece->table];
+    const struct replayed_table *t = map_get(&m->all->tables, table->id);
+    struct range_writer writer;
+    struct point lo, hi;
+    enum status st = ST_OK;
+    place_all(table->definition.by, &lo, &hi);
+    writer_init(&writer, replay, t, lo);
+    while (st == ST_OK && m->piece != NULL && m->piece->table == t->index && !m->piece->is_of_blob)
+        st = merge_key(m, &writer, t);
+    return writer_finish(&writer, replay, st, &replay->run->err);
+}
+
+static enum status merge_chunks(struct merge *m)
+{
+    struct table_replay *all = m->all;
+    struct reader in = reader_of(m->piece->value);
+    const struct block_home *home = NULL;
+    bool stays = m->piece->number >= all->files->emptied_by;
+    enum status st = ST_OK;
+    if (m->piece->kind == PIECE_HEAD) reader_take(&in, (void *)&home, sizeof(struct block_home *));
+    while (st == ST_OK && stays && reader_left(&in) != 0) {
+        struct chunk_block chunk = chunk_block_get(&in);
+        if (home != NULL) replay_storage_add(all->replay, &chunk.block, home);
+        st = in.failed ? damaged(all->replay) : block_list_add_chunk(&all->chunks, &chunk, &all->replay->run->err);
+    }
+    return st == ST_OK ? advance(m) : st;
+}
+
+static enum status merge_all(struct table_replay *all)
+{
+    struct merge m = {all};
+    run_begin_stage(all->replay->run, "merging the changes", 0);
+    enum status st = replay_sort_finish(&all->sort, &all->replay->run->err);
+    if (st == ST_OK) st = advance(&m);
+    while (st == ST_OK && m.piece != NULL) st = m.piece->is_of_blob ? merge_chunks(&m) : merge_table(&m);
+    buf_deinit(&m.key);
+    buf_deinit(&m.head);
     return st;
 }
 
@@ -400,16 +408,6 @@ static enum status list_chunks(const struct replayed_table *files)
 
 static void table_free(struct replayed_table *t)
 {
-    for (struct changed *key = t->changed, *next; key != NULL; key = next) {
-        next = key->next;
-        patch_free(key->patch);
-        mem_free(key);
-    }
-    for (struct changed_blob *blob = t->changed_blobs, *next; blob != NULL; blob = next) {
-        next = blob->next;
-        buf_deinit(&blob->chunks);
-        mem_free(blob);
-    }
     for (size_t i = 0; i < BUF_COUNT(t->erasures, struct erasure); i++) {
         struct erasure *e = &BUF_ITEMS(t->erasures, struct erasure)[i];
         buf_deinit(&e->lo);
@@ -417,8 +415,6 @@ static void table_free(struct replayed_table *t)
         buf_deinit(&e->suffix);
     }
     buf_deinit(&t->erasures);
-    bytes_map_deinit(&t->keys);
-    bytes_map_deinit(&t->blobs);
     mem_free(t);
 }
 
@@ -428,12 +424,10 @@ static enum status choose_tables(struct table_replay *all, const bool *wanted)
     const struct inventory *inventory = &replay->manifest.inventory;
     const struct table_gap *gap;
     for (uint32_t i = 0; i < inventory->table_count; i++) {
-        struct point lo, hi;
         if (!wanted[i] || replay->replayed[i]) continue;
         struct replayed_table *t = mem_zalloc(sizeof *t);
-        *t = (struct replayed_table){replay, i};
-        place_all(inventory->tables[i].definition.by, &lo, &hi);
-        writer_init(&t->later, t, lo);
+        t->index = i;
+        if (strcmp(inventory->tables[i].definition.name, FILES_TABLE) == 0) all->files = t;
         mem_free(map_set(&all->tables, inventory->tables[i].id, t));
         replay->replayed[i] = true;
     }
@@ -445,24 +439,26 @@ static enum status choose_tables(struct table_replay *all, const bool *wanted)
 enum status replay_tables(struct replay *replay, const bool *wanted)
 {
     struct backup_run *run = replay->run;
-    struct table_replay all = {replay};
+    size_t memory_bytes = (size_t)run->options.limits.replay_bytes;
+    struct table_replay all = {replay, .chunks = {run, &replay->manifest.chunks, MANIFEST_TREES},
+                               .filter_bytes = memory_bytes / MEMORY_SHARES};
     uint64_t id;
     void *value;
+    ASSERT(all.filter_bytes != 0);
     enum status st = choose_tables(&all, wanted);
     if (all.tables.count == 0) return st;
+    all.filter = mem_zalloc(all.filter_bytes);
+    replay_sort_init(&all.sort, run, replay->scratch->location, memory_bytes - all.filter_bytes);
     if (st == ST_OK) st = replay_each_batch(replay, note_batch, &all);
     run_begin_stage(run, "applying the archive", replay->base.range_count);
     if (st == ST_OK) st = run_parallel(run, replay->base.range_count, rewrite_range, &all);
-    for (size_t at = 0; map_each(&all.tables, &at, &id, &value);) ((struct replayed_table *)value)->number = 0;
-    if (st == ST_OK) st = replay_each_batch(replay, write_batch, &all);
-    for (size_t at = 0; map_each(&all.tables, &at, &id, &value);) {
-        struct replayed_table *t = value;
-        st = writer_finish(&t->later, replay, st, &run->err);
-        if (st == ST_OK) st = check_patches(t);
-        if (st == ST_OK && strcmp(replay->manifest.inventory.tables[t->index].definition.name, FILES_TABLE) == 0)
-            st = list_chunks(t);
-        table_free(t);
-    }
+    if (st == ST_OK && all.files != NULL) st = rewrite_chunks(&all);
+    if (st == ST_OK) st = merge_all(&all);
+    if (st == ST_OK && all.files != NULL) st = block_list_finish(&all.chunks, &run->err);
+    for (size_t at = 0; map_each(&all.tables, &at, &id, &value);) table_free(value);
     map_deinit(&all.tables);
+    block_list_writer_deinit(&all.chunks);
+    replay_sort_deinit(&all.sort);
+    mem_free(all.filter);
     return st;
 }

@@ -31,7 +31,7 @@
 static struct {
     const char *address, *to, *from, *endpoint, *table, *database, *bucket, *collection, *as, *except, *via, *at,
         *key_file, *project, *project_user;
-    uint64_t keep, every_ns, rate, parallel;
+    uint64_t keep, every_ns, rate, parallel, sort_memory;
     bool full, resume, quiet;
 } options = {.address = DEFAULT_ADDRESS, .rate = 256u << 20, .parallel = 4};
 
@@ -50,6 +50,9 @@ static const struct cli_option option_table[] = {
      8760 * (3600 * NS_PER_S)},
     {"at", CLI_TEXT, &options.at, "TIME",
      "restore: this second of the archive, such as 2026-12-28T09:14:00Z; or latest, the place's newest moment"},
+    {"sort-memory", CLI_SIZE, &options.sort_memory, "SIZE",
+     "restore --at: sorts the archive's changes in $TMPDIR once they take more than this [64MiB]", 64 << 10,
+     UINT64_C(64) << 30},
     {"project", CLI_TEXT, &options.project, "NAME",
      "restore: only this project, or its --table; a project with --as prints a new environment file"},
     {"project-user", CLI_TEXT, &options.project_user, "NAME",
@@ -318,6 +321,7 @@ static enum status restore_at(struct backup_run *run, const char *backup, const 
     snprintf(directory, sizeof directory, "%s/cairn-restore-%016" PRIx64, variable("TMPDIR", "/tmp"),
              env_random_u64(env));
     snprintf(blocks, sizeof blocks, "%s/blocks", directory);
+    if (options.sort_memory != 0) run->options.limits.replay_bytes = options.sort_memory;
     time.scratch = storage_open_directory(env, run->options.worker, directory);
     enum status st = backup_restore_at(run, &time, what);
     time.scratch->ops->close(time.scratch);
@@ -416,6 +420,7 @@ static const char *misuse(const struct verb *verb, int argc)
         return "a backup is always of the whole cluster: --project, --table, --database, --collection, --bucket, --except and --resume are for restore";
     if (options.key_file != NULL && verb->place == NULL) return "--key-file goes with --to or --from";
     if (options.at != NULL && verb->run != restore) return "--at is for restore";
+    if (options.sort_memory != 0 && options.at == NULL) return "--sort-memory is for restore with --at";
     if (options.at != NULL && !backup_time_parse(options.at, &(uint64_t){0}))
         return "--at takes a whole second with its zone, such as 2026-12-28T09:14:00Z or '2026-12-28 10:14:00+01'; or latest";
     if (options.at != NULL && chosen_via() == VIA_NODES)
