@@ -1,7 +1,7 @@
-// How well the cluster's data is backed up, and this node's checkpoints. It only reads.
+// How well the cluster's data is backed up, and this node's checkpoints.
 // SPDX-License-Identifier: Apache-2.0
-import { get, post } from './api.js';
-import { card, figure, h, loader, notice, table } from './dom.js';
+import { get, post, request } from './api.js';
+import { card, failure, figure, fill, h, loader, notice, table } from './dom.js';
 import { duration, moment } from './format.js';
 
 const command = text => h('code', {}, text);
@@ -17,7 +17,8 @@ function restorableCard(restorable) {
   const { place, spans, unarchived_tables: unarchived = [], backups, oldest_backup_ms: oldest, newest_backup_ms: newest, verified_backup_ms: verified } = restorable;
   return card('What can be restored', `from ${place}`, table(['Moments', 'From', 'To'], [
     ...spans.map(span => ['Any second', moment(span.from_ms), moment(span.until_ms)]),
-    [backups === 1 ? '1 backup' : `${backups} backups`, moment(oldest), moment(newest)],
+    backups === 0 ? ['No backup is known to be whole', '', '']
+      : [backups === 1 ? '1 backup' : `${backups} backups`, moment(oldest), moment(newest)],
     verified ? ['The verified backup', moment(verified), ''] : ['No backup is verified', '', ''],
   ]), unarchived.length > 0 && h('p.muted', {}, `These tables are only in the backups, and not in the archive: ${unarchived.join(', ')}`));
 }
@@ -28,8 +29,20 @@ function scheduleFigure(schedule) {
   return figure('Schedule', `Every ${duration(schedule.every_ms)}`, `${retention}, verified every ${duration(schedule.verify_every_ms)}`);
 }
 
-async function state() {
-  const { now_ms: now, last_ms: last, max_age_ms: maxAge, overdue, running, restoring, archive, schedule, restorable, problems } =
+/** The request of `cairn backup dismiss`. Its zeros stand for the id of any cluster. */
+const dismissReminders = () => request('/api/backup/dismiss', {
+  method: 'POST', headers: { 'Content-Type': 'application/octet-stream' }, body: new Uint8Array(16),
+});
+
+function remindersCard(unrestored, dismiss) {
+  if (!unrestored) return false;
+  const withCommands = text => text.split('`').map((part, index) => index % 2 ? command(part) : part);
+  return card('Not restored', 'the cluster that was backed up had these', h('ul', {}, unrestored.map(text => h('li', {}, withCommands(text)))),
+    h('div.row', {}, h('button', { id: 'dismiss-reminders', click: dismiss }, 'Dismiss')));
+}
+
+async function state(dismiss) {
+  const { now_ms: now, last_ms: last, max_age_ms: maxAge, overdue, running, restoring, archive, schedule, restorable, problems, unrestored } =
     await post('backups', {});
   const ago = time => duration(Math.max(now - time, 0));
   return [
@@ -42,6 +55,7 @@ async function state() {
       maxAge ? figure('Expected every', duration(maxAge), 'or an alert fires') : figure('Expected every', 'Not set', ['see ', command('cairn backup expect')]),
       archiveFigure(archive, ago),
       scheduleFigure(schedule)),
+    remindersCard(unrestored, dismiss),
     restorableCard(restorable),
   ];
 }
@@ -54,7 +68,16 @@ async function checkpoints() {
 }
 
 export function backupsPage(root) {
+  const refusal = root.appendChild(h('div'));
   const [loadState, loadCheckpoints] = [loader(root.appendChild(h('div.stack'))), loader(root.appendChild(h('div')))];
   loadCheckpoints(checkpoints);
-  return () => loadState(state);
+  const refresh = () => loadState(() => state(dismiss));
+
+  async function dismiss() {
+    if (!window.confirm('Dismiss all reminders of what was not restored? They do not come back.')) return;
+    await dismissReminders().then(() => fill(refusal), error => fill(refusal, failure(error)));
+    await refresh();
+  }
+
+  return refresh;
 }

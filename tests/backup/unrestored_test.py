@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """A restore names the schedule, the webhook and the slots that it does not bring, and so does the status afterwards."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import subprocess
 import sys
 
-from backup_client import ENVIRONMENT, cairn, command, next_second, sql
+from backup_client import ENVIRONMENT, cairn, command, next_second, request, sql
 from cluster import Cluster, wait_until
 from mock_aws import Service
 from projects import create_project
@@ -76,6 +77,12 @@ def a_second_of_the_archive_names_only_what_is_missing(node):
     missing = ALL - {"the webhook for alerts"} | {"the replication slot 'late'"}
     assert named_by_restore(node, "--at", "latest") == missing
     wait_for_reminders(node, missing)
+    shown = request(node, "POST", "/api/console/backups", "{}", headers={"Content-Type": "application/json"})[1]
+    assert json.loads(shown)["unrestored"] == state(node)["unrestored"]
+    for content_type, is_taken in ("text/plain", False), ("application/octet-stream", True):  # a form, and the console
+        status, _ = request(node, "POST", "/api/backup/dismiss", bytes(16), headers={"Content-Type": content_type})
+        assert (status == 200) == is_taken, status
+    wait_for_reminders(node, set())
 
 
 webhook = Service(lambda request: (200, b""))
