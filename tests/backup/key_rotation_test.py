@@ -1,13 +1,15 @@
 #!/usr/bin/python3
-"""A place's key is rotated, by hand and under a schedule whose node is killed. All that is retained restores."""
+"""A place's key is rotated, by hand and under a schedule whose node is killed during it. All retained backups
+restore."""
 # SPDX-License-Identifier: Apache-2.0
 import random
 import secrets
 import subprocess
 import sys
+import time
 
 from backup_client import ENVIRONMENT, cairn, command, keys_client, next_second, put_file, refused, request, time_text
-from cluster import Cluster, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
 from schedule_client import alerts, restorable, wait_archived
 
 OLD, NEW = secrets.token_hex(32), secrets.token_hex(32)
@@ -81,23 +83,56 @@ def wait_for_verified_backup():
 
 def restart():
     node.kill()
+    start()
+
+
+def start():
     node.start()
     node.wait_ready()
 
 
+def kill_within_the_changeover(place):
+    """Kills the runner when the first backup with the new key has written a block of the picture, which the old key's
+    backups all share."""
+    def large_blocks():
+        return {path for path in place.glob("blocks/" + "[0-9a-f]" * 64) if path.stat().st_size > 100_000}
+
+    known, deadline = large_blocks(), time.monotonic() + PATIENCE_SECONDS
+    while large_blocks() == known:
+        assert time.monotonic() < deadline, "no backup has used the new key"
+        time.sleep(0.002)
+    node.kill()
+    start()
+
+
+def check_every_backup(place, seconds):
+    """Each has the picture, and a value that was set no earlier than that of the backup before it."""
+    values, names = [value for value, _ in seconds], sorted(path.name for path in place.glob("manifests/*Z"))
+    wait_for_verified_backup()
+    assert restorable(node)["backups"] >= len(names) and len(restorable(node)["spans"]) == 1
+    for name in names:
+        assert f"{name} is whole" in cairn(node, *words("verify", place, name))
+    found = [values.index(restored(place, name)) for name in names]
+    assert found == sorted(found) and found[0] == 0 and found[-1] >= values.index("new"), found
+
+
 def under_a_schedule(place):
     write_keys(OLD)
+    keys_client(node).set("k", "old")
     set_schedule(place)
     wait_archived(node, next_second())
     seconds = [archived("old")]
     first = min(path.name for path in place.glob("manifests/2*"))
     write_keys(OLD, NEW)
+    restart()
     seconds.append(archived("both"))
     write_keys(NEW, OLD)
+    kill_within_the_changeover(place)
     seconds.append(archived("new"))
     wait_for_verified_backup()
     restart()
     seconds.append(archived("restarted"))
+    check_every_backup(place, seconds)
     for value, second in seconds:
         assert restored(place, first, "--at", second) == value
 
