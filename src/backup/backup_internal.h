@@ -154,9 +154,8 @@ enum status repository_prune(struct backup_run *run, const struct buf *kept);
 
 /* ---- record.c: tells the cluster what the place holds ---- */
 
-/* What can be restored from these backups, which are a part of what backup_list gives, and the archive. The backups up to `damaged_ms`
- * are left out, with the seconds that a restore reaches from them. */
-struct backup_window window_of_backups(struct backup_run *run, const struct buf *names, uint64_t damaged_ms);
+/* These backups, which are a part of what backup_list gives, and the seconds that the archive reaches from them. */
+struct backup_window window_of_backups(struct backup_run *run, const struct buf *names);
 enum status record_window(struct backup_run *run, const struct buf *names, struct error *err);
 enum status record_chain(struct backup_run *run, struct backup_chain chain);
 /* The newest backup in the place that the cluster's schedule relies on as verified; 0: there is none. */
@@ -173,17 +172,6 @@ struct block_choice {
     const void *ctx;
 };
 enum status check_blocks(struct backup_run *run, const struct backup_manifest *manifest, struct block_choice choice);
-
-/* ---- check_older.c ---- */
-
-/* Set the turn, and zero the rest. */
-struct older_findings {
-    uint64_t turn;                   /* decides which blocks are read; it is advanced for the next verification */
-    char damaged[BACKUP_NAME_BYTES]; /* the newest backup that can't be restored; empty: none was found */
-    struct error cause;
-};
-/* Checks the backups before `verified`, which has just been read. Damage is no error. */
-enum status check_older_backups(struct backup_run *run, const char *verified, struct older_findings *findings);
 
 /* ---- repair.c ---- */
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "backup/block_list.h"
+#include "backup/findings.h"
 #include "backup/segment.h"
 #include "backup/task.h"
 #include "base/buf_array.h"
@@ -156,6 +157,8 @@ enum status backup_verify(struct backup_run *run, const struct backup_manifest *
 
 struct segment_check {
     struct backup_run *run;
+    struct findings *findings;
+    struct error damage; /* the first in the archive */
     struct segment segment;
     struct block_home home;
 };
@@ -186,46 +189,116 @@ static enum status check_archived_chunks(struct segment_check *c, struct bytes c
     return st;
 }
 
+/* Notes the error if it is damage. A sealed segment that has lost its beginning looks like one with another key. */
+static bool note_if_damage(struct segment_check *c, enum status st, const struct error *err)
+{
+    if (st != ST_CORRUPT && st != ST_NOT_FOUND && st != ST_DENIED) return false;
+    if (c->damage.status == ST_OK) error_set(&c->damage, st, "%s", err->text);
+    return true;
+}
+
 static enum status check_archived_block(void *ctx, size_t index, struct error *err)
 {
     struct segment_check *c = ctx;
+    const struct segment_block *block = &BUF_ITEMS(c->segment.blocks, struct segment_block)[index];
     struct change_batch batch;
     struct buf content = {0};
-    enum status st = read_archived(c, &BUF_ITEMS(c->segment.blocks, struct segment_block)[index].block, &content, err);
+    enum status st = read_archived(c, &block->block, &content, err);
     for (struct reader in = reader_of(buf_view(&content)); st == ST_OK && change_batch_get(&in, &batch);)
         st = check_archived_chunks(c, batch.changes, err);
     buf_deinit(&content);
-    return st;
+    if (st != ST_CORRUPT) return st;
+    (void)note_if_damage(c, st, err);
+    findings_add_loss(c->findings, block->first_second * 1000 - 1, block->last_second * 1000 - 1);
+    return ST_OK;
 }
 
-enum status backup_verify_archive(struct backup_run *run)
+/* A gap is no damage, but a whole restore fails within it. The status names the tables that are still not followed. */
+static void note_gaps(struct segment_check *c)
+{
+    for (size_t i = 0; i < BUF_COUNT(c->segment.gaps, struct table_gap); i++) {
+        const struct table_gap *gap = &BUF_ITEMS(c->segment.gaps, struct table_gap)[i];
+        if (gap->until == GAP_OPEN && gap->cause == GAP_UNFOLLOWED) continue;
+        hlc_t last = gap->until == GAP_OPEN ? c->segment.to : gap->until - 1;
+        findings_add_seconds(c->findings, hlc_ms(gap->after) / 1000 + 1, hlc_ms(last) / 1000);
+    }
+}
+
+/* The last segment may grow up to this time. */
+static uint64_t latest_end_ms(const struct backup_run *run, uint64_t from_ms)
+{
+    return from_ms + 1000 * ((uint64_t)run->options.limits.segment_seconds + ROUND_SECONDS_MAX);
+}
+
+static enum status check_segment(struct segment_check *c, bool is_last)
+{
+    struct backup_run *run = c->run;
+    struct inventory inventory = {0};
+    uint64_t from_ms = hlc_ms(c->segment.from);
+    c->home = segment_home(c->segment.from);
+    note_gaps(c);
+    enum status st = segment_read_inventory(run, &c->segment, &inventory);
+    inventory_deinit(&inventory);
+    if (st == ST_CORRUPT) { /* only the segment's own seconds need it */
+        (void)note_if_damage(c, st, &run->err);
+        findings_add_seconds(c->findings, from_ms / 1000 + 1,
+                             (is_last ? latest_end_ms(run, from_ms) : hlc_ms(c->segment.to)) / 1000);
+    } else if (st != ST_OK) {
+        return st;
+    }
+    return run_parallel(run, BUF_COUNT(c->segment.blocks, struct segment_block), check_archived_block, c);
+}
+
+/* What lies before the segment may also be the time before the first chain, or between two. */
+static void check_continuity(struct segment_check *c, const char *name, const struct buf *backups)
+{
+    hlc_t reached = c->findings->archive_end;
+    c->findings->archive_end = MAX(reached, c->segment.to);
+    if (c->segment.from <= reached) return;
+    findings_add_loss(c->findings, hlc_ms(reached), hlc_ms(c->segment.from - 1));
+    /* Old segments are removed in any order, so an interruption may leave holes before the oldest backup. */
+    bool is_needed = backups->n == 0 || strcmp(name, backup_name_at(backups, 0)) > 0;
+    if (is_needed && reached != 0 && c->segment.from != c->segment.chain_began && c->damage.status == ST_OK)
+        error_set(&c->damage, ST_CORRUPT, "the archive is damaged: the segment before " SEGMENTS "/%s is missing",
+                  name);
+}
+
+enum status check_archive(struct backup_run *run, struct findings *findings, bool *out_is_complete)
 {
     struct buf names = {0}, backups = {0};
-    hlc_t reached = 0;
+    struct segment_check c = {run, findings};
+    buf_clear(&findings->flaws);
+    findings->archive_end = 0;
     enum status st = backup_list(run, &backups);
     if (st == ST_OK) st = segment_list(run, &names);
-    run_begin_stage(run, "checking the archive", names.n / BACKUP_NAME_BYTES);
-    for (; st == ST_OK && run->progress.done < run->progress.total; run->progress.done++) {
-        const char *name = (const char *)names.p + run->progress.done * BACKUP_NAME_BYTES;
-        struct segment_check c = {run};
-        struct inventory inventory = {0};
+    size_t count = names.n / BACKUP_NAME_BYTES;
+    run_begin_stage(run, "checking the archive", count);
+    for (size_t i = 0; st == ST_OK && i < count; i++, run->progress.done++) {
+        const char *name = backup_name_at(&names, i);
         st = segment_read(run, name, &c.segment);
-        /* Old segments are removed in any order, so an interruption may leave holes before the oldest backup. */
-        bool is_needed = backups.n == 0 || strcmp(name, backup_name_at(&backups, 0)) > 0;
-        if (st == ST_OK && is_needed && reached != 0 && c.segment.from > reached &&
-            c.segment.from != c.segment.chain_began)
-            st = error_set(&run->err, ST_CORRUPT,
-                           "the archive is damaged: the segment before " SEGMENTS "/%s is missing", name);
-        reached = MAX(reached, c.segment.to);
-        c.home = segment_home(c.segment.from);
-        if (st == ST_OK) st = segment_read_inventory(run, &c.segment, &inventory);
-        if (st == ST_OK)
-            st = run_parallel(run, BUF_COUNT(c.segment.blocks, struct segment_block), check_archived_block, &c);
-        inventory_deinit(&inventory);
+        if (st == ST_OK) {
+            check_continuity(&c, name, &backups);
+            st = check_segment(&c, i + 1 == count);
+        } else if (note_if_damage(&c, st, &run->err)) { /* a restore reads it even if another segment overlaps it */
+            uint64_t from_ms = ms_of_name(name);
+            findings_add_loss(findings, from_ms,
+                              i + 1 < count ? ms_of_name(backup_name_at(&names, i + 1)) : latest_end_ms(run, from_ms));
+            st = ST_OK;
+        }
         segment_deinit(&c.segment);
     }
     run->progress.stage = NULL;
     buf_deinit(&names);
     buf_deinit(&backups);
+    *out_is_complete = st == ST_OK;
+    return c.damage.status != ST_OK ? error_set(&run->err, c.damage.status, "%s", c.damage.text) : st;
+}
+
+enum status backup_verify_archive(struct backup_run *run)
+{
+    struct findings findings = {0};
+    bool is_complete;
+    enum status st = check_archive(run, &findings, &is_complete);
+    findings_deinit(&findings);
     return st;
 }

@@ -1,9 +1,10 @@
-/* check_older.c - finds the newest of a place's older backups that can't be restored.
+/* check_older.c - finds those of a place's older backups that can't be restored.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Reading all backups could take as many times longer than reading one as there are backups. So each verification reads every
  * manifest and index node, and looks all blocks up in a listing, which finds what is missing. Of the blocks that the newest backup
- * lacks it reads some *shares*, which their hashes define, and the next verification goes on with the next share.
+ * lacks it reads some *shares*, which their hashes define, and the next verification goes on with the next share. Backups share
+ * their blocks, so once the verified one is damaged, all shares are read.
  *
  * Nothing but that turn is remembered. A block that was found damaged has a report (repair.c), and is read each time until a backup
  * removes the report. By then the block is whole or missing. If a report can't be written, the turn stays.
@@ -15,6 +16,7 @@
 #include <stdlib.h>
 
 #include "backup/block_list.h"
+#include "backup/findings.h"
 #include "backup/task.h"
 #include "base/buf_array.h"
 #include "base/hex.h"
@@ -29,7 +31,7 @@ struct listed_block {
 struct older_check {
     struct backup_run *run;
     const struct buf *names;
-    struct older_findings *findings;
+    struct findings *findings;
     size_t undamaged; /* the names from this index on are of backups in which no damage was found */
     unsigned digits;
     uint64_t pass;     /* the value of those digits */
@@ -159,8 +161,9 @@ static enum status judge_damage(struct older_check *c, size_t index)
     enum status st = storage->ops->get(storage, (struct storage_name){MANIFESTS, name}, &content, &c->run->err);
     buf_deinit(&content);
     if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
+    findings_add_backup(c->findings, ms_of_name(name));
+    if (index < c->undamaged) return ST_OK;
     c->undamaged = index + 1;
-    snprintf(c->findings->damaged, sizeof c->findings->damaged, "%s", name);
     error_set(&c->findings->cause, ST_CORRUPT, "the older backup %s can't be restored: %s", name, c->damage.text);
     return ST_OK;
 }
@@ -168,6 +171,7 @@ static enum status judge_damage(struct older_check *c, size_t index)
 static enum status check_backup(struct older_check *c, size_t index, bool is_newest)
 {
     struct backup_manifest manifest;
+    if (findings_have_backup(c->findings, ms_of_name(backup_name_at(c->names, index)))) return ST_OK;
     c->damage = (struct error){0};
     buf_clear(&c->batch);
     enum status st = backup_open(c->run, backup_name_at(c->names, index), &manifest);
@@ -185,33 +189,43 @@ static enum status check_backup(struct older_check *c, size_t index, bool is_new
 }
 
 /* It can only be guessed from the manifests how many blocks they share, so this assumes that they share none. */
-static enum status choose_digits(struct older_check *c, size_t count)
+static enum status choose_digits(struct older_check *c)
 {
-    struct backup_manifest newest;
-    enum status st = backup_open(c->run, backup_name_at(c->names, count - 1), &newest);
-    uint64_t blocks = backup_manifest_blocks(&newest) * count;
-    backup_manifest_deinit(&newest);
+    size_t count = c->names->n / BACKUP_NAME_BYTES;
+    enum status st = ST_NOT_FOUND;
+    uint64_t blocks = 0;
+    for (size_t i = count; st != ST_OK && i-- != 0;) {
+        struct backup_manifest newest;
+        st = backup_open(c->run, backup_name_at(c->names, i), &newest);
+        blocks = backup_manifest_blocks(&newest) * count;
+        backup_manifest_deinit(&newest);
+        if (st != ST_OK && st != ST_NOT_FOUND && st != ST_CORRUPT && st != ST_DENIED && st != ST_VERSION) return st;
+    }
     while (c->digits < DIGITS_MAX && blocks >> 4 * c->digits > c->run->options.limits.prune_blocks) c->digits++;
-    return st == ST_NOT_FOUND ? ST_OK : st;
+    return ST_OK;
 }
 
-enum status check_older_backups(struct backup_run *run, const char *verified, struct older_findings *findings)
+enum status check_older_backups(struct backup_run *run, const char *verified, struct findings *findings)
 {
     struct buf names = {0};
-    struct older_check c = {run, &names, findings};
+    struct older_check c = {run, &names, findings, .shares = verified == NULL ? SHARES : 0};
     enum status st = backup_list(run, &names);
-    size_t older = 0;
-    while (older < names.n / BACKUP_NAME_BYTES && strcmp(backup_name_at(&names, older), verified) < 0) older++;
-    names.n = older * BACKUP_NAME_BYTES;
-    snprintf((char *)buf_extend(&names, BACKUP_NAME_BYTES), BACKUP_NAME_BYTES, "%s", verified);
-    run_begin_stage(run, "checking older backups", 0);
-    if (st == ST_OK && older != 0) st = choose_digits(&c, older + 1);
-    for (; st == ST_OK && c.undamaged < older && c.pass >> 4 * c.digits == 0; c.pass++) {
-        st = list_blocks(&c);
-        if (st == ST_OK) st = check_backup(&c, older, true);
-        if (c.shares == 0) choose_shares(&c);
-        for (size_t i = older; st == ST_OK && i > c.undamaged; i--) st = check_backup(&c, i - 1, false);
+    size_t older = names.n / BACKUP_NAME_BYTES;
+    if (verified != NULL) {
+        while (older != 0 && strcmp(backup_name_at(&names, older - 1), verified) >= 0) older--;
+        names.n = older * BACKUP_NAME_BYTES;
+        snprintf((char *)buf_extend(&names, BACKUP_NAME_BYTES), BACKUP_NAME_BYTES, "%s", verified);
     }
+    run_begin_stage(run, "checking older backups", 0);
+    if (st == ST_OK && older != 0) st = choose_digits(&c);
+    for (; st == ST_OK && older != 0 && c.pass >> 4 * c.digits == 0; c.pass++) {
+        st = list_blocks(&c);
+        if (st == ST_OK && verified != NULL) st = check_backup(&c, older, true);
+        if (c.shares == 0) choose_shares(&c);
+        for (size_t i = older; st == ST_OK && i != 0; i--) st = check_backup(&c, i - 1, false);
+    }
+    for (size_t i = 0; i < older && !findings->has_whole_backup; i++)
+        findings->has_whole_backup = !findings_have_backup(findings, ms_of_name(backup_name_at(&names, i)));
     if (!c.lacks_report) findings->turn = (findings->turn + c.shares) % SHARES;
     run->progress.stage = NULL;
     buf_deinit(&names);

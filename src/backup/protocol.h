@@ -16,13 +16,15 @@
  *   check-schedule   -: fails unless this node can run the schedule  -
  *   remove-schedule  -                                             whether there was one u8
  *   record-window    place: location, endpoint; the other numbers of struct backup_window  -
- *   record-older     the same, the last number that `verified` gave, and those of struct backup_older  -
+ *   record-findings  the same, the settled ms that `verified` gave, and the numbers of struct backup_older and backup_holes  -
  *   record-chain     place, and likewise of struct backup_chain    -
- *   record-check     place, enum check_outcome, whether it was of the newest backup and the archive, the backup's ms, cause  -
+ *   record-check     place, enum check_outcome, whether it was of the newest backup and the archive, the backup's ms, cause,
+ *                    and 1 if record-findings has told what the damage costs  -
  *   record-failure   enum backup_activity, its cause, or none after a success  -
  *   verified   place: location, endpoint                           the ms of the schedule's newest verified backup there, or 0.
- *                                                                  From version 6, if the record is of that place: the other numbers of struct backup_older,
- *                                                                  and the ms of the window's newest backup, or 0 while a backup runs
+ *                                                                  From version 6, if the record is of that place: 1, the turn of struct backup_older,
+ *                                                                  the settled ms (of the window's newest backup, or 0 while a backup
+ *                                                                  runs), and the ms up to which the archive was written
  *   allows     place: location, endpoint                           -
  *   reaches    place, region, key, secret, token, witness's folder and name, the backups' keys lp  -
  *   task       the same, and a task (task.h)                       notes lp, the task's answer

@@ -3,8 +3,8 @@
  *
  * Commands and the cluster's own schedule send the same requests, so both feed the same status and alerts. */
 #include <stdlib.h>
-#include <time.h>
 
+#include "backup/findings.h"
 #include "backup/protocol.h"
 #include "backup/segment.h"
 #include "base/buf_array.h"
@@ -20,8 +20,10 @@ static void put_place(const struct backup_run *run, struct buf *out)
 
 /* What the cluster has recorded of the place. */
 struct known {
-    uint64_t verified_ms, damaged_ms, turn;
-    uint64_t settled_ms; /* the window's newest backup; 0 while a backup runs, which may be removing others */
+    uint64_t verified_ms;
+    uint64_t keeps_findings, turn;
+    uint64_t settled_ms;  /* the window's newest backup; 0 while a backup runs, which may be removing others */
+    uint64_t archived_ms; /* an archiver has written all changes up to this time */
 };
 
 /* A node of an earlier release knows no such request, or answers with the first number only. */
@@ -31,7 +33,8 @@ static enum status ask_known(struct backup_run *run, struct known *out, struct e
     put_place(run, &body);
     enum status st = run_call(run, "verified", &body, &answer, err);
     struct reader in = reader_of(buf_view(&answer));
-    uint64_t *const numbers[] = {&out->verified_ms, &out->damaged_ms, &out->turn, &out->settled_ms};
+    uint64_t *const numbers[] = {&out->verified_ms, &out->keeps_findings, &out->turn, &out->settled_ms,
+                                 &out->archived_ms};
     for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(numbers) && reader_left(&in) != 0; i++)
         *numbers[i] = reader_varint(&in);
     buf_deinit(&answer);
@@ -40,30 +43,10 @@ static enum status ask_known(struct backup_run *run, struct known *out, struct e
 
 /* ---- the window ---- */
 
-static int digits_at(const char *name, size_t offset, size_t count)
+/* A span is of use from the first backup that lies in it. False if none does. */
+static bool begin_at_backup(const struct buf *names, struct archived_span span, struct backup_span *out)
 {
-    int number = 0;
-    for (size_t i = offset; i < offset + count; i++) number = 10 * number + (name[i] - '0');
-    return number;
-}
-
-/* The name has the form 20261226T030000.412Z, which backup_list has checked. */
-static uint64_t ms_of_name(const char *name)
-{
-    struct tm parts = {.tm_year = digits_at(name, 0, 4) - 1900,
-                       .tm_mon = digits_at(name, 4, 2) - 1,
-                       .tm_mday = digits_at(name, 6, 2),
-                       .tm_hour = digits_at(name, 9, 2),
-                       .tm_min = digits_at(name, 11, 2),
-                       .tm_sec = digits_at(name, 13, 2)};
-    time_t seconds = timegm(&parts);
-    return (uint64_t)MAX(seconds, 0) * 1000 + (uint64_t)digits_at(name, 16, 3);
-}
-
-/* A span is of use from the first backup that lies in it, among those from `first` on. False if none does. */
-static bool begin_at_backup(const struct buf *names, size_t first, struct archived_span span, struct backup_span *out)
-{
-    for (size_t i = first; i < names->n / BACKUP_NAME_BYTES; i++) {
+    for (size_t i = 0; i < names->n / BACKUP_NAME_BYTES; i++) {
         uint64_t second = ms_of_name(backup_name_at(names, i)) / 1000 + 1;
         if (second < span.first_second || second > span.last_second) continue;
         *out = (struct backup_span){second, span.last_second};
@@ -72,43 +55,44 @@ static bool begin_at_backup(const struct buf *names, size_t first, struct archiv
     return false;
 }
 
-struct backup_window window_of_backups(struct backup_run *run, const struct buf *names, uint64_t damaged_ms)
+struct backup_window window_of_backups(struct backup_run *run, const struct buf *names)
 {
-    size_t first = 0, total = names->n / BACKUP_NAME_BYTES;
-    while (first < total && damaged_ms != 0 && ms_of_name(backup_name_at(names, first)) <= damaged_ms) first++;
+    size_t total = names->n / BACKUP_NAME_BYTES;
     const struct backup_place *place = &run->options.place;
-    struct backup_window window = {backup_place_id(place->location, place->account.endpoint), total - first};
+    struct backup_window window = {backup_place_id(place->location, place->account.endpoint), total};
     struct buf spans = {0};
     if (window.backups == 0) return window;
-    window.oldest_ms = ms_of_name(backup_name_at(names, first));
+    window.oldest_ms = ms_of_name(backup_name_at(names, 0));
     window.newest_ms = ms_of_name(backup_name_at(names, total - 1));
-    (void)backup_archived_spans(run, &spans); /* a span that can't be read is left out */
+    (void)replay_readable_spans(run, &spans); /* a span that can't be read is left out */
     for (size_t i = 0, count = 0; i < BUF_COUNT(spans, struct archived_span) && count < BACKUP_SPANS_MAX; i++)
-        count += begin_at_backup(names, first, BUF_ITEMS(spans, struct archived_span)[i], &window.spans[count]);
+        count += begin_at_backup(names, BUF_ITEMS(spans, struct archived_span)[i], &window.spans[count]);
     buf_deinit(&spans);
     return window;
 }
 
-static void put_window(struct backup_run *run, const struct buf *names, uint64_t damaged_ms, struct buf *out)
+static void put_spans(const struct backup_span spans[BACKUP_SPANS_MAX], struct buf *out)
 {
-    struct backup_window window = window_of_backups(run, names, damaged_ms);
+    for (size_t i = 0; i < BACKUP_SPANS_MAX; i++) {
+        buf_put_varint(out, spans[i].first_second);
+        buf_put_varint(out, spans[i].last_second);
+    }
+}
+
+static void put_window(struct backup_run *run, const struct buf *names, struct buf *out)
+{
+    struct backup_window window = window_of_backups(run, names);
     put_place(run, out);
     buf_put_varint(out, window.backups);
     buf_put_varint(out, window.oldest_ms);
     buf_put_varint(out, window.newest_ms);
-    for (size_t i = 0; i < BACKUP_SPANS_MAX; i++) {
-        buf_put_varint(out, window.spans[i].first_second);
-        buf_put_varint(out, window.spans[i].last_second);
-    }
+    put_spans(window.spans, out);
 }
 
 enum status record_window(struct backup_run *run, const struct buf *names, struct error *err)
 {
-    struct known known = {0};
     struct buf body = {0};
-    enum status st = ask_known(run, &known, err);
-    if (st != ST_OK) return st;
-    put_window(run, names, known.damaged_ms, &body);
+    put_window(run, names, &body);
     return run_call(run, "record-window", &body, NULL, err);
 }
 
@@ -148,6 +132,10 @@ struct verification {
     void (*on_whole)(const struct backup_run *run, const char *name);
     uint8_t cluster_id[CLUSTER_ID_BYTES]; /* zeros until the manifest has been read */
     uint64_t backup_ms;
+    struct known known; /* before the older backups and the archive were read */
+    struct findings findings;
+    bool has_read_archive; /* to its end */
+    bool has_recorded_findings;
 };
 
 static enum status verify_backup(struct verification *v)
@@ -164,10 +152,17 @@ static enum status verify_backup(struct verification *v)
     return st;
 }
 
+static bool archive_lacks_end(const struct verification *v)
+{
+    return hlc_ms(v->findings.archive_end) / 1000 < v->known.archived_ms / 1000;
+}
+
 static enum status verify_archive(struct verification *v)
 {
-    enum status st = backup_verify_archive(v->run);
-    if (st == ST_OK && v->on_whole != NULL) v->on_whole(v->run, NULL);
+    enum status st = check_archive(v->run, &v->findings, &v->has_read_archive);
+    /* A listing may miss the segment that grows, because its name changes. */
+    if (st == ST_OK && archive_lacks_end(v)) st = check_archive(v->run, &v->findings, &v->has_read_archive);
+    if (archive_lacks_end(v)) findings_add_loss(&v->findings, hlc_ms(v->findings.archive_end), v->known.archived_ms);
     return st;
 }
 
@@ -222,40 +217,75 @@ static struct backup_run sender_of(const struct verification *v)
     return sender;
 }
 
+/* If no cluster keeps the turn, chance decides. */
+static enum status ask_before_findings(struct verification *v)
+{
+    struct backup_run sender = sender_of(v);
+    v->known = (struct known){.turn = env_random_u64(env_loop_env(sender.options.loop))};
+    bool has_cluster = sender.host != NULL || sender.options.address != NULL;
+    enum status st = has_cluster ? ask_known(&sender, &v->known, &sender.err) : ST_OK;
+    v->findings.turn = v->known.turn;
+    return st == ST_OK || sender.host == NULL ? ST_OK : error_set(&v->run->err, ST_UNAVAILABLE, "%s", sender.err.text);
+}
+
+static void put_findings(const struct findings *findings, const struct buf *names, struct buf *out)
+{
+    struct backup_older older;
+    struct backup_holes holes;
+    findings_summarize(findings, names, &older, &holes);
+    const uint64_t numbers[] = {older.damaged_ms, older.turn,      older.passed,   older.backups,
+                                older.oldest_ms,  older.newest_ms, holes.broken_ms};
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
+    put_spans(holes.holes, out);
+}
+
 /* The cluster is asked before the place is listed, so that it can tell whether the list is out of date. */
-static enum status record_older(const struct verification *v, const struct older_findings *findings)
+static void record_findings(struct verification *v)
 {
     struct backup_run sender = sender_of(v);
     struct known known = {0};
     struct buf names = {0}, body = {0};
-    uint64_t damaged_ms = findings->damaged[0] != 0 ? ms_of_name(findings->damaged) : 0;
+    if (!v->known.keeps_findings || !v->has_read_archive) return;
     enum status st = ask_known(&sender, &known, &sender.err);
     if (st == ST_OK) st = backup_list(&sender, &names);
-    if (st == ST_OK) {
-        put_window(&sender, &names, damaged_ms, &body);
+    if (st == ST_OK && names.n != 0) {
+        put_window(&sender, &names, &body);
         buf_put_varint(&body, known.settled_ms);
-        buf_put_varint(&body, damaged_ms);
-        buf_put_varint(&body, findings->turn);
-        st = run_call(&sender, "record-older", &body, NULL, &sender.err);
+        put_findings(&v->findings, &names, &body);
+        v->has_recorded_findings = run_call(&sender, "record-findings", &body, NULL, &sender.err) == ST_OK;
     }
     buf_deinit(&names);
-    return st == ST_OK || st == ST_STALE || sender.host == NULL
-               ? ST_OK
-               : error_set(&v->run->err, ST_UNAVAILABLE, "%s", sender.err.text);
 }
 
-/* If no cluster keeps the turn, chance decides. */
-static enum status verify_older(struct verification *v, struct older_findings *out)
+/* After the newest backup was found whole. */
+static enum status verify_the_rest(struct verification *v)
 {
-    struct backup_run sender = sender_of(v);
-    struct known known = {.turn = env_random_u64(env_loop_env(sender.options.loop))};
     char verified[BACKUP_NAME_BYTES];
-    bool has_cluster = sender.host != NULL || sender.options.address != NULL;
-    if (has_cluster && ask_known(&sender, &known, &sender.err) != ST_OK) has_cluster = sender.host != NULL;
-    *out = (struct older_findings){known.turn};
     backup_name(hlc_from_ms(v->backup_ms), verified);
-    enum status st = check_older_backups(v->run, verified, out);
-    return st == ST_OK && has_cluster ? record_older(v, out) : st;
+    enum status st = ask_before_findings(v);
+    if (st == ST_OK) st = check_older_backups(v->run, verified, &v->findings);
+    if (st == ST_OK) st = verify_beside_retention(v, verify_archive, segment_list);
+    if (st == ST_OK && v->on_whole != NULL) v->on_whole(v->run, NULL);
+    if (st != ST_BUSY) record_findings(v);
+    if (st == ST_OK && v->run->host != NULL && v->known.keeps_findings && !v->has_recorded_findings)
+        return error_set(&v->run->err, ST_UNAVAILABLE, "the catalog did not take the result");
+    return st;
+}
+
+/* After the backup that was asked for has failed, which stays the run's error. Finds out for the cluster what is left. A backup with
+ * another key may be damaged, but if the key opens none, then it is the key that is wrong. */
+static void survey_place(struct verification *v)
+{
+    struct backup_run *run = v->run;
+    struct error failure = run->err;
+    run->failed = false;
+    if (v->backup_ms != 0) findings_add_backup(&v->findings, v->backup_ms);
+    if (ask_before_findings(v) == ST_OK && v->known.keeps_findings &&
+        check_older_backups(run, NULL, &v->findings) == ST_OK &&
+        (failure.status != ST_DENIED || v->findings.has_whole_backup || run->host != NULL) &&
+        verify_beside_retention(v, verify_archive, segment_list) != ST_BUSY)
+        record_findings(v);
+    run->err = failure;
 }
 
 static bool record_check(const struct verification *v, enum check_outcome outcome)
@@ -268,6 +298,7 @@ static bool record_check(const struct verification *v, enum check_outcome outcom
     buf_put_varint(&body, v->wanted == NULL);
     buf_put_varint(&body, v->backup_ms);
     protocol_put_text(outcome != CHECK_WHOLE ? run->err.text : NULL, &body);
+    if (v->has_recorded_findings) buf_put_varint(&body, 1);
     return run_call(&sender, "record-check", &body, NULL, &sender.err) == ST_OK;
 }
 
@@ -277,19 +308,22 @@ enum status backup_verify_place(struct backup_run *run, const char *name,
     struct verification v = {run, name, on_whole};
     enum status st = verify_beside_retention(&v, verify_backup, backup_list);
     enum check_outcome outcome = v.backup_ms != 0 ? CHECK_BACKUP_DAMAGED : CHECK_BACKUP_UNREADABLE;
-    struct older_findings older = {0};
+    struct error older = {0};
     if (st == ST_OK && name == NULL) {
-        st = verify_older(&v, &older);
-        if (st == ST_OK) st = verify_beside_retention(&v, verify_archive, segment_list);
+        st = verify_the_rest(&v);
         outcome = CHECK_ARCHIVE_DAMAGED;
+        older = v.findings.cause;
+    } else if (st == ST_CORRUPT || (st == ST_DENIED && name == NULL)) {
+        survey_place(&v);
     }
-    bool only_older_is_damaged = st == ST_OK && older.damaged[0] != 0;
-    if (only_older_is_damaged) st = error_set(&run->err, ST_CORRUPT, "%s", older.cause.text);
+    findings_deinit(&v.findings);
+    bool only_older_is_damaged = st == ST_OK && older.status != ST_OK;
+    if (only_older_is_damaged) st = error_set(&run->err, ST_CORRUPT, "%s", older.text);
     bool has_outcome = st == ST_OK || st == ST_CORRUPT || (st == ST_NOT_FOUND && name == NULL);
     bool is_recorded = has_outcome && record_check(&v, st == ST_OK ? CHECK_WHOLE : outcome);
     if (out_is_recorded != NULL) *out_is_recorded = is_recorded;
     /* Scripts take the command's success to mean that the newest moment can be restored, and that is still so. */
     if (only_older_is_damaged && run->host == NULL) st = ST_OK;
-    if (older.damaged[0] != 0 && (st == ST_OK || !only_older_is_damaged)) run_note(run, "%s", older.cause.text);
+    if (older.status != ST_OK && (st == ST_OK || !only_older_is_damaged)) run_note(run, "%s", older.text);
     return st;
 }

@@ -1,11 +1,10 @@
 /* replay.c - which times the archive reaches, and the backup and the segments that lead to one of them.
- * SPDX-License-Identifier: Apache-2.0
- *
- * A first pass finds each key's last change, and a second keeps only those records, so each key is written once. */
+ * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/replay.h"
 
 #include <stdio.h>
 
+#include "backup/findings.h"
 #include "backup/task.h"
 #include "base/buf_array.h"
 #include "base/mem.h"
@@ -42,16 +41,30 @@ static enum status add_span(struct backup_run *run, const struct buf *backups, c
     return ST_OK;
 }
 
-enum status backup_archived_spans(struct backup_run *run, struct buf *out_spans)
+static bool can_skip(bool skips_damage, enum status st)
+{
+    return skips_damage && (st == ST_CORRUPT || st == ST_DENIED);
+}
+
+static enum status find_spans(struct backup_run *run, bool skips_damage, struct buf *out_spans)
 {
     struct buf backups = {0}, segments = {0};
     enum status st = backup_list(run, &backups);
     if (st == ST_OK) st = segment_list(run, &segments);
     for (size_t left = segments.n / BACKUP_NAME_BYTES; st == ST_OK && left != 0;) {
         struct segment last, first = {0};
-        st = segment_read_furthest(run, &segments, left, NULL, &last);
+        size_t end = left;
+        st = segment_read_furthest(run, &segments, end, NULL, &last);
+        if (can_skip(skips_damage, st)) {
+            st = ST_OK;
+            left--;
+            continue;
+        }
         if (st == ST_OK) left = count_before(&segments, last.chain_began);
-        if (st == ST_OK) st = segment_read(run, backup_name_at(&segments, left), &first);
+        for (size_t i = left; st == ST_OK && first.from == 0; i++) {
+            st = segment_read(run, backup_name_at(&segments, i), &first);
+            if (can_skip(skips_damage, st) && i + 1 < end) st = ST_OK;
+        }
         if (st == ST_OK) st = add_span(run, &backups, &last, first.from, out_spans);
         segment_deinit(&last);
         segment_deinit(&first);
@@ -59,6 +72,16 @@ enum status backup_archived_spans(struct backup_run *run, struct buf *out_spans)
     buf_deinit(&backups);
     buf_deinit(&segments);
     return st;
+}
+
+enum status backup_archived_spans(struct backup_run *run, struct buf *out_spans)
+{
+    return find_spans(run, false, out_spans);
+}
+
+enum status replay_readable_spans(struct backup_run *run, struct buf *out_spans)
+{
+    return find_spans(run, true, out_spans);
 }
 
 enum status replay_find_newest(struct backup_run *run, struct newest_moment *out)

@@ -209,7 +209,7 @@ static const struct {
     {"check-schedule", serve_check_schedule},
     {"remove-schedule", serve_remove_schedule},
     {"record-window", serve_record_window},
-    {"record-older", serve_record_older},
+    {"record-findings", serve_record_findings},
     {"record-chain", serve_record_chain},
     {"record-check", serve_record_check},
     {"record-failure", serve_record_failure},

@@ -49,7 +49,7 @@ bool *service_watches_schedule(struct backup_service *service); /* whether that 
 
 /* server_record.c */
 enum status serve_record_window(struct served *r);
-enum status serve_record_older(struct served *r);
+enum status serve_record_findings(struct served *r);
 enum status serve_record_chain(struct served *r);
 enum status serve_record_check(struct served *r);
 enum status serve_record_failure(struct served *r);

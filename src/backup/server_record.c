@@ -55,17 +55,33 @@ static bool replaces_window(const struct backup_record *record, const struct bac
            (window->newest_ms == known->newest_ms && window->backups <= known->backups);
 }
 
+static void take_spans(struct reader *in, struct backup_span out[BACKUP_SPANS_MAX])
+{
+    for (size_t i = 0; i < BACKUP_SPANS_MAX; i++) {
+        out[i].first_second = reader_varint(in);
+        out[i].last_second = reader_varint(in);
+    }
+}
+
 static struct backup_window take_window(struct served *r, const char **out_location)
 {
     struct backup_window window = {take_place(&r->in, out_location)};
     window.backups = reader_varint(&r->in);
     window.oldest_ms = reader_varint(&r->in);
     window.newest_ms = reader_varint(&r->in);
-    for (size_t i = 0; i < BACKUP_SPANS_MAX; i++) {
-        window.spans[i].first_second = reader_varint(&r->in);
-        window.spans[i].last_second = reader_varint(&r->in);
-    }
+    take_spans(&r->in, window.spans);
     return window;
+}
+
+/* The window names only its newest backup, so the one that ends an open hole is noted while it is that. */
+static enum status note_resumption(struct served *r, const struct backup_record *record,
+                                   const struct backup_window *window)
+{
+    uint64_t broken_ms = record->holes.broken_ms;
+    bool resumes = window->place == record->place && broken_ms != 0 && window->newest_ms > broken_ms &&
+                   record->resumed.backup_ms <= broken_ms;
+    struct backup_resumed resumed = {window->place, window->newest_ms};
+    return resumes ? served_write(r, backup_resumed_setting(&resumed)) : ST_OK;
 }
 
 enum status serve_record_window(struct served *r)
@@ -74,29 +90,51 @@ enum status serve_record_window(struct served *r)
     const char *location;
     struct backup_window window = take_window(r, &location);
     enum status st = reader_done(&r->in) ? served_read_record(r, &record) : served_malformed(r);
-    if (st != ST_OK) return st;
-    return replaces_window(&record, &window) ? served_write_window(r, &window, location) : ST_OK;
+    if (st != ST_OK || !replaces_window(&record, &window)) return st;
+    st = note_resumption(r, &record, &window);
+    return st == ST_OK ? served_write_window(r, &window, location) : st;
 }
 
-/* A node of 0.4.0 would claim a damaged backup again, and leave the finding behind when it is out of date. */
-static bool records_older(const struct served *r) { return gate_cluster_version(r->gate) >= FEATURE_OLDER_BACKUPS; }
+/* ---- findings ---- */
+
+/* A node of 0.4.0 would claim what is damaged, and leave the findings behind when they are out of date. */
+static bool keeps_findings(const struct served *r, const struct backup_record *record, uint64_t place)
+{
+    uint32_t needed = MAX((uint32_t)FEATURE_OLDER_BACKUPS, (uint32_t)FEATURE_DAMAGED_CLAIMS);
+    return place == record->place && gate_cluster_version(r->gate) >= needed;
+}
+
+/* The holes come first, since damaged backups at the end make one, and the claim would have their seconds meanwhile. */
+static enum status write_findings(struct served *r, const struct backup_record *record,
+                                  const struct backup_older *older, const struct backup_holes *holes)
+{
+    enum status st = memcmp(holes, &record->holes, sizeof *holes) != 0 ? served_write(r, backup_holes_setting(holes))
+                                                                       : ST_OK;
+    if (st == ST_OK && record->resumed.backup_ms != 0) /* that backup may be gone */
+        st = served_write(r, backup_resumed_setting(&(struct backup_resumed){0}));
+    return st == ST_OK ? served_write(r, backup_older_setting(older)) : st;
+}
 
 /* Every backup records its window before it removes others. So if none was running when the sender asked, and none has been recorded
- * since, the sender's list is what the place holds: also if that has lost its newest backup, or a damaged one was mended. */
-enum status serve_record_older(struct served *r)
+ * since, the sender's list is what the place holds: also if that has lost its newest backup. */
+enum status serve_record_findings(struct served *r)
 {
     struct backup_record record;
     const char *location;
     struct backup_window window = take_window(r, &location);
-    uint64_t settled_ms = reader_varint(&r->in);
     struct backup_older older = {window.place};
-    older.damaged_ms = reader_varint(&r->in);
-    older.turn = reader_varint(&r->in);
+    struct backup_holes holes = {window.place};
+    uint64_t settled_ms;
+    uint64_t *const numbers[] = {&settled_ms,    &older.damaged_ms, &older.turn,      &older.passed,
+                                 &older.backups, &older.oldest_ms,  &older.newest_ms, &holes.broken_ms};
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) *numbers[i] = reader_varint(&r->in);
+    take_spans(&r->in, holes.holes);
     enum status st = reader_done(&r->in) ? served_read_record(r, &record) : served_malformed(r);
-    if (st != ST_OK || window.place != record.place || !records_older(r)) return st;
+    if (st != ST_OK || !keeps_findings(r, &record, window.place)) return st;
     bool is_current = settled_ms != 0 && settled_ms == record.window.newest_ms;
-    if (is_current || replaces_window(&record, &window)) st = served_write_window(r, &window, location);
-    return st == ST_OK ? served_write(r, backup_older_setting(&older)) : st;
+    st = write_findings(r, &record, &older, &holes);
+    if (st != ST_OK || (!is_current && !replaces_window(&record, &window))) return st;
+    return served_write_window(r, &window, location);
 }
 
 /* ---- the archive ---- */
@@ -135,7 +173,7 @@ enum status serve_record_chain(struct served *r)
 /* ---- verifications ---- */
 
 struct check_report {
-    uint64_t place, outcome, is_complete, backup_ms;
+    uint64_t place, outcome, is_complete, backup_ms, has_findings;
     const char *cause;
 };
 
@@ -176,6 +214,19 @@ static enum status record_damage(struct served *r, const struct backup_record *r
     return served_write(r, backup_damage_setting(&damage));
 }
 
+/* A client of 0.4.0 does not say what the damage has cost, nor does one that has failed to find out. Then all that it may have cost
+ * is given up, until a verification brings findings. */
+static enum status assume_the_worst(struct served *r, const struct backup_record *record,
+                                    const struct check_report *report)
+{
+    struct backup_older older = record->older;
+    struct backup_holes holes = {record->place, record->window.newest_ms, {{1, HOLE_OPEN}}};
+    if (report->outcome == CHECK_ARCHIVE_DAMAGED) holes.broken_ms = MAX(holes.broken_ms, now_ms(r));
+    else older = (struct backup_older){record->place, record->window.newest_ms, older.turn, record->window.backups};
+    holes.broken_ms = MAX(holes.broken_ms, record->holes.broken_ms);
+    return write_findings(r, record, &older, &holes);
+}
+
 enum status serve_record_check(struct served *r)
 {
     struct backup_record record;
@@ -185,6 +236,7 @@ enum status serve_record_check(struct served *r)
     report.is_complete = reader_varint(&r->in);
     report.backup_ms = reader_varint(&r->in);
     report.cause = protocol_take_text(&r->in);
+    if (reader_left(&r->in) != 0) report.has_findings = reader_varint(&r->in);
     if (!reader_done(&r->in) || report.outcome >= CHECK_OUTCOMES ||
         (report.outcome == CHECK_WHOLE) != (report.cause == NULL))
         return served_malformed(r);
@@ -192,7 +244,9 @@ enum status serve_record_check(struct served *r)
     if (st != ST_OK) return st;
     if (report.outcome == CHECK_BACKUP_UNREADABLE && (report.place != record.place || record.window.backups == 0))
         return error_set(r->err, ST_NOT_FOUND, "the cluster knows of no backup in that place");
-    st = record_damage(r, &record, &report);
+    if (report.outcome != CHECK_WHOLE && !report.has_findings && keeps_findings(r, &record, report.place))
+        st = assume_the_worst(r, &record, &report);
+    if (st == ST_OK) st = record_damage(r, &record, &report);
     return st == ST_OK && report.place == record.place ? record_verified(r, &record, &report) : st;
 }
 
@@ -205,10 +259,11 @@ enum status serve_verified(struct served *r)
     if (st != ST_OK) return st;
     catalog_backup_record(gate_catalog(r->gate), &record);
     buf_put_varint(r->out, record.schedule.id != 0 && record.place == place ? record.verified.whole_backup_ms : 0);
-    if (record.place != place || !records_older(r)) return ST_OK;
-    buf_put_varint(r->out, record.older.damaged_ms);
+    if (!keeps_findings(r, &record, place)) return ST_OK;
+    buf_put_varint(r->out, 1);
     buf_put_varint(r->out, record.older.turn);
     buf_put_varint(r->out, data_history_held(gate_catalog(r->gate)) ? 0 : record.window.newest_ms);
+    buf_put_varint(r->out, record.chain.place == place ? record.chain.until_ms : 0);
     return ST_OK;
 }
 

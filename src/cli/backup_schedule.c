@@ -98,7 +98,8 @@ static void print_restorable(const json_t *restorable)
     if (json_array_size(unarchived) != 0) putchar('\n');
     time_of(restorable, "oldest_backup_ms", from);
     time_of(restorable, "newest_backup_ms", until);
-    if (count == 0) printf("  can restore nothing yet\n");
+    if (count == 0)
+        printf("  can restore nothing%s\n", restorable == NULL ? " yet" : ": no backup is known to be whole");
     else if (count == 1) printf("  can restore 1 backup, of %s\n", until);
     else printf("  can restore %" PRIu64 " backups, of %s to %s\n", count, from, until);
     if (num(restorable, "verified_backup_ms") != 0)

@@ -2,20 +2,14 @@
 """What backups have gained after 0.4.0 is neither stored nor sent until the cluster is at version 6."""
 # SPDX-License-Identifier: Apache-2.0
 import re
-import secrets
 import sys
 import tarfile
-from pathlib import Path
 from urllib.parse import quote
 
+from backup_features import cairn, check_features, prepare, request
 from fixture import FIXTURES, OPTIONS, key_options
 from cluster import Cluster, Node, wait_until
-from projects import create_project
 from steps import must_run
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "backup"))
-from backup_client import cairn, keys_client, request, sql  # noqa: E402
-from schedule_client import restorable  # noqa: E402
 
 S3 = {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
 
@@ -38,30 +32,10 @@ def start_at_version_5(cluster):
     return node
 
 
-def check_features(place, are_there):
-    def needs_version_6(*words):
-        said = cairn(node, "backup", *words, code=0 if are_there else 1)
-        assert are_there or "needs cluster version 6" in said, said
-
-    for _ in range(2):
-        cairn(node, "backup", "create", "--to", place)
-    older, newer = sorted(place.glob("manifests/*"))
-    assert (b"slot.feed" in newer.read_bytes()) == are_there
-    older.write_bytes(b"rotten")
-    assert "the older backup" in cairn(node, "backup", "verify", "--from", place)
-    assert restorable(node)["backups"] == (1 if are_there else 2)
-    needs_version_6("restore", "--from", place, "--project", "shop", "--table", "default", "--as", "copy")
-    needs_version_6("create", "--to", f"{place}-sealed", "--key-file", key_file, "--via", "nodes")
-
-
 with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     node = start_at_version_5(cluster)
-    shop = create_project(node, "shop")
-    keys_client(node, username=shop.user, password=shop.password).set("k", "v")
-    sql(node, "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
-    key_file = cluster.directory / "backup.key"
-    key_file.write_text(f"{secrets.token_hex(32)}\n{secrets.token_hex(32)}\n")
-    check_features(cluster.directory / "before", False)
+    prepare(node)
+    check_features(node, cluster.directory / "before", False)
     cairn(node, "upgrade", "finish")
     wait_until(lambda: node.status()["cluster_version"] >= 6, "the cluster version has risen")
-    check_features(cluster.directory / "after", True)
+    check_features(node, cluster.directory / "after", True)

@@ -160,6 +160,9 @@ struct backup_health backup_health_of(const struct backup_record *record, uint64
         health.max_age_ms = record->max_age_ms != 0 ? MIN(record->max_age_ms, limit_ms) : limit_ms;
         health.is_overdue |= age_of(health.newest_ms != 0 ? health.newest_ms : schedule->set_ms, now_ms) > limit_ms;
     }
+    /* A damaged backup is no good one. It has an alert of its own, so it does not make the next one overdue. */
+    if (health.newest_ms != 0 && health.newest_ms == record->older.damaged_ms)
+        health.newest_ms = record->claim.newest_ms;
 
     health.is_failing = schedule->is_torn;
     for (enum backup_activity activity = 0; activity < BACKUP_ACTIVITIES; activity++)

@@ -48,10 +48,15 @@ static void store_schedule(struct bytes input)
 static void read_record(struct bytes input)
 {
     struct backup_record record = {0};
-    struct backup_setting settings[] = {
-        backup_schedule_setting(NULL),         backup_window_setting(&record.window),
-        backup_chain_setting(&record.chain),   backup_verified_setting(&record.verified),
-        backup_damage_setting(&record.damage), backup_failure_setting(ACTIVITY_BACKUP, &record.failures[0])};
+    struct backup_setting settings[] = {backup_schedule_setting(NULL),
+                                        backup_window_setting(&record.window),
+                                        backup_chain_setting(&record.chain),
+                                        backup_verified_setting(&record.verified),
+                                        backup_older_setting(&record.older),
+                                        backup_holes_setting(&record.holes),
+                                        backup_resumed_setting(&record.resumed),
+                                        backup_damage_setting(&record.damage),
+                                        backup_failure_setting(ACTIVITY_BACKUP, &record.failures[0])};
     struct catalog *catalog = catalog_new();
     for (size_t i = input.n % 2; i < ARRAY_COUNT(settings); i++) {
         memset(settings[i].value, 0, sizeof settings[i].value);

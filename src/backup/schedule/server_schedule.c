@@ -58,8 +58,7 @@ static bool has_same_choices(const struct backup_schedule *a, const struct backu
 }
 
 /* Checks that the place's backups are this cluster's and have this key, and marks it. */
-static enum status adopt_place(struct served *r, struct scheduled_place *place, uint64_t damaged_ms,
-                               struct backup_window *out_window)
+static enum status adopt_place(struct served *r, struct scheduled_place *place, struct backup_window *out_window)
 {
     struct backup_run run = scheduled_place_impatient_run(place);
     struct backup_manifest previous = {0};
@@ -68,7 +67,7 @@ static enum status adopt_place(struct served *r, struct scheduled_place *place, 
     if (st == ST_OK) st = repository_read_previous(&run, &previous);
     if (st == ST_OK) st = backup_list(&run, &names);
     if (st == ST_OK) st = scheduled_place_write_mark(place, &run.err);
-    if (st == ST_OK) *out_window = window_of_backups(&run, &names, damaged_ms);
+    if (st == ST_OK) *out_window = window_of_backups(&run, &names);
     else error_set(r->err, st, "%s", run.err.text);
     backup_manifest_deinit(&previous);
     buf_deinit(&names);
@@ -127,8 +126,7 @@ static enum status set_schedule(struct served *r, const struct backup_record *re
     next->id = env_random_u64(env_loop_env(place->options.loop)) | 1;
     next->slot = !old->slot;
     next->set_ms = data_wall_ms(place->data);
-    uint64_t damaged_ms = record->place == backup_schedule_place(next) ? record->older.damaged_ms : 0;
-    st = as_refusal(r, adopt_place(r, place, damaged_ms, &window));
+    st = as_refusal(r, adopt_place(r, place, &window));
     if (st == ST_OK) st = served_write_window(r, &window, next->texts[SCHEDULE_LOCATION]);
     if (st == ST_OK) st = replace(r, record, next);
     if (st == ST_OK && old->id != 0 && record->place == window.place) scheduled_place_remove_mark(place, old->id);

@@ -15,6 +15,8 @@
 #define CHAIN_SETTING               "backup-chain"
 #define VERIFIED_SETTING            "backup-verified"
 #define OLDER_SETTING               "backup-older"
+#define HOLES_SETTING               "backup-holes"
+#define RESUMED_SETTING             "backup-resumed"
 #define DAMAGE_SETTING              "backup-damage"
 
 /* Each struct begins with the numbers that are stored. */
@@ -154,6 +156,16 @@ struct backup_setting backup_older_setting(const struct backup_older *older)
     return setting_of(OLDER_SETTING, older, NUMBERS_OF(struct backup_older), "");
 }
 
+struct backup_setting backup_holes_setting(const struct backup_holes *holes)
+{
+    return setting_of(HOLES_SETTING, holes, NUMBERS_OF(struct backup_holes), "");
+}
+
+struct backup_setting backup_resumed_setting(const struct backup_resumed *resumed)
+{
+    return setting_of(RESUMED_SETTING, resumed, NUMBERS_OF(struct backup_resumed), "");
+}
+
 struct backup_setting backup_damage_setting(const struct backup_damage *damage)
 {
     return setting_of(DAMAGE_SETTING, damage, NUMBERS_BEFORE(struct backup_damage, cause), damage->cause);
@@ -208,6 +220,72 @@ static void extend_window(const struct backup_chain *chain, struct backup_window
     }
 }
 
+/* ---- the claim ---- */
+
+/* The first backup that is known to follow a time; 0: there is none. */
+static uint64_t backup_after(const struct backup_record *record, uint64_t time_ms)
+{
+    const struct backup_window *window = &record->window;
+    uint64_t resumed_ms = record->resumed.backup_ms;
+    if (window->oldest_ms > time_ms) return window->oldest_ms;
+    if (resumed_ms > time_ms && resumed_ms <= window->newest_ms) return resumed_ms;
+    return window->newest_ms > time_ms ? window->newest_ms : 0;
+}
+
+/* Backups may have come and gone since the verification. Where the record can't tell which, it claims fewer. */
+static struct backup_window claim_backups(const struct backup_record *record)
+{
+    const struct backup_window *window = &record->window;
+    const struct backup_older *found = &record->older;
+    struct backup_window claim = {window->place, window->backups, window->oldest_ms, window->newest_ms};
+    if (found->damaged_ms < window->oldest_ms || window->backups == 0) return claim;
+    if (window->newest_ms <= found->damaged_ms) {
+        bool are_kept = found->oldest_ms >= window->oldest_ms && found->newest_ms <= window->newest_ms;
+        return are_kept ? (struct backup_window){window->place, found->backups, found->oldest_ms, found->newest_ms}
+                        : (struct backup_window){window->place};
+    }
+    /* Retention removes the oldest first, except that it spares the verified one. */
+    uint64_t verified_ms = record->verified.whole_backup_ms;
+    bool may_lack_later = verified_ms == window->oldest_ms && window->newest_ms != found->newest_ms;
+    claim.backups = window->backups > found->passed && !may_lack_later ? window->backups - found->passed : 1;
+    if (claim.backups == 1) claim.oldest_ms = window->newest_ms;
+    else if (found->oldest_ms > found->damaged_ms) claim.oldest_ms = found->oldest_ms;
+    else claim.oldest_ms = backup_after(record, found->damaged_ms);
+    if (claim.oldest_ms == claim.newest_ms) claim.backups = 1;
+    return claim;
+}
+
+/* Appends the parts of a span that lie between the holes, newest first, while there is room. */
+static void claim_span(const struct backup_record *record, struct backup_span span, struct backup_window *claim,
+                       size_t *count)
+{
+    for (size_t i = BACKUP_SPANS_MAX; i-- != 0;) {
+        struct backup_span hole = record->holes.holes[i];
+        uint64_t resumed_ms = hole.last_second == HOLE_OPEN ? backup_after(record, record->holes.broken_ms) : 0;
+        if (resumed_ms != 0) hole.last_second = resumed_ms / 1000;
+        if (hole.first_second == 0 || hole.first_second > span.last_second) continue;
+        if (hole.last_second < span.last_second) {
+            struct backup_span later = {MAX(hole.last_second + 1, span.first_second), span.last_second};
+            if (later.first_second <= later.last_second && *count < BACKUP_SPANS_MAX) claim->spans[(*count)++] = later;
+        }
+        span.last_second = hole.first_second - 1;
+    }
+    if (span.first_second <= span.last_second && *count < BACKUP_SPANS_MAX) claim->spans[(*count)++] = span;
+}
+
+static struct backup_window claim_of(const struct backup_record *record)
+{
+    struct backup_window claim = claim_backups(record);
+    size_t count = 0;
+    for (size_t i = 0; claim.backups != 0 && i < BACKUP_SPANS_MAX; i++) {
+        struct backup_span span = record->window.spans[i];
+        if (span.first_second == 0) continue;
+        span.first_second = MAX(span.first_second, claim.oldest_ms / 1000 + 1);
+        claim_span(record, span, &claim, &count);
+    }
+    return claim;
+}
+
 void catalog_backup_record(const struct catalog *catalog, struct backup_record *out)
 {
     *out = (struct backup_record){0};
@@ -216,14 +294,19 @@ void catalog_backup_record(const struct catalog *catalog, struct backup_record *
     read_numbers(catalog, WINDOW_SETTING, &out->window, NUMBERS_OF(struct backup_window));
     read_numbers(catalog, VERIFIED_SETTING, &out->verified, NUMBERS_OF(struct backup_verified));
     read_numbers(catalog, OLDER_SETTING, &out->older, NUMBERS_OF(struct backup_older));
+    read_numbers(catalog, HOLES_SETTING, &out->holes, NUMBERS_OF(struct backup_holes));
+    read_numbers(catalog, RESUMED_SETTING, &out->resumed, NUMBERS_OF(struct backup_resumed));
     read_numbers(catalog, CHAIN_SETTING, &out->chain, NUMBERS_OF(struct backup_chain));
     read_problems(catalog, out);
     out->place = out->schedule.id != 0 ? backup_schedule_place(&out->schedule) : out->window.place;
     if (out->window.place != out->place) out->window = (struct backup_window){0};
     if (out->verified.place != out->place) out->verified = (struct backup_verified){0};
     if (out->older.place != out->place) out->older = (struct backup_older){0};
+    if (out->holes.place != out->place) out->holes = (struct backup_holes){0};
+    if (out->resumed.place != out->place) out->resumed = (struct backup_resumed){0};
     out->last_ms = strtoull(catalog_setting(catalog, BACKUP_LAST_SETTING), NULL, 10);
     out->max_age_ms = strtoull(catalog_setting(catalog, BACKUP_MAX_AGE_SETTING), NULL, 10);
     follow_hold(catalog, out);
     extend_window(&out->chain, &out->window);
+    out->claim = claim_of(out);
 }

@@ -11,9 +11,13 @@
  *               backup-window                 struct backup_window
  *               backup-chain                  struct backup_chain
  *               backup-verified               struct backup_verified
- *               backup-older                  struct backup_older, from cluster version 6
+ *               backup-older                  struct backup_older, from cluster version 6 like the next two
+ *               backup-holes                  struct backup_holes
+ *               backup-resumed                struct backup_resumed
  *               backup-damage                 struct backup_damage
  *               backup-failure-ACTIVITY       struct backup_failure
+ * The claim:  the window is what the place lists, whoever has reported it. What can be restored is derived from it and the findings of
+ *             the last verification. So a client that knows nothing of findings can't bring a false claim back.
  * Times:      milliseconds or seconds since 1970; 0: never. A backup is known by the millisecond of its moment.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_CATALOG_BACKUP_H
@@ -87,11 +91,27 @@ struct backup_verified {
     uint64_t whole_backup_ms;   /* the newest backup that was found whole, unless a backup was found damaged since */
 };
 
-/* What the last verification has found of the backups before the newest. */
+/* What the last verification has found of the backups. */
 struct backup_older {
     uint64_t place;
-    uint64_t damaged_ms; /* the newest that can't be restored. The window begins after it */
-    uint64_t turn;       /* decides which of their blocks the next verification reads */
+    uint64_t damaged_ms; /* the newest that can't be restored */
+    uint64_t turn;       /* decides which blocks of the older ones the next verification reads */
+    uint64_t passed;     /* how many there were up to the damaged one, with it */
+    /* The newest that are whole, with no damaged one between them. They follow that one, unless it was the newest of all. */
+    uint64_t backups, oldest_ms, newest_ms;
+};
+
+/* The seconds that the last verification has found unrestorable. */
+#define HOLE_OPEN UINT64_MAX
+struct backup_holes {
+    uint64_t place;
+    uint64_t broken_ms; /* a backup after this time ends the hole whose last second is HOLE_OPEN */
+    struct backup_span holes[BACKUP_SPANS_MAX]; /* oldest first; zero if unused */
+};
+
+/* The first backup after an open hole. */
+struct backup_resumed {
+    uint64_t place, backup_ms;
 };
 
 struct backup_damage {
@@ -119,11 +139,14 @@ struct backup_failure {
 
 struct backup_record {
     struct backup_schedule schedule;
-    uint64_t place; /* the schedule's, or without one the window's. The next three are zero unless they are about it */
+    uint64_t place; /* the schedule's, or without one the window's. The next six are zero unless they are about it */
     struct backup_window window; /* its newest span ends where the archive does now */
+    struct backup_window claim;  /* the part of the window that can be restored */
     struct backup_verified verified;
     struct backup_older older;
-    struct backup_chain chain; /* likewise with until_ms */
+    struct backup_holes holes;
+    struct backup_resumed resumed;
+    struct backup_chain chain; /* its until_ms is where the archive ends now */
     struct backup_damage damage;
     struct backup_failure failures[BACKUP_ACTIVITIES];
     uint64_t last_ms, max_age_ms; /* BACKUP_LAST_SETTING and BACKUP_MAX_AGE_SETTING */
@@ -140,6 +163,8 @@ struct backup_setting backup_window_setting(const struct backup_window *window);
 struct backup_setting backup_chain_setting(const struct backup_chain *chain);
 struct backup_setting backup_verified_setting(const struct backup_verified *verified);
 struct backup_setting backup_older_setting(const struct backup_older *older);
+struct backup_setting backup_holes_setting(const struct backup_holes *holes);
+struct backup_setting backup_resumed_setting(const struct backup_resumed *resumed);
 struct backup_setting backup_damage_setting(const struct backup_damage *damage);
 struct backup_setting backup_failure_setting(enum backup_activity activity, const struct backup_failure *failure);
 

@@ -67,7 +67,7 @@ static void put_unarchived_tables(struct json *j, const struct catalog *catalog)
 
 static void put_restorable(struct json *j, const struct shard *s, const struct backup_record *record)
 {
-    const struct backup_window *window = &record->window;
+    const struct backup_window *window = &record->claim;
     json_begin_object(j, "restorable");
     json_put_text(j, "place",
                   record->schedule.id != 0 ? record->schedule.texts[SCHEDULE_LOCATION]
@@ -187,7 +187,7 @@ void node_put_backup_metrics(const struct shard *s, struct buf *out)
 {
     struct backup_view view;
     look(s, &view);
-    const struct backup_window *window = &view.record.window;
+    const struct backup_window *window = &view.record.claim;
     uint64_t newest_ms = view.health.newest_ms, whole_ms = view.record.verified.whole_backup_ms;
     put_seconds(out, "cairn_backup_age_seconds", "since the moment of the last good backup", newest_ms != 0,
                 view.now_ms - MIN(newest_ms, view.now_ms));
