@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { SETTINGS_MAX = 8 };
+enum { SETTINGS_MAX = 12 };
 
 static int compare_names(const void *a, const void *b)
 {

@@ -18,10 +18,11 @@ enum { PLACE = 7 };
 static struct backup_record record_of(uint64_t backup_hours, uint64_t check_hours)
 {
     uint64_t checked_ms = NOW - check_hours * HOUR, newest_ms = NOW - backup_hours * HOUR;
-    return (struct backup_record){{1, .set_ms = NOW - 100 * HOUR, .every_ms = 6 * HOUR, .verify_every_ms = 24 * HOUR},
-                                  PLACE,
-                                  {PLACE, 1, newest_ms, newest_ms},
-                                  {PLACE, checked_ms, MIN(checked_ms, newest_ms), MIN(checked_ms, newest_ms)}};
+    return (struct backup_record){
+        {1, .set_ms = NOW - 100 * HOUR, .every_ms = 6 * HOUR, .verify_every_ms = 24 * HOUR},
+        PLACE,
+        {PLACE, 1, newest_ms, newest_ms},
+        .verified = {PLACE, checked_ms, MIN(checked_ms, newest_ms), MIN(checked_ms, newest_ms)}};
 }
 
 static enum schedule_step step_of(struct backup_record record) { return schedule_next_step(&record, NOW); }
