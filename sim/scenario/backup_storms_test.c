@@ -6,7 +6,8 @@
  * Clients move money between strings and the fields of hashes, in all partitions, and overwrite files that describe themselves.
  * A backup may fail under faults, but one that succeeds must have a total of zero, and every transfer that was acknowledged before
  * it began, and each of the keys that never change exactly once. Nodes run the tasks, except in every third backup and in the restore
- * of every third seed.
+ * of every third seed. For a while there are only single transfers, so that backups skip partitions. Meanwhile the storage loses blocks,
+ * and some backups are given up half way.
  *
  * Seeds from 1001 on archive instead, while archivers replace each other. What the archive gives for a second must equal the
  * snapshot of that second, key for key.
@@ -24,6 +25,7 @@
 #include "base/base64.h"
 #include "base/buf_array.h"
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/mutation.h"
 #include "data/access/project_life.h"
 #include "model/kv/types/kv_hash.h"
@@ -38,7 +40,8 @@ enum { FIRST_PROJECT_SEED = 2001, COPIES = 4, HEADER_BYTES = 200 };
 enum {
     QUICK_BACKUPS = 24
 }; /* before the others: they read at once, while transactions of their moment are still prepared */
-enum { SMALL_FILES = 24 }; /* after the others: rows of an ordered table, which return as bulk runs */
+enum { QUIET_BACKUPS = 12 }; /* after the quick ones */
+enum { SMALL_FILES = 24 };   /* after the others: rows of an ordered table, which return as bulk runs */
 enum { CONSTANTS = 80, LONG_HASH_FIELDS = 200, LONG_HASH_VALUE_BYTES = 1000 };
 enum { CONSTANTS_SUM = CONSTANTS * (CONSTANTS + 1) / 2 };
 
@@ -54,9 +57,12 @@ static struct scenario {
     struct rng rng;
     void (*act)(void);
     bool finished;
-    const struct backup_run *backup; /* the one under way */
+    struct backup_run *backup; /* the one under way */
     bool split_wanted, splitting;
     unsigned tellers;
+    bool is_quiet;            /* then the tellers make only … */
+    unsigned quiet_transfers; /* … so many */
+    uint64_t unread_bytes;
     int64_t acknowledged; /* transfers */
     int64_t in_last_backup;
     uint64_t second; /* of the archive, that is restored; 0: the last backup is */
@@ -113,6 +119,8 @@ static enum status memory_put(struct storage *s, struct storage_name name, struc
         now.archiver = NULL; /* so that another takes over before this write lands */
         fiber_sleep(rng_below(&now.rng, 8 * NS_PER_S));
     }
+    if (s == &archive_memory && strcmp(name.folder, CHANGES) == 0 && rng_chance(&now.rng, 40))
+        fiber_sleep(rng_below(&now.rng, 1500 * NS_PER_MS)); /* so that later blocks and rounds overtake it */
     if (fails(s, name)) return error_set(err, ST_IO, "the storage fails");
     struct object *o = find_object(s, name);
     free(o->data);
@@ -158,12 +166,21 @@ static enum status memory_list(struct storage *s, struct storage_name prefix, st
 
 static enum status memory_sync(struct storage *s, const char *folder, struct error *err) { return ST_OK; }
 
+static bool memory_copy(struct storage *s, struct storage_name from, struct storage_name to)
+{
+    struct buf content = {0};
+    bool has_copied = rng_chance(&now.rng, 2) && memory_get(s, from, &content, NULL) == ST_OK &&
+                      memory_put(s, to, buf_view(&content), NULL) == ST_OK;
+    buf_deinit(&content);
+    return has_copied;
+}
+
 static void memory_close(struct storage *s) {}
 
 static const struct storage_ops memory_ops = {memory_put,  memory_get,  memory_remove, memory_has,
-                                              memory_list, memory_sync, memory_close};
-static struct storage memory = {&memory_ops, "memory"}, shaky_memory = {&memory_ops, "memory"},
-                      archive_memory = {&memory_ops, "memory", .charges_for_writes = true},
+                                              memory_list, memory_sync, memory_close,  .copy = memory_copy};
+static struct storage memory = {&memory_ops, "memory", .has_fresh_listings = true},
+                      shaky_memory = {&memory_ops, "memory"}, archive_memory = {&memory_ops, "memory"},
                       scratch = {&memory_ops, "scratch"};
 
 /* ---- clients ---- */
@@ -219,6 +236,8 @@ static void transfer_forever(void *unused)
     unsigned teller = now.tellers++;
     for (int64_t reply;; fiber_sleep(rng_below(&now.rng, 10 * NS_PER_MS))) {
         struct buf command = {0};
+        if (now.is_quiet && now.quiet_transfers == 0) continue;
+        if (now.is_quiet) now.quiet_transfers--;
         unsigned from = (unsigned)rng_below(&now.rng, ACCOUNTS), to = (unsigned)rng_below(&now.rng, ACCOUNTS);
         buf_printf(&command,
                    "EVAL \"redis.call('HINCRBY', KEYS[2], ARGV[2], ARGV[1]) "
@@ -366,14 +385,41 @@ static void start_clients(void)
     fiber_start(now.options.fibers, overwrite_forever, NULL);
 }
 
+static void lose_block(void)
+{
+    for (unsigned tries = 0; tries < 100; tries++) {
+        const struct object *o = &objects[rng_below(&now.rng, (uint64_t)(objects_end - objects))];
+        if (!lies_in(o, &memory, BLOCKS)) continue;
+        (void)memory_remove(&memory, (struct storage_name){BLOCKS, o->name}, NULL);
+        return;
+    }
+}
+
+static void give_up_half_way(void *unused)
+{
+    fiber_sleep(rng_below(&now.rng, NS_PER_S));
+    if (now.backup != NULL && now.is_quiet) run_fail(now.backup, ST_STOPPED, &(struct error){ST_STOPPED, "given up"});
+}
+
+static void prepare_quiet_backup(void)
+{
+    now.quiet_transfers = (unsigned)rng_below(&now.rng, 2);
+    fiber_sleep(rng_below(&now.rng, 100 * NS_PER_MS));
+    if (rng_chance(&now.rng, 2)) lose_block();
+    if (rng_chance(&now.rng, 4)) fiber_start(now.options.fibers, give_up_half_way, NULL);
+}
+
 static void make_backups(void)
 {
     char name[BACKUP_NAME_BYTES];
     start_clients();
     fiber_start(now.options.fibers, split_under_backups, NULL);
     fiber_sleep(NS_PER_S);
-    for (unsigned made = 0; made < QUICK_BACKUPS + BACKUPS && now.finding[0] == 0; fiber_sleep(200 * NS_PER_MS)) {
+    for (unsigned made = 0; made < QUICK_BACKUPS + QUIET_BACKUPS + BACKUPS && now.finding[0] == 0;
+         fiber_sleep(200 * NS_PER_MS)) {
         struct backup_run run = {now.options};
+        now.is_quiet = made >= QUICK_BACKUPS && made < QUICK_BACKUPS + QUIET_BACKUPS;
+        if (now.is_quiet) prepare_quiet_backup();
         int64_t acknowledged = now.acknowledged;
         run.options.address = any_address();
         run.options.note = check_note;
@@ -391,8 +437,10 @@ static void make_backups(void)
             FIND("no backup: %s", run.err.text);
         }
         now.repeated_tasks += run.progress.repeated_tasks;
+        now.unread_bytes = MAX(now.unread_bytes, run.progress.unread_bytes);
         backup_run_deinit(&run);
     }
+    if (now.unread_bytes < LONG_HASH_FIELDS * LONG_HASH_VALUE_BYTES) FIND("no backup has skipped the long hash");
 }
 
 /* ---- the first cluster, with an archive ---- */
@@ -411,6 +459,27 @@ static void queue_forever(void *unused)
             n, (unsigned)rng_below(&now.rng, 200));
         ask(&command, &reply);
     }
+}
+
+/* A segment that a reader finds must have all its blocks. */
+static void check_newest_segment(void)
+{
+    struct backup_run run = {now.options};
+    struct buf names = {0};
+    struct segment segment = {0};
+    if (segment_list(&run, &names) == ST_OK && names.n != 0 &&
+        segment_read_furthest(&run, &names, names.n / BACKUP_NAME_BYTES, NULL, &segment) == ST_OK) {
+        struct block_home home = segment_home(segment.from);
+        for (size_t i = 0; i < BUF_COUNT(segment.blocks, struct segment_block); i++) {
+            char name[BLOCK_NAME_BYTES];
+            hex_format(bytes_of(BUF_ITEMS(segment.blocks, struct segment_block)[i].block.hash, BLOCK_HASH_BYTES),
+                       stpcpy(name, home.prefix));
+            if (!memory_has(&memory, (struct storage_name){CHANGES, name})) FIND("a segment names a missing block");
+        }
+    }
+    segment_deinit(&segment);
+    buf_deinit(&names);
+    backup_run_deinit(&run);
 }
 
 /* It ends when the next one takes over. */
@@ -547,6 +616,7 @@ static void make_archive(void)
     fiber_start(now.options.fibers, queue_forever, NULL);
     for (; count < CHECKED_SECONDS && now.finding[0] == 0; fiber_sleep(rng_below(&now.rng, 2 * NS_PER_S))) {
         if (now.archiver == NULL || rng_chance(&now.rng, 8)) fiber_start(now.options.fibers, archive, NULL);
+        check_newest_segment();
         struct archived_span span = archived_span();
         struct snapshot next = {span.last_second - rng_below(&now.rng, 3)};
         bool is_new = span.last_second != 0 && next.second >= span.first_second && next.second > now.second;
@@ -850,10 +920,12 @@ static void planted_bugs_are_caught(void **state)
 {
 #ifdef CAIRN_MUTATIONS
     static const char *const bugs[] = {
-        "backup_reads_newest",    "backup_reads_newest_elements", "backup_lets_chunks_go",
-        "backup_ignores_intents", "backup_ends_range_at_split",   "backup_skips_moved_task",
-        "archive_reads_newest",   "archive_does_not_wait",        "archive_keeps_deleted_elements",
-        "archive_lets_chunks_go", "archive_shares_names",         "archive_ignores_overlaps"};
+        "backup_reads_newest",           "backup_reads_newest_elements", "backup_lets_chunks_go",
+        "backup_ignores_intents",        "backup_ends_range_at_split",   "backup_skips_moved_task",
+        "archive_reads_newest",          "archive_does_not_wait",        "archive_keeps_deleted_elements",
+        "archive_lets_chunks_go",        "archive_shares_names",         "archive_ignores_overlaps",
+        "backup_misses_prepared_writes", "backup_trusts_memos",          "archive_claims_early",
+        "archive_leaves_chunk_behind"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         uint64_t seed = bugs[i][0] == 'a' ? FIRST_ARCHIVE_SEED : 1, end = seed + 2 * SEEDS;
         while (seed < end && !caught(bugs[i], run_seed, seed)) seed++;

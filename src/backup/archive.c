@@ -1,8 +1,8 @@
 /* archive.c - the archiver: follows all tables of a cluster, and writes what they have become at each second into a repository.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A *round* asks for the time and the inventory, adds the seconds that have passed, and writes the segment. The hold is advanced only
- * to what a written segment has. So whatever fails, the archiver begins again from what the repository and the hold say: it
+ * A *round* asks for the time and the inventory, and adds the seconds that have passed. Its blocks and the segment are written
+ * while the next round runs (archive_writer.c). The hold is advanced only to what a written segment has. So whatever fails, the archiver begins again from what the repository and the hold say: it
  * continues the chain if the hold reaches back to its end, and otherwise begins a new chain, for which it makes a backup.
  *
  * A table that can't tell its changes gets a gap. Once it can again, it is copied whole, which ends the gap. */
@@ -16,52 +16,32 @@
 #define RETRY_NS        (2 * NS_PER_S)
 #define RETRY_BACKUP_NS (10 * NS_PER_S)
 #define RETRY_RECORD_NS (10 * NS_PER_S)
-enum { ADVANCE_EVERY_SECONDS = 3, BLOCK_BYTES_FACTOR = 4, IDLE_WRITE_SECONDS = 5, OLD_VERSIONS_MAX = 10 };
+enum {
+    ADVANCE_EVERY_SECONDS = 3,
+    TABLES_PER_LANE = 4, /* most requests for a table's changes only wait for its partitions */
+    EXPORTS_PER_LANE = 2,
+    ROUND_BLOCKS = 64, /* a round takes no more seconds than will give about so many blocks of a backup's size */
+};
 
 struct archiver {
     struct backup_run *run;
     uint64_t owner;
     bool owns_hold;
-    hlc_t position;               /* of the hold */
-    uint64_t now_ms;              /* of the cluster, before run->cluster was listed */
-    struct segment segment;       /* the newest */
-    bool may_grow;                /* this process has written it */
-    struct segment_writer writer; /* then */
-    struct inventory previous;    /* that of the segment */
-    struct buf stored; /* the encoded inventory of the round's seconds; run->cluster has the tables to follow */
+    hlc_t position;         /* of the hold */
+    uint64_t now_ms;        /* of the cluster, before run->cluster was listed */
+    struct segment segment; /* the newest */
+    bool may_grow;          /* this process has begun it */
+    struct archive_writer writer;
+    struct chunk_archive chunks;
+    uint64_t round_seconds;    /* of the next round, at most */
+    struct inventory previous; /* that of the segment */
+    struct buf stored;         /* the encoded inventory of the round's seconds; run->cluster has the tables to follow */
     struct dropped_list dropped;
     struct archive_round round;
     uint64_t record_ns; /* when to tell the cluster of the chain; UINT64_MAX: it knows */
     struct fiber *main, *backup_maker;
     bool makes_backup, ending;
 };
-
-/* ---- blocks ---- */
-
-/* A block takes its place in the list before it is written, so that a table's batches stay in order. */
-static enum status end_block(struct archive_round *round, struct error *err)
-{
-    struct segment_block block = {.first_second = second_with(round->since + 1), .last_second = round->last_second};
-    struct buf batches = round->batches, *blocks = &round->segment->blocks;
-    size_t index = BUF_COUNT(*blocks, struct segment_block);
-    if (batches.n == 0) return ST_OK;
-    round->batches = (struct buf){0};
-    buf_put(blocks, &block, sizeof block);
-    enum status st = repository_put_block_in(round->run, &round->home, buf_view(&batches), &block.block, err);
-    BUF_ITEMS(*blocks, struct segment_block)[index] = block;
-    buf_deinit(&batches);
-    return st;
-}
-
-enum status round_add(struct archive_round *round, const struct change_batch *batch, struct error *err)
-{
-    if (batch->changes.n == 0) return ST_OK;
-    change_batch_put(batch, &round->batches);
-    bool full = round->batches.n / BLOCK_BYTES_FACTOR >= round->run->options.limits.block_bytes;
-    enum status st = full ? end_block(round, err) : ST_OK;
-    run_count_bytes(round->run, batch->changes.n);
-    return st;
-}
 
 /* ---- gaps ---- */
 
@@ -176,6 +156,13 @@ static enum status follow_table(void *ctx, size_t index, struct error *err)
     return st == ST_STALE ? ST_OK : st;
 }
 
+static enum status follow_or_fail(void *ctx, size_t index, struct error *err)
+{
+    enum status st = follow_table(ctx, index, err);
+    if (st != ST_OK) run_fail(((struct archiver *)ctx)->run, st, err);
+    return st;
+}
+
 /* ---- rounds ---- */
 
 static enum status ask_cluster(struct archiver *a, hlc_t archived)
@@ -193,42 +180,21 @@ static enum status ask_cluster(struct archiver *a, hlc_t archived)
     return st;
 }
 
-/* The end of what the storage has. It may lie before the segment's end, by seconds in which nothing has changed. */
-static hlc_t written_end(const struct archiver *a)
-{
-    return a->may_grow && a->writer.written != 0 ? a->writer.to : a->segment.to;
-}
-
-static bool write_can_wait(const struct archiver *a)
-{
-    return a->run->options.storage->charges_for_writes && a->writer.written != 0 &&
-           a->writer.block_count == BUF_COUNT(a->segment.blocks, struct segment_block) &&
-           a->segment.to < a->writer.to + second_begins(IDLE_WRITE_SECONDS);
-}
-
-static enum status end_segment(struct archiver *a)
-{
-    enum status st = written_end(a) < a->segment.to ? segment_write(a->run, &a->writer, &a->segment) : ST_OK;
-    segment_remove_versions(a->run, &a->writer, 1);
-    return st;
-}
-
 static enum status begin_segment(struct archiver *a)
 {
     struct segment *s = &a->segment;
     struct table_gap *gaps = BUF_ITEMS(s->gaps, struct table_gap);
-    struct block_home home = segment_home(s->to);
     size_t kept = 0;
-    enum status st = end_segment(a);
+    enum status st = archive_writer_drain(&a->writer, &a->run->err);
     if (st != ST_OK) return st;
     for (size_t i = 0; i < BUF_COUNT(s->gaps, struct table_gap); i++)
         if (gaps[i].until > s->to) gaps[kept++] = gaps[i];
     s->gaps.n = kept * sizeof *gaps;
-    s->from = s->to;
+    a->chunks.segment_from = s->from = s->to;
     buf_clear(&s->blocks);
     a->may_grow = true;
-    a->writer = segment_writer_begin(a->run);
-    return repository_put_block_in(a->run, &home, buf_view(&a->stored), &s->inventory, &a->run->err);
+    archive_writer_begin_segment(&a->writer, buf_view(&a->stored));
+    return ST_OK;
 }
 
 /* Adds the dropped tables that existed during the round to the inventory, and ends the round before the next drop. */
@@ -245,24 +211,31 @@ static enum status choose_tables(struct archiver *a, uint64_t first_second, uint
     return st;
 }
 
+/* An archiver that is behind shows its progress in short rounds if there is much to copy. Otherwise long ones save it requests. */
+static uint64_t seconds_of_next_round(const struct archive_round *last)
+{
+    uint64_t seconds = last->last_second - hlc_ms(last->since) / 1000;
+    uint64_t fitting = ROUND_BLOCKS * (uint64_t)last->run->options.limits.block_bytes * seconds / (last->bytes + 1);
+    return MAX(MIN(fitting, (uint64_t)ROUND_SECONDS_MAX), 1);
+}
+
 static enum status run_round(struct archiver *a, uint64_t last_second)
 {
     struct backup_run *run = a->run;
     struct segment *s = &a->segment;
     bool differs = !bytes_equal(buf_view(&a->stored), buf_view(&a->previous.encoded));
     bool is_full = hlc_ms(s->to - s->from) / 1000 >= run->options.limits.segment_seconds;
-    segment_remove_versions(run, &a->writer, OLD_VERSIONS_MAX);
+    unsigned lanes = run->options.parallel;
     enum status st = differs || is_full || !a->may_grow ? begin_segment(a) : ST_OK;
-    if (differs) s->inventory_seen = hlc_from_ms(a->now_ms);
-    a->round = (struct archive_round){run, s, segment_home(s->from), s->to, last_second};
-    note_dropped_tables(a);
-    if (st == ST_OK) st = run_parallel(run, run->cluster.table_count, follow_table, a);
-    if (st == ST_OK) st = end_block(&a->round, &run->err);
-    buf_deinit(&a->round.batches);
-    s->to = second_begins(last_second);
-    if (st == ST_OK && !write_can_wait(a)) st = segment_write(run, &a->writer, s);
     if (st != ST_OK) return st;
-    run->progress.archived = written_end(a);
+    if (differs) s->inventory_seen = hlc_from_ms(a->now_ms);
+    a->round = (struct archive_round){run,   &a->writer,  &a->chunks,
+                                      s->to, last_second, {(uint64_t)EXPORTS_PER_LANE * lanes}};
+    note_dropped_tables(a);
+    (void)run_steps(run, (struct steps){run->cluster.table_count, TABLES_PER_LANE * lanes, follow_or_fail, a}, NULL);
+    if (run_must_stop(run)) return run->err.status;
+    archive_writer_end_round(&a->round);
+    a->round_seconds = seconds_of_next_round(&a->round);
     inventory_deinit(&a->previous);
     inventory_decode(buf_view(&a->stored), &a->previous);
     return ST_OK;
@@ -273,7 +246,7 @@ static uint64_t now_ms(const struct archiver *a) { return run_now_ns(a->run) / N
 /* After a round, so that the chain exists. A cluster refuses this until all its nodes are upgraded. */
 static void record_progress(struct archiver *a)
 {
-    if (run_now_ns(a->run) < a->record_ns) return;
+    if (run_now_ns(a->run) < a->record_ns || archive_writer_drain(&a->writer, NULL) != ST_OK) return;
     struct backup_chain chain = {0, a->owner, hlc_ms(a->segment.chain_began), hlc_ms(a->run->progress.archived)};
     a->record_ns = record_chain(a->run, chain) == ST_OK ? UINT64_MAX : run_now_ns(a->run) + RETRY_RECORD_NS;
 }
@@ -282,9 +255,11 @@ static enum status run_rounds(struct archiver *a)
 {
     for (;;) {
         uint64_t done = hlc_ms(a->segment.to) / 1000, asked_ms = now_ms(a);
-        bool advances = written_end(a) >= a->position + second_begins(ADVANCE_EVERY_SECONDS);
-        enum status st = ask_cluster(a, advances ? written_end(a) : 0);
-        uint64_t last_second = MIN(a->now_ms / 1000, done + ROUND_SECONDS_MAX);
+        bool has_written = a->may_grow && a->writer.versions.written != 0;
+        hlc_t written = has_written ? a->writer.versions.to : a->may_grow ? a->segment.from : a->segment.to;
+        if (run_must_stop(a->run)) return a->run->err.status;
+        enum status st = ask_cluster(a, written >= a->position + second_begins(ADVANCE_EVERY_SECONDS) ? written : 0);
+        uint64_t last_second = MIN(a->now_ms / 1000, done + a->round_seconds);
         if (st == ST_OK && last_second > done) st = choose_tables(a, done + 1, &last_second);
         if (st == ST_OK && last_second > done) st = run_round(a, last_second);
         if (st != ST_OK) return st;
@@ -373,6 +348,7 @@ static enum status begin(struct archiver *a)
         a->segment.chain_began = a->segment.to = a->position;
     }
     a->may_grow = false;
+    a->round_seconds = 1;
     a->run->progress.chain_began = a->segment.chain_began;
     a->record_ns = 0;
     if (a->run->host != NULL) return ST_OK; /* a schedule makes that backup itself */
@@ -384,9 +360,12 @@ static enum status begin(struct archiver *a)
 enum status backup_archive(struct backup_run *run)
 {
     struct archiver a = {run, env_random_u64(env_loop_env(run->options.loop)) | 1, .main = fiber_current()};
+    archive_writer_init(&a.writer, run, &a.segment);
+    chunk_archive_init(&a.chunks, run);
     enum status st = begin(&a);
     for (a.ending = st != ST_OK; !a.ending; st = a.ending ? st : begin(&a)) {
         if (st == ST_OK) st = run_rounds(&a);
+        archive_writer_reset(&a.writer);
         a.ending = a.ending || http_stop_is_due(run_stop(run));
         if (a.ending) continue;
         run_note(run, "archiving is held up: %s", run->err.text);
@@ -394,6 +373,8 @@ enum status backup_archive(struct backup_run *run)
         run->failed = false;
         fiber_sleep(RETRY_NS);
     }
+    run->failed = true; /* so that no request for a chunk is repeated */
+    chunk_archive_deinit(&a.chunks);
     if (a.backup_maker != NULL) fiber_wake(a.backup_maker);
     while (a.makes_backup) fiber_suspend();
     segment_deinit(&a.segment);

@@ -9,6 +9,9 @@
 #include "backup/task.h"
 #include "base/buf_array.h"
 
+/* Most of these fibers wait for the store. archive_chunks.c bounds their memory. */
+enum { BLOBS_AT_ONCE = 64, CHUNKS_AT_ONCE = 32 };
+
 void note_changed_blob(struct bytes key, struct buf *blobs)
 {
     struct chunk_id chunk;
@@ -23,7 +26,7 @@ struct blob_state {
     struct layout wanted;
 };
 
-static enum status read_state(void *ctx, struct bytes changes, struct error *err)
+static enum status read_state(void *ctx, struct bytes changes, bool ends_within_key, struct error *err)
 {
     struct blob_state *blob = ctx;
     struct key_change change;
@@ -53,24 +56,50 @@ static enum status find_state(const struct table_second *files, struct blob_stat
     return st;
 }
 
-static enum status store_chunk(struct archive_round *round, const struct blob_state *blob,
-                               const struct key_record *record, struct buf *out, struct error *err)
+struct listed_chunk {
+    struct chunk_block entry;
+    uint32_t size;
+};
+
+struct chunk_page {
+    struct chunk_archive *archive;
+    struct buf chunks; /* struct listed_chunk */
+};
+
+static enum status list_chunk(const struct blob_state *blob, const struct key_record *record, struct buf *out,
+                              struct error *err)
 {
-    struct chunk_block chunk = {0};
+    struct listed_chunk chunk = {0};
     struct chunk_row row;
     struct bytes value;
-    struct buf body = {0}, content = {0};
-    if (!chunk_key_decode(record->key, &chunk.id) || !key_record_string(record, &value) ||
+    if (!chunk_key_decode(record->key, &chunk.entry.id) || !key_record_string(record, &value) ||
         !chunk_row_decode(value, &row))
         return error_set(err, ST_CORRUPT, "a chunk's row in the table of files can't be decoded");
-    chunk.layout = blob->converts ? blob->wanted : row.layout;
-    buf_put(&body, &chunk.id.blob, sizeof chunk.id.blob);
-    buf_put_varint(&body, chunk.id.index);
-    enum status st = run_call(round->run, "read-chunk", &body, &content, err);
-    if (st == ST_OK) st = repository_put_block_in(round->run, &round->home, buf_view(&content), &chunk.block, err);
-    chunk_block_put(&chunk, out);
-    run_count_bytes(round->run, content.n);
-    buf_deinit(&content);
+    chunk.entry.layout = blob->converts ? blob->wanted : row.layout;
+    chunk.size = row.size;
+    buf_put(out, &chunk, sizeof chunk);
+    return ST_OK;
+}
+
+static enum status store_chunk(void *ctx, size_t index, struct error *err)
+{
+    struct chunk_page *page = ctx;
+    struct listed_chunk *chunk = &BUF_ITEMS(page->chunks, struct listed_chunk)[index];
+    return chunk_archive_store(page->archive, chunk->entry.id, chunk->size, &chunk->entry.block, err);
+}
+
+static enum status store_page(struct archive_round *round, const struct blob_state *blob, struct bytes records,
+                              struct buf *out, struct error *err)
+{
+    struct chunk_page page = {round->chunks};
+    struct key_record record;
+    enum status st = ST_OK;
+    for (struct reader in = reader_of(records); st == ST_OK && key_record_get(&in, &record);)
+        st = list_chunk(blob, &record, &page.chunks, err);
+    size_t count = BUF_COUNT(page.chunks, struct listed_chunk);
+    if (st == ST_OK) st = run_steps(round->run, (struct steps){count, CHUNKS_AT_ONCE, store_chunk, &page}, err);
+    for (size_t i = 0; i < count; i++) chunk_block_put(&BUF_ITEMS(page.chunks, struct listed_chunk)[i].entry, out);
+    buf_deinit(&page.chunks);
     return st;
 }
 
@@ -85,10 +114,8 @@ static enum status store_chunks(const struct table_second *files, const struct b
     enum status st = ST_OK;
     while (st == ST_OK && reader.position.n != 0) {
         struct bytes records = {0};
-        struct key_record record;
         st = table_reader_next(files->round->run, &reader, &records, err);
-        for (struct reader in = reader_of(records); st == ST_OK && key_record_get(&in, &record);)
-            st = store_chunk(files->round, blob, &record, out, err);
+        if (st == ST_OK) st = store_page(files->round, blob, records, out, err);
     }
     table_reader_deinit(&reader);
     return st;
@@ -125,7 +152,7 @@ enum status archive_blobs(const struct table_second *files, struct buf *blobs, s
     size_t count = BUF_COUNT(*blobs, struct blob_id);
     if (count == 0) return ST_OK;
     qsort(blobs->p, count, sizeof(struct blob_id), compare_blobs);
-    enum status st = run_steps(files->round->run, (struct steps){count, TASK_BLOCKS_AT_ONCE, archive_blob, &all}, err);
+    enum status st = run_steps(files->round->run, (struct steps){count, BLOBS_AT_ONCE, archive_blob, &all}, err);
     buf_clear(blobs);
     return st;
 }

@@ -13,6 +13,7 @@
 
 #define NEW_TABLE_PAUSE_NS (100 * NS_PER_MS)
 enum { PAGE_BLOCKS = 4, KEYS_PER_REQUEST = 16384, NEW_TABLE_TRIES = 20 };
+enum { BLOCK_BYTES_PER_SLICE_KEY = 128, SLICE_KEYS_MIN = 4 }; /* so a slice has 2048 keys, and few in the simulator */
 
 struct listed_key {
     uint16_t slot;
@@ -27,6 +28,8 @@ struct follower {
     struct buf loads; /* struct version_note */
     struct buf blobs; /* struct blob_id */
     struct buf content, changes;
+    struct buf slice_ends; /* size_t: in `content` */
+    struct turns adding;   /* of the slices */
 };
 
 static struct follower follower_of(struct archive_round *round, const struct inventory_table *table)
@@ -37,7 +40,7 @@ static struct follower follower_of(struct archive_round *round, const struct inv
 
 static void follower_deinit(struct follower *f)
 {
-    struct buf *buffers[] = {&f->keys, &f->loads, &f->blobs, &f->content, &f->changes};
+    struct buf *buffers[] = {&f->keys, &f->loads, &f->blobs, &f->content, &f->changes, &f->slice_ends};
     for (size_t i = 0; i < ARRAY_COUNT(buffers); i++) buf_deinit(buffers[i]);
 }
 
@@ -52,8 +55,9 @@ static void put_request(const struct table_second *at, struct bytes resume, stru
 }
 
 enum status export_changes(const struct table_second *at, struct bytes keys,
-                           enum status (*each)(void *ctx, struct bytes changes, struct error *err), void *ctx,
-                           struct error *err)
+                           enum status (*each)(void *ctx, struct bytes changes, bool ends_within_key,
+                                               struct error *err),
+                           void *ctx, struct error *err)
 {
     struct reader left = reader_of(keys);
     struct buf body = {0}, answer = {0};
@@ -69,15 +73,14 @@ enum status export_changes(const struct table_second *at, struct bytes keys,
         struct reader in = reader_of(buf_view(&answer));
         for (uint64_t done = reader_varint(&in); done != 0 && changed_key_get(&left, &key);) done--;
         resume = reader_lp(&in);
-        st = in.failed ? dispatch_cut_short(err) : each(ctx, reader_bytes(&in, reader_left(&in)), err);
+        st = in.failed ? dispatch_cut_short(err) : each(ctx, reader_bytes(&in, reader_left(&in)), resume.n != 0, err);
     }
     buf_deinit(&answer);
     return st;
 }
 
-static enum status add_changes(void *ctx, struct bytes changes, struct error *err)
+static enum status add_changes(struct follower *f, struct bytes changes, struct error *err)
 {
-    struct follower *f = ctx;
     struct key_change change;
     for (struct reader in = reader_of(changes); key_change_get(&in, &change);)
         if (change.kind == CHANGE_SALTED) return error_set(err, ST_STALE, "a key is salted");
@@ -146,20 +149,60 @@ static int compare_keys(const void *x, const void *y)
     return a->slot != b->slot ? (a->slot > b->slot) - (a->slot < b->slot) : bytes_compare(a->key.key, b->key.key);
 }
 
+/* The keys of a second are exported in slices, several at once. No key is in two of them, so they may be added in any order. Only the
+ * records of one key must not be separated. */
+struct slice {
+    struct follower *follower;
+    bool has_turn;
+};
+
+static enum status add_page_of_slice(void *ctx, struct bytes changes, bool ends_within_key, struct error *err)
+{
+    struct slice *slice = ctx;
+    if (!slice->has_turn) turn_take(&slice->follower->adding);
+    enum status st = add_changes(slice->follower, changes, err);
+    slice->has_turn = ends_within_key;
+    if (!slice->has_turn) turn_give(&slice->follower->adding);
+    return st;
+}
+
+static enum status add_slice(void *ctx, size_t index, struct error *err)
+{
+    struct follower *f = ctx;
+    struct slice slice = {f};
+    const size_t *ends = BUF_ITEMS(f->slice_ends, size_t);
+    size_t begin = index != 0 ? ends[index - 1] : 0;
+    quota_take(&f->at.round->exports, 1);
+    enum status st = export_changes(&f->at, bytes_of(f->content.p + begin, ends[index] - begin), add_page_of_slice,
+                                    &slice, err);
+    if (slice.has_turn) turn_give(&f->adding);
+    quota_give(&f->at.round->exports, 1);
+    return st;
+}
+
 static enum status add_keys(struct follower *f, struct error *err)
 {
+    struct archive_round *round = f->at.round;
+    size_t slice_keys = MAX(round->run->options.limits.block_bytes / BLOCK_BYTES_PER_SLICE_KEY,
+                            (uint32_t)SLICE_KEYS_MIN);
     struct listed_key *keys = BUF_ITEMS(f->keys, struct listed_key);
     size_t count = BUF_COUNT(f->keys, struct listed_key);
     if (count == 0) return ST_OK;
     qsort(keys, count, sizeof *keys, compare_keys);
     buf_clear(&f->content);
-    for (size_t i = 0; i < count; i++) {
-        if (i + 1 < count && compare_keys(&keys[i], &keys[i + 1]) == 0)
+    buf_clear(&f->slice_ends);
+    for (size_t i = 0, distinct = 0; i < count; i++) {
+        if (i + 1 < count && compare_keys(&keys[i], &keys[i + 1]) == 0) {
             keys[i + 1].key.replaced |= keys[i].key.replaced;
-        else changed_key_put(&keys[i].key, &f->content);
+            continue;
+        }
+        changed_key_put(&keys[i].key, &f->content);
+        if (++distinct % slice_keys == 0 || i + 1 == count) buf_put(&f->slice_ends, &f->content.n, sizeof(size_t));
     }
     buf_clear(&f->keys);
-    return export_changes(&f->at, buf_view(&f->content), add_changes, f, err);
+    return run_steps(round->run,
+                     (struct steps){BUF_COUNT(f->slice_ends, size_t), (unsigned)round->exports.limit, add_slice, f},
+                     err);
 }
 
 static int compare_loads(const void *a, const void *b)
@@ -202,8 +245,10 @@ static enum status take_listed(struct follower *f, uint8_t kind, struct bytes ke
     } else if (!f->is_files || !describes_chunks(note.lo)) {
         struct listed_key listed = {place_slot(f->at.table->definition.by, note.lo), {note.lo, kind != LISTED_UPDATE}};
         buf_put(&f->keys, &listed, sizeof listed);
-    } else if (note.lo.p[0] != ROW_CHUNK) { /* those change under a ticket, or only name other nodes */
+    } else if (note.lo.p[0] != ROW_CHUNK) {
         note_changed_blob(note.lo, &f->blobs);
+    } else if (kind == LISTED_INSERT_OR_DELETE) { /* which happens under a ticket; an update only names other nodes */
+        chunk_archive_foresee(f->at.round->chunks, note.lo);
     }
     return ST_OK;
 }
@@ -238,21 +283,46 @@ void archive_await_new_table(struct archive_round *round, const struct inventory
     }
 }
 
+/* The next page of the list is fetched while the keys of one are exported. */
+struct listing {
+    struct follower follower;
+    struct table_second whole_round;
+    struct reader page;
+    struct bytes resume; /* of the next page */
+    struct buf next;
+};
+
+static enum status fetch_page(struct listing *l, struct error *err)
+{
+    struct buf body = {0};
+    put_request(&l->whole_round, l->resume, &body);
+    return run_call(l->whole_round.round->run, "list-changes", &body, &l->next, err);
+}
+
+static enum status add_or_fetch_page(void *ctx, size_t index, struct error *err)
+{
+    struct listing *l = ctx;
+    return index == 0 ? add_page(&l->follower, &l->page, err) : fetch_page(l, err);
+}
+
 enum status archive_changes(struct archive_round *round, const struct inventory_table *table, struct error *err)
 {
-    struct follower f = follower_of(round, table);
-    struct table_second whole_round = f.at;
-    struct buf body = {0}, page = {0};
-    struct bytes resume = {0};
-    enum status st;
-    do {
-        put_request(&whole_round, resume, &body);
-        if ((st = run_call(round->run, "list-changes", &body, &page, err)) != ST_OK) break;
-        struct reader in = reader_of(buf_view(&page));
-        resume = reader_lp(&in);
-        st = add_page(&f, &in, err);
-    } while (st == ST_OK && resume.n != 0);
+    struct listing l = {follower_of(round, table)};
+    struct buf page = {0};
+    l.whole_round = l.follower.at;
+    enum status st = fetch_page(&l, err);
+    for (bool has_next = true; st == ST_OK && has_next;) {
+        buf_deinit(&page);
+        page = l.next;
+        l.next = (struct buf){0};
+        l.page = reader_of(buf_view(&page));
+        l.resume = reader_lp(&l.page);
+        has_next = l.resume.n != 0;
+        st = has_next ? run_steps(round->run, (struct steps){2, 2, add_or_fetch_page, &l}, err)
+                      : add_page(&l.follower, &l.page, err);
+    }
     buf_deinit(&page);
-    follower_deinit(&f);
+    buf_deinit(&l.next);
+    follower_deinit(&l.follower);
     return st;
 }

@@ -60,6 +60,7 @@ struct backup_progress {
     uint64_t done, total;  /* steps of the stage */
     uint64_t keys, bytes;  /* copied or checked; bytes before compression */
     uint64_t stored_bytes; /* that a backup has added to the storage */
+    uint64_t unread_bytes; /* of `bytes`: those that a backup has taken from an earlier one without reading them */
     unsigned nodes;        /* that run the tasks; 0: the client does */
     uint64_t repeated_tasks;
     bool has_used_other_key;     /* a manifest, segment or mark that was read is not sealed with the first key */

@@ -120,6 +120,9 @@ struct block_home {
 enum { BLOCK_NAME_BYTES = BACKUP_NAME_BYTES + 2 * BLOCK_HASH_BYTES + 1 };
 enum status repository_put_block_in(struct backup_run *run, const struct block_home *home, struct bytes content,
                                     struct block_ref *out, struct error *err);
+/* Has the store copy the block. False: it has not. */
+bool repository_copy_block(struct backup_run *run, const struct block_home *from, const struct block_home *to,
+                           const struct block_ref *block);
 enum status repository_read_block_in(struct backup_run *run, const struct block_home *home,
                                      const struct block_ref *block, uint8_t *out, struct error *err);
 
@@ -200,8 +203,9 @@ void repair_after_full_backup(struct backup_run *run);
 
 /* ---- create_chunks.c ---- */
 
+struct memos;
 /* Copies the chunks that files had at the moment of run->cluster, and lists them in `out`. */
-enum status copy_chunks(struct backup_run *run, const struct manifest_range *previous, enum put_mode mode,
+enum status copy_chunks(struct memos *memos, const struct manifest_range *previous, enum put_mode mode,
                         struct backup_manifest *out);
 
 #endif

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/block_list.h"
 #include "backup/listed_blocks.h"
+#include "backup/memos.h"
 #include "backup/protocol.h"
 #include "backup/schedule/policy.h"
 #include "backup/task.h"
@@ -20,9 +21,13 @@ struct creation {
     uint64_t cluster_version; /* 0: the node does not tell */
     bool has_new_key;         /* so it must share no block with the previous backup */
     enum put_mode mode;
+    struct memos memos;
     struct backup_manifest previous;
     struct backup_manifest made; /* its inventory is the run's */
 };
+
+/* Only a schedule goes on with the moment of an unfinished backup. A command promises all writes from before it began. */
+static bool is_scheduled(const struct creation *c) { return c->run->host != NULL; }
 
 /* ---- the hold ---- */
 
@@ -120,13 +125,15 @@ static const struct manifest_range *range_to_forecast(const struct creation *c, 
     return NULL;
 }
 
-/* Lists the blocks that a task has stored, and takes the cursor at which the next one goes on. */
+/* Lists the blocks that a task has stored, and takes the cursor at which the next one goes on. It lowers *expiry_ms, unless that is NULL. */
 static enum status take_copied(struct task_call *call, struct block_list_writer *index, struct forecast *forecast,
-                               struct copy_cursor *out, struct error *err)
+                               struct copy_cursor *out, uint64_t *expiry_ms, struct error *err)
 {
     struct reader blocks = reader_of(reader_lp(&call->result));
     enum status st = ST_OK;
     *out = copy_cursor_get(&call->result);
+    uint64_t earliest_ms = expiry_ms != NULL ? reader_varint(&call->result) : 0;
+    if (expiry_ms != NULL) *expiry_ms = MIN(*expiry_ms, earliest_ms);
     if (!reader_done(&call->result)) return dispatch_cut_short(err);
     forecast_advance(forecast, bytes_of(blocks.p, reader_left(&blocks)));
     if (MUTATION("backup_skips_moved_task") && call->repeats != 0) return ST_OK;
@@ -137,9 +144,8 @@ static enum status take_copied(struct task_call *call, struct block_list_writer 
     return st;
 }
 
-static enum status copy_range(void *ctx, size_t number, struct error *err)
+static enum status read_range(struct creation *c, size_t number, uint64_t *expiry_ms, struct error *err)
 {
-    struct creation *c = ctx;
     struct manifest_range *range = &c->made.ranges[number];
     const struct inventory_table *table = &c->run->cluster.tables[range->table];
     struct point at = range->lo, until = end_of_range(c, number);
@@ -152,7 +158,7 @@ static enum status copy_range(void *ctx, size_t number, struct error *err)
     for (struct copy_cursor cursor = {buf_view(&start)}; st == ST_OK && cursor.position.n != 0 && !c->run->failed;) {
         struct reader position = reader_of(cursor.position);
         at = point_get(&position);
-        buf_put_u8(&call.body, (uint8_t)c->mode);
+        buf_put_u8(&call.body, (uint8_t)(c->mode | (expiry_ms != NULL ? COPY_TELLS_EXPIRY : 0)));
         buf_put_varint(&call.body, table->id);
         buf_put_varint(&call.body, table->rows);
         buf_put_lp(&call.body, bytes_str(table->definition.name));
@@ -161,10 +167,9 @@ static enum status copy_range(void *ctx, size_t number, struct error *err)
         copy_cursor_put(&cursor, &call.body);
         forecast_put(&forecast, &call.body);
         st = dispatch_task(c->run, &call, err);
-        if (st == ST_OK) st = take_copied(&call, &index, &forecast, &cursor, err);
+        if (st == ST_OK) st = take_copied(&call, &index, &forecast, &cursor, expiry_ms, err);
     }
     if (st == ST_OK && !c->run->failed) st = block_list_finish(&index, err);
-    c->run->progress.done++;
     block_list_writer_deinit(&index);
     forecast_deinit(&forecast);
     task_call_deinit(&call);
@@ -172,19 +177,74 @@ static enum status copy_range(void *ctx, size_t number, struct error *err)
     return st;
 }
 
+/* Replicas of a multi-master table have no common state, and a table with primary replication shows writes before it has applied them. */
+static bool has_stamps(const struct table_definition *table)
+{
+    return table->by.kind != EVERYWHERE && definition_replication(table) != REPLICATION_PRIMARY;
+}
+
+/* Sets range->stamp and clears range->moment, if the stamp is known. */
+static enum status ask_stamp(struct creation *c, struct stamped_range *range, struct error *err)
+{
+    struct buf body = {0}, answer = {0};
+    buf_put_varint(&body, range->table->id);
+    buf_put_varint(&body, range->table->rows);
+    buf_put_varint(&body, c->run->cluster.moment);
+    buf_put_varint(&body, true); /* keys only, and one byte of them */
+    buf_put_varint(&body, 1);
+    point_put(&range->until, &body);
+    export_position_put(&(struct export_position){range->lo}, &body);
+    enum status st = run_call(c->run, "stamp", &body, &answer, err);
+    struct reader in = reader_of(buf_view(&answer));
+    hlc_t stamp = reader_varint(&in);
+    if (st == ST_OK && reader_done(&in)) {
+        range->stamp = stamp;
+        range->moment = 0;
+    }
+    buf_deinit(&answer);
+    return st == ST_OK ? ST_OK : error_prefix(err, st, "table '%s': ", range->table->definition.name);
+}
+
+/* A range that has been written since the moment has lost the stamp that it had then. So a backup that may be resumed leaves two memos. */
+static enum status copy_range(void *ctx, size_t number, struct error *err)
+{
+    struct creation *c = ctx;
+    struct backup_run *run = c->run;
+    struct manifest_range *tree = &c->made.ranges[number];
+    struct stamped_range then = {&run->cluster.tables[tree->table], tree->lo, end_of_range(c, number),
+                                 .moment = run->cluster.moment};
+    struct stamped_range range = then;
+    uint64_t expiry_ms = UINT64_MAX;
+    bool has_memos = c->memos.is_on;
+    enum status st = has_memos && has_stamps(&range.table->definition) ? ask_stamp(c, &range, err) : ST_OK;
+    if (st != ST_OK) return st;
+    if (memos_reuse_range(&c->memos, &range, tree) ||
+        (range.moment == 0 && memos_reuse_range(&c->memos, &then, tree))) {
+        run->progress.keys += tree->keys;
+        run->progress.bytes += tree->bytes;
+        run->progress.unread_bytes += tree->bytes;
+    } else {
+        st = read_range(c, number, has_memos ? &expiry_ms : NULL, err);
+        if (st != ST_OK || run->failed) return st;
+        if (has_memos && range.moment == 0) memos_add_range(&c->memos, &range, tree, expiry_ms);
+        if (has_memos && is_scheduled(c)) memos_add_range(&c->memos, &then, tree, UINT64_MAX);
+    }
+    run->progress.done++;
+    return ST_OK;
+}
+
 /* ---- the whole ---- */
 
 /* Until the cluster is at version 3, its former binary must be able to restore the backup. That binary knows no such request. */
-static enum status choose_format(struct creation *c)
+static enum status ask_version(struct creation *c)
 {
     struct buf answer = {0};
     enum status st = run_call(c->run, "version", &(struct buf){0}, &answer, &c->run->err);
     struct reader in = reader_of(buf_view(&answer));
     c->cluster_version = st == ST_OK ? reader_varint(&in) : 0;
-    c->made.format = c->cluster_version >= CLUSTER_VERSION_3 ? MANIFEST_TREES : MANIFEST_FLAT;
     buf_deinit(&answer);
     if (st != ST_OK && st != ST_STALE) return st;
-    if (c->made.format == MANIFEST_TREES || c->run->options.key == NULL) return ST_OK;
+    if (c->cluster_version >= CLUSTER_VERSION_3 || c->run->options.key == NULL) return ST_OK;
     return error_set(&c->run->err, ST_UNSUPPORTED, "encrypted backups: not until all nodes are upgraded");
 }
 
@@ -195,23 +255,42 @@ static enum status write_manifest(struct creation *c)
     return repository_put_manifest(c->run, &manifest);
 }
 
+static enum status take_new_moment(struct creation *c)
+{
+    struct buf body = {0};
+    buf_put_varint(&body, c->owner);
+    enum status st = run_call_inventory(c->run, "moment", &body);
+    if (st == ST_OK && is_scheduled(c)) memos_add_moment(&c->memos);
+    return st;
+}
+
+/* Whether its history has been kept shows as for any moment: a partition exports it exactly, or refuses. */
+static bool take_unfinished_moment(struct creation *c)
+{
+    struct bytes encoded = memos_find_moment(&c->memos);
+    struct inventory found;
+    if (!is_scheduled(c) || encoded.n == 0 || !inventory_decode(encoded, &found)) return false;
+    bool is_unfinished = found.moment > c->previous.inventory.moment;
+    inventory_deinit(&found);
+    return is_unfinished && run_take_inventory(c->run, encoded) == ST_OK;
+}
+
 static enum status copy_cluster(struct creation *c)
 {
     struct backup_run *run = c->run;
-    struct buf body = {0};
-    enum status st = choose_format(c);
-    if (st != ST_OK) return st;
-    buf_put_varint(&body, c->owner);
-    st = run_call_inventory(run, "moment", &body);
-    if (st != ST_OK) return st;
     list_ranges(c);
+    c->made.format = c->cluster_version >= CLUSTER_VERSION_3 ? MANIFEST_TREES : MANIFEST_FLAT;
+    memos_start_saving(&c->memos);
     run_begin_stage(run, "copying tables", c->made.range_count);
-    st = run_parallel(run, c->made.range_count, copy_range, c);
+    enum status st = run_parallel(run, c->made.range_count, copy_range, c);
     if (st == ST_OK)
-        st = copy_chunks(run, c->has_new_key ? &(struct manifest_range){0} : &c->previous.chunks, c->mode, &c->made);
+        st = copy_chunks(&c->memos, c->has_new_key ? &(struct manifest_range){0} : &c->previous.chunks, c->mode,
+                         &c->made);
     /* Had the hold lapsed, another backup could have removed blocks that this one relies on. */
     if (st == ST_OK) st = send_hold(c, &run->err);
-    return st == ST_OK ? write_manifest(c) : st;
+    if (st == ST_OK) st = write_manifest(c);
+    memos_end_saving(&c->memos, st == ST_OK);
+    return st;
 }
 
 /* A moment can no longer be read after a dropped table has been given up, or a new leader has not heard of the hold. Then a later one is
@@ -219,13 +298,14 @@ static enum status copy_cluster(struct creation *c)
 static enum status copy_any_moment(struct creation *c)
 {
     struct backup_run *run = c->run;
-    for (unsigned moments = 1;; moments++) {
-        enum status st = copy_cluster(c);
+    for (unsigned moments = take_unfinished_moment(c) ? 0 : 1;; moments++) {
+        enum status st = moments != 0 ? take_new_moment(c) : ST_OK;
+        if (st == ST_OK) st = copy_cluster(c);
         backup_manifest_deinit(&c->made);
         if (st != ST_STALE || c->lapsed || moments == MOMENTS_MAX) return st;
         run_note(run, "beginning again with a later moment: %s", run->err.text);
         run->failed = false;
-        run->progress.keys = run->progress.bytes = 0;
+        run->progress.keys = run->progress.bytes = run->progress.unread_bytes = 0;
     }
 }
 
@@ -267,7 +347,7 @@ static void record_and_prune(struct backup_run *run, struct create_options optio
 static bool is_worth_listing(const struct creation *c)
 {
     return c->mode == PUT_IF_ABSENT && c->run->options.storage->has_fresh_listings &&
-           backup_manifest_blocks(&c->previous) >= LISTED_BLOCKS_MIN;
+           MAX(backup_manifest_blocks(&c->previous), c->memos.known_blocks) >= LISTED_BLOCKS_MIN;
 }
 
 static void note_rules_of_store(struct backup_run *run)
@@ -281,17 +361,22 @@ static void note_rules_of_store(struct backup_run *run)
 
 enum status backup_create(struct backup_run *run, struct create_options options, char out_name[BACKUP_NAME_BYTES])
 {
-    struct creation c = {run, .main = fiber_current(), .mode = options.full ? PUT_ALWAYS : PUT_IF_ABSENT};
+    struct creation c = {run, .main = fiber_current(), .mode = options.full ? PUT_ALWAYS : PUT_IF_ABSENT,
+                         .memos = {run}};
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
     run->progress.has_used_other_key = false;
     if (st == ST_OK) st = repository_read_previous(run, &c.previous);
     c.has_new_key = run->progress.has_used_other_key;
     if (st == ST_OK) st = take_hold(&c);
     if (st == ST_OK && !repair_reported_blocks(run)) c.mode = PUT_ALWAYS;
+    if (st == ST_OK) st = ask_version(&c);
+    if (st == ST_OK && c.cluster_version >= FEATURE_UNCHANGED_PARTITIONS)
+        memos_begin(&c.memos, c.mode == PUT_IF_ABSENT);
     if (st == ST_OK) st = dispatch_begin(run, NULL);
     if (st == ST_OK && is_worth_listing(&c)) listed_blocks_read(run);
     if (st == ST_OK) st = copy_any_moment(&c);
     buf_deinit(&run->listed_blocks);
+    memos_deinit(&c.memos);
     dispatch_end(run);
     if (st == ST_OK && c.mode == PUT_ALWAYS) repair_after_full_backup(run);
     if (st == ST_OK) backup_name(run->cluster.moment, out_name);

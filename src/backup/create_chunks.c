@@ -4,6 +4,7 @@
  * The rows of chunks, of tickets and of conversions, and the chunks of the previous backup, are all sorted by blob. They are
  * merged as streams, so only one batch of chunks is in memory. */
 #include "backup/block_list.h"
+#include "backup/memos.h"
 #include "backup/task.h"
 
 /* The rows of one kind in the table of files. */
@@ -16,6 +17,7 @@ struct row_stream {
 struct chunk_copy {
     struct backup_run *run;
     enum put_mode mode;
+    struct memos *memos;
     struct row_stream chunks, tickets, conversions;
     struct block_list_cursor previous;
     struct chunk_block before; /* the latest that was taken from `previous` */
@@ -59,7 +61,7 @@ static enum status seek_blob(struct backup_run *run, struct row_stream *s, const
     return st;
 }
 
-/* A chunk never changes, so one that the previous backup has is not even read. */
+/* A chunk never changes, so one that the previous backup or an unfinished one has is not even read. */
 static void find_previous_block(struct chunk_copy *c, struct chunk_block *chunk)
 {
     struct error err = {0};
@@ -70,6 +72,7 @@ static void find_previous_block(struct chunk_copy *c, struct chunk_block *chunk)
         c->mode = PUT_ALWAYS;
     }
     if (c->mode == PUT_IF_ABSENT && chunk_id_compare(&c->before.id, &chunk->id) == 0) chunk->block = c->before.block;
+    else if (c->mode == PUT_IF_ABSENT) (void)memos_find_chunk(c->memos, chunk->id, &chunk->block);
 }
 
 /* A blob with a ticket belongs to no file. One that is on its way to another layout is restored with that layout. */
@@ -103,6 +106,7 @@ static enum status copy_chunk(void *ctx, size_t index, struct error *err)
     enum status st = ST_OK;
     if (chunk->block.size != 0 && repository_has_block(c->run, &chunk->block)) {
         c->run->progress.bytes += chunk->block.size;
+        c->run->progress.unread_bytes += chunk->block.size;
     } else {
         buf_put_u8(&call.body, (uint8_t)c->mode);
         buf_put(&call.body, &chunk->id.blob, sizeof chunk->id.blob);
@@ -110,6 +114,7 @@ static enum status copy_chunk(void *ctx, size_t index, struct error *err)
         st = dispatch_task(c->run, &call, err);
         chunk->block = block_ref_get(&call.result);
         if (st == ST_OK && !reader_done(&call.result)) st = dispatch_cut_short(err);
+        if (st == ST_OK) memos_add_chunk(c->memos, chunk->id, &chunk->block);
     }
     c->run->progress.done++;
     task_call_deinit(&call);
@@ -132,11 +137,12 @@ static enum status copy_batch(struct chunk_copy *c, struct block_list_writer *in
     return st;
 }
 
-enum status copy_chunks(struct backup_run *run, const struct manifest_range *previous, enum put_mode mode,
+enum status copy_chunks(struct memos *memos, const struct manifest_range *previous, enum put_mode mode,
                         struct backup_manifest *out)
 {
+    struct backup_run *run = memos->run;
     const struct inventory_table *files = inventory_table_named(&run->cluster, PROJECT_DEFAULT, FILES_TABLE);
-    struct chunk_copy c = {run, mode, .previous = {run, previous}};
+    struct chunk_copy c = {run, mode, memos, .previous = {run, previous}};
     struct block_list_writer index = {run, &out->chunks, out->format};
     if (files == NULL) return ST_OK;
     run_begin_stage(run, "copying files", 0);

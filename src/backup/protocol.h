@@ -28,6 +28,7 @@
  *   task       the same, and a task (task.h)                       notes lp, the task's answer
  *   locate     table, point                                        the address of its leader, if that is known
  *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records
+ *   stamp      the same, from version 6                            as data_export_stamp (data/bulk/transfer_stamp.h)
  *   archive    owner, whether it begins u8, what is archived or 0  the hold's position, the time in ms, an inventory
  *   end-archive  -                                                 -
  *   dropped    -                                                   the dropped tables that are kept (inventory.c)

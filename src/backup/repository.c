@@ -97,6 +97,15 @@ enum status repository_put_block_in(struct backup_run *run, const struct block_h
     return ran ? store(run, home, &p, &run->progress.stored_bytes, err) : error_set(err, ST_STOPPED, "stopped");
 }
 
+bool repository_copy_block(struct backup_run *run, const struct block_home *from, const struct block_home *to,
+                           const struct block_ref *block)
+{
+    struct storage *storage = run->options.storage;
+    char source[BLOCK_NAME_BYTES], target[BLOCK_NAME_BYTES];
+    return storage->ops->copy != NULL &&
+           storage->ops->copy(storage, block_name(from, block, source), block_name(to, block, target));
+}
+
 struct unpacking {
     const struct backup_key *key;
     const struct block_ref *block;

@@ -1,6 +1,7 @@
-/* segment_fuzz.c - any bytes as a segment, a block of changes, an encrypted object, a key file, a time or the name of a report of
+/* segment_fuzz.c - any bytes as a segment, a block of changes, memos, an encrypted object, a key file, a time or the name of a report of
  * damage are refused, or read as what is written the same way again. No change of an encrypted object goes unnoticed.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "backup/memos.h"
 #include "backup/protocol.h"
 #include "backup/segment.h"
 #include "model/view/version_notes.h"
@@ -98,11 +99,19 @@ static void parse_report(struct bytes input)
     buf_deinit(&name);
 }
 
+static void decode_memos(struct bytes input)
+{
+    struct copy_memo memo;
+    for (struct reader in = reader_of(input); copy_memo_get(&in, &memo);)
+        ASSERT(memo.subject.n != 0 && (memo.blocks == 0) == (memo.root.n == 0));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
     decode_segment(input);
     decode_changes(input);
+    decode_memos(input);
     seal(input);
     parse_time(input);
     parse_report(input);

@@ -14,7 +14,10 @@
 #include "blob/transfer.h"
 #include "data/access/project.h"
 #include "data/audited.h"
+#include "data/bulk/transfer_stamp.h"
 #include "model/catalog/catalog.h"
+
+#define OWNERLESS_HOLD "0 0"
 
 static uint64_t setting_number(const struct catalog *catalog, const char *name)
 {
@@ -50,6 +53,15 @@ static enum status serve_version(struct served *r)
 
 /* ---- the hold ---- */
 
+/* A schedule's next runner goes on with the moment of one that has died, so its history must be kept until that runner has the hold.
+ * So the hold first loses only its owner, and lapses a second time if nobody takes it. */
+static const char *value_after_lapse(const struct gate *gate, const char *seen)
+{
+    bool awaits_runner = strcmp(seen, OWNERLESS_HOLD) != 0 && catalog_backup_schedule_id(gate_catalog(gate)) != 0 &&
+                         gate_has_feature(gate, FEATURE_UNCHANGED_PARTITIONS);
+    return awaits_runner ? OWNERLESS_HOLD : "";
+}
+
 /* Clocks are not compared: the hold has lapsed when its value has stayed the same for a while. */
 static void watch_hold(void *data)
 {
@@ -62,7 +74,8 @@ static void watch_hold(void *data)
         if (data_sleep(session, BACKUP_HOLD_NS, &err) != ST_OK) break;
         if (data_catch_up_settings(session, &err) != ST_OK || seen[0] == 0) continue;
         if (strcmp(seen, catalog_setting(gate_catalog(gate), DATA_HOLD_SETTING)) != 0) continue;
-        if (data_set_setting(session, DATA_HOLD_SETTING, "", &err) == ST_OK) diag(DIAG_WARN, "backup.abandoned");
+        if (data_set_setting(session, DATA_HOLD_SETTING, value_after_lapse(gate, seen), &err) == ST_OK)
+            diag(DIAG_WARN, "backup.abandoned");
     }
     data_session_close(session);
 }
@@ -73,7 +86,7 @@ void backup_watch_hold(struct data *data, const struct catalog *old, const struc
         data_spawn(data, watch_hold, data);
 }
 
-/* 0: nobody holds the history. */
+/* 0: any backup may take the hold. */
 static uint64_t hold_owner(struct served *r) { return setting_number(gate_catalog(r->gate), DATA_HOLD_SETTING); }
 
 static enum status check_owner(struct served *r, uint64_t owner)
@@ -174,16 +187,30 @@ static enum status serve_moment(struct served *r)
 
 /* ---- reading ---- */
 
-static enum status serve_export(struct served *r)
+static struct data_export take_export(struct served *r)
 {
-    struct data_export request = {.table = (uint32_t)reader_varint(&r->in), .background = true, .for_backup = true};
+    struct data_export request = {.table = (uint32_t)reader_varint(&r->in), .for_backup = true};
     request.rows = (uint32_t)reader_varint(&r->in);
     request.ts = reader_varint(&r->in);
     request.keys_only = reader_varint(&r->in) != 0;
     request.bytes_max = reader_varint(&r->in);
     request.until = point_get(&r->in);
     request.position = served_rest(r);
+    return request;
+}
+
+static enum status serve_export(struct served *r)
+{
+    struct data_export request = take_export(r);
+    request.background = true;
     return r->in.failed ? served_malformed(r) : data_export(r->session, &request, r->out, r->err);
+}
+
+static enum status serve_stamp(struct served *r)
+{
+    struct data_export request = take_export(r);
+    return r->in.failed || request.ts == 0 ? served_malformed(r)
+                                           : data_export_stamp(r->session, &request, r->out, r->err);
 }
 
 static enum status serve_read_chunk(struct served *r)
@@ -214,6 +241,7 @@ static const struct {
     {"record-check", serve_record_check},
     {"record-failure", serve_record_failure},
     {"export", serve_export},
+    {"stamp", serve_stamp},
     {"read-chunk", serve_read_chunk},
     {"mark", serve_mark},
     {"create", serve_create},

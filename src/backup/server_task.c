@@ -22,6 +22,7 @@
 #include <stdio.h>
 
 #include "backup/aws/keychain.h"
+#include "backup/memos.h"
 #include "backup/schedule/key_watch.h"
 #include "backup/segment.h"
 #include "backup/server_internal.h"
@@ -76,7 +77,7 @@ struct place_check {
     struct env *env;
     const char *allowed;
     const struct backup_place *place;
-    bool has_archive;               /* the node will use the archive's folders too */
+    bool has_archive;               /* the node will use the folders of the archive and of memos too */
     char directory[ENV_PATH_BYTES]; /* the place, without symbolic links */
     bool passed;
     bool is_unusable; /* it is allowed, but is a file or can't be read */
@@ -100,7 +101,8 @@ static bool allows(struct place_check *check, struct bytes allowed)
            env_path_resolve(check->env, check->place->location, check->directory) &&
            env_path_is_within(check->directory, root) && folder_is_within(check, BLOCKS, root) &&
            folder_is_within(check, MANIFESTS, root) &&
-           (!check->has_archive || (folder_is_within(check, SEGMENTS, root) && folder_is_within(check, CHANGES, root)));
+           (!check->has_archive || (folder_is_within(check, SEGMENTS, root) && folder_is_within(check, CHANGES, root) &&
+                                    folder_is_within(check, MEMOS, root)));
 }
 
 /* On a worker. */

@@ -33,12 +33,13 @@ struct storage_ops {
     enum status (*remove_batch)(struct storage *s, const char *folder, struct bytes names, struct error *err);
     /* Appends a warning, with its terminating zero, for each of the store's own rules that endangers backups. May be NULL. */
     void (*check_rules)(struct storage *s, struct buf *out_warnings);
+    /* Copies an object within the store. False: it has not, and `to` may hold anything. May be NULL. */
+    bool (*copy)(struct storage *s, struct storage_name from, struct storage_name to);
 };
 
 struct storage {
     const struct storage_ops *ops;
     const char *location;    /* as the user gave it; borrowed */
-    bool charges_for_writes; /* each costs money, so those that can wait should */
     bool has_fresh_listings; /* it lists no object that is gone, as a cache of NFS may */
     bool was_used;           /* a directory has given or taken an object, so it must not turn up empty */
 };

@@ -59,6 +59,27 @@ static bool s3_has(struct storage *s, struct storage_name name)
     return call_object(s, (struct s3_call){"HEAD", .is_optional = true}, name, NULL, NULL) == ST_OK;
 }
 
+/* A service that does not know the header stores an empty object, so only its answer tells that it has copied. */
+static bool s3_copy(struct storage *s, struct storage_name from, struct storage_name to)
+{
+    struct s3_storage *s3 = s3_of(s);
+    struct buf source = {0}, answer = {0};
+    struct s3_element *result = NULL;
+    buf_printf(&source, "/%s/", s3->bucket);
+    http_escape(s3->prefix, true, &source);
+    buf_printf(&source, "%s/", from.folder);
+    http_escape(from.name, false, &source);
+    buf_put_u8(&source, 0);
+    struct s3_call call = {"PUT", .copy_source = (const char *)source.p, .is_optional = true};
+    if (call_object(s, call, to, &answer, NULL) == ST_OK)
+        (void)s3_xml_parse(buf_view(&answer), "CopyObjectResult", 0, &result, NULL);
+    bool has_copied = result != NULL;
+    s3_xml_free(result);
+    buf_deinit(&source);
+    buf_deinit(&answer);
+    return has_copied;
+}
+
 /* ---- batches ---- */
 
 /* XML can't carry every key. Ours are plain, but the prefix is the user's. */
@@ -269,11 +290,10 @@ static enum status choose_keys(struct s3_storage *s3, const struct s3_account *a
 enum status storage_open_s3(const struct s3_client *client, const char *url, const struct s3_account *account,
                             struct storage **out, struct error *err)
 {
-    static const struct storage_ops ops = {s3_put,  s3_get,   s3_remove,       s3_has,        s3_list,
-                                           s3_sync, s3_close, s3_remove_batch, s3_check_rules};
+    static const struct storage_ops ops = {s3_put,  s3_get,   s3_remove,       s3_has,         s3_list,
+                                           s3_sync, s3_close, s3_remove_batch, s3_check_rules, s3_copy};
     struct s3_storage *s3 = mem_zalloc(sizeof *s3);
-    *s3 = (struct s3_storage){
-        {&ops, url, .charges_for_writes = true, .has_fresh_listings = true}, *client, client->tls};
+    *s3 = (struct s3_storage){{&ops, url, .has_fresh_listings = true}, *client, client->tls};
     s3->connections = client->connections != NULL ? client->connections : http_pool_new(client->loop);
     s3->may_use_proxy = !account->is_users;
     enum status st = parse_url(url, s3, err);

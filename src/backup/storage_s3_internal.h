@@ -35,6 +35,7 @@ struct s3_call {
     struct buf params; /* the pairs of the query */
     struct bytes body;
     const struct s3_fetch *fetch; /* may be NULL */
+    const char *copy_source;      /* of a PUT that copies: "/BUCKET/KEY", percent-encoded; otherwise NULL */
     bool is_optional; /* the caller can do without it, and a service that does not know it may fail in any way */
     int status;       /* result: of the last answer; 0: none came */
 };

@@ -66,7 +66,8 @@ static void put_headers(const struct sending *s, struct buf *out)
                                   s->s3->endpoint.host,
                                   (const char *)call->path.p,
                                   buf_view(&call->params),
-                                  s->sha256};
+                                  s->sha256,
+                                  call->copy_source};
     aws_put_signed_headers(out, &request, &s->keys, env_wall_ms(env_of(s->s3)) / 1000);
     buf_put_u8(out, 0);
 }

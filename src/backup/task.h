@@ -26,6 +26,10 @@ enum {
     TASK_BLOCKS_MAX = 256,   /* that one task is given, however small they are */
 };
 
+/* Added to the put mode of a COPY_RANGE, from FEATURE_UNCHANGED_PARTITIONS. The answer then ends with the earliest expiry of the keys
+ * that the task has read, in ms, or with UINT64_MAX. */
+#define COPY_TELLS_EXPIRY 0x80u
+
 struct task_counts {
     uint64_t keys, bytes, stored_bytes;
 };

@@ -4,6 +4,7 @@
 #include "backup/task.h"
 #include "base/hash.h"
 #include "base/mutation.h"
+#include "model/txn/txn_stamp.h"
 
 enum { BLOCK_BYTES_FACTOR_MAX = 4 };
 
@@ -30,6 +31,7 @@ struct whole_block {
 struct copier {
     struct task *task;
     enum put_mode mode;
+    uint64_t expiry_ms; /* the earliest */
     bool is_files;
     struct buf records;      /* of the whole blocks, and then of the open one */
     struct buf whole;        /* struct whole_block: not stored yet */
@@ -64,6 +66,7 @@ static enum status add_records(struct copier *c, struct bytes records)
         if (c->is_files && describes_chunks(record.key)) continue;
         buf_put(&c->records, start, size);
         c->open.entry.keys += record.head.n != 0;
+        c->expiry_ms = MIN(c->expiry_ms, key_record_expiry_ms(&record));
         if (ends_block(&record, size, block_bytes) ||
             (c->records.n - c->open.offset) / BLOCK_BYTES_FACTOR_MAX >= block_bytes)
             end_block(c, record.head.n == 0);
@@ -121,11 +124,15 @@ static enum status copy_pages(struct copier *c, struct table_reader *reader)
     return st;
 }
 
-static enum put_mode take_mode(struct reader *in) { return reader_u8(in) == PUT_ALWAYS ? PUT_ALWAYS : PUT_IF_ABSENT; }
+static enum put_mode mode_of(uint8_t byte)
+{
+    return (byte & ~COPY_TELLS_EXPIRY) == PUT_ALWAYS ? PUT_ALWAYS : PUT_IF_ABSENT;
+}
 
 enum status task_copy_range(struct task *t)
 {
-    struct copier c = {t, take_mode(&t->in)};
+    uint8_t mode = reader_u8(&t->in);
+    struct copier c = {t, mode_of(mode), UINT64_MAX};
     struct inventory_table table = {.id = (uint32_t)reader_varint(&t->in)};
     table.rows = (uint32_t)reader_varint(&t->in);
     struct bytes name = reader_lp(&t->in);
@@ -145,6 +152,7 @@ enum status task_copy_range(struct task *t)
     buf_put_lp(&t->out, buf_view(&c.entries));
     copy_cursor_put(&(struct copy_cursor){buf_view(&reader.position), buf_view(&c.records), c.open.entry.continues},
                     &t->out);
+    if (mode & COPY_TELLS_EXPIRY) buf_put_varint(&t->out, c.expiry_ms);
     buf_deinit(&c.records);
     buf_deinit(&c.whole);
     buf_deinit(&c.entries);
@@ -154,7 +162,7 @@ enum status task_copy_range(struct task *t)
 
 enum status task_copy_chunk(struct task *t)
 {
-    enum put_mode mode = take_mode(&t->in);
+    enum put_mode mode = mode_of(reader_u8(&t->in));
     struct buf body = {0}, content = {0};
     struct block_ref block;
     buf_put_bytes(&body, reader_bytes(&t->in, reader_left(&t->in)));

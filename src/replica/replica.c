@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -26,7 +27,7 @@
 
 #define REPLAY_MAX 64u /* entries that a member without anything is given from the log's beginning */
 
-enum { APPLIED_CONFIG = 1, APPLIED_LED = 2, APPLIED_COPY = 4 }; /* the bits of an applied row */
+enum { APPLIED_CONFIG = 1, APPLIED_LED = 2, APPLIED_COPY = 4, APPLIED_STAMP = 8 }; /* the bits of an applied row */
 
 #define APPLIED_FORMAT         1
 #define APPLIED_FORMAT_HISTORY 2 /* with retention and watermark: only once the partition has had history */
@@ -54,7 +55,8 @@ void keep_point(struct kept_point *k, const struct point *p)
  *   81      …     the points (replica_encode_slots)
  *   then    16    only with format 2: retention ms, watermark; u64 each
  *   then    1     bits: 1 a configuration follows; 2 the last term in which this replica led follows before it, u64 (of
- *                 asynchronous tables); 4, from FEATURE_CHECKED_COPIES, it is a copy (repair/scrub_verdict.h)
+ *                 asynchronous tables); 4, from FEATURE_CHECKED_COPIES, it is a copy (repair/scrub_verdict.h); 8, from
+ *                 FEATURE_UNCHANGED_PARTITIONS, its stamp follows that term, u64 (txn/write_stamp.h)
  *   then    …     configuration as of the applied index */
 void replica_encode_applied(const struct replica *r, struct buf *out)
 {
@@ -77,9 +79,12 @@ void replica_encode_applied(const struct replica *r, struct buf *out)
     }
     /* A new member that is fed from the log's beginning has none until it applies its first one. */
     bool led = loss_keeps_led(r);
+    const struct catalog *catalog = r->host != NULL ? r->host->catalog : NULL;
+    bool has_stamp = catalog != NULL && catalog->cluster_version >= FEATURE_UNCHANGED_PARTITIONS;
     buf_put_u8(out, (uint8_t)((r->applied_config.n != 0 ? APPLIED_CONFIG : 0) | (led ? APPLIED_LED : 0) |
-                              (r->is_copy ? APPLIED_COPY : 0)));
+                              (r->is_copy ? APPLIED_COPY : 0) | (has_stamp ? APPLIED_STAMP : 0)));
     if (led) buf_put_u64(out, r->led_last);
+    if (has_stamp) buf_put_u64(out, r->write_stamp);
     buf_put_bytes(out, buf_view(&r->applied_config));
 }
 
@@ -126,6 +131,7 @@ static bool load_applied(struct replica *r, struct bytes row)
     bool has_config = (more & APPLIED_CONFIG) != 0;
     r->is_copy = (more & APPLIED_COPY) != 0;
     r->led_last = more & APPLIED_LED ? reader_u64(&in) : 0;
+    r->write_stamp = more & APPLIED_STAMP ? reader_u64(&in) : r->applied_ts;
     if (in.failed || !has_config) return reader_done(&in);
     struct raft_config config;
     if (!raft_config_decode(reader_bytes(&in, reader_left(&in)), &config)) return false;

@@ -2,17 +2,19 @@
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import calendar
+import contextlib
 import http.client
 import os
 import random
 import re
+import socket
 import subprocess
 import threading
 import time
 
 import psycopg2
 import redis  # type: ignore[import]
-from cluster import PATIENCE_SECONDS, WITHOUT_AWS, wait_until
+from cluster import PATIENCE_SECONDS, WITHOUT_AWS, free_port, wait_until
 
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "CAIRN_"))}
 ENVIRONMENT |= WITHOUT_AWS
@@ -71,6 +73,42 @@ def request(node, method, path, body=None, login=None, headers=None):
 
 def put_file(node, path, content):
     wait_until(lambda: request(node, "PUT", path, content)[0] == 200, f"{path} is stored")
+
+
+class Meter:
+    """Counts the bytes that a node sends to commands. Make it before the node starts, which then advertises it."""
+
+    def __init__(self, node):
+        self.node, self.binary = node, node.binary
+        self.listener = socket.create_server(("127.0.0.1", free_port()), backlog=128)
+        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self.sizes = []
+        node.options += ["--advertise", self.address]
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while True:
+            client, _ = self.listener.accept()
+            try:
+                server = socket.create_connection((self.node.host, self.node.port))
+            except OSError:
+                client.close()
+                continue
+            for ends in ((client, server, []), (server, client, self.sizes)):
+                threading.Thread(target=self.forward, args=ends, daemon=True).start()
+
+    def forward(self, source, target, sizes):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 20):
+                sizes.append(len(data))
+                target.sendall(data)
+            target.shutdown(socket.SHUT_WR)
+
+    def bytes_of(self, *words, **keywords):
+        """Runs a command, through which all data passes."""
+        self.sizes.clear()
+        cairn(self, *words, "--via", "client", **keywords)
+        return sum(self.sizes)
 
 
 class Bank:

@@ -250,6 +250,11 @@ class Store:
             return 200, configuration.encode()
         if "list-type" in parameters:
             return self.listing(name, parameters)
+        if source := request.headers["x-amz-copy-source"]:
+            if (original := self.objects.get(urllib.parse.unquote(source[1:]))) is None:
+                return error(404, "NoSuchKey")
+            self.objects[name] = original
+            return 200, b"<CopyObjectResult><ETag>e</ETag></CopyObjectResult>"
         if request.command == "PUT":
             self.objects[name] = request.body
             return 200, b""

@@ -47,6 +47,7 @@ def check_features(place, are_there):
         cairn(node, "backup", "create", "--to", place)
     older, newer = sorted(place.glob("manifests/*"))
     assert (b"slot.feed" in newer.read_bytes()) == are_there
+    assert (place / "memos").exists() == are_there
     older.write_bytes(b"rotten")
     assert "the older backup" in cairn(node, "backup", "verify", "--from", place)
     assert restorable(node)["backups"] == (1 if are_there else 2)

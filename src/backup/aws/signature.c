@@ -13,6 +13,7 @@ void aws_put_signed_headers(struct buf *out, const struct aws_request *request, 
     hex_format(digest_view(&request->body_sha256), payload);
     s3_format_date(now_s, when);
     pairs_put(&headers, "x-amz-content-sha256", payload);
+    if (request->copy_source != NULL) pairs_put(&headers, "x-amz-copy-source", request->copy_source);
     pairs_put(&headers, "x-amz-date", when);
     if (keys->session_token != NULL) pairs_put(&headers, "x-amz-security-token", keys->session_token);
     struct bytes rest = buf_view(&headers);

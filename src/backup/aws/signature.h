@@ -14,6 +14,7 @@ struct aws_request {
     const char *path;    /* percent-encoded */
     struct bytes params; /* the pairs of the query */
     struct digest_value body_sha256;
+    const char *copy_source; /* for x-amz-copy-source; may be NULL */
 };
 
 /* Appends whole lines. With keys that are none, they give only the date and the body's hash. */

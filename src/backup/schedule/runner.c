@@ -194,7 +194,9 @@ static bool make_backup(struct term *term, const struct backup_record *record, b
                                      .verified_ms = record->verified.whole_backup_ms,
                                      .out_retention_error = &retention};
     enum status st = backup_create(&run, options, name);
-    if (st == ST_OK) diag(DIAG_INFO, "backup.made name=%s stored_bytes=%" PRIu64, name, run.progress.stored_bytes);
+    if (st == ST_OK)
+        diag(DIAG_INFO, "backup.made name=%s stored_bytes=%" PRIu64 " read_bytes=%" PRIu64, name,
+             run.progress.stored_bytes, run.progress.bytes - run.progress.unread_bytes);
     note_attempt(term, ACTIVITY_BACKUP, st == ST_OK ? NULL : &run.err);
     if (st == ST_OK) note_attempt(term, ACTIVITY_RETENTION, retention.status == ST_OK ? NULL : &retention);
     backup_run_deinit(&run);

@@ -10,7 +10,7 @@
 
 enum {
     IN_FLIGHT_MAX = 2,
-    ROWS_PER_COMMIT = 64,
+    ROWS_PER_COMMIT = 16, /* the archive of backups stores chunks from then on, and waits for the last ones */
     DIGESTS_MAX = 4,
 };
 

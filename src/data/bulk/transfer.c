@@ -4,8 +4,10 @@
 
 #include "data/bulk/bulk.h"
 #include "data/bulk/transfer_internal.h"
+#include "data/bulk/transfer_stamp.h"
 #include "model/catalog/catalog_dropped.h"
 #include "model/result.h"
+#include "model/txn/txn_stamp.h"
 #include "model/txn/txn_transfer.h"
 #include "table/replica_sets.h"
 
@@ -129,7 +131,8 @@ static enum status find_exported(struct data_session *s, const struct data_expor
     return session_check(s, err);
 }
 
-enum status data_export(struct data_session *s, const struct data_export *request, struct buf *out, struct error *err)
+static enum status call_export(struct data_session *s, const struct data_export *request, uint32_t flags,
+                               struct buf *out, struct error *err)
 {
     struct reader in = reader_of(request->position);
     struct export_position from;
@@ -147,8 +150,7 @@ enum status data_export(struct data_session *s, const struct data_export *reques
 
     struct txn_address to = table_address(&table, &from.at);
     hlc_t ts = is_multi ? 0 : request->ts;
-    call_init(&call, &to, TXN_OP_EXPORT,
-              (struct txn_header){.owner = 1, .above = ts, .flags = request->keys_only ? TXN_FLAG_KEYS_ONLY : 0});
+    call_init(&call, &to, TXN_OP_EXPORT, (struct txn_header){.owner = 1, .above = ts, .flags = flags});
     if (is_multi) call.request.op_flags |= OP_PLACED;
     if (request->background) call.request.op_flags |= background_flag(s->data);
     buf_put_varint(&call.request.body, ts);
@@ -161,6 +163,26 @@ enum status data_export(struct data_session *s, const struct data_export *reques
     if (st == ST_OK && (call.status != ST_OK || call.answer.verdict != VERDICT_OK)) st = call_error(&call, err);
     if (st == ST_OK) buf_put_bytes(out, call.answer.rest);
     call_deinit(&call);
+    return st;
+}
+
+enum status data_export(struct data_session *s, const struct data_export *request, struct buf *out, struct error *err)
+{
+    return call_export(s, request, request->keys_only ? TXN_FLAG_KEYS_ONLY : 0, out, err);
+}
+
+enum status data_export_stamp(struct data_session *s, const struct data_export *request, struct buf *out,
+                              struct error *err)
+{
+    struct buf answer = {0};
+    enum status st = gate_require_version(s->data->gate, FEATURE_UNCHANGED_PARTITIONS, "skipping unchanged partitions",
+                                          err);
+    if (st == ST_OK) st = call_export(s, request, TXN_EXPORT_STAMP, &answer, err);
+    struct reader in = reader_of(buf_view(&answer));
+    bool has_whole_range = reader_u8(&in) != 0;
+    hlc_t stamp = reader_varint(&in);
+    if (has_whole_range && reader_done(&in) && stamp <= request->ts) buf_put_varint(out, stamp);
+    buf_deinit(&answer);
     return st;
 }
 

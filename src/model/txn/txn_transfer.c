@@ -11,6 +11,7 @@
 #include "model/kv/multi/kv_merge.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_patched.h"
+#include "model/txn/txn_stamp.h"
 #include "model/view/history_view.h"
 #include "model/view/version_notes.h"
 
@@ -94,6 +95,14 @@ bool key_record_is_ordered_hash(const struct key_record *record)
     struct kv_head head;
     return record->head.n != 0 && record->head.p[0] == KV_HASH && kv_head_decode(record->head, &head) &&
            head.last_position != 0;
+}
+
+uint64_t key_record_expiry_ms(const struct key_record *record)
+{
+    struct kv_head head;
+    uint64_t due_ms;
+    return record->head.n != 0 && kv_head_decode(record->head, &head) && kv_head_due(&head, &due_ms) ? due_ms
+                                                                                                     : UINT64_MAX;
 }
 
 void export_position_put(const struct export_position *position, struct buf *out)
@@ -353,7 +362,8 @@ enum status txn_op_export(struct txn_run *run)
     if (!reader_done(&kv->body) || bytes_max == 0 || !point_equal(&from.at, &run->header.at) ||
         !is_head_position(&from) || point_compare(&from.at, &until) >= 0 || (view->by.kind == PLACED && read_ts != 0))
         return txn_malformed(run);
-    if (point_compare(view->hi, &until) < 0) until = *view->hi;
+    bool has_whole_range = point_compare(view->hi, &until) >= 0;
+    if (!has_whole_range) until = *view->hi;
     if (view->ts < read_ts) return ST_LOCKED;
     intents_add(&run->intents, (struct intent){INTENT_READ, BYTES_LIT(""), BYTES_LIT("\xff\xff\xff\xff")});
     bool awaits_intents = read_ts != 0 && !MUTATION("backup_ignores_intents");
@@ -361,6 +371,10 @@ enum status txn_op_export(struct txn_run *run)
     enum status st = awaits_intents ? txn_check_others(run, read_ts) : ST_OK;
     if (!txn_going(run, st)) return st;
     if (read_ts != 0 && !txn_has_history(view, read_ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
+    if (run->header.flags & TXN_EXPORT_STAMP) {
+        if (has_whole_range && view->counters->handover.state == HANDOVER_NONE) buf_put_u8(&run->rest, 1);
+        return ST_OK;
+    }
     if (view->budget != NULL) return ST_TOO_LARGE; /* always a worker's job */
 
     struct exporter e = {.run = run,

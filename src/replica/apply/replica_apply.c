@@ -25,6 +25,7 @@
 #include "replica/shared/permits.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
+#include "replica/txn/write_stamp.h"
 #include "table/place.h"
 
 #define MISSED_RANGE_BYTES (16u << 10)
@@ -247,6 +248,7 @@ static void commit_ops(struct applying *a, const struct entry *e)
     if (a->counters.last_delete != r->counters.last_delete) note_deletes(r, a->stage, a->counters.last_delete);
     if (a->counters.last_delete != r->counters.last_delete && a->stage->ranges.n != 0) host_flush_erased(r->host);
     if (r->counters.expires > 0 && replica_leads(r)) tell_expired(r, a->stage, a->last_ts);
+    write_stamp_note(r, a->stage, a->last_ts);
     if (r->is_watched) recent_writes_note(r, a->stage, a->last_ts);
     if (written_keys_are_listed(r)) written_keys_note(r, a->stage, a->ops, a->ran);
     stage_commit(a->stage);
@@ -431,6 +433,7 @@ static void long_end(struct long_run *o)
         recent_writes_lose(r, buf_view(&o->ingest.lo), buf_view(&o->ingest.hi));
     }
     if (st == ST_OK && o->clone != NULL) clone_commit(o->clone, r);
+    if (st == ST_OK && long_ingests(o)) r->write_stamp = o->a.last_ts;
     if (st == ST_OK && long_ingests(o)) written_keys_lose(r);
     if (st == ST_OK && long_ingests(o)) await_look_again(r); /* those rows are not in the stage */
     if (st == ST_OK) commit_ops(&o->a, e);
@@ -668,6 +671,7 @@ static bool applied_entry(struct replica *r, const struct entry *e, enum status 
     host_applied(r);
     space_note_applied(r, e);
     r->fetch_tries = 0;
+    r->has_sought = false;
     prefetch_applied(r);
     hlc_see(&r->host->clock, r->applied_ts);
     raft_applied(r->raft, r->applied);

@@ -223,10 +223,11 @@ struct replica {
     uint64_t partition_id, replica_id;
     uint32_t table;
     uint32_t fetch_tries;
-    uint32_t rebuilds;                /* asked for since it was fenced */
-    unsigned sweeps;                  /* proposals of the sweep under way */
-    unsigned jobs;                    /* under way with a pointer to this replica: free only at 0 */
-    uint16_t behind;                  /* bits, by the order in `followers`: voters that keep answers waiting (acks.c) */
+    uint32_t rebuilds : 31; /* asked for since it was fenced */
+    bool has_sought : 1;    /* the next entry is a MERGE, for which the closed copy was looked for on the disk */
+    unsigned sweeps;        /* proposals of the sweep under way */
+    unsigned jobs;          /* under way with a pointer to this replica: free only at 0 */
+    uint16_t behind;        /* bits, by the order in `followers`: voters that keep answers waiting (acks.c) */
     uint8_t admit_state, admit_class; /* the enums of these names */
     uint16_t scrub_count : 14;
     bool scrub_wanted : 1; /* as the leader, it does not wait for scrub_at_ns */
@@ -272,7 +273,8 @@ struct replica {
     /* state machine */
     uint64_t applied, applied_term;
     hlc_t applied_ts, last_ts;
-    hlc_t read_ts; /* the highest timestamp at which reads were served */
+    hlc_t write_stamp; /* txn/write_stamp.h */
+    hlc_t read_ts;     /* the highest timestamp at which reads were served */
     struct op_counters counters;
     struct kept_point
         mark; /* where it is being split: what ops change behind it is counted apart; in slot 0: it is not */
@@ -320,7 +322,6 @@ struct replica {
     /* merge.c: the left one's leader */
     struct merge_wanted *merge; /* NULL: none ever was */
     uint64_t merge_term;        /* in which it proposed MERGE; 0: none */
-    uint64_t sought_index;      /* the MERGE for which the closed copy was looked for on the disk */
     /* … the right one's */
     uint64_t ready_epoch, ready_ns; /* the left one's leader said that he is, for this plan, then */
     uint64_t closed_said_ns;        /* each copy: when it last told him */

@@ -587,7 +587,7 @@ struct replica *host_add_child(struct host *h, const struct replica_spec *spec, 
     struct replica *r = replica_new(h, spec);
     uint64_t session;
     r->applied = r->applied_term = 1; /* as raft_state says of new groups */
-    r->applied_ts = r->last_ts = begins->applied_ts;
+    r->applied_ts = r->last_ts = r->write_stamp = begins->applied_ts;
     r->counters = begins->counters;
     r->plan_epoch = begins->plan_epoch;
     r->gained = begins->gained;

@@ -132,7 +132,7 @@ static bool pass_over(struct replica *r, uint64_t now)
     r->host->stats.passed_over += view.commit - r->applied;
     r->applied = view.commit;
     r->applied_term = term;
-    r->applied_ts = r->last_ts = MAX(r->applied_ts, raft_hlc_floor(r->raft));
+    r->applied_ts = r->last_ts = r->write_stamp = MAX(r->applied_ts, raft_hlc_floor(r->raft));
     if (view.config->count != 0) replica_set_applied_config(r, view.config); /* it may have gone with the rows */
     r->applied_dirty = true;
     host_applied(r);

@@ -809,10 +809,11 @@ static void installed(struct snapshot_receive *s)
     map_deinit(&queues(r)->windows_dirty);
     r->applied_dirty = false;
     r->applied = s->index;
+    r->has_sought = false;
     txn_leader_skipped_entries(r);
     recent_writes_end(r);
     r->applied_term = s->term;
-    r->applied_ts = r->last_ts = s->ts;
+    r->applied_ts = r->last_ts = r->write_stamp = s->ts;
     r->counters = s->counters;
     recent_deletes_unknown(&r->host->deletes, r->counters.last_delete);
     if (had_rows && point_compare(&r->hi, &s->hi) > 0)

@@ -292,14 +292,14 @@ static bool look_for_right(struct replica *r, const struct entry *e, const struc
     struct replica_spec spec = {
         .partition_id = m->right_id, .table = r->table, .by = r->by, .lo = m->lo, .hi = m->hi, .closed = true};
     if (map_get(&h->openings, m->right_id) != NULL) return false;
-    if (r->sought_index == e->index) return true;
+    if (r->has_sought) return true;
     /* The child of a later split may have found the slots free meanwhile. They are its own then, and the closed copy stays shut. */
     if (host_opening(h) != 0) return false;
     if (host_in_the_way(r, &m->lo, &m->hi) != NULL && !MUTATION("merge_over_later_child")) return true;
     for (size_t i = 0; i < m->right.count; i++)
         if (m->right.members[i].store == h->self) spec.replica_id = m->right.members[i].replica_id;
     if (spec.replica_id == 0) return true;
-    r->sought_index = e->index;
+    r->has_sought = true;
     host_open_replica(h, &spec, &err);
     return false;
 }
@@ -326,6 +326,7 @@ static void unite(struct replica *r, const struct entry *e, struct replica *righ
 {
     uint64_t session;
     unite_counters(&r->counters, &right->counters, e->ts);
+    r->write_stamp = e->ts;
     recent_deletes_unlisted(&r->host->deletes, right->counters.last_delete); /* it may have been read from the disk */
     if (!MUTATION("merge_without_windows")) windows_unite(&r->windows, &right->windows, e->ts);
     for (size_t i = 0; windows_each(&r->windows, &i, &session);) map_set(&queues(r)->windows_dirty, session, r);

@@ -40,6 +40,7 @@
 #include "replica/txn/pins.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader_internal.h"
+#include "replica/txn/write_stamp.h"
 
 #define TICK_NS        (50 * NS_PER_MS)
 #define POLL_NS        (TXN_LOCK_POLL_MS * NS_PER_MS)
@@ -825,6 +826,7 @@ void txn_leader_end(struct replica *r)
 
 enum status txn_leader_finish_read(struct replica *r, const struct op *op, struct buf *result, size_t result_at)
 {
+    if (op->opcode == TXN_OP_EXPORT) write_stamp_answer(r, op, result, result_at);
     if (op->opcode == TXN_OP_WRITTEN) recent_writes_answer(r, op, result, result_at);
     if (op->opcode != TXN_OP_DRAW || !replica_leads(r)) return ST_OK;
     struct txn_leader *l = leader_needed(r);

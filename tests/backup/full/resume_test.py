@@ -1,0 +1,63 @@
+#!/usr/bin/python3
+"""When the runner of a scheduled backup is killed, the next one finishes the same moment, and reads only the rest."""
+# SPDX-License-Identifier: Apache-2.0
+import random
+import re
+import sys
+import threading
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from backup_client import cairn, keys_client  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from mock_aws import Identities, Store  # noqa: E402
+from schedule_client import runner  # noqa: E402
+
+PLACE = "s3://vault"
+VALUES = [random.Random(number).randbytes(20_000) for number in range(800)]
+TABLE_BYTES = sum(map(len, VALUES))
+NO_EXPIRY = b"\xff" * 9 + b"\x01"  # in each of the two memos of a partition
+
+
+def stored_bytes():
+    return sum(len(store.objects[name]) for name in store.names("vault/blocks/"))
+
+
+def stall_near_the_end(call):
+    if call.command == "PUT" and "/blocks/" in call.path and stored_bytes() > 0.85 * TABLE_BYTES:
+        is_stalled.set()
+        may_go_on.wait()
+
+
+def bytes_read_by_schedule():
+    return re.findall(r"backup.made .*read_bytes=(\d+)", "".join(node.log.read_text() for node in cluster.nodes))
+
+
+is_stalled, may_go_on = threading.Event(), threading.Event()
+cluster = Cluster(sys.argv[1], 3, variables=lambda: variables)
+identities = Identities(cluster.directory)
+store = Store(identities)
+store.interfere = stall_near_the_end
+variables = store.variables | identities.issue("test").variables()
+cluster.options += ["--backup-places", store.service.url]
+with cluster:
+    first = cluster.nodes[0]
+    cairn(first, "table", "create", "large", "--partitions", 16)
+    client = keys_client(first, "large")
+    for number, value in enumerate(VALUES):
+        client.set(number, value)
+    cairn(first, "backup", "schedule", "set", "--to", PLACE, "--every", "24h", "--parallel", 1, **variables)
+    wait_until(is_stalled.is_set, "the backup is near its end")
+    for number in range(len(VALUES)):
+        client.set(number, "later")
+    wait_until(lambda: sum(store.objects[name].count(NO_EXPIRY) for name in store.names("vault/memos/")) >= 2 * 12,
+               "it has saved its memos")
+    dead = runner(cluster.nodes)
+    dead.kill()
+    may_go_on.set()
+    alive = next(node for node in cluster.nodes if node is not dead)
+    read, = wait_until(bytes_read_by_schedule, "another node has finished the backup")
+    assert 0 < int(read) < 0.6 * TABLE_BYTES, read
+    assert stored_bytes() < 1.05 * TABLE_BYTES
+    cairn(alive, "backup", "restore", "--from", PLACE, "--table", "large", "--as", "copy", **variables)
+    assert keys_client(alive, "copy").mget(range(len(VALUES))) == VALUES
