@@ -385,14 +385,22 @@ static void start_clients(void)
     fiber_start(now.options.fibers, overwrite_forever, NULL);
 }
 
+/* The first block of records in some partition. */
 static void lose_block(void)
 {
-    for (unsigned tries = 0; tries < 100; tries++) {
-        const struct object *o = &objects[rng_below(&now.rng, (uint64_t)(objects_end - objects))];
-        if (!lies_in(o, &memory, BLOCKS)) continue;
-        (void)memory_remove(&memory, (struct storage_name){BLOCKS, o->name}, NULL);
-        return;
+    struct backup_run run = {now.options};
+    struct backup_manifest manifest;
+    struct block_ref block;
+    char name[BLOCK_NAME_BYTES];
+    ASSERT(backup_open(&run, NULL, &manifest) == ST_OK);
+    struct block_list_cursor cursor = {&run, &manifest.ranges[rng_below(&now.rng, manifest.range_count)]};
+    if (block_list_has_more(&cursor) && block_list_next_ref(&cursor, &block, NULL) == ST_OK) {
+        hex_format(bytes_of(block.hash, BLOCK_HASH_BYTES), name);
+        (void)memory_remove(&memory, (struct storage_name){BLOCKS, name}, NULL);
     }
+    block_list_cursor_deinit(&cursor);
+    backup_manifest_deinit(&manifest);
+    backup_run_deinit(&run);
 }
 
 static void give_up_half_way(void *unused)
@@ -405,7 +413,7 @@ static void prepare_quiet_backup(void)
 {
     now.quiet_transfers = (unsigned)rng_below(&now.rng, 2);
     fiber_sleep(rng_below(&now.rng, 100 * NS_PER_MS));
-    if (rng_chance(&now.rng, 2)) lose_block();
+    lose_block();
     if (rng_chance(&now.rng, 4)) fiber_start(now.options.fibers, give_up_half_way, NULL);
 }
 
