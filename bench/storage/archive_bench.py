@@ -21,7 +21,7 @@ from rounds import Run, arguments, binary
 from servers import Cairn, cairn_of, generate, generator_command, output, scratch
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests" / "backup"))
-from mock_aws import Answer, Identities, Request, Store  # type: ignore[import]  # noqa: E402
+from mock_aws import Answer, Identities, Request, Store  # noqa: E402
 
 REQUEST_SECONDS, LAG_LIMIT_SECONDS = 0.1, 10
 SEGMENT_HEADER_BYTES, HLC_COUNTER_BITS = 9, 18
@@ -38,7 +38,7 @@ def varints(data: bytes) -> Iterator[int]:
             number = shift = 0
 
 
-class SlowStore(Store):  # type: ignore[misc]
+class SlowStore(Store):
     """It neither checks nor keeps the archive's blocks, because it shares the machine with the cluster."""
 
     def __init__(self, identities: Identities) -> None:
