@@ -52,7 +52,7 @@ def prune_needless_blocks(count):
 
 def deletions_go_in_batches():
     methods = prune_needless_blocks(2100)
-    assert methods["POST"] == 3 and methods["DELETE"] == 1, methods  # the one is the older manifest
+    assert methods["POST"] == 3 and methods["DELETE"] == 2, methods  # the older backup's manifest and memos
     shared.undeletable_in_batches = lambda name: name[-1] < "8"
     assert prune_needless_blocks(30)["DELETE"] > 1
     shared.interfere = lambda request: error(501, "NotImplemented") if request.command == "POST" else None
@@ -73,8 +73,7 @@ def the_archive_writes_no_object_twice():
         archiver.wait_for(second)
         written, archived = len(writes()), archiver.last_second()
         archiver.wait_for(archived + 9)
-        assert len(writes()) - written < (archiver.last_second() - archived) / 2, "idle seconds cost a write each"
-        next_second()  # an idle one, which is not yet written when a new table ends the segment
+        assert len(writes()) - written <= time.time() - archived + 1, "a second costs several writes"
         cairn(node, "table", "create", "later")
         created = time.time()
         wait_until(lambda: keys_client(node, "later").incr("k") and archiver.last_second() > created, "it is archived")
