@@ -258,7 +258,10 @@ static enum status run_rounds(struct archiver *a)
         bool has_written = a->may_grow && a->writer.versions.written != 0;
         hlc_t written = has_written ? a->writer.versions.to : a->may_grow ? a->segment.from : a->segment.to;
         if (run_must_stop(a->run)) return a->run->err.status;
-        enum status st = ask_cluster(a, written >= a->position + second_begins(ADVANCE_EVERY_SECONDS) ? written : 0);
+        /* A demotion waits until the hold has passed the last write. */
+        bool is_awaited = a->position < second_begins(inventory_final_second(&a->run->cluster));
+        bool advances = written >= a->position + second_begins(is_awaited ? 0 : ADVANCE_EVERY_SECONDS);
+        enum status st = ask_cluster(a, advances ? written : 0);
         uint64_t last_second = MIN(a->now_ms / 1000, done + a->round_seconds);
         if (st == ST_OK && last_second > done) st = choose_tables(a, done + 1, &last_second);
         if (st == ST_OK && last_second > done) st = run_round(a, last_second);

@@ -30,6 +30,9 @@ def check_features(node: Node, place: Path, are_there: bool) -> None:
         cairn(node, "backup", "create", "--to", place)
     older, newer = sorted(place.glob("manifests/*"))
     assert (b"slot.feed" in newer.read_bytes()) == are_there
+    assert (place / "memos").exists() == are_there
+    for verb in (("start", "--from", place), ("demote",)):  # at version 6 both are refused for other reasons
+        assert ("needs cluster version 6" in cairn(node, "standby", *verb, code=1)) != are_there
     for manifest, code in (newer, 1), (older, 0):
         content = manifest.read_bytes()
         manifest.write_bytes(b"rotten")
