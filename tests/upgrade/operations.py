@@ -133,7 +133,8 @@ def standby(trial: Trial, cluster: Cluster) -> None:
                        .failed, "the standby starts")
             log_in(other)
             fill(trial, first)
-            assert not run_when_repartitioned(first, "cairn standby demote --accept-unarchived --address $address").failed
+            demotion = run_when_repartitioned(first, "cairn standby demote --accept-unarchived --address $address")
+            assert not demotion.failed, demotion.output
             wait_until(lambda: "last_write_ms" in shown(other.nodes[0]), "the standby has all")
         finally:
             archiver.kill()

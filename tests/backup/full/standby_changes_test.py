@@ -1,18 +1,33 @@
 #!/usr/bin/python3
-"""A standby follows what is more than a write: migrations, drops, repartitions, projects, users and expiry."""
+"""A standby follows what is more than a write: migrations, drops, repartitions, a new key and expiry."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
+import secrets
 import signal
 import sys
 import time
+from pathlib import Path
 
 import psycopg2
 import redis
-from backup_client import cairn, keys_client, put_file, refused, request, sql
-from cluster import Cluster, wait_until
-from schedule_client import restorable, wait_archived
-from standby_client import standby, wait_applied
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from backup_client import cairn, keys_client, put_file, refused, request, sql  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from schedule_client import restorable, wait_archived  # noqa: E402
+from standby_client import standby, wait_applied  # noqa: E402
+
+OLD_KEY, NEW_KEY = secrets.token_hex(32), secrets.token_hex(32)
+
+
+def write_keys(path, *keys):
+    path.with_suffix(".new").write_text("".join(f"{key}\n" for key in keys))
+    path.with_suffix(".new").rename(path)
+
+
+def start(source, **expected):
+    return cairn(copy, "standby", "start", "--from", source, "--key-file", copy_keys, **expected)
 
 
 def dump_keys(node, table=None):
@@ -64,14 +79,14 @@ def prolonged_keys_do_not_expire():
     hidden = place.with_name("hidden")
     os.symlink(hidden, link.with_name("next"))
     os.replace(link.with_name("next"), link)
-    cairn(copy, "standby", "start", "--from", link, code=1)
+    start(link, code=1)
     copy.stop()
     is_prolonged = client.pipeline().persist("session").rpush("session", 100).execute()[0]
     copy.start()
     wait_until(lambda: standby(copy).get("problem"), "the standby says that it is held up")
     wait_until(lambda: time.time() > deadline + 1.5, "the key has expired")
     assert "is held up" in cairn(copy, "standby", "show")
-    cairn(copy, "standby", "start", "--from", place)
+    start(place)
     found = same(dump_keys)
     assert not is_prolonged or len(found[b"session"][0]) == 101
     assert not standby(copy).get("problem")
@@ -122,6 +137,19 @@ def files_are_replaced():
         assert request(copy, "GET", "/pictures/a") == (200, content)
 
 
+def the_key_is_rotated():
+    """The primary is killed as it changes over, and the standby gets the new key too late."""
+    write_keys(primary_keys, NEW_KEY, OLD_KEY)
+    keys_client(primary).set("rotated", "before the kill")
+    primary.kill()
+    primary.start()
+    primary.wait_ready()
+    keys_client(primary).set("rotated", "after the kill")
+    wait_until(lambda: "key" in (standby(copy).get("problem") or ""), "the standby asks for the key")
+    write_keys(copy_keys, NEW_KEY, OLD_KEY)
+    assert same(dump_keys)[b"rotated"][0] == b"after the kill"
+
+
 def unarchived_tables_are_named():
     cairn(primary, "table", "create", "merged", "--replication", "multi", "--replicas", "1")
     wait_until(lambda: standby(copy).get("stale_tables") == "merged", "the standby names the table")
@@ -148,6 +176,9 @@ with Cluster(sys.argv[1], 0) as first, Cluster(sys.argv[1], 0) as second:
     place, link = first.directory / "places" / "shop", first.directory / "places" / "link"
     place.mkdir(parents=True)
     link.symlink_to(place)
+    primary_keys, copy_keys = first.directory / "backup.key", second.directory / "backup.key"
+    write_keys(primary_keys, OLD_KEY)
+    write_keys(copy_keys, OLD_KEY)
     for cluster in (first, second):
         cluster.options = ["--backup-places", str(place.parent)]
         cluster.new_node().start()
@@ -161,16 +192,17 @@ with Cluster(sys.argv[1], 0) as first, Cluster(sys.argv[1], 0) as second:
         "INSERT INTO notes (body) SELECT repeat(md5(n::text), n * 200) FROM generate_series(1, 20) n",
         "CREATE TABLE scrap AS SELECT generate_series(1, 3000)")
     put_file(primary, "/pictures", b"")
-    refused("no finished backup", copy, "standby", "start", "--from", link)
+    assert "no finished backup" in start(link, code=1)
     refused("no working archive", primary, "standby", "demote")
-    cairn(primary, "backup", "schedule", "set", "--to", place, "--every", "1h", "--archive")
+    cairn(primary, "backup", "schedule", "set", "--to", place, "--every", "1h", "--archive", "--key-file", primary_keys)
     wait_until(lambda: restorable(primary).get("spans"), "the archive has begun")
     keys_client(copy).set("own", 1)
-    refused("must begin empty", copy, "standby", "start", "--from", link)
+    assert "must begin empty" in start(link, code=1)
     keys_client(copy).delete("own")
-    cairn(copy, "standby", "start", "--from", link)
+    start(link)
     same(dump_keys)
-    refused("read-only", copy, "backup", "restore", "--from", place, "--table", "again", "--as", "more")
+    refused("read-only", copy, "backup", "restore", "--from", place, "--table", "again", "--as", "more",
+            "--key-file", copy_keys)
     try:
         keys_client(copy).eval("return redis.call('SET', KEYS[1], 1)", 1, "scripted")
         raise AssertionError("a script has written")
@@ -178,7 +210,8 @@ with Cluster(sys.argv[1], 0) as first, Cluster(sys.argv[1], 0) as second:
         assert "read-only" in str(refusal), refusal
 
     for check in (collections_catch_up_in_one_step, prolonged_keys_do_not_expire, migrations_reach_open_sessions,
-                  tables_are_replaced, files_are_replaced, unarchived_tables_are_named, promotion_says_what_is_lost):
+                  tables_are_replaced, files_are_replaced, the_key_is_rotated, unarchived_tables_are_named,
+                  promotion_says_what_is_lost):
         began = time.time()
         check()
         print(f"{check.__name__}: {time.time() - began:.1f} s", flush=True)
