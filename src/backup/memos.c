@@ -128,7 +128,7 @@ static bool is_final(const char *name) { return strcmp(repository_after_time(nam
 static void list_objects(const struct memos *r, struct buf *out_names)
 {
     struct backup_run quiet = {r->run->options};
-    (void)repository_list_times(&quiet, MEMOS, is_memos_name, out_names);
+    (void)repository_list_times(&quiet, (struct storage_name){MEMOS, ""}, is_memos_name, out_names);
 }
 
 /* What lies before the last finished backup's object is left only where nothing may be deleted. */
