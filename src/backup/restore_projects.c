@@ -173,8 +173,11 @@ enum status restore_begin_projects(struct restore *r)
 /* It is no branch any more, since its parent may be gone, and it does not expire. */
 static void put_single_project(const struct restore *r, struct buf *out)
 {
-    struct project project = {
-        .id = r->rules.project, .state = PROJECT_OPEN, .share = r->project->share, .policy = r->project->policy};
+    struct project project = {.id = r->rules.project,
+                              .state = PROJECT_OPEN,
+                              .share = r->project->share,
+                              .limits = r->project->limits,
+                              .policy = r->project->policy};
     snprintf(project.name, sizeof project.name, "%s", r->options->new_name);
     policy_encode(&(struct policy){.projects = &project, .project_count = 1, .last_project_id = project.id}, out);
 }

@@ -58,6 +58,7 @@ static enum status copy_users_and_share(struct policy *policy, struct project *p
     ASSERT(is_copied);
     project->policy.is_of_project = true;
     buf_deinit(&encoded);
+    project->limits = source->limits;
     return source->share.weight != 0 ? policy_set_project_share(policy, project, source->share, err) : ST_OK;
 }
 

@@ -14,6 +14,7 @@
 #include "cli/job.h"
 #include "cli/project.h"
 #include "cli/settings.h"
+#include "cli/sizes.h"
 #include "cli/topic.h"
 #include "cli/upgrade.h"
 #include "cql/value/cql_sql.h"
@@ -96,6 +97,10 @@ static const struct cli_command commands[] = {
      "Asks the leader of every partition. Each reports up to 1,000 locks. cairn top shows what a session\n"
      "is doing, and SELECT pg_terminate_backend(SESSION) ends it.",
      locks_main, locks_help},
+    {"sizes", "[--project NAME] [--all] [--json] [--address HOST:PORT]",
+     "shows the bytes of each project, and of its tables, indexes, topics and history",
+     "The figures are estimates for one replica. Live data counts before compression, and history as it lies on disk.",
+     sizes_main, sizes_help},
     {"recover", "[--explain | --log | --yes --lost ID,…] [--address HOST:PORT]",
      "resumes service after a majority of replicas is lost permanently",
      "Use it only if the lost nodes cannot be brought back. It shows which nodes do not answer, which "
@@ -217,7 +222,7 @@ static const struct {
     {"Get started", {"local", "project", "sql", "import", "status"}},
     {"Work with data", {"query", "table", "load", "fs", "bucket", "topic", "job", "branch"}},
     {"Set up a cluster", {"serve", "init", "cert", "user", "settings", "upgrade"}},
-    {"Find out what is wrong", {"alerts", "top", "hot", "locks", "check", "debug"}},
+    {"Find out what is wrong", {"alerts", "top", "hot", "locks", "sizes", "check", "debug"}},
     {"Add and remove nodes, and move data", {"node", "moves", "rebalance", "partition"}},
     {"Back up and recover", {"backup", "undo", "checkpoint", "restore", "recover"}},
     {"Learn about Cairn", {"demo", "sim", "bench", "version", "help"}},

@@ -22,7 +22,7 @@ static const struct cli_option option_table[] = {
     {"as", CLI_TEXT, &options.as, "NAME", "undoes the drop under this name"},
     {"id", CLI_NUMBER, &options.id, "N", "picks one of several projects with the name, as 'list' shows them", 1,
      UINT32_MAX},
-    SHARE_OPTION_ROWS(options.share),
+    PROJECT_SHARE_OPTION_ROWS(options.share),
     {"json", CLI_FLAG, &options.json, NULL, "prints the node's answer as JSON"},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
 };
@@ -63,6 +63,7 @@ static void print_project(const json_t *project, int name_width)
            text_of(project, "state"));
     if (strcmp(text_of(project, "state"), "building") != 0) print_expiry(", kept until", project);
     if (text_of(project, "branch_of")[0] != 0) printf(", a branch of %s", text_of(project, "branch_of"));
+    use_print(json_object_get(project, "use"));
     if (json_object_get(project, "share") != NULL) {
         printf(", ");
         share_print(json_object_get(project, "share"));
@@ -97,7 +98,7 @@ static const struct verb {
     {"credentials", "", print_environment},
     {"drop", "purge id", NULL, "dropped the project"},
     {"undo", "as id", NULL, "brought back the project"},
-    {"share", SHARE_OPTION_NAMES, NULL, "set the share of"},
+    {"share", PROJECT_SHARE_OPTION_NAMES, NULL, "set the share of"},
     {"drop-share", "", NULL, "dropped the share of"},
 };
 

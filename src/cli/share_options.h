@@ -9,6 +9,7 @@
 
 struct share_options {
     const char *weight, *long_statements, *memory, *stored; /* NULL: it was not given */
+    const char *connections, *spill, *branch_stored;        /* only of projects */
 };
 
 /* clang-format off */
@@ -17,10 +18,17 @@ struct share_options {
     {"long-statements", CLI_TEXT, &(share).long_statements, "N", "how many the share may run at a time on a node; 0: no limit"}, \
     {"memory", CLI_TEXT, &(share).memory, "SIZE", "for the share's statements on a node; 0: no limit"}, \
     {"stored", CLI_TEXT, &(share).stored, "SIZE", "of the share's data in the cluster; 0: no limit"}
+#define PROJECT_SHARE_OPTION_ROWS(share) \
+    SHARE_OPTION_ROWS(share), \
+    {"connections", CLI_TEXT, &(share).connections, "N", "of all protocols, on a node; 0: no limit"}, \
+    {"spill", CLI_TEXT, &(share).spill, "SIZE", "of temporary files on a node; 0: no limit"}, \
+    {"branch-stored", CLI_TEXT, &(share).branch_stored, "SIZE", "of each branch's data; 0: branches count for --stored"}
 /* clang-format on */
-#define SHARE_OPTION_NAMES "weight long-statements memory stored"
+#define SHARE_OPTION_NAMES         "weight long-statements memory stored"
+#define PROJECT_SHARE_OPTION_NAMES SHARE_OPTION_NAMES " connections spill branch-stored"
 
 bool share_options_put(const struct share_options *options, json_t *body); /* false: an error was printed */
 void share_print(const json_t *share);                                     /* without a newline */
+void use_print(const json_t *use); /* of a project; nothing for NULL, or if it uses nothing */
 
 #endif

@@ -2,11 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "data/access/draft.h"
+#include "data/account.h"
 #include "data/backends.h"
 #include "data/data_configure.h"
 #include "data/data_internal.h"
 #include "data/memory_pressure.h"
 #include "data/shares.h"
+#include "data/spill_file.h"
 #include "data/txn/follower_reads.h"
 #include "data/txn/rounds.h"
 #include "env/fiber_away.h"
@@ -47,6 +49,7 @@ struct data *data_new_project(struct data *of_default, uint32_t project)
     ASSERT(project != PROJECT_DEFAULT && map_get(&of_default->shard->projects, project) == NULL);
     struct data *d = new_for_project(of_default->shard, of_default->gate, project);
     map_set(&d->shard->projects, project, d);
+    account_open(d);
     return d;
 }
 
@@ -125,6 +128,7 @@ void data_free(struct data *d)
 {
     if (d == NULL) return;
     backends_free(d->backends);
+    account_close(d);
     if (d->project == PROJECT_DEFAULT) free_shard(d->shard);
     shares_deinit(d);
     bytes_map_deinit(&d->lanes);
@@ -233,6 +237,7 @@ void data_session_close(struct data_session *s)
     access_draft_roll_back(s, 0);
     results_clear(&s->results);
     buf_deinit(&s->failed_key);
+    spill_allowance_unref(s->spill_allowance);
     data_unref(s->data);
     mem_free(s);
 }

@@ -19,6 +19,7 @@ struct data_shard {
     struct data *of_default; /* the default project's, which owns this struct */
     struct map projects;     /* id → struct data, of the others that are served here */
     struct project_host host;
+    struct shard_accounts *accounts;
     struct multi *multi;
     struct fiber_pool *fibers;
     struct env_worker *compute, *files;
@@ -79,7 +80,8 @@ struct data {
     struct unchanged_batch *unchanged; /* the questions that have yet to be sent; NULL: none */
     struct key_habits *habits;         /* guess.h; NULL: no program has read a key */
     bool stopping;
-    uint64_t spilled_bytes; /* in this project's temporary files on this shard */
+    struct account *account;
+    uint64_t connection_group; /* account.c's */
 };
 
 struct data_session {
@@ -94,9 +96,10 @@ struct data_session {
     bool cancelled;
     bool frees_space;
     bool is_committing;
-    bool shares_at_once;            /* data_share_row_locks_at_once */
-    bool patient;                   /* data_set_patient */
-    struct wait_observer *observer; /* or NULL */
+    bool shares_at_once;                     /* data_share_row_locks_at_once */
+    bool patient;                            /* data_set_patient */
+    struct wait_observer *observer;          /* or NULL */
+    struct spill_allowance *spill_allowance; /* NULL: it has never had a limit */
     struct link in_sleepers;
     struct fiber *sleeper;
     struct buf results; /* struct buf: what the values of the last data_get point into */

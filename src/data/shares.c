@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "data/access/project_life.h"
+#include "data/account.h"
 #include "data/bulk/transfer.h"
 #include "data/data_internal.h"
 #include "env/fiber_share.h"
@@ -68,6 +69,18 @@ uint64_t share_id_of_project(const struct data *d, uint32_t project)
     const struct project *own = policy_project(policy_of(d), project);
     bool inherits = own != NULL && own->share.weight == 0 && policy_project(policy_of(d), project_family(own)) != NULL;
     return SHARE_OF_PROJECT | (inherits ? project_family(own) : project);
+}
+
+uint64_t share_branch_limit(const struct data *d, uint32_t project)
+{
+    const struct project *own = policy_project(policy_of(d), project);
+    return own != NULL && own->share.weight == 0 ? project_limits_of(policy_of(d), project).branch_stored_bytes : 0;
+}
+
+uint64_t share_stored_limit_of(const struct data *d, uint32_t project)
+{
+    uint64_t limit = share_branch_limit(d, project);
+    return limit != 0 ? limit : share_holder_of(d, share_id_of_project(d, project)).share.stored_bytes;
 }
 
 static void take_limits(struct data *d, struct share *share)
@@ -279,10 +292,18 @@ static enum status check_storage(struct data *d, struct share *share, uint64_t b
             err, ST_QUOTA,
             "this project's history has nearly filled a disk: only deletes and drops are accepted until that space is back");
     }
-    if (limit == 0) return ST_OK;
-    struct share_holder holder = share_holder_of(d, share->role_id);
-    note_use(share);
-    read_stored(d, share->role_id, holder.share, &stored);
+    uint64_t branch_limit = share != NULL && d->project != PROJECT_DEFAULT ? share_branch_limit(d, d->project) : 0;
+    if (limit == 0 && branch_limit == 0) return ST_OK;
+    struct share_holder holder = share_holder_of(d, branch_limit != 0 ? SHARE_OF_PROJECT | d->project : share->role_id);
+    if (branch_limit != 0) {
+        holder.kind = "branch";
+        limit = branch_limit;
+        stored = d->account->live_bytes;
+        if (d->account->measurings_due != MEASURINGS_AFTER_USE) d->account->measurings_due = MEASURINGS_AFTER_USE;
+    } else {
+        note_use(share);
+        read_stored(d, share->role_id, holder.share, &stored);
+    }
     if (stored < limit && bytes <= limit) return ST_OK;
     share->refusals++;
     if (limit % 1024 == 0) format_size(limit, shown, sizeof shown);

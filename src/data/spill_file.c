@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/access/project.h"
+#include "data/account.h"
 #include "data/data_internal.h"
 #include "env/descriptors.h"
 #include "env/fiber_away.h"
@@ -21,6 +22,35 @@ struct spill_place data_spill_place(struct data *d)
     return (struct spill_place){d->env, d->shard->files, d->shard->spill_dir, d};
 }
 
+/* ---- the limits of sessions ---- */
+
+struct spill_allowance {
+    _Atomic size_t references; /* a fiber that is away from its loop may take one */
+    uint64_t bytes, bytes_max;
+};
+
+void data_set_spill_limit(struct data_session *s, uint64_t bytes)
+{
+    if (s->spill_allowance == NULL && bytes == UINT64_MAX) return;
+    if (s->spill_allowance == NULL) {
+        s->spill_allowance = mem_zalloc(sizeof *s->spill_allowance);
+        s->spill_allowance->references = 1;
+    }
+    s->spill_allowance->bytes_max = bytes;
+}
+
+void spill_file_count_for(struct spill_file *file, const struct data_session *s)
+{
+    if (s->spill_allowance == NULL || file->allowance != NULL || file->bytes != 0) return;
+    file->allowance = s->spill_allowance;
+    file->allowance->references++;
+}
+
+void spill_allowance_unref(struct spill_allowance *allowance)
+{
+    if (allowance != NULL && --allowance->references == 0) mem_free(allowance);
+}
+
 /* ---- I/O, on the worker ---- */
 
 struct file_job {
@@ -31,7 +61,7 @@ struct file_job {
     size_t size;
     enum status status;
     struct error *err;
-    bool yields_to_neighbours;
+    uint64_t left_to_others; /* of the disk's available bytes */
 };
 
 static enum status create(struct env *env, const char *dir, struct env_file **out, struct error *err)
@@ -44,6 +74,8 @@ static enum status create(struct env *env, const char *dir, struct env_file **ou
     return st == ST_OK ? env_unlink(env, path, err) : st;
 }
 
+static bool frees_space(struct spill_place place) { return place.adds_data != NULL && !*place.adds_data; }
+
 /* A part of the reserve is theirs, as reads and large deletes have to go on while the disk is full. */
 static enum status check_room(const struct file_job *job)
 {
@@ -52,10 +84,7 @@ static enum status check_room(const struct file_job *job)
     const struct disk_space *disk = place.data != NULL ? place.data->shard->options.disk : NULL;
     if (disk == NULL || !disk_is_short(disk) || env_disk_free(place.env, place.dir, &free_bytes, NULL) != ST_OK)
         return ST_OK;
-    bool frees_space = place.adds_data != NULL && !*place.adds_data;
-    uint64_t kept = frees_space                 ? disk_last_bytes(disk)
-                    : job->yields_to_neighbours ? disk_project_spills_above(disk)
-                                                : disk_notes_above(disk);
+    uint64_t kept = frees_space(place) ? disk_last_bytes(disk) : MAX(job->left_to_others, disk_notes_above(disk));
     if (disk_available(disk, free_bytes) >= kept + job->size) return ST_OK;
     return error_set(job->err, ST_DISK_FULL, "the disk is full");
 }
@@ -75,19 +104,32 @@ static void read_job(void *ctx)
     job->status = env_file_read(*job->file, job->offset, job->bytes, job->size, job->err);
 }
 
-/* On the loop. A project that spills little is not what fills the disk, so its queries go on. */
-static void charge_project(struct data *d, struct file_job *job)
+/* A project that spills little is not what fills the disk, so its queries go on. One that spills much must stop before others' writes
+ * do, and where it has neighbours also before they would lose their history. */
+static uint64_t room_for_others(const struct data *d)
 {
     const struct disk_space *disk = d->shard->options.disk;
-    d->spilled_bytes += job->size;
-    job->yields_to_neighbours = disk != NULL && d->spilled_bytes > disk->reserve_bytes / 4 && d->access != NULL &&
-                                access_cluster_policy(d->access)->project_count != 0;
+    if (disk == NULL || d->account->spill_bytes <= disk->reserve_bytes / 4) return 0;
+    bool has_neighbours = d->access != NULL && access_cluster_policy(d->access)->project_count != 0;
+    return has_neighbours ? disk_project_spills_above(disk) : disk_full_below(disk) + disk_margin(disk) / 2;
+}
+
+/* On the loop. The bytes count also if it fails, until the file is closed. */
+static enum status charge(const struct spill_file *file, struct file_job *job)
+{
+    struct spill_allowance *allowance = file->allowance;
+    struct data *d = job->place.data;
+    if (allowance != NULL) allowance->bytes += job->size;
+    enum status st = d != NULL ? account_add_spill(d, job->size, frees_space(job->place), job->err) : ST_OK;
+    if (d != NULL) job->left_to_others = room_for_others(d);
+    if (st != ST_OK || allowance == NULL || allowance->bytes <= allowance->bytes_max) return st;
+    return error_set(job->err, ST_QUOTA, "temporary file size exceeds temp_file_limit (%" PRIu64 "kB)",
+                     allowance->bytes_max >> 10);
 }
 
 static enum status run_job(void (*run)(void *ctx), struct file_job *job)
 {
     struct env_worker *away = fiber_return_to_loop();
-    if (run == write_job && job->place.data != NULL) charge_project(job->place.data, job);
     uint64_t mark = fiber_wait_begin();
     bool ran = fiber_offload(job->place.worker, run, job);
     fiber_wait_end(mark, TIME_DISK);
@@ -100,7 +142,11 @@ static enum status append(struct spill_place place, struct spill_file *file, str
 {
     struct file_job job = {place, &file->file, file->bytes, (void *)bytes.p, bytes.n, .err = err};
     file->bytes += bytes.n; /* also if it fails: no part of an encrypted file is written twice */
-    return run_job(write_job, &job);
+    struct env_worker *away = fiber_return_to_loop();
+    enum status st = charge(file, &job);
+    if (st == ST_OK) st = run_job(write_job, &job);
+    fiber_leave_loop(away);
+    return st;
 }
 
 static void close_job(void *file) { env_file_close(file); }
@@ -126,11 +172,17 @@ static void close_in_background(void *closing)
 void spill_file_close(struct spill_place place, struct spill_file *file)
 {
     struct closing closing = {place.worker, file->file};
+    struct spill_allowance *allowance = file->allowance;
     uint64_t bytes = file->bytes;
     *file = (struct spill_file){0};
-    if (closing.file == NULL && bytes == 0) return;
+    if (closing.file == NULL && bytes == 0) {
+        spill_allowance_unref(allowance);
+        return;
+    }
     struct env_worker *away = fiber_return_to_loop();
-    if (place.data != NULL) place.data->spilled_bytes -= MIN(place.data->spilled_bytes, bytes);
+    if (allowance != NULL) allowance->bytes -= bytes;
+    spill_allowance_unref(allowance);
+    if (place.data != NULL) place.data->account->spill_bytes -= bytes;
     if (place.data == NULL) close_on_worker(closing);
     else if (place.data->stopping) env_file_close(closing.file);
     else data_spawn(place.data, close_in_background, mem_copy(&closing, sizeof closing));

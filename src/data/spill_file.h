@@ -5,7 +5,8 @@
  *            CRC32C of each block are kept in memory.
  * Ownership: files and runs start zeroed. Closing or clearing one frees what it holds, and leaves it usable.
  * Threading: calls that take `err` block the fiber while a worker does the I/O. The fiber may be away from its loop.
- * Errors:    those of the disk; ST_STOPPED; ST_CORRUPT for a damaged block; ST_TOO_LARGE for one of 4 GiB. */
+ * Errors:    those of the disk; ST_STOPPED; ST_CORRUPT for a damaged block; ST_TOO_LARGE for one of 4 GiB; ST_QUOTA at the
+ *            limit of the session or the project. */
 #ifndef CAIRN_DATA_SPILL_FILE_H
 #define CAIRN_DATA_SPILL_FILE_H
 
@@ -13,6 +14,7 @@
 #include "base/status.h"
 
 struct data;
+struct data_session;
 struct env;
 struct env_file;
 struct env_worker;
@@ -31,7 +33,14 @@ struct spill_place data_spill_place(struct data *d);
 struct spill_file {
     struct env_file *file;
     uint64_t bytes;
+    struct spill_allowance *allowance; /* NULL: it counts for no session */
 };
+
+/* A limit on the files of one session together, as SQL's temp_file_limit. UINT64_MAX is none. */
+void data_set_spill_limit(struct data_session *s, uint64_t bytes);
+/* If the file is empty and the session has a limit, the file counts for that until it is closed. It may outlive the session. */
+void spill_file_count_for(struct spill_file *file, const struct data_session *s);
+void spill_allowance_unref(struct spill_allowance *allowance); /* NULL is fine */
 
 struct spill_block {
     uint64_t offset;

@@ -4,7 +4,10 @@
  * A pass that meets an error notes nothing, because a sum that lacks a part would lift a limit.
  *
  * The node that leads the default table's first partition measures the roles' shares. A project is measured by the nodes that have had
- * requests for it, so an idle one costs nothing. That leader also measures them in turn, slowly, for what expires by itself. */
+ * requests for it, so an idle one costs nothing. That leader also measures them in turn, slowly, for what expires by itself.
+ *
+ * A branch that has a limit but no share is measured by each node that has had writes for it, and the sum stays in that node's account.
+ * Branches come and go by the thousand, and the catalog can't delete a setting. */
 #include "job/storage_meter.h"
 
 #include "base/buf_array.h"
@@ -13,9 +16,11 @@
 #include "blob/rows.h"
 #include "data/access/implied_connect.h"
 #include "data/access/project.h"
+#include "data/account.h"
 #include "data/bulk/transfer.h"
 #include "data/projects.h"
 #include "data/shares.h"
+#include "data/stored_objects.h"
 #include "document/collection.h"
 #include "job/store.h"
 #include "model/catalog/catalog.h"
@@ -95,10 +100,13 @@ static bool choose_writers(struct meter *m, struct access_object object)
     return m->chosen.n != 0;
 }
 
-static void add_bytes(struct meter *m, uint64_t bytes)
+static void charge(struct meter *m, struct stored_object object)
 {
-    for (size_t i = 0; i < BUF_COUNT(m->chosen, struct storage_account *); i++)
-        BUF_ITEMS(m->chosen, struct storage_account *)[i]->bytes += bytes;
+    for (size_t i = 0; i < BUF_COUNT(m->chosen, struct storage_account *); i++) {
+        struct storage_account *account = BUF_ITEMS(m->chosen, struct storage_account *)[i];
+        account->bytes += object.bytes;
+        stored_objects_add(account->objects, object);
+    }
 }
 
 /* ---- key-value tables ---- */
@@ -109,6 +117,8 @@ static enum status measure_table(struct meter *m, const struct catalog_table *ta
     struct export_position next = {0};
     struct buf position = {0}, page = {0};
     uint64_t bytes = 0;
+    char name[sizeof table->is.name];
+    memcpy(name, table->is.name, sizeof name); /* the catalog may change while it reads */
     bool is_hashed = table->is.by.kind != EVERYWHERE && !place_ordered(table->is.by) && !is_dealt(table->is.by);
     enum status st = ST_OK;
     place_all(table->is.by, &next.at, &request.until);
@@ -127,7 +137,7 @@ static enum status measure_table(struct meter *m, const struct catalog_table *ta
             st = error_set(&m->err, ST_CORRUPT, "a page of a table can't be read");
         bytes += reader_left(&in);
     }
-    add_bytes(m, bytes);
+    charge(m, (struct stored_object){STORED_KEYS, bytes, .name = name});
     buf_deinit(&position);
     buf_deinit(&page);
     return st;
@@ -171,7 +181,13 @@ static enum status measure_collections(struct meter *m)
                                                         bson_text(bson_get(all.entries[i].value, "name")), false);
         for (size_t index = 0; index < collection->index_count; index++) {
             struct range_size size = collection_estimate(collection, index);
-            add_bytes(m, size.key_bytes + size.value_bytes);
+            struct stored_object object = {STORED_COLLECTION, size.key_bytes + size.value_bytes, database,
+                                           collection->name};
+            if (index != 0)
+                object = (struct stored_object){STORED_COLLECTION_INDEX, object.bytes, database,
+                                                bson_text(bson_get(collection->indexes[index].definition, "name")),
+                                                collection->name};
+            charge(m, object);
         }
         arena_release(&context.arena, mark);
     }
@@ -200,7 +216,7 @@ static enum status measure_buckets(struct meter *m)
         uint64_t bytes;
         if (!choose_writers(m, (struct access_object){ON_FILES, name})) continue;
         st = bucket_stored_bytes(&client, name, &bytes);
-        if (st == ST_OK) add_bytes(m, bytes);
+        if (st == ST_OK) charge(m, (struct stored_object){STORED_BUCKET, bytes, .name = name});
     }
     m->err = client.err;
     buf_deinit(&names);
@@ -214,11 +230,13 @@ static bool measure_topic(void *meter, const struct topic *topic)
 {
     struct meter *m = meter;
     if (!choose_writers(m, (struct access_object){ON_TOPIC, topic->name})) return true;
+    uint64_t bytes = 0;
     for (uint32_t partition = 0; partition < topic->partition_count; partition++) {
         struct topic_head head;
         if (topic_log_head(&(struct topic_log){m->session, topic, partition}, &head, &m->err) != ST_OK) return false;
-        add_bytes(m, head.bytes);
+        bytes += head.bytes;
     }
+    charge(m, (struct stored_object){STORED_TOPIC, bytes, .name = topic->name});
     return true;
 }
 
@@ -239,7 +257,8 @@ static enum status measure_jobs(struct meter *m)
     if (data_project(m->data) == PROJECT_DEFAULT || data_internal_table_find(m->data, JOB_TABLE, &table) != ST_OK)
         return ST_OK;
     enum status st = range_estimate(m->session, table, (struct data_range){0}, table, &size, &m->err);
-    if (st == ST_OK) accounts_of(m)->bytes += size.key_bytes + size.value_bytes;
+    if (st == ST_OK && choose_writers(m, (struct access_object){ON_CLUSTER}))
+        charge(m, (struct stored_object){STORED_JOBS, size.key_bytes + size.value_bytes});
     return st;
 }
 
@@ -270,8 +289,7 @@ static void close_accounts(struct meter *m, struct data_session *s, enum status 
     if (st != ST_OK && !data_stopping(data_of(s))) diag(DIAG_INFO, "share.unmeasured why=\"%s\"", m->err.text);
 }
 
-/* By ids, because the policy may change while the meter waits. NULL after the last. */
-static const struct project *project_after(const struct data *d, uint32_t id)
+const struct project *storage_meter_project_after(const struct data *d, uint32_t id)
 {
     const struct policy *policy = policy_of(d);
     const struct project *known = policy_project(policy, id);
@@ -285,9 +303,9 @@ static enum status measure_with_branches(struct meter *m, struct data *d, uint64
     const struct project *project;
     enum status st = ST_OK;
     buf_put(&m->accounts, &(struct storage_account){share_id, .has_everything = true}, sizeof(struct storage_account));
-    for (uint32_t id = 0; st == ST_OK && (project = project_after(d, id)) != NULL;) {
+    for (uint32_t id = 0; st == ST_OK && (project = storage_meter_project_after(d, id)) != NULL;) {
         id = project->id;
-        if (project->state == PROJECT_OPEN && share_id_of_project(d, id) == share_id)
+        if (project->state == PROJECT_OPEN && share_id_of_project(d, id) == share_id && share_branch_limit(d, id) == 0)
             st = measure_project(m, data_of_project(d, id));
     }
     return st;
@@ -305,6 +323,32 @@ enum status storage_meter_with_copy(struct data *d, uint32_t family, uint32_t co
     return st == ST_OK ? ST_OK : error_set(err, st, "%s", m.err.text);
 }
 
+enum status storage_meter_measure(struct data *d, struct stored_objects *objects, struct error *err)
+{
+    struct meter m = {0};
+    buf_put(&m.accounts, &(struct storage_account){.has_everything = true, .objects = objects},
+            sizeof(struct storage_account));
+    data_ref(d);
+    enum status st = measure_project(&m, d);
+    if (st == ST_OK) data_account(d)->live_bytes = accounts_of(&m)->bytes;
+    data_unref(d);
+    buf_deinit(&m.accounts);
+    buf_deinit(&m.chosen);
+    return st == ST_OK ? ST_OK : error_set(err, st, "%s", m.err.text);
+}
+
+/* A full one is measured without a request too, because its space may be freed through another node. */
+static void measure_branch(struct data *d, uint32_t id, uint64_t limit)
+{
+    struct data *branch = data_of_project(d, id);
+    struct account *account = branch != NULL ? data_account(branch) : NULL;
+    struct error err;
+    if (account == NULL || (account->measurings_due == 0 && account->live_bytes < limit)) return;
+    if (account->measurings_due != 0) account->measurings_due--; /* only the node's meter lowers it */
+    if (storage_meter_measure(branch, NULL, &err) != ST_OK && !data_stopping(d))
+        diag(DIAG_INFO, "share.unmeasured why=\"%s\"", err.text);
+}
+
 static void run_pass(struct meter *m, struct data_session *s)
 {
     struct data *d = data_of(s);
@@ -312,8 +356,12 @@ static void run_pass(struct meter *m, struct data_session *s)
     const struct project *project;
     if (leads) open_accounts_of_roles(m, policy_of(d));
     if (account_count(m) != 0) close_accounts(m, s, measure_project(m, d));
-    for (uint32_t id = 0; !data_stopping(d) && (project = project_after(d, id)) != NULL;) {
+    for (uint32_t id = 0; !data_stopping(d) && (project = storage_meter_project_after(d, id)) != NULL;) {
         id = project->id;
+        if (project->state == PROJECT_OPEN && share_branch_limit(d, id) != 0) {
+            measure_branch(d, id, share_branch_limit(d, id));
+            continue;
+        }
         if (project->share.stored_bytes == 0 || project->state == PROJECT_PURGING) continue;
         uint64_t known;
         bool is_in_turn = has_turn && id > m->last_in_turn;

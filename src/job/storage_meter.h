@@ -14,10 +14,16 @@
 #include "base/status.h"
 
 struct data;
+struct project;
+struct stored_objects;
 
 void storage_meter_start(struct data *of_default);
 /* What the share of the project `family` would store with one more copy of the project `copied`. Blocks; on any shard. */
 enum status storage_meter_with_copy(struct data *d, uint32_t family, uint32_t copied, uint64_t *out_bytes,
                                     struct error *err);
+/* Notes the project's live bytes in its account, and lists what has them in `objects`, which may be NULL. Blocks; on any shard. */
+enum status storage_meter_measure(struct data *d, struct stored_objects *objects, struct error *err);
+/* Goes through the projects by their ids, because the policy may change while a caller waits. NULL after the last. */
+const struct project *storage_meter_project_after(const struct data *d, uint32_t id);
 
 #endif

@@ -16,6 +16,7 @@
 #include "data/txn/deferred.h"
 #include "model/catalog/catalog_cluster_settings.h"
 #include "node/memory/node_memory.h"
+#include "node/project/account_host.h"
 #include "node/settings.h"
 #include "node/shard_internal.h"
 #include "replica/host/host_configure.h"
@@ -107,7 +108,7 @@ static void configure_front_ends(struct shard *s)
     if (data_servers(s->data)->kafka != NULL)
         kafka_server_set_auto_topics(data_servers(s->data)->kafka, o->auto_topics);
     if (s->sql != NULL) s->sql->options.clients_max = o->clients_max;
-    port_set_clients_max(s->port, node_memory_clients_max(s));
+    shard_follow_places(s);
     node_memory_set_client_cap(s->node->memory, node_client_bytes(o));
     live_settings_configure_router(s);
 }

@@ -14,6 +14,7 @@
 #include "model/catalog/catalog_encryption.h"
 #include "node/init.h"
 #include "node/memory/node_memory.h"
+#include "node/project/account_host.h"
 #include "node/project/served.h"
 #include "node/recover/salvage.h"
 #include "node/redirect_splits.h"
@@ -211,6 +212,7 @@ static void open_data(struct shard *s)
                                    .ctx = s};
     live_settings_for_data(&s->options, &options);
     s->data = data_new(&options);
+    shard_open_accounts(s);
 }
 
 enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct env_loop *loop, struct error *err)

@@ -9,6 +9,7 @@
 #include "data/bulk/transfer.h"
 #include "data/changes/dropped_tables.h"
 #include "data/changes/holds.h"
+#include "node/project/account_host.h"
 #include "node/project/served.h"
 #include "node/redirect_splits.h"
 #include "node/shard_internal.h"
@@ -79,6 +80,7 @@ void shard_set_access(struct shard *s, const struct catalog *c)
     const struct policy *policy = access_policy(s->access);
     if (s->options.tls == NULL && policy_has_users(policy)) mesh_set_key(s->mesh, policy->cluster_key);
     if (s->resp != NULL) resp_door_access_changed(s->resp);
+    shard_follow_places(s);
     shard_follow_projects(s);
 }
 

@@ -3,9 +3,12 @@
 #include <stdio.h>
 
 #include "base/diag.h"
+#include "data/account.h"
 #include "env/descriptors.h"
+#include "node/project/account_host.h"
 #include "node/shard_internal.h"
 #include "wire/networks.h"
+#include "wire/reserve.h"
 
 struct shard_places shard_places(const struct shard *s)
 {
@@ -46,9 +49,18 @@ void shard_connection_left(struct shard *s, enum port_class c)
     if (s->port != NULL) port_left(s->port, c);
 }
 
+/* The last place of the reserve is freed again, so that an administrator finds one. */
+static void keep_reserve_open(struct shard *s)
+{
+    const char *why = "max number of clients reached, and this connection has not logged in";
+    if (accounts_reserve(s->data) != 0 && accounts_reserve_is_full(s->data) && !resp_door_evict_anonymous(s->resp, why))
+        connections_evict_anonymous(&s->connections, why);
+}
+
 static void on_resp(void *ctx, struct env_stream *stream, struct bytes first)
 {
     struct shard *s = ctx;
+    keep_reserve_open(s);
     if (resp_conn_new(s->resp, stream, first) == NULL) shard_connection_left(s, PORT_RESP);
 }
 
@@ -59,7 +71,9 @@ static void on_http(void *ctx, struct env_stream *stream, struct bytes first)
 
 static void on_client(void *ctx, enum protocol protocol, struct env_stream *stream, struct bytes first)
 {
-    connections_accept(&((struct shard *)ctx)->connections, protocol, stream, first);
+    struct shard *s = ctx;
+    keep_reserve_open(s);
+    connections_accept(&s->connections, protocol, stream, first);
 }
 
 static void on_mesh(void *ctx, struct env_stream *stream, struct bytes first)
@@ -108,5 +122,6 @@ enum status shard_open_port(struct shard *s, struct error *err)
     enum status st = port_open(&port, &s->port, err);
     if (st != ST_OK) return st;
     if (n->port == 0) n->port = port_number(s->port);
+    shard_follow_places(s);
     return ST_OK;
 }

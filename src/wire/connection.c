@@ -7,9 +7,11 @@
 #include "data/access/access.h"
 #include "data/access/external.h"
 #include "data/access/logged_out.h"
+#include "data/account.h"
 #include "data/projects.h"
 #include "wire/connection_share.h"
 #include "wire/intake.h"
+#include "wire/reserve.h"
 
 enum {
     READ_AHEAD_BYTES = 1 << 20, /* beyond the message that is awaited */
@@ -17,7 +19,8 @@ enum {
     REQUEST_BYTES_MAX = 16 << 20, /* of a connection's requests together; further ones wait in its input */
     IDLE_BUFFER_BYTES = 8 << 10,
 };
-#define QUIET_NS (100 * NS_PER_MS)
+#define QUIET_NS   (100 * NS_PER_MS)
+#define REFUSED_NS (500 * NS_PER_MS)
 
 /* May evict any connection of the shard, also this one. */
 static void count_memory(struct connection *c)
@@ -223,6 +226,7 @@ static void forget_stream(struct connection *c)
     c->intake = NULL;
     c->stream = NULL;
     c->all->front_ends[c->protocol].open_count--;
+    account_disconnect(c->data, PLACE_CLIENT);
     c->all->moved_count -= c->was_moved;
     if (c->user_count != NULL) --*c->user_count;
     c->all->left(c->all->ctx);
@@ -366,6 +370,20 @@ bool connections_evict(struct connections *all, const char *why)
     return true;
 }
 
+/* A protocol with a login time-out keeps its principal elsewhere, and needs no eviction. */
+bool connections_evict_anonymous(struct connections *all, const char *why)
+{
+    for (struct link *k = list_first(&all->list); k != NULL; k = list_next(&all->list, k)) {
+        struct connection *c = CONTAINER_OF(k, struct connection, link);
+        if (c->stream == NULL || c->type->login_timeout_ns != 0 || c->data != all->data ||
+            access_is_logged_in(data_access(all->data), c->principal))
+            continue;
+        connection_close(c, CLOSE_EVICTED, why);
+        return true;
+    }
+    return false;
+}
+
 static void on_terminate(struct backend *backend)
 {
     connection_close(CONTAINER_OF(backend, struct connection, backend), CLOSE_ASKED, NULL);
@@ -384,9 +402,18 @@ static void *server_of(struct data *data, enum protocol protocol)
     }
 }
 
+/* The front end has time to tell the client why. Then the place is taken back, whatever the client does. */
+static enum status refuse_place(struct connection *c)
+{
+    c->principal = PRINCIPAL_LOGGED_OUT;
+    if (c->stream != NULL) env_timer_start(&c->timer, REFUSED_NS);
+    return ST_OVERLOADED;
+}
+
 enum status connection_enter_project(struct connection *c, struct error *err)
 {
-    if (c->principal.project == data_project(c->data)) return ST_OK;
+    if (c->principal.project == data_project(c->data))
+        return account_check_login(c->data, c->principal, err) == ST_OK ? ST_OK : refuse_place(c);
     bool is_in_project = data_project(c->data) != PROJECT_DEFAULT;
     struct data *data = !is_in_project && c->stream != NULL ? data_of_project(c->data, c->principal.project) : NULL;
     if (data == NULL) {
@@ -395,6 +422,7 @@ enum status connection_enter_project(struct connection *c, struct error *err)
                    ? error_set(err, ST_DENIED, "a connection stays in the project of its first login: open another one")
                    : error_set(err, ST_UNAVAILABLE, "this node does not serve the project now");
     }
+    if (account_move_connection(c->data, data, PLACE_CLIENT, err) != ST_OK) return refuse_place(c);
     backend_close(&c->backend);
     data_unref(c->data);
     c->data = data_ref(data);
@@ -424,6 +452,7 @@ static void open_connection(struct connections *all, enum protocol protocol, str
     c->data = data_ref(all->data);
     c->was_moved = was_moved;
     front_end->open_count++;
+    account_connect(c->data, PLACE_CLIENT);
     c->stream = stream;
     /* A PostgreSQL client has yet to say which user it wants to be. */
     c->principal = protocol == PROTOCOL_POSTGRESQL

@@ -108,7 +108,7 @@ def every_route():
         return answer
 
     states = [other.state() for other in others]
-    for page in ("key?key=k", "locks", "tables", "users", "jobs", "jobs/1"):
+    for page in ("key?key=k", "locks", "tables", "users", "jobs", "jobs/1", "sizes", "sizes/metrics"):
         call(f"GET /api/{page}", marked=True)
     call("GET /health")
     assert json.loads(call("GET /api/users/self"))["project"] == "shop"

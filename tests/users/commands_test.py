@@ -37,6 +37,7 @@ COMMANDS = [
     ("branch create trial --database cairn --bucket logs", "cairn_trial"), ("branch list", "logs-trial"),
     ("branch diff trial", ""), ("branch reset trial", "cairn_trial"), ("branch drop trial", ""),
     ("project create shop", "CAIRN_USER=app~shop"), ("project list", "shop"), ("project drop shop", ""),
+    ("sizes", "public.people"),
     ("checkpoint", "checkpoints"), ("backup create --to backups --quiet", ""),
     ("backup restore --from backups --table carts --as old_carts --quiet", ""),
     ("bench --requests 100 --clients 2 --route map --quiet", "100"),

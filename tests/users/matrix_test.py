@@ -29,6 +29,7 @@ ROUTES = {
     **dict.fromkeys(["GET /api/tables", "GET /api/users/self"], LOGIN),
     **dict.fromkeys(["GET /metrics", "GET /status.json", "GET /hot.json", "GET /moves.json", "GET /api/rebalance",
                      "GET /api/settings", "GET /api/tenants", "GET /api/checkpoints", "GET /api/locks",
+                     "GET /api/sizes", "GET /api/sizes/metrics",
                      "GET /api/alerts", "GET /api/alerts/history", "GET /api/debug"], MONITOR),
     "GET /api/cluster-settings": MONITOR,
     **dict.fromkeys(["DELETE /api/settings", "POST /api/cluster-settings", "DELETE /api/cluster-settings",

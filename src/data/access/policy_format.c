@@ -10,7 +10,8 @@
  *   each key:   role id u64 | lp id | lp secret
  *   once there has been a project (FEATURE_PROJECTS): last project id u32 | project count u32
  *   each project: id u32 | lp name | state u8 | created_ms u64 | expires_ms u64 | built_ms u64 | closed_ms u64
- *               | has a share u8 | if so, its five fields | lp branch | lp its own policy, in this format and without projects
+ *               | 0, 1 with a share, or 2 with limits too (FEATURE_PROJECT_LIMITS) u8 | the share's five fields | the limits' three
+ *               | lp branch | lp its own policy, in this format and without projects
  *
  * `CREATEDB` and `CREATEROLE` are grants on the
  * cluster with the names `createdb` and `createrole`. */
@@ -46,6 +47,18 @@ static void put_share(const struct role_share *share, struct buf *out)
     const uint64_t fields[] = {share->weight, share->long_statements, share->memory_bytes, share->stored_bytes,
                                share->slot};
     for (size_t i = 0; share->weight != 0 && i < ARRAY_COUNT(fields); i++) buf_put_varint(out, fields[i]);
+}
+
+enum { PROJECT_HAS_SHARE = 1, PROJECT_HAS_LIMITS };
+
+static void put_project_share(const struct project *project, struct buf *out)
+{
+    const uint64_t limits[] = {project->limits.connections, project->limits.spill_bytes,
+                               project->limits.branch_stored_bytes};
+    bool has_share = project->share.weight != 0, has_limits = has_share && (limits[0] | limits[1] | limits[2]) != 0;
+    buf_put_u8(out, has_limits ? PROJECT_HAS_LIMITS : has_share ? PROJECT_HAS_SHARE : 0);
+    put_share(&project->share, out);
+    for (size_t i = 0; has_limits && i < ARRAY_COUNT(limits); i++) buf_put_varint(out, limits[i]);
 }
 
 static void put_role(const struct role *role, struct buf *out)
@@ -106,8 +119,7 @@ void policy_encode(const struct policy *policy, struct buf *out)
         buf_put_u64(out, project->expires_ms);
         buf_put_u64(out, project->built_ms);
         buf_put_u64(out, project->closed_ms);
-        buf_put_u8(out, project->share.weight != 0);
-        put_share(&project->share, out);
+        put_project_share(project, out);
         buf_put_lp(out, buf_view(&project->branch));
         buf_clear(&users);
         put_users(&project->policy, &users);
@@ -131,6 +143,16 @@ static bool get_share(struct reader *in, struct role_share *out)
     uint64_t stored_bytes = reader_varint(in), slot = reader_varint(in);
     *out = (struct role_share){(uint32_t)weight, (uint32_t)long_statements, memory_bytes, stored_bytes, (uint32_t)slot};
     return weight != 0 && weight <= SHARE_WEIGHT_MAX && long_statements <= UINT32_MAX && slot < SHARES_MAX;
+}
+
+static bool get_project_share(struct reader *in, struct project *out)
+{
+    uint8_t form = reader_u8(in);
+    if (form > PROJECT_HAS_LIMITS || (form != 0 && !get_share(in, &out->share))) return false;
+    if (form != PROJECT_HAS_LIMITS) return true;
+    uint64_t connections = reader_varint(in), spill_bytes = reader_varint(in), branch_stored_bytes = reader_varint(in);
+    out->limits = (struct project_limits){(uint32_t)connections, spill_bytes, branch_stored_bytes};
+    return connections <= UINT32_MAX && (connections | spill_bytes | branch_stored_bytes) != 0;
 }
 
 static bool get_password(struct reader *in, bool has_sha512, struct scram_verifier *out)
@@ -221,7 +243,7 @@ static bool get_project(struct reader *in, struct project *out)
     out->expires_ms = reader_u64(in);
     out->built_ms = reader_u64(in);
     out->closed_ms = reader_u64(in);
-    if (reader_u8(in) != 0 && !get_share(in, &out->share)) return false;
+    if (!get_project_share(in, out)) return false;
     buf_put_bytes(&out->branch, reader_lp(in));
     struct reader users = reader_of(reader_lp(in));
     out->policy.is_of_project = true;

@@ -22,6 +22,13 @@ enum project_state {
     PROJECT_PURGING, /* its data is being removed, and then its record */
 };
 
+/* What a project's share limits beyond that of a role (data/account.h). 0 is no limit. From FEATURE_PROJECT_LIMITS. */
+struct project_limits {
+    uint32_t connections;         /* on each node */
+    uint64_t spill_bytes;         /* likewise */
+    uint64_t branch_stored_bytes; /* of each branch without a share; these then do not count for share.stored_bytes */
+};
+
 struct project {
     uint32_t id;
     char name[PROJECT_NAME_MAX + 1];
@@ -30,6 +37,7 @@ struct project {
     uint64_t
         expires_ms; /* Unix time from which it is purged; 0: never. The builder of a project keeps moving this ahead */
     struct role_share share;
+    struct project_limits limits; /* all 0 without a share */
     struct buf branch; /* how it was copied from another, which only sql/branch reads; empty: it is no branch */
     struct policy policy;
     /* When it was complete, and when it last ceased to be open; 0: not yet. By these a restore finds its state at an earlier second.

@@ -35,6 +35,7 @@ struct batch_sort *batch_sort_new(struct data_session *session, size_t memory_by
     struct batch_sort *s = mem_zalloc(sizeof *s);
     *s = (struct batch_sort){.session = session, .data = session->data, .memory_bytes = memory_bytes};
     s->sorter = (struct sorter){data_spill_place(s->data), pairs_by_key, BLOCK_BYTES, .compress = true};
+    spill_file_count_for(&s->sorter.file, session);
     return s;
 }
 

@@ -7,6 +7,7 @@
  * A scan without a snapshot waits for the intents that were there when it arrived. It then reads as of a time after
  * their commits. Cursors that start together send one request to each partition, which names all their ranges there
  * (from cluster version 3). */
+#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
@@ -17,7 +18,9 @@
 #include "data/txn/follower_reads.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/snapshot.h"
+#include "data/txn/value_sizes.h"
 #include "data/txn/written.h"
+#include "model/txn/txn_sizes.h"
 #include "model/txn/txn_tuples.h"
 #include "table/global.h"
 
@@ -66,7 +69,7 @@ struct data_cursor {
     struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
     bool in_page;
     uint8_t largest; /* the highest first byte of a row of the page: see SCANNED_WHOLE */
-    bool expects_few, is_bulk;
+    bool expects_few, is_bulk, wants_sizes;
     bool only_read;                  /* its first page may give it its snapshot */
     bool takes_snapshot;             /* the page that is being asked for gives the statement's */
     const struct txn_follow *follow; /* for that page; or NULL */
@@ -111,6 +114,9 @@ void data_cursor_set_only_read(struct data_cursor *c)
 }
 
 void data_cursor_set_bulk(struct data_cursor *c) { c->is_bulk = true; }
+
+bool data_scans_sizes(const struct data *d) { return gate_has_feature(d->gate, FEATURE_MEASURED_SIZES); }
+void data_cursor_set_sizes(struct data_cursor *c) { c->wants_sizes = true; }
 
 void data_cursor_set_fields(struct data_cursor *c, struct bytes fields) { c->fields = fields; }
 
@@ -292,6 +298,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     hlc_t read_ts = read_time(c, loose);
     uint32_t flags = (c->reverse ? TXN_FLAG_REVERSE : 0) | (c->flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
                      (c->page_rows > BULK_ROWS && (c->page.n != 0 || c->is_bulk) ? TXN_FLAG_BULK : 0);
+    if (c->wants_sizes) flags |= TXN_FLAG_SIZES;
     if (read_ts != 0 && snapshot_has_gap(c->txn, read_ts, &c->table, keys_left(c))) flags |= TXN_FLAG_UNCERTAIN;
     flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | txn_read_options_flags(&options);
     struct txn_header header = txn_header_for(c->txn, c->table.id, flags);

@@ -7,6 +7,7 @@
 #include "model/txn/txn_patched.h"
 #include "model/txn/txn_proof.h"
 #include "model/txn/txn_read.h"
+#include "model/txn/txn_sizes.h"
 #include "model/txn/txn_time.h"
 #include "model/txn/txn_tuples.h"
 #include "model/txn/txn_written.h"
@@ -146,6 +147,12 @@ static bool page_ends_short(const struct txn_run *run)
     return budget != NULL && *budget < OP_ROW_COST && run->rest.n >= SHORT_PAGE_BYTES;
 }
 
+static void put_size(struct buf *out, uint64_t bytes)
+{
+    buf_put_varint(out, sizeof(uint32_t));
+    buf_put_u32(out, (uint32_t)MIN(bytes, (uint64_t)UINT32_MAX));
+}
+
 static bool scan_row(void *ctx, struct bytes row, struct bytes value)
 {
     struct scan *s = ctx;
@@ -169,6 +176,8 @@ static bool scan_row(void *ctx, struct bytes row, struct bytes value)
     bool leaves_gap = head.is_patched && head.count <= SCAN_BYTES && !keys_only;
     if (head.type == KV_LONG && !keys_only && !leaves_gap) return scan_stop(s, row, SCAN_AT_LONG);
     if (leaves_gap) value_gaps_add(s->gaps, s->run, &parts.at, &head);
+    else if (keys_only && s->run->header.flags & TXN_FLAG_SIZES)
+        put_size(out, head.type == KV_STRING || head.type == KV_LONG ? whole_bytes : 0);
     else buf_put_lp(out, head.type == KV_STRING && !keys_only ? head.text : (struct bytes){0});
     return true;
 }

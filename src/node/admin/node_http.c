@@ -12,6 +12,7 @@
  * GET  /moves.json          copies of partitions that come and go, of partitions led here
  * POST /api/moves/pause[?id=N], /api/moves/resume[?id=N], /api/moves/cancel?id=N, /api/moves/rate?bytes=N   node_moves.c
  * POST /api/recover/meta?replica=N, POST /api/recover   node_recover.c
+ * GET  /api/sizes[/metrics][?project=NAME]   project/use_http.c
  * GET  /api/locks           node_locks.c
  * GET  /api/key?key=K[&table=NAME][&consistency=LEVEL]    node_keys.c
  * GET, POST, PATCH, DELETE /api/tables; POST, DELETE /api/repartition    node_tables.c
@@ -41,6 +42,7 @@
 #include "node/alert/alert.h"
 #include "node/project/branch/branch_http.h"
 #include "node/project/project_http.h"
+#include "node/project/use_http.h"
 #include "node/recover/checkpoint.h"
 #include "table/place.h"
 #include "wire/http/http_guard.h"
@@ -555,12 +557,14 @@ static const struct route {
     {"/api/partitions/unmerge", "POST", post_unmerge, NEEDS_ADMIN},
     {"/api/checkpoints", "POST", post_checkpoint, NEEDS_ADMIN},
     {"/api/checkpoints", "GET", get_checkpoints, NEEDS_MONITOR, .needs_catalog = true},
+    {"/api/sizes", "GET", sizes_get, NEEDS_MONITOR, true, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},
+    {"/api/sizes/metrics", "GET", sizes_get, NEEDS_MONITOR, true, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},
     {"/api/debug", "GET", debug_get, NEEDS_MONITOR},
     {"/api/alerts", "GET", alerts_get, NEEDS_MONITOR},
     {"/api/alerts/history", "GET", alerts_get, NEEDS_MONITOR},
     {"/api/alerts/silence", "POST", alerts_silence, NEEDS_ADMIN},
     {"/api/alerts/settings", "POST", alerts_configure, NEEDS_ADMIN},
-    {"/api/projects", "GET", projects_list, NEEDS_ADMIN, .needs_catalog = true},
+    {"/api/projects", "GET", projects_list, NEEDS_ADMIN, true, .needs_catalog = true},
     {"/api/projects/create", "POST", projects_post, NEEDS_ADMIN, true},
     {"/api/projects/credentials", "POST", projects_post, NEEDS_ADMIN, true},
     {"/api/projects/drop", "POST", projects_post, NEEDS_ADMIN, true},

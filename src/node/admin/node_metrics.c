@@ -11,6 +11,7 @@
 #include "node/admin/node_backups.h"
 #include "node/admin/node_pages.h"
 #include "node/memory/node_memory.h"
+#include "node/project/use_http.h"
 #include "scalar/value/time_zone_version.h"
 
 static void head(struct buf *out, const char *name, const char *type, const char *help)
@@ -500,6 +501,7 @@ void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)
     put_process(s, r, out);
     put_memory(s, out);
     put_losses(s, out);
+    projects_put_metrics(s, out);
     node_put_backup_metrics(s, out);
     if (has_every_shard(r)) {
         put_sums(r, out);

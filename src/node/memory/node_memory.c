@@ -12,6 +12,7 @@
 #include "base/mem_trim.h"
 #include "data/shares.h"
 #include "node/node_internal.h"
+#include "node/project/account_host.h"
 #include "replica/host/host_memory.h"
 #include "sql/files/column_cache.h"
 #include "store/engine/engine_pool.h"
@@ -128,7 +129,7 @@ static void follow_grants(struct shard *s)
     bool refuses_clients = m->account.pressure == PRESSURE_CRITICAL;
     if (refuses_clients != own->refuses_clients) {
         own->refuses_clients = refuses_clients;
-        port_set_clients_max(s->port, node_memory_clients_max(s));
+        shard_follow_places(s);
     }
     for (size_t i = 0; i < s->host_count; i++) host_follow_grants(s->hosts[i]);
     budget_shed(budget_share(s->node->budget, s->index));

@@ -4,11 +4,13 @@
 
 #include <stdio.h>
 
+#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
+#include "router/gate/gate.h"
 
 struct edit {
     struct data *data;
@@ -58,6 +60,23 @@ static struct role_share changed_share(struct role_share share, const struct pro
     return share;
 }
 
+static enum status change_limits(const struct edit *edit, struct project *project, struct error *err)
+{
+    const struct project_change *change = edit->change;
+    struct project_limits *limits = &project->limits;
+    if (change->connections != SHARE_UNCHANGED) limits->connections = (uint32_t)change->connections;
+    if (change->spill_bytes != SHARE_UNCHANGED) limits->spill_bytes = (uint64_t)change->spill_bytes;
+    if (change->branch_stored_bytes != SHARE_UNCHANGED)
+        limits->branch_stored_bytes = (uint64_t)change->branch_stored_bytes;
+    if (limits->branch_stored_bytes != 0 && project_family(project) != project->id)
+        return error_set(err, ST_INVALID,
+                         "'%s' is a branch: set the limit of branches on the project that it descends from",
+                         project->name);
+    if ((limits->connections | limits->spill_bytes | limits->branch_stored_bytes) == 0) return ST_OK;
+    return gate_require_version(data_gate(edit->data), FEATURE_PROJECT_LIMITS,
+                                "limits on connections, temporary files and branches", err);
+}
+
 static enum status apply(struct policy *policy, void *ctx, struct error *err)
 {
     const struct edit *edit = ctx;
@@ -81,8 +100,12 @@ static enum status apply(struct policy *policy, void *ctx, struct error *err)
         break;
     case PROJECT_SHARE:
         st = policy_set_project_share(policy, project, changed_share(project->share, change), err);
+        if (st == ST_OK) st = change_limits(edit, project, err);
         break;
-    case PROJECT_DROP_SHARE: st = policy_set_project_share(policy, project, (struct role_share){0}, err); break;
+    case PROJECT_DROP_SHARE:
+        st = policy_set_project_share(policy, project, (struct role_share){0}, err);
+        project->limits = (struct project_limits){0};
+        break;
     }
     change->id = project->id;
     change->expires_ms = project->expires_ms;

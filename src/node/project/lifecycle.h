@@ -26,6 +26,7 @@ struct project_change {
     uint32_t only_id;     /* picks one of several projects with that name; 0: the open one, or else the newest */
     const char *new_name; /* UNDO; may be NULL */
     int64_t weight, long_statements, memory_bytes, stored_bytes; /* SHARE; each may be SHARE_UNCHANGED */
+    int64_t connections, spill_bytes, branch_stored_bytes;       /* likewise */
 
     /* The results. */
     uint32_t id;

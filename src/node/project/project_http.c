@@ -8,6 +8,7 @@
 #include "data/access/project_life.h"
 #include "node/admin/node_pages.h"
 #include "node/project/lifecycle.h"
+#include "node/project/use_http.h"
 
 /* ---- listing ---- */
 
@@ -15,9 +16,10 @@ struct project_size {
     size_t tables, partitions;
 };
 
-static void put_project(struct json *j, const struct policy *policy, const struct project *project,
-                        struct project_size size)
+static void put_project(struct json *j, struct shard *s, const struct project *project, struct project_size size,
+                        const struct cluster_use *use)
 {
+    const struct policy *policy = access_policy(s->access);
     static const char *const states[] = {[PROJECT_BUILDING] = "building",
                                          [PROJECT_OPEN] = "open",
                                          [PROJECT_DROPPED] = "dropped",
@@ -39,13 +41,23 @@ static void put_project(struct json *j, const struct policy *policy, const struc
     if (project->share.weight != 0) {
         json_begin_object(j, "share");
         role_share_put_json(&project->share, j);
+        project_put_share_limits(project, j);
         json_end_object(j);
     }
+    project_put_use(s, project, use, j);
     json_end_object(j);
 }
 
 void projects_list(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
+    struct cluster_use use = {0};
+    struct error err;
+    enum status st = access_policy(s->access)->project_count != 0 ? cluster_use_gather(s->data, &use, &err) : ST_OK;
+    if (st == ST_STOPPED) {
+        cluster_use_deinit(&use);
+        answer_error(x, 503, err.text);
+        return;
+    }
     const struct policy *policy = access_policy(s->access);
     struct project_size *sizes = mem_zalloc((policy->project_count + 1) * sizeof *sizes);
     for (size_t i = 0; i < s->catalog->table_count; i++) {
@@ -59,10 +71,12 @@ void projects_list(struct shard *s, struct http_exchange *x, const struct http_r
     struct json j = {&body, false};
     json_begin_object(&j, NULL);
     json_begin_array(&j, "projects");
-    for (size_t i = 0; i < policy->project_count; i++) put_project(&j, policy, &policy->projects[i], sizes[i]);
+    for (size_t i = 0; i < policy->project_count; i++)
+        put_project(&j, s, &policy->projects[i], sizes[i], st == ST_OK ? &use : NULL);
     json_end_array(&j);
     accounts_answer(x, &j);
     mem_free(sizes);
+    cluster_use_deinit(&use);
 }
 
 /* ---- changing ---- */
@@ -84,7 +98,11 @@ static enum status take_number(json_t *body, const char *field, int64_t min, int
 static enum status take_share(json_t *body, struct project_change *out, struct error *err)
 {
     out->weight = out->long_statements = out->memory_bytes = out->stored_bytes = SHARE_UNCHANGED;
+    out->connections = out->spill_bytes = out->branch_stored_bytes = SHARE_UNCHANGED;
     enum status st = take_number(body, "weight", 1, SHARE_WEIGHT_MAX, &out->weight, err);
+    if (st == ST_OK) st = take_number(body, "connections", 0, INT32_MAX, &out->connections, err);
+    if (st == ST_OK) st = take_number(body, "spill_bytes", 0, INT64_MAX, &out->spill_bytes, err);
+    if (st == ST_OK) st = take_number(body, "branch_stored_bytes", 0, INT64_MAX, &out->branch_stored_bytes, err);
     if (st == ST_OK) st = take_number(body, "long_statements", 0, INT32_MAX, &out->long_statements, err);
     if (st == ST_OK) st = take_number(body, "memory_bytes", 0, INT64_MAX, &out->memory_bytes, err);
     return st == ST_OK ? take_number(body, "stored_bytes", 0, INT64_MAX, &out->stored_bytes, err) : st;

@@ -89,10 +89,11 @@ static void measure_stores(void *ctx)
 /* The rows of a dropped or truncated SQL table look live to a store. But what lies beyond a project's limit is not its live data. */
 static void count_excess(struct data *d, struct space_account *account)
 {
-    uint64_t share_id = share_id_of_project(d, account->project),
-             limit = share_holder_of(d, share_id).share.stored_bytes, stored;
+    uint64_t limit = share_stored_limit_of(d, account->project), stored;
     if (limit == 0) return;
-    if (share_stored_bytes(d, share_id, &stored)) limit = MAX(limit, stored);
+    if (share_branch_limit(d, account->project) == 0 &&
+        share_stored_bytes(d, share_id_of_project(d, account->project), &stored))
+        limit = MAX(limit, stored);
     account->history_bytes = MAX(account->history_bytes, account->bytes - MIN(account->bytes, limit));
 }
 

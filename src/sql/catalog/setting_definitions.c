@@ -708,7 +708,7 @@ static const struct setting_definition definitions[] = {
      .max = 1073741823, .inert = true},
     {"temp_file_limit", KIND_INTEGER, "-1", DISK,
      "How much a session may write to temporary files; -1 sets no limit of its own.", .unit = "kB", .min = -1,
-     .max = INT32_MAX, .supported = "-1", .context = CONTEXT_SUPERUSER},
+     .max = INT32_MAX, .context = CONTEXT_SUPERUSER},
     {"temp_tablespaces", KIND_TEXT, "", STATEMENT_BEHAVIOR, "Where temporary tables are stored.",
      .supported = "|pg_default"},
     {"TimeZone", KIND_ZONE, "UTC", LOCALE_AND_FORMATTING, "The zone in which times are read and printed.",

@@ -13,6 +13,7 @@
 #include "sql/catalog/authorization.h"
 #include "sql/catalog/log_settings.h"
 #include "sql/catalog/setting_sources.h"
+#include "sql/catalog/spill_limit.h"
 
 enum { USER_SETTINGS_MAX = 1000, SETTING_BYTES_MAX = 1 << 16, NORMAL_BYTES = 80 };
 
@@ -110,6 +111,12 @@ static int64_t quantity_of(const struct sql_settings *settings, const char *name
 uint64_t sql_settings_timeout_ns(const struct sql_settings *settings, const char *name)
 {
     return find_value(settings, name) != NULL ? (uint64_t)quantity_of(settings, name) * NS_PER_MS : 0;
+}
+
+uint64_t sql_settings_spill_limit(const struct sql_settings *settings)
+{
+    int64_t kilobytes = find_value(settings, "temp_file_limit") != NULL ? quantity_of(settings, "temp_file_limit") : -1;
+    return kilobytes >= 0 ? (uint64_t)kilobytes << 10 : UINT64_MAX;
 }
 
 static bool has_value(const struct sql_settings *settings, const char *name, const char *value)

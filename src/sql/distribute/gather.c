@@ -190,6 +190,7 @@ static void put_setup(const struct session_setup *setup, struct buf *out)
     buf_put_u8(out, setup->style.xml_is_document);
     buf_put_u64(out, setup->user_id);
     buf_put_u8(out, (uint8_t)setup->edition);
+    if (setup->spill_bytes_max != UINT64_MAX) buf_put_u64(out, setup->spill_bytes_max);
 }
 
 static bool start_workers(struct gather *gather, const struct session_setup *setup)
@@ -197,7 +198,8 @@ static bool start_workers(struct gather *gather, const struct session_setup *set
     struct execution *execution = gather->op->execution;
     struct buf *common = &gather->start, bodies[WORKERS_MAX] = {{0}};
     buf_put_u64(common, gather->service->version);
-    buf_put_u8(common, execution->counts != NULL);
+    buf_put_u8(common, (execution->counts != NULL ? START_WANTS_COUNTS : 0) |
+                           (setup->spill_bytes_max != UINT64_MAX ? START_LIMITS_SPILL : 0));
     put_setup(setup, common);
     bool ok = plan_bytes_put(execution->plan, gather->op->plan, execution->evaluator.parameters, common) ||
               sql_fail(exec_error(gather->op), "54001", "the plan is nested too deeply to be sent to other nodes");

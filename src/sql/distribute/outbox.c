@@ -248,6 +248,7 @@ static bool overflow(struct producer *producer, struct queue *queue)
     struct buf rows = queue->filling;
     struct spill_block block;
     queue->filling = (struct buf){0};
+    spill_file_count_for(&producer->outbox->file, producer->outbox->txn->data);
     bool ok = spill_write(task->service->data, &producer->outbox->file, buf_view(&rows), &block, &producer->error);
     queue->filling = rows;
     if (!ok) return false;

@@ -39,7 +39,10 @@ struct session_setup {
     struct text_style style;
     uint64_t user_id; /* whose share pays for the work */
     enum edition edition;
+    uint64_t spill_bytes_max; /* for each worker; UINT64_MAX: no limit */
 };
+/* The flags of MESSAGE_START. With the second, which needs FEATURE_PROJECT_LIMITS, the setup ends with spill_bytes_max. */
+enum { START_WANTS_COUNTS = 1, START_LIMITS_SPILL = 2 };
 
 struct query_service *sql_txn_service(struct sql_txn *txn);
 /* Takes the statement's snapshot, and makes sure that the definitions of these tables are current at it. *out_shared

@@ -1,7 +1,7 @@
 /* task.c - one worker's part of a distributed query, from MESSAGE_START until it is stopped or its gather falls silent.
  * SPDX-License-Identifier: Apache-2.0
  *
- * MESSAGE_START: plan_bytes_version u64 | counts wanted u8 | struct session_setup | plan | assignment */
+ * MESSAGE_START: plan_bytes_version u64 | flags u8 | struct session_setup | plan | assignment */
 #include "base/mem.h"
 #include "sql/distribute/distribute_internal.h"
 
@@ -65,8 +65,10 @@ static bool read_start(struct task *task)
     struct reader in = reader_of(buf_view(&task->start));
     struct arena *arena = &task->shipped.arena;
     if (reader_u64(&in) != task->service->version) return false;
-    bool counts_wanted = reader_u8(&in) != 0;
+    uint8_t flags = reader_u8(&in);
+    bool counts_wanted = (flags & START_WANTS_COUNTS) != 0;
     get_setup(&in, &task->setup);
+    task->setup.spill_bytes_max = (flags & START_LIMITS_SPILL) != 0 ? reader_u64(&in) : UINT64_MAX;
     task->shipped.source_named = task->service->engine->callbacks->source_named;
     if (!plan_bytes_get(&in, &task->shipped) || !assignment_get(&in, arena, &task->assignment) ||
         task->worker >= task->assignment.worker_count)

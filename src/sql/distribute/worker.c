@@ -1,9 +1,13 @@
 /* worker.c - the transactions in which other nodes run parts of a statement, and what they share with the client's.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/shares.h"
+#include "data/spill_file.h"
+#include "router/gate/gate.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/spill_limit.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/service.h"
 #include "sql/storage/storage.h"
@@ -34,6 +38,9 @@ bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, si
                    bool *out_shared, struct sql_error *err)
 {
     *out_shared = txn_active(txn->data) && txn->settings->level.kind == LEVEL_STRONG && txn->catalog.past == NULL;
+    uint64_t spill_bytes_max = sql_settings_spill_limit(txn->settings);
+    if (spill_bytes_max != UINT64_MAX && !gate_has_feature(data_gate(data_of(txn->data)), FEATURE_PROJECT_LIMITS))
+        *out_shared = false; /* an older worker would ignore it */
     if (!*out_shared) return true;
     if (!storage_snapshot(txn, tables, count, err) || (count != 0 && !catalog_refresh(txn, err))) return false;
     for (size_t i = 0; i < count && *out_shared; i++)
@@ -48,7 +55,8 @@ bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, si
                                   bytes_str(sql_settings_get(txn->settings, "TimeZone", NULL)),
                                   txn->context.style,
                                   share_current_role(),
-                                  txn->context.edition};
+                                  txn->context.edition,
+                                  spill_bytes_max};
     return true;
 }
 
@@ -105,6 +113,7 @@ struct sql_txn *worker_txn_new(struct sql_engine *engine, const struct session_s
     txn->context.style = setup->style;
     txn->context.edition = setup->edition;
     txn->settings->query.memory_bytes_max = setup->memory_bytes_max;
+    data_set_spill_limit(txn->data, setup->spill_bytes_max);
     time_zone_find(setup->time_zone, &txn->settings->time_zone);
     data_see(txn->data, setup->snapshot);
     data_see(txn->side, setup->snapshot);

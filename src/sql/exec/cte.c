@@ -49,6 +49,7 @@ static bool spool_row(struct exec_operator *root)
     struct row_spool *spool = &root->cte->spool;
     uint64_t before = spool->file.bytes;
     spool->data = exec_data(root);
+    spill_file_count_for(&spool->file, sql_txn_data(exec_evaluator(root)->txn));
     if (!row_spool_add(spool, root->cte->row, exec_error(root))) return false;
     if (root->execution->counts != NULL)
         root->execution->counts[root->plan->number].spilled_bytes += spool->file.bytes - before;

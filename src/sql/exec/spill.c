@@ -10,11 +10,18 @@ struct data *exec_data(struct exec_operator *op) { return data_of(sql_txn_data(e
 
 static struct spill_place spill_place_of(struct exec_operator *op) { return data_spill_place(exec_data(op)); }
 
+static struct spill_file *counted(struct exec_operator *op, struct spill_file *file)
+{
+    spill_file_count_for(file, sql_txn_data(exec_evaluator(op)->txn));
+    return file;
+}
+
 static bool file_ok(enum status st, const struct error *cause, struct sql_error *err)
 {
     switch (st) {
     case ST_OK: return true;
     case ST_DISK_FULL: return sql_fail(err, "53100", "%s", cause->text);
+    case ST_QUOTA: return sql_fail(err, "53400", "%s", cause->text);
     case ST_STOPPED: return sql_fail(err, "57P01", "%s", cause->text);
     case ST_TOO_LARGE: return sql_fail(err, "54000", "%s", cause->text);
     case ST_CORRUPT: return sql_fail(err, "XX001", "%s", cause->text);
@@ -65,7 +72,8 @@ bool row_run_add(struct exec_operator *op, struct spill_file *file, struct row_r
         struct error cause;
         count_spilled(op, run->stored.text.n);
         spill_run_end_block(&run->stored, false);
-        if (!file_ok(spill_run_write(spill_place_of(op), file, &run->stored, &cause), &cause, exec_error(op)))
+        if (!file_ok(spill_run_write(spill_place_of(op), counted(op, file), &run->stored, &cause), &cause,
+                     exec_error(op)))
             return false;
     }
     return evaluator_work(exec_evaluator(op), 1);
@@ -75,7 +83,8 @@ bool row_run_finish(struct exec_operator *op, struct spill_file *file, struct ro
 {
     struct error cause;
     count_spilled(op, run->stored.text.n);
-    return file_ok(spill_run_finish(spill_place_of(op), file, &run->stored, false, &cause), &cause, exec_error(op));
+    return file_ok(spill_run_finish(spill_place_of(op), counted(op, file), &run->stored, false, &cause), &cause,
+                   exec_error(op));
 }
 
 bool row_run_load(struct exec_operator *op, struct spill_file *file, struct row_run *run)
@@ -120,6 +129,7 @@ static bool write_table(struct row_sorter *sorter)
         sorter->runs = (struct sorter){spill_place_of(sorter->op),
                                        {table->width * sizeof(struct value), decode_row, compare_rows},
                                        block_bytes(sorter->op)};
+    counted(sorter->op, &sorter->runs.file);
     struct buf *run = sorter_begin_run(&sorter->runs, false);
     for (size_t r = 0; r < table->count; r++) {
         row_bytes_put(table->rows[r], table->width, run);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/cluster_version.h"
+#include "data/disk_use.h"
 #include "data/txn/waits.h"
 #include "router/gate/gate.h"
 #include "scalar/func/support.h"
@@ -247,6 +248,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     if (kind == ASK_EXPORTER) snapshots_respond(engine, question, answer);
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);
     if (kind == ASK_IDLE) idle_segments_respond(engine, question, answer);
+    if (kind == ASK_DISK_USE) disk_use_respond(engine->options.data, id != 0, answer);
     if (kind == ASK_SHARES) share_view_put(engine, answer);
     if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
     if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);

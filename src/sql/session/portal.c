@@ -452,6 +452,7 @@ bool portal_keep_row(struct sql_session *session, struct portal *portal, const s
         portal->spilled->spool = (struct row_spool){data_of(session->txn->data), portal->shape.column_count};
     }
     portal->stored_count++;
+    spill_file_count_for(&portal->spilled->spool.file, session->txn->data);
     return row_spool_add(&portal->spilled->spool, values, err);
 }
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "data/backends.h"
 #include "data/shares.h"
+#include "data/spill_file.h"
 #include "data/txn/table_locks.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/editions.h"
@@ -14,6 +15,7 @@
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/setting_sources.h"
+#include "sql/catalog/spill_limit.h"
 #include "sql/catalog/usage.h"
 #include "sql/ddl/ddl.h"
 #include "sql/distribute/service.h"
@@ -294,6 +296,7 @@ void session_apply_settings(struct sql_session *session)
     data_set_lock_timeout(session->txn->data, session->settings.lock_timeout_ns);
     data_share_row_locks_at_once(session->txn->data, session->settings.locks_as_postgresql);
     data_set_level(session->txn->data, session->settings.level);
+    data_set_spill_limit(session->txn->data, sql_settings_spill_limit(&session->settings));
 }
 
 void session_begin_message(struct sql_session *session, struct sql_error *err)

@@ -6,6 +6,7 @@
 #include "data/txn/regional.h"
 #include "data/txn/writers.h"
 #include "scalar/func/func.h"
+#include "scalar/func/support.h"
 #include "scalar/value/array.h"
 #include "scalar/value/xid8.h"
 #include "sql/catalog/collations.h"
@@ -24,6 +25,7 @@
 #include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
 #include "sql/session/usage_views.h"
+#include "sql/storage/sizes.h"
 #include "sql/system/system.h"
 
 enum { ADVISORY_SHARED = 1, ADVISORY_TRANSACTION = 2, ADVISORY_TRY = 4 };
@@ -142,15 +144,18 @@ static bool database_size(struct call *call, const struct value *arguments, stru
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error, ignored;
     const char *name = text_argument(call, arguments[0]);
-    *out = strcmp(name, sql_txn_database(txn)) == 0 ? value_int(system_database_size(txn)) : value_null();
-    if (!out->null || !privileges_check(txn, (struct access_object){ON_DATABASE, name}, MAY_CONNECT, &ignored))
-        return true;
+    uint64_t bytes;
+    *out = value_null();
+    if (strcmp(name, sql_txn_database(txn)) == 0)
+        return database_bytes(txn, &bytes, err) && give(out, value_int((int64_t)bytes));
+    if (!privileges_check(txn, (struct access_object){ON_DATABASE, name}, MAY_CONNECT, &ignored)) return true;
     struct background_reader other;
     background_reader_init(&other, txn->engine, err);
     data_set_deadline(other.txn->side, txn->settings->statement_timeout_ns);
     snprintf(other.txn->names.database_name, sizeof other.txn->names.database_name, "%s", name);
-    bool ok = database_open(other.txn, name, &other.txn->database, err) && catalog_refresh(other.txn, err);
-    if (ok) *out = value_int(system_database_size(other.txn));
+    bool ok = database_open(other.txn, name, &other.txn->database, err) && catalog_refresh(other.txn, err) &&
+              database_bytes(other.txn, &bytes, err);
+    if (ok) *out = value_int((int64_t)bytes);
     background_reader_deinit(&other);
     return ok || strcmp(err->sqlstate, "3D000") == 0;
 }

@@ -15,6 +15,7 @@ struct storage_account {
     bool has_everything; /* it is a project's; else … */
     struct map roles;    /* … the ids of the roles whose objects count */
     uint64_t bytes;
+    struct stored_objects *objects; /* gets what the bytes are of; may be NULL */
 };
 
 /* Appends a const struct relation * for each such object of the transaction's schema. */

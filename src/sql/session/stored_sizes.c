@@ -5,13 +5,14 @@
 #include <stdio.h>
 
 #include "base/buf_array.h"
+#include "data/stored_objects.h"
 #include "rowset/estimate.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/partitions.h"
-#include "sql/catalog/placement.h"
 #include "sql/catalog/routine.h"
 #include "sql/session/background_reader.h"
 #include "sql/storage/large_objects.h"
+#include "sql/storage/sizes.h"
 
 enum { UNSAMPLED_OBJECT_BYTES = 256 << 10 }; /* a larger one may be mostly holes */
 
@@ -21,12 +22,7 @@ struct visit {
     size_t count;
     struct sql_error *err;
     struct arena arena;
-    struct map measured; /* internal table, storage id → struct measured_range */
-};
-
-struct measured_range {
-    uint64_t bytes;
-    const struct storage_account *charged; /* last */
+    struct map measured; /* storage id → uint64_t: its bytes */
 };
 
 static bool estimate(struct visit *visit, uint32_t table, struct data_range range, uint64_t *out)
@@ -39,36 +35,46 @@ static bool estimate(struct visit *visit, uint32_t table, struct data_range rang
     return true;
 }
 
-/* The storage id 0 is the whole internal table. Each range is measured once, and charged once to an account. */
-static bool charge_range(struct visit *visit, struct storage_account *account, uint32_t table, uint32_t storage_id)
+static const char *qualified(struct visit *visit, const struct relation *table, const char *name)
 {
-    uint64_t id = (uint64_t)table << 32 | storage_id;
-    struct measured_range *range = map_get(&visit->measured, id);
-    struct catalog_key key;
-    if (range == NULL) {
-        range = ARENA_NEW(&visit->arena, struct measured_range);
-        map_set(&visit->measured, id, range);
-        if (!estimate(visit, table, storage_id != 0 ? catalog_range(&key, storage_id) : (struct data_range){0},
-                      &range->bytes))
-            return false;
+    const char *schema = schema_namespace_name(&visit->txn->names, table->namespace_oid);
+    return arena_printf(&visit->arena, "%s.%s", schema != NULL ? schema : "?", name);
+}
+
+static void charge(struct visit *visit, struct storage_account *account, struct stored_object object)
+{
+    object.database = sql_txn_database(visit->txn);
+    object.database_oid = visit->txn->database->oid;
+    account->bytes += object.bytes;
+    stored_objects_add(account->objects, object);
+}
+
+/* The index, or with NULL the rows. Each is measured once for all accounts. */
+static bool charge_part(struct visit *visit, struct storage_account *account, const struct relation *table,
+                        const struct index *index)
+{
+    uint32_t storage_id = index != NULL ? index->storage_id : table->storage_id;
+    if (storage_id == 0) return true;
+    uint64_t *bytes = map_get(&visit->measured, storage_id);
+    if (bytes == NULL) {
+        map_set(&visit->measured, storage_id, bytes = ARENA_NEW(&visit->arena, uint64_t));
+        if (!table_part_bytes(visit->txn, table, index, bytes, visit->err)) return false;
     }
-    if (range->charged != account) account->bytes += range->bytes;
-    range->charged = account;
+    struct stored_object object = {index != NULL ? STORED_INDEX : STORED_TABLE, *bytes};
+    if (account->objects != NULL) object.name = qualified(visit, table, index != NULL ? index->name : table->name);
+    if (account->objects != NULL && index != NULL) object.part_of = qualified(visit, table, table->name);
+    charge(visit, account, object);
     return true;
 }
 
-/* An internal table other than the database's is measured whole, with the local indexes and the other tables of its group. */
 static bool charge_object(struct visit *visit, struct storage_account *account, const struct relation *object)
 {
     const char *texts[] = {object->comment, object->view_sql, object->routine != NULL ? object->routine->body : NULL};
-    uint32_t own = visit->txn->database->table, rows_table;
     for (size_t i = 0; i < ARRAY_COUNT(texts); i++) account->bytes += texts[i] != NULL ? strlen(texts[i]) : 0;
     if (object->kind != OBJECT_TABLE || relation_is_partitioned(object)) return true;
-    bool ok = placement_table(visit->txn, object, &rows_table, visit->err) &&
-              ((rows_table == own && object->storage_id == 0) ||
-               charge_range(visit, account, rows_table, rows_table == own ? object->storage_id : 0));
-    for (const struct index *index = object->indexes; ok && index < object->indexes + object->index_count; index++)
-        if (index->storage_id != 0 && index->local_id == 0) ok = charge_range(visit, account, own, index->storage_id);
+    bool ok = charge_part(visit, account, object, NULL);
+    for (size_t i = 0; ok && i < object->index_count; i++)
+        ok = charge_part(visit, account, object, &object->indexes[i]);
     return ok;
 }
 
@@ -89,11 +95,12 @@ static bool charge_large_object(void *ctx, const struct large_item *header)
 
 static bool charge_large_objects(struct visit *visit)
 {
-    uint32_t table = visit->txn->database->table;
-    if (visit->count == 1 && visit->accounts->has_everything)
-        return charge_range(visit, visit->accounts, table, PREFIX_LARGE_OBJECT) &&
-               charge_range(visit, visit->accounts, table, PREFIX_LARGE_PAGE);
-    return large_objects_each(visit->txn, LARGE_HEADERS, 0, charge_large_object, visit, visit->err);
+    uint64_t bytes;
+    if (visit->count != 1 || !visit->accounts->has_everything)
+        return large_objects_each(visit->txn, LARGE_HEADERS, 0, charge_large_object, visit, visit->err);
+    if (!large_objects_bytes(visit->txn, &bytes, visit->err)) return false;
+    if (bytes != 0) charge(visit, visit->accounts, (struct stored_object){STORED_LARGE_OBJECTS, bytes});
+    return true;
 }
 
 static bool charge_database(struct visit visit)

@@ -10,6 +10,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
+#include "sql/storage/sizes.h"
 #include "sql/storage/table.h"
 #include "sql/system/bucket_functions.h"
 #include "sql/system/built_in_catalogs.h"
@@ -366,27 +367,6 @@ static bool expand_array(struct call *call, const struct value *args, struct set
     return true;
 }
 
-/* Sizes are estimates, from the planner's count of rows and a usual width for each type. */
-enum { SIZE_OF_ROWS = 1, SIZE_OF_INDEXES = 2, ENTRY_OVERHEAD_BYTES = 16, USUAL_VALUE_BYTES = 32 };
-
-static int64_t usual_width(uint32_t type) { return type_length(type) > 0 ? type_length(type) : USUAL_VALUE_BYTES; }
-
-/* `only`, if not NULL, is the one index that counts. The primary key has no entries of its own. */
-static int64_t estimated_size(struct sql_txn *txn, const struct relation *table, int parts, const struct index *only)
-{
-    if (table->kind != OBJECT_TABLE) return 0;
-    int64_t width = (parts & SIZE_OF_ROWS) != 0 ? ENTRY_OVERHEAD_BYTES : 0;
-    for (size_t i = 0; i < table->column_count && (parts & SIZE_OF_ROWS) != 0; i++)
-        width += usual_width(table->columns[i].type);
-    for (size_t i = 0; i < table->index_count && (parts & SIZE_OF_INDEXES) != 0; i++) {
-        const struct index *index = &table->indexes[i];
-        if (index->storage_id == 0 || (only != NULL && index != only)) continue;
-        width += ENTRY_OVERHEAD_BYTES;
-        for (size_t k = 0; k < index->key_count; k++) width += usual_width(index->keys[k].type);
-    }
-    return (int64_t)table_statistics(txn, table).rows * width;
-}
-
 static bool relation_size(struct call *call, const struct value *args, struct value *out)
 {
     struct sql_txn *txn = call->context->txn;
@@ -398,8 +378,12 @@ static bool relation_size(struct call *call, const struct value *args, struct va
     if (strcmp(fork, "fsm") == 0 || strcmp(fork, "vm") == 0 || strcmp(fork, "init") == 0)
         return give(out, value_int(0));
     if (strcmp(fork, "main") != 0) return sql_fail(call->context->error, "22023", "invalid fork name");
-    return give(
-        out, value_int(estimated_size(txn, table, index != NULL ? SIZE_OF_INDEXES : call->function->variant, index)));
+    uint64_t bytes = 0;
+    unsigned parts = (unsigned)call->function->variant;
+    bool ok = index == NULL
+                  ? table_add_bytes(txn, table, parts, &bytes, call->context->error)
+                  : parts == PART_INDEXES || table_part_bytes(txn, table, index, &bytes, call->context->error);
+    return ok && give(out, value_int((int64_t)bytes));
 }
 
 static bool estimated_rows(struct call *call, const struct value *args, struct value *out)
@@ -407,15 +391,6 @@ static bool estimated_rows(struct call *call, const struct value *args, struct v
     const struct relation *table = schema_object(&call->context->txn->names, oid_of(args[0]));
     bool is_table = table != NULL && table->kind == OBJECT_TABLE;
     return give(out, value_int(is_table ? (int64_t)table_statistics(call->context->txn, table).rows : 0));
-}
-
-int64_t system_database_size(struct sql_txn *txn)
-{
-    size_t count;
-    const struct relation *const *objects = schema_objects(&txn->names, &count);
-    int64_t size = 0;
-    for (size_t i = 0; i < count; i++) size += estimated_size(txn, objects[i], SIZE_OF_ROWS | SIZE_OF_INDEXES, NULL);
-    return size;
 }
 
 static bool own_temporary_schema(struct call *call, const struct value *args, struct value *out)
@@ -549,15 +524,15 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_is_in_recovery", constant_answer, TYPE_BOOL, (TYPE_NONE), .flags = FUNCTION_STABLE,
                  .variant = false),
     SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS, TYPE_TEXT),
-                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = PART_ROWS),
     SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
-                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = PART_ROWS),
     SQL_FUNCTION("pg_table_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
-                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = PART_ROWS),
     SQL_FUNCTION("pg_indexes_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
-                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_INDEXES),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = PART_INDEXES),
     SQL_FUNCTION("pg_total_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
-                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS | SIZE_OF_INDEXES),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = PART_ROWS | PART_INDEXES),
     SQL_FUNCTION("pg_stat_get_live_tuples", estimated_rows, TYPE_INT8, (TYPE_OID),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_my_temp_schema", own_temporary_schema, TYPE_OID, (TYPE_NONE),

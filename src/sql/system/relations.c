@@ -842,6 +842,10 @@ static struct column cluster_holds_columns[] = {NULLABLE(1, name, TEXT),    NULL
                                                 NULLABLE(5, age, INTERVAL), NULLABLE(6, retention, INTERVAL),
                                                 NULLABLE(7, bytes, INT8),   NULLABLE(8, bytes_limit, INT8)};
 
+static struct column cluster_sizes_columns[] = {NULLABLE(1, project, TEXT),       NULLABLE(2, kind, TEXT),
+                                                NULLABLE(3, database_name, TEXT), NULLABLE(4, name, TEXT),
+                                                NULLABLE(5, part_of, TEXT),       NULLABLE(6, bytes, INT8)};
+
 static struct column cluster_progress_columns[] = {
     NULLABLE(1, pid, INT4),     NULLABLE(2, datid, OID),  NULLABLE(3, datname, NAME),   NULLABLE(4, relid, OID),
     NULLABLE(5, command, TEXT), NULLABLE(6, phase, TEXT), NULLABLE(7, rows_read, INT8), NULLABLE(8, keys_stored, INT8)};

@@ -14,8 +14,6 @@ struct relation;
 extern const struct function system_functions[];
 const struct relation *system_defined_relation(size_t index); /* for system_relations_register */
 
-int64_t system_database_size(struct sql_txn *txn); /* an estimate, in bytes */
-
 /* For struct sql_hooks. */
 bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes name, uint32_t *out);
 const char *system_object_name(struct sql_context *context, uint32_t type, uint32_t oid);

@@ -3,6 +3,7 @@
 #include "data/projects.h"
 #include "wire/dynamo/dynamo.h"
 #include "wire/dynamo/dynamo_login.h"
+#include "wire/http/http_project.h"
 #include "wire/timed_request.h"
 
 #define CONTENT_TYPE "application/x-amz-json-1.0"
@@ -109,6 +110,9 @@ void dynamo_handle(struct dynamo_engine *engine, struct http_transfer *transfer,
     struct data *project = ok ? data_ref(data_of_project(dynamo_engine_data(engine), request.principal.project)) : NULL;
     if (project != NULL) request.engine = data_servers(project)->dynamo;
     else if (ok) ok = sql_fail(&err, "42501", "The user or its project was dropped");
+    struct error refusal;
+    enum status st = ok ? http_transfer_enter_project(transfer, request.principal.project, &refusal) : ST_OK;
+    if (st != ST_OK) ok = sql_fail(&err, st == ST_OVERLOADED ? "53000" : "57P03", "%s", refusal.text);
     if (ok && operation == NULL)
         ok = sql_fail(&err, DYNAMO_UNKNOWN_OPERATION, "The operation %s is not supported", target);
     ok = ok && dynamo_parse(&request, buf_view(&text));

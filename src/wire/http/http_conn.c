@@ -21,6 +21,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "data/access/external.h"
+#include "data/account.h"
 #include "wire/http/http_hangup.h"
 #include "wire/http/http_internal.h"
 #include "wire/http/http_project.h"
@@ -156,6 +157,7 @@ static void conn_end(struct http_conn *c)
         http_transfer_wake(c->transfer);
     }
     backend_close(&c->backend);
+    account_disconnect(c->listed_in != NULL ? c->listed_in : d->o.data, PLACE_HTTP);
     data_unref(c->listed_in);
     link_remove(&c->link);
     buf_deinit(&c->headers);
@@ -341,23 +343,28 @@ static struct data *data_in(struct http_scope scope)
 struct data *http_data(const struct http_exchange *x) { return data_in(x->scope); }
 struct data *http_transfer_data(const struct http_transfer *t) { return data_in(t->scope); }
 
-/* Moves a connection and its request to the list of a project. Either may be NULL. */
-static void list_in(struct http_conn *c, struct backend_request *request, struct http_scope scope)
+/* Moves a connection and its request to the list and the account of a project. Either may be NULL. */
+static enum status list_in(struct http_conn *c, struct backend_request *request, struct http_scope scope,
+                           struct error *err)
 {
-    if (scope.of_default == NULL || (c != NULL && c->listed_in == scope.entered)) return;
+    if (scope.of_default == NULL || (c != NULL && c->listed_in == scope.entered)) return ST_OK;
     if (c != NULL) {
+        enum status st = account_move_connection(data_in((struct http_scope){scope.of_default, c->listed_in}),
+                                                 data_in(scope), PLACE_HTTP, err);
+        if (st != ST_OK) return st;
         backend_close(&c->backend);
         data_unref(c->listed_in);
         c->listed_in = data_ref(scope.entered);
         backend_open(&c->backend, data_in(scope), &backend_type, PROTOCOL_HTTP, NULL, env_stream_peer(c->stream));
     }
-    if (request == NULL) return;
+    if (request == NULL) return ST_OK;
     struct backend_request before = *request;
     backend_request_end(request, false);
     if (c != NULL) backend_request_begin(request, &c->backend);
     else backend_request_visit(request, data_in(scope), 0);
     request->began_ns = before.began_ns;
     backend_request_use(request, before.sessions[0], before.sessions[1], before.use);
+    return ST_OK;
 }
 
 static enum status enter(struct http_conn *c, struct backend_request *request, struct http_scope *scope,
@@ -370,8 +377,11 @@ static enum status enter(struct http_conn *c, struct backend_request *request, s
     ASSERT(project == PROJECT_DEFAULT || project == data_project(scope->entered));
     if (scope->entered != NULL && data_stopping(scope->entered))
         return error_set(err, ST_UNAVAILABLE, "%s", data_stop_reason(scope->entered));
-    list_in(c, request, *scope);
-    return ST_OK;
+    enum status st = list_in(c, request, *scope, err);
+    if (st == ST_OK) return ST_OK;
+    c->keep_alive = false; /* or it would keep a place all the same */
+    if (c->transfer != NULL) c->transfer->keep_alive = false;
+    return st;
 }
 
 enum status http_enter_project(struct http_exchange *x, uint32_t project, struct error *err)
@@ -393,8 +403,8 @@ void http_door_close_project(struct http_door *d, const struct data *data)
         if (c->listed_in != data) continue;
         if (c->state == STREAMING || (c->transfer != NULL && c->transfer->scope.entered == data))
             on_terminate(&c->backend);
-        else if (c->transfer != NULL) list_in(c, &c->transfer->listed, outside);
-        else list_in(c, c->exchange != NULL ? &c->exchange->listed : NULL, outside);
+        else if (c->transfer != NULL) list_in(c, &c->transfer->listed, outside, NULL);
+        else list_in(c, c->exchange != NULL ? &c->exchange->listed : NULL, outside, NULL);
     }
 }
 
@@ -831,6 +841,7 @@ void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes fi
     backend_open(&c->backend, d->o.data, &backend_type, PROTOCOL_HTTP, NULL, env_stream_peer(s));
     c->intake = intake_new(s, d->o.budget, &conn_events, c);
     list_push_back(&d->conns, &c->link);
+    account_connect(d->o.data, PLACE_HTTP);
     if (d->stats.connections++ >= d->o.connections_max) {
         d->stats.refused++;
         answer_error(c, 503, "too many connections");

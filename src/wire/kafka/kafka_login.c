@@ -95,7 +95,10 @@ void kafka_sasl_authenticate(struct kafka_request *request)
                      : step == LOGIN_SCRAM_FIRST ? challenge(request, &answer)
                      : step == LOGIN_SCRAM_FINAL ? check_proof(request, &answer)
                                                  : error_set(&request->err, ST_DENIED, "SaslHandshake must come first");
-    if (st == ST_OK && step != LOGIN_SCRAM_FIRST) st = connection_enter_project(request->connection, &request->err);
+    if (st == ST_OK && step != LOGIN_SCRAM_FIRST) {
+        st = connection_enter_project(request->connection, &request->err);
+        if (st == ST_OVERLOADED) st = ST_UNAVAILABLE; /* a place may soon be free */
+    }
     login->step = st == ST_OK && step == LOGIN_SCRAM_FIRST ? LOGIN_SCRAM_FINAL : LOGIN_NONE;
     if (login->step == LOGIN_NONE) login->has_bare_tokens = false;
     message->token = st == ST_OK ? kafka_copy(request, buf_view(&answer)) : BYTES_LIT("");

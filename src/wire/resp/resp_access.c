@@ -8,6 +8,7 @@
 #include "data/access/external.h"
 #include "data/access/logged_out.h"
 #include "data/access/project.h"
+#include "data/account.h"
 #include "data/data.h"
 #include "data/shares.h"
 #include "env/tls.h"
@@ -227,6 +228,30 @@ static bool may_mean_other_project(const struct resp_conn *c, struct bytes user,
     return access_is_project_login(access, user) || access_may_be_project_token(access, password);
 }
 
+/* As Redis does when it is full, it tells the client and hangs up. Returns false. */
+static bool refuse_place(struct resp_conn *c, const struct error *why)
+{
+    resp_put_errorf(resp_conn_out(c), "ERR %s", why->text);
+    bar(c);
+    c->hang_up = true;
+    return false;
+}
+
+static bool keeps_place(struct resp_conn *c, struct principal principal)
+{
+    struct error err;
+    return account_check_login(c->door->config.data, principal, &err) == ST_OK || refuse_place(c, &err);
+}
+
+static bool move(struct resp_conn *c, struct resp_door *to)
+{
+    struct error err;
+    if (account_move_connection(c->door->config.data, to->config.data, PLACE_CLIENT, &err) != ST_OK)
+        return refuse_place(c, &err);
+    resp_conn_move(c, to);
+    return true;
+}
+
 /* False: the error is written. */
 static bool enter_project(struct resp_conn *c, uint32_t project)
 {
@@ -236,12 +261,11 @@ static bool enter_project(struct resp_conn *c, uint32_t project)
     }
     bool may_leave = c->door->project == PROJECT_DEFAULT;
     struct resp_door *to = may_leave ? resp_door_of_project(c->door, project) : NULL;
-    if (to != NULL) resp_conn_move(c, to);
-    else if (may_leave)
-        resp_put_status(resp_conn_out(c), true, ST_UNAVAILABLE, "this node does not serve the project now");
+    if (to != NULL) return move(c, to);
+    if (may_leave) resp_put_status(resp_conn_out(c), true, ST_UNAVAILABLE, "this node does not serve the project now");
     else
         resp_put_errorf(resp_conn_out(c), "ERR a connection stays in the project of its first login: open another one");
-    return to != NULL;
+    return false;
 }
 
 /* The command waits at the front of the input while a fiber checks the password, and then comes again. */
@@ -267,6 +291,8 @@ static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct
     if (st == ST_OK && login->principal.project != c->door->project) {
         if (enter_project(c, login->principal.project)) return RESP_WAITS;
         st = ST_DENIED;
+    } else if (st == ST_OK && !keeps_place(c, login->principal)) {
+        st = ST_OVERLOADED;
     } else if (st == ST_OK) {
         c->identity.principal = login->principal;
         refresh(c);
@@ -281,22 +307,24 @@ static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct
     return st == ST_OK ? RESP_ADMITTED : RESP_ANSWERED;
 }
 
-/* Until a client logs in, its certificate says who it is. Each project numbers its own roles, so only one of this project counts. */
-static void identify(struct resp_conn *c)
+/* Until a client logs in, its certificate says who it is. Each project numbers its own roles, so only one of this project counts.
+ * False: it has no place, and the error is written. */
+static bool identify(struct resp_conn *c)
 {
-    if (c->identity.principal.role_id != 0 || is_barred(c)) return;
+    if (c->identity.principal.role_id != 0 || is_barred(c)) return true;
     struct principal principal = access_identify(access_of(c->door), c->stream, "redis");
     if (principal.project == c->door->project) c->identity.principal = principal;
     else bar(c);
+    return keeps_place(c, principal);
 }
 
-/* True: it has moved. Having been barred from the start, it has nothing pending. */
+/* True: it has moved, or was refused and hangs up. Having been barred from the start, it has nothing pending. */
 static bool follow_certificate(struct resp_conn *c)
 {
     uint32_t project = access_identify(access_of(c->door), c->stream, NULL).project;
     struct resp_door *to = resp_door_of_project(c->door, project);
     if (to == NULL || to == c->door) return false;
-    resp_conn_move(c, to);
+    move(c, to);
     c->identity.has_project_certificate = false;
     return true;
 }
@@ -311,8 +339,8 @@ enum resp_admission resp_access_admit(struct resp_conn *c, const struct command 
         if (may_mean_other_project(c, user, password)) bar(c);
     }
     if (c->identity.login == NULL && !is_barred(c) && !resp_access_locked(c->door)) return RESP_ADMITTED;
-    if (c->identity.has_project_certificate && follow_certificate(c)) return RESP_WAITS;
-    identify(c);
+    if (c->identity.has_project_certificate && follow_certificate(c)) return c->hang_up ? RESP_ANSWERED : RESP_WAITS;
+    if (!identify(c)) return RESP_ANSWERED;
     if (!c->identity.current || c->identity.table != c->table) refresh(c);
     enum resp_admission admission = RESP_ANSWERED;
     if (logs_in) admission = log_in(c, user, password);

@@ -9,6 +9,7 @@
 #include "base/diag.h"
 #include "base/large.h"
 #include "base/mem.h"
+#include "data/account.h"
 #include "table/place.h"
 #include "wire/intake.h"
 #include "wire/resp/resp_backend.h"
@@ -368,6 +369,7 @@ void resp_conn_close(struct resp_conn *c)
     link_remove(&c->link);
     if (link_linked(&c->late)) link_remove(&c->late);
     d->conn_count--;
+    account_disconnect(d->config.data, PLACE_CLIENT);
     if (c->turn_queued) c->dead = true; /* a deferred task can't be taken back: its turn frees it */
     else mem_free(c);
     if (d->config.left != NULL) d->config.left(d->config.ctx);
@@ -386,9 +388,10 @@ void resp_conn_set_text(char **field, struct bytes text)
 struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struct bytes first)
 {
     static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
+    size_t clients_max = d->config.clients_max + accounts_reserve(d->config.data);
     const char *refusal = d->stopping ? "-UNAVAILABLE not executed: this node is shutting down\r\n"
-                          : resp_door_clients(d) >= d->config.clients_max ? "-ERR max number of clients reached\r\n"
-                                                                          : NULL;
+                          : resp_door_clients(d) >= clients_max ? "-ERR max number of clients reached\r\n"
+                                                                : NULL;
     if (refusal != NULL) {
         d->stats.rejected++;
         env_stream_write(s, bytes_str(refusal));
@@ -411,6 +414,7 @@ struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struc
     list_push_back(&d->conns, &c->link);
     resp_backend_open(c);
     d->conn_count++;
+    account_connect(d->config.data, PLACE_CLIENT);
     d->stats.connections++;
     c->intake = intake_new(s, d->config.budget, &events, c);
     if (first.n != 0) on_data(s, c, first);

@@ -4,6 +4,8 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "data/access/access.h"
+#include "wire/reserve.h"
 #include "wire/resp/resp_txn.h"
 
 /* Silence is counted in sweeps over all connections, not by the clock: a node that was itself stopped for a minute blames no client. */
@@ -41,6 +43,20 @@ bool resp_door_evict(struct resp_door *d, const char *why)
     budget_hold(newest->door->config.budget, &newest->holder, 0);
     on_evict(&newest->holder, why);
     return true;
+}
+
+bool resp_door_evict_anonymous(struct resp_door *of_default, const char *why)
+{
+    for (struct link *k = list_first(&of_default->conns); k != NULL; k = list_next(&of_default->conns, k)) {
+        struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
+        if (c->kill || c->stream == NULL || c->identity.login != NULL ||
+            access_is_logged_in(data_access(of_default->config.data), c->identity.principal))
+            continue;
+        budget_hold(of_default->config.budget, &c->holder, 0);
+        on_evict(&c->holder, why);
+        return true;
+    }
+    return false;
 }
 
 void resp_memory_report(struct resp_conn *c)

@@ -8,6 +8,7 @@
  * reads the past. Where rows are cloned, it costs little. */
 #include "base/cluster_version.h"
 #include "data/access/project_life.h"
+#include "data/account.h"
 #include "data/bulk/transfer.h"
 #include "data/projects.h"
 #include "data/shares.h"
@@ -153,6 +154,27 @@ static enum status prepare(const struct branch_request *request, struct error *e
     return share_check_own_storage(own, 0, err);
 }
 
+static enum status refuse_or_warn(struct branch_build *build, const char *text)
+{
+    const struct branch_request *request = build->request;
+    if (request->principal.project != PROJECT_DEFAULT)
+        return error_set(build->err, ST_QUOTA, "no branch was made, because %s", text);
+    if (request->notice != NULL) request->notice(request->ctx, text);
+    return ST_OK;
+}
+
+static enum status check_branch_has_room(struct branch_build *build, uint64_t limit)
+{
+    struct data *parent = data_ref(data_of_project(build->request->data, build->origin.parent));
+    struct error ignored;
+    bool is_full = parent != NULL && storage_meter_measure(parent, NULL, &ignored) == ST_OK &&
+                   data_account(parent)->live_bytes >= limit;
+    data_unref(parent);
+    if (!is_full) return ST_OK;
+    return refuse_or_warn(build, "the project stores more than a branch may, so the branch refuses writes: raise "
+                                 "--branch-stored with 'cairn project share'");
+}
+
 /* A new branch must not stop its parent's writes. The cluster's administrator is only warned, being able to give it a share of its own.
  * Measuring fails if another branch is dropped meanwhile, which is no reason to refuse this one. */
 static enum status check_share_has_room(struct branch_build *build)
@@ -160,6 +182,8 @@ static enum status check_share_has_room(struct branch_build *build)
     const struct branch_request *request = build->request;
     const struct project *root = policy_project(access_cluster_policy(data_access(request->data)),
                                                 build->origin.family);
+    if (project_has_servers(root) && root->limits.branch_stored_bytes != 0)
+        return check_branch_has_room(build, root->limits.branch_stored_bytes);
     uint64_t bytes, limit = project_has_servers(root) ? root->share.stored_bytes : 0;
     struct error ignored;
     if (limit == 0 ||
@@ -169,10 +193,7 @@ static enum status check_share_has_room(struct branch_build *build)
     const char *text =
         "with this branch the project reaches its limit of stored data, and refuses writes: drop a branch, "
         "or make room with 'cairn project share'";
-    if (request->principal.project != PROJECT_DEFAULT)
-        return error_set(build->err, ST_QUOTA, "no branch was made, because %s", text);
-    if (request->notice != NULL) request->notice(request->ctx, text);
-    return ST_OK;
+    return refuse_or_warn(build, text);
 }
 
 static enum status run(struct branch_build *build, enum status (*plan)(struct branch_build *build))

@@ -220,7 +220,9 @@ static enum status take_place(struct policy *policy, uint32_t replaced, struct p
     }
     enum status st = keep_credentials(&old->policy, &project->policy, err);
     project->share = old->share;
+    project->limits = old->limits;
     old->share = (struct role_share){0};
+    old->limits = (struct project_limits){0};
     old->policy.key_count = 0; /* the id of a key names one project */
     old->state = PROJECT_PURGING;
     return st;
