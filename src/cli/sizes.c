@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "cli/cli.h"
+#include "cli/escape.h"
 #include "data/access/project.h"
 
 #define ANSWER_NS (300 * NS_PER_S)
@@ -41,11 +42,9 @@ static void print_bytes(const json_t *object, const char *field)
     printf("%10s  ", cli_bytes((uint64_t)json_integer_value(json_object_get(object, field)), shown));
 }
 
-/* Users choose names, which must not steer the terminal. */
 static void print_name(const char *before, const char *name)
 {
-    if (*name != 0) printf("%s", before);
-    for (const char *c = name; *c != 0; c++) putchar((unsigned char)*c < ' ' || *c == 0x7f ? '?' : *c);
+    if (*name != 0) printf("%s%s", before, name);
 }
 
 static void print_sizes(const json_t *answer)
@@ -85,7 +84,7 @@ int sizes_main(int argc, char **argv)
     }
     if (options.project != NULL) snprintf(route, sizeof route, "/api/sizes?project=%s", options.project);
     int status = cli_http(options.address, "GET", route, (struct bytes){0}, ANSWER_NS, &reply, &err);
-    json_t *answer = json_loadb((const char *)reply.p, reply.n, 0, NULL);
+    json_t *answer = cli_page(buf_view(&reply));
     bool done = status == 200 && answer != NULL;
     if (!done) cli_refusal(options.address, status, buf_view(&reply), &err);
     else if (options.json) fwrite(reply.p, 1, reply.n, stdout);

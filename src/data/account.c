@@ -8,7 +8,6 @@
 #include "data/account.h"
 
 #include "base/mem.h"
-#include "base/mutation.h"
 #include "base/units.h"
 #include "data/access/project_life.h"
 #include "data/account_internal.h"
@@ -134,7 +133,7 @@ static bool leaves_places_for_others(const struct data *d, enum place_kind kind,
 {
     const struct shard_accounts *shard = d->shard->accounts;
     size_t unused = shard->places[kind] - MIN(shard->places[kind], shard->open[kind]);
-    return held <= HELD_PER_FREE_PLACE * unused || MUTATION("project_takes_all_places");
+    return held <= HELD_PER_FREE_PLACE * unused;
 }
 
 /* Returns the project's connections on the node. */

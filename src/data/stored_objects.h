@@ -13,6 +13,7 @@ enum stored_kind {
     STORED_TABLE,
     STORED_INDEX,
     STORED_LARGE_OBJECTS,
+    STORED_DEFINITIONS, /* the texts of views, routines and comments */
     STORED_KEYS,
     STORED_COLLECTION,
     STORED_COLLECTION_INDEX,
@@ -41,9 +42,9 @@ struct stored_objects {
 
 static inline const char *stored_kind_name(enum stored_kind kind)
 {
-    static const char *const names[] = {"table",  "index", "large objects", "keys", "collection", "collection index",
-                                        "bucket", "topic", "jobs",          "data", "history",    "hold",
-                                        "dropped"};
+    static const char *const names[] = {
+        "table",  "index", "large objects", "definitions", "keys",    "collection", "collection index",
+        "bucket", "topic", "jobs",          "data",        "history", "hold",       "dropped"};
     return names[kind];
 }
 

@@ -111,12 +111,28 @@ static void charge(struct meter *m, struct stored_object object)
 
 /* ---- key-value tables ---- */
 
+/* The keys of an ordered table below `end` have *bytes. A sample gives the number of all keys, and the lengths of strings. It can't see
+ * the elements of other types, so those are taken to be alike throughout. False: the table has to be read on. */
+static bool extrapolate(struct meter *m, uint32_t table, const struct point *end, uint64_t *bytes)
+{
+    struct range_size read, all;
+    struct error ignored;
+    if (end->n == 0 ||
+        range_estimate(m->session, table, (struct data_range){.hi = point_unit(end)}, table, &read, &ignored) !=
+            ST_OK ||
+        read.count == 0 || range_estimate(m->session, table, (struct data_range){0}, table, &all, &ignored) != ST_OK)
+        return false;
+    uint64_t unseen = *bytes - MIN(*bytes, read.key_bytes + read.value_bytes);
+    *bytes = all.key_bytes + all.value_bytes + (uint64_t)((double)unseen * (double)all.count / (double)read.count);
+    return true;
+}
+
 static enum status measure_table(struct meter *m, const struct catalog_table *table)
 {
     struct data_export request = {table->id, table->rows, .bytes_max = PAGE_BYTES, .background = true};
     struct export_position next = {0};
     struct buf position = {0}, page = {0};
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, enough_bytes = place_ordered(table->is.by) ? SAMPLED_BYTES : UINT64_MAX;
     char name[sizeof table->is.name];
     memcpy(name, table->is.name, sizeof name); /* the catalog may change while it reads */
     bool is_hashed = table->is.by.kind != EVERYWHERE && !place_ordered(table->is.by) && !is_dealt(table->is.by);
@@ -126,6 +142,10 @@ static enum status measure_table(struct meter *m, const struct catalog_table *ta
         if (is_hashed && bytes > SAMPLED_BYTES && next.at.slot >= SAMPLED_SLOTS) {
             bytes = bytes / next.at.slot * SLOTS;
             break;
+        }
+        if (bytes > enough_bytes) {
+            if (extrapolate(m, request.table, &next.at, &bytes)) break;
+            enough_bytes *= 2;
         }
         buf_clear(&position);
         export_position_put(&next, &position);

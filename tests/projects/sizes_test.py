@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import sys
+import time
 
 import pymongo
 import redis
@@ -46,6 +47,7 @@ def tables():
         run(session, f"CREATE TABLE {name} ({KEY}, v text) {placement}")
         run(session, f"INSERT INTO {name} SELECT g, repeat('x', {length}) FROM generate_series(1, {rows}) g")
         check_table(name)
+    run(session, "DROP TABLE many")  # the others are counted exactly, so later figures agree however partitions split
     for name in "even", "hashed", "first_member":
         run(session, f"DELETE FROM {name} WHERE id % 4 <> 0")
         check_table(name)
@@ -93,6 +95,19 @@ def other_models():
     assert sizes["table", "public.even"] == value("SELECT pg_table_size('even')")
     assert run(session, "SELECT project, database_name, part_of FROM cairn.sizes WHERE name = 'public.even_0'") == [
         ("shop", "cairn", "public.even")]
+
+
+def large_ordered_table():
+    """It is not read whole. Half of its bytes are in hashes, which a scan does not see."""
+    client = redis.Redis(node.host, node.port, username=shop.user, password=shop.password, single_connection_client=True)
+    client.execute_command("TABLE", "CREATE", "sorted", "PARTITIONING", "range")
+    client.execute_command("TABLE", "USE", "sorted")
+    for number in range(100):
+        client.set(f"{number:03}s", "x" * 100000)
+        client.hset(f"{number:03}h", mapping={field: "x" * 10000 for field in range(10)})
+    near(value("SELECT bytes FROM cairn.sizes WHERE kind = 'keys' AND name = 'sorted'"), 20000000, "the ordered table")
+    client.execute_command("TABLE", "USE", "default")
+    client.execute_command("TABLE", "DROP", "sorted")
 
 
 def history():
@@ -169,7 +184,7 @@ with Cluster(sys.argv[1], 3, ["--engine-flush-interval", "500ms"]) as cluster:
     node = cluster.nodes[2]
     shop, blog = (create_project(node, name) for name in ("shop", "blog"))
     session = connect(node.port, user=shop.user, password=shop.password)
-    for part in (tables, indexes, other_models, history, all_show_the_same, rights, workers_obey_temp_file_limit,
+    for part in (tables, indexes, other_models, large_ordered_table, history, all_show_the_same, rights, workers_obey_temp_file_limit,
                  dropped_project):
-        print(part.__name__, flush=True)
+        print(part.__name__, time.time(), flush=True)
         part()

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
-"""What backups have gained after 0.4.0 is neither stored nor sent until the cluster is at version 6."""
+"""What backups and projects have gained after 0.4.0 is neither stored nor sent until the cluster is at version 6."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import re
 import secrets
 import sys
@@ -54,6 +55,17 @@ def check_features(place, are_there):
     needs_version_6("create", "--to", f"{place}-sealed", "--key-file", key_file, "--via", "nodes")
 
 
+def check_accounts(are_there):
+    for limit in "connections", "spill_bytes", "branch_stored_bytes":
+        status, body = node.http("POST", "/api/projects/share", json.dumps({"name": "shop", limit: 1 << 30}))
+        assert status == 200 if are_there else b"needs cluster version 6" in body, body
+    status, body = node.http("GET", "/api/sizes")
+    assert status == 200 if are_there else b"needs cluster version 6" in body, body
+    assert ("use" in json.loads(node.http("GET", "/api/projects")[1])["projects"][-1]) == are_there
+    sql(node, f"CREATE TABLE sized_{are_there} AS SELECT repeat('x', 1000) FROM generate_series(1, 500)")
+    assert 400000 < sql(node, f"SELECT pg_table_size('sized_{are_there}')")[0][0] < 600000
+
+
 with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     node = start_at_version_5(cluster)
     shop = create_project(node, "shop")
@@ -62,6 +74,8 @@ with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     key_file = cluster.directory / "backup.key"
     key_file.write_text(f"{secrets.token_hex(32)}\n{secrets.token_hex(32)}\n")
     check_features(cluster.directory / "before", False)
+    check_accounts(False)
     cairn(node, "upgrade", "finish")
     wait_until(lambda: node.status()["cluster_version"] >= 6, "the cluster version has risen")
     check_features(cluster.directory / "after", True)
+    check_accounts(True)

@@ -67,10 +67,16 @@ static bool charge_part(struct visit *visit, struct storage_account *account, co
     return true;
 }
 
+static uint64_t text_bytes(const struct relation *object)
+{
+    uint64_t bytes = 0;
+    const char *texts[] = {object->comment, object->view_sql, object->routine != NULL ? object->routine->body : NULL};
+    for (size_t i = 0; i < ARRAY_COUNT(texts); i++) bytes += texts[i] != NULL ? strlen(texts[i]) : 0;
+    return bytes;
+}
+
 static bool charge_object(struct visit *visit, struct storage_account *account, const struct relation *object)
 {
-    const char *texts[] = {object->comment, object->view_sql, object->routine != NULL ? object->routine->body : NULL};
-    for (size_t i = 0; i < ARRAY_COUNT(texts); i++) account->bytes += texts[i] != NULL ? strlen(texts[i]) : 0;
     if (object->kind != OBJECT_TABLE || relation_is_partitioned(object)) return true;
     bool ok = charge_part(visit, account, object, NULL);
     for (size_t i = 0; ok && i < object->index_count; i++)
@@ -110,8 +116,12 @@ static bool charge_database(struct visit visit)
     for (struct storage_account *account = visit.accounts; ok && account < visit.accounts + visit.count; account++) {
         buf_clear(&objects);
         ok = stored_charges_list(visit.txn, account, &objects, visit.err);
-        for (size_t i = 0; ok && i < BUF_COUNT(objects, const struct relation *); i++)
+        struct stored_object definitions = {STORED_DEFINITIONS};
+        for (size_t i = 0; ok && i < BUF_COUNT(objects, const struct relation *); i++) {
+            definitions.bytes += text_bytes(BUF_ITEMS(objects, const struct relation *)[i]);
             ok = charge_object(&visit, account, BUF_ITEMS(objects, const struct relation *)[i]);
+        }
+        charge(&visit, account, definitions);
     }
     buf_deinit(&objects);
     map_deinit(&visit.measured);

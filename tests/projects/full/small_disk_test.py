@@ -7,8 +7,10 @@ import os
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
-CASES = ["limited", "short_rows", "truncations", "branch", "snapshot", "slot", "keys", "spill", "three_nodes"]
+CASES = ["limited", "short_rows", "truncations", "branch", "snapshot", "slot", "keys", "spill", "sort",
+         "sort_without_projects", "three_nodes"]
 if sys.argv[1] == "--cases":
     print("\n".join(CASES))
     sys.exit(0)
@@ -17,7 +19,7 @@ import psycopg2  # noqa: E402
 import redis  # noqa: E402
 from cluster import PATIENT, Cluster, wait_until  # noqa: E402
 from projects import Project, change_projects, create_project  # noqa: E402
-from statements import run  # noqa: E402
+from statements import fails, run  # noqa: E402
 
 MIB = 1 << 20
 DISK_MIB = 400
@@ -144,6 +146,48 @@ def spill():
     assert run(hog.session, f"SELECT count(*) FROM cairn.past(NULL::big, '{hog.began}')") == [(1,)]
 
 
+def sort_beside(sorter, writer):
+    statement = "SELECT repeat(md5(g::text), 300) FROM generate_series(1, 60000) g ORDER BY 1 OFFSET 60000"
+    run(sorter, "SET cairn.statement_memory = '16MB'")
+    with ThreadPoolExecutor() as pool:
+        sorting = pool.submit(fails, sorter, statement)
+        while not sorting.done():
+            run(writer, "UPDATE counter SET count = count + 1")
+    assert sorting.result() == "53100"
+
+
+def sort():
+    sort_beside(Hog().session, neighbour)
+
+
+def sort_without_projects():
+    sorter, writer = (connect(Project("default", "cairn", "", "", "")) for _ in range(2))
+    run(writer, "CREATE TABLE counter AS SELECT 0 AS count")
+    sort_beside(sorter, writer)
+    assert "store.full" not in node.log.read_text()
+
+
+def beside_projects(case):
+    global neighbour
+    dropped, neighbour = create_project(node, "dropped"), connect(create_project(node, "neighbour"))
+    run(connect(dropped), "CREATE TABLE kept AS SELECT 7")
+    change_projects(node, "drop", name="dropped")
+    run(neighbour, "CREATE TABLE counter AS SELECT 0 AS count; CREATE TABLE mistake AS SELECT 8")
+    began, = run(neighbour, "SELECT clock_timestamp()")[0]
+    run(neighbour, "DROP TABLE mistake")
+
+    case()
+
+    print("free MiB:", shutil.disk_usage(node.directory).free // MIB)
+    for line in "".join(each.log.read_text() for each in cluster.nodes).splitlines():
+        assert "store.full" not in line and "hold.shortened" not in line, line
+        if "project.fills_disk" in line:
+            print(line)
+    assert run(neighbour, f"SELECT * FROM cairn.past(NULL::counter, '{began}')") == [(0,)]
+    run(neighbour, "CALL cairn.undo('mistake')")
+    change_projects(node, "undo", name="dropped")
+    assert run(neighbour, "TABLE mistake") + run(connect(dropped), "TABLE kept") == [(8,), (7,)]
+
 with Cluster(sys.argv[1], 0, PATIENT, aged=False) as cluster, contextlib.ExitStack() as disks:
     for _ in range(3 if sys.argv[2] == "three_nodes" else 1):
         node = cluster.new_node()
@@ -155,21 +199,7 @@ with Cluster(sys.argv[1], 0, PATIENT, aged=False) as cluster, contextlib.ExitSta
         node.start()
         node.wait_ready()
     cluster.wait_healthy()
-    dropped, neighbour = create_project(node, "dropped"), connect(create_project(node, "neighbour"))
-    run(connect(dropped), "CREATE TABLE kept AS SELECT 7")
-    change_projects(node, "drop", name="dropped")
-    run(neighbour, "CREATE TABLE counter AS SELECT 0 AS count; CREATE TABLE mistake AS SELECT 8")
-    began, = run(neighbour, "SELECT clock_timestamp()")[0]
-    run(neighbour, "DROP TABLE mistake")
-
-    globals()[sys.argv[2]]()
-
-    print("free MiB:", shutil.disk_usage(node.directory).free // MIB)
-    for line in "".join(each.log.read_text() for each in cluster.nodes).splitlines():
-        assert "store.full" not in line and "hold.shortened" not in line, line
-        if "project.fills_disk" in line:
-            print(line)
-    assert run(neighbour, f"SELECT * FROM cairn.past(NULL::counter, '{began}')") == [(0,)]
-    run(neighbour, "CALL cairn.undo('mistake')")
-    change_projects(node, "undo", name="dropped")
-    assert run(neighbour, "TABLE mistake") + run(connect(dropped), "TABLE kept") == [(8,), (7,)]
+    if sys.argv[2] == "sort_without_projects":
+        sort_without_projects()
+    else:
+        beside_projects(globals()[sys.argv[2]])
