@@ -9,6 +9,8 @@
 #include "rowset/estimate_ranges.h"
 #include "rowset/sample.h"
 
+/* Of keys alone, so many bytes are read faster in pages than by the hundreds of requests of a sample. */
+enum { EXACT_KEY_BYTES_MAX = 4 << 20 };
 enum { EXACT_BYTES_MAX = 256 << 10, WEIGHED_BLOCKS = 16, WEIGHED_BYTES_MAX = 64 << 10 };
 
 struct sampling {
@@ -108,7 +110,8 @@ enum status ranges_estimate(struct data_session *s, struct estimated_keys keys, 
 {
     struct sampling sampling = {s, keys, data_scans_sizes(data_of(s)), .is_cut = true};
     enum status st = ST_OK;
-    if (keys.range_count == 1) st = read_some(&sampling, keys.ranges[0], 0, SIZE_MAX, EXACT_BYTES_MAX, out, err);
+    size_t exact_bytes = sampling.has_sizes ? EXACT_KEY_BYTES_MAX : EXACT_BYTES_MAX;
+    if (keys.range_count == 1) st = read_some(&sampling, keys.ranges[0], 0, SIZE_MAX, exact_bytes, out, err);
     if (st == ST_OK && sampling.is_cut) {
         struct rng rng;
         struct sample sample;

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """One project exhausts each resource that projects share, and its neighbour loses nothing.
 
-A row of RESOURCES takes all that it can get, and checks the refusal. While it holds that, the neighbour does what needs the same
-resource. full/small_disk_test.py fills a real disk with history."""
+A row of RESOURCES takes all that it can get, and checks the refusal. While it holds that, the neighbour does what
+needs the same resource. full/small_disk_test.py fills a real disk with history."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import contextlib
@@ -238,6 +238,11 @@ def branch(held, hog):
     wait_until(lambda: not refusal(session, "INSERT INTO big VALUES (0, '')"), "the branch has room again")
     status, body = node.http("POST", "/api/projects/share", json.dumps({"name": trial.name, "branch_stored_bytes": 1}))
     assert status == 400 and b"is a branch" in body, body
+    share(second, connections=5)
+    change_projects(node, "reset", name=second.name)
+    assert listed(second)["limits"] == {"stored_bytes": 0, "spill_bytes": 0, "connections": 5}
+    change_projects(node, "drop-share", name=second.name)
+    assert listed(second)["limits"] == {"stored_bytes": MIB, "spill_bytes": 0, "connections": 0}
 
 
 def history(held, hog):
@@ -268,8 +273,8 @@ def spill(held, hog):
     assert listed(hog)["use"]["spill_bytes"] == 0
     half = SORT.replace("10000", "2800")
     run(session, half)
-    run(holder, "BEGIN; DECLARE c CURSOR FOR SELECT repeat(md5(g::text), 30) FROM generate_series(1, 2800) g ORDER BY 1;"
-                "FETCH c")
+    run(holder, "BEGIN; DECLARE c CURSOR FOR SELECT repeat(md5(g::text), 30) FROM generate_series(1, 2800) g "
+                "ORDER BY 1; FETCH c")
     assert listed(hog)["use"]["spill_bytes"] > 2 * MIB and listed(hog)["limits"]["spill_bytes"] == 4 * MIB
     assert node.metric("cairn_project_spill_bytes") > 2 * MIB
     assert fails(session, half) == "53400", "sessions count together"
@@ -305,8 +310,8 @@ def memory(held, hog):
 
 def users(held, hog):
     session = session_of(held, hog)
-    wait_until(lambda: fails(session, ";".join(f"CREATE ROLE {'r' * 50}{next(numbers)}" for _ in range(250))) == "54000",
-               "the project has no room for more roles")
+    batches = (";".join(f"CREATE ROLE {'r' * 50}{next(numbers)}" for _ in range(250)) for _ in range(40))
+    assert next(filter(None, (fails(session, batch) for batch in batches))) == "54000"
 
 
 def tables(held, hog):

@@ -1,12 +1,11 @@
 #!/usr/bin/python3
-"""Sizes are right within a fifth, at once and without ANALYZE, in SQL, the command line and metrics, and through any node."""
+"""Sizes are right within a fifth, at once and without ANALYZE, in SQL, the command line and metrics."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
 import re
 import subprocess
 import sys
-import time
 
 import pymongo
 import redis
@@ -17,17 +16,21 @@ from statements import connect, fails, run
 
 MIB = 1 << 20
 KEY = "id int PRIMARY KEY"
-# The name, what follows its columns, the number of rows, and the length of the row g. A row has about 15 bytes beside that.
+# The name, its options, the number of rows, and the length of the row g. A row has about 15 bytes beside that.
 TABLES = [
     ("even", "", 9600, "1000"),
     ("growing", "", 100, "g * 1000"),
     ("rare_giants", "", 3000, "CASE WHEN g % 1000 = 500 THEN 1000000 ELSE 100 END"),
-    ("many", "", 30000, "100 + g / 150"),
     ("hashed", "WITH (partitioning = 'hash', partitions = 4)", 2000, "500"),
     ("ranged", "WITH (partitioning = 'range')", 2000, "500"),
     ("first_member", "WITH (partitioning = 'group', partitions = 4)", 2000, "500"),
     ("second_member", "WITH (colocate_with = 'first_member')", 500, "500"),
 ]
+
+
+def keys_of(login):
+    return redis.Redis(node.host, node.port, username=login.user, password=login.password,
+                       single_connection_client=True)
 
 
 def near(measured, expected, what):
@@ -47,7 +50,6 @@ def tables():
         run(session, f"CREATE TABLE {name} ({KEY}, v text) {placement}")
         run(session, f"INSERT INTO {name} SELECT g, repeat('x', {length}) FROM generate_series(1, {rows}) g")
         check_table(name)
-    run(session, "DROP TABLE many")  # the others are counted exactly, so later figures agree however partitions split
     for name in "even", "hashed", "first_member":
         run(session, f"DELETE FROM {name} WHERE id % 4 <> 0")
         check_table(name)
@@ -55,6 +57,16 @@ def tables():
         run(session, f"TRUNCATE {name}")
         assert value(f"SELECT pg_total_relation_size('{name}')") == 0
     check_table("first_member")
+
+
+def sampled_table():
+    """Its keys are too many to be read. A hundredth of its rows is counted exactly."""
+    for name, step in ("sampled", 1), ("hundredth", 100):
+        run(session, f"CREATE TABLE {name} (k text PRIMARY KEY, v text)")
+        run(session, f"INSERT INTO {name} SELECT rpad(g::text, 300), repeat('x', g / 20) "
+                     f"FROM generate_series(1, 16000, {step}) g")
+    near(value("SELECT pg_table_size('sampled')"), 100 * value("SELECT pg_table_size('hundredth')"), "the sample")
+    run(session, "DROP TABLE sampled")  # the others are exact, so later figures agree however partitions split
 
 
 def indexes():
@@ -83,8 +95,7 @@ def other_models():
     for number in range(4):
         run(session, f"SELECT cairn.produce('news', '{number}', {part}), cairn.put_file('/files/{number}', {part}), "
                      f"lo_from_bytea(0, {part}::bytea)")
-    redis.Redis(node.host, node.port, username=shop.user, password=shop.password).mset(
-        {f"k{number}": "x" * 1024 for number in range(512)})
+    keys_of(shop).mset({f"k{number}": "x" * 1024 for number in range(512)})
     with pymongo.MongoClient(node.host, node.port, username=shop.user, password=shop.password,
                              directConnection=True) as client:
         client.app.things.insert_many({"v": "x" * 1000} for _ in range(512))
@@ -99,7 +110,7 @@ def other_models():
 
 def large_ordered_table():
     """It is not read whole. Half of its bytes are in hashes, which a scan does not see."""
-    client = redis.Redis(node.host, node.port, username=shop.user, password=shop.password, single_connection_client=True)
+    client = keys_of(shop)
     client.execute_command("TABLE", "CREATE", "sorted", "PARTITIONING", "range")
     client.execute_command("TABLE", "USE", "sorted")
     for number in range(100):
@@ -112,7 +123,7 @@ def large_ordered_table():
 
 def history():
     """Random bytes take as much room on disk as in memory. Three replicas count once."""
-    client = redis.Redis(node.host, node.port, username=blog.user, password=blog.password, single_connection_client=True)
+    client = keys_of(blog)
     client.execute_command("TABLE", "CREATE", "kept", "RETENTION", "1h", "PARTITIONS", 1)
     client.execute_command("TABLE", "USE", "kept")
     for _ in range(5):
@@ -158,8 +169,8 @@ def rights():
     run(session, "CREATE USER clerk PASSWORD 'pen'; GRANT CONNECT ON DATABASE cairn TO clerk")
     assert fails(connect(node.port, user="clerk~shop", password="pen"), "TABLE cairn.sizes") == "42501"
     assert node.http("GET", "/api/sizes?project=nobody")[0] == 404
-    for node.login, path in (("clerk~shop", "pen"), "/api/sizes"), ((shop.user, shop.password), "/api/sizes?project=blog"):
-        assert node.http("GET", path)[0] == 403
+    for node.login, query in (("clerk~shop", "pen"), ""), ((shop.user, shop.password), "?project=blog"):
+        assert node.http("GET", f"/api/sizes{query}")[0] == 403
     node.login = None
 
 
@@ -184,7 +195,7 @@ with Cluster(sys.argv[1], 3, ["--engine-flush-interval", "500ms"]) as cluster:
     node = cluster.nodes[2]
     shop, blog = (create_project(node, name) for name in ("shop", "blog"))
     session = connect(node.port, user=shop.user, password=shop.password)
-    for part in (tables, indexes, other_models, large_ordered_table, history, all_show_the_same, rights, workers_obey_temp_file_limit,
-                 dropped_project):
-        print(part.__name__, time.time(), flush=True)
+    for part in (tables, sampled_table, indexes, other_models, large_ordered_table, history, all_show_the_same, rights,
+                 workers_obey_temp_file_limit, dropped_project):
+        print(part.__name__, flush=True)
         part()

@@ -188,6 +188,7 @@ def beside_projects(case):
     change_projects(node, "undo", name="dropped")
     assert run(neighbour, "TABLE mistake") + run(connect(dropped), "TABLE kept") == [(8,), (7,)]
 
+
 with Cluster(sys.argv[1], 0, PATIENT, aged=False) as cluster, contextlib.ExitStack() as disks:
     for _ in range(3 if sys.argv[2] == "three_nodes" else 1):
         node = cluster.new_node()
