@@ -7,6 +7,8 @@
  * project, so that they can take the places neither of their parent nor, by their number, of its neighbours. */
 #include "data/account.h"
 
+#include <stdatomic.h>
+
 #include "base/mem.h"
 #include "base/units.h"
 #include "data/access/project_life.h"
@@ -144,7 +146,7 @@ static uint64_t add_connection(struct data *d, enum place_kind kind)
     if (group == NULL) map_set(&shard->groups, d->connection_group, group = mem_zalloc(sizeof *group));
     group->open[kind]++;
     shard->open[kind]++;
-    return ++d->account->connections;
+    return atomic_fetch_add(&d->account->connections, 1) + 1;
 }
 
 void account_connect(struct data *d, enum place_kind kind)
@@ -200,7 +202,8 @@ enum status account_check_login(struct data *d, struct principal principal, stru
 
 enum status account_add_spill(struct data *d, uint64_t bytes, bool is_exempt, struct error *err)
 {
-    uint64_t used = d->account->spill_bytes += bytes, limit = project_limits_of(policy_of(d), d->project).spill_bytes;
+    uint64_t used = atomic_fetch_add(&d->account->spill_bytes, bytes) + bytes;
+    uint64_t limit = project_limits_of(policy_of(d), d->project).spill_bytes;
     char shown[32];
     if (is_exempt || limit == 0 || used <= limit) return ST_OK;
     format_size(limit, shown, sizeof shown);

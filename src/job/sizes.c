@@ -117,14 +117,14 @@ static void divide_by_replicas(const struct catalog *catalog, const struct map *
                                struct table_disk_use *sum)
 {
     struct catalog_partition partition;
-    double partitions = 0, replicas = 0;
+    size_t partitions = 0, replicas = 0;
     for (struct catalog_at at = {0}; catalog_each_of(catalog, rows, &at, &partition); partitions++)
         for (size_t i = 0; i < partition.count; i++)
             replicas += partition.replicas[i].roles != 0 &&
                         map_get(nodes, store_addr_node(partition.replicas[i].store)) != NULL;
     if (replicas == 0) return;
-    sum->bytes = (uint64_t)((double)sum->bytes * partitions / replicas);
-    sum->history_bytes = (uint64_t)((double)sum->history_bytes * partitions / replicas);
+    sum->bytes = (uint64_t)((double)sum->bytes * (double)partitions / (double)replicas);
+    sum->history_bytes = (uint64_t)((double)sum->history_bytes * (double)partitions / (double)replicas);
 }
 
 static bool is_kept_after_drop(const struct data *d, const struct catalog_table *table)

@@ -122,6 +122,7 @@ def a_copy_has_new_credentials():
     client.check("shop")
     assert Client(node, Project("copy", copy.user, shop.password, "", "")).is_refused()
     assert projects_of(node)["copy"]["share"]["weight"] == 3
+    assert projects_of(node)["copy"]["limits"]["connections"] == 500
     assert client.sql("SELECT subenabled, subslotname FROM pg_subscription") == [(False, None)]
     client.keys().flushall()
     cairn(node, "branch", "drop", "twig", CAIRN_USER=copy.user, CAIRN_PASSWORD=copy.password)
@@ -208,7 +209,7 @@ with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     Client(node, shop).sql(SUBSCRIPTION)
     cairn(node, "branch", "create", "twig", "--bucket", "files", CAIRN_USER=shop.user, CAIRN_PASSWORD=shop.password)
     draft = Project.from_answer(change_projects(node, "branch", name="draft", project="blog"))
-    change_projects(node, "share", name="shop", weight=3)
+    change_projects(node, "share", name="shop", weight=3, connections=500)
     change_projects(node, "drop", name="old")
     cairn(node, "backup", "create", "--to", place)
     assert "projects: shop, blog, old (dropped), draft (branch)\n" in cairn(node, "backup", "list", "--from", place)

@@ -371,8 +371,9 @@ def await_free_places():
     wait_until(lambda: node.metric("cairn_project_connections") == 1, "only this request has a connection")
 
 
-# Few places, so that they are soon taken; one shard, because each has its own.
-with Cluster(sys.argv[1], options=[*ONE_SHARD, "--clients-max", str(CLIENTS_MAX)]) as cluster:
+# Few places, so that they are soon taken; one shard, because each has its own; history counts once it is flushed.
+OPTIONS = [*ONE_SHARD, "--clients-max", str(CLIENTS_MAX), "--engine-flush-interval", "500ms"]
+with Cluster(sys.argv[1], options=OPTIONS) as cluster:
     node = cluster.nodes[0]
     root = Project("default", "root", "a password", "", "")
     with contextlib.closing(connect(node.port)) as founder:
