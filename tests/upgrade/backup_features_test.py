@@ -1,12 +1,13 @@
 #!/usr/bin/python3
-"""What backups have gained after 0.4.0 is neither stored nor sent until the cluster is at version 6."""
+"""What backups and projects have gained after 0.4.0 is neither stored nor sent until the cluster is at version 6."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import re
 import sys
 import tarfile
 from urllib.parse import quote
 
-from backup_features import cairn, check_features, prepare, request
+from backup_features import cairn, check_features, prepare, request, sql
 from fixture import FIXTURES, OPTIONS, key_options
 from cluster import Cluster, Node, wait_until
 from steps import must_run
@@ -32,10 +33,23 @@ def start_at_version_5(cluster):
     return node
 
 
+def check_accounts(are_there):
+    for limit in "connections", "spill_bytes", "branch_stored_bytes":
+        status, body = node.http("POST", "/api/projects/share", json.dumps({"name": "shop", limit: 1 << 30}))
+        assert status == 200 if are_there else b"needs cluster version 6" in body, body
+    status, body = node.http("GET", "/api/sizes")
+    assert status == 200 if are_there else b"needs cluster version 6" in body, body
+    assert ("use" in json.loads(node.http("GET", "/api/projects")[1])["projects"][-1]) == are_there
+    sql(node, f"CREATE TABLE sized_{are_there} AS SELECT repeat('x', 1000) FROM generate_series(1, 500)")
+    assert 400000 < sql(node, f"SELECT pg_table_size('sized_{are_there}')")[0][0] < 600000
+
+
 with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     node = start_at_version_5(cluster)
     prepare(node)
     check_features(node, cluster.directory / "before", False)
+    check_accounts(False)
     cairn(node, "upgrade", "finish")
     wait_until(lambda: node.status()["cluster_version"] >= 6, "the cluster version has risen")
     check_features(node, cluster.directory / "after", True)
+    check_accounts(True)

@@ -12,6 +12,7 @@
 #include "node/admin/node_pages.h"
 #include "node/admin/node_standby.h"
 #include "node/memory/node_memory.h"
+#include "node/project/use_http.h"
 #include "scalar/value/time_zone_version.h"
 
 static void head(struct buf *out, const char *name, const char *type, const char *help)
@@ -501,6 +502,7 @@ void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)
     put_process(s, r, out);
     put_memory(s, out);
     put_losses(s, out);
+    projects_put_metrics(s, out);
     node_put_backup_metrics(s, out);
     node_put_standby_metrics(s, out);
     if (has_every_shard(r)) {
