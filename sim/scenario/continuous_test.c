@@ -1,5 +1,5 @@
 /* continuous_test.c - continuous views and topologies under faults, while nodes join: a view equals its query over the input of
- * its checkpoint, and a topology loses no record. With CAIRN_MUTATIONS, each planted bug must be found.
+ * its checkpoint, also while that query is replaced, and a topology loses no record. With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "format/pg_message.h"
 #include "sim/scenario/rig_test_util.h"
@@ -76,12 +76,19 @@ static const char audit[] =
     " UNION ALL SELECT 'the sink has not written each change once' WHERE "
         "EXISTS (SELECT FROM " TOLD " GROUP BY k, entries, _weight HAVING count(*) > 1) OR "
         "EXISTS (SELECT FROM " TOLD " GROUP BY k HAVING sum(_weight) <> 1)"
+    " UNION ALL SELECT 'the view has gone back behind its sink' WHERE "
+        "(SELECT sum(entries * _weight) FROM " TOLD ") > (SELECT sum(entries) FROM counts)"
     " UNION ALL SELECT 'the view of the topic differs from its query' FROM offsets "
         "HAVING count(*) <> max(_offset) + 1 OR count(DISTINCT _offset) <> count(*)"
     " UNION ALL SELECT 'the topology has not written each record to its table once' FROM sunk "
         "HAVING count(*) <> max(n) OR count(DISTINCT n) <> max(n)"
     " UNION ALL SELECT 'the topology has lost a record' WHERE "
         "EXISTS (TABLE sunk EXCEPT SELECT * FROM read_stream('copied') AS s (n int)); COMMIT";
+
+/* All give the same rows. A new WHERE has the view built again, and a new HAVING keeps its groups. */
+#define REPLACE(query) "CALL cairn.replace_view('counts', $$" query "$$)"
+static const char *const replacements[] = {REPLACE(COUNTS("")), REPLACE(COUNTS("") " HAVING count(*) > 0"),
+                                           REPLACE(COUNTS("WHERE n > 0")), REPLACE(COUNTS("WHERE n >= 1"))};
 
 static const char joined_check[] =
     "SELECT 'not yet' FROM cairn.continuous_view_nodes WHERE output_rows > 0 HAVING count(DISTINCT node) < 4";
@@ -95,7 +102,7 @@ static const char lag_check[] =
     "(SELECT count(*) FROM sunk) <> (SELECT count(*) FROM events)";
 /* clang-format on */
 
-enum client_role { ROLE_AUDITOR, ROLE_SUBMITTER, ROLE_PRODUCER, ROLE_WRITER, ROLE_SECOND_WRITER, ROLES };
+enum client_role { ROLE_AUDITOR, ROLE_SUBMITTER, ROLE_PRODUCER, ROLE_WRITER, ROLE_SECOND_WRITER, ROLE_REPLACER, ROLES };
 enum phase { PHASE_SCHEMA, PHASE_SUBMISSION, PHASE_WORK, PHASE_HEALED, PHASE_DRAIN, PHASE_LAST_AUDIT, PHASE_DONE };
 
 struct workload;
@@ -137,10 +144,11 @@ static void send_request(struct client *client, struct buf *bytes)
 
 static void rest(struct client *client)
 {
+    uint64_t longest_ms = client->role == ROLE_AUDITOR ? 600 : 120;
+    if (client->role == ROLE_REPLACER) longest_ms = client->succeeded % 2 == 0 ? 4000 : 2; /* it audits each swap at once */
     client->waiting = false;
     client->asked = NULL;
-    env_timer_start(&client->timer,
-                    rng_between(&client->workload->rng, 1, client->role == ROLE_AUDITOR ? 600 : 120) * NS_PER_MS);
+    env_timer_start(&client->timer, rng_between(&client->workload->rng, 1, longest_ms) * NS_PER_MS);
 }
 
 static void disconnect(struct client *client)
@@ -177,7 +185,7 @@ static bool take_message(struct client *client, const struct pg_message *message
         if (client->asked == schema) workload->phase = PHASE_SUBMISSION;
         if (client->asked == joined_check && !client->got_rows) workload->phase = PHASE_DRAIN;
         if (client->asked == lag_check && !client->got_rows) workload->phase = PHASE_LAST_AUDIT;
-        if (client->asked == audit && workload->phase == PHASE_LAST_AUDIT) workload->phase = PHASE_DONE;
+        if (client->asked == audit && client->role == ROLE_AUDITOR && workload->phase == PHASE_LAST_AUDIT) workload->phase = PHASE_DONE;
     }
     rest(client);
     return message->body.p[0] == 'I';
@@ -256,6 +264,9 @@ static void put_request(struct client *client, const char *address, struct buf *
     if (client->role == ROLE_AUDITOR) {
         client->asked = workload->phase == PHASE_SCHEMA ? schema : workload->phase == PHASE_DRAIN ? lag_check : audit;
         if (workload->phase == PHASE_HEALED && client->succeeded % 2 == 0) client->asked = joined_check;
+        pg_message_put(out, 'Q', bytes_of(client->asked, strlen(client->asked) + 1));
+    } else if (client->role == ROLE_REPLACER) {
+        client->asked = client->succeeded % 2 == 0 ? replacements[rng_below(&workload->rng, ARRAY_COUNT(replacements))] : audit;
         pg_message_put(out, 'Q', bytes_of(client->asked, strlen(client->asked) + 1));
     } else if (client->role == ROLE_SUBMITTER) {
         buf_printf(
@@ -355,10 +366,10 @@ static void run_seed(uint64_t seed, struct workload *workload)
     run_until(world, workload, PHASE_DONE, 120);
     if (workload->phase != PHASE_DONE) find(workload, "the jobs have not caught up after the faults", 100);
     if (sim_cluster_finding(workload->cluster) != NULL) find(workload, sim_cluster_finding(workload->cluster), 400);
-    printf("seed %d: %d entries, %d writes, %d audits. %s\n", (int)seed,
+    printf("seed %d: %d entries, %d writes, %d replacements, %d audits. %s\n", (int)seed,
            (int)workload->clients[ROLE_PRODUCER].succeeded,
            (int)(workload->clients[ROLE_WRITER].succeeded + workload->clients[ROLE_SECOND_WRITER].succeeded),
-           (int)workload->clients[ROLE_AUDITOR].succeeded, workload->finding);
+           (int)(workload->clients[ROLE_REPLACER].succeeded + 1) / 2, (int)workload->clients[ROLE_AUDITOR].succeeded, workload->finding);
     fflush(stdout);
     sim_cluster_free(workload->cluster);
     world_free(world);
@@ -373,6 +384,7 @@ static void test_results_are_exact_under_faults(void **state)
         run_seed(seed, &workload);
         assert_string_equal(workload.finding, "");
         assert_true(workload.clients[ROLE_PRODUCER].succeeded > 10 && workload.clients[ROLE_WRITER].succeeded > 5);
+        assert_true(workload.clients[ROLE_REPLACER].succeeded > 0);
     }
 }
 
@@ -382,6 +394,7 @@ static void test_planted_bugs_are_found(void **state)
     static const struct {
         const char *name, *finding;
     } bugs[] = {{"view_position_committed_apart", "the view of the stream differs from its query"},
+                {"view_swapped_while_behind", "the view has gone back behind its sink"},
                 {"sink_appends_apart", "the sink has not written each change once"},
                 {"changes_in_order_of_keys", "the sink has not kept the order of commits"},
                 {"task_commits_apart", "differs from its query"},

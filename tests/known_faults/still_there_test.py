@@ -34,34 +34,6 @@ def xmin_ordered_as_stored_text():
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
 
 
-def lagging_partition_counts_as_late():
-    with Cluster(CAIRN) as cluster:
-        sql = connect(cluster.port)
-        run(sql, "SELECT cairn.create_topic('clicks', 2)")
-        run(sql, """CREATE MATERIALIZED VIEW counts WITH (continuous, watermark = '1 minute') AS
-            SELECT window_start, count(*) FROM read_topic('clicks') AS c (_value timestamp), tumble(_value, '1 minute')
-            GROUP BY 1""")
-        for partition in 0, 1:
-            run(sql, f"""SELECT cairn.produce('clicks', NULL, seen, partition => {partition})
-                FROM generate_series(timestamp '2020-01-01 00:00', '2020-01-01 00:59', '1 minute') seen""")
-            wait_until(lambda: run(sql, "SELECT input_rows FROM cairn.continuous_views") == [(60 * (partition + 1),)],
-                       "the view has read them")
-        assert (found := run(sql, "SELECT sum(count) FROM counts")) == [(120,)], f"the view has counted {found}"
-
-
-def refresh_forgets_trimmed_entries():
-    with Cluster(CAIRN) as cluster:
-        sql, add = connect(cluster.port), """SELECT cairn.add_to_stream('default', 'sales', '{"n": 1}', 1)"""
-        run(sql, add)
-        run(sql, """CREATE MATERIALIZED VIEW total WITH (continuous) AS
-            SELECT sum(n) FROM read_stream('sales') AS s (n int)""")
-        run(sql, add)
-        wait_until(lambda: run(sql, "TABLE total") == [(2,)], "the view has read both entries")
-        sql.notices.clear()
-        if not fails(sql, "REFRESH MATERIALIZED VIEW total") and not sql.notices:
-            assert (found := run(sql, "TABLE total")) == [(2,)], f"the sum has become {found}"
-
-
 def plain_node_stores_encrypted_objects():
     with Cluster(CAIRN, 0, aged=False) as cluster:
         key, secret = cluster.directory / "key", "QZJXKVWY"  # compression leaves it as it is

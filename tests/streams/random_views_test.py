@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Random continuous views equal PostgreSQL's answers to their queries, while their tables and a stream change.
+Meanwhile views are paused, altered and replaced, and the tables are repartitioned.
 
 The optional arguments after the binary are the first seed and the number of seeds."""
 # SPDX-License-Identifier: Apache-2.0
@@ -174,6 +175,54 @@ class Generator:
                           f"UPDATE {table} SET {assignment} WHERE {rows}", f"DELETE FROM {table} WHERE {rows}"])
 
 
+class Upkeep:
+    """What happens to a view in its life. `queries` always has the present query of each."""
+
+    def __init__(self, generator: Generator, client: Client, queries: list[str]) -> None:
+        self.generator, self.client, self.queries = generator, client, queries
+        self.pick = generator.pick
+        self.paused: dict[int, "Counter[Any]"] = {}
+
+    def pause(self, number: int) -> None:
+        self.client.sql(f"ALTER MATERIALIZED VIEW v{number} SET (paused)")
+        self.paused[number] = as_text(self.client.cursor, f"TABLE v{number}")
+
+    def resume_all(self) -> None:
+        for number, rows in self.paused.items():
+            assert as_text(self.client.cursor, f"TABLE v{number}") == rows, f"v{number} has changed while it was paused"
+            self.client.sql(f"ALTER MATERIALIZED VIEW v{number} {self.pick(['RESET (paused)', 'SET (paused = off)'])}")
+        self.paused.clear()
+
+    def alter(self, number: int) -> None:
+        change = self.pick(["SET (spread_rows = 1)", "RESET (spread_rows)", "SET (checkpoint_interval = '100 ms')",
+                            "SET (on_error = 'skip', on_lost_input = 'fail')", "RESET (on_error, on_lost_input)"])
+        self.client.sql(f"ALTER MATERIALIZED VIEW v{number} {change}")
+
+    def replace(self, number: int) -> None:
+        """The same query keeps all state, and one that only does more with the old rows may keep the groups."""
+        old = self.queries[number]
+        self.queries[number] = self.pick([
+            old, f"SELECT k, v + 1 AS v, n, t, f FROM ({old}) x",
+            f"SELECT * FROM ({old}) x WHERE {self.generator.condition('x')}", with_types(self.generator.query(2))])
+        self.client.sql(f"CALL cairn.replace_view('v{number}', $query${self.queries[number]}$query$)")
+
+    def repartition(self) -> None:
+        table, partitions = self.pick("ab"), self.pick([2, 3])
+        key = "" if table == "a" else f", key = '{self.pick(['id', 'k'])}'"
+        self.client.sql(f"ALTER TABLE {table} " + self.pick([
+            "RESET (partitioning)", *2 * [f"SET (partitioning = 'hash', partitions = {partitions}{key})"]]))
+
+    def begin_round(self) -> None:
+        steps = [self.alter, self.alter, self.replace, self.replace, self.replace, self.pause, self.pause]
+        for step, number in zip(steps, self.generator.rng.sample(range(VIEWS), len(steps))):
+            step(number)
+
+
+def with_types(query: str) -> str:
+    """So that any query can replace any other."""
+    return f"SELECT k::int, v::int, n::numeric, t::text, f::float8 FROM ({query}) typed"
+
+
 def as_text(cursor: Any, query: str) -> "Counter[Any]":
     cursor.execute(f"SELECT k, v, n::text, t, f + 0 FROM ({query}) AS result")
     return Counter(cursor.fetchall())
@@ -215,17 +264,23 @@ def run_seed(seed: int, client: Client, oracle: Any) -> None:
     for table in "ab":
         both(generator.insert(table, [generator.values() for _ in range(60)]))
     append(20)
-    queries = [generator.query(2) for _ in range(VIEWS)]
+    queries = [with_types(generator.query(2)) for _ in range(VIEWS)]
     for number, query in enumerate(queries):
         spread = ", spread_rows = 1" if (number + seed) % 3 != 0 else ""
         spread += f", topic = 'told{seed}'" if number % 4 == 0 else ""  # so its changes carry stamps
         client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH (continuous, checkpoint_interval = '200 ms'{spread}) "
                    f"AS {query}")
-    for _ in range(ROUNDS):
+    upkeep = Upkeep(generator, client, queries)
+    for round_number in range(ROUNDS):
         check(client, oracle, queries)
-        for _ in range(4):
+        for step in range(4):
             both("; ".join(generator.change() for _ in range(generator.pick([1, 1, 3]))))
+            if step == 0:
+                upkeep.begin_round()
+            if step == 2 and round_number % 2 == 1:
+                upkeep.repartition()
         append(generator.rng.randrange(1, 25))
+        upkeep.resume_all()
     check(client, oracle, queries)
     both("DROP SCHEMA seed CASCADE")
     print(f"seed {seed}: {VIEWS} views were right after each of {ROUNDS} rounds", flush=True)

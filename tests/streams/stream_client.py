@@ -17,6 +17,7 @@ from cluster import PATIENCE_SECONDS, Node, wait_until
 OPTIONS = ["--job-programs"]
 EXAMPLES = Path("examples")
 FAST = "continuous, checkpoint_interval = '50 ms'"
+ALONE_AND_SPREAD = [("alone", ""), ("spread", ", spread_rows = 1")]  # names, and more options
 Row = tuple[Any, ...]
 
 
@@ -92,6 +93,21 @@ class Client:
         result = self.command("run", "--json", str(path))
         assert result.returncode == 0, result.stderr
         return int(json.loads(result.stdout)["id"])
+
+
+def notices(client: Client, statement: str) -> str:
+    client.cursor.connection.notices.clear()
+    client.sql(statement)
+    return "".join(client.cursor.connection.notices)
+
+
+def progress(columns: str, view: str) -> str:
+    return f"SELECT {columns} FROM cairn.continuous_views WHERE name = '{view}'"
+
+
+def send(client: Client, topic: str, *values: str, partition: int = 0) -> None:
+    for value in values:
+        client.sql(f"SELECT cairn.produce('{topic}', NULL, '{value}'::text, partition => {partition})")
 
 
 def example_clicks() -> list[dict[str, str]]:

@@ -27,6 +27,11 @@ static uint64_t counter_or(const struct job_counters *counters, const char *name
     return fallback;
 }
 
+int64_t standing_counter(const struct job_counters *counters, const char *name)
+{
+    return (int64_t)counter_or(counters, name, 0);
+}
+
 void standing_progress_excuse_rest(struct job_counters *counters, uint64_t until_ms)
 {
     uint64_t excused_until_ms = counter_or(counters, COMPLETE_UNTIL, until_ms) + counter_or(counters, PAUSE, 0);

@@ -16,6 +16,12 @@ struct standing_progress {
     uint64_t pause_ms; /* for how long it rests after that checkpoint, as its options ask */
 };
 
+/* Other counters of a view that the alerts read. The second is when a row was last late. */
+#define COUNTER_LATE_ROWS "late_rows"
+#define COUNTER_LATE_AT   "late_at_ms"
+#define COUNTER_PAUSED    "paused"
+int64_t standing_counter(const struct job_counters *counters, const char *name); /* 0 if there is none */
+
 void standing_progress_count(struct job_counters *counters, struct standing_progress progress, uint64_t now_ms);
 /* The job had no input from its checkpoint until that time, which therefore counts as a pause. */
 void standing_progress_excuse_rest(struct job_counters *counters, uint64_t until_ms);

@@ -131,6 +131,7 @@ static bool run_view_epoch(struct standing_run *run, void **state, struct standi
                                   progress.rests};
     if (progress.gone) return true;
     standing_log_missed(run, progress.missed_entries);
+    int64_t late_at_ms = progress.had_late_rows ? (int64_t)now_ms : standing_counter(&run->counters, COUNTER_LATE_AT);
     run->counters.count = 0;
     job_count(&run->counters, "checkpoints", (int64_t)checkpoint->number);
     standing_progress_count(
@@ -138,8 +139,10 @@ static bool run_view_epoch(struct standing_run *run, void **state, struct standi
         (struct standing_progress){checkpoint->complete_ms, progress.rests ? 0 : progress.pause_ns / NS_PER_MS},
         now_ms);
     job_count(&run->counters, "input_rows", (int64_t)checkpoint->input_rows);
-    job_count(&run->counters, "late_rows", (int64_t)checkpoint->late_rows);
+    job_count(&run->counters, COUNTER_LATE_ROWS, (int64_t)checkpoint->late_rows);
     job_count(&run->counters, "skipped_rows", (int64_t)checkpoint->skipped_rows);
+    if (late_at_ms != 0) job_count(&run->counters, COUNTER_LATE_AT, late_at_ms);
+    if (progress.is_paused) job_count(&run->counters, COUNTER_PAUSED, 1);
     return true;
 }
 

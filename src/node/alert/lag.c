@@ -16,6 +16,8 @@
 #define PAUSE_NS_MIN (5 * NS_PER_S)
 #define PAUSE_NS_MAX (300 * NS_PER_S)
 enum { PAUSE_FACTOR = 20 }; /* times the shorter of the last two measurements, as one may have met a failover */
+enum { LATE_ALERT_MS = 5 * 60 * 1000 }; /* for so long a late row raises the alert */
+#define LATE_METRIC "cairn_view_late_rows_total"
 enum { READERS_MAX = GROUP_LAGS_MAX, NAME_BYTES = 256 };
 
 enum reader_kind { READER_SLOTS, READER_VIEWS, READER_CONSUMERS, READER_KINDS };
@@ -41,6 +43,11 @@ struct measurement {
     struct buf lag_series, backlog_series; /* lines of the metrics */
     uint64_t worst_ms;                     /* without the pause that a view's options ask for */
     char worst[NAME_BYTES];
+
+    /* Of views. */
+    struct buf late_series;
+    uint64_t late_at_ms; /* when a row was last late */
+    char latest_late[NAME_BYTES];
 };
 
 struct lags {
@@ -107,11 +114,26 @@ static void add_slots(struct measurement *m, struct data *data)
     }
 }
 
+static void add_late_rows(struct measurement *m, const struct job *job, struct bytes labels)
+{
+    uint64_t late_at_ms = (uint64_t)standing_counter(&job->counters, COUNTER_LATE_AT);
+    if (m->count < READERS_MAX)
+        buf_printf(&m->late_series, LATE_METRIC "{%.*s} %" PRId64 "\n", (int)labels.n, (const char *)labels.p,
+                   standing_counter(&job->counters, COUNTER_LATE_ROWS));
+    if (late_at_ms <= m->late_at_ms) return;
+    m->late_at_ms = late_at_ms;
+    snprintf(m->latest_late, sizeof m->latest_late, "%.*s", (int)utf8_clip(labels, sizeof m->latest_late - 1).n,
+             (const char *)labels.p);
+}
+
 static void add_view(void *measurement, const struct job *job, struct standing_progress progress)
 {
     struct reading reading = {.current_until_ms = progress.complete_until_ms, .excused_ms = progress.pause_ms};
     buf_printf(&reading.labels, "job_id=\"%" PRIu64 "\"", job->id);
     if (job->kind == JOB_VIEW) put_label(&reading.labels, "view", job->spec.output);
+    if (job->kind == JOB_VIEW) add_late_rows(measurement, job, buf_view(&reading.labels));
+    if (standing_counter(&job->counters, COUNTER_PAUSED) != 0)
+        reading.excused_ms = ((struct measurement *)measurement)->began_ms;
     add(measurement, READER_VIEWS, &reading);
 }
 
@@ -127,6 +149,7 @@ static void measurement_deinit(struct measurement *m)
 {
     buf_deinit(&m->lag_series);
     buf_deinit(&m->backlog_series);
+    buf_deinit(&m->late_series);
 }
 
 static void measure_kind(struct lags *lags, enum reader_kind kind)
@@ -190,11 +213,14 @@ unsigned lags_beyond(const struct lags *lags, uint64_t limit_ms)
     unsigned alerts = 0;
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++)
         if (lags->latest[kind].worst_ms > limit_ms) alerts |= ALERT_BIT(kinds[kind].alert);
+    if (env_wall_ms(lags->env) < lags->latest[READER_VIEWS].late_at_ms + LATE_ALERT_MS)
+        alerts |= ALERT_BIT(ALERT_LATE_ROWS);
     return alerts;
 }
 
 void lags_describe(const struct lags *lags, enum alert_kind kind, char *out, size_t size)
 {
+    if (kind == ALERT_LATE_ROWS) snprintf(out, size, "Most recently: %s", lags->latest[READER_VIEWS].latest_late);
     for (enum reader_kind reader = 0; reader < READER_KINDS; reader++)
         if (kinds[reader].alert == kind)
             snprintf(out, size, "Furthest behind, by %" PRIu64 " s: %s", lags->latest[reader].worst_ms / 1000,
@@ -214,4 +240,7 @@ void lags_put_metrics(const struct lags *lags, struct buf *out)
         if (kinds[kind].backlog_metric != NULL)
             put_gauge(out, kinds[kind].backlog_metric, kinds[kind].backlog_help, &lags->latest[kind].backlog_series);
     }
+    buf_put_text(out, "# HELP " LATE_METRIC
+                      " rows that came too late for a continuous view's watermark\n# TYPE " LATE_METRIC " counter\n");
+    buf_put_bytes(out, buf_view(&lags->latest[READER_VIEWS].late_series));
 }

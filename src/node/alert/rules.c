@@ -88,6 +88,9 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
     [ALERT_VIEW_LAGGING] =
         {"ViewLagging", "warning", 2, "A continuous view or a topology is far behind its input.",
          "'cairn job show' says whether it fails, or only has too much to do. 'cairn alerts lag' changes the limit."},
+    [ALERT_LATE_ROWS] =
+        {"LateRows", "warning", 0, "A continuous view has left out rows that came too late, within five minutes.",
+         "cairn.late_rows lists them. Raise the view's option watermark, or give each partition its own with idle_timeout."},
     [ALERT_CONSUMER_LAGGING] =
         {"ConsumerLagging", "warning", 2, "A consumer group has left records unread for a long time.",
          "Start or add consumers, or delete the group if it is no longer used. 'cairn alerts lag' changes the limit."},

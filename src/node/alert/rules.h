@@ -40,6 +40,7 @@ enum alert_kind {
     ALERT_ARCHIVE_LAGGING,
     ALERT_BACKUP_KEY_LOST,
     ALERT_PROJECT_FILLS_DISK,
+    ALERT_LATE_ROWS,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))

@@ -262,6 +262,15 @@ static void proposed(struct request *r)
 
 static void end_refused(struct request *r) { end(CONTAINER_OF(r, struct table_change, request)); }
 
+/* The change ends after a read, as `done` must not run inside the call. */
+void table_change_refuse(struct gate *g, struct table_change *t)
+{
+    t->gate = g;
+    t->request = (struct request){
+        .kind = REQUEST_READ, .table = TABLE_CATALOG, .opcode = CATALOG_READ, .op_flags = OP_READ};
+    submit(t, end_refused);
+}
+
 /* To clients, a project's table `default` is always there. Their drops have a guard; the purge of a project has none. */
 static enum status check_keeps_default(const struct table_change *t, struct error *err)
 {
@@ -288,8 +297,7 @@ static enum status check_fits_project(const struct table_change *t, struct error
                      "a project can't have %s, because it must be able to copy all its data at one moment", what);
 }
 
-/* True: the options need a newer cluster version, or the default project.
- * The change then ends after a read, as `done` must not run inside submit. */
+/* True: the options need a newer cluster version, or the default project. The change then ends. */
 static bool refuse_options(struct table_change *t)
 {
     t->status = check_fits_project(t, &t->err);
@@ -298,9 +306,7 @@ static bool refuse_options(struct table_change *t)
         t->status = gate_require_version(t->gate, definition_cluster_version(&t->definition), "this table option",
                                          &t->err);
     if (t->status == ST_OK) return false;
-    t->request = (struct request){
-        .kind = REQUEST_READ, .table = TABLE_CATALOG, .opcode = CATALOG_READ, .op_flags = OP_READ};
-    submit(t, end_refused);
+    table_change_refuse(t->gate, t);
     return true;
 }
 

@@ -86,6 +86,8 @@ struct table_change {
 enum status table_change_key(struct table_change *t, struct bytes key, uint64_t parts, struct bytes kind,
                              struct error *err);
 void table_change_submit(struct gate *g, struct table_change *t);
+/* In place of that: ends the change with the status and the error that the caller has set. */
+void table_change_refuse(struct gate *g, struct table_change *t);
 /* Of a change that is done: which nodes have not confirmed it, and what that means, for people. False: all have. */
 bool table_change_warning(const struct table_change *t, char *out, size_t max);
 

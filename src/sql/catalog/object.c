@@ -628,6 +628,25 @@ static void transfer_shown_settings(struct transfer *transfer, struct relation *
     for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].clustered);
 }
 
+static bool has_view_reading(const struct relation *view)
+{
+    const struct view_reading *reading = &view->continuous.reading;
+    return reading->is_paused || reading->has_skipped_errors || reading->refuses_loss ||
+           reading->idle_timeout_us != 0 || reading->start_at != NULL;
+}
+
+static void transfer_view_reading(struct transfer *transfer, struct relation *view)
+{
+    struct view_reading *reading = &view->continuous.reading;
+    NUMBER(reading->is_paused);
+    NUMBER(reading->skips_errors);
+    NUMBER(reading->has_skipped_errors);
+    NUMBER(reading->refuses_loss);
+    NUMBER(reading->idle_timeout_us);
+    TEXT(reading->start_at);
+    TEXT(reading->start_ends);
+}
+
 static bool has_spread_rows(const struct relation *view) { return view->continuous.spread_rows != 0; }
 
 static void transfer_spread_rows(struct transfer *transfer, struct relation *view)
@@ -815,6 +834,7 @@ static const struct section {
     {'C', has_column_grants, transfer_granted_columns},
     {'c', has_set_columns, transfer_set_columns},
     {'s', has_shown_settings, transfer_shown_settings},
+    {'Z', has_view_reading, transfer_view_reading},
     {'K', has_view_outputs, transfer_view_outputs},
     {'Q', has_spread_rows, transfer_spread_rows},
     {'J', skips_rejected_rows, transfer_skips_rejected},

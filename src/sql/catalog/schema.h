@@ -225,6 +225,17 @@ static inline uint32_t placement_bucket_of(uint32_t partitions, uint16_t hash)
     return ((hash + 1u) * partitions - 1) / PLACEMENT_HASHES;
 }
 
+/* How a continuous view reads its sources. All of it came with FEATURE_VIEW_CHANGES and FEATURE_VIEW_WATERMARKS. */
+struct view_reading {
+    bool is_paused;
+    bool skips_errors;       /* a record that causes an error is set aside; else the view waits */
+    bool has_skipped_errors; /* it does, or did at some time since its state was new */
+    bool refuses_loss;       /* it is not built again once its sources have lost input that it has read */
+    int64_t idle_timeout_us; /* not 0: each partition of each input has its own watermark, unless it is idle so long */
+    const char *start_at;    /* the option; NULL: the earliest records */
+    const char *start_ends;  /* for 'latest': where the sources ended then, as the option would list offsets */
+};
+
 /* Where the changes of a continuous view are written. */
 struct view_sinks {
     uint32_t state_id;         /* like the view's own, but REFRESH keeps it; 0: there is no sink */
@@ -241,6 +252,7 @@ struct continuous_options {
     uint64_t job;
     int64_t interval_us;
     int64_t watermark_us; /* the delay; -1: windows never close */
+    struct view_reading reading;
     /* What its expressions see: the time of its creation, and a named time zone or else an offset. */
     int64_t created_us;
     const char *zone_name;

@@ -429,6 +429,41 @@ static bool merge_changes(struct aggregate_operator *aggregate)
     return flow_emit_rest(op);
 }
 
+/* ---- giving all groups again, for a new query ---- */
+
+/* A group's row comes before those of its values, whose keys begin with its own. */
+static bool replay_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    struct aggregate_operator *aggregate = scan->ctx;
+    struct flow_operator *op = &aggregate->base;
+    struct buf *group = &aggregate->value;
+    for (const struct data_row *row = rows; row < rows + count; row++) {
+        if (group->n != 0 && row->key.n > group->n && memcmp(row->key.p, group->p, group->n) == 0) continue;
+        buf_clear(group);
+        buf_put_bytes(group, row->key);
+        struct value *values = ARENA_ARRAY(&aggregate->arena, struct value, op->row_columns.count);
+        struct partial *totals = ARENA_ARRAY(&aggregate->arena, struct partial, aggregate->call_count);
+        struct reader in = reader_of(row->value);
+        reader_varint(&in);
+        if (!flow_decode_row(op->flow, aggregate->keys, &in, &aggregate->arena, values)) return false;
+        for (size_t i = 0; i < aggregate->call_count; i++)
+            accumulator_decode(&aggregate->calls[i].accumulator, &in, &totals[i]);
+        if (!reader_done(&in)) return state_corrupt(&op->flow->state);
+        if (!compute_results(aggregate, totals, values) || !flow_emit(op, values, 1)) return false;
+    }
+    arena_reset(&aggregate->arena);
+    return evaluator_poll(&op->flow->evaluator);
+}
+
+bool flow_replay_groups(struct flow_operator *aggregate)
+{
+    struct buf *prefix = &((struct aggregate_operator *)aggregate)->key;
+    state_key_begin(&aggregate->flow->state, aggregate->number, prefix);
+    return state_scan(&aggregate->flow->state,
+                      &(struct state_scan){.lo = buf_view(prefix), .page = replay_page, .ctx = aggregate}) &&
+           flow_emit_rest(aggregate);
+}
+
 /* ---- forgetting closed windows ---- */
 
 static bool evict_page(struct state_scan *scan, const struct data_row *rows, size_t count)

@@ -15,7 +15,12 @@ enum {
     SPACE_LATE_ROWS,
     SPACE_WORK,
     SPACE_ROW_STAMPS,
-    SPACE_REMOVAL_STAMPS
+    SPACE_REMOVAL_STAMPS,
+    /* From cluster version 6. */
+    SPACE_INPUT_TIMES = 0xf030,
+    SPACE_SET_ASIDE,
+    SPACE_SET_ASIDE_COUNT,
+    SPACE_EARLIER_LOSSES
 };
 
 struct checkpoint {

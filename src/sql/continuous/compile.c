@@ -36,6 +36,7 @@ struct compiler {
     int *ordinals; /* by column id: in which order the fingerprint met it. Ids shift when a table gets a new column */
     size_t ordinal_slots;
     int ordinal_count;
+    bool has_groups;
 };
 
 /* What the operator above asks of a subtree. */
@@ -75,6 +76,32 @@ static void note_columns(struct compiler *c, const int *ids, size_t count)
     }
 }
 
+/* What only a new query can change: see enum flow_print. */
+static void note_details(struct compiler *c, const struct expr *expr)
+{
+    struct buf value = {0};
+    if (c->flow->print == PRINT_STORED) return;
+    note_number(c, (uint64_t)expr->arg_count << 32 | (uint32_t)expr->typmod);
+    note_number(c, (uint64_t)expr->collation << 32 | (expr->kind != EXPR_COLUMN ? (uint32_t)expr->number : 0));
+    if (expr->function != NULL) note_number(c, (uint64_t)expr->function->variant);
+    for (size_t i = 0; expr->shape != NULL && i < expr->shape->count; i++)
+        note_bytes(c, bytes_str(expr->shape->names[i]));
+    if (expr->kind == EXPR_CONSTANT && !expr->value.null) value_encode(expr->type, expr->value, &value);
+    note_bytes(c, buf_view(&value));
+    buf_deinit(&value);
+}
+
+/* With PRINT_GROUPS, the fingerprint begins anew at the first grouping that is met. Returns whether this is it. */
+static bool begin_groups_print(struct compiler *c)
+{
+    if (c->flow->print != PRINT_GROUPS || c->has_groups) return false;
+    c->has_groups = true;
+    c->flow->fingerprint = 0;
+    c->ordinal_count = 0;
+    for (size_t i = 0; i < c->ordinal_slots; i++) c->ordinals[i] = 0;
+    return true;
+}
+
 /* ---- expressions ---- */
 
 /* A row must give the same result when it goes as when it came. */
@@ -101,6 +128,7 @@ static bool check_expr(struct compiler *c, const struct expr *expr)
     if (expr->kind == EXPR_SUBQUERY) refuse(c, "a subquery in this place", "Write it as a join.");
     if (c->builder->failed || (expr->function != NULL && !check_function(c, expr->function))) return false;
     note_number(c, (uint64_t)expr->kind << 32 | expr->type);
+    note_details(c, expr);
     if (expr->kind == EXPR_CONSTANT) note_number(c, value_hash(expr->type, expr->value, 0));
     if (expr->kind == EXPR_COLUMN) note_columns(c, &expr->number, 1);
     for (size_t i = 0; i < expr->arg_count; i++)
@@ -500,6 +528,7 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
 {
     struct column_list keys = {0}, results = {0};
     struct column_set wanted = columns_for(c, demand);
+    bool is_last = begin_groups_print(c);
     if (plan->grouping_sets != NULL) return refuse(c, "GROUPING SETS, ROLLUP or CUBE", "Use UNION ALL.");
     for (size_t k = 0; k < plan->keys.count; k++)
         if (column_list_find(keys, plan->keys.items[k].column->number) < 0)
@@ -523,6 +552,10 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
     struct flow_operator *input = compile(c, plan_mapper_finish(&timed), (struct demand){read});
     if (input == NULL) return NULL;
     struct flow_operator *groups = flow_aggregate(input, keys, calls, results);
+    if (is_last) {
+        c->flow->last_groups = groups;
+        c->flow->groups_print = c->flow->fingerprint;
+    }
     /* An operator in between that follows the clock may still change the rows of a session that has ended. */
     for (const struct flow_operator *op = of_sessions ? c->sessions_over->parent : groups; op != groups;
          op = op->parent)
@@ -856,7 +889,7 @@ static struct flow_operator *compile(struct compiler *c, const struct plan *plan
     while (is_unread_mark(c, plan, demand)) plan = plan->inputs[0];
     if (!builder_step(c->builder)) return NULL;
     if (c->flow->operator_count > OPERATORS_MAX) return refuse(c, "so many operators", "Divide it into several views.");
-    note_number(c, 1);
+    note_number(c, c->flow->print == PRINT_STORED ? 1 : plan->kind);
     demand.conditions.capacity = 0; /* the list is the caller's */
     switch (plan->kind) {
     case PLAN_SCAN: return compile_scan(c, plan, demand);

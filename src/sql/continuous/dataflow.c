@@ -3,6 +3,8 @@
 #include "data/txn/handover.h"
 #include "scalar/value/datetime.h"
 #include "sql/continuous/dataflow_internal.h"
+#include "sql/continuous/input_times.h"
+#include "sql/continuous/set_aside.h"
 #include "sql/distribute/service.h"
 
 enum { HELD_BYTES_MAX = 4 << 20, MESSAGES_MAX = 1000, ORDER_BYTES_MAX = 8192 };
@@ -14,6 +16,8 @@ void *flow_add_operator(struct dataflow *flow, const struct flow_class *class, s
     op->class = class;
     op->flow = flow;
     op->number = (uint16_t)flow->operator_count;
+    op->carries_origins = input_count == 0;
+    if (input_count == 0) op->origin.source = op;
     for (size_t i = 0; i < input_count; i++) {
         inputs[i]->parent = op;
         inputs[i]->side = i;
@@ -53,6 +57,7 @@ bool flow_eval(struct flow_operator *op, const struct flow_expr *exprs, size_t c
         evaluator->sites = exprs[i].sites;
         if (expr_eval(evaluator, exprs[i].expr, rows, &op->scratch, &out[i])) continue;
         op->flow->failed_on_rows = op;
+        op->flow->failed_columns = exprs[i].columns;
         return false;
     }
     return true;
@@ -64,6 +69,7 @@ bool flow_select(struct flow_operator *op, const struct flow_expr *condition, co
     op->flow->evaluator.sites = condition->sites;
     if (expr_select(&op->flow->evaluator, condition->expr, rows, &op->scratch, out_rows, out_count)) return true;
     op->flow->failed_on_rows = op;
+    op->flow->failed_columns = condition->columns;
     return false;
 }
 
@@ -79,7 +85,7 @@ bool flow_error_is_of_row(const struct sql_error *error)
     return error->sqlstate[0] == '2' || error->sqlstate[0] == 'P';
 }
 
-/* A committed epoch has no such row, so each that goes has come in this one, and no weight is negative at the end. */
+/* Each such row that goes has come in this epoch, unless it was set aside. Only then can a weight be negative at the end. */
 static void add_error(struct dataflow *flow, const struct sql_error *error, int64_t weight)
 {
     struct bytes key = bytes_str(error->message);
@@ -89,11 +95,27 @@ static void add_error(struct dataflow *flow, const struct sql_error *error, int6
     deferred->weight = weight_sum(deferred->weight, weight);
 }
 
-bool flow_defer_error(struct dataflow *flow, int64_t weight)
+bool flow_defer_passing_error(struct dataflow *flow, int64_t weight)
 {
     if (!flow_error_is_of_row(flow->state.err)) return false;
     add_error(flow, flow->state.err, weight);
     return true;
+}
+
+/* After on_error has become 'fail' again, the rows that were set aside must still leave the list when they go. */
+static bool defer(struct dataflow *flow, const struct flow_operator *from, const struct delta *row, int64_t weight)
+{
+    const struct view_reading *reading = &flow->view->continuous.reading;
+    if (!flow_error_is_of_row(flow->state.err)) return false;
+    if (!reading->skips_errors) add_error(flow, flow->state.err, weight);
+    return !reading->has_skipped_errors || set_aside_row(flow, from, row, weight);
+}
+
+bool flow_defer_error(struct dataflow *flow, int64_t weight) { return defer(flow, NULL, NULL, weight); }
+
+bool flow_defer_row(const struct flow_operator *from, const struct delta *row)
+{
+    return defer(from->flow, from, row, row->weights[0]);
 }
 
 void flow_encode_errors(const struct dataflow *flow, struct buf *out)
@@ -121,7 +143,7 @@ bool flow_check_errors(struct dataflow *flow)
 {
     for (size_t i = 0; i < memo_count(&flow->errors); i++) {
         const struct deferred_error *deferred = memo_at(&flow->errors, i);
-        if (deferred->weight == 0) continue;
+        if (deferred->weight <= 0) continue;
         *flow->state.err = deferred->error;
         return false;
     }
@@ -147,10 +169,12 @@ static bool push_halves(struct flow_operator *from, const struct delta *delta)
     const struct value **later = ARENA_ARRAY(&arena, const struct value *, column_count);
     for (size_t c = 0; c < column_count; c++)
         later[c] = delta->rows.columns[c] != NULL ? delta->rows.columns[c] + half : NULL;
-    bool ok = flow_push(from, &(struct delta){{delta->rows.columns, half}, delta->weights, delta->stamps}) &&
+    bool ok = flow_push(from,
+                        &(struct delta){{delta->rows.columns, half}, delta->weights, delta->stamps, delta->origins}) &&
               flow_push(from, &(struct delta){{later, delta->rows.count - half},
                                               delta->weights + half,
-                                              delta->stamps != NULL ? delta->stamps + half : NULL});
+                                              delta->stamps != NULL ? delta->stamps + half : NULL,
+                                              delta->origins != NULL ? delta->origins + half : NULL});
     arena_deinit(&arena);
     return ok;
 }
@@ -158,12 +182,14 @@ static bool push_halves(struct flow_operator *from, const struct delta *delta)
 bool flow_push(struct flow_operator *from, const struct delta *delta)
 {
     if (delta->rows.count == 0) return true;
+    if (delta->origins != NULL && !from->carries_origins)
+        return flow_push(from, &(struct delta){delta->rows, delta->weights, delta->stamps});
+    if (!input_times_note(from, delta)) return false;
     bool ok = from->parent->class->push(from->parent, from->side, delta);
     arena_reset(&from->parent->scratch);
     bool may_retry = !ok && from->flow->failed_on_rows == from->parent && flow_error_is_of_row(from->flow->state.err);
     from->flow->failed_on_rows = NULL;
-    if (may_retry)
-        return delta->rows.count > 1 ? push_halves(from, delta) : flow_defer_error(from->flow, delta->weights[0]);
+    if (may_retry) return delta->rows.count > 1 ? push_halves(from, delta) : flow_defer_row(from, delta);
     return ok && evaluator_work(&from->flow->evaluator, delta->rows.count);
 }
 
@@ -174,6 +200,8 @@ bool flow_push_some(struct flow_operator *from, const struct delta *delta, struc
     const struct value **kept = flow_columns(from, NULL);
     int64_t *weights = arena_alloc(&from->scratch, count * sizeof *weights);
     struct stamp *stamps = delta->stamps != NULL ? arena_alloc(&from->scratch, count * sizeof *stamps) : NULL;
+    struct origin *origins = delta->origins != NULL ? arena_alloc(&from->scratch, count * sizeof *origins) : NULL;
+    for (size_t r = 0; origins != NULL && r < count; r++) origins[r] = delta->origins[rows[r]];
     for (size_t r = 0; r < count; r++) weights[r] = delta->weights[rows[r]];
     for (size_t r = 0; stamps != NULL && r < count; r++) stamps[r] = delta->stamps[rows[r]];
     for (size_t c = 0; c < columns.count; c++) {
@@ -181,7 +209,7 @@ bool flow_push_some(struct flow_operator *from, const struct delta *delta, struc
         for (size_t r = 0; r < count; r++) values[r] = delta->rows.columns[columns.ids[c]][rows[r]];
         kept[columns.ids[c]] = values;
     }
-    return flow_push(from, &(struct delta){{kept, count}, weights, stamps});
+    return flow_push(from, &(struct delta){{kept, count}, weights, stamps, origins});
 }
 
 hlc_t flow_time(const struct dataflow *flow)
@@ -197,7 +225,10 @@ bool flow_emit(struct flow_operator *op, const struct value *row, int64_t weight
         op->held = arena_alloc(&op->flow->arena, width * DELTA_ROWS * sizeof *op->held);
         op->held_weights = arena_alloc(&op->flow->arena, DELTA_ROWS * sizeof *op->held_weights);
         if (op->flow->has_stamps) op->held_stamps = arena_alloc(&op->flow->arena, DELTA_ROWS * sizeof op->stamp);
+        if (op->flow->has_origins && op->carries_origins)
+            op->held_origins = arena_alloc(&op->flow->arena, DELTA_ROWS * sizeof op->origin);
     }
+    if (op->held_origins != NULL) op->held_origins[op->held_count] = op->origin;
     if (op->flow->has_stamps) op->held_stamps[op->held_count] = op->stamp;
     for (size_t c = 0; c < width; c++) op->held[c * DELTA_ROWS + op->held_count] = value_copy(&op->held_arena, row[c]);
     op->held_weights[op->held_count++] = weight;
@@ -209,7 +240,8 @@ bool flow_emit_rest(struct flow_operator *op)
     if (op->held_count == 0) return true;
     const struct value **columns = ARENA_ARRAY(&op->held_arena, const struct value *, op->flow->builder.column_count);
     for (size_t c = 0; c < op->row_columns.count; c++) columns[op->row_columns.ids[c]] = op->held + c * DELTA_ROWS;
-    bool ok = flow_push(op, &(struct delta){{columns, op->held_count}, op->held_weights, op->held_stamps});
+    bool ok = flow_push(
+        op, &(struct delta){{columns, op->held_count}, op->held_weights, op->held_stamps, op->held_origins});
     op->held_count = 0;
     arena_reset(&op->held_arena);
     return ok;

@@ -16,15 +16,28 @@
 #include "sql/continuous/row_feed.h"
 #include "sql/continuous/weight.h"
 #include "sql/plan/plan.h"
+#include "sql/plan/stream_description.h"
 
 enum { DELTA_ROWS = 1024 };
+
+/* The record that a row was made of. */
+struct origin {
+    const struct flow_operator *source; /* NULL: it is not known */
+    struct position position;           /* a topic's partition and offset, or the id of a stream's entry */
+};
 
 /* Rows that came (a positive weight: so many times) or went. There is at least one. */
 struct delta {
     struct batch rows; /* columns by id; only the sender's outputs are set */
     const int64_t *weights;
-    const struct stamp *stamps; /* NULL unless the dataflow has stamps */
+    const struct stamp *stamps;   /* NULL unless the dataflow has stamps */
+    const struct origin *origins; /* NULL unless the dataflow has origins, and all operators so far carry them */
 };
+
+static inline struct origin delta_origin(const struct delta *delta, size_t row)
+{
+    return delta->origins != NULL ? delta->origins[row] : (struct origin){0};
+}
 
 static inline struct stamp delta_stamp(const struct delta *delta, size_t row)
 {
@@ -86,6 +99,21 @@ struct flow_class {
     bool (*prepare)(struct flow_operator *op, struct feed_parts *parts);
 };
 
+/* What an earlier state of the view has read of a source. */
+struct earlier_reading {
+    const struct state *state;
+    const struct position *position; /* NULL: it may have read anything */
+    uint16_t space;
+};
+
+/* What streams and topics have in common: each record is read once, and may be gone later. */
+struct flow_log {
+    bool is_topic;
+    bool (*put_end)(struct flow_operator *op, struct buf *out); /* appends its present end, as start_at would have it */
+    /* Whether a view that began now would miss something of that. If it can't be known, the answer is yes. */
+    bool (*has_lost)(struct flow_operator *op, const struct earlier_reading *earlier, bool *out);
+};
+
 struct flow_operator {
     const struct flow_class *class;
     struct dataflow *flow;
@@ -104,7 +132,13 @@ struct flow_operator {
     struct column_list unique_columns;
     const struct watermark *watermark; /* no row has a window that is closed; or NULL */
 
+    bool carries_origins;       /* it is a source, or passes each row on at once and with its origin */
+    const char *source_name;    /* of a table, a stream or a topic; else NULL */
+    const struct flow_log *log; /* of a stream or a topic; else NULL */
+
     /* The rows that flow_emit has collected. */
+    struct origin *held_origins;
+    struct origin origin; /* that the next row gets, if it carries origins */
     struct column_list row_columns;
     struct value *held;
     int64_t *held_weights;
@@ -112,6 +146,13 @@ struct flow_operator {
     struct stamp stamp; /* that the next row gets; the operator sets it */
     size_t held_count;
     struct arena held_arena;
+};
+
+/* What the fingerprint covers. The last two only compare two queries, and are never stored. */
+enum flow_print {
+    PRINT_STORED,
+    PRINT_EXACT,  /* also every detail of the plan and of its expressions */
+    PRINT_GROUPS, /* the same, for last_groups and all below it alone; the result is groups_print */
 };
 
 struct dataflow {
@@ -128,6 +169,9 @@ struct dataflow {
     const struct relation **tables; /* that it reads */
     size_t table_count;
     uint64_t fingerprint; /* of all that gives the stored state its meaning */
+    enum flow_print print;
+    uint64_t groups_print;
+    const struct flow_operator *last_groups; /* with PRINT_GROUPS: the grouping that is nearest to the root, or NULL */
     uint64_t hash_seed;
     bool calls_routines;
     bool follows_clock; /* its rows may change without input */
@@ -147,6 +191,7 @@ struct dataflow {
     uint64_t pace_rows;      /* that it takes from each topic, if reading_ns is not 0 */
     bool is_paced;           /* a topic had more */
     uint64_t rows_alone;     /* how many more it may read before it is to begin again with several tasks */
+    bool stays_alone;        /* a source needs all its rows in one task */
     bool wants_tasks;        /* it has failed for that reason */
     struct team *team;       /* NULL: this task is the only one */
     size_t task, task_count;
@@ -154,7 +199,13 @@ struct dataflow {
     struct buf late_rows; /* that are yet to be sent to the first task */
 
     const struct flow_operator *failed_on_rows; /* in its expressions, before it has done anything with its delta */
+    struct column_set failed_columns;           /* that the failing expression reads */
     struct memo errors;                         /* see flow_defer_error */
+
+    bool has_origins;
+    struct input_times *input_times;       /* NULL: each window has one watermark for all its inputs */
+    struct set_aside *set_aside;           /* or NULL */
+    struct flow_operator *replayed_groups; /* not NULL: no source is read, and this grouping gives all its rows again */
 };
 
 static inline uint32_t flow_type(const struct dataflow *flow, int column) { return flow->builder.columns[column].type; }
@@ -167,6 +218,14 @@ static inline unsigned flow_key_flags(const struct sort_key *key)
 {
     return (key->descending ? KEY_DESCENDING : 0u) | (key->nulls_first ? KEY_NULLS_FIRST : 0u);
 }
+
+/* ---- view.c ---- */
+
+/* Call flow_compile next, and flow_close whatever they return. Several flows are closed in the opposite order. */
+bool flow_init(struct dataflow *flow, struct sql_txn *txn, const struct relation *view, int64_t now_us,
+               struct sql_error *err);
+bool flow_run(struct dataflow *flow); /* this task's part of an epoch */
+void flow_close(struct dataflow *flow);
 
 /* ---- dataflow.c ---- */
 
@@ -185,6 +244,10 @@ bool flow_select(struct flow_operator *op, const struct flow_expr *condition, co
 /* A row that causes an error may exist only in passing, as when it has met the old version of its partner. So the caller leaves
  * it out, and the error gets the row's weight. False if the error is not one of a row. */
 bool flow_defer_error(struct dataflow *flow, int64_t weight);
+/* The same for one row that `from` gives, which may lack its columns. */
+bool flow_defer_row(const struct flow_operator *from, const struct delta *row);
+/* For a row that need not fail again when it goes, and so can't be set aside. */
+bool flow_defer_passing_error(struct dataflow *flow, int64_t weight);
 bool flow_error_is_of_row(const struct sql_error *error);
 bool flow_check_errors(
     struct dataflow *flow); /* at the end of an epoch: fails with one whose rows have not gone again */
@@ -235,8 +298,11 @@ bool flow_will_read(void *flow, size_t rows);
 /* For a struct row_feed whose images are rows of op->row_columns. */
 bool flow_emit_image(void *op, struct bytes image, int64_t weight);
 struct feed_sharing flow_sharing(struct flow_operator *op);
-/* Passes on new rows: page[c] has the values of op->row_columns.ids[c]. */
-bool flow_push_page(struct flow_operator *op, const struct value **page, size_t count);
+/* Passes on new rows: page[c] has the values of op->row_columns.ids[c]. A flow that has origins needs `positions`. */
+bool flow_push_page(struct flow_operator *op, const struct value **page, const struct position *positions,
+                    size_t count);
+struct record_tracking flow_tracking(struct flow_operator *op);
+struct stream_name flow_stream_name(const struct flow_operator *stream);
 
 /* The positions in the table of the columns that are given. */
 struct flow_operator *flow_table(struct dataflow *flow, const struct relation *table, struct column_list columns,
@@ -260,6 +326,10 @@ struct flow_operator *flow_union(struct flow_operator *const *inputs, size_t cou
 struct flow_operator *flow_expand(struct flow_operator *input, const struct flow_call *calls, size_t call_count,
                                   struct column_list produced, struct column_set kept);
 
+/* How an operator makes a column: NULL unless it is a map that computes it, and -1 unless it is a union that renames it. */
+const struct flow_expr *flow_map_expr(const struct flow_operator *op, int column);
+int flow_union_column(const struct flow_operator *op, size_t side, int column);
+
 /* ---- window.c, join.c, aggregate.c, output.c ---- */
 
 /* Follows a call of tumble or hop, and takes out the rows that are late. `shown` is what is kept of those. */
@@ -267,6 +337,9 @@ struct flow_operator *flow_window(struct flow_operator *input, struct flow_expr 
                                   struct column_list shown);
 
 const struct watermark *flow_window_watermark(const struct flow_operator *window);
+const struct flow_expr *flow_window_time(const struct flow_operator *op); /* NULL unless it is of flow_window */
+/* After it has finished: its inputs have reached this event time, or INT64_MIN. That counts from the next epoch on. */
+void flow_window_advance(struct flow_operator *window, int64_t time_us);
 
 /* Stands between flow_window and the flow_over of session_start, whose state it prunes. It also prunes that of a grouping whose first
  * keys are the partition and the session's start, if one is attached. */
@@ -289,7 +362,8 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
 /* `results` has a column for each call. */
 struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_list keys,
                                      const struct flow_call *calls, struct column_list results);
-bool flow_take_groups(void *ctx, struct bytes message); /* of another task, for the aggregate `ctx` */
+bool flow_take_groups(void *ctx, struct bytes message);   /* of another task, for the aggregate `ctx` */
+bool flow_replay_groups(struct flow_operator *aggregate); /* gives the row of each stored group */
 void flow_output(struct flow_operator *input, struct column_list results);
 
 /* ---- over.c, clock.c, timed.c, sets.c ---- */

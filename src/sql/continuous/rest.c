@@ -122,7 +122,7 @@ const struct checkpoint *rest_interrupt(struct sql_txn *txn, const struct relati
                               .views = ARENA_ARRAY(arena, struct asked_view, count),
                               .keys = ARENA_ARRAY(arena, struct bytes, 2 * count)};
     for (size_t i = 0; i < count; i++) {
-        if (objects[i]->continuous.state_id == 0) continue;
+        if (objects[i]->continuous.state_id == 0 || objects[i]->continuous.reading.is_paused) continue;
         uint64_t age_ms_max = (uint64_t)MAX(objects[i]->continuous.interval_us / 1000, IDLE_CHECKPOINT_MS);
         inquiry.keys[2 * inquiry.count] = key_of(txn, objects[i], SPACE_MARKER, arena);
         inquiry.keys[2 * inquiry.count + 1] = key_of(txn, objects[i], SPACE_CHECKPOINT, arena);

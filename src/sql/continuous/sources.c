@@ -1,7 +1,11 @@
 /* sources.c - the leaves of a dataflow: tables, streams and constant rows.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
 #include "sql/catalog/cql_names.h"
 #include "sql/continuous/dataflow_internal.h"
+#include "sql/continuous/set_aside.h"
+#include "sql/continuous/start_at.h"
 #include "sql/continuous/stream_rows.h"
 #include "sql/continuous/table_feed.h"
 
@@ -20,7 +24,7 @@ struct table_source {
     const struct relation *table;
     struct column_list positions;
     struct value *row;
-    bool of_cql;
+    bool of_cql, has_moved;
 };
 
 static bool make_image(void *ctx, const struct value *stored, struct buf *out)
@@ -48,10 +52,18 @@ struct feed_sharing flow_sharing(struct flow_operator *op)
                                  op->flow->has_stamps ? &op->stamp : NULL};
 }
 
+/* To a view with a watermark, an old row that seems to go and come again would be late twice. So if rows may have new keys, one
+ * task compares them by content. */
 static bool prepare_table(struct flow_operator *op, struct feed_parts *parts)
 {
+    struct table_source *source = (struct table_source *)op;
     const struct state *state = &op->flow->state;
-    return table_feed_parts(state->txn, ((struct table_source *)op)->table, &op->flow->arena, parts, state->err);
+    struct table_feed feed = {state, op->number, source->table};
+    if (op->flow->view->continuous.watermark_us >= 0 &&
+        !table_feed_has_moved(&feed, *flow_position(op), &source->has_moved))
+        return false;
+    op->flow->stays_alone = op->flow->stays_alone || source->has_moved;
+    return table_feed_parts(state->txn, source->table, &op->flow->arena, parts, state->err);
 }
 
 static bool read_table(struct flow_operator *op)
@@ -62,7 +74,7 @@ static bool read_table(struct flow_operator *op)
     if (source->of_cql) wanted[STORED_MARKER] = wanted[STORED_EXPIRY] = true;
     struct table_feed feed = {&op->flow->state, op->number, source->table,    wanted,        make_image,
                               flow_emit_image,  source,     flow_sharing(op), source->of_cql};
-    return table_feed_read(&feed, flow_position(op)) && flow_emit_rest(op);
+    return (source->has_moved ? table_feed_read_net : table_feed_read)(&feed, flow_position(op)) && flow_emit_rest(op);
 }
 
 struct flow_operator *flow_table(struct dataflow *flow, const struct relation *table, struct column_list columns,
@@ -72,6 +84,7 @@ struct flow_operator *flow_table(struct dataflow *flow, const struct relation *t
     struct table_source *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
     source->base.row_columns = columns;
     source->base.place = FLOW_IN_ALL_TASKS;
+    source->base.source_name = table->name;
     source->table = table;
     source->positions = positions;
     source->of_cql = of_cql;
@@ -101,8 +114,10 @@ static const struct stamp *stamp_page(struct flow_operator *op, size_t count)
     return stamps;
 }
 
-bool flow_push_page(struct flow_operator *op, const struct value **page, size_t count)
+bool flow_push_page(struct flow_operator *op, const struct value **page, const struct position *positions, size_t count)
 {
+    struct origin *origins = op->flow->has_origins ? arena_alloc(&op->scratch, count * sizeof *origins) : NULL;
+    for (size_t r = 0; origins != NULL && r < count; r++) origins[r] = (struct origin){op, positions[r]};
     const struct value **columns = flow_columns(op, NULL);
     int64_t *weights = arena_alloc(&op->scratch, DELTA_ROWS * sizeof *weights);
     for (size_t r = 0; r < DELTA_ROWS; r++) weights[r] = 1;
@@ -112,10 +127,77 @@ bool flow_push_page(struct flow_operator *op, const struct value **page, size_t 
         for (size_t c = 0; c < op->row_columns.count; c++) columns[op->row_columns.ids[c]] = page[c] + first;
         if (!flow_push(op, &(struct delta){{columns, MIN(count - first, (size_t)DELTA_ROWS)},
                                            weights,
-                                           stamps != NULL ? stamps + first : NULL}))
+                                           stamps != NULL ? stamps + first : NULL,
+                                           origins != NULL ? origins + first : NULL}))
             return false;
     }
     return true;
+}
+
+struct record_tracking flow_tracking(struct flow_operator *op)
+{
+    return (struct record_tracking){.wants_positions = op->flow->has_origins,
+                                    .set_aside = op->flow->view->continuous.reading.skips_errors ? set_aside_record
+                                                                                                 : NULL,
+                                    .ctx = op};
+}
+
+/* Gives the id just before the first one that a new view reads. */
+static bool find_start(struct stream_operator *source, struct stream_summary *out_stream, struct position *out)
+{
+    struct source_start start;
+    if (!start_at_of(&source->base, &start) ||
+        !stream_summarize(&source->rows.reader, out_stream, source->base.flow->state.err))
+        return false;
+    *out = start.id;
+    if ((out->major != 0 || out->minor != 0) && out->minor-- == 0) out->major--;
+    if (start.was_end && stream_compare_ids(out_stream->last, *out) < 0) *out = (struct position){0};
+    return true;
+}
+
+/* The stream's earlier losses are the number of entries that it no longer has, as a varint. */
+static bool begin_stream(struct stream_operator *source)
+{
+    struct stream_summary stream;
+    struct buf losses = {0};
+    if (!find_start(source, &stream, flow_position(&source->base))) return false;
+    buf_put_varint(&losses, stream.added - stream.length);
+    bool ok = stream.added == stream.length || start_at_store_losses(&source->base, buf_view(&losses));
+    buf_deinit(&losses);
+    return ok;
+}
+
+static bool stream_has_lost(struct flow_operator *op, const struct earlier_reading *earlier, bool *out)
+{
+    struct stream_summary stream;
+    struct position start;
+    struct bytes losses;
+    if (!find_start((struct stream_operator *)op, &stream, &start) ||
+        !start_at_load_losses(op, earlier->state, &losses))
+        return false;
+    struct reader in = reader_of(losses);
+    const struct position *read = earlier->position;
+    bool keeps_start = stream.length != 0 && stream_compare_ids(stream.first, start) <= 0 &&
+                       stream_compare_ids(stream.deleted, start) <= 0;
+    bool lacks_position = stream.length == 0 || (read != NULL && (stream_compare_ids(stream.first, *read) > 0 ||
+                                                                  stream_compare_ids(stream.last, *read) < 0));
+    *out = (read == NULL || stream_compare_ids(*read, start) > 0) &&
+           (lacks_position || (stream.added - stream.length != reader_varint(&in) && !keeps_start));
+    return true;
+}
+
+static bool put_stream_end(struct flow_operator *op, struct buf *out)
+{
+    struct stream_summary stream;
+    if (!stream_summarize(&((struct stream_operator *)op)->rows.reader, &stream, op->flow->state.err)) return false;
+    if (++stream.last.minor == 0) stream.last.major++;
+    buf_printf(out, "\"%" PRIu64 "-%" PRIu64 "\"", stream.last.major, stream.last.minor);
+    return true;
+}
+
+struct stream_name flow_stream_name(const struct flow_operator *stream)
+{
+    return ((const struct stream_operator *)stream)->rows.description.name;
 }
 
 static bool read_stream(struct flow_operator *op)
@@ -125,6 +207,8 @@ static bool read_stream(struct flow_operator *op)
     struct sql_context context = flow_context(flow, &op->scratch);
     uint64_t deadline_ns = sql_txn_clock_ns(flow->state.txn) + flow->reading_ns;
     uint64_t missed;
+    if (flow->is_first && !begin_stream((struct stream_operator *)op)) return false;
+    rows->tracking = flow_tracking(op);
     rows->reader.position = *flow_position(op);
     if (!stream_resume(&rows->reader, &flow->state, op->number, &missed)) return false;
     do {
@@ -132,7 +216,7 @@ static bool read_stream(struct flow_operator *op)
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
         size_t count;
         if (!stream_rows_next(rows, &context, page, &count) || !flow_will_read(flow, count) ||
-            !flow_push_page(op, page, count))
+            !flow_push_page(op, page, rows->tracking.positions, count))
             return false;
     } while (!rows->reader.at_end && (flow->reading_ns == 0 || sql_txn_clock_ns(flow->state.txn) < deadline_ns));
     *flow_position(op) = rows->reader.position;
@@ -153,6 +237,7 @@ static void close_stream(struct flow_operator *op)
 struct flow_operator *flow_stream(struct dataflow *flow, struct bytes description, struct column_list columns)
 {
     static const struct flow_class class = {.finish = read_stream, .deinit = close_stream};
+    static const struct flow_log log = {false, put_stream_end, stream_has_lost};
     struct stream_operator *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
     struct stream_rows *rows = &source->rows;
     source->base.row_columns = columns;
@@ -162,6 +247,11 @@ struct flow_operator *flow_stream(struct dataflow *flow, struct bytes descriptio
         !stream_check_privilege(flow->state.txn, rows->description.name, flow->state.err))
         return NULL;
     rows->reader = (struct stream_reader){.txn = flow->state.txn, .name = rows->description.name};
+    source->base.log = &log;
+    source->base.source_name = arena_string(&flow->arena, rows->description.name.key);
+    if (!bytes_equal(rows->description.name.table, BYTES_LIT(STREAM_DEFAULT_TABLE)))
+        source->base.source_name = arena_printf(
+            &flow->arena, "%s/%s", arena_string(&flow->arena, rows->description.name.table), source->base.source_name);
     return &source->base;
 }
 

@@ -25,6 +25,7 @@ struct flow_operator *flow_filter(struct flow_operator *input, struct flow_expr 
     struct filter_operator *filter = flow_add_operator(input->flow, &class, sizeof *filter, &input, 1);
     flow_inherit(&filter->base, input);
     filter->base.place = FLOW_ANYWHERE;
+    filter->base.carries_origins = true;
     filter->condition = condition;
     filter->kept = kept;
     return &filter->base;
@@ -44,7 +45,7 @@ static bool push_map(struct flow_operator *op, size_t side, const struct delta *
     const struct value **columns = flow_columns(op, delta);
     for (size_t i = 0; i < map->produced.count; i++)
         if (!flow_eval(op, &map->exprs[i], 1, &delta->rows, &columns[map->produced.ids[i]])) return false;
-    return flow_push(op, &(struct delta){{columns, delta->rows.count}, delta->weights, delta->stamps});
+    return flow_push(op, &(struct delta){{columns, delta->rows.count}, delta->weights, delta->stamps, delta->origins});
 }
 
 struct flow_operator *flow_map(struct flow_operator *input, const struct flow_expr *exprs, struct column_list produced)
@@ -53,9 +54,18 @@ struct flow_operator *flow_map(struct flow_operator *input, const struct flow_ex
     struct map_operator *map = flow_add_operator(input->flow, &class, sizeof *map, &input, 1);
     flow_inherit(&map->base, input);
     map->base.place = FLOW_ANYWHERE;
+    map->base.carries_origins = true;
     map->exprs = exprs;
     map->produced = produced;
     return &map->base;
+}
+
+const struct flow_expr *flow_map_expr(const struct flow_operator *op, int column)
+{
+    if (op->class->push != push_map) return NULL;
+    const struct map_operator *map = (const struct map_operator *)op;
+    int at = column_list_find(map->produced, column);
+    return at >= 0 ? &map->exprs[at] : NULL;
 }
 
 /* ---- UNION ALL; with one input, it gives new ids to the columns of a WITH query ---- */
@@ -72,7 +82,7 @@ static bool push_union(struct flow_operator *op, size_t side, const struct delta
     const struct value **columns = flow_columns(op, NULL);
     for (size_t c = 0; c < all->produced.count; c++)
         columns[all->produced.ids[c]] = delta->rows.columns[all->renamed[side].ids[c]];
-    return flow_push(op, &(struct delta){{columns, delta->rows.count}, delta->weights, delta->stamps});
+    return flow_push(op, &(struct delta){{columns, delta->rows.count}, delta->weights, delta->stamps, delta->origins});
 }
 
 struct flow_operator *flow_union(struct flow_operator *const *inputs, size_t count, const struct column_list *renamed,
@@ -81,12 +91,21 @@ struct flow_operator *flow_union(struct flow_operator *const *inputs, size_t cou
     static const struct flow_class class = {.push = push_union};
     struct union_operator *all = flow_add_operator(inputs[0]->flow, &class, sizeof *all, inputs, count);
     all->base.place = FLOW_ANYWHERE;
+    all->base.carries_origins = true;
     all->renamed = renamed;
     all->produced = produced;
     all->base.in_stream_order = count == 1 && inputs[0]->in_stream_order;
     all->base.append_only = true;
     for (size_t i = 0; i < count; i++) all->base.append_only = all->base.append_only && inputs[i]->append_only;
     return &all->base;
+}
+
+int flow_union_column(const struct flow_operator *op, size_t side, int column)
+{
+    if (op->class->push != push_union) return -1;
+    const struct union_operator *all = (const struct union_operator *)op;
+    int at = column_list_find(all->produced, column);
+    return at >= 0 ? all->renamed[side].ids[at] : -1;
 }
 
 /* ---- set-returning functions, side by side ---- */
@@ -126,7 +145,7 @@ static bool expand_row(struct expand_operator *expand, struct value *row, int64_
         bool has_row = expand->set_count == 0 && ordinal == 1;
         for (struct running_set *set = expand->sets; set < expand->sets + expand->set_count; set++) {
             if (!set->state.done && !set->call.function->next(&set->call, set->arguments, &set->state, results))
-                return flow_defer_error(expand->base.flow, weight);
+                return flow_defer_row(&expand->base, &(struct delta){{NULL, 1}, &weight, NULL, &expand->base.origin});
             has_row = has_row || !set->state.done;
             for (size_t c = 0; set->state.done && c < set->plan->result_count; c++) results[c] = value_null();
             results += set->plan->result_count;
@@ -148,6 +167,7 @@ static bool push_expand(struct flow_operator *op, size_t side, const struct delt
         if (expand->row_arena.bytes != 0) arena_reset(&expand->row_arena);
         flow_read_row(delta, expand->kept, r, row);
         op->stamp = delta_stamp(delta, r);
+        op->origin = delta_origin(delta, r);
         for (size_t i = 0; i < expand->set_count; i++) begin_set(&expand->sets[i], r);
         if (!expand_row(expand, row, delta->weights[r])) return false;
     }
@@ -164,6 +184,7 @@ struct flow_operator *flow_expand(struct flow_operator *input, const struct flow
     struct expand_operator *expand = flow_add_operator(flow, &class, sizeof *expand, &input, 1);
     flow_inherit(&expand->base, input);
     expand->base.place = FLOW_ANYWHERE;
+    expand->base.carries_origins = true;
     expand->base.is_unique = false;
     arena_init(&expand->row_arena, sql_txn_query_settings(flow->state.txn)->memory_bytes_max);
     expand->context = flow_context(flow, &expand->row_arena);

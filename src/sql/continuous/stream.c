@@ -138,20 +138,14 @@ void stream_reader_deinit(struct stream_reader *reader) { buf_deinit(&reader->pa
 
 /* ---- entries that were removed before they were read ---- */
 
-/* All zero for a stream that does not exist. */
-struct stream_summary {
-    uint64_t length, added;
-    struct position first, last;
-};
-
-static int compare_ids(struct position a, struct position b)
+int stream_compare_ids(struct position a, struct position b)
 {
     if (a.major != b.major) return a.major < b.major ? -1 : 1;
     return (a.minor > b.minor) - (a.minor < b.minor);
 }
 
 /* If the key holds no stream, reading its first page says so. */
-static bool read_summary(struct stream_reader *reader, struct stream_summary *out, struct sql_error *err)
+bool stream_summarize(struct stream_reader *reader, struct stream_summary *out, struct sql_error *err)
 {
     struct buf body = {0};
     buf_put_lp(&body, reader->name.key);
@@ -167,6 +161,7 @@ static bool read_summary(struct stream_reader *reader, struct stream_summary *ou
         if (bytes_equal(name.bytes, BYTES_LIT("length"))) out->length = (uint64_t)value.number;
         if (bytes_equal(name.bytes, BYTES_LIT("entries-added"))) out->added = (uint64_t)value.number;
         if (bytes_equal(name.bytes, BYTES_LIT("recorded-first-entry-id"))) out->first = position_of_id(value.bytes);
+        if (bytes_equal(name.bytes, BYTES_LIT("max-deleted-entry-id"))) out->deleted = position_of_id(value.bytes);
         if (bytes_equal(name.bytes, BYTES_LIT("last-generated-id"))) out->last = position_of_id(value.bytes);
     }
     return true;
@@ -205,15 +200,15 @@ bool stream_resume(struct stream_reader *reader, const struct state *state, uint
     struct stream_summary stream;
     *out_missed = 0;
     if (!load_passed(reader, state, space) || !await_entries(reader, state) ||
-        !read_summary(reader, &stream, state->err))
+        !stream_summarize(reader, &stream, state->err))
         return false;
-    int end_order = compare_ids(stream.last, reader->position);
+    int end_order = stream_compare_ids(stream.last, reader->position);
     if (end_order < 0 && stream.length != 0 && reader->knows_passed)
         return sql_fail(state->err, "55000",
                         "stream \"%.*s\" has begun anew with ids below %" PRIu64 "-%" PRIu64
                         ", which has been read: refresh the view, or run the topology again",
                         SHOWN_TEXT(reader->name.key), reader->position.major, reader->position.minor);
-    bool holds_only_new = stream.length == 0 || compare_ids(stream.first, reader->position) > 0;
+    bool holds_only_new = stream.length == 0 || stream_compare_ids(stream.first, reader->position) > 0;
     bool starts_ahead = end_order < 0 && !reader->knows_passed;
     if (starts_ahead || (end_order != 0 && !holds_only_new)) return true;
     uint64_t passed = holds_only_new ? stream.added - stream.length : stream.added;

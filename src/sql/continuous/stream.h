@@ -46,6 +46,16 @@ bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql
 bool stream_next_entry(struct stream_reader *reader, struct stream_entry *out);
 void stream_reader_deinit(struct stream_reader *reader);
 
+/* All zero for a stream that does not exist. */
+struct stream_summary {
+    uint64_t length, added;
+    struct position first, last, deleted; /* the last is the highest id that XDEL has removed */
+};
+
+/* It uses the reader's page. */
+bool stream_summarize(struct stream_reader *reader, struct stream_summary *out, struct sql_error *err);
+int stream_compare_ids(struct position a, struct position b);
+
 /* A job calls these before and after an epoch's reading. They keep `passed` in a space of its state, and so find how many
  * entries were removed unread since the last call. Fails if the stream has begun anew with ids below the position. */
 bool stream_resume(struct stream_reader *reader, const struct state *state, uint16_t space, uint64_t *out_missed);

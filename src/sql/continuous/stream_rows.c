@@ -8,6 +8,8 @@
 
 #include "base/mem.h"
 #include "scalar/value/datetime.h"
+#include "scalar/value/jsonb.h"
+#include "scalar/value/scalar.h"
 #include "sql/catalog/txn.h"
 
 enum { PAGE_ENTRIES = 8192 };
@@ -80,13 +82,31 @@ static bool blame_entry(const struct stream_description *description, const stru
     snprintf(err->context, sizeof err->context, "stream \"%.*s\", entry %.*s, field \"%.*s\"",
              (int)MIN(key.n, (size_t)NAME_BYTES_MAX), (const char *)key.p, (int)entry->id.n, (const char *)entry->id.p,
              (int)name.n, (const char *)name.p);
-    return sql_hint(err, "Delete the entry with XDEL, or give read_stream the argument on_error => 'skip'.");
+    return sql_hint(
+        err, "Delete the entry with XDEL, or give read_stream the argument on_error => 'skip'. A continuous view "
+             "sets such entries aside after ALTER MATERIALIZED VIEW with SET (on_error = 'skip').");
 }
 
 bool is_malformed_input(const struct sql_error *err)
 {
     return strncmp(err->sqlstate, "22", 2) == 0 || strncmp(err->sqlstate, "23", 2) == 0 ||
            strncmp(err->sqlstate, "54", 2) == 0;
+}
+
+/* The record is the entry's fields, as a JSON object. */
+static bool set_entry_aside(const struct stream_rows *rows, struct reader fields, size_t field_count)
+{
+    struct buf record = {0};
+    if (rows->tracking.set_aside == NULL) return true;
+    buf_put_u8(&record, '{');
+    for (size_t i = 0; i < 2 * field_count; i++) {
+        if (i != 0) buf_put_text(&record, i % 2 == 0 ? ", " : ": ");
+        json_quote(stream_next_field(&fields), &record);
+    }
+    buf_put_u8(&record, '}');
+    bool ok = rows->tracking.set_aside(rows->tracking.ctx, rows->reader.position, buf_view(&record));
+    buf_deinit(&record);
+    return ok;
 }
 
 bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, const struct value **columns,
@@ -102,12 +122,19 @@ bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, con
     page.fields = ARENA_ARRAY(context->arena, struct found_field, description->column_count);
     page.values = arena_alloc(context->arena, page.capacity * description->column_count * sizeof *page.values);
     for (size_t c = 0; c < description->column_count; c++) columns[c] = page.values + c * page.capacity;
+    struct record_tracking *tracking = &rows->tracking;
+    bool skips = description->skips_malformed || tracking->set_aside != NULL;
+    if (tracking->wants_positions) tracking->positions = ARENA_ARRAY(context->arena, struct position, page.capacity);
     *out_count = 0;
     while (stream_next_entry(&rows->reader, &entry)) {
+        struct reader fields = entry.fields;
         size_t column;
+        if (tracking->wants_positions) tracking->positions[*out_count] = rows->reader.position;
         if (read_entry(description, context, &entry, &page, *out_count, &column)) ++*out_count;
-        else if (description->skips_malformed && is_malformed_input(context->error)) rows->skipped++;
-        else return blame_entry(description, &entry, column, context->error);
+        else if (!skips || !is_malformed_input(context->error))
+            return blame_entry(description, &entry, column, context->error);
+        else if (set_entry_aside(rows, fields, entry.field_count)) rows->skipped++;
+        else return false;
     }
     return true;
 }

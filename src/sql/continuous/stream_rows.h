@@ -13,7 +13,17 @@
 /* For plain queries. Its description is an encoded struct stream_description. */
 extern const struct split_source stream_source;
 
+/* What a continuous view asks of the reader of a stream or a topic. Zero asks nothing. */
+struct record_tracking {
+    bool wants_positions;
+    struct position *positions; /* a result: of each row of the page, in the context's arena */
+    /* Takes a malformed record, whose error is in the context, and that is then skipped. */
+    bool (*set_aside)(void *ctx, struct position position, struct bytes record);
+    void *ctx;
+};
+
 struct stream_rows {
+    struct record_tracking tracking;
     struct stream_description description;
     struct stream_reader reader;
     uint64_t skipped; /* entries that were malformed */

@@ -6,6 +6,8 @@
  * has OF_PARENT for a storage id, and the state lists each part's oid and storage id (u32 each) under the tag 0. */
 #include "sql/continuous/table_feed.h"
 
+#include <openssl/sha.h>
+
 #include "base/mutation.h"
 #include "data/txn/handover.h"
 #include "document/spool.h"
@@ -233,13 +235,31 @@ bool table_feed_read(const struct table_feed *feed, struct position *position)
     return ok;
 }
 
+bool table_feed_has_moved(const struct table_feed *feed, struct position position, bool *out)
+{
+    *out = position.major != 0 && position.minor != OF_PARENT && position.minor != feed->table->storage_id;
+    if (position.minor != OF_PARENT) return true;
+    struct buf key = {0};
+    struct bytes list;
+    put_list_key(feed, &key);
+    bool ok = state_lock(feed->state, buf_view(&key), DATA_NO_LOCK, &list);
+    buf_deinit(&key);
+    for (struct reader in = reader_of(list); reader_left(&in) != 0 && !in.failed;) {
+        const struct relation *holder = schema_object(&feed->state->txn->names, reader_u32(&in));
+        uint32_t storage_id = reader_u32(&in);
+        *out = *out || (holder != NULL && holder->storage_id != storage_id);
+    }
+    return ok;
+}
+
 /* ---- reading in order ---- */
 
 struct sorting {
     const struct table_feed *feed;
     struct stamp stamp;
     struct doc_context context;
-    struct spool *changes; /* images, by their stamp and then a byte: 0 if the row went, 1 if it came */
+    struct spool
+        *changes; /* images, by their stamp or their SHA-256, and then a byte: 0 if the row went, 1 if it came */
 };
 
 static bool sorting_ok(const struct sorting *sorting)
@@ -265,6 +285,74 @@ static bool sort_change(void *ctx, struct bytes image, int64_t weight)
     return sorting_ok(sorting);
 }
 
+/* The stamp follows in the key. */
+static bool sort_by_content(void *ctx, struct bytes image, int64_t weight)
+{
+    struct sorting *sorting = ctx;
+    const struct stamp *stamp = sorting->feed->sharing.stamp != NULL ? sorting->feed->sharing.stamp : &sorting->stamp;
+    uint8_t key[SHA256_DIGEST_LENGTH + 1 + sizeof *stamp];
+    SHA256(image.p, image.n, key);
+    key[SHA256_DIGEST_LENGTH] = weight > 0;
+    memcpy(key + SHA256_DIGEST_LENGTH + 1, stamp->bytes, sizeof *stamp);
+    spool_add(&sorting->context, sorting->changes, bytes_of(key, sizeof key), image);
+    return sorting_ok(sorting);
+}
+
+static bool tell_sorted(const struct table_feed *feed, struct bytes key, struct bytes image)
+{
+    if (feed->sharing.stamp != NULL)
+        memcpy(feed->sharing.stamp->bytes, key.p + SHA256_DIGEST_LENGTH + 1, sizeof *feed->sharing.stamp);
+    return feed->change(feed->ctx, image, key.p[SHA256_DIGEST_LENGTH] != 0 ? 1 : -1);
+}
+
+/* Of equal rows, those that went come first. They wait until it is known how many of them have come again. */
+static bool tell_net_changes(struct sorting *sorting)
+{
+    const struct table_feed *feed = sorting->feed;
+    struct buf went_key = {0}, went_image = {0};
+    uint64_t went = 0;
+    bool ok = true;
+    for (bool has_next = true; ok && has_next;) {
+        struct spool_entry next;
+        has_next = spool_peek(&sorting->context, sorting->changes, &next);
+        bool is_same = has_next && went != 0 && memcmp(next.key.p, went_key.p, SHA256_DIGEST_LENGTH) == 0;
+        for (; ok && !is_same && went != 0; went--) ok = tell_sorted(feed, buf_view(&went_key), buf_view(&went_image));
+        if (!ok || !has_next) break;
+        if (next.key.p[SHA256_DIGEST_LENGTH] == 0) {
+            buf_clear(&went_key);
+            buf_put_bytes(&went_key, next.key);
+            buf_clear(&went_image);
+            buf_put_bytes(&went_image, next.value);
+            went++;
+        } else if (went != 0) {
+            went--;
+        } else {
+            ok = tell_sorted(feed, next.key, next.value);
+        }
+        spool_pass(sorting->changes);
+        ok = ok && sql_txn_poll(feed->state->txn, feed->state->err);
+    }
+    buf_deinit(&went_key);
+    buf_deinit(&went_image);
+    return ok;
+}
+
+bool table_feed_read_net(const struct table_feed *feed, struct position *position)
+{
+    struct sql_txn *txn = feed->state->txn;
+    struct sorting sorting = {feed, .context = {.session = txn->data, .budget = sql_txn_budget(txn)}};
+    struct table_feed unsorted = *feed;
+    ASSERT(feed->sharing.team == NULL);
+    unsorted.image = make_sorted_image;
+    unsorted.change = sort_by_content;
+    unsorted.ctx = &sorting;
+    sorting.changes = spool_new(&sorting.context, 0);
+    bool ok = table_feed_read(&unsorted, position) && tell_net_changes(&sorting);
+    spool_free(sorting.changes);
+    arena_deinit(&sorting.context.arena);
+    return ok && sorting_ok(&sorting);
+}
+
 bool table_feed_read_in_order(const struct table_feed *feed, struct position *position)
 {
     struct sql_txn *txn = feed->state->txn;
@@ -276,7 +364,9 @@ bool table_feed_read_in_order(const struct table_feed *feed, struct position *po
     unsorted.ctx = &sorting;
     unsorted.sharing.stamp = &sorting.stamp;
     sorting.changes = spool_new(&sorting.context, 0);
-    bool ok = table_feed_read(&unsorted, position);
+    bool has_moved;
+    bool ok = table_feed_has_moved(feed, *position, &has_moved) &&
+              (has_moved ? table_feed_read_net : table_feed_read)(&unsorted, position);
     for (struct spool_entry change; ok && spool_peek(&sorting.context, sorting.changes, &change);
          spool_pass(sorting.changes))
         ok = feed->change(feed->ctx, change.value, change.key.p[change.key.n - 1] != 0 ? 1 : -1);

@@ -36,7 +36,12 @@ bool feed_parts_snapshot(struct sql_txn *txn, struct feed_parts parts, struct ar
 
 /* Tells the changes from the position up to the transaction's snapshot, and moves the position there. */
 bool table_feed_read(const struct table_feed *feed, struct position *position);
-/* The same in the order of commits, for a reader without a team. It sorts the changes first, on disk if they are many. */
+/* Whether the table, or a partition of it, has got new storage since the position. Its rows may then have other keys. */
+bool table_feed_has_moved(const struct table_feed *feed, struct position position, bool *out);
+/* These two are for a reader without a team. They sort the changes first, on disk if they are many. The first leaves out each
+ * row that has gone and come under another key. The second does so if the table has moved, and tells the changes in the order of
+ * their commits. */
+bool table_feed_read_net(const struct table_feed *feed, struct position *position);
 bool table_feed_read_in_order(const struct table_feed *feed, struct position *position);
 
 #endif

@@ -137,7 +137,8 @@ static bool judge(struct timed_operator *timed, struct row_list rows)
 /* Computes a row that has failed once more, for its error. */
 static bool defer_error(struct timed_operator *timed, struct timed_row *row, int64_t weight)
 {
-    return compute(timed, timed->plan.value, (struct row_list){&row, 1}) && flow_defer_error(timed->base.flow, weight);
+    return compute(timed, timed->plan.value, (struct row_list){&row, 1}) &&
+           flow_defer_passing_error(timed->base.flow, weight);
 }
 
 /* ---- the state; keys lie in timed->key ---- */

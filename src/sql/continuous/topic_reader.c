@@ -38,7 +38,8 @@ bool topic_open_at_snapshot(struct sql_txn *txn, struct bytes name, struct topic
 
 static struct topic_place place_of_head(const struct topic_head *head)
 {
-    return (struct topic_place){head->start, topic_stable_end(head), .aborts_end = head->aborts_end};
+    return (struct topic_place){head->start, topic_stable_end(head), .aborts_end = head->aborts_end,
+                                .whole_from = MAX(head->start, head->compacted)};
 }
 
 /* Sets each place to all that its partition has. A topic that was created after the snapshot is empty. */

@@ -19,6 +19,7 @@ struct topic_place {
     uint64_t next_ms;   /* the batch at `next` did not arrive earlier */
     int64_t aborts_end; /* of its head */
     hlc_t head_version;
+    int64_t whole_from; /* below this offset, retention or compaction may have removed records */
 };
 
 struct topic_reader {

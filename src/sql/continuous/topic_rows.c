@@ -188,7 +188,21 @@ static bool blame_record(const struct topic_rows *rows, int64_t offset, size_t c
     struct bytes name = rows->description.columns[column].name;
     snprintf(err->context, sizeof err->context, "topic \"%.100s\", partition %u, offset %" PRId64 ", column \"%.*s\"",
              rows->reader.topic.name, rows->reader.partition, offset, (int)name.n, (const char *)name.p);
-    return is_malformed_input(err) && sql_hint(err, "Give read_topic the argument on_error => 'skip'.");
+    return is_malformed_input(err) &&
+           sql_hint(err, "Give read_topic the argument on_error => 'skip'. A continuous view sets such "
+                         "records aside after ALTER MATERIALIZED VIEW with SET (on_error = 'skip').");
+}
+
+static bool skip_record(struct topic_rows *rows, const struct topic_record *record, size_t column,
+                        struct sql_error *err)
+{
+    const struct record_tracking *tracking = &rows->tracking;
+    if (!is_malformed_input(err) || (!rows->description.skips_malformed && tracking->set_aside == NULL))
+        return blame_record(rows, record->offset, column, err);
+    rows->skipped++;
+    return tracking->set_aside == NULL ||
+           tracking->set_aside(tracking->ctx, (struct position){rows->reader.partition, (uint64_t)record->offset},
+                               record->value);
 }
 
 bool topic_rows_next(struct topic_rows *rows, struct sql_context *context, const struct value **columns,
@@ -203,6 +217,9 @@ bool topic_rows_next(struct topic_rows *rows, struct sql_context *context, const
         parts[c] = topic_part_named(rows->description.columns[c].name);
         columns[c] = page.values + c * page.capacity;
     }
+    struct record_tracking *tracking = &rows->tracking;
+    if (tracking->wants_positions)
+        tracking->positions = arena_alloc(context->arena, page.capacity * sizeof(struct position));
     size_t bytes_max = context->arena->bytes + PAGE_BYTES;
     for (bool found = true; found && page.count < page.capacity && context->arena->bytes < bytes_max;) {
         struct topic_record record;
@@ -210,9 +227,10 @@ bool topic_rows_next(struct topic_rows *rows, struct sql_context *context, const
         if (!topic_reader_next(&rows->reader, &record, &found, context->error)) return false;
         rows->round_has_ended = !found;
         if (!found) break;
+        if (tracking->wants_positions)
+            tracking->positions[page.count] = (struct position){rows->reader.partition, (uint64_t)record.offset};
         if (read_record(rows, context, &record, &page, &column)) page.count++;
-        else if (rows->description.skips_malformed && is_malformed_input(context->error)) rows->skipped++;
-        else return blame_record(rows, record.offset, column, context->error);
+        else if (!skip_record(rows, &record, column, context->error)) return false;
     }
     *out_count = page.count;
     return true;

@@ -8,6 +8,7 @@
 #ifndef CAIRN_SQL_CONTINUOUS_TOPIC_ROWS_H
 #define CAIRN_SQL_CONTINUOUS_TOPIC_ROWS_H
 
+#include "sql/continuous/stream_rows.h"
 #include "sql/continuous/topic_reader.h"
 #include "sql/plan/split_source.h"
 #include "sql/plan/stream_description.h"
@@ -20,6 +21,7 @@ struct topic_rows {
     struct topic_reader reader;
     uint64_t skipped; /* records that were malformed */
     bool round_has_ended;
+    struct record_tracking tracking;
 };
 
 /* Points columns[c] at *out_count values in the context's arena; there may be none although the round goes on. */

@@ -8,7 +8,11 @@
  * moves when it ends, passes no record that arrived earlier in another partition. That time is the earliest at which a partition
  * has given its part of the epoch's rows. In a view with a watermark, it is also before the records of a producer's open transaction,
  * which would otherwise be late once they are committed. */
+#include <inttypes.h>
+
 #include "sql/continuous/dataflow_internal.h"
+#include "sql/continuous/input_times.h"
+#include "sql/continuous/start_at.h"
 #include "sql/continuous/topic_rows.h"
 #include "topic/topic_await.h"
 #include "topic/topic_hold.h"
@@ -24,6 +28,99 @@ static bool is_own(const struct topic_operator *source, uint32_t partition)
     return (partition + source->base.number) % source->base.flow->task_count == source->base.flow->task;
 }
 
+/* ---- where a new view begins ---- */
+
+static bool open_reader(struct topic_operator *source)
+{
+    const struct state *state = &source->base.flow->state;
+    return source->rows.reader.txn != NULL ||
+           topic_reader_open(&source->rows.reader, state->txn, source->rows.description.name.key, state->err);
+}
+
+/* Gives 0 if the partition's first record is already of that time, as some that it no longer has may have been too. */
+static bool find_offset_at(const struct topic_reader *reader, uint32_t partition, int64_t time_ms, int64_t *out,
+                           struct sql_error *err)
+{
+    const struct topic_place *place = &reader->places[partition];
+    struct topic_log log = {reader->session, &reader->topic, partition};
+    if (!sql_txn_ok(reader->txn, topic_log_find_time(&log, &time_ms, out, &reader->txn->data_error), err)) return false;
+    *out = *out < 0 ? place->end : MIN(*out, place->end);
+    if (*out <= place->next) *out = 0;
+    return true;
+}
+
+/* The offset that the option start_at gives for each partition, which may be below the partition's start. */
+static bool find_starts(struct topic_operator *source, int64_t **out)
+{
+    struct dataflow *flow = source->base.flow;
+    const struct topic_reader *reader = &source->rows.reader;
+    uint32_t count = reader->topic.partition_count;
+    struct source_start start;
+    int64_t *offsets = *out = ARENA_ARRAY(&flow->arena, int64_t, count), offset;
+    if (!start_at_of(&source->base, &start)) return false;
+    for (uint32_t i = 0; start.time_ms != 0 && i < count; i++)
+        if (!find_offset_at(reader, i, start.time_ms, &offsets[i], flow->state.err)) return false;
+    for (size_t at = 0, i = 0; start_at_next_offset(start.offsets, &at, &offset); i++) {
+        if (i < count && offset <= reader->places[i].end) offsets[i] = offset;
+        else if (!start.was_end)
+            return sql_fail(flow->state.err, "22023",
+                            "start_at: topic \"%s\" has no offset %" PRId64 " in partition %zu", reader->topic.name,
+                            offset, i);
+    }
+    return true;
+}
+
+/* The topic's earlier losses are the offset below which each partition lacks records, as varints. */
+static bool begin_topic(struct topic_operator *source)
+{
+    struct topic_reader *reader = &source->rows.reader;
+    struct buf losses = {0};
+    bool has_losses = false;
+    int64_t *starts;
+    if (!find_starts(source, &starts)) return false;
+    for (uint32_t i = 0; i < reader->topic.partition_count; i++) {
+        struct topic_place *place = &reader->places[i];
+        buf_put_varint(&losses, (uint64_t)place->whole_from);
+        has_losses = has_losses || place->whole_from != 0;
+        place->next = MAX(place->next, starts[i]);
+    }
+    bool ok = !has_losses || source->base.flow->task != 0 || start_at_store_losses(&source->base, buf_view(&losses));
+    buf_deinit(&losses);
+    return ok;
+}
+
+static bool topic_has_lost(struct flow_operator *op, const struct earlier_reading *earlier, bool *out)
+{
+    struct topic_operator *source = (struct topic_operator *)op;
+    const struct topic_reader *reader = &source->rows.reader;
+    struct bytes losses, *offsets;
+    int64_t *starts;
+    state_key_begin(earlier->state, earlier->space, &source->key);
+    if (!open_reader(source) || !find_starts(source, &starts) || !start_at_load_losses(op, earlier->state, &losses) ||
+        !state_get(earlier->state, (struct bytes[]){buf_view(&source->key)}, 1, &op->flow->arena, &offsets))
+        return false;
+    struct reader lost = reader_of(losses), read = reader_of(offsets[0]);
+    *out = earlier->position != NULL && earlier->position->minor != 0 && earlier->position->major != reader->topic.id;
+    for (uint32_t i = 0; !*out && i < reader->topic.partition_count; i++) {
+        int64_t lost_before = (int64_t)reader_varint(&lost), from = MAX(starts[i], lost_before);
+        int64_t until = earlier->position != NULL ? (int64_t)reader_varint(&read) : INT64_MAX;
+        *out = until > from && reader->places[i].whole_from > from;
+    }
+    return true;
+}
+
+static bool put_topic_end(struct flow_operator *op, struct buf *out)
+{
+    const struct topic_reader *reader = &((struct topic_operator *)op)->rows.reader;
+    if (!open_reader((struct topic_operator *)op)) return false;
+    for (uint32_t i = 0; i < reader->topic.partition_count; i++)
+        buf_printf(out, "%c%" PRId64, i == 0 ? '[' : ',', reader->places[i].end);
+    buf_put_u8(out, ']');
+    return true;
+}
+
+/* ---- an epoch ---- */
+
 static bool resume_topic(struct topic_operator *source)
 {
     struct dataflow *flow = source->base.flow;
@@ -31,7 +128,7 @@ static bool resume_topic(struct topic_operator *source)
     const struct position *position = flow_position(&source->base);
     struct bytes *stored;
     state_key_begin(&flow->state, source->base.number, &source->key);
-    if (position->major == 0) return true;
+    if (position->major == 0) return begin_topic(source);
     /* The topic of a branch begins empty, and the view goes on there with the state that it has from the parent's. */
     bool is_of_branch = !bytes_equal(source->rows.description.name.key, bytes_str(reader->topic.name));
     if (position->major != reader->topic.id && is_of_branch) return true;
@@ -148,9 +245,9 @@ static bool read_topic(struct flow_operator *op)
     struct topic_reader *reader = &source->rows.reader;
     struct dataflow *flow = op->flow;
     struct sql_context context = flow_context(flow, &op->scratch);
-    if (!topic_reader_open(reader, flow->state.txn, source->rows.description.name.key, flow->state.err) ||
-        !resume_topic(source) || !choose_end(source))
-        return false;
+    if (!open_reader(source) || !resume_topic(source) || !choose_end(source)) return false;
+    source->rows.tracking = flow_tracking(op);
+    input_times_expect(op, reader->topic.partition_count);
     for (uint32_t i = 0; i < reader->topic.partition_count; i++)
         topic_log_await(&(struct topic_log){reader->session, &reader->topic, i}, reader->places[i].head_version,
                         flow->state.wakeup);
@@ -162,7 +259,9 @@ static bool read_topic(struct flow_operator *op)
         arena_reset(&op->scratch);
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
         size_t count;
-        if (!topic_rows_next(&source->rows, &context, page, &count) || !flow_push_page(op, page, count)) return false;
+        if (!topic_rows_next(&source->rows, &context, page, &count) ||
+            !flow_push_page(op, page, source->rows.tracking.positions, count))
+            return false;
     } while (!source->rows.round_has_ended);
     flow->checkpoint.skipped_rows += source->rows.skipped + reader->missed;
     flow->missed_entries += reader->missed;
@@ -194,6 +293,7 @@ static void close_topic(struct flow_operator *op)
 struct flow_operator *flow_topic(struct dataflow *flow, struct bytes description, struct column_list columns)
 {
     static const struct flow_class class = {.finish = read_topic, .deinit = close_topic};
+    static const struct flow_log log = {true, put_topic_end, topic_has_lost};
     struct topic_operator *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
     struct stream_description *decoded = &source->rows.description;
     struct topic topic;
@@ -204,5 +304,7 @@ struct flow_operator *flow_topic(struct dataflow *flow, struct bytes description
     if (!stream_description_decode(description, &flow->arena, decoded, flow->state.err) ||
         !topic_check_readable(flow->state.txn, decoded->name.key, &topic, flow->state.err))
         return NULL;
+    source->base.log = &log;
+    source->base.source_name = arena_string(&flow->arena, decoded->name.key);
     return &source->base;
 }

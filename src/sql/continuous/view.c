@@ -9,8 +9,10 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/input_times.h"
 #include "sql/continuous/rest.h"
 #include "sql/continuous/routines.h"
+#include "sql/continuous/set_aside.h"
 #include "sql/continuous/table_feed.h"
 #include "sql/continuous/tasks.h"
 #include "sql/distribute/team.h"
@@ -27,7 +29,8 @@ enum {
 enum { LINGER_TIMES = 8 };
 #define RESTING_INTERVAL_NS_MAX \
     (10 * NS_PER_S) /* after a longer one, a feed may no longer reach back to the position */
-#define LONG_EPOCH_NS NS_PER_S
+#define LONG_EPOCH_NS  NS_PER_S
+#define PAUSED_LOOK_NS (500 * NS_PER_MS)
 #define PACED_NS_MIN \
     (200 * NS_PER_MS) /* an epoch with a backlog aims to take at least so long, which pays for its commit */
 
@@ -39,8 +42,8 @@ struct state continuous_view_state(struct sql_txn *txn, const struct relation *v
 }
 
 /* Expressions see the time zone and the time of the view's creation, whichever session runs them. */
-static bool open_flow(struct dataflow *flow, struct sql_txn *txn, const struct relation *view, int64_t now_us,
-                      struct sql_error *err)
+bool flow_init(struct dataflow *flow, struct sql_txn *txn, const struct relation *view, int64_t now_us,
+               struct sql_error *err)
 {
     const struct continuous_options *options = &view->continuous;
     *flow = (struct dataflow){.view = view,
@@ -48,6 +51,7 @@ static bool open_flow(struct dataflow *flow, struct sql_txn *txn, const struct r
                               .time_zone.offset_s = options->zone_offset_s,
                               .hash_seed = env_random_u64(txn->engine->env),
                               .now_us = now_us,
+                              .has_origins = options->reading.skips_errors,
                               .rows_alone = UINT64_MAX,
                               .task_count = 1};
     txn->computed_view = view;
@@ -63,7 +67,13 @@ static bool open_flow(struct dataflow *flow, struct sql_txn *txn, const struct r
     context->edition = options->edition; /* a row must be taken back as it was once added */
     context->style = (struct text_style){0};
     flow->evaluator = (struct evaluator){.txn = txn, .context = *context, .site_arena = &flow->arena};
-    return flow_compile(flow);
+    return true;
+}
+
+static bool open_flow(struct dataflow *flow, struct sql_txn *txn, const struct relation *view, int64_t now_us,
+                      struct sql_error *err)
+{
+    return flow_init(flow, txn, view, now_us, err) && flow_compile(flow) && input_times_plan(flow);
 }
 
 static void deinit_operator(struct flow_operator *op)
@@ -73,7 +83,7 @@ static void deinit_operator(struct flow_operator *op)
     arena_deinit(&op->held_arena);
 }
 
-static void close_flow(struct dataflow *flow)
+void flow_close(struct dataflow *flow)
 {
     for (size_t i = 0; i < flow->operator_count; i++) {
         deinit_operator(flow->operators[i]);
@@ -82,6 +92,7 @@ static void close_flow(struct dataflow *flow)
     if (flow->task == 0) team_end(flow->team);
     if (flow->view != NULL) flow->state.txn->computed_view = flow->outer_view;
     memo_clear(&flow->errors);
+    set_aside_free(flow);
     buf_deinit(&flow->late_rows);
     arena_deinit(&flow->arena);
 }
@@ -105,17 +116,19 @@ static bool load_checkpoint(struct dataflow *flow)
 
 static bool finish_operators(struct dataflow *flow)
 {
-    for (size_t i = 0; i < flow->operator_count; i++) {
+    struct flow_operator *replayed = flow->replayed_groups;
+    if (replayed != NULL && !flow_replay_groups(replayed)) return false;
+    for (size_t i = replayed != NULL ? replayed->number + 1u : 0; i < flow->operator_count; i++) {
         struct flow_operator *op = flow->operators[i];
         bool runs_here = flow->task == 0 || op->place != FLOW_IN_FIRST_TASK;
         if ((runs_here && op->class->finish != NULL && !op->class->finish(op)) ||
             (op->exchange != NULL && !op->exchange->class->finish(op->exchange)))
             return false;
     }
-    return true;
+    return input_times_finish(flow) && set_aside_finish(flow);
 }
 
-static bool run_operators(struct dataflow *flow)
+bool flow_run(struct dataflow *flow)
 {
     struct routine_scope scope;
     if (!flow->calls_routines) return finish_operators(flow);
@@ -136,6 +149,7 @@ struct epoch {
     struct dataflow flow;  /* of the last attempt */
     struct wakeup *wakeup; /* or NULL */
     bool is_idle, is_worth_committing, rests;
+    uint64_t late_before; /* the checkpoint's count */
     struct feed_keeper *keeper;
     hlc_t snapshot;
 };
@@ -176,7 +190,7 @@ static bool take_snapshot(struct dataflow *flow)
 static bool choose_tasks(struct epoch *epoch, const struct view_work *work)
 {
     uint64_t spread_rows = epoch->view->continuous.spread_rows;
-    if (!epoch->may_spread) return true;
+    if (!epoch->may_spread || epoch->flow.stays_alone) return true;
     if (epoch->is_known_busy || work->had_backlog) return tasks_start(&epoch->flow);
     epoch->flow.rows_alone = (spread_rows != 0 ? spread_rows : SPREAD_ROWS) - 1;
     return true;
@@ -213,6 +227,7 @@ static bool attempt_epoch(struct epoch *epoch)
         return false;
     uint64_t input_before = checkpoint->input_rows, skipped_before = checkpoint->skipped_rows;
     uint64_t began_ms = checkpoint->complete_ms = env_wall_ms(txn->engine->env), began_ns = sql_txn_clock_ns(txn);
+    epoch->late_before = checkpoint->late_rows;
     checkpoint->has_watermark = false;
     flow->state.wakeup = epoch->wakeup;
     flow->has_stamps = needs_stamps(flow);
@@ -220,7 +235,7 @@ static bool attempt_epoch(struct epoch *epoch)
     flow->pace_rows = work.pace_rows != 0 ? work.pace_rows : PACE_ROWS_FIRST;
     if (!take_snapshot(flow)) return false;
     keep_feeds(epoch);
-    if (!choose_tasks(epoch, &work) || !run_operators(flow) ||
+    if (!choose_tasks(epoch, &work) || !flow_run(flow) ||
         !tasks_collect(flow, checkpoint->input_rows - input_before, &work))
         return false;
     if (flow->changed_rows != 0 || flow->net_rows != 0)
@@ -248,7 +263,7 @@ static bool work_epoch(struct epoch *epoch)
     uint64_t savepoint = txn_savepoint(epoch->txn->data);
     size_t deferred_bytes = epoch->txn->storage->deferred_triggers.n;
     epoch->may_spread = epoch->may_spread && team_is_possible(epoch->txn);
-    for (unsigned lost_teams = 0; !attempt_epoch(epoch); close_flow(flow)) {
+    for (unsigned lost_teams = 0; !attempt_epoch(epoch); flow_close(flow)) {
         if (!flow->wants_tasks && (flow->team == NULL || !team_has_lost_member(flow->team))) return false;
         lost_teams += !flow->wants_tasks;
         epoch->is_known_busy = true;
@@ -285,7 +300,7 @@ bool continuous_view_follow_early(struct sql_txn *txn, const struct relation *vi
         holds_up_writers = holds_up_writers ||
                            (!table_feed_is_enabled(txn, flow.tables[i]) && is_large(txn, flow.tables[i]));
     ok = ok && (!holds_up_writers || follow_sources(&flow));
-    close_flow(&flow);
+    flow_close(&flow);
     if (!ok || !holds_up_writers) return ok;
     if (!sql_txn_restart(txn, err)) return false;
     txn->run->irrevocable = false; /* what it has committed does no harm twice */
@@ -298,7 +313,7 @@ bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct 
     struct epoch epoch = {txn, schema_object(&txn->names, oid), err, .may_spread = txn->run->alone};
     struct dataflow *flow = &epoch.flow;
     bool ok = open_flow(flow, txn, epoch.view, sql_txn_clock_us(txn), err) && follow_sources(flow);
-    close_flow(flow);
+    flow_close(flow);
     if (!ok) return false;
     uint64_t began_ns = sql_txn_clock_ns(txn);
     epoch.view = schema_object(&txn->names, oid);
@@ -307,8 +322,31 @@ bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct 
               : open_flow(flow, txn, epoch.view, sql_txn_clock_us(txn), err) && load_checkpoint(flow) &&
                     flow_hold_topics(flow) && checkpoint_write(&flow->state, &flow->checkpoint);
     release_feeds(&epoch, ok, sql_txn_clock_ns(txn) - began_ns);
-    close_flow(flow);
+    flow_close(flow);
     return ok;
+}
+
+static bool run_own_epoch(struct sql_txn *txn, const struct relation *view, bool may_spread, struct sql_error *err)
+{
+    struct epoch epoch = {txn, view, err, .may_spread = may_spread};
+    uint64_t began_ns = sql_txn_clock_ns(txn);
+    bool ok = work_epoch(&epoch);
+    release_feeds(&epoch, ok, sql_txn_clock_ns(txn) - began_ns);
+    flow_close(&epoch.flow);
+    return ok;
+}
+
+bool continuous_view_build(struct sql_txn *txn, const struct relation *view, struct sql_error *err)
+{
+    struct dataflow flow;
+    bool ok = open_flow(&flow, txn, view, sql_txn_clock_us(txn), err) && follow_sources(&flow);
+    flow_close(&flow);
+    return ok && run_own_epoch(txn, view, txn->run->alone, err);
+}
+
+bool continuous_view_catch_up(struct sql_txn *txn, const struct relation *view, struct sql_error *err)
+{
+    return MUTATION("view_swapped_while_behind") || run_own_epoch(txn, view, false, err);
 }
 
 static bool has_unfollowed_source(const struct dataflow *flow)
@@ -350,10 +388,30 @@ static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct w
     if (out->rests) rest_await_marker(&flow->state);
     if (out->rests && !is_scheduled) out->pause_ns = 0;
     out->missed_entries = flow->missed_entries;
+    out->had_late_rows = ok && flow->checkpoint.late_rows != epoch.late_before;
     out->checkpoint = flow->checkpoint;
     out->checkpoint.positions = NULL;
     out->checkpoint.position_count = 0;
-    close_flow(flow);
+    flow_close(flow);
+    return ok;
+}
+
+/* A paused view reads no source and writes no checkpoint. Only a change of its definition ends its rest. */
+static bool stay_paused(struct sql_txn *txn, const struct relation *view, struct wakeup *wakeup,
+                        struct view_progress *out, struct sql_error *err)
+{
+    uint8_t prefix[4];
+    struct arena arena = {0};
+    struct state state = continuous_view_state(txn, view, prefix, err);
+    bool ok = checkpoint_read(&state, DATA_NO_LOCK, &arena, &out->checkpoint);
+    arena_deinit(&arena);
+    out->checkpoint.positions = NULL;
+    out->checkpoint.position_count = 0;
+    wakeup_reset(wakeup, PAUSED_LOOK_NS);
+    rest_await_schema(txn, wakeup);
+    out->is_paused = out->is_quiet = true;
+    out->rests = wakeup_may_rest(wakeup);
+    out->pause_ns = out->rests ? 0 : PAUSED_LOOK_NS;
     return ok;
 }
 
@@ -362,7 +420,9 @@ bool continuous_view_epoch(struct sql_txn *txn, uint32_t oid, uint64_t job, stru
 {
     const struct relation *view = schema_object(&txn->names, oid);
     *out = (struct view_progress){.gone = view == NULL || view->continuous.job != job};
-    return out->gone || run_epoch(txn, view, wakeup, out, err);
+    if (out->gone) return true;
+    return (view->continuous.reading.is_paused && wakeup != NULL ? stay_paused : run_epoch)(txn, view, wakeup, out,
+                                                                                            err);
 }
 
 /* ---- the other tasks ---- */
@@ -404,9 +464,9 @@ bool continuous_view_task(struct sql_txn *txn, struct team *team, struct bytes o
     struct relation *view = task_order_decode(order, &decoded) ? object_decode(decoded.view) : NULL;
     struct dataflow flow = {0};
     bool ok = view != NULL && open_flow(&flow, txn, view, decoded.now_us, err) && join_epoch(&flow, team, &decoded);
-    ok = ok ? run_operators(&flow) && tasks_hand_over(&flow)
+    ok = ok ? flow_run(&flow) && tasks_hand_over(&flow)
             : sql_fail(err, "40001", "something that the view's query uses has just been redefined");
-    close_flow(&flow);
+    flow_close(&flow);
     object_unref(view);
     return ok;
 }

@@ -20,17 +20,24 @@ bool continuous_view_follow_early(struct sql_txn *txn, const struct relation *vi
  * With `fill` it also runs the first epoch, in the statement's transaction. */
 bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct sql_error *err);
 
+/* For DDL that builds a view beside the one that it replaces. The first does as continuous_view_begin, for a definition that has new
+ * storage and state, and is not stored yet. The second adds the input that has come since, once the old view can't go on. */
+bool continuous_view_build(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+bool continuous_view_catch_up(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+
 struct view_progress {
     bool gone; /* the view was dropped, or has another job now */
     uint64_t pause_ns;
-    bool is_idle;                 /* the wake-up is to end that pause */
-    bool is_quiet;                /* there was no input */
-    bool rests;                   /* after that pause, nothing is to be done until the wake-up is due */
+    bool is_idle;  /* the wake-up is to end that pause */
+    bool is_quiet; /* there was no input */
+    bool rests;    /* after that pause, nothing is to be done until the wake-up is due */
+    bool is_paused, had_late_rows;
     uint64_t missed_entries;      /* found in this epoch to have left a stream before they were read */
     struct checkpoint checkpoint; /* the newest, without its positions */
 };
 
-/* Runs one epoch in a job's open transaction, and commits that if the epoch has done anything. `wakeup` may be NULL. */
+/* Runs one epoch in a job's open transaction, and commits that if the epoch has done anything. Without a wake-up, the
+ * caller is not the view's job, and even a paused view runs the epoch. */
 bool continuous_view_epoch(struct sql_txn *txn, uint32_t oid, uint64_t job, struct wakeup *wakeup,
                            struct view_progress *out, struct sql_error *err);
 

@@ -3,7 +3,8 @@
  *
  * The watermark is the latest event time so far, but not later than the clock, less the view's delay. Rows in the order of
  * a stream move it one by one, so which of them are late does not depend on where epochs end. Other rows have no order
- * within their epoch, and move it when that ends.
+ * within their epoch, and move it when that ends. With the option idle_timeout they do not: input_times.c moves it
+ * to where the slowest input is.
  *
  * A late row is stored under its number: the weight's sign (1 byte), then the row as jsonb. The position has the
  * watermark, and 1 once there is one. */
@@ -58,6 +59,7 @@ static bool push_timely_rows(struct flow_operator *op, const struct delta *delta
         if (late[r]) continue;
         flow_read_row(delta, op->row_columns, r, row);
         op->stamp = delta_stamp(delta, r);
+        op->origin = delta_origin(delta, r);
         if (!flow_emit(op, row, delta->weights[r])) return false;
     }
     return flow_emit_rest(op);
@@ -71,6 +73,7 @@ static bool push_window(struct flow_operator *op, size_t side, const struct delt
     const struct value *times, *ends = delta->rows.columns[window->watermark.end_column];
     bool *late = ARENA_ARRAY(&op->scratch, bool, delta->rows.count), any_late = false;
     int64_t delay_us = op->flow->view->continuous.watermark_us;
+    bool moves_itself = op->in_stream_order || op->flow->input_times == NULL;
     load_watermark(window);
     if (!flow_eval(op, &window->event_time, 1, &delta->rows, &times)) return false;
     for (size_t r = 0; r < delta->rows.count; r++) {
@@ -79,7 +82,7 @@ static bool push_window(struct flow_operator *op, size_t side, const struct delt
         late[r] = window->watermark.of_instants ? ends[r].i < closed_us : ends[r].i <= closed_us;
         any_late = any_late || late[r];
         if (late[r] && !keep_late_row(window, delta, r)) return false;
-        if (delta->weights[r] > 0 && timestamp_is_finite(times[r].i))
+        if (moves_itself && delta->weights[r] > 0 && timestamp_is_finite(times[r].i))
             window->reached_us = MAX(window->reached_us, MIN(times[r].i, op->flow->now_us) - delay_us);
     }
     if (!(any_late ? push_timely_rows(op, delta, late) : flow_push(op, delta))) return false;
@@ -87,19 +90,40 @@ static bool push_window(struct flow_operator *op, size_t side, const struct delt
     return true;
 }
 
-static bool finish_window(struct flow_operator *op)
+static void store_watermark(const struct window_operator *window)
 {
-    struct window_operator *window = (struct window_operator *)op;
-    struct checkpoint *checkpoint = &op->flow->checkpoint;
-    load_watermark(window);
-    if (!flow_share_highest(op, &window->reached_us)) return false;
-    if (op->flow->task_count == 1) window->watermark.closed_us = window->reached_us;
-    if (window->reached_us == INT64_MIN) return true;
-    *flow_position(op) = (struct position){(uint64_t)window->reached_us, 1};
+    struct checkpoint *checkpoint = &window->base.flow->checkpoint;
+    if (window->reached_us == INT64_MIN) return;
+    *flow_position(&window->base) = (struct position){(uint64_t)window->reached_us, 1};
     if (!checkpoint->has_watermark || window->reached_us < checkpoint->watermark_us)
         checkpoint->watermark_us = window->reached_us;
     checkpoint->has_watermark = true;
+}
+
+static bool finish_window(struct flow_operator *op)
+{
+    struct window_operator *window = (struct window_operator *)op;
+    load_watermark(window);
+    if (!flow_share_highest(op, &window->reached_us)) return false;
+    if (op->flow->task_count == 1) window->watermark.closed_us = window->reached_us;
+    store_watermark(window);
     return true;
+}
+
+void flow_window_advance(struct flow_operator *window, int64_t time_us)
+{
+    struct window_operator *moved = (struct window_operator *)window;
+    int64_t reached_us = time_us != INT64_MIN ? time_us - window->flow->view->continuous.watermark_us : INT64_MIN;
+    if (reached_us > moved->reached_us) {
+        moved->reached_us = reached_us;
+        window->flow->has_clock_changes = true;
+    }
+    store_watermark(moved);
+}
+
+const struct flow_expr *flow_window_time(const struct flow_operator *op)
+{
+    return op->class->push == push_window ? &((const struct window_operator *)op)->event_time : NULL;
 }
 
 static void deinit_window(struct flow_operator *op) { buf_deinit(&((struct window_operator *)op)->value); }
@@ -111,6 +135,7 @@ struct flow_operator *flow_window(struct flow_operator *input, struct flow_expr 
     struct window_operator *window = flow_add_operator(input->flow, &class, sizeof *window, &input, 1);
     flow_inherit(&window->base, input);
     window->base.place = FLOW_ANYWHERE;
+    window->base.carries_origins = true;
     window->base.row_columns = shown;
     if (!model.of_instants) window->base.watermark = &window->watermark;
     window->event_time = event_time;

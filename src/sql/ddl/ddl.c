@@ -594,6 +594,13 @@ static bool run_alter_sequence(struct ddl *ddl, const PgQuery__AlterSeqStmt *nod
            (sequence == NULL || alter_sequence(ddl, sequence->oid, node->options, node->n_options));
 }
 
+/* Only the procedures that query_handles leaves out come here. */
+static bool run_call(struct ddl *ddl, const PgQuery__FuncCall *call)
+{
+    return ddl_check_administrator(ddl) &&
+           (strcmp(string_of(call->funcname[1]), "undo") == 0 ? undo_run : replace_view_run)(ddl, call);
+}
+
 static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
     if (tag_of_idle_drop(node) != NULL) return true;
@@ -630,8 +637,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(ddl, node->createdb_stmt);
     case PG_QUERY__NODE__NODE_ALTER_DATABASE_STMT: return database_home_alter(ddl, node->alter_database_stmt);
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(ddl, node->dropdb_stmt);
-    case PG_QUERY__NODE__NODE_CALL_STMT:
-        return ddl_check_administrator(ddl) && undo_run(ddl, node->call_stmt->funccall);
+    case PG_QUERY__NODE__NODE_CALL_STMT: return run_call(ddl, node->call_stmt->funccall);
     case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return truncate_tables(ddl, node->truncate_stmt);
     case PG_QUERY__NODE__NODE_COMMENT_STMT: return comment_on(ddl, node->comment_stmt);
     case PG_QUERY__NODE__NODE_CLUSTER_STMT: return tuning_cluster(ddl, node->cluster_stmt);

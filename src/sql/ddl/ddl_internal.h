@@ -139,6 +139,7 @@ bool table_fill(struct ddl *ddl, const struct relation *table, struct inner_quer
 
 bool create_materialized_view(struct ddl *ddl, const PgQuery__CreateTableAsStmt *node);
 bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStmt *node);
+bool materialized_check_query(struct ddl *ddl, const struct query_description *description);
 /* Runs the view's query and inserts its rows. */
 bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64_t *out_rows);
 /* ---- placement_ddl.c ---- */
@@ -159,6 +160,7 @@ bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *
 /* ---- repartition.c ---- */
 
 bool repartition_check_movable(struct ddl *ddl, const struct relation *table);
+bool repartition_check_unfollowed(struct ddl *ddl, const struct relation *table); /* before it gets a LOCALITY */
 bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQuery__List *options, bool resets,
                        bool is_whole_statement);
 
@@ -166,11 +168,12 @@ bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQu
 
 struct view_request {
     bool is_continuous;
+    bool is_change; /* of ALTER: `options` begins as what the view has */
     struct continuous_options options;
     const char *key_column; /* of the option topic_key, or NULL */
 };
 
-/* Checks all options of a materialized view. */
+/* Checks all options of a materialized view. Zero `out` first, or set it up for a change. */
 bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, struct view_request *out);
 bool continuous_create(struct ddl *ddl, struct relation *view, const struct view_request *request, bool fill);
 /* For ALTER with SET or RESET: applies the options that are a continuous view's own, and gives the others. */
@@ -178,6 +181,19 @@ bool continuous_alter_options(struct ddl *ddl, uint32_t oid, const PgQuery__List
                               PgQuery__List *out_others);
 /* Gives a view that is being edited, and has no rows, a new state and a new job, and stores it. */
 bool continuous_start(struct ddl *ddl, struct relation *view, bool fill);
+/* The steps of that which change only the definition. */
+bool continuous_renew_state(struct ddl *ddl, struct relation *view);
+bool continuous_renew_job(struct ddl *ddl, struct relation *view);
+/* Checks the options that depend on the query, and completes them. */
+bool continuous_check_query(struct ddl *ddl, struct relation *view, bool *out_lacks_idle_timeout);
+bool continuous_require(struct ddl *ddl, enum cluster_feature feature, const char *what);
+
+/* ---- replace_view.c ---- */
+
+bool replace_view_run(struct ddl *ddl, const PgQuery__FuncCall *call);
+/* Before `view` is built in place of `old`: fails or warns, as its option says, if a source has lost input that `old` has read.
+ * It does nothing once *warned is set. */
+bool continuous_check_loss(struct ddl *ddl, const struct relation *old, const struct relation *view, bool *warned);
 
 /* ---- index.c ---- */
 

@@ -34,7 +34,7 @@ bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64
     return ok;
 }
 
-static bool check_query(struct ddl *ddl, const struct query_description *description)
+bool materialized_check_query(struct ddl *ddl, const struct query_description *description)
 {
     if (description->writes) return sql_unsupported(ddl->err, "a materialized view that changes or locks rows");
     for (size_t i = 0; i < description->dependency_count; i++)
@@ -52,7 +52,8 @@ static bool define(struct ddl *ddl, struct relation *view, const PgQuery__Create
         return false;
     const struct query_description *description = query_describe(query);
     const char *text = NULL;
-    bool ok = check_query(ddl, description) && view_resolve(ddl, node->query, (struct resolve_options){0}, &text) &&
+    bool ok = materialized_check_query(ddl, description) &&
+              view_resolve(ddl, node->query, (struct resolve_options){0}, &text) &&
               (into->n_col_names <= description->column_count ||
                sql_fail(ddl->err, "42601", "too many column names were specified"));
     for (size_t i = 0; ok && i < description->column_count; i++) {
@@ -73,7 +74,7 @@ static bool define(struct ddl *ddl, struct relation *view, const PgQuery__Create
 bool create_materialized_view(struct ddl *ddl, const PgQuery__CreateTableAsStmt *node)
 {
     const PgQuery__IntoClause *into = node->into;
-    struct view_request request;
+    struct view_request request = {0};
     uint32_t namespace_oid;
     if (!statement_is_query(node->query))
         return sql_unsupported(ddl->err, "this kind of statement in place of a query");
@@ -103,6 +104,18 @@ static bool fill_again(struct ddl *ddl, const struct relation *view)
     return role_scope_leave(&scope, ddl->txn, ok, ddl->err);
 }
 
+/* A source may be trimmed while the view is filled, so the loss is looked for both before and after. */
+static bool refresh_continuous(struct ddl *ddl, struct relation *view, bool fill)
+{
+    const struct relation *old = object_ref(ddl_object(ddl, view->oid));
+    bool warned = false;
+    bool ok = ddl_check_administrator(ddl) && continuous_check_loss(ddl, old, view, &warned) &&
+              table_renew_storage(ddl, view) && continuous_start(ddl, view, fill) &&
+              continuous_check_loss(ddl, old, view, &warned);
+    object_unref(old);
+    return ok;
+}
+
 bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStmt *node)
 {
     const struct relation *found;
@@ -113,8 +126,7 @@ bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStm
         return sql_fail(ddl->err, "0A000", "CONCURRENTLY cannot be used when the materialized view is not populated");
     struct relation *view = ddl_edit(ddl, found->oid);
     if (view == NULL) return false;
-    if (view->continuous.state_id != 0)
-        return table_renew_storage(ddl, view) && continuous_start(ddl, view, !node->skip_data);
+    if (view->continuous.state_id != 0) return refresh_continuous(ddl, view, !node->skip_data);
     view->unpopulated = node->skip_data;
     return table_renew_storage(ddl, view) && ddl_store(ddl, view) && (node->skip_data || fill_again(ddl, view));
 }

@@ -270,7 +270,7 @@ static bool check_convertible(struct ddl *ddl, const struct relation *table)
         table_published_actions(&ddl->txn->names, table) != 0)
         return sql_unsupported(ddl->err, "changing REGIONAL BY ROW for a partition, a temporary or published table, or "
                                          "one with an exclusion constraint");
-    return repartition_check_movable(ddl, table);
+    return repartition_check_unfollowed(ddl, table) && repartition_check_movable(ddl, table);
 }
 
 static bool convert_to_regions(struct ddl *ddl, uint32_t oid, struct options options)

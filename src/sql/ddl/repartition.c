@@ -11,6 +11,7 @@
  * ends the move and retires the copy (catalog_store). That also cleans up after a move whose node has failed. */
 #include "data/txn/deadlock.h"
 #include "sql/catalog/cql_names.h"
+#include "sql/catalog/regional.h"
 #include "sql/catalog/table_group.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
@@ -40,7 +41,9 @@ static bool serves_another_protocol(struct ddl *ddl, const struct relation *tabl
 bool repartition_check_movable(struct ddl *ddl, const struct relation *table)
 {
     if (table->view_sql != NULL) return sql_unsupported(ddl->err, "changing the partitioning of a materialized view");
-    if (table->followed) return sql_unsupported(ddl->err, "partitioning a table whose changes a job has followed");
+    if (table->followed &&
+        !continuous_require(ddl, FEATURE_VIEW_CHANGES, "partitioning a table whose changes a job has followed"))
+        return false;
     if (serves_another_protocol(ddl, table))
         return sql_unsupported(ddl->err, "changing the partitioning of a CQL or DynamoDB table");
     for (size_t i = 0; i < table->index_count; i++) {
@@ -52,6 +55,11 @@ bool repartition_check_movable(struct ddl *ddl, const struct relation *table)
     return ddl_require_version_3(ddl, "changing a table's partitioning");
 }
 
+bool repartition_check_unfollowed(struct ddl *ddl, const struct relation *table)
+{
+    return !table->followed || sql_unsupported(ddl->err, "a LOCALITY for a table whose changes a job has followed");
+}
+
 /* Gives a table that is being edited its new placement, and makes the Cairn table of that. */
 static bool place(struct ddl *ddl, struct relation *table, const struct repartition *change)
 {
@@ -60,7 +68,7 @@ static bool place(struct ddl *ddl, struct relation *table, const struct repartit
     if (change->resets) table->placement = (struct placement){0};
     return (change->resets ? placement_check(ddl, table)
                            : placement_change(ddl, table, change->options->items, change->options->n_items)) &&
-           home_check_partition(ddl, table);
+           (!table_has_home(table) || repartition_check_unfollowed(ddl, table)) && home_check_partition(ddl, table);
 }
 
 static bool begin_move(struct ddl *ddl, struct repartition *change)

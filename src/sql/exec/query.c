@@ -46,11 +46,12 @@ struct query_cursor {
 
 /* ---- preparing ---- */
 
-/* It changes the schema: ddl/undo.h. */
-static bool calls_undo(const PgQuery__FuncCall *call)
+/* These procedures are DDL: ddl/undo.c and ddl/replace_view.c. */
+static bool changes_schema(const PgQuery__FuncCall *call)
 {
-    return call->n_funcname == 2 && strcmp(call->funcname[0]->string->sval, "cairn") == 0 &&
-           strcmp(call->funcname[1]->string->sval, "undo") == 0;
+    if (call->n_funcname != 2 || strcmp(call->funcname[0]->string->sval, "cairn") != 0) return false;
+    const char *name = call->funcname[1]->string->sval;
+    return strcmp(name, "undo") == 0 || strcmp(name, "replace_view") == 0 || strcmp(name, "refresh_view") == 0;
 }
 
 bool query_handles(const PgQuery__Node *statement)
@@ -63,7 +64,7 @@ bool query_handles(const PgQuery__Node *statement)
     case PG_QUERY__NODE__NODE_DELETE_STMT: return true;
     case PG_QUERY__NODE__NODE_EXPLAIN_STMT: /* the session first puts the prepared statement in EXECUTE's place */
         return statement->explain_stmt->query->node_case != PG_QUERY__NODE__NODE_EXECUTE_STMT;
-    case PG_QUERY__NODE__NODE_CALL_STMT: return !calls_undo(statement->call_stmt->funccall);
+    case PG_QUERY__NODE__NODE_CALL_STMT: return !changes_schema(statement->call_stmt->funccall);
     default: return false;
     }
 }

@@ -5,6 +5,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
 #include "sql/continuous/rest.h"
+#include "sql/continuous/set_aside.h"
 #include "sql/continuous/sink.h"
 #include "sql/continuous/view.h"
 #include "sql/continuous/work.h"
@@ -13,7 +14,7 @@
 enum { LATE_PAGE_ROWS = 256 };
 
 static void add_view(struct system_scan *scan, const struct relation *view, const struct checkpoint *checkpoint,
-                     uint64_t rejected_rows)
+                     uint64_t rejected_rows, int64_t set_aside_rows)
 {
     int64_t lag_us = sql_txn_clock_us(scan->txn) + SQL_EPOCH_UNIX_US - (int64_t)checkpoint->complete_ms * 1000;
     row_begin(scan);
@@ -30,6 +31,8 @@ static void add_view(struct system_scan *scan, const struct relation *view, cons
     row_int(scan, "late_rows", (int64_t)checkpoint->late_rows);
     row_int(scan, "skipped_rows", (int64_t)checkpoint->skipped_rows);
     row_int(scan, "rejected_rows", (int64_t)rejected_rows);
+    row_int(scan, "set_aside_rows", set_aside_rows);
+    row_int(scan, "paused", view->continuous.reading.is_paused);
     row_end(scan);
 }
 
@@ -48,7 +51,9 @@ bool cluster_continuous_views_rows(struct system_scan *scan)
             checkpoint.complete_ms = MAX(checkpoint.complete_ms, newest[i].complete_ms);
         uint64_t rejected_rows;
         if (!sinks_count_rejected(scan->txn, view, &rejected_rows, scan->context.error)) return false;
-        add_view(scan, view, &checkpoint, rejected_rows);
+        int64_t set_aside_rows = 0;
+        if (view->continuous.reading.has_skipped_errors && !set_aside_count(&state, &set_aside_rows)) return false;
+        add_view(scan, view, &checkpoint, rejected_rows, set_aside_rows);
     }
     return !scan->failed;
 }
@@ -166,6 +171,47 @@ bool late_rows_next(struct call *call, const struct value *args, struct set_stat
 
 const struct function_column late_row_columns[] = {
     {"number", TYPE_INT8}, {"change", TYPE_TEXT}, {"record", TYPE_JSONB}, {0}};
+
+/* ---- records and rows that were set aside ---- */
+
+struct aside_listing {
+    struct aside_page page;
+    size_t taken; /* of the page */
+};
+
+static struct value text_if_known(struct bytes text) { return text.n != 0 ? value_bytes(text) : value_null(); }
+
+bool set_aside_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    struct aside_listing *listing = state->data;
+    if (listing == NULL) listing = state->data = ARENA_NEW(call->state_arena, struct aside_listing);
+    if (listing->taken == listing->page.count) {
+        struct state stored;
+        uint8_t prefix[4];
+        listing->taken = 0;
+        if (!open_state(call, (uint32_t)args[0].i, prefix, &stored) ||
+            !arena_check(call->state_arena, 0, call->context->error) ||
+            !set_aside_next_page(&stored, call->state_arena, &listing->page))
+            return false;
+        if (listing->page.count == 0) return end_of_set(state);
+    }
+    const struct aside_entry *entry = &listing->page.entries[listing->taken++];
+    row[0] = text_if_known(entry->source);
+    row[1] = entry->partition >= 0 ? value_int(entry->partition) : value_null();
+    row[2] = text_if_known(entry->position);
+    row[3] = value_bytes(entry->reason);
+    row[4] = text_if_known(entry->record);
+    row[5] = value_int(entry->copies);
+    return true;
+}
+
+const struct function_column set_aside_row_columns[] = {{"source", TYPE_TEXT},
+                                                        {"partition", TYPE_INT4},
+                                                        {"position", TYPE_TEXT},
+                                                        {"reason", TYPE_TEXT},
+                                                        {"record", TYPE_TEXT},
+                                                        {"copies", TYPE_INT8},
+                                                        {0}};
 
 /* ---- rows that a sink has rejected; state->current.i is their count ---- */
 

@@ -611,6 +611,8 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
     SQL_SET("cairn.late_rows", late_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = late_row_columns),
+    SQL_SET("cairn.set_aside_rows", set_aside_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = set_aside_row_columns),
     SQL_SET("cairn.rejected_rows", rejected_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = rejected_row_columns),
     SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns,

@@ -820,7 +820,9 @@ static struct column cluster_continuous_views_columns[] = {NULLABLE(1, schema_na
                                                            NULLABLE(8, input_rows, INT8),
                                                            NULLABLE(9, late_rows, INT8),
                                                            NULLABLE(10, skipped_rows, INT8),
-                                                           NULLABLE(11, rejected_rows, INT8)};
+                                                           NULLABLE(11, rejected_rows, INT8),
+                                                           NULLABLE(12, set_aside_rows, INT8),
+                                                           NULLABLE(13, paused, BOOL)};
 
 static struct column cluster_continuous_view_nodes_columns[] = {NULLABLE(1, schema_name, TEXT),
                                                                 NULLABLE(2, name, TEXT),

@@ -79,17 +79,33 @@ static bool is_in_foreign_key(struct system_scan *scan, const struct relation *t
     return false;
 }
 
+enum { READING_OPTIONS = 5 };
+
+static size_t list_reading_options(struct arena *arena, const struct view_reading *reading, struct value *texts)
+{
+    size_t count = 0;
+    if (reading->idle_timeout_us != 0)
+        texts[count++] = value_string(
+            arena_printf(arena, "idle_timeout=%.15g ms", (double)reading->idle_timeout_us / 1000));
+    if (reading->start_at != NULL) texts[count++] = value_string(arena_printf(arena, "start_at=%s", reading->start_at));
+    if (reading->skips_errors) texts[count++] = value_string("on_error=skip");
+    if (reading->refuses_loss) texts[count++] = value_string("on_lost_input=fail");
+    if (reading->is_paused) texts[count++] = value_string("paused=true");
+    return count;
+}
+
 static void set_continuous_options(struct system_scan *scan, const struct relation *view)
 {
     const struct continuous_options *options = &view->continuous;
     const struct view_sinks *sinks = &options->sinks;
     struct arena *arena = scan->context.arena;
-    struct value texts[11] = {
+    struct value texts[11 + READING_OPTIONS] = {
         value_string("continuous=true"),
         value_string(arena_printf(arena, "checkpoint_interval=%.15g ms", (double)options->interval_us / 1000))};
     size_t count = 2;
     if (options->watermark_us >= 0)
         texts[count++] = value_string(arena_printf(arena, "watermark=%.15g ms", (double)options->watermark_us / 1000));
+    count += list_reading_options(arena, &options->reading, texts + count);
     if (options->spread_rows != 0)
         texts[count++] = value_string(arena_printf(arena, "spread_rows=%lld", (long long)options->spread_rows));
     if (options->stop_fails_readers) texts[count++] = value_string("when_stopped=fail");

@@ -157,7 +157,8 @@ extern const struct function_column finding_columns[], collection_columns[], col
 bool count_state_rows(struct call *call, const struct value *args, struct value *out);
 bool late_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 bool rejected_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
-extern const struct function_column late_row_columns[], rejected_row_columns[];
+bool set_aside_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
+extern const struct function_column late_row_columns[], rejected_row_columns[], set_aside_row_columns[];
 
 /* catalog_views.c and standard_views.c */
 extern const struct relation *const catalog_views[], *const standard_views[];

@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "data/project_tables.h"
+#include "job/standing/stream_guard.h"
 #include "model/catalog/catalog_home.h"
 #include "router/admin/table_change.h"
 #include "wire/resp/cmd/cmd_door.h"
@@ -54,7 +55,7 @@ static void ask(struct table_job *j, enum table_verb verb, void (*answered)(stru
     j->change.verb = (uint8_t)verb;
     j->change.done = on_change_done;
     j->change.err = (struct error){0};
-    table_change_submit(j->cmd->door->gate, &j->change);
+    stream_guard_submit(j->cmd->door->config.data, &j->change);
 }
 
 /* False: there is no room for the command, and the error is written. */

@@ -1,0 +1,43 @@
+/* view_change.h - what DDL must know, and do, to change a continuous view that has state.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   `old` is a view as it is stored. `view` is the definition that it is to get, and need not be stored yet.
+ * Threading: the session's fiber.
+ * Errors:    false, with the error in err. */
+#ifndef CAIRN_SQL_CONTINUOUS_VIEW_CHANGE_H
+#define CAIRN_SQL_CONTINUOUS_VIEW_CHANGE_H
+
+#include "sql/catalog/schema.h"
+
+struct sql_txn;
+
+struct view_check {
+    const char *start_ends;  /* in the arena: what the view is to store under that name */
+    bool lacks_idle_timeout; /* one of its inputs can make the rows of another late */
+};
+
+/* Checks the query together with the options that depend on it. */
+bool view_change_check(struct sql_txn *txn, const struct relation *view, struct arena *arena, struct view_check *out,
+                       struct sql_error *err);
+
+/* Finds a stream or topic of `view` that may no longer have all that `old` has read from it. *out is its kind and name, or NULL. */
+bool view_change_find_loss(struct sql_txn *txn, const struct relation *old, const struct relation *view,
+                           struct arena *arena, const char **out, struct sql_error *err);
+
+enum kept_state {
+    KEEPS_NOTHING,
+    KEEPS_GROUPS, /* the queries differ only in what they make of their last groups, all of which are in the state */
+    KEEPS_ALL,    /* they compute the same in the same way */
+};
+
+/* Unless the result is KEEPS_NOTHING, the checkpoint is locked. */
+bool view_change_compare(struct sql_txn *txn, const struct relation *old, const struct relation *view,
+                         enum kept_state *out, struct sql_error *err);
+/* After KEEPS_GROUPS. Fills the view's new, empty storage from the groups, and fits the checkpoint to the new query. */
+bool view_change_reuse_groups(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+
+/* Whether the view reads this stream of a key-value table; with key.p == NULL, any stream of it. */
+bool view_change_reads_stream(struct sql_txn *txn, const struct relation *view, struct bytes table, struct bytes key,
+                              bool *out, struct sql_error *err);
+
+#endif
