@@ -145,7 +145,8 @@ static void send_request(struct client *client, struct buf *bytes)
 static void rest(struct client *client)
 {
     uint64_t longest_ms = client->role == ROLE_AUDITOR ? 600 : 120;
-    if (client->role == ROLE_REPLACER) longest_ms = client->succeeded % 2 == 0 ? 4000 : 2; /* it audits each swap at once */
+    if (client->role == ROLE_REPLACER)
+        longest_ms = client->succeeded % 2 == 0 ? 4000 : 2; /* it audits each swap at once */
     client->waiting = false;
     client->asked = NULL;
     env_timer_start(&client->timer, rng_between(&client->workload->rng, 1, longest_ms) * NS_PER_MS);
@@ -185,7 +186,8 @@ static bool take_message(struct client *client, const struct pg_message *message
         if (client->asked == schema) workload->phase = PHASE_SUBMISSION;
         if (client->asked == joined_check && !client->got_rows) workload->phase = PHASE_DRAIN;
         if (client->asked == lag_check && !client->got_rows) workload->phase = PHASE_LAST_AUDIT;
-        if (client->asked == audit && client->role == ROLE_AUDITOR && workload->phase == PHASE_LAST_AUDIT) workload->phase = PHASE_DONE;
+        if (client->asked == audit && client->role == ROLE_AUDITOR && workload->phase == PHASE_LAST_AUDIT)
+            workload->phase = PHASE_DONE;
     }
     rest(client);
     return message->body.p[0] == 'I';
@@ -266,7 +268,8 @@ static void put_request(struct client *client, const char *address, struct buf *
         if (workload->phase == PHASE_HEALED && client->succeeded % 2 == 0) client->asked = joined_check;
         pg_message_put(out, 'Q', bytes_of(client->asked, strlen(client->asked) + 1));
     } else if (client->role == ROLE_REPLACER) {
-        client->asked = client->succeeded % 2 == 0 ? replacements[rng_below(&workload->rng, ARRAY_COUNT(replacements))] : audit;
+        client->asked = client->succeeded % 2 == 0 ? replacements[rng_below(&workload->rng, ARRAY_COUNT(replacements))]
+                                                   : audit;
         pg_message_put(out, 'Q', bytes_of(client->asked, strlen(client->asked) + 1));
     } else if (client->role == ROLE_SUBMITTER) {
         buf_printf(
@@ -369,7 +372,8 @@ static void run_seed(uint64_t seed, struct workload *workload)
     printf("seed %d: %d entries, %d writes, %d replacements, %d audits. %s\n", (int)seed,
            (int)workload->clients[ROLE_PRODUCER].succeeded,
            (int)(workload->clients[ROLE_WRITER].succeeded + workload->clients[ROLE_SECOND_WRITER].succeeded),
-           (int)(workload->clients[ROLE_REPLACER].succeeded + 1) / 2, (int)workload->clients[ROLE_AUDITOR].succeeded, workload->finding);
+           (int)(workload->clients[ROLE_REPLACER].succeeded + 1) / 2, (int)workload->clients[ROLE_AUDITOR].succeeded,
+           workload->finding);
     fflush(stdout);
     sim_cluster_free(workload->cluster);
     world_free(world);

@@ -94,7 +94,8 @@ def test_sinks_get_only_the_difference(client: Client) -> None:
 
 def test_repartitioning_under_a_view(client: Client) -> None:
     client.sql(f"""CREATE TABLE moved (id int PRIMARY KEY, at timestamp);
-                   INSERT INTO moved SELECT i, timestamp '2020-01-01' + i * interval '1 s' FROM generate_series(1, 300) i;
+                   INSERT INTO moved SELECT i, timestamp '2020-01-01' + i * interval '1 s'
+                   FROM generate_series(1, 300) i;
                    CREATE MATERIALIZED VIEW moved_rows WITH ({FAST}, spread_rows = 1, topic = 'moved') AS
                    SELECT id FROM moved;
                    CREATE MATERIALIZED VIEW moved_minutes WITH ({FAST}, spread_rows = 1, watermark = '0') AS

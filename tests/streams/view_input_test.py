@@ -148,7 +148,8 @@ def test_refresh_behind_a_trimmed_stream(client: Client) -> None:
 def test_refresh_behind_a_trimmed_topic(client: Client) -> None:
     records = "read_topic('brief') AS t (_value int)"
     client.sql("""SELECT cairn.create_topic('brief', 1, '{"retention.ms": 1000}')""")
-    client.sql(f"CREATE MATERIALIZED VIEW brief WITH ({FAST}, on_lost_input = 'fail') AS SELECT count(*) FROM {records}")
+    client.sql(f"CREATE MATERIALIZED VIEW brief WITH ({FAST}, on_lost_input = 'fail') "
+               f"AS SELECT count(*) FROM {records}")
 
     def has_read_one() -> bool:
         send(client, "brief", "1")
@@ -165,7 +166,8 @@ def test_start_at(client: Client) -> None:
     query = """SELECT sum(n) FROM (SELECT * FROM read_topic('since') AS t (n int)
                                    UNION ALL SELECT * FROM read_stream('since') AS s (n int)) u"""
     client.sql("SELECT cairn.create_topic('since', 2)")
-    client.sql("SELECT cairn.produce('since', NULL, json_build_object('n', n), partition => 0) FROM unnest('{1,2}'::int[]) n")
+    client.sql("SELECT cairn.produce('since', NULL, json_build_object('n', n), partition => 0) "
+               "FROM unnest('{1,2}'::int[]) n")
     first = client.redis.xadd("since", {"n": 4})
     client.sql("SELECT pg_sleep(0.01)")  # times count in milliseconds
     (between,), = client.sql("SELECT clock_timestamp()::text")
@@ -192,7 +194,8 @@ def test_start_at(client: Client) -> None:
     for start, reason in [("soon", "start_at must be"), ("2999-01-01", "start_at must be"), ("{", "start_at must be"),
                           ('{"since": [-1]}', "start_at must be"), ('{"other": [0]}', "does not read"),
                           ('{"since": [9]}', "has no offset 9"), ('{"since": [0, 0, 0]}', "in partition 2")]:
-        assert reason in client.refusal(f"CREATE MATERIALIZED VIEW v WITH (continuous, start_at = '{start}') AS {query}")
+        statement = f"CREATE MATERIALIZED VIEW v WITH (continuous, start_at = '{start}') AS {query}"
+        assert reason in client.refusal(statement), start
 
 
 def test_late_rows_raise_an_alert(client: Client) -> None:

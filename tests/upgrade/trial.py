@@ -87,7 +87,8 @@ def settled_dump(node: Node, part: Part) -> Items:
     if part.kind == "database":
         with sql_session(node, part.name) as query:
             (now,), = query("SELECT now()::text")
-            behind = ("SELECT name FROM cairn.continuous_views JOIN cairn.jobs ON id = job WHERE state = 'running' "
+            behind = ("SELECT name FROM cairn.continuous_views v JOIN cairn.jobs ON id = job WHERE state = 'running' "
+                      "AND (to_jsonb(v)->>'paused')::bool IS NOT TRUE "  # earlier releases lack the column
                       f"AND error IS NULL AND (complete_until < '{now}') IS NOT FALSE")
             wait_until(lambda: not query(behind), f"the views of {part} have caught up")
     return dump_part(node, part)

@@ -140,6 +140,7 @@ SQL = {
     **dict.fromkeys(["SELECT cairn.undo_database('cairn')", "SELECT cairn.undo_collection('cairn.absent')"], OWN),
     **dict.fromkeys(["TABLE cairn.jobs", "TABLE cairn.job_attempts", "TABLE cairn.job_counters"], ADMIN),
     **dict.fromkeys(["CREATE PUBLICATION p FOR TABLE gone", "DROP PUBLICATION gone", "CALL cairn.undo('-')",
+                     "CALL cairn.replace_view('gone', 'SELECT')", "CALL cairn.refresh_view('gone')",
                      "SELECT cairn.set_retention('0')", "SELECT * FROM cairn.undoable()",
                      "SELECT pg_create_logical_replication_slot('-', 'pgoutput')",
                      "SELECT pg_replication_slot_advance('-', '0/1')", "SELECT pg_drop_replication_slot('-')"], OWN),

@@ -72,12 +72,12 @@ static void check_and_submit(void *ctx)
     mem_free(guard);
 }
 
-void stream_guard_submit(struct data *data, struct table_change *change)
+void stream_guard_submit(struct gate *gate, struct data *data, struct table_change *change)
 {
     struct stream_guard guard = {data, change};
     bool makes_parts = change->verb == TABLE_SALT ||
                        (change->verb == TABLE_REPARTITION && keys_have_parts(change->definition.by));
-    if (makes_parts && data_internal_table_find(data, JOB_TABLE, &guard.jobs_table) == ST_OK)
+    if (makes_parts && data != NULL && data_internal_table_find(data, JOB_TABLE, &guard.jobs_table) == ST_OK)
         data_spawn(data, check_and_submit, mem_copy(&guard, sizeof guard));
-    else table_change_submit(data_gate(data), change);
+    else table_change_submit(gate, change);
 }

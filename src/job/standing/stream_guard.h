@@ -9,7 +9,7 @@
 #include "data/data.h"
 #include "router/admin/table_change.h"
 
-/* As table_change_submit, for a client's change. */
-void stream_guard_submit(struct data *data, struct table_change *change);
+/* As table_change_submit, for a client's change. `data` is NULL where there is no SQL. */
+void stream_guard_submit(struct gate *gate, struct data *data, struct table_change *change);
 
 #endif

@@ -235,7 +235,7 @@ static void submit(struct shard *s, struct http_exchange *x, const struct table_
     memcpy(c->name, change->definition.name, sizeof c->name);
     c->change.status = change->verb == TABLE_CREATE ? data_check_room_for_table(http_data(x), &c->change.err) : ST_OK;
     if (c->change.status == ST_OK) {
-        stream_guard_submit(http_data(x), &c->change);
+        stream_guard_submit(s->gate, http_data(x), &c->change);
         return;
     }
     borders_deinit(&c->change.borders);

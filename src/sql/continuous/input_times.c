@@ -239,7 +239,7 @@ static bool send_times(const struct input_times *times)
     return ok;
 }
 
-static bool take_times(void *ctx, struct bytes message)
+bool input_times_take(void *ctx, struct bytes message)
 {
     struct input_times *times = ctx;
     for (struct reader in = reader_of(message); reader_left(&in) != 0;) {
@@ -368,7 +368,7 @@ bool input_times_finish(struct dataflow *flow)
     struct input_times *times = flow->input_times;
     if (times == NULL) return true;
     if ((flow->task != 0 && !send_times(times)) ||
-        (flow->task_count > 1 && !flow_drain(flow, TIMES_CHANNEL, take_times, times)))
+        (flow->task_count > 1 && !flow_drain(flow, TIMES_CHANNEL, input_times_take, times)))
         return false;
     if (flow->task != 0) return true;
     struct bytes *keys = ARENA_ARRAY(&flow->arena, struct bytes, times->track_count), *stored;

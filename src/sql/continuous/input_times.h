@@ -18,6 +18,7 @@ bool input_times_would_help(struct dataflow *flow);
 /* These do nothing without the option. A topic tells its number of partitions before it gives rows. */
 void input_times_expect(const struct flow_operator *source, size_t partition_count);
 bool input_times_note(struct flow_operator *from, const struct delta *delta);
-bool input_times_finish(struct dataflow *flow); /* in all tasks, after all operators */
+bool input_times_finish(struct dataflow *flow);         /* in all tasks, after all operators */
+bool input_times_take(void *ctx, struct bytes message); /* of another task; `ctx` is flow->input_times */
 
 #endif

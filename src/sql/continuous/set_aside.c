@@ -7,7 +7,8 @@
  *   key     an operator's number (2 bytes, big-endian) | 0, the position (8 and 8); or 1, the error and those columns, shortened
  *   value   copies, the partition plus 1 (varints) | the source, the position, the reason, the record (each lp)
  *
- * The sum of all copies is one varint in a space of its own. Only the first task writes. The others send it keys and values, each lp. */
+ * The sum of all copies is one varint in a space of its own. Only the first task writes. The others send it each key (lp), its
+ * copies (varint) and the rest of its value (lp). */
 #include "sql/continuous/set_aside.h"
 
 #include <inttypes.h>
@@ -109,7 +110,7 @@ static bool hold(struct dataflow *flow, struct bytes key, int64_t copies, struct
     return (memo_count(&list->held) < STATE_BATCH_KEYS && list->arena.bytes < HELD_BYTES_MAX) || flush(flow, list);
 }
 
-static bool take_entries(void *ctx, struct bytes message)
+bool set_aside_take(void *ctx, struct bytes message)
 {
     struct dataflow *flow = ctx;
     for (struct reader in = reader_of(message); reader_left(&in) != 0;) {
@@ -140,7 +141,7 @@ bool set_aside_finish(struct dataflow *flow)
 {
     if (!flow->view->continuous.reading.has_skipped_errors) return true;
     struct set_aside *list = list_of(flow);
-    return flush(flow, list) && (flow->task_count == 1 || flow_drain(flow, ASIDE_CHANNEL, take_entries, flow)) &&
+    return flush(flow, list) && (flow->task_count == 1 || flow_drain(flow, ASIDE_CHANNEL, set_aside_take, flow)) &&
            flush(flow, list) && add_to_count(&flow->state, list->copies);
 }
 

@@ -18,7 +18,8 @@ struct flow_operator;
 bool set_aside_record(void *source, struct position position, struct bytes record);
 /* `from` gave the row, and `row` has it alone, perhaps without columns. Both are NULL if no more than the reason is known. */
 bool set_aside_row(struct dataflow *flow, const struct flow_operator *from, const struct delta *row, int64_t weight);
-bool set_aside_finish(struct dataflow *flow); /* in all tasks, after all operators */
+bool set_aside_finish(struct dataflow *flow);         /* in all tasks, after all operators */
+bool set_aside_take(void *ctx, struct bytes message); /* of another task, for the dataflow `ctx` */
 void set_aside_free(struct dataflow *flow);
 /* Forgets the rows that this operator and all later ones gave. */
 bool set_aside_forget_from(struct dataflow *flow, uint16_t number);

@@ -55,7 +55,7 @@ static void ask(struct table_job *j, enum table_verb verb, void (*answered)(stru
     j->change.verb = (uint8_t)verb;
     j->change.done = on_change_done;
     j->change.err = (struct error){0};
-    stream_guard_submit(j->cmd->door->config.data, &j->change);
+    stream_guard_submit(j->cmd->door->gate, j->cmd->door->config.data, &j->change);
 }
 
 /* False: there is no room for the command, and the error is written. */
