@@ -19,7 +19,8 @@ def test_a_lagging_partition(client: Client) -> None:
     counts = "SELECT window_start, count(*) FROM {}, tumble({}, '1 minute') GROUP BY 1"
     client.sql("SELECT cairn.create_topic('lag', 2); CREATE TABLE sides AS VALUES (0), (1)")
     sources = {"direct": counts.format(clicks, "_value"),
-               "joined": f"WITH j AS (SELECT _value::text AS at FROM {clicks} JOIN sides ON column1 = _partition) " +
+               "joined": f"WITH j AS (SELECT _value::text AS at FROM {clicks} "
+                         "LEFT JOIN sides ON column1 = _partition) " +
                          counts.format("j", "at::timestamp")}
     options = f"{FAST}, watermark = '1 minute'"
     assert "idle_timeout" in notices(client, f"CREATE MATERIALIZED VIEW shared WITH ({options}) AS {sources['direct']}")
@@ -126,7 +127,7 @@ def test_bad_rows_of_a_table_leave_the_list(client: Client) -> None:
 
 
 def test_refresh_behind_a_trimmed_stream(client: Client) -> None:
-    query = "SELECT sum(n) FROM read_stream('trimmed') AS s (n int)"
+    query = "SELECT sum(n) FROM read_stream('trimmed') AS s (n int) LEFT JOIN (VALUES (0)) other (n) USING (n)"
     client.add_and_trim("trimmed", [{"n": 1000}] + [{"n": 10}] * 10, keep=10)
     client.sql(f"CREATE MATERIALIZED VIEW total WITH ({FAST}, on_lost_input = 'fail') AS {query}")
     assert not notices(client, "REFRESH MATERIALIZED VIEW total"), "it has never read the entry that is gone"

@@ -164,7 +164,7 @@ struct dataflow {
     const struct relation *outer_view; /* the transaction's computed_view before this one */
     struct state state;
     uint8_t prefix[4];
-    struct flow_operator **operators; /* inputs before their parents */
+    struct flow_operator **operators; /* inputs before their parents; a join may put them out of the order of numbers */
     size_t operator_count, stream_count;
     const struct relation **tables; /* that it reads */
     size_t table_count;

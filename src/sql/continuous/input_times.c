@@ -45,17 +45,16 @@ struct track {
 
 struct input_times {
     struct dataflow *flow;
-    bool *knows_inputs; /* by operator: each row that it gives has its origin */
+    bool *knows_inputs; /* by an operator's number: each row that it gives has its origin */
     struct track *tracks;
     size_t track_count;
 };
 
 /* ---- tracing the event time ---- */
 
-/* Inputs come before their parents. */
 static const struct flow_operator *next_input(const struct flow_operator *op, size_t *at)
 {
-    for (; *at < op->number; ++*at)
+    for (; *at < op->flow->operator_count; ++*at)
         if (op->flow->operators[*at]->parent == op) return op->flow->operators[(*at)++];
     return NULL;
 }
@@ -123,10 +122,11 @@ static struct input_times *trace_windows(struct dataflow *flow)
     struct input_times *times = ARENA_NEW(&flow->arena, struct input_times);
     times->flow = flow;
     times->knows_inputs = ARENA_ARRAY(&flow->arena, bool, flow->operator_count);
-    for (size_t i = 0; i < flow->operator_count; i++) times->knows_inputs[i] = flow->operators[i]->carries_origins;
+    for (size_t i = 0; i < flow->operator_count; i++)
+        times->knows_inputs[flow->operators[i]->number] = flow->operators[i]->carries_origins;
     for (size_t i = 0; i < flow->operator_count; i++) {
         struct flow_operator *op = flow->operators[i];
-        if (op->parent != NULL && !times->knows_inputs[i]) times->knows_inputs[op->parent->number] = false;
+        if (op->parent != NULL && !times->knows_inputs[op->number]) times->knows_inputs[op->parent->number] = false;
         const struct flow_expr *time = flow_window_time(op);
         if (time != NULL && !trace(times, op, next_input(op, &(size_t){0}), (struct time_step){time})) return NULL;
     }

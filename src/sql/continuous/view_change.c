@@ -51,7 +51,8 @@ static bool source_has_lost(struct flow_operator *source, const struct dataflow 
     *out = false;
     if (old == NULL) return source->log->has_lost(source, &(struct earlier_reading){state}, out);
     for (size_t i = 0; i < old->operator_count && !*out; i++) {
-        struct earlier_reading earlier = {state, &checkpoint->positions[i], (uint16_t)i};
+        uint16_t number = old->operators[i]->number;
+        struct earlier_reading earlier = {state, &checkpoint->positions[number], number};
         if (is_same_source(source, old->operators[i]) && !source->log->has_lost(source, &earlier, out)) return false;
     }
     return true;
@@ -89,7 +90,7 @@ static bool have_same_tree(const struct dataflow *a, const struct dataflow *b, s
 {
     for (size_t i = 0; i <= last; i++) {
         const struct flow_operator *x = a->operators[i], *y = b->operators[i];
-        if (x->class != y->class || x->append_only != y->append_only) return false;
+        if (x->class != y->class || x->number != y->number || x->append_only != y->append_only) return false;
         if (i != last && (x->parent->number != y->parent->number || x->side != y->side)) return false;
     }
     return true;

@@ -61,7 +61,8 @@ def run_seed(seed, client, oracle):
     oracle.execute("CREATE TABLE s (LIKE a)")
     client.sql(f"CREATE VIEW s AS SELECT * FROM read_stream('s{seed}') AS s (k int, n int, at timestamp)")
     for number, query in enumerate(queries(SESSIONS)):
-        client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH ({OPTIONS_OF_VIEWS}, spread_rows = 6) AS {query}")
+        options = OPTIONS_OF_VIEWS + (", idle_timeout = '1 hour'" if (number + seed) % 2 == 0 else "")
+        client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH ({options}, spread_rows = 6) AS {query}")
     add([(0, 3, None)])
     for now in range(0, ROUNDS * ROUND_SECONDS, ROUND_SECONDS // 2):  # no row is later than the watermark allows
         add([(rng.choice([0, 0, 0, 1, 2, None]), rng.randrange(9), time(now - rng.randrange(21)))
