@@ -41,6 +41,7 @@ enum alert_kind {
     ALERT_BACKUP_KEY_LOST,
     ALERT_PROJECT_FILLS_DISK,
     ALERT_STANDBY_LAGGING,
+    ALERT_LATE_ROWS,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))

@@ -263,6 +263,15 @@ static void proposed(struct request *r)
 
 static void end_refused(struct request *r) { end(CONTAINER_OF(r, struct table_change, request)); }
 
+/* The change ends after a read, as `done` must not run inside the call. */
+void table_change_refuse(struct gate *g, struct table_change *t)
+{
+    t->gate = g;
+    t->request = (struct request){
+        .kind = REQUEST_READ, .table = TABLE_CATALOG, .opcode = CATALOG_READ, .op_flags = OP_READ};
+    submit(t, end_refused);
+}
+
 /* To clients, a project's table `default` is always there. Their drops have a guard; the purge of a project has none. */
 static enum status check_keeps_default(const struct table_change *t, struct error *err)
 {
@@ -305,8 +314,7 @@ static enum status check_writable(const struct table_change *t, struct error *er
     return cluster_role_check_writable(gate_role(t->gate), err);
 }
 
-/* True: the options need a newer cluster version, the default project, or a cluster that takes writes.
- * The change then ends after a read, as `done` must not run inside submit. */
+/* True: the options need a newer cluster version, the default project, or a cluster that takes writes. The change then ends. */
 static bool refuse_options(struct table_change *t)
 {
     t->status = check_writable(t, &t->err);
@@ -316,9 +324,7 @@ static bool refuse_options(struct table_change *t)
         t->status = gate_require_version(t->gate, definition_cluster_version(&t->definition), "this table option",
                                          &t->err);
     if (t->status == ST_OK) return false;
-    t->request = (struct request){
-        .kind = REQUEST_READ, .table = TABLE_CATALOG, .opcode = CATALOG_READ, .op_flags = OP_READ};
-    submit(t, end_refused);
+    table_change_refuse(t->gate, t);
     return true;
 }
 
