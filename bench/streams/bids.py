@@ -25,7 +25,7 @@ def auctions(count: int) -> Iterator[tuple[int, int, int]]:
 def expected_sum(work: str, count: int, auction_count: int) -> int:
     prices = defaultdict(list)
     for auction, _, price, _ in bids(count, auction_count):
-        if work != "join" or auction % CATEGORIES == 0:
+        if work not in ("join", "lookup") or auction % CATEGORIES == 0:
             prices[auction].append(price)
     return sum(sum(heapq.nlargest(3, each) if work == "top" else each) for each in prices.values())
 

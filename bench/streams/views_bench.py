@@ -1,12 +1,14 @@
-"""A windowed aggregate, a join and a top-N over a stored backlog, in continuous views, beside Flink.
+"""A windowed aggregate, two joins and a top-N over a stored backlog, in continuous views, beside Flink.
 
 The events are bids. The works are their count and sum for each auction in ten tumbling windows, their join with the
-auctions of one category in five, and the three highest of each auction. Both systems checkpoint each second. Cairn
+auctions of one category in five, and the three highest of each auction. In the lookup join the auctions are a table,
+which Flink holds in memory (CsvLookup.java). Both systems take an exactly-once checkpoint each second. Cairn
 reads streams and writes a view. Flink reads CSV files, with its state in RocksDB and one task for each core; it writes
 CSV files, but discards the highest bids, as files take no updates. Start-up is not counted: Flink's is the time of the
 same job over ten events, in a process that has run it before. The stored results are checked.
 """
 # SPDX-License-Identifier: Apache-2.0
+# bench-packages: default-jdk-headless:javac
 import argparse
 import os
 import shutil
@@ -22,15 +24,19 @@ from rounds import Failed, Run, Stopwatch, System, arguments
 from servers import Cairn, cairn, conda_programs, output, scratch
 
 PIPELINE = 5000
-NAMES = {"window": "Events of a windowed aggregate", "join": "Events of a join", "top": "Events of a top-N"}
+NAMES = {"window": "Events of a windowed aggregate", "join": "Events of a join",
+         "lookup": "Events of a lookup join", "top": "Events of a top-N"}
+OPTIONS = {"window": ", watermark = '5 s'", "lookup": ", lookup = lots"}
 SOURCES = """
     CREATE VIEW bids AS SELECT * FROM read_stream('bids') AS b (auction int, bidder int, price int, t timestamp);
-    CREATE VIEW auctions AS SELECT * FROM read_stream('auctions') AS a (id int, seller int, category int)"""
+    CREATE VIEW auctions AS SELECT * FROM read_stream('auctions') AS a (id int, seller int, category int);
+    CREATE TABLE lots (id int PRIMARY KEY, seller int, category int); INSERT INTO lots SELECT * FROM auctions"""
 # The last column of each is summed for the check.
 WORKS = {
     "window": "SELECT window_start, auction, count(*), sum(price) AS price FROM bids, tumble(t, '1 minute') "
               "GROUP BY window_start, auction",
     "join": "SELECT auction, bidder, seller, price FROM auctions JOIN bids ON auction = id WHERE category = 0",
+    "lookup": "SELECT auction, bidder, seller, price FROM bids JOIN lots ON auction = id WHERE category = 0",
     "top": "SELECT auction, bidder, price FROM (SELECT *, row_number() OVER (PARTITION BY auction ORDER BY price DESC) "
            "AS place FROM bids) AS ranked WHERE place <= 3",
 }
@@ -54,7 +60,7 @@ def prepare_cairn(ours: Cairn, count: int, auction_count: int) -> None:
 
 def run_cairn(ours: Cairn, work: str, options: argparse.Namespace, wanted: int) -> Sample:
     await_full_rest(ours)
-    settings = "continuous, checkpoint_interval = '1 s'" + (", watermark = '5 s'" if work == "window" else "")
+    settings = "continuous, checkpoint_interval = '1 s'" + OPTIONS.get(work, "")
     sql(ours, f'CREATE MATERIALIZED VIEW "{work}" WITH ({settings}) AS {WORKS[work]} WITH NO DATA')
     with Stopwatch(ours) as watch:
         await_input(ours, work, options.events + options.auctions * (work == "join"), 0.1)
@@ -62,6 +68,14 @@ def run_cairn(ours: Cairn, work: str, options: argparse.Namespace, wanted: int) 
         raise Failed(f"Cairn's result of {work} is wrong")
     sql(ours, f'DROP MATERIALIZED VIEW "{work}"')
     return watch.rate(options.events)
+
+
+def build_lookup_connector(programs: Path, directory: Path) -> None:
+    classes, libraries = directory / "classes", next(programs.parent.glob("lib/python*/site-packages/pyflink/lib"))
+    output("javac", "-proc:none", "-cp", f"{libraries}/*", "-d", classes, Path(__file__).with_name("CsvLookup.java"))
+    (classes / "META-INF/services").mkdir(parents=True)
+    (classes / "META-INF/services/org.apache.flink.table.factories.Factory").write_text("CsvLookup\n")
+    Path(shutil.make_archive(str(classes), "zip", classes)).rename(directory / "lookup.jar")
 
 
 def prepare_flink(directory: Path, count: int, auction_count: int) -> None:
@@ -100,6 +114,7 @@ def main() -> None:
         if not options.alone:
             programs = options.flink.resolve() / "bin" if options.flink else conda_programs("flink", "apache-flink=2.1")
             prepare_flink(directory, options.events, options.auctions)
+            build_lookup_connector(programs, directory)
             systems.append(System("Flink"))
         prepare_cairn(ours, options.events, options.auctions)
         for work in options.only:

@@ -31,6 +31,8 @@ enum { ACCOUNTS = 12, GROUPS = 4, SEEDS = 1, HUNT_SEEDS = 150, FAULTY_SECONDS = 
     " a LEFT JOIN LATERAL (SELECT id FROM " accounts                                                         \
     " b WHERE twice(b.balance) < a.balance ORDER BY id LIMIT 1) r ON true"
 #define JOURNAL "read_topic('journal') AS j (_offset bigint, t bigint)"
+#define MET     "read_topic('met') AS m (_offset bigint, n int, t bigint)"
+#define FINALS  "read_topic('finals') AS f (last int, entries bigint, _weight int)"
 #define ACCOUNTS_AT(clock)                                                 \
     "(SELECT * FROM (SELECT DISTINCT ON (id) * FROM log WHERE t <= " clock \
     " ORDER BY id, t DESC) AS last WHERE grp IS NOT NULL)"
@@ -49,6 +51,12 @@ static const char schema[] =
     "CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE RETURN 2 * n;"
     "CREATE MATERIALIZED VIEW rivals WITH (" RARELY ") AS " RIVALS("account") " UNION ALL SELECT -1, 0, t FROM clock;"
     "CREATE MATERIALIZED VIEW journal WITH (" RARELY ", topic = 'journal') AS SELECT id, t FROM log;"
+    "CREATE TABLE dial (id int PRIMARY KEY, t bigint); INSERT INTO dial VALUES (0, 0), (1, 0);"
+    "CREATE MATERIALIZED VIEW met WITH (" SPREAD ", lookup = dial, store_rows = off, topic = 'met') AS "
+        "SELECT n, t FROM events JOIN dial ON id = n % 2;"
+    "CREATE MATERIALIZED VIEW finals WITH (" SPREAD ", watermark = '0', emit = final, retention = '1 s', topic = 'finals') AS "
+        "SELECT window_end, max(n) AS last, count(DISTINCT n) AS entries "
+        "FROM events, tumble(timestamp '1990-01-01' + (n - 1) * interval '1 s', '2 s') GROUP BY 1;"
     "CREATE MATERIALIZED VIEW offsets WITH (" SPREAD ") AS SELECT _offset FROM read_topic('counts') AS t (_offset bigint)";
 /* clang-format on */
 
@@ -76,6 +84,10 @@ static const char audit[] =
     " UNION ALL SELECT 'the sink has not written each change once' WHERE "
         "EXISTS (SELECT FROM " TOLD " GROUP BY k, entries, _weight HAVING count(*) > 1) OR "
         "EXISTS (SELECT FROM " TOLD " GROUP BY k HAVING sum(_weight) <> 1)"
+    " UNION ALL SELECT 'an event has not met its row once' FROM (SELECT *, lag(t) OVER (ORDER BY n) FROM " MET ") m "
+        "HAVING bool_or(n <> _offset + 1 OR t < lag)"
+    " UNION ALL SELECT 'the sink has not got each final row once' FROM " FINALS " "
+        "HAVING count(*) <> max(last) / 2 OR count(DISTINCT last) <> count(*) OR bool_or(entries <> 2 OR _weight <> 1)"
     " UNION ALL SELECT 'the view of the topic differs from its query' FROM offsets "
         "HAVING count(*) <> max(_offset) + 1 OR count(DISTINCT _offset) <> count(*)"
     " UNION ALL SELECT 'the topology has not written each record to its table once' FROM sunk "
@@ -91,6 +103,8 @@ static const char lag_check[] =
     VIEW_ENTRIES " <> (SELECT count(*) FROM events) OR "
     "(SELECT sum(entries * _weight) FROM " TOLD ") IS DISTINCT FROM (SELECT count(*) FROM events) OR "
     "(SELECT total FROM rivals WHERE id < 0) <> (TABLE clock) OR (SELECT count(*) FROM " JOURNAL ") <> (TABLE clock) OR "
+    "(SELECT count(*) FROM " MET ") <> (SELECT count(*) FROM events) OR (SELECT count(*) FROM finals) > 1 OR "
+    "(SELECT count(*) FROM " FINALS ") <> (SELECT (count(*) - 1) / 2 FROM events) OR "
     "(SELECT count(*) FROM offsets) <> (SELECT count(*) FROM " TOLD ") OR "
     "(SELECT count(*) FROM sunk) <> (SELECT count(*) FROM events)";
 /* clang-format on */
@@ -238,7 +252,8 @@ static void put_write(struct rng *rng, struct buf *out)
     if (rng_chance(rng, 4))
         snprintf(
             text, sizeof text,
-            "UPDATE clock SET t = t + 1; DELETE FROM account WHERE id = %d; INSERT INTO log SELECT t, %d FROM clock",
+            "UPDATE clock SET t = t + 1; DELETE FROM account WHERE id = %d; INSERT INTO log SELECT t, %d FROM clock; "
+            "UPDATE dial SET t = t + 1",
             id, id);
     else
         snprintf(text, sizeof text,
@@ -384,6 +399,7 @@ static void test_planted_bugs_are_found(void **state)
     } bugs[] = {{"view_position_committed_apart", "the view of the stream differs from its query"},
                 {"sink_appends_apart", "the sink has not written each change once"},
                 {"changes_in_order_of_keys", "the sink has not kept the order of commits"},
+                {"retention_passes_sinks", "the sink has not got each final row once"},
                 {"task_commits_apart", "differs from its query"},
                 {"bucket_moved_without_state", "differs from its query"},
                 {"changes_not_awaited", "the view of tables differs from its query"},

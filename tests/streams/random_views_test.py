@@ -10,6 +10,7 @@ from typing import Any
 
 from cluster import Cluster, wait_until
 from postgres import Postgres
+from random_events import run_event_seed
 from stream_client import OPTIONS, Client, connect
 
 VIEWS, ROUNDS = 25, 6
@@ -238,6 +239,7 @@ def main() -> None:
         oracle = connect(postgres.port).cursor()
         for seed in range(first, first + count):
             run_seed(seed, Client(cluster.nodes[0]), oracle)
+            run_event_seed(seed, Client(cluster.nodes[0]), oracle)
         cluster.nodes[0].stop()
 
 

@@ -21,6 +21,7 @@ def policies_hold_in_sql(root, ann):
     assert "0A000" in ann.psql("COPY notes FROM STDIN")
     assert "42501" in ann.psql("UPDATE all_notes SET owner = 'bob'")
     assert "42501" in ann.psql("SELECT * FROM note_counts")
+    assert "row-level security" in ann.psql("SELECT * FROM first_note")
     assert ann.psql("COPY notes (body) TO '/exports/notes.csv' (FORMAT csv)") == "COPY 1\n"
     assert root.http("GET", "/exports/notes.csv") == (200, b"7\n")
 
@@ -108,6 +109,8 @@ def main():
             "CREATE VIEW all_notes WITH (security_invoker) AS SELECT * FROM notes",
             "CREATE VIEW counted AS SELECT count(*) FROM notes", "GRANT SELECT ON counted TO PUBLIC",
             "CREATE MATERIALIZED VIEW note_counts WITH (continuous) AS SELECT body, count(*) FROM notes GROUP BY 1",
+            "CREATE MATERIALIZED VIEW first_note WITH (continuous, lookup = notes) AS "
+            "SELECT body FROM (VALUES (2)) AS e (id) JOIN notes USING (id)", "GRANT SELECT ON first_note TO PUBLIC",
             "CREATE ROLE auditors", "ALTER TABLE notes ENABLE ROW LEVEL SECURITY",
             "CREATE POLICY own ON notes USING (owner = current_user)",
             "CREATE POLICY audit ON notes FOR SELECT TO auditors USING (true)",

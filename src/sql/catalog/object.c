@@ -665,6 +665,29 @@ static void transfer_sinks_off(struct transfer *transfer, struct relation *view)
     NUMBER(view->continuous.sinks.are_off);
 }
 
+static bool has_view_rules(const struct relation *view)
+{
+    const struct view_rules *rules = &view->continuous.rules;
+    return rules->lookup_count != 0 || rules->upsert_key_count != 0 || rules->emits_final || rules->discards_rows ||
+           rules->retention_us != 0;
+}
+
+static void transfer_view_rules(struct transfer *transfer, struct relation *view)
+{
+    struct view_rules *rules = &view->continuous.rules;
+    NUMBER(rules->retention_us);
+    NUMBER(rules->emits_final);
+    NUMBER(rules->discards_rows);
+    NUMBER(rules->lookup_count);
+    NUMBER(rules->upsert_key_count);
+    if (rules->lookup_count > VIEW_LOOKUPS_MAX || rules->upsert_key_count > VIEW_UPSERT_KEYS_MAX) {
+        transfer->in.failed = true;
+        return;
+    }
+    for (size_t i = 0; i < rules->lookup_count; i++) NUMBER(rules->lookup_oids[i]);
+    for (size_t i = 0; i < rules->upsert_key_count; i++) NUMBER(rules->upsert_keys[i]);
+}
+
 static bool has_recipes(const struct relation *object)
 {
     for (size_t i = 0; i < object->index_count; i++)
@@ -820,6 +843,7 @@ static const struct section {
     {'J', skips_rejected_rows, transfer_skips_rejected},
     {'j', has_sinks_off, transfer_sinks_off},
     {'L', has_recipes, transfer_recipes},
+    {'l', has_view_rules, transfer_view_rules},
     {'d', has_editions, transfer_editions},
     {'z', has_zone_rules, transfer_zone_rules},
     {'M', is_in_table_group, transfer_table_group},

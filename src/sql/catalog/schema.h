@@ -235,6 +235,19 @@ struct view_sinks {
     bool are_off;        /* nothing is written, and changes wait */
 };
 
+enum { VIEW_LOOKUPS_MAX = 16, VIEW_UPSERT_KEYS_MAX = 8 };
+
+/* What the options lookup, retention, emit, store_rows and topic_format ask of a continuous view. Zero is the default. */
+struct view_rules {
+    uint32_t lookup_oids[VIEW_LOOKUPS_MAX]; /* of the tables that it reads by key, and does not follow */
+    int16_t
+        upsert_keys[VIEW_UPSERT_KEYS_MAX]; /* column.number of each column of topic_key, if the topic gets upserts */
+    uint8_t lookup_count, upsert_key_count;
+    bool emits_final;   /* a window's row appears only when the window has closed */
+    bool discards_rows; /* its rows go to its sinks, and are not stored */
+    int64_t retention_us;
+};
+
 /* Of a materialized view WITH (continuous). */
 struct continuous_options {
     uint32_t state_id; /* the prefix of its operators' state, like a storage id; 0: it is no such view */
@@ -247,6 +260,7 @@ struct continuous_options {
     int32_t zone_offset_s;
     bool stop_fails_readers; /* else they get a warning while an error has stopped the view */
     struct view_sinks sinks;
+    struct view_rules rules;
     uint64_t spread_rows; /* an epoch with so many rows of input runs on all nodes; 0: the default */
     uint8_t edition;      /* in which its state was computed (editions.h) */
 };

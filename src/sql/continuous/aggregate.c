@@ -9,12 +9,17 @@
  * A group is stored under its keys: its number of rows, its keys once more, and its aggregates. An aggregate that has
  * DISTINCT, or that can't subtract, also keeps each of its values with a count, under the group's key, its own number
  * (2 bytes), its sort keys if any, and the value. If a key is a window with a watermark it comes first, so closed windows are one range, which is
- * deleted. The position has the key from which that goes on, and 1 once there is one. */
+ * deleted. The position has the key from which that goes on, and 1 once there is one. A grouping that gives only final rows
+ * gives them as it deletes that range.
+ *
+ * A grouping that forgets idle groups appends to each the time of its last change, and has one timer for it. The position says how far
+ * the timers have fired. */
 #include "sql/continuous/accumulator.h"
-#include "sql/continuous/dataflow_internal.h"
+#include "sql/continuous/timers.h"
 #include "sql/distribute/team.h"
 
 enum { CHANGES_BYTES_MAX = 32 << 20, EVICTIONS_MAX = 200000 };
+enum { TIMER_TAG = 0xff }; /* no encoded key begins with it */
 
 struct running_call {
     const struct flow_call *plan;
@@ -48,8 +53,12 @@ struct aggregate_operator {
     struct column_list keys;
     struct running_call *calls;
     size_t call_count;
-    const struct watermark *window; /* of the first key; or NULL */
-    struct arena arena;             /* of the changes */
+    struct window_key window; /* the first key; its watermark is NULL if that is no window */
+    bool gives_final_rows;
+    int64_t idle_us; /* after which a group is forgotten; 0: never */
+    struct timers timers;
+    struct buf evicted_group; /* the key of the last one */
+    struct arena arena;       /* of the changes */
     struct sql_context context;
     struct memo groups, values;
     struct buf key, value;
@@ -335,24 +344,19 @@ static bool merge_call(struct aggregate_operator *aggregate, const struct group_
     return state_scan(&aggregate->base.flow->state, &scan) && accumulator_seal(&call->accumulator, total);
 }
 
-/* Groups whose first key is at most this have a closed window. */
-static int64_t closed_up_to(const struct aggregate_operator *aggregate)
-{
-    const struct watermark *window = aggregate->window;
-    if (window == NULL || window->closed_us == INT64_MIN) return INT64_MIN;
-    return window->closed_us - (aggregate->keys.ids[0] == window->end_column ? 0 : window->size_us);
-}
-
 static bool store_group(struct aggregate_operator *aggregate, const struct group_change *group, int64_t rows,
                         const struct value *keys, const struct partial *totals)
 {
     struct dataflow *flow = aggregate->base.flow;
-    if (aggregate->window != NULL && keys[0].i <= closed_up_to(aggregate)) return true;
+    if (aggregate->window.watermark != NULL && !aggregate->gives_final_rows &&
+        keys[0].i <= window_key_closed(&aggregate->window))
+        return true;
     buf_clear(&aggregate->value);
     buf_put_varint(&aggregate->value, (uint64_t)rows);
     flow_encode_row(flow, aggregate->keys, keys, &aggregate->value);
     for (size_t i = 0; i < aggregate->call_count; i++)
         accumulator_encode(&aggregate->calls[i].accumulator, &totals[i], &aggregate->value);
+    if (aggregate->idle_us != 0) buf_put_varint(&aggregate->value, (uint64_t)flow->now_us);
     return state_put(&flow->state, group->memo.key, buf_view(&aggregate->value));
 }
 
@@ -371,33 +375,58 @@ static bool same_results(const struct aggregate_operator *aggregate, const struc
     return true;
 }
 
+struct stored_group {
+    int64_t rows, changed_us;
+    struct value *row;
+    struct partial *totals;
+};
+
+/* The result lies in the arena of the changes. It is empty if `stored` is absent. */
+static bool load_group(struct aggregate_operator *aggregate, struct bytes stored, struct stored_group *out)
+{
+    struct flow_operator *op = &aggregate->base;
+    struct reader in = reader_of(stored);
+    *out = (struct stored_group){.totals = ARENA_ARRAY(&aggregate->arena, struct partial, aggregate->call_count)};
+    if (stored.p == NULL) return true;
+    out->row = ARENA_ARRAY(&aggregate->arena, struct value, op->row_columns.count);
+    out->rows = (int64_t)reader_varint(&in);
+    if (!flow_decode_row(op->flow, aggregate->keys, &in, &aggregate->arena, out->row)) return false;
+    for (size_t i = 0; i < aggregate->call_count; i++)
+        accumulator_decode(&aggregate->calls[i].accumulator, &in, &out->totals[i]);
+    if (aggregate->idle_us != 0) out->changed_us = (int64_t)reader_varint(&in);
+    return (reader_done(&in) || state_corrupt(&op->flow->state)) && compute_results(aggregate, out->totals, out->row);
+}
+
+static bool set_timer(struct aggregate_operator *aggregate, struct bytes group_key, int64_t changed_us)
+{
+    size_t start = aggregate->base.flow->state.prefix.n + 2;
+    int64_t fired_us = timers_fired_until(flow_position(&aggregate->base)->major); /* clocks may step back */
+    return timers_set(&aggregate->timers, MAX(changed_us + aggregate->idle_us, fired_us),
+                      bytes_of(group_key.p + start, group_key.n - start));
+}
+
 static bool merge_group(struct aggregate_operator *aggregate, const struct group_change *group, struct bytes stored)
 {
     struct flow_operator *op = &aggregate->base;
     const struct state *state = &op->flow->state;
-    size_t width = op->row_columns.count, key_count = aggregate->keys.count;
-    struct value *old = ARENA_ARRAY(&aggregate->arena, struct value, 2 * width), *new = old + width;
-    struct partial *totals = ARENA_ARRAY(&aggregate->arena, struct partial, aggregate->call_count);
-    bool existed = stored.p != NULL;
-    int64_t rows = group->rows;
+    size_t key_count = aggregate->keys.count;
+    struct stored_group before;
+    if (!load_group(aggregate, stored, &before)) return false;
+    struct value *old = before.row, *new = ARENA_ARRAY(&aggregate->arena, struct value, op->row_columns.count);
+    struct partial *totals = before.totals;
+    bool existed = old != NULL;
+    int64_t rows = before.rows + group->rows;
     op->stamp = group->stamp;
-    if (existed) {
-        struct reader in = reader_of(stored);
-        rows += (int64_t)reader_varint(&in);
-        if (!flow_decode_row(op->flow, aggregate->keys, &in, &aggregate->arena, old)) return false;
-        for (size_t i = 0; i < aggregate->call_count; i++)
-            accumulator_decode(&aggregate->calls[i].accumulator, &in, &totals[i]);
-        if (!reader_done(&in)) return state_corrupt(state);
-        if (!compute_results(aggregate, totals, old)) return false;
-    }
     if (rows < 0) return state_corrupt(state);
     if (rows == 0 && key_count != 0)
-        return !existed || (state_delete(state, group->memo.key) && flow_emit(op, old, -1));
+        return !existed ||
+               (state_delete(state, group->memo.key) && (aggregate->gives_final_rows || flow_emit(op, old, -1)));
+    if (!existed && aggregate->idle_us != 0 && !set_timer(aggregate, group->memo.key, op->flow->now_us)) return false;
     for (size_t k = 0; k < key_count; k++) new[k] = existed ? old[k] : group->keys[k];
     for (size_t i = 0; i < aggregate->call_count; i++)
         if (!merge_call(aggregate, group, i, &totals[i])) return false;
     if (!compute_results(aggregate, totals, new) || !store_group(aggregate, group, rows, new, totals)) return false;
-    if (existed && same_results(aggregate, old, new)) return true;
+    if (aggregate->gives_final_rows || (existed && same_results(aggregate, old, new))) return true;
     return (!existed || flow_emit(op, old, -1)) && flow_emit(op, new, 1);
 }
 
@@ -431,21 +460,47 @@ static bool merge_changes(struct aggregate_operator *aggregate)
 
 /* ---- forgetting closed windows ---- */
 
-static bool evict_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+static bool delete_page(struct state_scan *scan, const struct data_row *rows, size_t count)
 {
     struct aggregate_operator *aggregate = scan->ctx;
     for (size_t i = 0; i < count; i++)
         if (!state_delete(&aggregate->base.flow->state, rows[i].key)) return false;
+    return true;
+}
+
+static bool evict_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    struct aggregate_operator *aggregate = scan->ctx;
     aggregate->evicted += count;
     scan->done = aggregate->evicted >= EVICTIONS_MAX;
-    return true;
+    return delete_page(scan, rows, count);
+}
+
+/* A group's values follow it, under keys that begin with its own. All closed windows are given in one epoch, and in their order. */
+static bool give_final_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    struct aggregate_operator *aggregate = scan->ctx;
+    struct flow_operator *op = &aggregate->base;
+    struct buf *last = &aggregate->evicted_group;
+    size_t start = op->flow->state.prefix.n + 2;
+    for (const struct data_row *row = rows; row < rows + count; row++) {
+        struct stored_group group;
+        if (last->n != 0 && row->key.n > last->n && memcmp(row->key.p, last->p, last->n) == 0) continue;
+        buf_clear(last);
+        buf_put_bytes(last, row->key);
+        op->stamp = stamp_of(flow_time(op->flow), bytes_of(row->key.p + start, row->key.n - start));
+        if (!load_group(aggregate, row->value, &group) || !flow_emit(op, group.row, 1)) return false;
+    }
+    arena_reset(&aggregate->arena);
+    op->flow->has_clock_changes = true;
+    return delete_page(scan, rows, count) && evaluator_poll(&op->flow->evaluator);
 }
 
 static bool evict_closed_windows(struct aggregate_operator *aggregate)
 {
     struct flow_operator *op = &aggregate->base;
     struct position *position = flow_position(op);
-    int64_t closed = closed_up_to(aggregate);
+    int64_t closed = window_key_closed(&aggregate->window);
     if (closed == INT64_MIN || (position->minor != 0 && (int64_t)position->major > closed)) return true;
     state_key_begin(&op->flow->state, op->number, &aggregate->key);
     state_key_begin(&op->flow->state, op->number, &aggregate->value);
@@ -453,12 +508,63 @@ static bool evict_closed_windows(struct aggregate_operator *aggregate)
     value_encode_key(TYPE_TIMESTAMP, value_int(closed + 1), 0, &aggregate->value);
     struct state_scan scan = {.lo = buf_view(&aggregate->key),
                               .hi = buf_view(&aggregate->value),
-                              .flags = DATA_KEYS_ONLY,
-                              .page = evict_page,
+                              .flags = aggregate->gives_final_rows ? 0 : DATA_KEYS_ONLY,
+                              .page = aggregate->gives_final_rows ? give_final_page : evict_page,
                               .ctx = aggregate};
     if (!state_scan(&op->flow->state, &scan)) return false;
     if (!scan.done) *position = (struct position){(uint64_t)(closed + 1), 1};
-    return true;
+    return flow_emit_rest(op);
+}
+
+/* ---- forgetting idle groups ---- */
+
+static bool keeps_values(const struct aggregate_operator *aggregate)
+{
+    for (size_t i = 0; i < aggregate->call_count; i++)
+        if (aggregate->calls[i].keeps_values) return true;
+    return false;
+}
+
+/* DISTINCT does not take its row back, and so gives it again if it comes again. */
+static bool forget_group(struct aggregate_operator *aggregate, struct bytes key, const struct value *row)
+{
+    struct flow_operator *op = &aggregate->base;
+    const struct state *state = &op->flow->state;
+    op->stamp = stamp_of(flow_time(op->flow), key);
+    return (keeps_values(aggregate)
+                ? state_scan(state, &(struct state_scan){key, .flags = DATA_KEYS_ONLY, .page = delete_page, aggregate})
+                : state_delete(state, key)) &&
+           (op->append_only || flow_emit(op, row, -1));
+}
+
+static bool check_idle_groups(void *ctx, const struct bytes *names, size_t count)
+{
+    struct aggregate_operator *aggregate = ctx;
+    struct flow_operator *op = &aggregate->base;
+    arena_reset(&op->scratch);
+    struct bytes *keys = ARENA_ARRAY(&op->scratch, struct bytes, count), *stored;
+    for (size_t i = 0; i < count; i++) {
+        state_key_begin(&op->flow->state, op->number, &aggregate->key);
+        buf_put_bytes(&aggregate->key, names[i]);
+        keys[i] = bytes_in_arena(&op->scratch, buf_view(&aggregate->key));
+    }
+    bool ok = state_get(&op->flow->state, keys, count, &op->scratch, &stored);
+    for (size_t i = 0; ok && i < count; i++) {
+        struct stored_group group;
+        ok = (stored[i].p != NULL || state_corrupt(&op->flow->state)) && load_group(aggregate, stored[i], &group) &&
+             (group.changed_us + aggregate->idle_us < op->flow->now_us
+                  ? forget_group(aggregate, keys[i], group.row)
+                  : set_timer(aggregate, keys[i], group.changed_us));
+    }
+    arena_reset(&aggregate->arena);
+    return ok;
+}
+
+static bool forget_idle_groups(struct aggregate_operator *aggregate)
+{
+    struct flow_operator *op = &aggregate->base;
+    return timers_fire(&aggregate->timers, &flow_position(op)->major, op->flow->now_us, check_idle_groups, aggregate) &&
+           flow_emit_rest(op);
 }
 
 /* ---- the operator ---- */
@@ -507,6 +613,7 @@ static bool finish_aggregate(struct flow_operator *op)
     if (op->flow->is_first && aggregate->keys.count == 0) /* it has its one row even without input */
         find_group(aggregate, &(struct value){0});
     return (!exchanges_groups(op) || exchange_groups(aggregate)) && merge_changes(aggregate) &&
+           (aggregate->idle_us == 0 || forget_idle_groups(aggregate)) &&
            (op->flow->task != 0 || evict_closed_windows(aggregate));
 }
 
@@ -518,6 +625,8 @@ static void deinit_aggregate(struct flow_operator *op)
     arena_deinit(&aggregate->arena);
     buf_deinit(&aggregate->key);
     buf_deinit(&aggregate->value);
+    buf_deinit(&aggregate->timers.key);
+    buf_deinit(&aggregate->evicted_group);
     for (size_t to = 0; to < op->flow->task_count; to++) buf_deinit(&aggregate->outgoing[to]);
 }
 
@@ -527,7 +636,8 @@ static void order_keys(struct aggregate_operator *aggregate, const struct waterm
     int first = window != NULL ? column_list_find(keys, window->end_column) : -1;
     if (first < 0 && window != NULL && window->size_us != 0) first = column_list_find(keys, window->start_column);
     if (first >= 0) {
-        aggregate->window = window;
+        aggregate->window = (struct window_key){window, keys.ids[first]};
+        aggregate->base.window_key = &aggregate->window;
         column_list_add(arena, &aggregate->keys, keys.ids[first]);
     }
     for (size_t k = 0; k < keys.count; k++)
@@ -565,4 +675,23 @@ struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_
                              (!input->append_only && kind != ACCUMULATE_COUNT && kind != ACCUMULATE_SUM);
     }
     return op;
+}
+
+void flow_emit_final_groups(struct flow_operator *groups)
+{
+    ASSERT(groups->window_key != NULL);
+    ((struct aggregate_operator *)groups)->gives_final_rows = true;
+    groups->append_only = true;
+}
+
+bool flow_forget_idle_groups(struct flow_operator *groups, int64_t idle_us)
+{
+    struct aggregate_operator *aggregate = (struct aggregate_operator *)groups;
+    ASSERT(groups->window_key == NULL);
+    groups->is_endless = groups->append_only && aggregate->keys.count != 0;
+    if (aggregate->keys.count == 0) return !keeps_values(aggregate);
+    groups->is_unique = !groups->append_only;
+    aggregate->idle_us = idle_us;
+    aggregate->timers = (struct timers){groups, TIMER_TAG, idle_us};
+    return true;
 }

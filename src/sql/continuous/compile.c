@@ -10,14 +10,17 @@
 #include "sql/bind/bind.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/regional.h"
 #include "sql/continuous/clock_expr.h"
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/join_order.h"
+#include "sql/continuous/lookup_plan.h"
 #include "sql/continuous/rewrite.h"
 #include "sql/continuous/routines.h"
 #include "sql/continuous/stream_rows.h"
 #include "sql/continuous/time_bounds.h"
 #include "sql/continuous/topic_rows.h"
+#include "sql/continuous/view_rules.h"
 #include "sql/plan/planner.h"
 
 enum { FRAME_ROWS_MAX = 10000 };
@@ -33,6 +36,9 @@ struct compiler {
     struct flow_operator *sessions, *sessions_over; /* the last that were made */
     bool needs_version_3, needs_wider_views;        /* earlier releases refuse the query */
     struct column_list results;
+    const struct view_rules *rules;
+    uint32_t looked_up; /* a bit for each of rules->lookup_oids */
+    bool has_final_groups, has_idle_groups;
     int *ordinals; /* by column id: in which order the fingerprint met it. Ids shift when a table gets a new column */
     size_t ordinal_slots;
     int ordinal_count;
@@ -51,6 +57,14 @@ static struct flow_operator *compile(struct compiler *c, const struct plan *plan
 static void *refuse(struct compiler *c, const char *what, const char *hint)
 {
     return flow_refuse(c->builder, what, hint);
+}
+
+/* For an operator that keeps all rows of its input. Dropping some would change later results. */
+static bool check_retention(struct compiler *c, const struct flow_operator *input, const char *what, const char *hint)
+{
+    if (c->rules->retention_us == 0 || !input->is_endless) return true;
+    refuse(c, arena_printf(c->arena, "a retention together with %s, whose later results need old rows", what), hint);
+    return false;
 }
 
 /* ---- the fingerprint ---- */
@@ -204,7 +218,9 @@ static struct flow_operator *compile_clock(struct compiler *c, struct flow_opera
     now.sites = ARENA_ARRAY(c->arena, void *, finished->size);
     c->builder->failed = !expr_eval(&now, finished, &(struct batch){NULL, 1}, c->arena, &bound);
     if (c->builder->failed || bound->null) return refuse(c, "a comparison with a time that is NULL", NULL);
-    return flow_clock(input, *time, comparison, bound->i, list_of(c, kept));
+    struct flow_operator *filter = flow_clock(input, *time, comparison, bound->i, list_of(c, kept));
+    if (comparison == COMPARE_GT || comparison == COMPARE_GE) filter->is_endless = false;
+    return filter;
 }
 
 /* Adds the column `result`, which has the value of an expression that reads the clock. */
@@ -215,6 +231,8 @@ static struct flow_operator *compile_timed(struct compiler *c, struct flow_opera
     struct flow_timed timed = {list_of(c, column_set_union(c->arena, kept, expr->columns))};
     struct expr_list indicators = {0};
     c->needs_wider_views = true;
+    if (!check_retention(c, input, "this use of the clock", "Compare a column with now() minus an interval."))
+        return NULL;
     expr = clock_as_column(c->builder, expr, clock);
     timed.value = compile_exprs(c, &expr, 1);
     note_columns(c, &result, 1);
@@ -271,26 +289,51 @@ static struct column_set columns_for(struct compiler *c, struct demand demand)
 
 /* ---- leaves ---- */
 
-static struct flow_operator *compile_scan(struct compiler *c, const struct plan *plan, struct demand demand)
+/* Its bit for `looked_up`; 0 if the option lookup does not name the table. */
+static uint32_t lookup_bit(const struct compiler *c, const struct plan *scan)
+{
+    uint32_t bits = 0;
+    for (size_t i = 0; scan != NULL && i < c->rules->lookup_count; i++)
+        if (c->rules->lookup_oids[i] == scan->scan->relation->oid) bits |= 1u << i;
+    return bits;
+}
+
+static bool is_cql_scan(const struct compiler *c, const struct plan *scan)
+{
+    for (size_t i = 0; i < c->rewriting->cql_scan_count; i++)
+        if (c->rewriting->cql_scans[i] == scan->scan) return true;
+    return false;
+}
+
+/* Checks that a view can read these columns of the table, and gives their positions in it. */
+static struct column_list table_positions(struct compiler *c, const struct plan *plan, struct column_set wanted)
 {
     const struct relation *table = plan->scan->relation;
-    struct column_set wanted = columns_for(c, demand);
     struct column_list positions = {0};
-    if (table->kind != OBJECT_TABLE || table->unpopulated)
-        return refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
-    if (table_whole_family(&c->builder->txn->names, c->arena, table).count > 1)
-        return refuse(c, arena_printf(c->arena, "\"%s\" as a source: other tables inherit from it", table->name), NULL);
+    if (table->kind != OBJECT_TABLE || table->unpopulated || table->continuous.rules.discards_rows)
+        refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
+    else if (table_whole_family(&c->builder->txn->names, c->arena, table).count > 1)
+        refuse(c, arena_printf(c->arena, "\"%s\" as a source: other tables inherit from it", table->name), NULL);
     if (table->placement.kind != PLACED_IN_DATABASE || relation_is_partitioned(table)) c->needs_version_3 = true;
     note_number(c, table->oid);
     for (size_t i = 0; i < wanted.count; i++) {
         column_list_add(c->arena, &positions, column_list_find(plan->produces, wanted.ids[i]));
-        if ((size_t)positions.ids[i] >= table->column_count) return refuse(c, "a system column", NULL);
-        note_number(c, (uint64_t)table->columns[positions.ids[i]].number);
+        if ((size_t)positions.ids[i] >= table->column_count) refuse(c, "a system column", NULL);
+        else note_number(c, (uint64_t)table->columns[positions.ids[i]].number);
     }
-    bool of_cql = false;
-    for (size_t i = 0; i < c->rewriting->cql_scan_count; i++)
-        of_cql = of_cql || c->rewriting->cql_scans[i] == plan->scan;
-    return satisfy(c, flow_table(c->flow, table, list_of(c, wanted), positions, of_cql), demand);
+    return positions;
+}
+
+static struct flow_operator *compile_scan(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    const struct relation *table = plan->scan->relation;
+    struct column_set wanted = columns_for(c, demand);
+    if (lookup_bit(c, plan) != 0)
+        return refuse(c, arena_printf(c->arena, "the lookup table \"%s\" in this place", table->name),
+                      "Write the events first, and add each lookup table with JOIN or LEFT JOIN.");
+    struct column_list positions = table_positions(c, plan, wanted);
+    if (c->builder->failed) return NULL;
+    return satisfy(c, flow_table(c->flow, table, list_of(c, wanted), positions, is_cql_scan(c, plan)), demand);
 }
 
 static struct flow_operator *compile_collection(struct compiler *c, const struct plan *plan, struct demand demand)
@@ -323,6 +366,7 @@ static struct flow_operator *compile_source(struct compiler *c, const struct pla
     struct flow_operator *stream = (is_topic ? flow_topic : flow_stream)(c->flow, plan->source->description,
                                                                          plan->produces);
     if (stream == NULL) c->builder->failed = true;
+    else stream->is_endless = true;
     return satisfy(c, stream, demand);
 }
 
@@ -413,6 +457,7 @@ static struct flow_operator *add_watermark(struct compiler *c, struct flow_opera
     c->builder->columns[model.start_column].name = call->resolved.function->columns[TIME_WINDOW_START].name;
     c->builder->columns[model.end_column].name = call->resolved.function->columns[TIME_WINDOW_END].name;
     c->has_window = true;
+    expand->is_endless = true; /* a row that a table loses after its window has closed is late, and so stays */
     if (size->kind == EXPR_CONSTANT && !size->value.null &&
         !time_window_length(size->value, &model.size_us, c->builder->error))
         c->builder->failed = true;
@@ -428,7 +473,7 @@ static struct flow_operator *compile_timely(struct compiler *c, const struct pla
     struct flow_operator *input = compile(c, plan, demand);
     const struct flow_expr *event_time = compile_exprs(c, &time, 1);
     if (input == NULL || c->builder->failed) return NULL;
-    c->has_window = c->needs_version_3 = true;
+    c->has_window = c->needs_version_3 = input->is_endless = true;
     return flow_window(input, *event_time,
                        (struct watermark){.closed_us = INT64_MIN, .end_column = time_column, .of_instants = true},
                        list_of(c, demand.columns));
@@ -495,6 +540,26 @@ static struct plan_call without_clock(struct compiler *c, struct plan_call call,
     return call;
 }
 
+/* Applies the options emit and retention. */
+static bool bound_groups(struct compiler *c, const struct flow_operator *input, struct flow_operator *groups)
+{
+    if (groups->window_key != NULL) {
+        if (c->rules->emits_final) flow_emit_final_groups(groups);
+        c->has_final_groups = c->rules->emits_final;
+        return true;
+    }
+    if (c->rules->retention_us == 0 || !input->is_endless) {
+        groups->is_endless = input->is_endless && groups->unique_columns.count != 0;
+        return true;
+    }
+    c->has_idle_groups = c->has_idle_groups || groups->unique_columns.count != 0;
+    if (!input->append_only)
+        return check_retention(c, input, "a grouping of rows that may change",
+                               "Group by window, or set emit = 'final'.");
+    return flow_forget_idle_groups(groups, c->rules->retention_us) ||
+           check_retention(c, input, "a total that keeps its values", "Group by window.");
+}
+
 /* Also for DISTINCT, which is a grouping without aggregates. */
 static struct flow_operator *compile_groups(struct compiler *c, const struct plan *plan, struct demand demand)
 {
@@ -523,6 +588,7 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
     struct flow_operator *input = compile(c, plan_mapper_finish(&timed), (struct demand){read});
     if (input == NULL) return NULL;
     struct flow_operator *groups = flow_aggregate(input, keys, calls, results);
+    if (!bound_groups(c, input, groups)) return NULL;
     /* An operator in between that follows the clock may still change the rows of a session that has ended. */
     for (const struct flow_operator *op = of_sessions ? c->sessions_over->parent : groups; op != groups;
          op = op->parent)
@@ -692,7 +758,9 @@ static struct flow_operator *compile_window(struct compiler *c, const struct pla
     bool forgets = c->watermark_is_of_rows && find_session_gap(c->builder, plan, &gap_us);
     struct flow_operator *input = forgets ? compile_timely(c, plan->inputs[0], below, keys.ids[plan->partition_count])
                                           : compile(c, plan->inputs[0], below);
-    if (input == NULL) return NULL;
+    if (input == NULL || !check_retention(c, input, "a window function, LIMIT, DISTINCT ON or a scalar subquery",
+                                          "Let a second view read the rows that this one keeps."))
+        return NULL;
     if (!forgets) return satisfy(c, flow_over(input, &over, results), demand);
     c->sessions = flow_sessions(input, plan->keys, gap_us);
     c->sessions_over = flow_over(c->sessions, &over, results);
@@ -716,7 +784,7 @@ static struct flow_operator *compile_sets(struct compiler *c, const struct plan 
             column_list_add(c->arena, &renamed[side], plan->exprs.items[side * width + k]->number);
         note_columns(c, renamed[side].ids, width);
         inputs[side] = compile(c, plan->inputs[side], (struct demand){column_set_of(c->arena, renamed[side])});
-        if (inputs[side] == NULL) return NULL;
+        if (inputs[side] == NULL || !check_retention(c, inputs[side], "INTERSECT or EXCEPT", NULL)) return NULL;
     }
     return satisfy(c, flow_sets(inputs, renamed, plan->produces, plan->kind == PLAN_EXCEPT, plan->all), demand);
 }
@@ -817,12 +885,118 @@ static struct flow_operator *compile_equijoin(struct compiler *c, const struct p
         struct demand below = {with_columns_of(c, kept, keys[side]), pushed[side]};
         sides[side].input = forgets ? compile_timely(c, plan->inputs[side], below, interval.time_columns[side])
                                     : compile(c, plan->inputs[side], below);
-        if (sides[side].input == NULL) return NULL;
+        if (sides[side].input == NULL ||
+            (!forgets && !check_retention(c, sides[side].input, "this join",
+                                          "Name the table in the option lookup, or join within an interval.")))
+            return NULL;
         sides[side].watermark = forgets ? flow_window_watermark(sides[side].input) : NULL;
         sides[side].reach_us = forgets ? interval.reach_us[side] : 0;
     }
+    for (size_t side = 0; side < 2 && keys[0].count != 0 && !forgets; side++) {
+        const struct plan *scan = plan_plain_scan(plan->inputs[side]);
+        const struct flow_operator *other = sides[1 - side].input;
+        if (scan != NULL && !sides[side].preserved && other->append_only && other->is_endless)
+            c->flow->advice.joined_table = scan->scan->relation;
+    }
     struct expr *rest = on.count != 0 ? expr_combine(c->builder, EXPR_AND, on) : NULL;
     return satisfy(c, flow_join(sides, keys[0].count, rest != NULL ? compile_exprs(c, &rest, 1) : NULL), demand);
+}
+
+/* ---- lookup joins ---- */
+
+/* The columns that the query computes from the table's. They are NULL for an event without a row. */
+static struct column_list computed_from_row(struct compiler *c, const struct plain_scan *table,
+                                            const struct flow_lookup *lookup, struct column_set wanted,
+                                            struct expr_list *out_values)
+{
+    struct column_list computed = {0};
+    for (size_t i = 0; i < table->computed.count; i++) {
+        struct expr *value = table->values.items[i];
+        struct expr *cases[] = {expr_column(c->builder, lookup->mark_column), value,
+                                expr_constant(c->builder, value->type, value_null())};
+        if (!column_set_has(wanted, table->computed.ids[i])) continue;
+        column_list_add(c->arena, &computed, table->computed.ids[i]);
+        expr_list_add(c->builder, out_values,
+                      lookup->is_left ? expr_node(c->builder, EXPR_CASE, value->type, cases, ARRAY_COUNT(cases))
+                                      : value);
+    }
+    return computed;
+}
+
+static const struct flow_expr *compile_all(struct compiler *c, struct expr_list conditions)
+{
+    struct expr *all = conditions.count != 0 ? expr_combine(c->builder, EXPR_AND, conditions) : NULL;
+    return all != NULL ? compile_exprs(c, &all, 1) : NULL;
+}
+
+/* Divides the equalities into the keys of an index and conditions, to which it adds the others. */
+static void choose_index(struct compiler *c, const struct plan *scan, struct expr_list equalities,
+                         struct expr_list others, struct flow_lookup *lookup)
+{
+    compile_all(c, equalities);
+    compile_all(c, others);
+    uint64_t fingerprint = c->flow->fingerprint;
+    struct lookup_keys keys = lookup_take_keys(c->builder, scan, &equalities);
+    lookup->index = keys.index;
+    lookup->key_count = keys.of_event.count;
+    lookup->event_keys = compile_exprs(c, keys.of_event.items, lookup->key_count);
+    lookup->row_keys = compile_exprs(c, keys.of_row.items, lookup->key_count);
+    lookup->row_condition = compile_all(c, lookup_take_constants(c->builder, &equalities));
+    expr_list_add_all(c->builder, &equalities, others);
+    lookup->condition = compile_all(c, equalities);
+    c->flow->fingerprint = fingerprint;
+    if (keys.index == NULL)
+        flow_await_index(c->flow, arena_printf(c->arena, "a lookup in \"%s\" without an index", lookup->table->name),
+                         "Compare the leading columns of its primary key, or of an index that is not partial, with =.");
+}
+
+static struct flow_operator *compile_events(struct compiler *c, const struct plan *events, struct demand demand,
+                                            const struct plan *scan)
+{
+    const struct relation *table = scan->scan->relation;
+    if (is_cql_scan(c, scan) || table_has_home(table) || table_is_by_region(table))
+        return refuse(
+            c, arena_printf(c->arena, "\"%s\" as a lookup table: it is of CQL, or has a LOCALITY", table->name), NULL);
+    struct flow_operator *op = compile(c, events, demand);
+    if (op == NULL || op->append_only) return op;
+    return refuse(c, arena_printf(c->arena, "a lookup in \"%s\" for rows that may change or go", table->name),
+                  "Look up the rows of a stream or a topic, or of windows with emit = 'final'.");
+}
+
+/* `side` is that of the table. All that the query does with the table's rows before the join is done with the pairs instead. */
+static struct flow_operator *compile_lookup(struct compiler *c, const struct plan *plan, size_t side,
+                                            struct demand demand, struct expr_list on)
+{
+    const struct plan *events = plan->inputs[1 - side];
+    struct plain_scan table = plain_scan_of(c->builder, plan->inputs[side]);
+    struct flow_lookup lookup = {table.scan->scan->relation, .is_left = plan->join == JOIN_LEFT};
+    struct expr_list pushed = take_conditions(c, &demand.conditions, events->outputs), values = {0}, none = {0};
+    struct expr_list *written = lookup.is_left ? &on : &demand.conditions, others = table.conditions;
+    for (size_t i = 0; i < written->count; i++)
+        expr_list_add(c->builder, &others,
+                      flow_substitute(c->builder, written->items[i], table.computed, table.values));
+    *written = none;
+    if (c->builder->failed) return NULL;
+    struct expr_list equalities = lookup_take_equalities(c->builder, table.scan, &others);
+    lookup.mark_column = builder_add_column(c->builder, (struct column_info){.type = TYPE_BOOL, .typmod = -1});
+    struct column_list computed = computed_from_row(c, &table, &lookup, columns_for(c, demand), &values);
+    struct column_set given = with_columns_of(
+        c, column_set_minus(c->arena, columns_for(c, demand), column_set_of(c->arena, computed)), values);
+    struct column_set read = with_columns_of(c, with_columns_of(c, given, others), equalities);
+    struct column_set of_event = only_those_in(c, read, events->outputs);
+    struct column_set of_row = only_those_in(c, read, table.scan->outputs);
+    c->looked_up |= lookup_bit(c, table.scan);
+    note_number(c, (uint64_t)PLAN_JOIN << 32 | JOIN_LOOKUP << 8 | plan->join);
+    lookup.positions = table_positions(c, table.scan, of_row);
+    lookup.row_columns = list_of(c, of_row);
+    lookup.event_columns = list_of(c, of_event);
+    choose_index(c, table.scan, equalities, lookup.is_left ? others : none, &lookup);
+    struct flow_operator *op = compile_events(c, events, (struct demand){of_event, pushed}, table.scan);
+    if (op == NULL) return NULL;
+    op = satisfy(c, flow_lookup(op, &lookup), (struct demand){given, lookup.is_left ? none : others});
+    note_columns(c, computed.ids, computed.count);
+    if (op != NULL && values.count != 0) op = flow_map(op, compile_exprs(c, values.items, values.count), computed);
+    return satisfy(c, op, demand);
 }
 
 static struct flow_operator *compile_join(struct compiler *c, const struct plan *plan, struct demand demand)
@@ -838,6 +1012,10 @@ static struct flow_operator *compile_join(struct compiler *c, const struct plan 
         return compile(c, plan->inputs[1], demand);
     }
     if (plan->inputs[1]->outer.count != 0) return refuse(c, "a reference to an outer query in this place", NULL);
+    if (plan->join != JOIN_FULL && lookup_bit(c, plan_plain_scan(plan->inputs[1])) != 0)
+        return compile_lookup(c, plan, 1, demand, on);
+    if (plan->join == JOIN_INNER && lookup_bit(c, plan_plain_scan(plan->inputs[0])) != 0)
+        return compile_lookup(c, plan, 0, demand, on);
     return compile_equijoin(c, plan, demand, on);
 }
 
@@ -881,6 +1059,25 @@ static struct flow_operator *compile(struct compiler *c, const struct plan *plan
     }
 }
 
+/* A view with none of these options has the fingerprint that it has always had. */
+static void note_rules(struct compiler *c)
+{
+    unsigned rules = (c->rules->retention_us != 0) | c->rules->emits_final << 1 | c->rules->discards_rows << 2;
+    if (rules != 0) note_number(c, rules);
+}
+
+static bool check_lookups_are_used(struct compiler *c)
+{
+    for (size_t i = 0; i < c->rules->lookup_count; i++) {
+        const struct relation *table = schema_object(&c->builder->txn->names, c->rules->lookup_oids[i]);
+        if ((c->looked_up >> i & 1) == 0)
+            return sql_fail(c->flow->state.err, "22023",
+                            "the option lookup names \"%s\", which the query does not join",
+                            table != NULL ? table->name : "a dropped table");
+    }
+    return true;
+}
+
 bool flow_compile(struct dataflow *flow)
 {
     const struct relation *view = flow->view;
@@ -906,6 +1103,8 @@ bool flow_compile(struct dataflow *flow)
     c.watermark_is_of_rows = view->continuous.watermark_us >= 0 && !plan_has_time_window(c.builder, statement.plan);
     c.needs_wider_views = rewriting.needs_wider_views;
     c.results = statement.results;
+    c.rules = &view->continuous.rules;
+    note_rules(&c);
     note_columns(&c, statement.results.ids, statement.results.count);
     struct flow_operator *root = compile(&c, statement.plan,
                                          (struct demand){column_set_of(c.arena, statement.results)});
@@ -915,7 +1114,8 @@ bool flow_compile(struct dataflow *flow)
     if ((c.needs_version_3 && gate_cluster_version(gate) < CLUSTER_VERSION_3) ||
         (c.needs_wider_views && !gate_has_feature(gate, FEATURE_WIDER_VIEWS)))
         return sql_fail(flow->state.err, "0A000", "this query in a continuous view: not until all nodes are upgraded");
-    flow_output(root, statement.results);
+    struct flow_result result = {statement.plan, root, statement.results, c.has_final_groups, c.has_idle_groups};
+    if (!check_lookups_are_used(&c) || !flow_add_output(&result)) return false;
     return c.has_window || view->continuous.watermark_us < 0 ||
            sql_fail(
                flow->state.err, "22023",

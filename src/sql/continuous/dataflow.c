@@ -17,6 +17,7 @@ void *flow_add_operator(struct dataflow *flow, const struct flow_class *class, s
     for (size_t i = 0; i < input_count; i++) {
         inputs[i]->parent = op;
         inputs[i]->side = i;
+        op->is_endless = op->is_endless || inputs[i]->is_endless;
     }
     flow->operators = arena_grow(&flow->arena, flow->operators, flow->operator_count, sizeof(void *));
     flow->operators[flow->operator_count++] = op;
@@ -29,6 +30,7 @@ void flow_inherit(struct flow_operator *op, const struct flow_operator *input)
     op->in_stream_order = input->in_stream_order;
     op->is_unique = input->is_unique;
     op->unique_columns = input->unique_columns;
+    op->window_key = input->window_key;
     op->watermark = input->watermark;
 }
 

@@ -58,6 +58,20 @@ struct watermark {
     int64_t committed_us; /* closed_us at the last checkpoint; valid once the operator has finished */
 };
 
+/* A column that has the start or the end of a window. */
+struct window_key {
+    const struct watermark *watermark;
+    int column;
+};
+
+/* Rows in which it is at most this have a closed window. */
+static inline int64_t window_key_closed(const struct window_key *key)
+{
+    const struct watermark *watermark = key->watermark;
+    if (watermark == NULL || watermark->closed_us == INT64_MIN) return INT64_MIN;
+    return watermark->closed_us - (key->column == watermark->end_column ? 0 : watermark->size_us);
+}
+
 /* Where an operator runs in an epoch that has several tasks. */
 enum flow_place {
     FLOW_IN_FIRST_TASK, /* which gets all its rows, and alone calls its finish */
@@ -102,7 +116,9 @@ struct flow_operator {
     bool in_stream_order; /* they follow the order of one stream, however that is cut into epochs */
     bool is_unique;       /* no two of its rows agree in unique_columns, and a row goes before its successor comes */
     struct column_list unique_columns;
-    const struct watermark *watermark; /* no row has a window that is closed; or NULL */
+    const struct window_key *window_key; /* the first of those; its closed windows don't change any more. Or NULL */
+    bool is_endless;                     /* more and more rows come, and stay, although no table grows */
+    const struct watermark *watermark;   /* no row has a window that is closed; or NULL */
 
     /* The rows that flow_emit has collected. */
     struct column_list row_columns;
@@ -142,6 +158,16 @@ struct dataflow {
     int64_t now_us;
     int64_t net_rows; /* of the view */
     uint64_t changed_rows;
+
+    /* Rises whenever rows may follow that were written after all that came before had been read (lookup.c). */
+    uint64_t input_round;
+    const struct flow_operator *source_at_hand;
+
+    struct {
+        const struct relation *joined_table; /* that it follows for a join with events; or NULL */
+        bool stores_endlessly;
+    } advice;                      /* for flow_advise */
+    const struct sql_error *unmet; /* not NULL: the operators must not run; see flow_await_index */
 
     struct feed_parts parts; /* all stored rows that it reads */
     uint64_t pace_rows;      /* that it takes from each topic, if reading_ns is not 0 */
@@ -290,7 +316,36 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
 struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_list keys,
                                      const struct flow_call *calls, struct column_list results);
 bool flow_take_groups(void *ctx, struct bytes message); /* of another task, for the aggregate `ctx` */
-void flow_output(struct flow_operator *input, struct column_list results);
+/* Makes a grouping by window give each group once, when the window has closed. */
+void flow_emit_final_groups(struct flow_operator *groups);
+/* Makes a grouping of rows that never go forget the groups that have got no row for so long. False if its state would grow all the
+ * same. */
+bool flow_forget_idle_groups(struct flow_operator *groups, int64_t idle_us);
+
+struct flow_operator *flow_output(struct flow_operator *input, struct column_list results);
+bool flow_shows_unique_columns(const struct flow_operator *input, struct column_list results);
+void flow_begin_row_key(const struct flow_operator *output, struct buf *key); /* replaces the content */
+bool flow_drop_row(struct flow_operator *output, struct bytes key, const struct value *row);
+
+/* ---- lookup.c, retention.c, sink_output.c ---- */
+
+struct flow_lookup {
+    const struct relation *table;
+    const struct index *index;
+    const struct flow_expr *event_keys, *row_keys; /* for the leading keys of the index */
+    size_t key_count;
+    struct column_list event_columns, row_columns;
+    struct column_list positions; /* of row_columns in the table */
+    int mark_column;              /* is true unless the event is given without a row */
+    /* What must hold beside equal keys: of the row alone, and of the pair. Either may be NULL. */
+    const struct flow_expr *row_condition, *condition;
+    bool is_left;
+};
+
+struct flow_operator *flow_lookup(struct flow_operator *events, const struct flow_lookup *plan);
+/* Drops old late rows, and unless it is NULL, the old rows of `output`. Those are numbered, or stored by `window`. */
+void flow_retention(struct dataflow *flow, struct flow_operator *output, const struct window_key *window);
+void flow_sink_output(struct flow_operator *input, struct column_list results);
 
 /* ---- over.c, clock.c, timed.c, sets.c ---- */
 

@@ -192,6 +192,7 @@ bool flow_drain(struct dataflow *flow, uint32_t channel, bool (*take)(void *ctx,
     if (!team_close(flow->team, channel, TEAM_ANY, flow->state.err)) return false;
     while (team_receive(flow->team, channel, TEAM_ANY, &message, flow->state.err)) {
         if (message.p == NULL) return true;
+        flow->input_round++;
         if (!take(ctx, message) || !sql_txn_poll(flow->state.txn, flow->state.err)) return false;
     }
     return false;

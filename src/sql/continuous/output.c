@@ -24,6 +24,7 @@ struct output_operator {
     struct buf key, next_key, value;
     struct entry_scratch entries;
     uint64_t numbered; /* rows, in this task */
+    bool has_begun;
 };
 
 static bool remove_entry(void *rows, const struct index_entry *entry) { return state_delete(rows, entry->key); }
@@ -186,11 +187,31 @@ static bool write_contents(struct output_operator *output)
 
 /* ---- the operator ---- */
 
+static bool begin_writing(struct output_operator *output)
+{
+    const struct relation *view = output->base.flow->view;
+    if (output->has_begun) return true;
+    output->has_begun = true;
+    if (view->followed) txn_feed_changes(output->rows.txn->data);
+    return cached_table_mark(output->rows.txn, view, output->rows.err);
+}
+
+void flow_begin_row_key(const struct flow_operator *output, struct buf *key)
+{
+    begin_key((const struct output_operator *)output, key);
+}
+
+bool flow_drop_row(struct flow_operator *output, struct bytes key, const struct value *row)
+{
+    output->stamp = stamp_of(flow_time(output->flow), identity_of(key));
+    return begin_writing((struct output_operator *)output) &&
+           remove_row((struct output_operator *)output, key, row, false);
+}
+
 static bool push_output(struct flow_operator *op, size_t side, const struct delta *delta)
 {
     struct output_operator *output = (struct output_operator *)op;
-    if (!cached_table_mark(output->rows.txn, op->flow->view, output->rows.err)) return false;
-    if (op->flow->view->followed) txn_feed_changes(output->rows.txn->data);
+    if (!begin_writing(output)) return false;
     for (size_t r = 0; r < delta->rows.count; r++) {
         struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->row_columns.count);
         flow_read_row(delta, op->row_columns, r, row);
@@ -206,9 +227,11 @@ static bool push_output(struct flow_operator *op, size_t side, const struct delt
 static bool finish_output(struct flow_operator *op)
 {
     const struct output_operator *output = (struct output_operator *)op;
-    if (output->keying != BY_NUMBER)
-        return !op->flow->has_stamps || op->flow->task != 0 ||
-               stamps_expire(&op->flow->state, &flow_position(op)->minor, flow_time(op->flow));
+    bool removes_rows = output->keying != BY_NUMBER || op->flow->view->continuous.rules.retention_us != 0;
+    if (removes_rows && op->flow->has_stamps && op->flow->task == 0 &&
+        !stamps_expire(&op->flow->state, &flow_position(op)->minor, flow_time(op->flow)))
+        return false;
+    if (output->keying != BY_NUMBER) return true;
     int64_t highest = (int64_t)(output->numbered != 0 ? number_of(output, output->numbered - 1)
                                                       : flow_position(op)->major);
     if (!flow_share_highest(op, &highest)) return false;
@@ -226,14 +249,19 @@ static void deinit_output(struct flow_operator *op)
     entry_scratch_deinit(&output->entries);
 }
 
-void flow_output(struct flow_operator *input, struct column_list results)
+bool flow_shows_unique_columns(const struct flow_operator *input, struct column_list results)
+{
+    for (size_t k = 0; input->is_unique && k < input->unique_columns.count; k++)
+        if (column_list_find(results, input->unique_columns.ids[k]) < 0) return false;
+    return input->is_unique;
+}
+
+struct flow_operator *flow_output(struct flow_operator *input, struct column_list results)
 {
     static const struct flow_class class = {push_output, finish_output, deinit_output};
     struct dataflow *flow = input->flow;
     struct output_operator *output = flow_add_operator(flow, &class, sizeof *output, &input, 1);
-    bool is_unique = input->is_unique;
-    for (size_t k = 0; is_unique && k < input->unique_columns.count; k++)
-        is_unique = column_list_find(results, input->unique_columns.ids[k]) >= 0;
+    bool is_unique = flow_shows_unique_columns(input, results);
     output->keying = is_unique ? BY_UNIQUE_COLUMNS : input->append_only ? BY_NUMBER : BY_CONTENT;
     output->unique_columns = input->unique_columns;
     output->base.row_columns = results;
@@ -246,4 +274,5 @@ void flow_output(struct flow_operator *input, struct column_list results)
     output->prefix[PREFIX_BYTES] = 1;
     output->rows = flow->state;
     output->rows.prefix = bytes_of(output->prefix, sizeof output->prefix);
+    return &output->base;
 }

@@ -3,20 +3,23 @@
  *
  * Each step is one transaction that locks the row of progress. A capture moves the position in the view's changes and queues
  * them as one numbered batch. A sink deletes from its queue in the transaction that appends to the topic or enters the file. So each
- * change is written once, and a sink that fails holds up neither the view nor the other sink.
+ * change is written once, and a sink that fails holds up neither the view nor the other sink. A view that stores no rows
+ * queues them itself (sink_output.c). A topic that gets upserts is told of a row that went only if none with its key came.
  *
  *   progress   format u8 | the numbers of struct progress, as varints
  *   a queue    key: batch (8) | 0 for rows that went, 1 for those that came | a rising number (4);  value: encoded rows
  *   rejected   key: a number (8);  value: the queue's space, the weight, the batch (varints) | the reason (lp) | the row (lp)
  *              The number 0 has their count (varint). They came with FEATURE_WIDER_VIEWS. */
 #include "data/changes/wakeup.h"
+#include "document/spool.h"
 #include "scalar/func/json_build.h"
 #include "scalar/value/jsonb.h"
 #include "sql/continuous/sink_internal.h"
 #include "sql/continuous/stream_rows.h"
 #include "sql/continuous/table_feed.h"
+#include "sql/storage/row.h"
 
-enum { FORMAT = 1, CHUNK_BYTES = 32 << 10, CHUNK_KEY_BYTES = 13 };
+enum { FORMAT = 1, CHUNK_KEY_BYTES = 13 };
 enum { IDLE_CAPTURE_MS = 2000 }; /* without changes, the position is written only this often */
 enum { SPACE_PROGRESS, SPACE_TOPIC_QUEUE, SPACE_FILE_QUEUE, SPACE_IMAGES, SPACE_REJECTED };
 
@@ -27,14 +30,18 @@ struct progress {
     uint64_t files_ms;                 /* when the last file was written */
 };
 
+enum chunk_kind { CHUNK_WENT, CHUNK_CAME, CHUNK_TOMBSTONES, CHUNK_KINDS };
+
 struct sinks {
     const struct relation *view;
     struct state state;
     struct progress progress;
     uint64_t now_ms;
     struct buf key;
-    struct buf chunks[2]; /* of a capture: rows that went, and rows that came */
+    struct buf chunks[CHUNK_KINDS]; /* of a capture */
     uint32_t chunk_count;
+    struct doc_context sorting;
+    struct spool *upserts; /* by key and then a byte: 0 for a row that came; 1 for one that went, with its image */
 };
 
 static struct state sinks_state(struct sql_txn *txn, const struct relation *view, uint8_t prefix[4],
@@ -44,13 +51,13 @@ static struct state sinks_state(struct sql_txn *txn, const struct relation *view
     return (struct state){txn, txn->database->table, bytes_of(prefix, 4), err};
 }
 
-static bool lock_progress(struct sinks *sinks)
+static bool read_progress(struct sinks *sinks, enum data_lock lock)
 {
     struct progress *progress = &sinks->progress;
     struct bytes stored;
     state_key_begin(&sinks->state, SPACE_PROGRESS, &sinks->key);
     *progress = (struct progress){.topic_batch = 1, .files_batch = 1};
-    if (!state_lock(&sinks->state, buf_view(&sinks->key), DATA_UPDATE, &stored)) return false;
+    if (!state_lock(&sinks->state, buf_view(&sinks->key), lock, &stored)) return false;
     if (stored.p == NULL) return true;
     struct reader in = reader_of(stored);
     uint8_t format = reader_u8(&in);
@@ -64,40 +71,151 @@ static bool lock_progress(struct sinks *sinks)
     return (format == FORMAT && reader_done(&in)) || state_corrupt(&sinks->state);
 }
 
-static bool commit_progress(struct sinks *sinks)
+static bool write_progress(struct sinks *sinks)
 {
     const struct progress *progress = &sinks->progress;
     const uint64_t numbers[] = {progress->position.major, progress->position.minor, progress->last_batch,
                                 progress->captured_ms,    progress->topic_batch,    progress->files_batch,
                                 progress->files_ms};
-    struct sql_txn *txn = sinks->state.txn;
     struct buf value = {0};
     buf_put_u8(&value, FORMAT);
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(&value, numbers[i]);
     state_key_begin(&sinks->state, SPACE_PROGRESS, &sinks->key);
     bool ok = state_put(&sinks->state, buf_view(&sinks->key), buf_view(&value));
     buf_deinit(&value);
-    return ok && txn->engine->callbacks->commit(txn, sinks->state.err);
+    return ok;
+}
+
+static bool commit_progress(struct sinks *sinks)
+{
+    struct sql_txn *txn = sinks->state.txn;
+    return write_progress(sinks) && txn->engine->callbacks->commit(txn, sinks->state.err);
+}
+
+static bool put_chunk(struct sinks *sinks, enum chunk_kind kind, uint64_t batch, uint32_t number, struct bytes chunk)
+{
+    const struct continuous_options *options = &sinks->view->continuous;
+    enum chunk_kind not_for_topic = options->rules.upsert_key_count != 0 ? CHUNK_WENT : CHUNK_TOMBSTONES;
+    for (uint16_t space = SPACE_TOPIC_QUEUE; space <= SPACE_FILE_QUEUE; space++) {
+        if (space == SPACE_TOPIC_QUEUE ? options->sinks.topic == NULL || kind == not_for_topic
+                                       : options->sinks.files == NULL || kind == CHUNK_TOMBSTONES)
+            continue;
+        state_key_begin(&sinks->state, space, &sinks->key);
+        buf_put_be64(&sinks->key, batch);
+        buf_put_u8(&sinks->key, kind == CHUNK_CAME);
+        buf_put_be32(&sinks->key, number);
+        if (!state_put(&sinks->state, buf_view(&sinks->key), chunk)) return false;
+    }
+    return true;
+}
+
+/* ---- for a view's epoch ---- */
+
+bool sinks_read_position(struct sql_txn *txn, const struct relation *view, enum data_lock lock,
+                         struct sink_position *out, struct sql_error *err)
+{
+    uint8_t prefix[4];
+    struct sinks sinks = {view, sinks_state(txn, view, prefix, err)};
+    bool ok = read_progress(&sinks, lock);
+    struct position position = sinks.progress.position;
+    *out = (struct sink_position){sinks.progress.last_batch, position.minor == view->storage_id ? position.major : 0};
+    buf_deinit(&sinks.key);
+    return ok;
+}
+
+bool sinks_queue_added(struct sql_txn *txn, const struct relation *view, uint64_t batch, uint32_t number,
+                       struct bytes chunk, struct sql_error *err)
+{
+    uint8_t prefix[4];
+    struct sinks sinks = {view, sinks_state(txn, view, prefix, err)};
+    bool ok = put_chunk(&sinks, CHUNK_CAME, batch, number, chunk);
+    buf_deinit(&sinks.key);
+    return ok;
+}
+
+bool sinks_end_batch(struct sql_txn *txn, const struct relation *view, struct sql_error *err)
+{
+    uint8_t prefix[4];
+    struct sinks sinks = {view, sinks_state(txn, view, prefix, err)};
+    bool ok = read_progress(&sinks, DATA_UPDATE);
+    sinks.progress.last_batch++;
+    ok = ok && write_progress(&sinks);
+    buf_deinit(&sinks.key);
+    return ok;
+}
+
+bool sinks_forget_row(struct sql_txn *txn, const struct relation *view, struct bytes row_key, struct sql_error *err)
+{
+    uint8_t prefix[4];
+    struct state state = sinks_state(txn, view, prefix, err);
+    struct buf key = {0};
+    state_key_begin(&state, SPACE_IMAGES, &key);
+    buf_put(&key, row_key.p + PREFIX_BYTES, row_key.n - PREFIX_BYTES);
+    bool ok = state_delete(&state, buf_view(&key));
+    buf_deinit(&key);
+    return ok;
 }
 
 /* ---- capturing ---- */
 
-static bool queue_chunk(struct sinks *sinks, bool came)
+static bool queue_chunk(struct sinks *sinks, enum chunk_kind kind)
 {
-    const struct view_sinks *options = &sinks->view->continuous.sinks;
-    struct buf *chunk = &sinks->chunks[came];
-    if (chunk->n == 0) return true;
-    sinks->chunk_count++;
-    for (uint16_t space = SPACE_TOPIC_QUEUE; space <= SPACE_FILE_QUEUE; space++) {
-        if ((space == SPACE_TOPIC_QUEUE ? options->topic : options->files) == NULL) continue;
-        state_key_begin(&sinks->state, space, &sinks->key);
-        buf_put_be64(&sinks->key, sinks->progress.last_batch + 1);
-        buf_put_u8(&sinks->key, came);
-        buf_put_be32(&sinks->key, sinks->chunk_count);
-        if (!state_put(&sinks->state, buf_view(&sinks->key), buf_view(chunk))) return false;
-    }
+    struct buf *chunk = &sinks->chunks[kind];
+    bool ok = chunk->n == 0 ||
+              put_chunk(sinks, kind, sinks->progress.last_batch + 1, ++sinks->chunk_count, buf_view(chunk));
     buf_clear(chunk);
-    return true;
+    return ok;
+}
+
+static bool add_to_chunk(struct sinks *sinks, enum chunk_kind kind, struct bytes image)
+{
+    buf_put_lp(&sinks->chunks[kind], image);
+    return sinks->chunks[kind].n < SINK_CHUNK_BYTES || queue_chunk(sinks, kind);
+}
+
+static bool sorting_ok(const struct sinks *sinks)
+{
+    struct sql_txn *txn = sinks->state.txn;
+    return sql_txn_ok(txn, doc_status(&sinks->sorting, &txn->data_error), sinks->state.err);
+}
+
+/* Keys count as equal only if they are identical, as they do in a topic. */
+static bool note_upsert(struct sinks *sinks, struct bytes image, bool came)
+{
+    const struct relation *view = sinks->view;
+    const struct view_rules *rules = &view->continuous.rules;
+    struct reader in = reader_of(image);
+    struct arena_mark mark = arena_mark(&sinks->sorting.arena);
+    buf_clear(&sinks->key);
+    for (size_t c = 0; c < view->column_count; c++) {
+        const uint8_t *start = in.p;
+        if (!value_decode(&sinks->sorting.arena, view->columns[c].type, &in, &(struct value){0}))
+            return state_corrupt(&sinks->state);
+        for (size_t k = 0; k < rules->upsert_key_count; k++)
+            if (rules->upsert_keys[k] == view->columns[c].number)
+                buf_put_lp(&sinks->key, bytes_of(start, (size_t)(in.p - start)));
+    }
+    arena_release(&sinks->sorting.arena, mark);
+    state_key_shorten(&sinks->key, 0);
+    buf_put_u8(&sinks->key, !came);
+    spool_add(&sinks->sorting, sinks->upserts, buf_view(&sinks->key), came ? BYTES_LIT("") : image);
+    return sorting_ok(sinks);
+}
+
+static bool queue_tombstones(struct sinks *sinks)
+{
+    struct buf last_key = {0};
+    bool ok = true;
+    for (struct spool_entry change; ok && spool_peek(&sinks->sorting, sinks->upserts, &change);
+         spool_pass(sinks->upserts)) {
+        struct bytes key = bytes_of(change.key.p, change.key.n - 1);
+        if (change.key.p[key.n] != 0 && !bytes_equal(key, buf_view(&last_key)))
+            ok = add_to_chunk(sinks, CHUNK_TOMBSTONES, change.value);
+        buf_clear(&last_key);
+        buf_put_bytes(&last_key, key);
+    }
+    buf_deinit(&last_key);
+    return ok && sorting_ok(sinks) && queue_chunk(sinks, CHUNK_TOMBSTONES);
 }
 
 static bool make_image(void *ctx, const struct value *row, struct buf *out)
@@ -110,8 +228,8 @@ static bool make_image(void *ctx, const struct value *row, struct buf *out)
 static bool note_change(void *ctx, struct bytes image, int64_t weight)
 {
     struct sinks *sinks = ctx;
-    buf_put_lp(&sinks->chunks[weight > 0], image);
-    return sinks->chunks[weight > 0].n < CHUNK_BYTES || queue_chunk(sinks, weight > 0);
+    return (sinks->upserts == NULL || note_upsert(sinks, image, weight > 0)) &&
+           add_to_chunk(sinks, weight > 0 ? CHUNK_CAME : CHUNK_WENT, image);
 }
 
 /* The row of progress is locked before the snapshot is taken, so snapshots rise from one batch to the next. */
@@ -124,10 +242,16 @@ static bool capture(struct sinks *sinks)
                               .image = make_image,
                               .change = note_change,
                               .ctx = sinks};
-    txn_statement(sinks->state.txn->data);
-    if (!table_feed_read_in_order(&feed, &progress->position) || !queue_chunk(sinks, false) ||
-        !queue_chunk(sinks, true))
-        return false;
+    struct sql_txn *txn = sinks->state.txn;
+    if (sinks->view->continuous.rules.discards_rows) return true;
+    sinks->sorting = (struct doc_context){.session = txn->data, .budget = sql_txn_budget(txn)};
+    if (sinks->view->continuous.rules.upsert_key_count != 0) sinks->upserts = spool_new(&sinks->sorting, 0);
+    txn_statement(txn->data);
+    bool ok = table_feed_read_in_order(&feed, &progress->position) && queue_chunk(sinks, CHUNK_WENT) &&
+              queue_chunk(sinks, CHUNK_CAME) && (sinks->upserts == NULL || queue_tombstones(sinks));
+    spool_free(sinks->upserts);
+    arena_deinit(&sinks->sorting.arena);
+    if (!ok) return false;
     bool rests = sinks->state.wakeup != NULL; /* then the feed is kept only from the new position on */
     if (!rests && sinks->chunk_count == 0 && sinks->now_ms - progress->captured_ms < IDLE_CAPTURE_MS) return true;
     progress->last_batch += sinks->chunk_count != 0;
@@ -342,7 +466,7 @@ bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, struct w
     struct sinks sinks = {object_ref(view), sinks_state(txn, view, prefix, err)};
     sinks.state.wakeup = rest;
     catalog_guard(txn, view);
-    bool ok = lock_progress(&sinks);
+    bool ok = read_progress(&sinks, DATA_UPDATE);
     sinks.now_ms = env_wall_ms(txn->engine->env);
     if (ok) find_due(&sinks, due);
     ok = ok && (step == SINK_CAPTURE ? capture(&sinks) : !due[step] || write_queue(&sinks, step));
@@ -350,8 +474,7 @@ bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, struct w
     if (ok) await_queues(&sinks, due);
     object_unref(view);
     buf_deinit(&sinks.key);
-    buf_deinit(&sinks.chunks[0]);
-    buf_deinit(&sinks.chunks[1]);
+    for (size_t kind = 0; kind < CHUNK_KINDS; kind++) buf_deinit(&sinks.chunks[kind]);
     return ok;
 }
 

@@ -10,7 +10,7 @@
 /* A change is a row of the view and then these columns, both of type bigint. */
 #define SINK_WEIGHT_NAME "_weight"
 #define SINK_BATCH_NAME  "_batch"
-enum { SINK_OWN_COLUMNS = 2 };
+enum { SINK_OWN_COLUMNS = 2, SINK_CHUNK_BYTES = 32 << 10 };
 
 static inline struct column sink_column(const struct relation *view, size_t position)
 {
@@ -35,6 +35,22 @@ bool sink_queue_take(struct sink_queue *queue, size_t bytes_max, bool (*each)(vo
 /* Appends a change as a JSON object. *out_row_bytes is where the view's own columns end in `out`. */
 bool sink_change_to_json(struct sql_context *context, const struct relation *view, const struct value *change,
                          struct buf *out, size_t *out_row_bytes);
+
+/* ---- for a view's epoch, in its transaction ---- */
+
+struct sink_position {
+    uint64_t last_batch;
+    hlc_t captured; /* the view's rows up to this version have been queued */
+};
+
+bool sinks_read_position(struct sql_txn *txn, const struct relation *view, enum data_lock lock,
+                         struct sink_position *out, struct sql_error *err);
+/* The others need the position to be locked. A chunk has encoded rows, each lp. */
+bool sinks_queue_added(struct sql_txn *txn, const struct relation *view, uint64_t batch, uint32_t number,
+                       struct bytes chunk, struct sql_error *err);
+bool sinks_end_batch(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+/* For a captured row that the caller deletes: the sinks will not learn of that. */
+bool sinks_forget_row(struct sql_txn *txn, const struct relation *view, struct bytes row_key, struct sql_error *err);
 
 bool topic_sink_prepare(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
 bool topic_sink_write(struct sink_queue *queue);

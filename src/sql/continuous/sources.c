@@ -107,6 +107,8 @@ bool flow_push_page(struct flow_operator *op, const struct value **page, size_t 
     int64_t *weights = arena_alloc(&op->scratch, DELTA_ROWS * sizeof *weights);
     for (size_t r = 0; r < DELTA_ROWS; r++) weights[r] = 1;
     const struct stamp *stamps = op->flow->has_stamps ? stamp_page(op, count) : NULL;
+    op->flow->input_round += op->flow->source_at_hand != op;
+    op->flow->source_at_hand = op;
     op->flow->checkpoint.input_rows += count;
     for (size_t first = 0; first < count; first += DELTA_ROWS) {
         for (size_t c = 0; c < op->row_columns.count; c++) columns[op->row_columns.ids[c]] = page[c] + first;
@@ -131,9 +133,9 @@ static bool read_stream(struct flow_operator *op)
         arena_reset(&op->scratch);
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
         size_t count;
-        if (!stream_rows_next(rows, &context, page, &count) || !flow_will_read(flow, count) ||
-            !flow_push_page(op, page, count))
-            return false;
+        if (!stream_rows_next(rows, &context, page, &count) || !flow_will_read(flow, count)) return false;
+        flow->input_round += stream_has_newer_entries(&rows->reader);
+        if (!flow_push_page(op, page, count)) return false;
     } while (!rows->reader.at_end && (flow->reading_ns == 0 || sql_txn_clock_ns(flow->state.txn) < deadline_ns));
     *flow_position(op) = rows->reader.position;
     flow->checkpoint.skipped_rows += rows->skipped + missed;

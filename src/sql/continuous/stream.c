@@ -207,6 +207,7 @@ bool stream_resume(struct stream_reader *reader, const struct state *state, uint
     if (!load_passed(reader, state, space) || !await_entries(reader, state) ||
         !read_summary(reader, &stream, state->err))
         return false;
+    reader->last_at_resume = stream.last;
     int end_order = compare_ids(stream.last, reader->position);
     if (end_order < 0 && stream.length != 0 && reader->knows_passed)
         return sql_fail(state->err, "55000",
@@ -221,6 +222,11 @@ bool stream_resume(struct stream_reader *reader, const struct state *state, uint
     reader->passed = passed;
     reader->knows_passed = true;
     return true;
+}
+
+bool stream_has_newer_entries(const struct stream_reader *reader)
+{
+    return compare_ids(reader->position, reader->last_at_resume) > 0;
 }
 
 bool stream_suspend(const struct stream_reader *reader, const struct state *state, uint16_t space)

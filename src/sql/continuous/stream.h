@@ -33,7 +33,11 @@ struct stream_reader {
     /* Of the entries that were ever added to the stream, so many have been taken, or removed before that. */
     uint64_t passed;
     bool knows_passed;
+    struct position last_at_resume;
 };
+
+/* Whether it has taken an entry that was added after stream_resume. */
+bool stream_has_newer_entries(const struct stream_reader *reader);
 
 bool stream_check_privilege(struct sql_txn *txn, struct stream_name name, struct sql_error *err);
 

@@ -26,6 +26,8 @@ bool timers_set(struct timers *timers, int64_t time_us, struct bytes name);
 bool timers_fire(struct timers *timers, uint64_t *position, int64_t until_us,
                  bool (*fire)(void *ctx, const struct bytes *names, size_t count), void *ctx);
 
+static inline int64_t timers_fired_until(uint64_t position) { return (int64_t)(position ^ UINT64_C(1) << 63); }
+
 static inline int64_t time_plus(int64_t time_us, int64_t amount_us)
 {
     int64_t sum;

@@ -1,8 +1,11 @@
 /* topic_sink.c - appends changes to a Kafka topic, each as a record whose value is a JSON object.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The key chooses the partition, or without one the row does. So a row's going follows its coming in the same partition. */
+ * The key chooses the partition, or without one the row does. So a row's going follows its coming in the same partition.
+ * An upsert is the row alone, and the going of a row is then a tombstone: a record without a value. */
 #include "base/mutation.h"
+#include "scalar/func/json_build.h"
+#include "scalar/value/jsonb.h"
 #include "sql/catalog/branch_names.h"
 #include "sql/continuous/sink_internal.h"
 #include "sql/continuous/topic_reader.h"
@@ -31,7 +34,7 @@ struct topic_sink {
 
 static bool check_keys(const struct topic *topic, const struct relation *view, struct sql_error *err)
 {
-    return view->continuous.sinks.key_number != 0 ||
+    return view->continuous.sinks.key_number != 0 || view->continuous.rules.upsert_key_count != 0 ||
            !topic_setting_has(&topic->settings, TOPIC_CLEANUP_POLICY, "compact") ||
            sql_fail(err, "55000", "topic \"%s\" is compacted, so the view needs the option topic_key", topic->name);
 }
@@ -76,18 +79,54 @@ static bool make_key(struct topic_sink *sink, struct value value, struct bytes *
     return true;
 }
 
+/* Several columns make a JSON object. A single one must not be NULL, which could not be told from an empty text. */
+static bool make_upsert_key(struct topic_sink *sink, const struct value *change, struct bytes *out)
+{
+    const struct view_rules *rules = &sink->view->continuous.rules;
+    if (rules->upsert_key_count == 1)
+        return (!change[sink->key_column].null ||
+                sql_fail(sink->context.error, "22004", "the key of an upsert is NULL")) &&
+               make_key(sink, change[sink->key_column], out);
+    buf_clear(&sink->key);
+    for (size_t k = 0; k < rules->upsert_key_count; k++) {
+        int position = relation_column_by_number(sink->view, rules->upsert_keys[k]);
+        buf_put_u8(&sink->key, k == 0 ? '{' : ',');
+        json_quote(bytes_str(sink->view->columns[position].name), &sink->key);
+        buf_put_u8(&sink->key, ':');
+        if (!value_to_json(&sink->context, sink->view->columns[position].type, change[position], &sink->key))
+            return false;
+    }
+    buf_put_u8(&sink->key, '}');
+    *out = buf_view(&sink->key);
+    return true;
+}
+
+/* *out_row is the view's own columns in the value. */
+static bool make_record(struct topic_sink *sink, const struct value *change, struct topic_record *out,
+                        struct bytes *out_row)
+{
+    bool is_upsert = sink->view->continuous.rules.upsert_key_count != 0;
+    size_t row_bytes = 0;
+    buf_clear(&sink->value);
+    arena_reset(&sink->scratch);
+    if (is_upsert && change[sink->view->column_count].i < 0) return make_upsert_key(sink, change, &out->key);
+    if (!sink_change_to_json(&sink->context, sink->view, change, &sink->value, &row_bytes)) return false;
+    if (is_upsert) {
+        sink->value.n = row_bytes;
+        buf_put_u8(&sink->value, '}');
+    }
+    out->value = buf_view(&sink->value);
+    *out_row = bytes_of(out->value.p, row_bytes);
+    if (is_upsert) return make_upsert_key(sink, change, &out->key);
+    return sink->key_column < 0 || make_key(sink, change[sink->key_column], &out->key);
+}
+
 static bool add_change(void *ctx, const struct value *change)
 {
     struct topic_sink *sink = ctx;
     struct topic_record record = {.time_ms = sink->now_ms};
-    size_t row_bytes = 0;
-    buf_clear(&sink->value);
-    arena_reset(&sink->scratch);
-    if (!sink_change_to_json(&sink->context, sink->view, change, &sink->value, &row_bytes) ||
-        (sink->key_column >= 0 && !make_key(sink, change[sink->key_column], &record.key)))
-        return false;
-    record.value = buf_view(&sink->value);
-    struct bytes row = bytes_of(record.value.p, row_bytes);
+    struct bytes row = {0};
+    if (!make_record(sink, change, &record, &row)) return false;
     size_t bytes = BATCH_HEADER_BYTES + RECORD_OVERHEAD_BYTES + record.key.n + record.value.n;
     if (bytes > sink->batch_bytes_max)
         return sql_fail(sink->context.error, "54000", "a row of %zu bytes exceeds max.message.bytes of topic \"%s\"",
@@ -130,6 +169,8 @@ bool topic_sink_write(struct sink_queue *queue)
     if (!topic_status_ok(txn, st, err) || !check_keys(&sink.topic, sink.view, err)) return false;
     if (options->sinks.key_number != 0)
         sink.key_column = relation_column_by_number(sink.view, options->sinks.key_number);
+    if (options->rules.upsert_key_count != 0)
+        sink.key_column = relation_column_by_number(sink.view, options->rules.upsert_keys[0]);
     sink.batch_bytes_max = topic_batch_bytes_max(&sink.topic.settings);
     sink.partitions = ARENA_ARRAY(&sink.arena, struct partition_batches, sink.topic.partition_count);
     sink.context = sql_txn_local_context(txn, &sink.scratch, err);

@@ -13,6 +13,7 @@
 #include "sql/continuous/routines.h"
 #include "sql/continuous/table_feed.h"
 #include "sql/continuous/tasks.h"
+#include "sql/continuous/view_rules.h"
 #include "sql/distribute/team.h"
 #include "sql/storage/storage.h"
 
@@ -118,6 +119,10 @@ static bool finish_operators(struct dataflow *flow)
 static bool run_operators(struct dataflow *flow)
 {
     struct routine_scope scope;
+    if (flow->unmet != NULL) {
+        *flow->state.err = *flow->unmet;
+        return false;
+    }
     if (!flow->calls_routines) return finish_operators(flow);
     bool ok = view_routines_enter(&scope, flow->state.txn, flow->view, flow->state.err) && finish_operators(flow);
     view_routines_leave(&scope, flow->state.txn);
@@ -297,7 +302,8 @@ bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct 
 {
     struct epoch epoch = {txn, schema_object(&txn->names, oid), err, .may_spread = txn->run->alone};
     struct dataflow *flow = &epoch.flow;
-    bool ok = open_flow(flow, txn, epoch.view, sql_txn_clock_us(txn), err) && follow_sources(flow);
+    bool ok = open_flow(flow, txn, epoch.view, sql_txn_clock_us(txn), err) && flow_advise(flow, fill) &&
+              follow_sources(flow);
     close_flow(flow);
     if (!ok) return false;
     uint64_t began_ns = sql_txn_clock_ns(txn);

@@ -6,6 +6,7 @@
 #include "sql/continuous/view.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
+#include "sql/ddl/view_rules_ddl.h"
 
 #define INTERVAL_DEFAULT_US (SECOND_US / 2)
 #define INTERVAL_MIN_US     (SECOND_US / 100)
@@ -108,6 +109,11 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
             ok = true;
         } else if (strcmp(name, "files_interval") == 0) {
             ok = read_duration(ddl, option, INTERVAL_MIN_US, DAY_US, "10 ms to 1 day", &sinks->files_interval_us);
+        } else if (strcmp(name, "retention") == 0) {
+            ok = read_duration(ddl, option, SECOND_US, WATERMARK_MAX_US, "1 second to 3650 days",
+                               &out->options.rules.retention_us);
+        } else if (view_rules_has_option(name)) {
+            ok = view_rules_read_option(ddl, option, out);
         } else {
             ok = ddl_check_storage_options(ddl, &options[i], 1);
             is_own = false;
@@ -121,6 +127,7 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
         return sql_fail(ddl->err, "22023", "the option topic_key needs the option topic");
     if (sinks->files_interval_us != 0 && sinks->files == NULL)
         return sql_fail(ddl->err, "22023", "the option files_interval needs the option files");
+    if (!view_rules_check(ddl, out)) return false;
     if (sinks->files_interval_us == 0) sinks->files_interval_us = FILES_DEFAULT_US;
     return (on_sink_error == NULL || read_on_sink_error(ddl, on_sink_error, sinks)) &&
            (sinks_switch == NULL || read_sinks_switch(ddl, sinks_switch, sinks));
@@ -171,14 +178,16 @@ bool continuous_create(struct ddl *ddl, struct relation *view, const struct view
     struct view_sinks *sinks = &view->continuous.sinks;
     view->continuous = request->options;
     if (sinks->topic == NULL && sinks->files == NULL) return continuous_start(ddl, view, fill);
-    if (request->key_column != NULL) {
+    if (request->has_upserts) {
+        if (!view_rules_set_upsert_keys(ddl, view, request->key_column)) return false;
+    } else if (request->key_column != NULL) {
         int position = relation_find_column(view, request->key_column);
         if (position < 0) return sql_fail(ddl->err, "42703", "column \"%s\" does not exist", request->key_column);
         sinks->key_number = view->columns[position].number;
     }
     sinks->topic = object_text(view, sinks->topic);
     sinks->files = object_text(view, sinks->files);
-    view->followed = true;
+    view->followed = !view->continuous.rules.discards_rows;
     return catalog_new_oid(ddl->txn, &sinks->state_id, ddl->err) && continuous_start(ddl, view, fill);
 }
 

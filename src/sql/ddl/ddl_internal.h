@@ -168,6 +168,7 @@ struct view_request {
     bool is_continuous;
     struct continuous_options options;
     const char *key_column; /* of the option topic_key, or NULL */
+    bool has_upserts;       /* by the option topic_format */
 };
 
 /* Checks all options of a materialized view. */

@@ -311,6 +311,10 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
         if (dependency->relation->continuous.state_id != 0 && !session->txn->historic &&
             !stopped_view_check(session->txn, dependency->relation, err))
             return false;
+        if (dependency->relation->continuous.rules.discards_rows) {
+            sql_error_set(err, "55000", "continuous view \"%s\" stores no rows", dependency->relation->name);
+            return sql_hint(err, "It has store_rows = off. Read its topic or its files.");
+        }
         if (dependency->relation->unpopulated) {
             sql_error_set(err, "55000", "materialized view \"%s\" has not been populated", dependency->relation->name);
             return sql_hint(err, "Use the REFRESH MATERIALIZED VIEW command.");

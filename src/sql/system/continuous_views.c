@@ -111,14 +111,33 @@ bool count_state_rows(struct call *call, const struct value *args, struct value 
                                   .lo = state.prefix, .flags = DATA_KEYS_ONLY, .page = count_page, .ctx = out});
 }
 
-/* ---- late rows, which are numbered from 1 without gaps ---- */
+/* ---- late rows, which are numbered from 1 without gaps. A retention drops the first ones ---- */
 
 struct late_listing {
     struct state state;
     uint8_t prefix[4];
-    uint64_t count;
+    uint64_t dropped, count;
     struct bytes *page;
 };
+
+static bool note_first_late_row(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    ((struct late_listing *)scan->ctx)->dropped = get_be64(rows->key.p + rows->key.n - sizeof(uint64_t)) - 1;
+    scan->done = true;
+    return true;
+}
+
+static bool count_dropped(struct late_listing *listing)
+{
+    struct buf prefix = {0};
+    state_key_begin(&listing->state, SPACE_LATE_ROWS, &prefix);
+    listing->dropped = listing->count;
+    bool ok = state_scan(&listing->state, &(struct state_scan){buf_view(&prefix), .flags = DATA_KEYS_ONLY, 1,
+                                                               note_first_late_row, listing});
+    buf_deinit(&prefix);
+    listing->dropped = MIN(listing->dropped, listing->count);
+    return ok;
+}
 
 static bool begin_listing(struct call *call, uint32_t oid, struct late_listing *listing)
 {
@@ -127,7 +146,7 @@ static bool begin_listing(struct call *call, uint32_t oid, struct late_listing *
         !checkpoint_read(&listing->state, DATA_NO_LOCK, call->state_arena, &checkpoint))
         return false;
     listing->count = checkpoint.late_rows;
-    return true;
+    return count_dropped(listing);
 }
 
 static bool read_late_page(struct call *call, struct late_listing *listing, uint64_t first)
@@ -153,12 +172,14 @@ bool late_rows_next(struct call *call, const struct value *args, struct set_stat
         if (!begin_listing(call, (uint32_t)args[0].i, state->data)) return false;
     }
     struct late_listing *listing = state->data;
-    uint64_t index = (uint64_t)state->position++;
-    if (index == listing->count) return end_of_set(state);
-    if (index % LATE_PAGE_ROWS == 0 && !read_late_page(call, listing, index)) return false;
+    uint64_t index = (uint64_t)state->position++, before = listing->dropped + index;
+    if (before == listing->count) return end_of_set(state);
+    if (index % LATE_PAGE_ROWS == 0 && !read_late_page(call, listing, before)) return false;
     struct bytes stored = listing->page[index % LATE_PAGE_ROWS];
-    if (stored.n < 2) return sql_fail(call->context->error, "40001", "the view was dropped or refreshed meanwhile");
-    row[0] = value_int(state->position);
+    if (stored.n < 2)
+        return sql_fail(call->context->error, "40001",
+                        "the view was dropped or refreshed, or its late rows expired, meanwhile");
+    row[0] = value_int((int64_t)before + 1);
     row[1] = value_string(stored.p[0] != 0 ? "insert" : "delete");
     row[2] = value_bytes(bytes_of(stored.p + 1, stored.n - 1));
     return true;

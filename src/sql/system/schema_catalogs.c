@@ -46,6 +46,12 @@ bool pg_namespace_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+/* pg_dump refreshes a populated view after it has created it, which would write the rows of one that stores none twice. */
+static bool is_populated(const struct relation *object)
+{
+    return !object->unpopulated && !object->continuous.rules.discards_rows;
+}
+
 static void begin_class(struct system_scan *scan, const struct relation *object, uint32_t oid, const char *name)
 {
     row_begin(scan);
@@ -55,7 +61,7 @@ static void begin_class(struct system_scan *scan, const struct relation *object,
     row_int(scan, "relowner", relation_owner_oid(scan, object));
     row_set(scan, "reltuples", value_float(-1));
     row_char(scan, "relpersistence", object->temporary ? 't' : object->unlogged ? 'u' : 'p');
-    row_int(scan, "relispopulated", !object->unpopulated);
+    row_int(scan, "relispopulated", is_populated(object));
     row_char(scan, "relreplident", 'n');
 }
 
@@ -79,12 +85,46 @@ static bool is_in_foreign_key(struct system_scan *scan, const struct relation *t
     return false;
 }
 
+enum { VIEW_RULE_OPTIONS_MAX = 6 };
+
+/* Returns how many it has written. Tables have their schema, as pg_dump restores them without a search_path. */
+static size_t show_view_rules(struct system_scan *scan, const struct relation *view, struct value *out)
+{
+    const struct view_rules *rules = &view->continuous.rules;
+    struct arena *arena = scan->context.arena;
+    struct buf text = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < rules->lookup_count; i++) {
+        const struct relation *table = schema_object(&scan->txn->names, rules->lookup_oids[i]);
+        if (table == NULL) continue;
+        buf_put_text(&text, text.n == 0 ? "lookup=" : ", ");
+        sql_quote_identifier(bytes_str(schema_namespace_name(&scan->txn->names, table->namespace_oid)), &text);
+        buf_put_u8(&text, '.');
+        sql_quote_identifier(bytes_str(table->name), &text);
+    }
+    if (text.n != 0) out[count++] = value_string(arena_string(arena, buf_view(&text)));
+    buf_clear(&text);
+    for (size_t k = 0; k < rules->upsert_key_count; k++) {
+        buf_put_text(&text, k == 0 ? "topic_key=" : ", ");
+        sql_quote_identifier(bytes_str(view->columns[relation_column_by_number(view, rules->upsert_keys[k])].name),
+                             &text);
+    }
+    if (text.n != 0) out[count++] = value_string(arena_string(arena, buf_view(&text)));
+    buf_deinit(&text);
+    if (rules->upsert_key_count != 0) out[count++] = value_string("topic_format=upsert");
+    if (rules->emits_final) out[count++] = value_string("emit=final");
+    if (rules->discards_rows) out[count++] = value_string("store_rows=off");
+    if (rules->retention_us != 0)
+        out[count++] = value_string(arena_printf(arena, "retention=%.15g ms", (double)rules->retention_us / 1000));
+    return count;
+}
+
 static void set_continuous_options(struct system_scan *scan, const struct relation *view)
 {
     const struct continuous_options *options = &view->continuous;
     const struct view_sinks *sinks = &options->sinks;
     struct arena *arena = scan->context.arena;
-    struct value texts[11] = {
+    struct value texts[11 + VIEW_RULE_OPTIONS_MAX] = {
         value_string("continuous=true"),
         value_string(arena_printf(arena, "checkpoint_interval=%.15g ms", (double)options->interval_us / 1000))};
     size_t count = 2;
@@ -104,6 +144,7 @@ static void set_continuous_options(struct system_scan *scan, const struct relati
     }
     if (sinks->skips_rejected) texts[count++] = value_string("on_sink_error=skip");
     if (sinks->are_off) texts[count++] = value_string("sinks=off");
+    count += show_view_rules(scan, view, texts + count);
     row_array(scan, "reloptions", texts, count);
 }
 
@@ -618,7 +659,7 @@ bool pg_matviews_rows(struct system_scan *scan)
         begin_named(scan, object, "matviewname");
         row_text(scan, "matviewowner", role_name(&scan->context, relation_owner_oid(scan, object)));
         row_int(scan, "hasindexes", object->index_count > 0);
-        row_int(scan, "ispopulated", !object->unpopulated);
+        row_int(scan, "ispopulated", is_populated(object));
         row_text(scan, "definition", view_definition(&scan->context, object, false));
         row_end(scan);
     }
