@@ -15,9 +15,12 @@ struct parser {
     struct jsonb_writer *writer; /* NULL: only check the syntax */
 };
 
-static int peek(const struct parser *parser) { return parser->at < parser->text.n ? parser->text.p[parser->at] : -1; }
+static inline int peek(const struct parser *parser)
+{
+    return parser->at < parser->text.n ? parser->text.p[parser->at] : -1;
+}
 
-static bool take(struct parser *parser, int c)
+static inline bool take(struct parser *parser, int c)
 {
     if (peek(parser) != c) return false;
     parser->at++;
@@ -83,13 +86,20 @@ static bool read_hex4(struct bytes text, size_t at, uint32_t *out)
     return true;
 }
 
+static void skip_plain_characters(struct parser *parser)
+{
+    const uint8_t *at = parser->text.p + parser->at, *end = parser->text.p + parser->text.n;
+    while (at < end && *at >= ' ' && *at != '"' && *at != '\\') at++;
+    parser->at = (size_t)(at - parser->text.p);
+}
+
 /* Passes over a string, and gives it with its quotes. */
 static bool scan_string(struct parser *parser, struct bytes *out)
 {
     size_t start = parser->at;
     *out = BYTES_LIT("\"\"");
     if (!take(parser, '"')) return fail_syntax(parser, "string");
-    for (; !take(parser, '"'); parser->at++) {
+    for (; skip_plain_characters(parser), !take(parser, '"'); parser->at++) {
         uint32_t unused;
         if (peek(parser) < ' ') return fail_syntax(parser, "string");
         if (!take(parser, '\\')) continue;
@@ -260,11 +270,13 @@ enum json_kind json_text_kind(struct bytes text)
     return found != NULL ? (enum json_kind)(found - first_characters) : JSON_KIND_NUMBER;
 }
 
+static bool ends_item(uint8_t c) { return c == ',' || c == ':' || c == ']' || c == '}' || c == 0; }
+
 /* Takes what lies before the next comma, colon or closing bracket of this level. */
 static struct bytes take_item(struct bytes text, size_t *position)
 {
     size_t at = *position, start = at;
-    for (int depth = 0; depth > 0 || strchr(",:]}", text.p[at]) == NULL; at++) {
+    for (int depth = 0; depth > 0 || !ends_item(text.p[at]); at++) {
         uint8_t c = text.p[at];
         depth += (c == '[' || c == '{') - (c == ']' || c == '}');
         if (c != '"') continue;

@@ -55,7 +55,8 @@ struct aggregate_operator {
     size_t call_count;
     struct window_key window; /* the first key; its watermark is NULL if that is no window */
     bool gives_final_rows;
-    int64_t idle_us; /* after which a group is forgotten; 0: never */
+    bool has_all_rows; /* of this epoch */
+    int64_t idle_us;   /* after which a group is forgotten; 0: never */
     struct timers timers;
     struct buf evicted_group; /* the key of the last one */
     struct arena arena;       /* of the changes */
@@ -344,12 +345,20 @@ static bool merge_call(struct aggregate_operator *aggregate, const struct group_
     return state_scan(&aggregate->base.flow->state, &scan) && accumulator_seal(&call->accumulator, total);
 }
 
+/* With several tasks a window closes only when the next epoch begins. That deletes what earlier epochs have stored of it. */
+static bool gets_no_more_rows(const struct aggregate_operator *aggregate, int64_t window_us)
+{
+    if (aggregate->window.watermark == NULL) return false;
+    struct watermark watermark = *aggregate->window.watermark;
+    if (aggregate->has_all_rows) watermark.closed_us = watermark.next_us;
+    return window_us <= window_key_closed(&(struct window_key){&watermark, aggregate->window.column});
+}
+
 static bool store_group(struct aggregate_operator *aggregate, const struct group_change *group, int64_t rows,
                         const struct value *keys, const struct partial *totals)
 {
     struct dataflow *flow = aggregate->base.flow;
-    if (aggregate->window.watermark != NULL && !aggregate->gives_final_rows &&
-        keys[0].i <= window_key_closed(&aggregate->window))
+    if (aggregate->keys.count != 0 && !aggregate->gives_final_rows && gets_no_more_rows(aggregate, keys[0].i))
         return true;
     buf_clear(&aggregate->value);
     buf_put_varint(&aggregate->value, (uint64_t)rows);
@@ -612,8 +621,9 @@ static bool finish_aggregate(struct flow_operator *op)
     struct aggregate_operator *aggregate = (struct aggregate_operator *)op;
     if (op->flow->is_first && aggregate->keys.count == 0) /* it has its one row even without input */
         find_group(aggregate, &(struct value){0});
-    return (!exchanges_groups(op) || exchange_groups(aggregate)) && merge_changes(aggregate) &&
-           (aggregate->idle_us == 0 || forget_idle_groups(aggregate)) &&
+    if (exchanges_groups(op) && !exchange_groups(aggregate)) return false;
+    aggregate->has_all_rows = true;
+    return merge_changes(aggregate) && (aggregate->idle_us == 0 || forget_idle_groups(aggregate)) &&
            (op->flow->task != 0 || evict_closed_windows(aggregate));
 }
 

@@ -56,6 +56,7 @@ struct watermark {
     int start_column, end_column;
     bool of_instants;     /* end_column has the row's own time, which is late only before closed_us */
     int64_t committed_us; /* closed_us at the last checkpoint; valid once the operator has finished */
+    int64_t next_us;      /* likewise: closed_us in the next epoch will be at least this */
 };
 
 /* A column that has the start or the end of a window. */

@@ -7,7 +7,6 @@
  *
  * The keys of a delta are read together, and its events are then given in their order. If their rows don't fit the cache, the
  * delta is halved, down to a single event, whose rows are given as they are read. */
-#include "base/mutation.h"
 #include "data/txn/handover.h"
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/table_feed.h"
@@ -188,7 +187,6 @@ static bool read_rows(struct lookup_operator *lookup, const struct table_range *
     struct data_cursor *holder = of_epoch != 0 ? data_scan(txn->data, state->table, (struct data_range){state->prefix},
                                                            DATA_KEYS_ONLY, 1)
                                                : NULL;
-    if (MUTATION("lookup_at_snapshot_of_epoch") && of_epoch != 0) lookup->snapshot = of_epoch;
     switch_snapshot(txn->data, lookup->snapshot);
     bool ok = (lookup->snapshot != 0 || take_snapshot(lookup)) && table_scan_open(txn, &options, &scan, state->err);
     for (size_t count = 1; ok && count != 0 && (mode != INTO_CACHE || lookup->cache.bytes < CACHE_BYTES_MAX);) {

@@ -134,6 +134,7 @@ static bool read_stream(struct flow_operator *op)
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
         size_t count;
         if (!stream_rows_next(rows, &context, page, &count) || !flow_will_read(flow, count)) return false;
+        rows->reader.reads_ahead = true; /* not before, as an epoch with much input begins again after one page */
         flow->input_round += stream_has_newer_entries(&rows->reader);
         if (!flow_push_page(op, page, count)) return false;
     } while (!rows->reader.at_end && (flow->reading_ns == 0 || sql_txn_clock_ns(flow->state.txn) < deadline_ns));

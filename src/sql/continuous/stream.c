@@ -13,6 +13,7 @@
 #include "sql/catalog/branch_names.h"
 #include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/read_ahead.h"
 
 enum { PAGE_BYTES = 1 << 20, APPEND_ENTRIES = 256, SHOWN_BYTES = 100 };
 
@@ -83,17 +84,41 @@ static bool refused(struct stream_name name, const struct result *answer, struct
     return sql_fail(err, "42809", "stream \"%.*s\" can't be used: %.*s", SHOWN_TEXT(name.key), SHOWN_TEXT(why));
 }
 
-bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql_error *err)
+/* False if no id can follow the reader's position. */
+static bool build_page_request(const struct stream_reader *reader, size_t count_max, struct buf *out)
 {
     struct kv_id first = {reader->position.major, reader->position.minor + 1};
+    if (first.seq == 0 && first.ms++ == UINT64_MAX) return false;
+    kv_build_xpart(out, reader->name.key, false, first, KV_ID_MAX, count_max, PAGE_BYTES);
+    return true;
+}
+
+static bool ask_for_next_page(struct stream_reader *reader, size_t count_max, struct sql_error *err)
+{
+    struct stream_reader later = *reader;
     struct buf body = {0};
+    uint32_t table = 0;
+    for (struct stream_entry entry; stream_next_entry(&later, &entry);) {
+    }
+    if (!find_table(reader->txn, reader->name, &table, err)) return false;
+    if (build_page_request(&later, count_max, &body))
+        reader->ahead = read_ahead_start(reader->txn->side, table, KV_XPART, buf_view(&body));
+    buf_deinit(&body);
+    return true;
+}
+
+bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql_error *err)
+{
+    struct buf body = {0};
+    bool has_page = reader->ahead != NULL && read_ahead_finish(reader->ahead, reader->txn->data, &reader->page);
+    reader->ahead = NULL;
     reader->entries_left = 0;
     reader->at_end = true;
-    if (first.seq == 0 && first.ms++ == UINT64_MAX) return true;
-    kv_build_xpart(&body, reader->name.key, false, first, KV_ID_MAX, count_max, PAGE_BYTES);
-    bool ok = reader->at_snapshot
-                  ? read_at_snapshot(reader->txn, reader->name, KV_XPART, buf_view(&body), &reader->page, err)
-                  : run_op(reader->txn, reader->name, KV_XPART, OP_READ, buf_view(&body), &reader->page, err);
+    if (!build_page_request(reader, count_max, &body)) return true;
+    bool ok = has_page ||
+              (reader->at_snapshot
+                   ? read_at_snapshot(reader->txn, reader->name, KV_XPART, buf_view(&body), &reader->page, err)
+                   : run_op(reader->txn, reader->name, KV_XPART, OP_READ, buf_view(&body), &reader->page, err));
     buf_deinit(&body);
     if (!ok) return false;
     struct result head = {0}, skipped, more, list;
@@ -104,7 +129,7 @@ bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql
         return refused(reader->name, &head, err);
     reader->entries_left = list.count;
     reader->at_end = more.number == 0;
-    return true;
+    return reader->at_end || !reader->reads_ahead || ask_for_next_page(reader, count_max, err);
 }
 
 static struct position position_of_id(struct bytes id)
@@ -134,7 +159,12 @@ bool stream_next_entry(struct stream_reader *reader, struct stream_entry *out)
     return true;
 }
 
-void stream_reader_deinit(struct stream_reader *reader) { buf_deinit(&reader->page); }
+void stream_reader_deinit(struct stream_reader *reader)
+{
+    read_ahead_abandon(reader->ahead);
+    reader->ahead = NULL;
+    buf_deinit(&reader->page);
+}
 
 /* ---- entries that were removed before they were read ---- */
 

@@ -29,6 +29,8 @@ struct stream_reader {
     size_t entries_left;      /* in the page */
     struct buf page;
     struct reader rest;
+    bool reads_ahead;         /* the caller will take all entries of each page, and then ask for the next */
+    struct read_ahead *ahead; /* of that page; or NULL */
 
     /* Of the entries that were ever added to the stream, so many have been taken, or removed before that. */
     uint64_t passed;

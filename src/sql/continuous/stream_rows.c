@@ -32,11 +32,26 @@ struct page_layout {
     size_t capacity;
     size_t id_column, time_column; /* or SIZE_MAX */
     struct found_field *fields;    /* of each column, in the entry at hand */
+    struct last_field *last;       /* of each column */
 };
 
 bool is_name_in_any_case(struct bytes name, struct bytes given)
 {
     return name.n == given.n && strncasecmp((const char *)name.p, (const char *)given.p, name.n) == 0;
+}
+
+/* Times are slow to parse, and the events of a busy source often have the same one. */
+bool stream_read_field(struct sql_context *context, const struct stream_column *column, struct bytes text,
+                       struct last_field *last, struct value *out)
+{
+    bool is_time = column->type == TYPE_TIMESTAMP || column->type == TYPE_TIMESTAMPTZ || column->type == TYPE_DATE;
+    if (is_time && last->text.p != NULL && bytes_equal(text, last->text)) {
+        *out = last->value;
+        return true;
+    }
+    if (!value_from_text(context, column->type, column->typmod, text, out)) return false;
+    if (is_time) *last = (struct last_field){text, *out};
+    return true;
 }
 
 /* On failure, *column is the one that could not be read. */
@@ -59,7 +74,7 @@ static bool read_entry(const struct stream_description *description, struct sql_
         struct value *out = &values[*column * page->capacity];
         *out = value_null();
         if (!page->fields[*column].exists || *column == page->id_column || *column == page->time_column) continue;
-        if (!value_from_text(context, wanted->type, wanted->typmod, page->fields[*column].text, out)) return false;
+        if (!stream_read_field(context, wanted, page->fields[*column].text, &page->last[*column], out)) return false;
     }
     if (page->id_column != SIZE_MAX) values[page->id_column * page->capacity] = value_bytes(entry->id);
     *column = page->time_column;
@@ -100,6 +115,7 @@ bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, con
                                .id_column = column_named(description, BYTES_LIT(STREAM_ID_COLUMN)),
                                .time_column = column_named(description, BYTES_LIT(STREAM_TIME_COLUMN))};
     page.fields = ARENA_ARRAY(context->arena, struct found_field, description->column_count);
+    page.last = ARENA_ARRAY(context->arena, struct last_field, description->column_count);
     page.values = arena_alloc(context->arena, page.capacity * description->column_count * sizeof *page.values);
     for (size_t c = 0; c < description->column_count; c++) columns[c] = page.values + c * page.capacity;
     *out_count = 0;

@@ -29,4 +29,14 @@ bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, con
 
 bool is_name_in_any_case(struct bytes name, struct bytes given); /* of ASCII letters, which SQL folds */
 
+/* What stream_read_field remembers of a column. Zero it at first. */
+struct last_field {
+    struct bytes text;
+    struct value value;
+};
+
+/* Parses a literal of the column's type. The text must last as long as `last`. */
+bool stream_read_field(struct sql_context *context, const struct stream_column *column, struct bytes text,
+                       struct last_field *last, struct value *out);
+
 #endif

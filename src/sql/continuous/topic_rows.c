@@ -126,15 +126,27 @@ static bool split_value(struct sql_context *context, const struct stream_descrip
     return find_members(context, text, out, description->column_count);
 }
 
+/* Of valid JSON. Such a number is printed as it is written, so it need not become jsonb first. */
+static bool is_natural_number(struct bytes json)
+{
+    for (size_t i = 0; i < json.n; i++)
+        if (!ascii_is_digit(json.p[i])) return false;
+    return true;
+}
+
 static bool read_member(struct sql_context *context, const struct stream_column *column, struct bytes json,
-                        struct value *out)
+                        struct last_field *last, struct value *out)
 {
     struct jsonb_writer writer = {0};
     struct value parsed;
-    if (json.n == 0 || json_text_kind(json) == JSON_KIND_NULL) return true;
+    if (json.n == 0) return true;
+    if ((column->type == TYPE_INT4 || column->type == TYPE_INT8 || column->type == TYPE_INT2) &&
+        is_natural_number(json))
+        return value_from_text(context, column->type, column->typmod, json, out);
+    if (json_text_kind(json) == JSON_KIND_NULL) return true;
     if (json_text_kind(json) == JSON_KIND_STRING && column->type != TYPE_JSONB && column->type != TYPE_JSON)
         return json_text_unquote(context, bytes_in_arena(context->arena, json), &json) &&
-               value_from_text(context, column->type, column->typmod, json, out);
+               stream_read_field(context, column, json, last, out);
     if (!jsonb_finish(context, put_wanted(context, column->type, json, &writer), &writer, &parsed)) return false;
     struct buf formatted = {0};
     struct row_field field = {"", column->type, column->typmod};
@@ -150,6 +162,7 @@ struct page {
     const enum topic_part *parts;  /* of each column */
     struct value *values;          /* values[column * capacity + row] */
     struct wanted_member *members; /* of each column, in the record at hand */
+    struct last_field *last;       /* of each column */
     size_t capacity, count;
 };
 
@@ -175,7 +188,7 @@ static bool read_record(const struct topic_rows *rows, struct sql_context *conte
         case TOPIC_PART_HEADERS: ok = read_headers(context, record->headers, out); break;
         case TOPIC_PART_MEMBER:
             is_split = is_split || split_value(context, &rows->description, record->value, page->members);
-            ok = is_split && read_member(context, wanted, page->members[*column].json, out);
+            ok = is_split && read_member(context, wanted, page->members[*column].json, &page->last[*column], out);
             break;
         }
         if (!ok) return false;
@@ -198,6 +211,7 @@ bool topic_rows_next(struct topic_rows *rows, struct sql_context *context, const
     enum topic_part *parts = ARENA_ARRAY(context->arena, enum topic_part, width);
     struct page page = {parts, .capacity = MAX(PAGE_VALUES / width, (size_t)1)};
     page.members = ARENA_ARRAY(context->arena, struct wanted_member, width);
+    page.last = ARENA_ARRAY(context->arena, struct last_field, width);
     page.values = arena_alloc(context->arena, page.capacity * width * sizeof *page.values);
     for (size_t c = 0; c < width; c++) {
         parts[c] = topic_part_named(rows->description.columns[c].name);

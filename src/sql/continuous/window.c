@@ -93,6 +93,7 @@ static bool finish_window(struct flow_operator *op)
     struct checkpoint *checkpoint = &op->flow->checkpoint;
     load_watermark(window);
     if (!flow_share_highest(op, &window->reached_us)) return false;
+    window->watermark.next_us = window->reached_us;
     if (op->flow->task_count == 1) window->watermark.closed_us = window->reached_us;
     if (window->reached_us == INT64_MIN) return true;
     *flow_position(op) = (struct position){(uint64_t)window->reached_us, 1};
