@@ -69,7 +69,8 @@ static bool drop_rows(struct state_scan *scan, const struct data_row *rows, size
         uint64_t place = retention->window != NULL ? rank_of(values[retention->window_position].i)
                                                    : get_be64(row->key.p + row->key.n - sizeof(uint64_t));
         scan->done = row->version > retention->newest || !take_room(retention);
-        flow_position(op)->major = place + !scan->done;
+        /* An earlier window may be missing here because another task is just writing it, so only a dropped row moves the position on. */
+        flow_position(op)->major = scan->done ? MIN(place, flow_position(op)->major) : place + 1;
         if (scan->done) break;
         if (!flow_drop_row(retention->output, row->key, values) ||
             (retention->has_locked_sinks && !sinks_forget_row(flow->state.txn, flow->view, row->key, flow->state.err)))
