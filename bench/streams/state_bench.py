@@ -1,8 +1,9 @@
 """A continuous view whose state is ten times the node's caches, beside the same view on a node that caches it all.
 
-The view keeps a count and a text of 256 bytes for each user. It first gets one event for each user. In each turn, one transaction
-then appends events of random users to its topic, and the time runs until the view has them all. The kernel's page cache
-still holds the small node's files, unless --slow-disk limits that too and makes each other read take 1 ms, for both nodes.
+The view keeps a count and a text of 256 bytes for each user. It first gets one event for each user. In each turn, one
+transaction then appends events of random users to its topic, and the time runs until the view has them all. The
+kernel's page cache still holds the small node's files. --slow-disk limits that too, for both nodes, and makes each
+read that misses it take 1 ms.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: python3-kafka
@@ -39,9 +40,10 @@ def fill(ours: Cairn, users: int) -> None:
 
 def main() -> None:
     parser = arguments(__doc__, memory_mib=16, events=100_000)
+    parser.add_argument("--users", type=int, metavar="N", help="[as many as make the texts ten times the memory]")
     parser.add_argument("--slow-disk", action="store_true")
     options = parser.parse_args()
-    users = 10 * (options.memory_mib << 20) // NOTE_BYTES
+    users = options.users or 10 * (options.memory_mib << 20) // NOTE_BYTES
     taken: dict[str, int] = {}
 
     def measure(ours: Cairn) -> Sample:

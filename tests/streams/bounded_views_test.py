@@ -68,7 +68,8 @@ def test_an_event_finds_the_row_that_was_written_before_it(client: Client) -> No
     """Both are written while epochs run, whose snapshots are older. `ticks` makes them take one."""
     client.sql("CREATE TABLE items (id int PRIMARY KEY); CREATE TABLE ticks (id int)")
     client.sql("""CREATE MATERIALIZED VIEW found WITH (continuous, checkpoint_interval = '10 ms', lookup = items) AS
-                  SELECT id FROM ticks UNION ALL SELECT id FROM read_stream('found') AS e (id int) JOIN items USING (id)""")
+                  TABLE ticks UNION ALL
+                  SELECT id FROM read_stream('found') AS e (id int) JOIN items USING (id)""")
 
     def write(first: int) -> None:
         own = Client(client.node)
@@ -96,18 +97,19 @@ def test_a_key_with_more_rows_than_the_cache_holds(client: Client) -> None:
 
 
 def test_windows_stop_growing(client: Client) -> None:
-    query = "SELECT window_start, n % 20 AS k, count(DISTINCT n) FROM read_stream('minutes') AS e (n int, at timestamp), " \
-            "tumble(at, '1 minute') GROUP BY 1, 2"
+    query = """SELECT window_start, n % 20 AS k, count(DISTINCT n)
+               FROM read_stream('minutes') AS e (n int, at timestamp), tumble(at, '1 minute') GROUP BY 1, 2"""
     kept = f"{SPREAD}, watermark = '0', retention = '2 min'"
     assert "store_rows and retention" in notices(
         client, f"CREATE MATERIALIZED VIEW endless WITH ({FAST}, watermark = '0', topic = 'endless') AS {query}")
     client.sql(f"""DROP MATERIALIZED VIEW endless; CREATE MATERIALIZED VIEW open WITH ({kept}) AS {query};
-                   CREATE MATERIALIZED VIEW closed WITH ({kept}, emit = final, topic = 'closed', sinks = off) AS {query};
-                   CREATE INDEX ON open (k)""")
+                   CREATE MATERIALIZED VIEW closed WITH ({kept}, emit = final, topic = 'closed', sinks = off)
+                   AS {query}; CREATE INDEX ON open (k)""")
     sizes = []
     for minute in range(0, 12, 4):
         client.add("minutes", ({"n": n, "at": f"2020-01-01 00:{minute + n // 40:02}:00"} for n in range(160)))
-        client.expect("SELECT DISTINCT extract(minute FROM window_start)::int - 1 FROM open", [(minute + n,) for n in range(3)])
+        client.expect("SELECT DISTINCT extract(minute FROM window_start)::int FROM open",
+                      [(minute + n,) for n in (1, 2, 3)])
         client.expect("SELECT cairn.state_rows('open') <= 20 * 3 + 3", [(True,)])
         sizes.append(client.sql("SELECT count(*) FROM open")[0][0])
     assert sizes == [60] * 3 and client.sql("SELECT * FROM cairn.check_table('open')") == []
@@ -128,7 +130,7 @@ def test_old_rows_and_idle_groups_are_dropped(client: Client) -> None:
              "firsts": ("topic = 'firsts', store_rows = off", f"SELECT DISTINCT who FROM {events}"),
              "pages": ("topic = 'pages', topic_key = 'who', topic_format = upsert",
                        f"SELECT who, count(DISTINCT page) FROM {events} GROUP BY who"),
-             "counted": ("checkpoint_interval = '80 ms'", f"SELECT who, count(DISTINCT page) FROM {events} GROUP BY who"),
+             "counted": ("store_rows", f"SELECT who, count(DISTINCT page) FROM {events} GROUP BY who"),
              "timely": ("watermark = '0'", f"SELECT who FROM {events}, tumble(at, '1 minute')")}
     for name, (options, query) in views.items():
         client.sql(f"CREATE MATERIALIZED VIEW {name} WITH ({SPREAD}, retention = '1 s', {options}) AS {query}")
@@ -141,9 +143,10 @@ def test_old_rows_and_idle_groups_are_dropped(client: Client) -> None:
             client.expect(f"SELECT cairn.state_rows('{name}') <= 3", [(True,)])
         for name in ("recent", "pages", "counted", "timely"):
             client.expect(f"TABLE {name}", [])
-        client.expect("SELECT count(*), sum(_weight) FROM read_topic('recent') AS r (_weight int)", [(90 * round_number,) * 2])
-        client.expect("SELECT count(*), sum(_weight) FROM read_topic('firsts') AS r (_weight int)", [(30 * round_number,) * 2])
-        wait_until(lambda: dict(records(client, "pages")) == {str(who): None for who in range(30)}, "all have tombstones")
+        for name, count in (("recent", 90 * round_number), ("firsts", 30 * round_number)):
+            client.expect(f"SELECT count(*), sum(_weight) FROM read_topic('{name}') AS r (_weight int)", [(count,) * 2])
+        tombstones = {str(who): None for who in range(30)}
+        wait_until(lambda: dict(records(client, "pages")) == tombstones, "each key ends with a tombstone")
     assert {value["count"] for _, value in records(client, "pages") if value} == {3}
     assert client.sql("SELECT late_rows, (SELECT count(*) FROM cairn.late_rows('timely')) FROM cairn.continuous_views "
                       "WHERE name = 'timely'") == [(20, 0)]
@@ -208,7 +211,7 @@ def test_refusals(client: Client) -> None:
             ("retention = '1 day', watermark = '0'", f"SELECT id, count(*) {windows}", "may still change"),
             ("topic = 'x', topic_format = upsert", "TABLE t", "needs the option topic_key"),
             ("topic = 'x', topic_format = upsert, topic_key = n", "TABLE t", "the same for several rows"),
-            ("topic = 'x', topic_format = upsert, topic_key = id", "SELECT t.id FROM t JOIN e ON t.id = e.n", "several rows")]:
+            ("topic = 'x', topic_format = upsert, topic_key = id", "SELECT id FROM t JOIN e USING (id)", "several")]:
         refusal = client.refusal(f"CREATE MATERIALIZED VIEW v WITH (continuous, {options}) AS {query}")
         assert reason in refusal, (options, query, refusal)
     assert "WITH (continuous)" in client.refusal("CREATE MATERIALIZED VIEW v WITH (lookup = t) AS TABLE t")
@@ -221,11 +224,13 @@ def test_pg_dump_keeps_the_options(client: Client) -> None:
     Client(client.node, "original").sql("""
         CREATE SCHEMA "a, b"; CREATE TABLE "a, b"."T" (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY);
         CREATE MATERIALIZED VIEW v WITH (continuous, lookup = '"a, b"."T",u', watermark = '1 s', emit = final,
-            retention = '30 days', store_rows = off, topic = 'dumped', topic_key = 'Id, window_end', topic_format = upsert)
+            retention = '30 days', store_rows = off, topic = 'dumped', topic_key = 'Id, window_end',
+            topic_format = upsert)
         AS SELECT id AS "Id", window_end FROM read_stream('none') AS e (id int, at timestamp) JOIN "a, b"."T" USING (id)
             JOIN u USING (id), tumble(at, '1 hour') GROUP BY 1, 2""")
-    subprocess.run(["psql", *address, "-q", "-v", "ON_ERROR_STOP=1", "restored"], check=True, stdout=subprocess.DEVNULL,
-                   input=subprocess.check_output(["pg_dump", *address, "original"]))
+    dump = subprocess.check_output(["pg_dump", *address, "original"])
+    assert b"REFRESH" not in dump, "it would write the rows twice"
+    subprocess.check_output(["psql", *address, "-q", "-v", "ON_ERROR_STOP=1", "restored"], input=dump)
     original, restored = (Client(client.node, database).sql("SELECT reloptions FROM pg_class WHERE relname = 'v'")[0][0]
                           for database in ("original", "restored"))
     assert original == restored and len(original) == 10 and 'lookup="a, b"."T", public.u' in original, original

@@ -1,6 +1,7 @@
 """The part of random_views_test.py for lookup joins, final rows, retention and views without rows.
 
-PostgreSQL joins each round's events with the tables as they are then, and keeps the pairs. A view must equal its query over those."""
+PostgreSQL joins each round's events with the tables as they are then, and keeps the pairs.
+A view must equal its query over those."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import random
@@ -13,15 +14,18 @@ VIEWS, ROUNDS, ROUND_SECONDS, RETENTION_SECONDS = 14, 5, 60, 40
 EVENTS = "k int, v bigint, t text, at timestamp"
 TABLES = """
     CREATE TABLE keyed (k int PRIMARY KEY, v int, t text);
-    CREATE TABLE listed (k bigint, v int, t varchar(9)); CREATE INDEX ON listed (t, v); CREATE INDEX ON listed ((k % 4));
+    CREATE TABLE listed (k bigint, v int, t varchar(9));
+    CREATE INDEX ON listed (t, v); CREATE INDEX ON listed ((k % 4));
     CREATE TABLE parted (k int, v int, t text) PARTITION BY LIST (t); CREATE INDEX ON parted (k);
-    CREATE TABLE parted_a PARTITION OF parted FOR VALUES IN ('a'); CREATE TABLE parted_rest PARTITION OF parted DEFAULT"""
+    CREATE TABLE parted_a PARTITION OF parted FOR VALUES IN ('a');
+    CREATE TABLE parted_rest PARTITION OF parted DEFAULT"""
 KEYS = {"keyed": ["y.k = x.k", "x.v = y.k", "y.k = x.k + 1"], "parted": ["y.k = x.k"],
         "listed": ["y.t = x.t", "y.t = x.t AND y.v = x.k", "y.t = 'a' AND x.v = y.v", "y.k % 4 = x.k"]}
 RESULT = "at timestamp, k int, v bigint, t text"
-TUMBLE = """
-    CREATE FUNCTION hop(at timestamp, size interval, slide interval, OUT window_start timestamp, OUT window_end timestamp)
-    RETURNS SETOF record LANGUAGE sql AS $$ SELECT start, start + size FROM generate_series(
+HOP = """
+    CREATE FUNCTION hop(at timestamp, size interval, slide interval)
+    RETURNS TABLE (window_start timestamp, window_end timestamp) LANGUAGE sql
+    AS $$ SELECT start, start + size FROM generate_series(
         date_bin(slide, at, '1970-01-01'), at - size + interval '1 us', -slide) AS start $$"""
 
 
@@ -65,8 +69,8 @@ class View:
         told = f"SELECT * FROM ({self.query.format(pairs='met_' + self.name)}) r WHERE " + \
             (f"at <= {watermark}" if self.is_final else "true")
         oracle.execute(told)
-        client.expect(f"SELECT at, k, v, t FROM (SELECT at, k, v, t, sum(_weight) AS copies FROM read_topic('{self.name}') "
-                      f"AS r ({RESULT}, _weight int) GROUP BY 1, 2, 3, 4) r, generate_series(1, abs(copies)::int)",
+        sums = f"SELECT at, k, v, t, sum(_weight) FROM read_topic('{self.name}') AS r ({RESULT}, _weight int)"
+        client.expect(f"SELECT at, k, v, t FROM ({sums} GROUP BY 1, 2, 3, 4) r, generate_series(1, abs(sum)::int)",
                       oracle.fetchall())
         oracle.execute(told + f" AND at > {watermark} - interval '{RETENTION_SECONDS} s'" * self.has_retention)
         if self.has_rows:
@@ -85,7 +89,8 @@ def run_event_seed(seed: int, client: Client, oracle: Any) -> None:
     def change_tables() -> None:
         for table in KEYS:
             rows = ", ".join(f"({key}, {rng.randrange(8)}, '{rng.choice('abc')}')" for key in rng.sample(range(8), 4))
-            both(f"DELETE FROM {table} WHERE v = {rng.randrange(8)}; UPDATE {table} SET v = (v + 1) % 8 WHERE k % 3 = 0; "
+            both(f"DELETE FROM {table} WHERE v = {rng.randrange(8)}; "
+                 f"UPDATE {table} SET v = (v + 1) % 8 WHERE k % 3 = 0; "
                  f"INSERT INTO {table} VALUES {rows} ON CONFLICT DO NOTHING")
 
     def append(minute: int) -> int:
@@ -93,14 +98,15 @@ def run_event_seed(seed: int, client: Client, oracle: Any) -> None:
                    "at": f"2020-01-01 00:{minute:02}:{rng.randrange(ROUND_SECONDS):02}"} for _ in range(30))
         events = [{name: value for name, value in event.items() if rng.random() < 0.9} for event in values]
         client.add(f"events{seed}", (event | {"other": 1} for event in events))
-        client.sql(f"SELECT cairn.produce('events{seed}', e::text, e::text) FROM json_array_elements('{json.dumps(events)}') e")
+        client.sql(f"SELECT cairn.produce('events{seed}', e::text, e::text) "
+                   f"FROM json_array_elements('{json.dumps(events)}') e")
         for view in views:
             new = f"json_to_recordset('{json.dumps(events)}') AS e ({EVENTS})"
             oracle.execute(f"INSERT INTO met_{view.name} {view.pairs.format(events=new)}")
         return len(events)
 
     both(f"CREATE SCHEMA seed; SET search_path = seed; {TABLES}")
-    oracle.execute(TUMBLE)
+    oracle.execute(HOP)
     create_topic(client.node, f"events{seed}", 3)
     client.sql(f"CREATE VIEW of_stream AS SELECT * FROM read_stream('events{seed}') AS e ({EVENTS}); "
                f"CREATE VIEW of_topic AS SELECT * FROM read_topic('events{seed}') AS e ({EVENTS})")
