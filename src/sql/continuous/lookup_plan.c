@@ -74,6 +74,14 @@ struct candidate {
     struct expr_list used;
 };
 
+/* The constants in an expression may have been cast in one of the two and not in the other. */
+static bool is_same_key(struct builder *builder, struct expr *a, struct expr *b)
+{
+    a = expr_simplify(builder, a);
+    b = expr_simplify(builder, b);
+    return a != NULL && b != NULL && expr_equal(builder, expr_strip_casts(a), expr_strip_casts(b));
+}
+
 static bool match_key(struct builder *builder, const struct plan *scan, struct expr_list conditions, struct expr *key,
                       struct candidate *candidate)
 {
@@ -81,9 +89,7 @@ static bool match_key(struct builder *builder, const struct plan *scan, struct e
         struct expr *condition = conditions.items[i];
         for (size_t side = 0; side < 2; side++) {
             struct expr *of_row = condition->args[side], *of_event = condition->args[1 - side];
-            if (!expr_equal(builder, expr_strip_casts(of_row), expr_strip_casts(key)) ||
-                column_set_overlaps(of_event->columns, scan->outputs))
-                continue;
+            if (column_set_overlaps(of_event->columns, scan->outputs) || !is_same_key(builder, of_row, key)) continue;
             expr_list_add(builder, &candidate->keys.of_event, of_event);
             expr_list_add(builder, &candidate->keys.of_row, of_row);
             expr_list_add(builder, &candidate->used, condition);
