@@ -99,7 +99,8 @@ static bool have_same_tree(const struct dataflow *a, const struct dataflow *b, s
 /* Whether the view's rows come of flow->last_groups alone, by operators that treat each row by itself. */
 static bool ends_in_groups(const struct dataflow *flow)
 {
-    if (flow->last_groups == NULL || flow->view->continuous.watermark_us >= 0) return false;
+    const struct continuous_options *options = &flow->view->continuous;
+    if (flow->last_groups == NULL || options->watermark_us >= 0 || options->rules.retention_us != 0) return false;
     size_t last = flow->last_groups->number;
     for (size_t i = 0; i + 1 < flow->operator_count; i++) {
         const struct flow_operator *op = flow->operators[i];

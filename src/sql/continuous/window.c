@@ -105,6 +105,7 @@ static bool finish_window(struct flow_operator *op)
     struct window_operator *window = (struct window_operator *)op;
     load_watermark(window);
     if (!flow_share_highest(op, &window->reached_us)) return false;
+    window->watermark.next_us = window->reached_us;
     if (op->flow->task_count == 1) window->watermark.closed_us = window->reached_us;
     store_watermark(window);
     return true;
