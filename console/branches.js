@@ -1,8 +1,9 @@
 // Lists, creates, compares, resets and drops branches, through SQL's functions.
 // SPDX-License-Identifier: Apache-2.0
-import { get, literal, query } from './api.js';
+import { literal, query } from './api.js';
 import { diffCard } from './branch_diff.js';
 import { cluster } from './cluster.js';
+import { projectBranches } from './dashboard.js';
 import { badge, card, empty, fill, h, loader, notice, table } from './dom.js';
 import { moment } from './format.js';
 
@@ -39,16 +40,9 @@ function address(kind, name, redisDatabase) {
 const partsTable = parts => table(['Kind', 'Source', 'Copy', ['Address', 'mono']],
   parts.map(([kind, source, name, redisDatabase]) => [kind, source, name, address(kind, name, redisDatabase)]));
 
-async function projectBranches() {
-  const { branches } = await get('/api/projects/branches');
-  return card('Branches of the whole project', `cairn branch create NAME --project ${cluster.project} makes one`,
-    table(['Name', 'Of', ['Login and address', 'mono'], 'State', 'Masked', 'As of', 'Expires'], branches.map(each => [
-      each.name, each.project, `USER~${each.name}@${location.host}`, badge(each.state === 'ready' ? 'good' : 'warn', each.state), each.masked ? 'yes' : 'no',
-      each.branched_ms && moment(each.branched_ms), each.expires_ms ? moment(each.expires_ms) : 'never']), 'None that you administer.'));
-}
-
 export function branchesPage(root) {
   const loadOfProject = cluster.project && loader(root.appendChild(h('div')));
+  const showOfProject = () => loadOfProject?.(() => projectBranches(showOfProject));
   const inputs = FIELDS.map(([name, , placeholder]) => h('input', { placeholder, required: name === 'name' }));
   root.append(h('form.card', { submit }, h('h2', {}, 'Branch single databases, tables, buckets and topics'), h('div.fields', {},
     FIELDS.map(([, label], index) => h('label', {}, label, inputs[index])), h('button.primary', {}, 'Create'))));
@@ -110,7 +104,7 @@ export function branchesPage(root) {
 
   load(report); // a user without the grant `monitor` gets no updates
   return () => {
-    loadOfProject?.(projectBranches);
+    showOfProject();
     load(report);
   };
 }

@@ -1,13 +1,15 @@
 // What the console knows of the cluster, and how it keeps that up to date.
 // SPDX-License-Identifier: Apache-2.0
-import { get, post } from './api.js';
+import { get, getOfCluster, post, visited } from './api.js';
 import { addHistory, historyPage, samples } from './history.js';
 
 const POLL_MS = 2000;
+const PROJECTS_MS = 6000;
 const METADATA = { id: 0, name: 'metadata', replication: 'raft', consistency: 'strong' };
 
 export const cluster = {
-  project: null, // the name of the login's project, unless that is the default one
+  project: visited, // the name of the project that is shown, unless that is the default one
+  projects: null, // the last /api/projects, if the browser's login administers the cluster
   status: null, // the last /status.json, or in a project the last /api/console/project
   error: null, // why it could not be renewed
   seenAt: 0,
@@ -18,6 +20,9 @@ export const cluster = {
   samples: [], // of the last hour: { time, reads, writes, median, slow, nodes }; see history.js
 };
 
+/** Whether the user administers the project that is shown, or the cluster. */
+export const administers = () => cluster.project ? Boolean(cluster.status?.administers) : cluster.projects !== null;
+export const overseesProjects = () => !cluster.project && cluster.projects?.length > 0;
 export const isDown = node => node.state === 'down';
 export const isInternal = table => table.id === 0 || table.name.startsWith('_');
 
@@ -53,8 +58,22 @@ async function renewHistory() {
 async function renewProject() {
   const status = await post('project', {});
   const tables = new Map(status.tables.map(table => [table.id, table]));
-  if (status.project) Object.assign(cluster, { project: status.project, status, tables, error: null, seenAt: Date.now() });
+  if (status.project) Object.assign(cluster, { project: status.project, status, tables, nodes: status.nodes, error: null, seenAt: Date.now() });
 }
+
+let projectsDueAt = 0;
+
+export async function renewProjects() {
+  projectsDueAt = Date.now() + PROJECTS_MS;
+  try {
+    return cluster.projects = (await getOfCluster('/api/projects')).projects;
+  } catch (error) {
+    if (error.status === 403) [cluster.projects, projectsDueAt] = [null, Infinity];
+    throw error;
+  }
+}
+
+const renewProjectsIfDue = () => Date.now() >= projectsDueAt && renewProjects().catch(() => {});
 
 /** Never returns. Pauses while the page is hidden, and slows down if the node is slow to answer. */
 export async function watchCluster(changed) {
@@ -62,11 +81,11 @@ export async function watchCluster(changed) {
     const began = performance.now();
     let statusTook = 0;
     if (!document.hidden && cluster.project) {
-      await renewProject().catch(error => { cluster.error = error; });
+      await Promise.all([renewProject().catch(error => { cluster.error = error; }), renewProjectsIfDue()]);
       changed();
     } else if (!document.hidden) {
       try {
-        const [status, alerts] = await Promise.all([get('/status.json'), get('/api/alerts/history')]);
+        const [status, alerts] = await Promise.all([get('/status.json'), get('/api/alerts/history'), renewProjectsIfDue()]);
         statusTook = performance.now() - began;
         takeStatus(status);
         cluster.alerts = alerts;

@@ -1,6 +1,7 @@
 // A browser for buckets and files, through WebHDFS. It only reads.
 // SPDX-License-Identifier: Apache-2.0
-import { get, request } from './api.js';
+import { get, request, visited } from './api.js';
+import { inform } from './dialog.js';
 import { card, empty, h, loader, table } from './dom.js';
 import { bytes, moment } from './format.js';
 
@@ -11,10 +12,18 @@ const url = (names, query) => `/webhdfs/v1/${encoded(names)}?${new URLSearchPara
 // A browser resolves these in a URL, and would ask for another path.
 const isAddressable = name => !['', '.', '..'].includes(name);
 
+/** A link would be followed with the browser's own login. */
+async function downloadAsVisitor(names) {
+  const href = URL.createObjectURL(await (await request(url(names, { op: 'OPEN' }), {})).blob());
+  h('a', { href, download: names.at(-1) }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60000);
+}
+
 async function preview(names, size) {
   const data = await (await request(url(names, { op: 'OPEN', length: PREVIEW_BYTES }))).arrayBuffer();
   const text = new TextDecoder().decode(data);
-  const download = h('a', { href: url(names, { op: 'OPEN' }), download: names.at(-1) }, 'Download');
+  const download = visited ? h('button.link', { click: () => downloadAsVisitor(names).catch(error => inform('The download failed', error.message)) }, 'Download')
+    : h('a', { href: url(names, { op: 'OPEN' }), download: names.at(-1) }, 'Download');
   return card(names.at(-1), [size > PREVIEW_BYTES && `the first ${bytes(PREVIEW_BYTES)} of `, bytes(size), ' · ', download],
     text.includes('\0') ? empty('This file is not text.') : h('pre', {}, text));
 }

@@ -1,6 +1,6 @@
 // The busiest keys and partitions, summed over the nodes.
 // SPDX-License-Identifier: Apache-2.0
-import { coverage, fromEachNode } from './cluster.js';
+import { cluster, coverage, fromEachNode } from './cluster.js';
 import { bar, card, h, loader, table } from './dom.js';
 import { count } from './format.js';
 import { describeKey, tableName } from './names.js';
@@ -25,7 +25,7 @@ function keyAndPlace({ table: id, key: text }) {
 }
 
 async function report() {
-  const pages = (await fromEachNode('hot.json')).map(([, page]) => page);
+  const pages = (await fromEachNode(cluster.project ? 'api/project/hot' : 'hot.json')).map(([, page]) => page);
   const load = pages.reduce((sum, page) => sum + page.load_per_s, 0);
   const rates = entry => {
     const share = Math.min(entry.load_per_s / load, 1), percent = `${count(100 * share)} %`;
@@ -38,7 +38,7 @@ async function report() {
     card('Keys', remark, table([['Key', 'mono'], 'Of', 'Partition', ...RATE_COLUMNS],
       keys.map(key => [...keyAndPlace(key), key.partition, ...rates(key)]), 'No key stands out.')),
     card('Partitions', remark, table(['Partition', 'Table', ...RATE_COLUMNS],
-      partitions.map(each => [each.partition, tableName(each.table), ...rates(each)]), 'The cluster is idle.')),
+      partitions.map(each => [each.partition, tableName(each.table), ...rates(each)]), `The ${cluster.project ? 'project' : 'cluster'} is idle.`)),
   ];
 }
 

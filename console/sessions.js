@@ -1,18 +1,28 @@
 // The sessions of all nodes and protocols, those that block others first.
 // SPDX-License-Identifier: Apache-2.0
 import { OWN_MARK, query } from './api.js';
+import { administers, overseesProjects } from './cluster.js';
 import { badge, card, failure, fill, h, loader, notice, table } from './dom.js';
 import { counted, duration } from './format.js';
 
 const ROWS = 200;
 // Without the console's own requests, and the idle connections that browsers keep.
-const SESSIONS = `SELECT pid, usename, datname, host(client_addr) AS client, application_name, state, query,
+const sessionsOf = (source, columns) => `SELECT pid, usename, datname, application_name, state, query, ${columns},
     replace(backend_type, 'client backend', 'postgresql') AS protocol,
-    extract(epoch FROM clock_timestamp() - coalesce(xact_start, query_start)) * 1000 AS ms,
-    array_to_string(pg_blocking_pids(pid), ' ') AS blockers
-  FROM pg_stat_activity WHERE (application_name <> 'console' OR NOT starts_with(query, '${OWN_MARK}'))
+    extract(epoch FROM clock_timestamp() - coalesce(xact_start, query_start)) * 1000 AS ms
+  FROM ${source} WHERE (application_name <> 'console' OR NOT starts_with(query, '${OWN_MARK}'))
     AND (backend_type <> 'http' OR (state = 'active' AND query NOT LIKE '% /api/console'))
   ORDER BY state = 'idle', wait_event_type IS NOT DISTINCT FROM 'IPC', xact_start, pid`;
+const OF_OWN_PROJECT = sessionsOf('pg_stat_activity', "host(client_addr) AS client, array_to_string(pg_blocking_pids(pid), ' ') AS blockers");
+const OF_ALL_PROJECTS = sessionsOf('cairn.all_sessions()', "project, client_host AS client, array_to_string(blocked_by, ' ') AS blockers");
+
+async function querySessions() {
+  if (!overseesProjects()) return { ...await query(OF_OWN_PROJECT), scope: 'all nodes' };
+  return query(OF_ALL_PROJECTS).then(answer => ({ ...answer, scope: 'all nodes and projects', hasProjects: true }), async error => {
+    if (error.code !== '0A000') throw error;
+    return { ...await query(OF_OWN_PROJECT), scope: 'only the default project, until all nodes are upgraded' };
+  });
+}
 
 /** How many sessions wait for this one, directly or behind others. */
 function heldUp(pid, waitersOf) {
@@ -22,14 +32,14 @@ function heldUp(pid, waitersOf) {
 }
 
 async function readSessions() {
-  const { rows, total } = await query(SESSIONS);
+  const answer = await querySessions(), { rows } = answer;
   const waitersOf = new Map();
   for (const session of rows) {
     session.blockers = session.blockers ? session.blockers.split(' ') : [];
     for (const pid of session.blockers) waitersOf.set(pid, [...waitersOf.get(pid) ?? [], session.pid]);
   }
   for (const session of rows) session.heldUp = heldUp(session.pid, waitersOf);
-  return { total, sessions: rows.sort((a, b) => b.heldUp - a.heldUp).slice(0, ROWS) };
+  return { ...answer, sessions: rows.sort((a, b) => b.heldUp - a.heldUp).slice(0, ROWS) };
 }
 
 const twoLines = (first, second) => [h('div', {}, first), ' ', h('div.muted', {}, second)];
@@ -59,12 +69,15 @@ export function sessionsPage(root) {
         `Session ${pid} has ended already.`) }, 'End'));
 
   async function report() {
-    const { sessions, total } = await readSessions();
-    const remark = `${total > sessions.length ? `${sessions.length} of ` : ''}${counted(total, 'session')} · all nodes`;
-    return card('Sessions', remark, table(
-      ['Session', 'User and database', 'Client', 'State', ['Last statement', 'mono long'], 'Stop'],
-      sessions.map(each => [twoLines(each.pid, each.protocol), twoLines(each.usename, each.datname), twoLines(each.client, each.application_name),
-        [twoLines(each.state, each.ms && `for ${duration(Math.max(Number(each.ms), 0))}`), waits(each)], each.query, buttons(each)]),
+    const { sessions, total, scope, hasProjects, notices } = await readSessions();
+    const remark = `${total > sessions.length ? `${sessions.length} of ` : ''}${counted(total, 'session')} · ${scope}`;
+    const only = (isShown, content) => isShown ? [content] : [];
+    return card('Sessions', remark, [...new Set(notices)].map(text => h('p.muted', {}, text)), table(
+      ['Session', ...only(hasProjects, 'Project'), 'User and database', 'Client', 'State', ['Last statement', 'mono long'], ...only(administers(), 'Stop')],
+      sessions.map(each => [twoLines(each.pid, each.protocol), ...only(hasProjects, h('strong', {}, each.project)),
+        twoLines(each.usename, each.datname), twoLines(each.client, each.application_name),
+        [twoLines(each.state, each.ms && `for ${duration(Math.max(Number(each.ms), 0))}`), waits(each)], each.query,
+        ...only(administers(), buttons(each))]),
       'No client is connected.'));
   }
 

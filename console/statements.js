@@ -1,8 +1,8 @@
 // The kinds of statement and request that have taken the most time, and what each user's share uses, on all nodes.
 // SPDX-License-Identifier: Apache-2.0
 import { OWN_MARK, query } from './api.js';
-import { cluster } from './cluster.js';
-import { bar, card, h, loader, numbers, oneAtATime, table } from './dom.js';
+import { cluster, overseesProjects } from './cluster.js';
+import { bar, card, failure, h, loader, numbers, oneAtATime, table } from './dom.js';
 import { bytes, count, duration, durationOrDash } from './format.js';
 import { statementPage } from './statement.js';
 import { spanChoice, statementHistory, summary } from './statement_times.js';
@@ -36,20 +36,25 @@ async function statements() {
       ...[each.quantile(0.5), each.quantile(0.99), each.total].map(durationOrDash), share(each.total / whole)]), 'No statement has run.'));
 }
 
-const TOTALS = `SELECT query AS text, sum(calls) AS calls, sum(total_exec_time) AS total, max(max_exec_time) AS longest FROM pg_stat_statements
-  WHERE NOT starts_with(query, '${OWN_MARK}') AND query NOT LIKE '%/console' GROUP BY 1 HAVING sum(calls) > 0 ORDER BY 3 DESC LIMIT ${STATEMENTS_SHOWN}`;
+const totalsOf = (source, project) => `SELECT ${project} AS project, query AS text, sum(calls) AS calls, sum(total_exec_time) AS total,
+    max(max_exec_time) AS longest FROM ${source} AND NOT starts_with(query, '${OWN_MARK}') AND query NOT LIKE '%/console'
+  GROUP BY 1, 2 ORDER BY 4 DESC LIMIT ${STATEMENTS_SHOWN}`;
+const OWN_TOTALS = totalsOf('pg_stat_statements WHERE calls > 0', "''::text");
+const PROJECTS_TOTALS = totalsOf("cairn.all_statements() WHERE project <> 'default'", 'project');
 
 /** The nodes keep a history only for the default project. */
-async function totals() {
-  const { rows } = await query(TOTALS);
-  return card('Statements', 'by total time, since each node started', table([['Statement', 'mono long'], ...numbers('Calls', 'Mean', 'Longest', 'Total')],
-    rows.map(({ text, calls, total, longest }) => [text, count(calls), ...[total / calls, longest, total].map(duration)]), 'No statement has run.'));
+async function totals(ofProjects) {
+  const { rows } = await query(ofProjects ? PROJECTS_TOTALS : OWN_TOTALS);
+  return card(ofProjects ? 'Statements of projects' : 'Statements', 'by total time, since each node started', table(
+    [...ofProjects ? ['Project'] : [], ['Statement', 'mono long'], ...numbers('Calls', 'Mean', 'Longest', 'Total')],
+    rows.map(({ project, text, calls, total, longest }) =>
+      [...ofProjects ? [project] : [], text, count(calls), ...[total / calls, longest, total].map(duration)]), 'No statement has run.'));
 }
 
 export function statementsPage(root, path) {
   if (!cluster.project && /^\d+\/\d+$/.test(path)) return statementPage(root, path);
   const list = h('div.stack'), load = loader(list);
-  const show = () => load(() => Promise.all([cluster.project ? totals() : statements(), shares()]));
+  const show = () => load(() => Promise.all([cluster.project ? totals(false) : statements(), overseesProjects() && totals(true).catch(failure), shares()]));
   if (!cluster.project) root.append(spanChoice(show));
   root.append(list);
   return oneAtATime(show);

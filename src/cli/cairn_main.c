@@ -133,10 +133,12 @@ static const struct cli_command commands[] = {
      "makes a new cluster's data directory from a checkpoint; for a backup, see 'cairn backup restore'",
      "Reads and checks every row. The new cluster has one node and its own id; other nodes can then join it.",
      restore_main, restore_help},
-    {"project", "list | create NAME | credentials NAME | drop NAME | undo NAME | share NAME … | drop-share NAME",
+    {"project",
+     "list | create NAME | credentials NAME | enter NAME | leave NAME | drop NAME | undo NAME | share NAME … | drop-share NAME",
      "gives each application its own names, users and limits",
      "'create' prints an environment file with the URLs and keys for every protocol. They are shown once:\n"
-     "'credentials' replaces them. Only the cluster's administrators can use this command.",
+     "'credentials' replaces them. 'enter' prints such a file with a login of your own, for an hour or until 'leave'.\n"
+     "Only the cluster's administrators can use this command.",
      project_main, project_help},
     {"user",
      "list | whoami | create NAME | create-role NAME | drop NAME | password NAME | grant NAME … | revoke NAME … | "
@@ -160,7 +162,8 @@ static const struct cli_command commands[] = {
      "snapshots and holds up no writer. The exit code is 1 if it finds a problem or can't check everything.",
      check_main, check_help},
     {"top", "[--watch] [--address HOST:PORT]", "shows the busy SQL sessions of all nodes, and the costliest statements",
-     "Only an administrator sees those of other users.", top_main, top_help},
+     "Only an administrator sees those of other users. The cluster's administrator sees those of all projects.",
+     top_main, top_help},
     {"undo", "[NAME] [--database NAME] [--kind KIND] [--as NAME] [--address HOST:PORT]",
      "lists the tables, collections and databases that were dropped or truncated, or brings one back",
      "It reaches as far back as the database's retention, which SELECT cairn.set_retention('1 hour') sets.", undo_main,

@@ -10,10 +10,12 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "cli/escape.h"
 #include "cli/status.h"
 #include "replica/load/hot.h"
 
 #define HOT_PATH     "/hot.json"
+#define ASK_NS       (10 * NS_PER_S)
 #define SHOWN        10 /* lines of each table */
 #define KEY_WIDTH    48
 #define WATCH_S      2
@@ -137,6 +139,8 @@ const char *hot_key_text(const json_t *key, size_t max, char *out)
     return out;
 }
 
+static bool is_of_project(const struct cluster *c) { return json_object_get(c->seen, "project") != NULL; }
+
 static char *advise(struct view *v) { return v->advice_count < ADVICE_MAX ? v->advice[v->advice_count++] : NULL; }
 
 static const json_t *table_of(const struct cluster *c, const json_t *told)
@@ -169,8 +173,9 @@ bool hot_key_salt(const struct cluster *c, const json_t *key, struct buf *out)
 {
     const json_t *t = table_of(c, key);
     const char *name = text(key, "key"), *replication = text(t, "replication");
-    if (num(key, "reads_per_s") * 2 >= num(key, "load_per_s") || strcmp(replication, "multi") == 0 ||
-        strcmp(replication, "primary:async") == 0 || json_is_string(json_object_get(t, "replicas")))
+    if (is_of_project(c) || num(key, "reads_per_s") * 2 >= num(key, "load_per_s") ||
+        strcmp(replication, "multi") == 0 || strcmp(replication, "primary:async") == 0 ||
+        json_is_string(json_object_get(t, "replicas")))
         return false;
     buf_printf(out, "cairn table salt %s ", text(t, "name"));
     if (num(key, "key_bytes") > HOT_KEY_KEPT || strstr(name, "\\x00") != NULL) buf_printf(out, "KEY");
@@ -195,8 +200,8 @@ static void advise_key(struct view *v, const struct cluster *c, const struct bus
                  copies);
     int n = snprintf(out, ADVICE_BYTES,
                      "The key %s takes %" PRIu64 " %% of what node %" PRIu64
-                     " is asked for. A key lies in one partition, so no split helps. ",
-                     name, share / 10, key->node);
+                     " is asked for%s. A key lies in one partition, so no split helps. ",
+                     name, share / 10, key->node, is_of_project(c) ? " by this project" : "");
     struct buf salt = {0};
     if (reads)
         snprintf(
@@ -239,8 +244,9 @@ static void put_split(struct buf *out, const struct cluster *c, const json_t *pa
     const json_t *cut = json_object_get(part, "cut");
     const char *at = text(cut, "at");
     size_t n = strlen(at);
-    buf_printf(out, "cairn partition split ");
-    if (n >= 2 && at[0] != '"') { /* the user may not see this key */
+    buf_printf(out, "%scairn partition split ", is_of_project(c) ? "ask the cluster's administrator for " : "");
+    if (n >= 2 &&
+        (at[0] != '"' || is_of_project(c))) { /* the user may not see this key, or the table has another name outside */
         buf_printf(out, "%" PRIu64, num(part, "partition"));
         return;
     }
@@ -395,8 +401,10 @@ static void print_partitions(const struct view *v, const struct cluster *c)
 static void print_view(const struct view *v, const struct cluster *c)
 {
     char reads[32], writes[32];
-    printf("Cluster %.8s: %s reads and %s writes a second, over about the last ten seconds\n", text(c->seen, "cluster"),
-           cli_thousands(v->reads, reads), cli_thousands(v->writes, writes));
+    if (is_of_project(c)) printf("Project %s: ", text(c->seen, "project"));
+    else printf("Cluster %.8s: ", text(c->seen, "cluster"));
+    printf("%s reads and %s writes a second, over about the last ten seconds\n", cli_thousands(v->reads, reads),
+           cli_thousands(v->writes, writes));
     for (size_t i = 0; i < c->count; i++)
         if (c->nodes[i].why_not[0] != 0)
             printf("Node %" PRIu64 " %s, what it serves is missing here: %s\n", c->nodes[i].id,
@@ -440,7 +448,8 @@ static void print_json(const struct view *v, const struct cluster *c)
     struct buf out = {0};
     struct json j = {&out, false};
     json_begin_object(&j, NULL);
-    json_put_text(&j, "cluster", text(c->seen, "cluster"));
+    const char *scope = is_of_project(c) ? "project" : "cluster";
+    json_put_text(&j, scope, text(c->seen, scope));
     json_put_u64(&j, "reads_per_s", v->reads);
     json_put_u64(&j, "writes_per_s", v->writes);
     json_put_u64(&j, "load_per_s", v->load);
@@ -471,6 +480,64 @@ void hot_print(const struct cluster *c, bool json)
     view_deinit(&v);
 }
 
+/* ---- asking ---- */
+
+/* NULL after an error, which is printed unless `out_why_not` takes it. */
+static json_t *get_page(const char *path, char *out_why_not, size_t size)
+{
+    struct buf body = {0};
+    struct error err = {0};
+    int status = cli_http(options.address, "GET", path, (struct bytes){0}, ASK_NS, &body, &err);
+    json_t *page = cli_page(buf_view(&body));
+    if (status != 200 || page == NULL) {
+        if (out_why_not == NULL) cli_refusal(options.address, status, buf_view(&body), &err);
+        else
+            snprintf(out_why_not, size, "%.190s",
+                     status == 0    ? err.text
+                     : page != NULL ? text(page, "error")
+                                    : "the answer is no JSON");
+        json_decref(page);
+        page = NULL;
+    }
+    buf_deinit(&body);
+    return page;
+}
+
+/* An application may reach only a load balancer, so the node that is asked first fetches the others' pages. Takes `project`. */
+static int ask_in_project(json_t *project, struct cluster *c)
+{
+    const json_t *nodes = json_object_get(project, "nodes");
+    json_t *own = get_page("/api/project/hot", NULL, 0);
+    if (own == NULL) {
+        json_decref(project);
+        return EXIT_FAILED;
+    }
+    *c = (struct cluster){.seen = project, .nodes = mem_zalloc((json_array_size(nodes) + 1) * sizeof *c->nodes)};
+    for (; c->count < json_array_size(nodes); c->count++) {
+        const json_t *node = json_array_get(nodes, c->count);
+        struct asked *a = &c->nodes[c->count];
+        char path[80];
+        *a = (struct asked){c, num(node, "id")};
+        snprintf(path, sizeof path, "/api/console/nodes/%" PRIu64 "/api/project/hot", a->id);
+        if (a->id == num(own, "node")) a->status = json_incref(own);
+        else if (strcmp(text(node, "state"), "down") == 0) snprintf(a->why_not, sizeof a->why_not, "it is down");
+        else a->status = get_page(path, a->why_not, sizeof a->why_not);
+    }
+    json_decref(own);
+    return EXIT_OK;
+}
+
+static int ask_nodes(struct cluster *c)
+{
+    char ignored[8]; /* load_cluster meets the same fault, and reports it */
+    json_t *project = get_page("/api/project", ignored, sizeof ignored);
+    if (json_object_get(project, "project") != NULL) return ask_in_project(project, c);
+    json_decref(project);
+    int code = load_cluster(options.address, c);
+    if (code == EXIT_OK) ask_all(c, HOT_PATH);
+    return code;
+}
+
 int hot_main(int argc, char **argv)
 {
     options.address = DEFAULT_ADDRESS;
@@ -478,9 +545,8 @@ int hot_main(int argc, char **argv)
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
     for (bool first = true;; first = false) {
         struct cluster c = {0};
-        int code = load_cluster(options.address, &c);
+        int code = ask_nodes(&c);
         if (code != EXIT_OK) return code;
-        ask_all(&c, HOT_PATH);
         if (!options.json && isatty(STDOUT_FILENO) && options.watch) printf("\033[H\033[2J");
         else if (!options.json && !first) printf("\n");
         hot_print(&c, options.json);

@@ -31,10 +31,16 @@ static const char *transaction_of(const json_t *lock, const char *field)
     return id != NULL ? id : "single write";
 }
 
+static const char *project_of(const json_t *lock)
+{
+    return text(lock, "project")[0] != 0 ? text(lock, "project") : "default";
+}
+
 static int by_transaction(const void *a, const void *b)
 {
-    return strcmp(transaction_of(*(json_t *const *)a, "transaction"),
-                  transaction_of(*(json_t *const *)b, "transaction"));
+    const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
+    int order = strcmp(text(x, "project"), text(y, "project"));
+    return order != 0 ? order : strcmp(transaction_of(x, "transaction"), transaction_of(y, "transaction"));
 }
 
 static void print_wait(const json_t *lock)
@@ -46,7 +52,7 @@ static void print_wait(const json_t *lock)
 }
 
 /* The locks of one transaction. */
-static void print_transaction(json_t *const *locks, size_t count)
+static void print_transaction(json_t *const *locks, size_t count, bool has_projects)
 {
     uint64_t age_ms = 0, held = 0;
     char session[24] = "-";
@@ -55,13 +61,14 @@ static void print_transaction(json_t *const *locks, size_t count)
         held += json_is_true(json_object_get(locks[i], "granted"));
     }
     if (num(locks[0], "session") != 0) snprintf(session, sizeof session, "%" PRIu64, num(locks[0], "session"));
-    printf("%-16s  %4" PRIu64 "  %8.1f s  %10" PRIu64 "  %10s\n", transaction_of(locks[0], "transaction"),
-           num(locks[0], "node"), (double)age_ms / 1000, held, session);
+    printf("%-16s  %4" PRIu64 "  %8.1f s  %10" PRIu64 "  %10s%s%s\n", transaction_of(locks[0], "transaction"),
+           num(locks[0], "node"), (double)age_ms / 1000, held, session, has_projects ? "  " : "",
+           has_projects ? project_of(locks[0]) : "");
     for (size_t i = 0; i < count; i++)
         if (!json_is_true(json_object_get(locks[i], "granted"))) print_wait(locks[i]);
 }
 
-static void print_locks(const json_t *array)
+static void print_locks(const json_t *array, bool has_projects)
 {
     size_t count = json_array_size(array);
     if (count == 0) {
@@ -71,12 +78,23 @@ static void print_locks(const json_t *array)
     json_t **locks = mem_alloc(count * sizeof(json_t *));
     for (size_t i = 0; i < count; i++) locks[i] = json_array_get(array, i);
     qsort((void *)locks, count, sizeof(json_t *), by_transaction);
-    printf("%-16s  %4s  %10s  %10s  %10s\n", "transaction", "node", "age", "locks held", "session");
+    printf("%-16s  %4s  %10s  %10s  %10s%s\n", "transaction", "node", "age", "locks held", "session",
+           has_projects ? "  project" : "");
     for (size_t first = 0, end = 1; first < count; first = end++) {
         while (end < count && by_transaction((const void *)&locks[first], (const void *)&locks[end]) == 0) end++;
-        print_transaction(locks + first, end - first);
+        print_transaction(locks + first, end - first, has_projects);
     }
     mem_free((void *)locks);
+}
+
+static void print_gaps(const json_t *answer)
+{
+    const json_t *left_out = json_object_get(answer, "left_out");
+    if (text(answer, "without_projects")[0] != 0)
+        printf("This covers only the default project (%s).\n", text(answer, "without_projects"));
+    for (size_t i = 0; i < json_array_size(left_out); i++)
+        printf("Project %s did not answer in time, so its locks may be missing.\n",
+               json_string_value(json_array_get(left_out, i)));
 }
 
 int locks_main(int argc, char **argv)
@@ -90,7 +108,8 @@ int locks_main(int argc, char **argv)
         json_dumpf(answer, stdout, JSON_INDENT(2));
         printf("\n");
     } else {
-        print_locks(json_object_get(answer, "locks"));
+        print_locks(json_object_get(answer, "locks"), json_object_get(answer, "left_out") != NULL);
+        print_gaps(answer);
     }
     json_decref(answer);
     return EXIT_OK;

@@ -95,6 +95,8 @@ static const struct verb {
     {"list", "", print_list},
     {"create", "", print_environment},
     {"credentials", "", print_environment},
+    {"enter", "", print_environment},
+    {"leave", "", NULL, "left the project"},
     {"drop", "purge id", NULL, "dropped the project"},
     {"undo", "as id", NULL, "brought back the project"},
     {"share", SHARE_OPTION_NAMES, NULL, "set the share of"},

@@ -2,7 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Docker's --env-file keeps quotes as part of a value, and a shell needs them around '&' or a blank. So no value has such a character: a URL
- * has at most one parameter, and the certificate authority is named by variables of its own. */
+ * has at most one parameter, and the certificate authority is named by variables of its own.
+ *
+ * A variable lists all nodes only if every client that reads it takes a list. libpq does, but node-postgres, Prisma and SQLAlchemy read
+ * DATABASE_URL and PGHOST too, and take one host. So does each Redis URL. Those lists have variables of their own. */
 #include "cli/project_environment.h"
 
 #include <limits.h>
@@ -16,10 +19,12 @@
 #include "node/address_list.h"
 
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+#define ASK_NS       (10 * NS_PER_S)
 
 struct environment {
     const char *address, *port, *name, *user, *password, *key, *secret;
     char host[ADDRESS_BYTES];
+    char nodes[ADDRESS_LIST_MAX * (ADDRESS_BYTES + 1)]; /* `address` and the other nodes', with commas */
     bool has_tls;
 };
 
@@ -44,7 +49,8 @@ __attribute__((format(printf, 2, 3))) static void put(const char *variable, cons
     cli_error("the value of %s needs quotes: remove them for Docker's --env-file", variable);
 }
 
-static void put_url(const struct environment *e, const char *variable, const char *scheme, const char *rest)
+static void put_url(const struct environment *e, const char *variable, const char *scheme, const char *hosts,
+                    const char *rest)
 {
     struct buf user = {0};
     for (const char *c = e->user; *c != 0; c++) {
@@ -52,23 +58,27 @@ static void put_url(const struct environment *e, const char *variable, const cha
         else buf_printf(&user, "%%%02X", (uint8_t)*c);
     }
     buf_put_u8(&user, 0);
-    put(variable, "%s://%s:%s@%s/%s", scheme, (const char *)user.p, e->password, e->address, rest);
+    put(variable, "%s://%s:%s@%s/%s", scheme, (const char *)user.p, e->password, hosts, rest);
     buf_deinit(&user);
 }
 
 static void put_databases(const struct environment *e)
 {
-    put_url(e, "DATABASE_URL", "postgresql", e->has_tls ? "cairn?sslmode=verify-full" : "cairn");
+    const char *database = e->has_tls ? "cairn?sslmode=verify-full" : "cairn";
+    put_url(e, "DATABASE_URL", "postgresql", e->address, database);
+    put_url(e, "DATABASE_NODES_URL", "postgresql", e->nodes, database);
     put("PGHOST", "%s", e->host);
     put("PGPORT", "%s", e->port);
     put("PGDATABASE", "cairn");
     put("PGUSER", "%s", e->user);
     put("PGPASSWORD", "%s", e->password);
     put("PGSSLMODE", e->has_tls ? "verify-full" : "disable");
-    put_url(e, "REDIS_URL", e->has_tls ? "rediss" : "redis", "0");
-    put_url(e, "MONGODB_URI", "mongodb", e->has_tls ? "app?tls=true" : "app");
+    put_url(e, "REDIS_URL", e->has_tls ? "rediss" : "redis", e->address, "0");
+    put("REDIS_NODES", "%s", e->nodes);
+    put_url(e, "MONGODB_URI", "mongodb", e->nodes, e->has_tls ? "app?tls=true" : "app");
     put("CASSANDRA_CONTACT_POINTS", "%s", e->host);
     put("CASSANDRA_PORT", "%s", e->port);
+    put("CASSANDRA_NODES", "%s", e->nodes);
     put("CASSANDRA_USERNAME", "%s", e->user);
     put("CASSANDRA_PASSWORD", "%s", e->password);
     put("CASSANDRA_SSL", e->has_tls ? "true" : "false");
@@ -76,7 +86,7 @@ static void put_databases(const struct environment *e)
 
 static void put_kafka(const struct environment *e)
 {
-    put("KAFKA_BOOTSTRAP_SERVERS", "%s", e->address);
+    put("KAFKA_BOOTSTRAP_SERVERS", "%s", e->nodes);
     put("KAFKA_SECURITY_PROTOCOL", e->has_tls ? "SASL_SSL" : "SASL_PLAINTEXT");
     put("KAFKA_SASL_MECHANISM", "SCRAM-SHA-256");
     put("KAFKA_SASL_USERNAME", "%s", e->user);
@@ -113,6 +123,49 @@ static void put_authority(void)
         put(variables[i], "%s%s", path, is_file ? "" : "/" TLS_AUTHORITY_FILE);
 }
 
+/* A node's address for the clients of a network; "" is the nodes' own. NULL: it has none there. */
+static const char *address_in(const json_t *node, const char *network)
+{
+    return json_string_value(network[0] == 0 ? json_object_get(node, "address")
+                                             : json_object_get(json_object_get(node, "networks"), network));
+}
+
+/* NULL: no node has that address. */
+static const char *network_of(const json_t *nodes, const char *address)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        json_t *node = json_array_get(nodes, i), *value;
+        const char *network, *own = address_in(node, "");
+        if (own != NULL && strcmp(own, address) == 0) return "";
+        json_object_foreach(json_object_get(node, "networks"), network, value)
+        {
+            if (json_is_string(value) && strcmp(json_string_value(value), address) == 0) return network;
+        }
+    }
+    return NULL;
+}
+
+/* An address that is no node's is that of a load balancer or a tunnel, behind which the nodes may be out of reach. It then stands alone,
+ * as it does if the node has an earlier release. */
+static void find_nodes(struct environment *e)
+{
+    struct buf body = {0};
+    struct error ignored;
+    int status = cli_http(e->address, "GET", "/api/project", (struct bytes){0}, ASK_NS, &body, &ignored);
+    json_t *page = status == 200 ? json_loadb((const char *)body.p, body.n, 0, NULL) : NULL;
+    const json_t *nodes = json_object_get(page, "nodes");
+    const char *network = network_of(nodes, e->address);
+    size_t length = (size_t)snprintf(e->nodes, ADDRESS_BYTES, "%s", e->address), count = 1;
+    for (size_t i = 0; network != NULL && i < json_array_size(nodes) && count < ADDRESS_LIST_MAX; i++) {
+        const char *other = address_in(json_array_get(nodes, i), network);
+        if (other == NULL || strcmp(other, e->address) == 0 || strlen(other) >= ADDRESS_BYTES) continue;
+        length += (size_t)snprintf(e->nodes + length, sizeof e->nodes - length, ",%s", other);
+        count++;
+    }
+    json_decref(page);
+    buf_deinit(&body);
+}
+
 bool project_print_environment(const char *address, const json_t *login)
 {
     static const char *const names[] = {"name", "user", "password", "key", "secret"};
@@ -129,10 +182,11 @@ bool project_print_environment(const char *address, const json_t *login)
     int bracket = address[0] == '[';
     snprintf(e.host, sizeof e.host, "%.*s", (int)(colon - address) - 2 * bracket, address + bracket);
     e.port = colon + 1;
+    find_nodes(&e);
     put_databases(&e);
     put_kafka(&e);
     put_aws(&e);
-    put("CAIRN_ADDRESS", "%s", address);
+    put("CAIRN_ADDRESS", "%s", e.nodes);
     put("CAIRN_USER", "%s", e.user);
     put("CAIRN_PASSWORD", "%s", e.password);
     if (e.has_tls) put_authority();

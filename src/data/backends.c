@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "data/access/access.h"
 #include "data/data_internal.h"
+#include "data/projects.h"
 #include "data/shares.h"
 #include "data/txn/waits.h"
 
@@ -17,7 +18,7 @@ struct backends {
     struct data *data;
     struct map by_id;
     struct list strays; /* requests whose backend is gone, or on another shard */
-    uint32_t opened;
+    uint64_t opened;    /* only the default project's counts */
     struct request_kinds kinds;
     int64_t wall_offset_us;
 };
@@ -47,14 +48,26 @@ void backends_free(struct backends *all)
 
 /* ---- backends ---- */
 
+static bool is_taken_in_some_project(const struct data *data, uint32_t process_id)
+{
+    const struct data *each;
+    for (size_t at = 0; (each = data_next_project(data, &at)) != NULL;)
+        if (map_get(&each->backends->by_id, process_id) != NULL) return true;
+    return false;
+}
+
+/* The projects of a shard count together, so the cluster's administrator can name any backend by its id. */
 static uint32_t new_process_id(struct backends *all)
 {
     const struct data_options *options = &all->data->shard->options;
+    uint64_t *opened = &data_of_default_project(all->data)->backends->opened;
+    uint32_t turns = BACKEND_ID_BIT / options->shard_count;
     for (;;) {
-        uint32_t turn = all->opened++ % (BACKEND_ID_BIT / options->shard_count);
+        bool has_wrapped = *opened >= turns;
+        uint32_t turn = (uint32_t)((*opened)++ % turns);
         uint32_t id = (uint32_t)(gate_self(all->data->gate) & 0x7f) << 24 | BACKEND_ID_BIT |
                       (turn * options->shard_count + options->shard);
-        if (map_get(&all->by_id, id) == NULL) return id;
+        if (!has_wrapped || (map_get(&all->by_id, id) == NULL && !is_taken_in_some_project(all->data, id))) return id;
     }
 }
 

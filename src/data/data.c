@@ -167,14 +167,17 @@ bool data_disk_is_short(const struct data *d)
     return d->shard->options.disk != NULL && disk_is_short(d->shard->options.disk);
 }
 
-uint64_t data_oldest_transaction_ns(const struct data *d)
+uint64_t data_oldest_transaction_ns(const struct data *d, uint32_t *out_project)
 {
+    *out_project = PROJECT_DEFAULT;
     uint64_t now = env_now_ns(d->env), began_ns = now;
     for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
         const struct txn *t = CONTAINER_OF(k, struct txn, beat.link);
         bool marks_a_role = t->locks.watch.lost != NULL &&
                             t->locks.watch.asked_ns == 0; /* as the lock of a replication slot */
-        if (!marks_a_role) began_ns = MIN(began_ns, t->began_ns);
+        if (marks_a_role || t->began_ns >= began_ns) continue;
+        began_ns = t->began_ns;
+        *out_project = t->data->project;
     }
     return now - began_ns;
 }

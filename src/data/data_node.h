@@ -68,8 +68,9 @@ struct data_stats {
     uint64_t reads, follower_reads,
         read_proofs; /* requests for keys or ranges, without locks; see txn/follower_reads.h */
 };
-bool data_disk_is_short(const struct data *d);             /* of space: see store/disk_space.h */
-uint64_t data_oldest_transaction_ns(const struct data *d); /* the age of the oldest that holds locks or a snapshot */
+bool data_disk_is_short(const struct data *d); /* of space: see store/disk_space.h */
+/* The age of the oldest that holds locks or a snapshot, in any project. */
+uint64_t data_oldest_transaction_ns(const struct data *d, uint32_t *out_project);
 void data_stats(const struct data *d, struct data_stats *out);
 
 #endif

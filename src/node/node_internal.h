@@ -35,6 +35,7 @@ struct shard_stats {
     struct sql_stats sql;
     struct latencies latencies;
     uint64_t failed_logins, oldest_transaction_ns;
+    uint32_t oldest_transaction_project;
     uint64_t column_cache_bytes, column_files_bytes;
     bool has_stopped_replica;
     uint64_t laggard;             /* a node whose voter has long taken none of the entries that it lacks; 0: none */

@@ -5,9 +5,9 @@ import { launch, overflowing } from './browser.mjs';
 
 const [address, username, password, screenshots] = process.argv.slice(2);
 const EXPECTED = {
-  SQL: 'Ctrl+Enter', Tables: 'marker_shop', Collections: '0 collections', Keys: 'marker_shop', Topics: 'no such topic', Files: 'marker-shop',
+  Dashboard: 'app~shop:PASSWORD@', SQL: 'Ctrl+Enter', Tables: 'marker_shop', Collections: '0 collections', Keys: 'marker_shop', Topics: 'no such topic', Files: 'marker-shop',
   Views: 'There is none', Branches: 'USER~pr42@', Sizes: 'marker-shop', Sessions: 'all nodes', Statements: 'marker_shop', Jobs: 'No job has run',
-  Users: 'marker_shop',
+  'Hot keys': 'all nodes', Users: 'marker_shop',
 };
 
 const browser = await launch();
@@ -28,8 +28,8 @@ async function visit(title, ...texts) {
 await page.goto(`http://${address}/`);
 await visit('Partitions', 'shop: database cairn', 'blog: default');
 await visit('Projects', 'shop', 'of 1 GiB', /^[\d.,]+ m?s$/, 'pr42', 'abandoned');
-await page.getByRole('link', { name: 'log in as its user' }).click();
-await page.getByText('Project shop').waitFor();
+await page.getByRole('link', { name: 'log in as a project’s user' }).click();
+await page.getByText('Project shop', { exact: true }).waitFor();
 assert.deepEqual(await links.allTextContents(), Object.keys(EXPECTED));
 for (const [title, text] of Object.entries(EXPECTED)) {
   await visit(title, text);

@@ -111,6 +111,8 @@ def every_route():
     for page in ("key?key=k", "locks", "tables", "users", "jobs", "jobs/1"):
         call(f"GET /api/{page}", marked=True)
     call("GET /health")
+    call("GET /api/project", marked=True)
+    call("GET /api/project/hot")
     assert json.loads(call("GET /api/users/self"))["project"] == "shop"
     call("GET /api/tables?name=orders~blog", statuses=[404])
     call("POST /api/tables", {"name": "more", "partitions": 1})

@@ -53,7 +53,8 @@ MARKED = ["TABLE same", "TABLE tally", "SELECT encode(lo_get(7), 'escape')", "SE
           "SELECT calls, query FROM pg_stat_statements WHERE query LIKE 'SELECT sum(k)%'"]
 UNMARKED = ["SELECT last_value, is_called FROM counter", "SELECT cairn.committed_offset('same', 'same', 0)",
             "SELECT objid FROM pg_locks WHERE locktype = 'advisory'", "SELECT * FROM cairn.entries('default')"]
-OF_CLUSTER = {"cairn.nodes", "cairn.regions"}
+OF_CLUSTER = {"cairn.nodes"}
+FUNCTIONS_OF_CLUSTER = {"all_sessions", "all_statements", "all_locks", "all_slots", "drop_slot"}  # oversight_test.py
 BOTH_NAMES = "'same', 'same'"
 OWN_CALLS = {
     **dict.fromkeys(["shares", "advise_placement", "registered_buckets", "collections", "check_grants"], ""),
@@ -143,6 +144,7 @@ def read_every_view(tenant):
 
 def call_own_functions(tenant):
     names = {name for (name,) in tenant.rows("SELECT proname FROM pg_proc WHERE pronamespace = 'cairn'::regnamespace")}
+    names -= FUNCTIONS_OF_CLUSTER
     names.add("undo")  # a procedure that pg_proc does not list
     assert names == set(OWN_CALLS), names ^ set(OWN_CALLS)
     tenant.rows("DROP TABLE MARK")
@@ -189,8 +191,8 @@ def main():
         partitions = [row for tenant in tenants for row in tenant.rows("SELECT id FROM cairn.partitions")]
         assert len(set(tables)) == len(tables) and len(set(partitions)) == len(partitions)
         read_every_view(shop)
-        # Process ids repeat across projects.
-        shop.rows("SELECT pg_terminate_backend(pid) FROM generate_series(pg_backend_pid() + 1, pg_backend_pid() + 50) "
+        # The other projects' sessions have these process ids.
+        shop.rows("SELECT pg_terminate_backend(pid) FROM generate_series(pg_backend_pid() + 1, pg_backend_pid() + 99) "
                   "pid WHERE pid NOT IN (SELECT pid FROM pg_stat_activity WHERE client_port IS NULL)")
         call_own_functions(shop)
         call_other_functions(shop)

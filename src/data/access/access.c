@@ -5,6 +5,7 @@
 #include "data/access/access_internal.h"
 #include "data/access/logged_out.h"
 #include "data/access/prefix_grants.h"
+#include "data/access/project_visit.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
 #include "env/tls.h"
@@ -133,7 +134,11 @@ const struct access_key *access_find_key(const struct access *access, struct byt
         if (policy->projects[i].state == PROJECT_OPEN) key = policy_key(&policy->projects[i].policy, id);
     }
     *out = key != NULL ? (struct principal){key->role_id, .project = project} : (struct principal){0};
-    return key;
+    const struct role *role = out->project != PROJECT_DEFAULT ? access_role_of(access, *out) : NULL;
+    if (role == NULL || !role_is_visitor(role) || !role_password_has_expired(role, env_wall_ms(access->env)))
+        return key;
+    *out = (struct principal){0};
+    return NULL;
 }
 
 static bool is_of_other_project(const struct access *access, struct principal principal)

@@ -414,6 +414,7 @@ bool access_is_project_header(const struct access *access, struct bytes header)
     if (bytes_equal_nocase(scheme, "bearer"))
         return access_may_be_project_token(access, value) ||
                (split(value, '.', &user, &secret) && access_is_project_key(access, user));
+    if (bytes_equal_nocase(scheme, FORWARDED_USER_SCHEME)) return access_is_project_login(access, value);
     if (!bytes_equal_nocase(scheme, "basic")) return false;
     uint8_t *decoded = mem_alloc(value.n + 1);
     size_t size = 0;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/json.h"
+#include "data/access/project_visit.h"
 
 enum status project_login_make(struct access *access, struct project_login *out, struct error *err)
 {
@@ -28,7 +29,8 @@ enum status project_login_renew(struct project *project, struct project_login *l
     const char *name = login->role;
     ASSERT(policy->is_of_project);
     for (size_t i = 0; administrator == NULL && i < policy->role_count; i++)
-        if (policy->roles[i].can_log_in && policy_administers(policy, policy->roles[i].id))
+        if (policy->roles[i].can_log_in && !role_is_visitor(&policy->roles[i]) &&
+            policy_administers(policy, policy->roles[i].id))
             administrator = &policy->roles[i];
     for (size_t i = policy->key_count; administrator != NULL && i-- != 0;)
         if (policy->keys[i].role_id == administrator->id) policy->keys[i] = policy->keys[--policy->key_count];

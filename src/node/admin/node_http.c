@@ -41,6 +41,8 @@
 #include "node/alert/alert.h"
 #include "node/project/branch/branch_http.h"
 #include "node/project/project_http.h"
+#include "node/project/project_pages.h"
+#include "node/project/visit_http.h"
 #include "node/recover/checkpoint.h"
 #include "table/place.h"
 #include "wire/http/http_guard.h"
@@ -567,6 +569,10 @@ static const struct route {
     {"/api/projects/undo", "POST", projects_post, NEEDS_ADMIN, true},
     {"/api/projects/share", "POST", projects_post, NEEDS_ADMIN, true},
     {"/api/projects/drop-share", "POST", projects_post, NEEDS_ADMIN, true},
+    {"/api/projects/enter", "POST", project_visit_post, NEEDS_ADMIN, true, .needs_catalog = true},
+    {"/api/projects/leave", "POST", project_visit_post, NEEDS_ADMIN, true, .needs_catalog = true},
+    {"/api/project", "GET", project_page_get, NEEDS_LOGIN, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},
+    {"/api/project/hot", "GET", project_hot_get, NEEDS_MONITOR, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},
     {"/api/projects/branches", "GET", project_branches_list, NEEDS_LOGIN, true, .needs_catalog = true,
      .scope = ROUTE_OF_PROJECT},
     {"/api/projects/branch", "POST", project_branches_create, NEEDS_LOGIN, true, .needs_catalog = true,

@@ -6,16 +6,21 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/access/project.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/wakeup.h"
+#include "data/projects.h"
+#include "data/sweeper.h"
 #include "job/standing/progress.h"
+#include "model/catalog/catalog_project_hold.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/slots.h"
 #include "topic/group_lag.h"
 
 #define PAUSE_NS_MIN (5 * NS_PER_S)
 #define PAUSE_NS_MAX (300 * NS_PER_S)
-enum { PAUSE_FACTOR = 20 }; /* times the shorter of the last two measurements, as one may have met a failover */
+#define PROJECT_NS   (5 * NS_PER_S) /* a project without a leader must not hide the others */
+enum { PAUSE_FACTOR = 20 };         /* times the shorter of the last two measurements, as one may have met a failover */
 enum { READERS_MAX = GROUP_LAGS_MAX, NAME_BYTES = 256 };
 
 enum reader_kind { READER_SLOTS, READER_VIEWS, READER_CONSUMERS, READER_KINDS };
@@ -41,14 +46,18 @@ struct measurement {
     struct buf lag_series, backlog_series; /* lines of the metrics */
     uint64_t worst_ms;                     /* without the pause that a view's options ask for */
     char worst[NAME_BYTES];
+    uint32_t slot_project;                    /* of the worst slot, whose label has only the project's id */
+    char project_label[PROJECT_NAME_MAX + 1]; /* for the views or consumer groups that are being added; or empty */
 };
 
 struct lags {
     struct data_session *session;
     struct env *env;
     struct measurement latest[READER_KINDS];
+    struct measurement of_projects[READER_KINDS]; /* their slots are in `latest` */
+    struct data_session *in_project;              /* while one is measured */
     struct wakeup *views_change;
-    uint64_t due_ns, taken_ns;
+    uint64_t due_ns, taken_ns, projects_due_ns;
     bool is_measuring;
 };
 
@@ -72,17 +81,20 @@ static void put_label(struct buf *labels, const char *name, const char *value)
 struct reading {
     struct buf labels;
     uint64_t current_until_ms, excused_ms, backlog;
+    uint32_t slot_project;
 };
 
 /* Takes the reading's labels. */
 static void add(struct measurement *m, enum reader_kind kind, struct reading *reading)
 {
     uint64_t lag_ms = m->began_ms - MIN(m->began_ms, reading->current_until_ms);
+    if (m->project_label[0] != 0) put_label(&reading->labels, "project", m->project_label);
     int length = (int)reading->labels.n;
     const char *labels = (const char *)reading->labels.p;
     if (lag_ms > m->worst_ms + reading->excused_ms) {
         struct bytes shown = utf8_clip(buf_view(&reading->labels), sizeof m->worst - 1);
         m->worst_ms = lag_ms - reading->excused_ms;
+        m->slot_project = reading->slot_project;
         snprintf(m->worst, sizeof m->worst, "%.*s", (int)shown.n, labels);
     }
     if (m->count++ < READERS_MAX) {
@@ -102,6 +114,7 @@ static void add_slots(struct measurement *m, struct data *data)
         struct reading reading = {.current_until_ms = hlc_ms(hold.position), .backlog = hold.bytes};
         if (slot_name_of(&hold) == NULL) continue;
         if (hold.state == HOLD_LOST) reading.excused_ms = m->began_ms; /* HoldGrowing says that */
+        reading.slot_project = hold_project(hold.name);
         put_label(&reading.labels, "slot", slot_name_of(&hold));
         add(m, READER_SLOTS, &reading);
     }
@@ -141,6 +154,50 @@ static void measure_kind(struct lags *lags, enum reader_kind kind)
     if (st == ST_OK) lags->latest[kind] = m;
 }
 
+/* A branch has its parent's consumer groups but usually no consumers, so their lag means nothing. */
+static void measure_project(struct lags *lags, struct data *data, struct measurement *views,
+                            struct measurement *consumers)
+{
+    const struct project *project = access_project(data_access(data));
+    struct error err;
+    if (project == NULL || project->state != PROJECT_OPEN) return;
+    bool is_branch = project->branch.n != 0;
+    struct wakeup *unused = wakeup_new(data);
+    memcpy(views->project_label, project->name, sizeof project->name);
+    memcpy(consumers->project_label, project->name, sizeof project->name);
+    views->began_ms = consumers->began_ms = env_wall_ms(lags->env);
+    lags->in_project = data_session_open(data, PRINCIPAL_NODE);
+    data_set_deadline(lags->in_project, PROJECT_NS);
+    if (standing_progress_each(lags->in_project, unused, add_view, views) == ST_OK && !is_branch)
+        (void)!group_lag_each(lags->in_project, add_consumer, consumers, &err);
+    wakeup_free(unused);
+    data_session_close(lags->in_project);
+    lags->in_project = NULL;
+}
+
+/* Shard 0 serves every project that has a table. Like other upkeep, this visits them less often the more there are. */
+static void measure_projects(struct lags *lags)
+{
+    struct data *of_default = data_of(lags->session), *each;
+    struct measurement found[READER_KINDS] = {0};
+    struct buf ids = {0};
+    uint64_t pause_ns = 0;
+    for (size_t at = 0; (each = data_next_project(of_default, &at)) != NULL;) {
+        if (each == of_default) continue;
+        buf_put_u32(&ids, data_project(each));
+        pause_ns = sweeper_period_ns(each, PAUSE_NS_MIN);
+    }
+    for (struct reader in = reader_of(buf_view(&ids)); reader_left(&in) != 0 && !data_stopping(of_default);)
+        if ((each = data_of_project(of_default, reader_u32(&in))) != NULL)
+            measure_project(lags, each, &found[READER_VIEWS], &found[READER_CONSUMERS]);
+    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
+        measurement_deinit(&lags->of_projects[kind]);
+        lags->of_projects[kind] = found[kind];
+    }
+    lags->projects_due_ns = env_now_ns(lags->env) + pause_ns;
+    buf_deinit(&ids);
+}
+
 static void measure(void *ctx)
 {
     struct lags *lags = ctx;
@@ -150,6 +207,7 @@ static void measure(void *ctx)
     uint64_t now_ns = env_now_ns(lags->env), pause_ns = PAUSE_FACTOR * MIN(now_ns - began_ns, lags->taken_ns);
     lags->taken_ns = now_ns - began_ns;
     lags->due_ns = now_ns + MIN(MAX(pause_ns, PAUSE_NS_MIN), PAUSE_NS_MAX);
+    if (now_ns >= lags->projects_due_ns) measure_projects(lags);
     lags->is_measuring = false;
 }
 
@@ -176,8 +234,12 @@ struct lags *lags_new(struct data *data)
 void lags_free(struct lags *lags)
 {
     data_cancel(lags->session);
+    if (lags->in_project != NULL) data_cancel(lags->in_project);
     while (lags->is_measuring) fiber_sleep(NS_PER_MS);
-    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) measurement_deinit(&lags->latest[kind]);
+    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
+        measurement_deinit(&lags->latest[kind]);
+        measurement_deinit(&lags->of_projects[kind]);
+    }
     wakeup_free(lags->views_change);
     data_session_close(lags->session);
     mem_free(lags);
@@ -185,33 +247,47 @@ void lags_free(struct lags *lags)
 
 /* ---- showing ---- */
 
+static const struct measurement *furthest_behind(const struct lags *lags, enum reader_kind kind)
+{
+    return lags->of_projects[kind].worst_ms > lags->latest[kind].worst_ms ? &lags->of_projects[kind]
+                                                                          : &lags->latest[kind];
+}
+
 unsigned lags_beyond(const struct lags *lags, uint64_t limit_ms)
 {
     unsigned alerts = 0;
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++)
-        if (lags->latest[kind].worst_ms > limit_ms) alerts |= ALERT_BIT(kinds[kind].alert);
+        if (furthest_behind(lags, kind)->worst_ms > limit_ms) alerts |= ALERT_BIT(kinds[kind].alert);
     return alerts;
 }
 
 void lags_describe(const struct lags *lags, enum alert_kind kind, char *out, size_t size)
 {
-    for (enum reader_kind reader = 0; reader < READER_KINDS; reader++)
-        if (kinds[reader].alert == kind)
-            snprintf(out, size, "Furthest behind, by %" PRIu64 " s: %s", lags->latest[reader].worst_ms / 1000,
-                     lags->latest[reader].worst);
+    for (enum reader_kind reader = 0; reader < READER_KINDS; reader++) {
+        if (kinds[reader].alert != kind) continue;
+        const struct measurement *m = furthest_behind(lags, reader);
+        const struct project *project = policy_project(access_policy(data_access(data_of(lags->session))),
+                                                       m->slot_project);
+        snprintf(out, size, "Furthest behind, by %" PRIu64 " s: %s%s%s", m->worst_ms / 1000, m->worst,
+                 project != NULL ? " in project " : "", project != NULL ? project->name : "");
+    }
 }
 
-static void put_gauge(struct buf *out, const char *name, const char *help, const struct buf *series)
+static void put_gauge(struct buf *out, const char *name, const char *help, const struct buf *series,
+                      const struct buf *of_projects)
 {
     buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
     buf_put_bytes(out, buf_view(series));
+    buf_put_bytes(out, buf_view(of_projects));
 }
 
 void lags_put_metrics(const struct lags *lags, struct buf *out)
 {
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
-        put_gauge(out, kinds[kind].lag_metric, kinds[kind].lag_help, &lags->latest[kind].lag_series);
+        put_gauge(out, kinds[kind].lag_metric, kinds[kind].lag_help, &lags->latest[kind].lag_series,
+                  &lags->of_projects[kind].lag_series);
         if (kinds[kind].backlog_metric != NULL)
-            put_gauge(out, kinds[kind].backlog_metric, kinds[kind].backlog_help, &lags->latest[kind].backlog_series);
+            put_gauge(out, kinds[kind].backlog_metric, kinds[kind].backlog_help, &lags->latest[kind].backlog_series,
+                      &lags->of_projects[kind].backlog_series);
     }
 }

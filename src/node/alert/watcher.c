@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/control/move.h"
+#include "data/access/project.h"
 #include "data/changes/dropped_tables.h"
 #include "data/changes/holds.h"
 #include "data/data.h"
@@ -24,6 +25,7 @@
 #include "node/alert/alert.h"
 #include "node/alert/disk_trend.h"
 #include "node/alert/lag.h"
+#include "node/project/served.h"
 #include "node/project/space_keeper.h"
 
 enum { HISTORY_MAX = 256, HOT_KEY_RATE_MIN = 1000, HOT_KEY_PERMILLE = 500, RESERVES_WANTED = 4 };
@@ -47,6 +49,7 @@ struct alerts {
     /* What this node sees of itself, and of the followers of the partitions that it leads. */
     unsigned faults;
     uint64_t laggard;
+    uint32_t long_transaction_project; /* of the oldest, while that is a fault */
     struct disk_reading {
         uint64_t free_bytes, size_bytes; /* UINT64_MAX and 0: unknown */
     } disk, measured_disk;               /* a worker writes the second */
@@ -165,6 +168,8 @@ static void inspect_counters(struct alerts *alerts)
     struct shard *s = alerts->shard;
     uint64_t damages = 0, stalls = 0, mismatches = 0;
     uint64_t long_ms = setting_number(s->catalog, ALERT_LONG_TRANSACTION_SETTING);
+    uint64_t longest_ms = long_ms != 0 ? long_ms : LONG_TRANSACTION_MS;
+    alerts->long_transaction_project = PROJECT_DEFAULT;
     for (uint16_t i = 0; i < s->node->shard_count; i++) {
         const struct shard_stats *stats = &s->stats->shards[i];
         damages += stats->hosts.log.records_damaged + stats->hosts.engines_set_aside;
@@ -175,8 +180,10 @@ static void inspect_counters(struct alerts *alerts)
         if (stats->mistaken_for != 0) alerts->faults |= ALERT_BIT(ALERT_OTHER_CLUSTER);
         if (stats->disk_stalls) alerts->faults |= ALERT_BIT(ALERT_DISK_SLOW);
         if (stats->lost != 0 || stats->engine_damaged) alerts->faults |= ALERT_BIT(ALERT_DISK_DAMAGED);
-        if (stats->oldest_transaction_ns / NS_PER_MS > (long_ms != 0 ? long_ms : LONG_TRANSACTION_MS))
-            alerts->faults |= ALERT_BIT(ALERT_LONG_TRANSACTION);
+        if (stats->oldest_transaction_ns / NS_PER_MS <= longest_ms) continue;
+        longest_ms = stats->oldest_transaction_ns / NS_PER_MS;
+        alerts->faults |= ALERT_BIT(ALERT_LONG_TRANSACTION);
+        alerts->long_transaction_project = stats->oldest_transaction_project;
     }
     remember(alerts, ALERT_DISK_SLOW, stalls);
     remember(alerts, ALERT_REPLICA_DIVERGED, mismatches);
@@ -211,7 +218,7 @@ static bool inspect_node(struct alerts *alerts)
     return !alerts->shard->node->stopping;
 }
 
-/* The setting "alerts-NODE" holds "FAULTS LAGGARD" in decimal. */
+/* The setting "alerts-NODE" holds "FAULTS LAGGARD" in decimal, and then the id of the project with a long transaction, if any. */
 static const char *published(const struct catalog *catalog, uint64_t node, char out_name[ALERT_SETTING_NAME_BYTES])
 {
     snprintf(out_name, ALERT_SETTING_NAME_BYTES, "alerts-%" PRIu64, node);
@@ -223,7 +230,9 @@ static void publish(struct alerts *alerts)
 {
     struct shard *s = alerts->shard;
     char name[ALERT_SETTING_NAME_BYTES], value[48];
-    snprintf(value, sizeof value, "%u %" PRIu64, alerts->faults, alerts->laggard);
+    int length = snprintf(value, sizeof value, "%u %" PRIu64, alerts->faults, alerts->laggard);
+    if (alerts->long_transaction_project != PROJECT_DEFAULT && s->catalog->cluster_version >= FEATURE_PROJECT_OVERSIGHT)
+        snprintf(value + length, sizeof value - (size_t)length, " %u", alerts->long_transaction_project);
     if (s->catalog->cluster_version < CLUSTER_VERSION_2 || strcmp(value, published(s->catalog, s->node_id, name)) == 0)
         return;
     struct buf op = {0};
@@ -329,6 +338,45 @@ static bool is_silenced(const struct catalog *catalog, const struct finding *fin
     return MAX(setting_number(catalog, here), setting_number(catalog, everywhere)) > wall_ms;
 }
 
+static void describe_long_transaction(const struct shard *s, uint64_t node, char *out, size_t size)
+{
+    char name[ALERT_SETTING_NAME_BYTES];
+    const char *laggard = strchr(published(s->catalog, node, name), ' ');
+    const char *id = laggard != NULL ? strchr(laggard + 1, ' ') : NULL;
+    const struct project *project = id != NULL
+                                        ? policy_project(access_policy(s->access), (uint32_t)strtoul(id, NULL, 10))
+                                        : NULL;
+    if (project != NULL) snprintf(out, size, "The oldest is in project %s.", project->name);
+    else out[0] = 0;
+}
+
+/* Returns whether a job fails in some project other than the default one. */
+static bool describe_failing_jobs(struct shard *s, char *out, size_t size)
+{
+    size_t length = 0;
+    out[0] = 0;
+    for (struct link *k = list_first(&s->projects); k != NULL && length < size; k = list_next(&s->projects, k)) {
+        const struct served_project *served = CONTAINER_OF(k, struct served_project, link);
+        const struct project *project = access_project(data_access(served->data));
+        if (!served->jobs_failing || project == NULL || data_stopping(served->data)) continue;
+        length += (size_t)snprintf(out + length, size - length, "%s%s", length == 0 ? "In projects: " : ", ",
+                                   project->name);
+    }
+    return length != 0;
+}
+
+static void describe(struct alerts *alerts, struct alert *alert)
+{
+    struct shard *s = alerts->shard;
+    const struct finding *finding = &alert->finding;
+    if (finding->kind == ALERT_PROJECT_FILLS_DISK)
+        space_keeper_describe(s, finding->node, alert->detail, sizeof alert->detail);
+    else if (finding->kind == ALERT_LONG_TRANSACTION)
+        describe_long_transaction(s, finding->node, alert->detail, sizeof alert->detail);
+    else if (finding->kind == ALERT_JOB_FAILING) describe_failing_jobs(s, alert->detail, sizeof alert->detail);
+    else lags_describe(alerts->lags, finding->kind, alert->detail, sizeof alert->detail);
+}
+
 static void resolve(struct alerts *alerts, struct alert *alert, uint64_t wall_ms)
 {
     alert->ends_ms = wall_ms;
@@ -355,9 +403,7 @@ static void update(struct alerts *alerts, const struct finding *findings, size_t
             break;
         }
         alert->finding = findings[i];
-        lags_describe(alerts->lags, findings[i].kind, alert->detail, sizeof alert->detail);
-        if (findings[i].kind == ALERT_PROJECT_FILLS_DISK)
-            space_keeper_describe(s, findings[i].node, alert->detail, sizeof alert->detail);
+        describe(alerts, alert);
         alert->silenced = is_silenced(s->catalog, &findings[i], wall_ms);
         if (alert->starts_ms == 0 && now - alert->found_ns >= alert_rules[findings[i].kind].hold_s * NS_PER_S) {
             alert->starts_ms = wall_ms;
@@ -380,7 +426,10 @@ static void evaluate(struct alerts *alerts)
     struct shard *s = alerts->shard;
     const struct catalog *catalog = s->catalog;
     struct node_facts *nodes = mem_zalloc((catalog->node_count + 1) * sizeof *nodes); /* the last is for unknown ids */
-    struct cluster_facts facts = {nodes, catalog->node_count, .jobs_failing = s->node->jobs_failing};
+    char projects[PROJECT_NAME_MAX];
+    struct cluster_facts facts = {nodes, catalog->node_count,
+                                  .jobs_failing = s->node->jobs_failing ||
+                                                  describe_failing_jobs(s, projects, sizeof projects)};
     struct buf findings = {0};
     gather_nodes(alerts, nodes);
     gather_partitions(alerts, nodes, &facts);

@@ -4,7 +4,7 @@
  * GET  /console/FILE                 the embedded files
  * GET  /api/console/history/TIME     this node's samples after that time, in milliseconds
  * GET  /api/console/statements/MS/ID its statements of the last milliseconds: one in detail, or with the id 0 all
- * GET  /api/console/nodes/ID/PAGE    another node's hot.json, moves.json or one of the two pages above
+ * GET  /api/console/nodes/ID/PAGE    another node's hot.json, moves.json, api/project/hot or one of the two pages above
  * POST /api/console/NAME             see `routes`
  * GET  /?project                     asks the browser for a project's login */
 #include <stdio.h>
@@ -12,9 +12,11 @@
 #include "backup/http_wait.h"
 #include "base/cluster_version.h"
 #include "data/access/external.h"
+#include "data/access/project.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/node_transfer.h"
 #include "node/console/console_internal.h"
+#include "node/project/project_pages.h"
 
 #define FILES_ROUTE "/console/"
 #define API_ROUTE   "/api/console/"
@@ -120,7 +122,7 @@ static int fetch_page(struct shard *s, const struct http_head *head, struct prin
     char address[CATALOG_NAME_MAX + 1];
     uint64_t id = 0;
     bool is_page = is_history(page, &(struct history_page){0}) || strcmp(page, "/hot.json") == 0 ||
-                   strcmp(page, "/moves.json") == 0;
+                   strcmp(page, "/moves.json") == 0 || strcmp(page, PROJECT_HOT_PATH) == 0;
     bool is_id = bytes_to_u64(bytes_of(route, (size_t)(page - route)), &id);
     const struct catalog_node *node = is_id && s->catalog != NULL ? catalog_node(s->catalog, id) : NULL;
     if (!reads(head) || !is_page || node == NULL || node->state == NODE_REMOVED) {
@@ -132,7 +134,8 @@ static int fetch_page(struct shard *s, const struct http_head *head, struct prin
     if (authorization != NULL) {
         buf_printf(&header, "Authorization: %s\r\n", authorization);
     } else if (principal.role_id != 0) {
-        const char *user = access_name(s->access, principal);
+        const struct role *role = access_role_of(s->access, principal);
+        const char *user = role != NULL ? role->login_name : NULL;
         if (gate_require_version(s->gate, FEATURE_OUTSIDE_LOGINS, "reading another node's page by a certificate",
                                  err) != ST_OK)
             return 503;
@@ -153,7 +156,9 @@ static void serve_peer_page(struct shard *s, struct http_transfer *t, const char
     struct principal principal;
     struct error err = {0};
     struct buf page = {0};
-    int status = transfer_admit(s, t, peer, ROUTE_OF_CLUSTER, MAY_MONITOR, &principal, &err);
+    bool is_of_project = strcmp(route + strcspn(route, "/"), PROJECT_HOT_PATH) == 0;
+    int status = transfer_admit(s, t, peer, is_of_project ? ROUTE_OF_PROJECT : ROUTE_OF_CLUSTER, MAY_MONITOR,
+                                &principal, &err);
     if (status == 200) status = fetch_page(s, http_transfer_head(t), principal, route, &page, &err);
     transfer_finish(t, status, "text/plain; charset=utf-8", buf_view(&page), &err);
     buf_deinit(&page);

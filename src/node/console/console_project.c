@@ -5,23 +5,21 @@
 #include "base/release.h"
 #include "data/access/project.h"
 #include "node/console/console_internal.h"
+#include "node/project/project_pages.h"
 
 enum status console_project(struct console_request *r)
 {
     const struct project *project = access_project(data_access(r->data));
-    const struct catalog *catalog = r->shard->catalog;
+    struct error refusal;
+    if (r->shard->catalog == NULL || r->shard->gate == NULL)
+        return error_set(&r->err, ST_UNAVAILABLE, "this node has no catalog yet");
     json_put_text(&r->answer, "project", project != NULL ? project->name : NULL);
     json_put_text(&r->answer, "user", access_name(data_access(r->data), r->principal));
+    json_put_bool(&r->answer, "administers",
+                  access_check(data_access(r->data), r->principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER,
+                               &refusal) == ST_OK);
     json_put_text(&r->answer, "version", CAIRN_VERSION);
-    json_begin_array(&r->answer, "tables");
-    for (size_t i = 0; project != NULL && catalog != NULL && i < catalog->table_count; i++) {
-        const struct catalog_table *table = &catalog->tables[i];
-        if (definition_project(&table->is) != project->id || !definition_is_internal(&table->is)) continue;
-        json_begin_object(&r->answer, NULL);
-        json_put_u64(&r->answer, "id", table->id);
-        json_put_text(&r->answer, "name", table->is.name);
-        json_end_object(&r->answer);
-    }
-    json_end_array(&r->answer);
+    project_put_nodes(&r->answer, r->shard);
+    project_put_tables(&r->answer, r->shard, data_project(r->data));
     return ST_OK;
 }

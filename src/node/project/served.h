@@ -16,7 +16,7 @@ struct served_project {
     struct shard *shard;
     struct data *data;
     bool runs_upkeep, runs_jobs, runs_purger; /* these have been started */
-    bool jobs_failing;                        /* only the default project's raise an alert */
+    bool jobs_failing;                        /* the default project's is in struct node */
     struct job_polling job_polling;
 };
 

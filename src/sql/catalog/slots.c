@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "data/changes/project_holds.h"
+#include "model/catalog/catalog_project_hold.h"
 #include "sql/catalog/privileges.h"
 
 #define HOLD_PREFIX  "slot."
@@ -100,6 +101,20 @@ enum status slots_drop_all(struct data_session *s, uint32_t table, struct error 
         at = 0; /* the catalog has changed */
     }
     return ST_OK;
+}
+
+enum status slot_drop_unused(struct data_session *s, const char *name, struct error *err)
+{
+    struct catalog_hold hold;
+    char hold_name[sizeof HOLD_PREFIX + NAME_BYTES_MAX];
+    bool in_use = false;
+    if (strlen(name) > NAME_BYTES_MAX || strchr(name, HOLD_PROJECT_MARK) != NULL)
+        return error_set(err, ST_NOT_FOUND, "no replication slot can have this name");
+    snprintf(hold_name, sizeof hold_name, HOLD_PREFIX "%s", name);
+    enum status st = data_hold_find(s, hold_name, &hold, err);
+    if (st == ST_OK) st = slot_is_in_use(data_of(s), &hold, &in_use, err);
+    if (st == ST_OK && in_use) return error_set(err, ST_LOCKED, "the replication slot is in use");
+    return st == ST_OK ? data_hold_drop(s, hold_name, err) : st;
 }
 
 /* ---- using one ---- */

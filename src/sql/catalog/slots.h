@@ -47,6 +47,8 @@ enum status slot_is_in_use(struct data *d, const struct catalog_hold *hold, bool
 void slots_sweep(struct data_session *s, uint32_t table);
 /* A time at or after all commits of the database that have been acknowledged. */
 bool slots_current_time(struct sql_txn *txn, hlc_t *out, struct sql_error *err);
+/* Of any database of the session's project, without a check of grants. ST_NOT_FOUND; ST_LOCKED: it is in use. */
+enum status slot_drop_unused(struct data_session *s, const char *name, struct error *err);
 /* For a database that is dropped. */
 enum status slots_drop_all(struct data_session *s, uint32_t table, struct error *err);
 

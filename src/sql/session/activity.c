@@ -19,6 +19,7 @@
 #include "sql/session/cancel_request.h"
 #include "sql/session/connection_limits.h"
 #include "sql/session/idle_segments.h"
+#include "sql/session/oversight.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/share_view.h"
 #include "sql/session/snapshots.h"
@@ -33,7 +34,6 @@ enum {
     SESSION_STATE_CHANGE = 16,
     SESSION_XID
 };
-enum { WITH_STATE_CHANGE = 1 }; /* in the place of the process id of ASK_SESSIONS: rows have the last two columns too */
 const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
                                                            {"datname", TYPE_NAME},
                                                            {"pid", TYPE_INT4},
@@ -241,6 +241,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
                           &(struct sql_signal){(uint32_t)id, .trusted = true, .terminate = kind == ASK_TO_TERMINATE});
         return;
     }
+    if (kind == ASK_ALL_PROJECTS) oversight_respond(engine, question, answer);
     if (kind == ASK_TO_CANCEL_BY_KEY) cancel_request_respond(engine, question);
     if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
     if (kind == ASK_TO_RECALL) recall_respond(engine, bytes_of(question.p + 1, question.n - 1), answer);
@@ -265,6 +266,16 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     if (kind == ASK_TRANSACTIONS) backends_each_session(data, blocking_put_foreign_transaction, answer);
 }
 
+enum signal_outcome activity_read_outcome(struct bytes answers)
+{
+    enum signal_outcome outcome = SIGNAL_NOT_FOUND;
+    for (struct reader in = reader_of(answers); reader_left(&in) != 0 && !in.failed;) {
+        enum signal_outcome of_shard = (enum signal_outcome)answer_get(&in).i;
+        outcome = MAX(outcome, of_shard);
+    }
+    return outcome;
+}
+
 bool activity_signal(struct sql_session *session, const struct sql_signal *signal, enum signal_outcome *out,
                      struct sql_error *err)
 {
@@ -272,12 +283,10 @@ bool activity_signal(struct sql_session *session, const struct sql_signal *signa
     size_t missed;
     bool ok = answers_gather(session->txn, signal->terminate ? ASK_TO_TERMINATE : ASK_TO_CANCEL, signal->process_id,
                              &answer, &missed, err);
-    *out = SIGNAL_NOT_FOUND;
-    for (struct reader in = reader_of(buf_view(&answer)); reader_left(&in) != 0 && !in.failed;) {
-        enum signal_outcome of_shard = (enum signal_outcome)answer_get(&in).i;
-        *out = MAX(*out, of_shard);
-    }
+    *out = activity_read_outcome(buf_view(&answer));
     buf_deinit(&answer);
+    if (ok && *out == SIGNAL_NOT_FOUND)
+        ok = oversight_signal(session->txn, signal->process_id, signal->terminate, out, err);
     if (ok && *out == SIGNAL_NOT_FOUND) {
         survey_warn(session->txn, missed);
         sql_txn_notice(session->txn, "WARNING", "01000", "PID %d is not a PostgreSQL backend process%s",
@@ -286,18 +295,23 @@ bool activity_signal(struct sql_session *session, const struct sql_signal *signa
     return ok;
 }
 
+bool activity_lists_session(struct bytes answers, uint32_t process_id)
+{
+    size_t count = 0;
+    for (struct reader in = reader_of(answers); reader_left(&in) != 0 && !in.failed; count++) {
+        struct value value = answer_get(&in);
+        if (count % SESSION_STATE_CHANGE == SESSION_PID && value.i == process_id) return true;
+    }
+    return false;
+}
+
 bool activity_has_session(struct sql_txn *txn, uint32_t process_id, bool *out, struct sql_error *err)
 {
     struct buf rows = {0};
     bool ok = answers_ask(txn, ASK_SESSIONS, 0, &rows, err);
-    size_t count = 0;
-    *out = false;
-    for (struct reader in = reader_of(buf_view(&rows)); reader_left(&in) != 0 && !in.failed; count++) {
-        struct value value = answer_get(&in);
-        *out |= count % SESSION_STATE_CHANGE == SESSION_PID && value.i == process_id;
-    }
+    *out = activity_lists_session(buf_view(&rows), process_id);
     buf_deinit(&rows);
-    return ok;
+    return ok && (*out || oversight_has_session(txn, process_id, out, err));
 }
 
 /* ---- the functions: the first call makes all rows ---- */

@@ -10,6 +10,8 @@
 #include "sql/distribute/survey.h"
 #include "sql/session/session.h"
 
+enum { WITH_STATE_CHANGE = 1 }; /* in the place of the process id of ASK_SESSIONS: rows have the last two columns too */
+
 void activity_respond(struct sql_engine *engine, struct bytes question, struct buf *answer); /* for survey.h */
 /* Cancels or ends a session of any node and any protocol. Warns if it finds none. */
 bool activity_signal(struct sql_session *session, const struct sql_signal *signal, enum signal_outcome *out,
@@ -23,5 +25,9 @@ extern const struct function_column activity_session_columns[], activity_lock_co
     activity_cursor_columns[];
 
 bool activity_has_session(struct sql_txn *txn, uint32_t process_id, bool *out, struct sql_error *err);
+
+/* These read the shards' answers: to ASK_TO_CANCEL or ASK_TO_TERMINATE, and to a plain ASK_SESSIONS. */
+enum signal_outcome activity_read_outcome(struct bytes answers);
+bool activity_lists_session(struct bytes answers, uint32_t process_id);
 
 #endif

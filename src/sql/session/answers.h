@@ -28,6 +28,7 @@ enum question {
     ASK_IDLE,             /* with a question and an answer of its own form: see idle_segments.c */
     ASK_TO_CANCEL_BY_KEY, /* with a question of its own form: see cancel_request.h */
     ASK_TO_RECALL,        /* with FEATURE_RELATION_LOCKS, and forms of its own: see catalog/locks/recall.c */
+    ASK_ALL_PROJECTS,     /* with FEATURE_PROJECT_OVERSIGHT, and forms of its own: see oversight.c */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

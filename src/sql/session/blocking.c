@@ -33,7 +33,6 @@ struct wait_graph {
     struct arena arena;
     struct map members;   /* by transaction */
     struct buf edges;     /* struct edge */
-    struct buf locks;     /* struct data_lock_info */
     int64_t statement_us; /* that made it */
     uint64_t made_ns;
 };
@@ -96,7 +95,6 @@ void wait_graph_free(struct wait_graph *graph)
     arena_deinit(&graph->arena);
     map_deinit(&graph->members);
     buf_deinit(&graph->edges);
-    buf_deinit(&graph->locks);
     mem_free(graph);
 }
 
@@ -111,17 +109,15 @@ static struct member get_member(struct reader *in)
     return member;
 }
 
-static bool read_members(struct sql_txn *txn, struct wait_graph *graph, struct sql_error *err)
+struct wait_graph *wait_graph_new(struct bytes transactions)
 {
-    struct buf rows = {0};
-    bool ok = answers_ask(txn, ASK_TRANSACTIONS, 0, &rows, err);
-    for (struct reader in = reader_of(buf_view(&rows)); ok && reader_left(&in) != 0 && !in.failed;) {
+    struct wait_graph *graph = mem_zalloc(sizeof *graph);
+    for (struct reader in = reader_of(transactions); reader_left(&in) != 0 && !in.failed;) {
         struct member *member = ARENA_NEW(&graph->arena, struct member);
         *member = get_member(&in);
         map_set(&graph->members, member->transaction, member);
     }
-    buf_deinit(&rows);
-    return ok;
+    return graph;
 }
 
 void blocking_find_sessions(struct sql_engine *engine, struct map *out)
@@ -139,11 +135,22 @@ void blocking_find_sessions(struct sql_engine *engine, struct map *out)
 
 static void keep_lock(void *ctx, const struct data_lock_info *lock)
 {
-    struct wait_graph *graph = ctx;
+    struct kept_locks *locks = ctx;
     struct data_lock_info kept = *lock;
-    kept.key = arena_bytes(&graph->arena, lock->key);
-    kept.range_hi = arena_bytes(&graph->arena, lock->range_hi);
-    buf_put(&graph->locks, &kept, sizeof kept);
+    kept.key = arena_bytes(&locks->arena, lock->key);
+    kept.range_hi = arena_bytes(&locks->arena, lock->range_hi);
+    buf_put(&locks->list, &kept, sizeof kept);
+}
+
+enum status blocking_read_locks(struct data_session *session, struct kept_locks *out, struct error *err)
+{
+    return data_each_lock(session, keep_lock, out, err);
+}
+
+void kept_locks_deinit(struct kept_locks *locks)
+{
+    arena_deinit(&locks->arena);
+    buf_deinit(&locks->list);
 }
 
 static void add_edge(struct wait_graph *graph, const struct member *waiter, const struct data_lock_info *wanted,
@@ -156,37 +163,49 @@ static void add_edge(struct wait_graph *graph, const struct member *waiter, cons
 }
 
 /* A leader names one blocker, which may only be ahead in the queue. Others that hold the lock are found among the granted ones. */
-static bool read_edges(struct sql_txn *txn, struct wait_graph *graph, struct sql_error *err)
+enum status wait_graph_read_edges(struct wait_graph *graph, struct data_session *session, struct error *err)
 {
-    if (!sql_txn_ok(txn, data_each_lock(txn->side, keep_lock, graph, &txn->data_error), err)) return false;
-    const struct data_lock_info *locks = BUF_ITEMS(graph->locks, struct data_lock_info);
-    size_t count = BUF_COUNT(graph->locks, struct data_lock_info);
-    for (size_t i = 0; i < count; i++) {
+    struct kept_locks kept = {0};
+    enum status st = blocking_read_locks(session, &kept, err);
+    const struct data_lock_info *locks = BUF_ITEMS(kept.list, struct data_lock_info);
+    size_t count = BUF_COUNT(kept.list, struct data_lock_info);
+    for (size_t i = 0; st == ST_OK && i < count; i++) {
         const struct member *waiter = locks[i].granted ? NULL : map_get(&graph->members, locks[i].transaction);
         if (waiter == NULL) continue;
         if (locks[i].blocked_by != 0) add_edge(graph, waiter, &locks[i], locks[i].blocked_by);
         for (size_t k = 0; k < count; k++)
             if (locks[k].transaction != locks[i].blocked_by && data_lock_blocks(&locks[k], &locks[i]))
                 add_edge(graph, waiter, &locks[i], locks[k].transaction);
-        if (!sql_txn_poll(txn, err)) return false;
+        st = data_yield(session, err);
     }
-    return true;
+    kept_locks_deinit(&kept);
+    return st;
 }
 
-/* The leaders are asked only if some transaction is one that `matters`. */
-static bool read_graph(struct sql_txn *txn, bool (*matters)(const struct member *), struct wait_graph *graph,
-                       struct sql_error *err)
+static bool has_member(const struct wait_graph *graph, bool (*matters)(const struct member *))
 {
     uint64_t transaction;
     void *member;
-    if (!read_members(txn, graph, err)) return false;
     for (size_t at = 0; map_each(&graph->members, &at, &transaction, &member);)
-        if (matters(member)) return read_edges(txn, graph, err);
-    return true;
+        if (matters(member)) return true;
+    return false;
+}
+
+/* The leaders are asked only if some transaction is one that `matters`. *out is set also after an error. */
+static bool read_graph(struct sql_txn *txn, bool (*matters)(const struct member *), struct wait_graph **out,
+                       struct sql_error *err)
+{
+    struct buf rows = {0};
+    bool ok = answers_ask(txn, ASK_TRANSACTIONS, 0, &rows, err);
+    *out = wait_graph_new(buf_view(&rows));
+    buf_deinit(&rows);
+    return ok && (!has_member(*out, matters) ||
+                  sql_txn_ok(txn, wait_graph_read_edges(*out, txn->side, &txn->data_error), err));
 }
 
 static bool is_asking(const struct member *member) { return member->asking; }
 static bool is_queued_for_rows(const struct member *member) { return member->queued && !member->advisory; }
+bool wait_graph_has_waiter(const struct wait_graph *graph) { return has_member(graph, is_asking); }
 
 static bool current_graph(struct sql_session *session, struct sql_error *err)
 {
@@ -196,29 +215,34 @@ static bool current_graph(struct sql_session *session, struct sql_error *err)
         sql_txn_clock_ns(txn) < kept->made_ns + KEPT_NS)
         return true;
     wait_graph_free(session->wait_graph);
-    struct wait_graph *graph = session->wait_graph = mem_zalloc(sizeof *graph);
-    if (!read_graph(txn, is_asking, graph, err)) return false;
-    graph->statement_us = txn->context.statement_time_us;
-    graph->made_ns = sql_txn_clock_ns(txn);
+    session->wait_graph = NULL;
+    if (!read_graph(txn, is_asking, &session->wait_graph, err)) return false;
+    session->wait_graph->statement_us = txn->context.statement_time_us;
+    session->wait_graph->made_ns = sql_txn_clock_ns(txn);
     return true;
+}
+
+bool wait_graph_blockers(const struct wait_graph *graph, int64_t process_id, struct sql_context *context,
+                         struct value *out)
+{
+    const struct edge *edges = BUF_ITEMS(graph->edges, struct edge);
+    struct value *pids = NULL;
+    struct map seen = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < BUF_COUNT(graph->edges, struct edge); i++) {
+        if (edges[i].waiter != process_id || map_set(&seen, edges[i].blocker + (uint64_t)1, context) != NULL) continue;
+        pids = arena_grow(context->arena, pids, count, sizeof *pids);
+        pids[count++] = value_int(edges[i].blocker);
+    }
+    map_deinit(&seen);
+    return array_make(context, TYPE_INT4, pids, count, out);
 }
 
 bool blocking_pids(struct call *call, const struct value *arguments, struct value *out)
 {
     struct sql_session *session = session_of_txn(call->context->txn);
-    if (!current_graph(session, call->context->error)) return false;
-    const struct edge *edges = BUF_ITEMS(session->wait_graph->edges, struct edge);
-    struct value *pids = NULL;
-    struct map seen = {0};
-    size_t count = 0;
-    for (size_t i = 0; i < BUF_COUNT(session->wait_graph->edges, struct edge); i++) {
-        if (edges[i].waiter != arguments[0].i || map_set(&seen, edges[i].blocker + (uint64_t)1, session) != NULL)
-            continue;
-        pids = arena_grow(call->context->arena, pids, count, sizeof *pids);
-        pids[count++] = value_int(edges[i].blocker);
-    }
-    map_deinit(&seen);
-    return array_make(call->context, TYPE_INT4, pids, count, out);
+    return current_graph(session, call->context->error) &&
+           wait_graph_blockers(session->wait_graph, arguments[0].i, call->context, out);
 }
 
 bool blocking_each_transaction_lock(struct sql_session *session,
@@ -226,8 +250,8 @@ bool blocking_each_transaction_lock(struct sql_session *session,
                                                  uint64_t transaction, bool granted),
                                     void *ctx, struct sql_error *err)
 {
-    struct wait_graph *graph = mem_zalloc(sizeof *graph);
-    bool ok = read_graph(session->txn, is_queued_for_rows, graph, err);
+    struct wait_graph *graph;
+    bool ok = read_graph(session->txn, is_queued_for_rows, &graph, err);
     uint64_t transaction;
     void *found;
     for (size_t at = 0; ok && map_each(&graph->members, &at, &transaction, &found);) {

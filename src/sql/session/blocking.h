@@ -6,6 +6,7 @@
 #ifndef CAIRN_SQL_SESSION_BLOCKING_H
 #define CAIRN_SQL_SESSION_BLOCKING_H
 
+#include "base/status.h"
 #include "scalar/func/func.h"
 
 struct data_session;
@@ -14,6 +15,23 @@ struct sql_engine;
 struct sql_session;
 struct wait_graph;
 
+struct kept_locks {
+    struct arena arena;
+    struct buf list; /* struct data_lock_info */
+};
+
+/* Blocks. Adds the locks of the session's project. After an error, it has some of them. */
+enum status blocking_read_locks(struct data_session *session, struct kept_locks *out, struct error *err);
+void kept_locks_deinit(struct kept_locks *locks);
+
+/* The graph of one project. It begins with the shards' answers to ASK_TRANSACTIONS, and needs edges only if it has a waiter. */
+struct wait_graph *wait_graph_new(struct bytes transactions);
+bool wait_graph_has_waiter(const struct wait_graph *graph);
+enum status wait_graph_read_edges(struct wait_graph *graph, struct data_session *session,
+                                  struct error *err); /* blocks */
+/* As pg_blocking_pids. */
+bool wait_graph_blockers(const struct wait_graph *graph, int64_t process_id, struct sql_context *context,
+                         struct value *out);
 void wait_graph_free(struct wait_graph *graph); /* NULL is fine */
 
 const char *blocking_wait_event(const struct sql_session *session);                 /* NULL: it is in no lock's queue */

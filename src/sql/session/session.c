@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/backends.h"
+#include "data/projects.h"
 #include "data/shares.h"
 #include "data/txn/table_locks.h"
 #include "scalar/expr/heavy.h"
@@ -190,13 +191,29 @@ static void limit_transaction(struct sql_session *session)
 }
 
 /* Seven bits of the node's id, then a number that no other session of the project has on this node. */
+static bool is_taken_in_some_project(struct sql_engine *engine, uint32_t process_id)
+{
+    struct data *each;
+    for (size_t at = 0; (each = data_next_project(engine->options.data, &at)) != NULL;)
+        if (data_servers(each)->sql != NULL &&
+            map_get(&data_servers(each)->sql->registry->sessions, process_id) != NULL)
+            return true;
+    return false;
+}
+
+/* The projects of a shard count together, so the cluster's administrator can name any session by its id. */
 static uint32_t new_process_id(struct sql_engine *engine)
 {
     const struct sql_engine_options *options = &engine->options;
+    uint32_t *opened = &engine_of_shard(engine)->registry->sessions_opened;
+    uint32_t turns = BACKEND_ID_BIT / options->shard_count - 1;
     for (;;) {
-        uint32_t turn = engine->registry->sessions_opened++ % (BACKEND_ID_BIT / options->shard_count - 1) + 1;
+        uint32_t turn = *opened % turns + 1;
+        bool has_wrapped = *opened >= turns;
+        *opened = turn + (has_wrapped ? turns : 0); /* it never falls below `turns` again */
         uint32_t id = (uint32_t)(engine_node_id(engine) & 0x7f) << 24 | (turn * options->shard_count + options->shard);
-        if (map_get(&engine->registry->sessions, id) == NULL) return id;
+        if (!has_wrapped || (map_get(&engine->registry->sessions, id) == NULL && !is_taken_in_some_project(engine, id)))
+            return id;
     }
 }
 

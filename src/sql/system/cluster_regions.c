@@ -23,7 +23,6 @@ static struct outlook *take_outlook(struct system_scan *scan)
 
 bool cluster_regions_rows(struct system_scan *scan)
 {
-    if (!project_refuse(scan->txn, "cairn.regions", scan->context.error)) return false;
     const struct outlook *outlook = take_outlook(scan);
     for (unsigned i = 0; i < outlook->regions.count; i++) {
         row_begin(scan);

@@ -1,0 +1,38 @@
+// The first page within a project: its use, its connection strings and its branches.
+// SPDX-License-Identifier: Apache-2.0
+import { get, visited } from './api.js';
+import { administers, cluster } from './cluster.js';
+import { connectionStrings } from './connect.js';
+import { badge, card, fill, h, loader, oneAtATime, table } from './dom.js';
+import { moment } from './format.js';
+import { branchButton, dropBranchButton, resetButton } from './project_actions.js';
+import { meters, readShares } from './project_use.js';
+
+export async function projectBranches(changed) {
+  const { branches } = await get('/api/projects/branches');
+  const actions = each => each.state === 'ready' && h('div.row.end', {}, resetButton(each, changed), dropBranchButton(each, changed));
+  return card('Branches of the whole project', administers() && branchButton({ name: cluster.project }, changed),
+    table(['Name', 'Of', ['Login and address', 'mono'], 'State', 'Masked', 'As of', 'Expires', ['Actions', 'number']], branches.map(each => [
+      each.name, each.project, `USER~${each.name}@${location.host}`, badge(each.state === 'ready' ? 'good' : 'warn', each.state), each.masked ? 'yes' : 'no',
+      each.branched_ms && moment(each.branched_ms), each.expires_ms ? moment(each.expires_ms) : 'never', actions(each)]), 'None that you administer.'));
+}
+
+/** A project sees one share: its own, or as a branch its parent's. */
+async function use() {
+  const [[name, ofShare] = []] = await readShares();
+  const project = cluster.projects?.find(each => each.name === cluster.project && each.state === 'open') ?? cluster.status;
+  return card('Use and limits', name && name !== cluster.project && `it counts against the share of ${name}`, meters(project, ofShare));
+}
+
+export function dashboardPage(root) {
+  const [ofUse, connect, ofBranches] = [h('div'), h('div'), h('div')];
+  const [loadUse, loadBranches] = [loader(ofUse), loader(ofBranches)];
+  const showBranches = () => loadBranches(() => projectBranches(showBranches));
+  const show = oneAtATime(() => Promise.all([loadUse(use), showBranches()]));
+  root.append(ofUse, connect, ofBranches);
+  return () => {
+    const { user, nodes } = cluster.status; // a visitor's login expires, so it is of no use to an application
+    if (!connect.firstChild) fill(connect, card('Connect', '', connectionStrings({ user: `${visited ? 'app' : user}~${cluster.project}` }, nodes)));
+    show();
+  };
+}
