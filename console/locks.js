@@ -7,12 +7,13 @@ import { badge, card, h, loader, numbers, table } from './dom.js';
 import { bytes, count, counted, duration } from './format.js';
 
 const ROWS = 200;
-const LOCKS = `SELECT project, pid, node, string_agg(DISTINCT table_name, ', ') AS tables, count(*) FILTER (WHERE granted) AS held,
-    bool_or(NOT granted) AS waits, extract(epoch FROM max(age)) * 1000 AS ms
-  FROM cairn.all_locks() GROUP BY project, transaction, pid, node ORDER BY max(age) DESC`;
+const LOCKS = `SELECT t.*, usename, query FROM (
+    SELECT project, pid, node, count(*) FILTER (WHERE granted) AS held, bool_or(NOT granted) AS waits, extract(epoch FROM max(age)) * 1000 AS ms
+    FROM cairn.all_locks() GROUP BY project, transaction, pid, node) t
+  LEFT JOIN cairn.all_sessions() USING (project, pid) ORDER BY ms DESC`;
 const SLOTS = 'SELECT *, extract(epoch FROM age) * 1000 AS ms FROM cairn.all_slots() ORDER BY age DESC';
 
-const warnings = notices => notices.map(text => h('p.muted', {}, text));
+const warnings = notices => [...new Set(notices)].map(text => h('p.muted', {}, text));
 
 async function locks(changed) {
   const { rows, total, notices } = await query(LOCKS);
@@ -20,8 +21,9 @@ async function locks(changed) {
     { title: `End session ${pid} of ${project}`, text: 'Its connection closes, and its transaction is rolled back.', verb: 'End session', isHarmful: true },
     () => query(`SELECT pg_terminate_backend(${Number(pid)}, 5000)`)).then(changed) }, 'End');
   return card('Transactions with locks', `${total > ROWS ? `the oldest ${ROWS} of ` : ''}${counted(total, 'transaction')} · all projects`, warnings(notices),
-    table(['Project', 'Session', 'Node', 'Tables', 'State', ...numbers('Locks held', 'Age'), 'Stop'], rows.slice(0, ROWS).map(each => [
-      each.project, each.pid ?? 'no client’s', each.node, each.tables, each.waits === 't' ? badge('warn', 'waits') : badge('plain', 'holds'),
+    table(['Project', 'Session', 'Node', 'User', ['Last statement', 'mono long'], 'State', ...numbers('Locks held', 'Age'), 'Stop'], rows.slice(0, ROWS).map(each => [
+      each.project, each.pid ?? 'no client’s', each.node, each.usename, each.query,
+      each.waits === 't' ? badge('warn', 'waits') : badge('plain', 'holds'),
       count(each.held), duration(Number(each.ms)), each.pid && end(each)]), 'No transaction holds a lock.'));
 }
 

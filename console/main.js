@@ -9,7 +9,7 @@ import { cluster, isDown, overseesProjects, watchCluster } from './cluster.js';
 import { collectionsPage } from './collections.js';
 import { cutPage } from './cut.js';
 import { dashboardPage } from './dashboard.js';
-import { badge, fill, h, notice, svg } from './dom.js';
+import { badge, fill, h, notice, setOptions, svg } from './dom.js';
 import { filesPage } from './files.js';
 import { counted } from './format.js';
 import { hotPage } from './hot.js';
@@ -115,7 +115,8 @@ function updateSwitcher() {
     ...open.map(each => [each.name, path(each)])]);
   const options = [...choices].sort(([a, first], [b, second]) => !b - !a || first.localeCompare(second));
   element('switcher').hidden = choices.size === 1;
-  fill(element('switcher'), options.map(([value, text]) => h('option', { value, selected: value === (visited ?? '') }, text)));
+  setOptions(element('switcher'), options);
+  if (element('switcher').value !== (visited ?? '')) element('switcher').value = visited ?? '';
 }
 
 function update() {

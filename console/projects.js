@@ -8,7 +8,7 @@ import { branchButton, connectButton, createButton, dropBranchButton, dropButton
 import { meters, readShares } from './project_use.js';
 
 const SHOWN_MAX = 100;
-const TONES = { open: 'good', building: 'warn', dropped: 'plain', purging: 'warn' };
+const TONES = { open: 'good', building: 'warn' };
 const state = project => badge(TONES[project.state], project.state);
 const expiry = project => project.expires_ms ? moment(project.expires_ms) : 'never';
 const isOpen = project => project.state === 'open';
@@ -39,9 +39,9 @@ function projectCard(project, branches, ofShare, changed) {
 }
 
 const droppedCard = (dropped, changed) => card('Dropped', 'a drop can be undone until the project is purged', table(
-  ['Name', 'State', ...numbers('Partitions'), 'Purged from', ['Actions', 'number']],
-  dropped.map(each => [h('strong', {}, each.name), state(each), count(each.partitions), each.state === 'dropped' ? expiry(each) : 'now',
-    each.state === 'dropped' && h('div.row.end', {}, undoButton(each, changed))])));
+  ['Name', ...numbers('Users', 'Partitions'), 'Created', 'Purged from', ['Actions', 'number']],
+  dropped.map(each => [h('strong', {}, each.name), count(each.users), count(each.partitions), moment(each.created_ms), expiry(each),
+    h('div.row.end', {}, undoButton(each, changed))])));
 
 async function report(wanted, changed) {
   const all = await renewProjects(), shares = all.length > 0 ? await readShares() : new Map();
@@ -50,7 +50,7 @@ async function report(wanted, changed) {
   const branchesOf = root => live.filter(each => each.branch_of === root.name && (matches(root) || matches(each)));
   const found = roots.filter(each => matches(each) || branchesOf(each).length > 0);
   const orphans = live.filter(each => each.branch_of && matches(each) && !roots.some(root => root.name === each.branch_of));
-  const dropped = all.filter(each => isDropped(each) && matches(each));
+  const dropped = all.filter(each => each.state === 'dropped' && matches(each)), purging = all.filter(each => each.state === 'purging').length;
   return [
     found.slice(0, SHOWN_MAX).map(each => projectCard(each, branchesOf(each), shares.get(each.name), changed)),
     found.length > SHOWN_MAX && h('p.muted', {}, `These are the first ${SHOWN_MAX} of ${counted(found.length, 'project')}. Search for the others.`),
@@ -58,7 +58,8 @@ async function report(wanted, changed) {
       : 'There is only the default project. A project gives an application its own databases, keys, topics, buckets and users.')),
     orphans.length > 0 && card('Branches of dropped projects', '', branchTable(orphans, changed)),
     dropped.length > 0 && droppedCard(dropped, changed),
-    h('p.muted', {}, h('code', {}, 'cairn project share'), ' sets limits. You can also ', h('a', { href: '/?project' }, 'log in as a project’s user'), '.'),
+    h('p.muted', {}, purging > 0 && `Cairn is removing the data of ${counted(purging, 'former project')}. `,
+      h('code', {}, 'cairn project share'), ' sets limits. You can also ', h('a', { href: '/?project' }, 'log in as a project’s user'), '.'),
   ];
 }
 

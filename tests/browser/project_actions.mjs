@@ -80,6 +80,7 @@ async function manage() {
   await act('Drop draft', 'Drop branch');
   await act('Drop blog', 'Drop project');
   await button('Undo blog').waitFor();
+  assert.equal(await switcher().inputValue(), '');
   await done('projects');
   await act('Undo blog', 'Undo the drop', 'journal');
   await button('Open journal').waitFor();
@@ -111,6 +112,7 @@ async function oversee() {
   await go('Locks and slots');
   await button('Drop slot feed of shop').waitFor();
   await button(`End session ${holder}`).waitFor();
+  await sees('<img src=x');
   await done('locks');
   await act(`End session ${holder}`, 'End session');
   await sees('No transaction holds a lock.');
@@ -123,6 +125,7 @@ async function visit() {
   await sees('You have entered project shop.');
   await sees('app~shop:PASSWORD@');
   await button('Reset pr42').waitFor();
+  assert.equal(await switcher().inputValue(), 'shop');
   await done('dashboard');
   await go('Files');
   await page.getByRole('link', { name: 'texts/' }).click();

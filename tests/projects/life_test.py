@@ -117,6 +117,9 @@ def with_tls(directory):
         assert "user app" in run(shop, CAIRN, "user", "whoami")
         assert "a node's certificate" in run(admin, CAIRN, "user", "whoami")
         assert "a node's certificate" not in run(shop | {"CAIRN_USER": ""}, "sh", "-c", '"$0" user whoami; :', CAIRN)
+        visit = environment(project(admin, "enter", "shop"))
+        assert visit["PGUSER"] == "cairn-operator~shop" and run(visit, *APPLICATION).split() == ["secure"] * 7
+        assert run(visit, CAIRN, "hot").startswith("Project shop")
         longest = "u" * 63
         run(shop, CAIRN, "sql", f"CREATE USER {longest} SUPERUSER PASSWORD '{shop['CAIRN_PASSWORD']}'")
         assert longest in run(shop | {"CAIRN_USER": f"{longest}~shop"}, CAIRN, "sql", "SELECT current_user")

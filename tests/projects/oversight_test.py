@@ -17,7 +17,8 @@ import pymongo
 import redis
 from cluster import PATIENCE_SECONDS, Cluster, wait_until
 from projects import Project, create_project
-from sql_projects import Session
+from psycopg2.extras import LogicalReplicationConnection
+from sql_projects import Session, conninfo
 
 ROOT, WATCHER = (Project("default", name, "a-password", "", "") for name in ("root", "watcher"))
 FUNCTIONS = ["all_sessions()", "all_statements()", "all_locks()", "all_slots()", "drop_slot('shop', 'feed')"]
@@ -112,6 +113,8 @@ def begin_faults():
                  "commit_offset('billing', 'orders', 0, 0, 1)"):
         session.rows(f"SELECT cairn.{call}")
     session.rows("CREATE TABLE zero AS SELECT 0 AS n")
+    session.rows("CREATE TABLE hits (k int PRIMARY KEY)")
+    session.rows("CREATE MATERIALIZED VIEW tally WITH (continuous) AS SELECT count(*) FROM hits")
     cairn(shop, "job", "sql", "INSERT INTO zero SELECT 1 / n FROM zero", code=1)
     cairn(ROOT, "alerts", "lag", "1s")
 
@@ -119,15 +122,25 @@ def begin_faults():
 def alerts_and_slots():
     wanted = {"SlotLagging": "in project shop", "ConsumerLagging": 'project="shop"', "JobFailing": "In projects: shop"}
     wait_until(lambda: all(text in alerts().get(name, "") for name, text in wanted.items()), "the alerts name shop")
-    assert b'cairn_consumer_lag_records{group="billing",topic="orders",project="shop"} 1' in first.http(
-        "GET", "/metrics")[1]
+    series = [rb'consumer_lag_records{group="billing",topic="orders",project="shop"} 1',
+              rb'view_lag_seconds{.*tally",project="shop"}']
+    wait_until(lambda: all(re.search(each, first.http("GET", "/metrics")[1]) for each in series), "metrics name shop")
     slots = "SELECT project, slot_name, database, active, lost FROM cairn.all_slots() ORDER BY 1"
     assert root.rows(slots) == [("blog", "feed", "cairn", False, False), ("shop", "feed", "till", False, False)]
     assert re.search(r"^feed +shop +till +unused", cairn(ROOT, "top"), re.M)
     for arguments in "'none', 'feed'", "'default', 'feed'", "'default', 'feed~1'", "'shop', repeat('x', 999)":
         root.refuses(f"SELECT cairn.drop_slot({arguments})", "42704")
     root.rows("SELECT cairn.drop_slot('shop', 'feed')")
-    assert [row[0] for row in root.rows(slots)] == ["blog"]
+    Session(third, blog).rows("CREATE PUBLICATION nothing")
+    reader = psycopg2.connect(conninfo(third, blog), connection_factory=LogicalReplicationConnection)
+    reader.cursor().start_replication("feed", options={"proto_version": "1", "publication_names": "nothing"})
+    assert root.rows(slots) == [("blog", "feed", "cairn", True, False)]
+    root.refuses("SELECT cairn.drop_slot('blog', 'feed')", "55006")
+    assert root.rows("SELECT pg_terminate_backend(pid) FROM cairn.all_sessions() "
+                     "WHERE project = 'blog' AND query LIKE 'START_REPLICATION%'") == [(True,)]
+    wait_until(lambda: not root.rows(slots)[0][3], "the slot is unused")
+    root.rows("SELECT cairn.drop_slot('blog', 'feed')")
+    assert root.rows(slots) == []
 
 
 def environment(text):
@@ -185,8 +198,10 @@ def environment_names_all_nodes():
     assert all(copy[name] == nodes for name in lists), copy
     assert all(f"@{second.address}/" in copy[name] for name in ("DATABASE_URL", "REDIS_URL")), copy
     assert copy["PGHOST"] == copy["CASSANDRA_CONTACT_POINTS"] == second.host
-    balancer = f"localhost:{first.port}"  # it is no node's address, so the nodes may be out of reach
-    assert environment(cairn(ROOT, "project", "enter", "copy", address=balancer))["REDIS_NODES"] == balancer
+    outer, balancer = f"localhost:{second.port},localhost:{first.port}", f"localhost:{third.port}"
+    for wanted in outer, balancer:
+        entered = cairn(ROOT, "project", "enter", "copy", address=wanted.split(",")[0])
+        assert environment(entered)["REDIS_NODES"] == wanted
     second.stop()
     wait_until(lambda: subprocess.run(["psql", copy["DATABASE_NODES_URL"], "-Xqc", "TABLE t"],
                                       capture_output=True).returncode == 0, "libpq finds another node")
@@ -216,10 +231,17 @@ def hot_keys_and_regions():
     assert Session(first, shop).rows("SHOW REGIONS") == root.rows("SHOW REGIONS")
 
 
+def outer_network():
+    """The third node is not in it, so its name localhost is no node's address, as a load balancer's is none."""
+    entry = f"outer=localhost:{cluster.nodes[-1].port}@10.0.0.0/8"
+    return {"CAIRN_CLIENT_NETWORKS": entry} if len(cluster.nodes) < 3 else {}
+
+
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 with tempfile.TemporaryDirectory() as directory:
     audit = Path(directory, "audit")
-    with Cluster(sys.argv[1], nodes=3, options=["--audit-log", str(audit)]) as cluster, ThreadPoolExecutor() as pool:
+    cluster = Cluster(sys.argv[1], nodes=3, options=["--audit-log", str(audit)], variables=outer_network)
+    with cluster, ThreadPoolExecutor() as pool:
         first, second, third = cluster.nodes
         shop, blog = create_project(first, "shop"), create_project(first, "blog")
         for user, role in (ROOT, "admin"), (WATCHER, "monitor"):

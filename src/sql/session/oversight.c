@@ -92,7 +92,7 @@ static bool gather(struct sql_txn *txn, enum question kind, uint32_t argument, s
     buf_deinit(&all);
     if (cut != NULL)
         sql_txn_notice(txn, "WARNING", "01000",
-                       "a shard has over %d MiB of rows, so some are left out, as of project \"%s\"",
+                       "a shard has over %d MiB of rows, so some of project \"%s\" and perhaps of others are left out",
                        ANSWER_BYTES_MAX >> 20, cut);
     return ok;
 }

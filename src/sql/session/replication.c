@@ -10,8 +10,11 @@
 #include "sql/session/snapshots.h"
 #include "sql/storage/journaling.h"
 
-bool replication_begin_command(struct sql_session *session, bool streams, struct sql_error *err)
+bool replication_begin_command(struct sql_session *session, const char *text, bool streams, struct sql_error *err)
 {
+    struct bytes shown = utf8_clip(bytes_str(text), sizeof session->last_query - 1); /* for pg_stat_activity */
+    memcpy(session->last_query, shown.p, shown.n);
+    session->last_query[shown.n] = 0;
     struct sql_txn *txn = session->txn;
     session_begin_message(session, err);
     buf_clear(&session->transaction.exported_snapshots);

@@ -10,7 +10,7 @@
 #include "sql/session/session.h"
 
 /* Before each command that is no SQL. One that streams has no time limit, and must be outside a transaction. */
-bool replication_begin_command(struct sql_session *session, bool streams, struct sql_error *err);
+bool replication_begin_command(struct sql_session *session, const char *text, bool streams, struct sql_error *err);
 bool replication_may_use_snapshot(struct sql_session *session, struct sql_error *err);
 void replication_use_snapshot(struct sql_session *session, hlc_t time);
 /* Returns a name for SET TRANSACTION SNAPSHOT, which is good until the connection's next command. */

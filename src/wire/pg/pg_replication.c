@@ -321,7 +321,7 @@ bool pg_replication_query(struct pg_connection *connection, const char *text, st
     struct replication_command command;
     if (!replication_command_parse(text, &connection->scratch, &command, err)) return false;
     if (command.verb == REPLICATION_SQL) return sql_session_query(connection->session, bytes_str(text), err);
-    if (!replication_begin_command(connection->session, command.verb == REPLICATION_START, err)) return false;
+    if (!replication_begin_command(connection->session, text, command.verb == REPLICATION_START, err)) return false;
     switch (command.verb) {
     case REPLICATION_CREATE_SLOT: return create_slot(connection, &command, err);
     case REPLICATION_DROP_SLOT: return drop_slot(connection, &command, err);

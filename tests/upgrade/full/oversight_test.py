@@ -42,6 +42,7 @@ with Cluster(released_binary(RELEASE_COMMITS[5]), 2, aged=False) as cluster:
     restart_upgraded(new)
     for function in "all_sessions()", "all_statements()", "all_locks()", "all_slots()", "drop_slot('shop', 'feed')":
         assert fails(connect(new.port), f"SELECT cairn.{function}") == "0A000", function
+    assert fails(connect(new.port), "CREATE VIEW stored AS SELECT * FROM cairn.all_sessions()") == "0A000"
     for words, wanted_code in (["project", "enter", "shop"], 1), (["locks"], 0), (["top"], 0):
         code, output = cairn(*words)
         assert code == wanted_code and REFUSAL in output, (words, output)
