@@ -31,11 +31,7 @@ static const char *transaction_of(const json_t *lock, const char *field)
     return id != NULL ? id : "single write";
 }
 
-static const char *project_of(const json_t *lock)
-{
-    return text(lock, "project")[0] != 0 ? text(lock, "project") : "default";
-}
-
+/* The default project's locks name no project, and come first. */
 static int by_transaction(const void *a, const void *b)
 {
     const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
@@ -52,9 +48,10 @@ static void print_wait(const json_t *lock)
 }
 
 /* The locks of one transaction. */
-static void print_transaction(json_t *const *locks, size_t count, bool has_projects)
+static void print_transaction(json_t *const *locks, size_t count)
 {
     uint64_t age_ms = 0, held = 0;
+    const char *project = text(locks[0], "project");
     char session[24] = "-";
     for (size_t i = 0; i < count; i++) {
         age_ms = MAX(age_ms, num(locks[i], "age_ms"));
@@ -62,13 +59,12 @@ static void print_transaction(json_t *const *locks, size_t count, bool has_proje
     }
     if (num(locks[0], "session") != 0) snprintf(session, sizeof session, "%" PRIu64, num(locks[0], "session"));
     printf("%-16s  %4" PRIu64 "  %8.1f s  %10" PRIu64 "  %10s%s%s\n", transaction_of(locks[0], "transaction"),
-           num(locks[0], "node"), (double)age_ms / 1000, held, session, has_projects ? "  " : "",
-           has_projects ? project_of(locks[0]) : "");
+           num(locks[0], "node"), (double)age_ms / 1000, held, session, project[0] != 0 ? "  " : "", project);
     for (size_t i = 0; i < count; i++)
         if (!json_is_true(json_object_get(locks[i], "granted"))) print_wait(locks[i]);
 }
 
-static void print_locks(const json_t *array, bool has_projects)
+static void print_locks(const json_t *array)
 {
     size_t count = json_array_size(array);
     if (count == 0) {
@@ -78,11 +74,12 @@ static void print_locks(const json_t *array, bool has_projects)
     json_t **locks = mem_alloc(count * sizeof(json_t *));
     for (size_t i = 0; i < count; i++) locks[i] = json_array_get(array, i);
     qsort((void *)locks, count, sizeof(json_t *), by_transaction);
+    bool has_projects = text(locks[count - 1], "project")[0] != 0;
     printf("%-16s  %4s  %10s  %10s  %10s%s\n", "transaction", "node", "age", "locks held", "session",
            has_projects ? "  project" : "");
     for (size_t first = 0, end = 1; first < count; first = end++) {
         while (end < count && by_transaction((const void *)&locks[first], (const void *)&locks[end]) == 0) end++;
-        print_transaction(locks + first, end - first, has_projects);
+        print_transaction(locks + first, end - first);
     }
     mem_free((void *)locks);
 }
@@ -108,7 +105,7 @@ int locks_main(int argc, char **argv)
         json_dumpf(answer, stdout, JSON_INDENT(2));
         printf("\n");
     } else {
-        print_locks(json_object_get(answer, "locks"), json_object_get(answer, "left_out") != NULL);
+        print_locks(json_object_get(answer, "locks"));
         print_gaps(answer);
     }
     json_decref(answer);
