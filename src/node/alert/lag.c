@@ -6,16 +6,21 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/access/project.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/wakeup.h"
+#include "data/projects.h"
+#include "data/sweeper.h"
 #include "job/standing/progress.h"
+#include "model/catalog/catalog_project_hold.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/slots.h"
 #include "topic/group_lag.h"
 
 #define PAUSE_NS_MIN (5 * NS_PER_S)
 #define PAUSE_NS_MAX (300 * NS_PER_S)
-enum { PAUSE_FACTOR = 20 }; /* times the shorter of the last two measurements, as one may have met a failover */
+#define PROJECT_NS   (5 * NS_PER_S) /* a project without a leader must not hide the others */
+enum { PAUSE_FACTOR = 20 };         /* times the shorter of the last two measurements, as one may have met a failover */
 enum { LATE_ALERT_MS = 5 * 60 * 1000 }; /* for so long a late row raises the alert */
 #define LATE_METRIC "cairn_view_late_rows_total"
 enum { READERS_MAX = GROUP_LAGS_MAX, NAME_BYTES = 256 };
@@ -43,6 +48,8 @@ struct measurement {
     struct buf lag_series, backlog_series; /* lines of the metrics */
     uint64_t worst_ms;                     /* without the pause that a view's options ask for */
     char worst[NAME_BYTES];
+    uint32_t slot_project;                    /* of the worst slot, whose label has only the project's id */
+    char project_label[PROJECT_NAME_MAX + 1]; /* for the views or consumer groups that are being added; or empty */
 
     /* Of views. */
     struct buf late_series;
@@ -54,8 +61,10 @@ struct lags {
     struct data_session *session;
     struct env *env;
     struct measurement latest[READER_KINDS];
+    struct measurement of_projects[READER_KINDS]; /* their slots are in `latest` */
+    struct data_session *in_project;              /* while one is measured */
     struct wakeup *views_change;
-    uint64_t due_ns, taken_ns;
+    uint64_t due_ns, taken_ns, projects_due_ns;
     bool is_measuring;
 };
 
@@ -76,9 +85,15 @@ static void put_label(struct buf *labels, const char *name, const char *value)
     buf_put_u8(labels, '"');
 }
 
+static void put_project_label(struct buf *labels, const struct measurement *m)
+{
+    if (m->project_label[0] != 0) put_label(labels, "project", m->project_label);
+}
+
 struct reading {
     struct buf labels;
     uint64_t current_until_ms, excused_ms, backlog;
+    uint32_t slot_project;
 };
 
 /* Takes the reading's labels. */
@@ -90,6 +105,7 @@ static void add(struct measurement *m, enum reader_kind kind, struct reading *re
     if (lag_ms > m->worst_ms + reading->excused_ms) {
         struct bytes shown = utf8_clip(buf_view(&reading->labels), sizeof m->worst - 1);
         m->worst_ms = lag_ms - reading->excused_ms;
+        m->slot_project = reading->slot_project;
         snprintf(m->worst, sizeof m->worst, "%.*s", (int)shown.n, labels);
     }
     if (m->count++ < READERS_MAX) {
@@ -109,6 +125,7 @@ static void add_slots(struct measurement *m, struct data *data)
         struct reading reading = {.current_until_ms = hlc_ms(hold.position), .backlog = hold.bytes};
         if (slot_name_of(&hold) == NULL) continue;
         if (hold.state == HOLD_LOST) reading.excused_ms = m->began_ms; /* HoldGrowing says that */
+        reading.slot_project = hold_project(hold.name);
         put_label(&reading.labels, "slot", slot_name_of(&hold));
         add(m, READER_SLOTS, &reading);
     }
@@ -131,6 +148,7 @@ static void add_view(void *measurement, const struct job *job, struct standing_p
     struct reading reading = {.current_until_ms = progress.complete_until_ms, .excused_ms = progress.pause_ms};
     buf_printf(&reading.labels, "job_id=\"%" PRIu64 "\"", job->id);
     if (job->kind == JOB_VIEW) put_label(&reading.labels, "view", job->spec.output);
+    put_project_label(&reading.labels, measurement);
     if (job->kind == JOB_VIEW) add_late_rows(measurement, job, buf_view(&reading.labels));
     if (standing_counter(&job->counters, COUNTER_PAUSED) != 0)
         reading.excused_ms = ((struct measurement *)measurement)->began_ms;
@@ -142,6 +160,7 @@ static void add_consumer(void *measurement, const struct group_lag *lag)
     struct reading reading = {.current_until_ms = lag->oldest_ms, .backlog = lag->records};
     put_label(&reading.labels, "group", lag->group);
     put_label(&reading.labels, "topic", lag->topic);
+    put_project_label(&reading.labels, measurement);
     add(measurement, READER_CONSUMERS, &reading);
 }
 
@@ -164,6 +183,50 @@ static void measure_kind(struct lags *lags, enum reader_kind kind)
     if (st == ST_OK) lags->latest[kind] = m;
 }
 
+/* A branch has its parent's consumer groups but usually no consumers, so their lag means nothing. */
+static void measure_project(struct lags *lags, struct data *data, struct measurement *views,
+                            struct measurement *consumers)
+{
+    const struct project *project = access_project(data_access(data));
+    struct error err;
+    if (project == NULL || project->state != PROJECT_OPEN) return;
+    bool is_branch = project->branch.n != 0;
+    struct wakeup *unused = wakeup_new(data);
+    memcpy(views->project_label, project->name, sizeof project->name);
+    memcpy(consumers->project_label, project->name, sizeof project->name);
+    views->began_ms = consumers->began_ms = env_wall_ms(lags->env);
+    lags->in_project = data_session_open(data, PRINCIPAL_NODE);
+    data_set_deadline(lags->in_project, PROJECT_NS);
+    if (standing_progress_each(lags->in_project, unused, add_view, views) == ST_OK && !is_branch)
+        (void)!group_lag_each(lags->in_project, add_consumer, consumers, &err);
+    wakeup_free(unused);
+    data_session_close(lags->in_project);
+    lags->in_project = NULL;
+}
+
+/* Shard 0 serves every project that has a table. Like other upkeep, this visits them less often the more there are. */
+static void measure_projects(struct lags *lags)
+{
+    struct data *of_default = data_of(lags->session), *each;
+    struct measurement found[READER_KINDS] = {0};
+    struct buf ids = {0};
+    uint64_t pause_ns = 0;
+    for (size_t at = 0; (each = data_next_project(of_default, &at)) != NULL;) {
+        if (each == of_default) continue;
+        buf_put_u32(&ids, data_project(each));
+        pause_ns = sweeper_period_ns(each, PAUSE_NS_MIN);
+    }
+    for (struct reader in = reader_of(buf_view(&ids)); reader_left(&in) != 0 && !data_stopping(of_default);)
+        if ((each = data_of_project(of_default, reader_u32(&in))) != NULL)
+            measure_project(lags, each, &found[READER_VIEWS], &found[READER_CONSUMERS]);
+    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
+        measurement_deinit(&lags->of_projects[kind]);
+        lags->of_projects[kind] = found[kind];
+    }
+    lags->projects_due_ns = env_now_ns(lags->env) + pause_ns;
+    buf_deinit(&ids);
+}
+
 static void measure(void *ctx)
 {
     struct lags *lags = ctx;
@@ -173,6 +236,7 @@ static void measure(void *ctx)
     uint64_t now_ns = env_now_ns(lags->env), pause_ns = PAUSE_FACTOR * MIN(now_ns - began_ns, lags->taken_ns);
     lags->taken_ns = now_ns - began_ns;
     lags->due_ns = now_ns + MIN(MAX(pause_ns, PAUSE_NS_MIN), PAUSE_NS_MAX);
+    if (now_ns >= lags->projects_due_ns) measure_projects(lags);
     lags->is_measuring = false;
 }
 
@@ -199,8 +263,12 @@ struct lags *lags_new(struct data *data)
 void lags_free(struct lags *lags)
 {
     data_cancel(lags->session);
+    if (lags->in_project != NULL) data_cancel(lags->in_project);
     while (lags->is_measuring) fiber_sleep(NS_PER_MS);
-    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) measurement_deinit(&lags->latest[kind]);
+    for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
+        measurement_deinit(&lags->latest[kind]);
+        measurement_deinit(&lags->of_projects[kind]);
+    }
     wakeup_free(lags->views_change);
     data_session_close(lags->session);
     mem_free(lags);
@@ -208,39 +276,59 @@ void lags_free(struct lags *lags)
 
 /* ---- showing ---- */
 
+static const struct measurement *furthest_behind(const struct lags *lags, enum reader_kind kind)
+{
+    return lags->of_projects[kind].worst_ms > lags->latest[kind].worst_ms ? &lags->of_projects[kind]
+                                                                          : &lags->latest[kind];
+}
+
+static const struct measurement *latest_late(const struct lags *lags)
+{
+    const struct measurement *own = &lags->latest[READER_VIEWS], *of_projects = &lags->of_projects[READER_VIEWS];
+    return of_projects->late_at_ms > own->late_at_ms ? of_projects : own;
+}
+
 unsigned lags_beyond(const struct lags *lags, uint64_t limit_ms)
 {
     unsigned alerts = 0;
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++)
-        if (lags->latest[kind].worst_ms > limit_ms) alerts |= ALERT_BIT(kinds[kind].alert);
-    if (env_wall_ms(lags->env) < lags->latest[READER_VIEWS].late_at_ms + LATE_ALERT_MS)
-        alerts |= ALERT_BIT(ALERT_LATE_ROWS);
+        if (furthest_behind(lags, kind)->worst_ms > limit_ms) alerts |= ALERT_BIT(kinds[kind].alert);
+    if (env_wall_ms(lags->env) < latest_late(lags)->late_at_ms + LATE_ALERT_MS) alerts |= ALERT_BIT(ALERT_LATE_ROWS);
     return alerts;
 }
 
 void lags_describe(const struct lags *lags, enum alert_kind kind, char *out, size_t size)
 {
-    if (kind == ALERT_LATE_ROWS) snprintf(out, size, "Most recently: %s", lags->latest[READER_VIEWS].latest_late);
-    for (enum reader_kind reader = 0; reader < READER_KINDS; reader++)
-        if (kinds[reader].alert == kind)
-            snprintf(out, size, "Furthest behind, by %" PRIu64 " s: %s", lags->latest[reader].worst_ms / 1000,
-                     lags->latest[reader].worst);
+    if (kind == ALERT_LATE_ROWS) snprintf(out, size, "Most recently: %s", latest_late(lags)->latest_late);
+    for (enum reader_kind reader = 0; reader < READER_KINDS; reader++) {
+        if (kinds[reader].alert != kind) continue;
+        const struct measurement *m = furthest_behind(lags, reader);
+        const struct project *project = policy_project(access_policy(data_access(data_of(lags->session))),
+                                                       m->slot_project);
+        snprintf(out, size, "Furthest behind, by %" PRIu64 " s: %s%s%s", m->worst_ms / 1000, m->worst,
+                 project != NULL ? " in project " : "", project != NULL ? project->name : "");
+    }
 }
 
-static void put_gauge(struct buf *out, const char *name, const char *help, const struct buf *series)
+static void put_gauge(struct buf *out, const char *name, const char *help, const struct buf *series,
+                      const struct buf *of_projects)
 {
     buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
     buf_put_bytes(out, buf_view(series));
+    buf_put_bytes(out, buf_view(of_projects));
 }
 
 void lags_put_metrics(const struct lags *lags, struct buf *out)
 {
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
-        put_gauge(out, kinds[kind].lag_metric, kinds[kind].lag_help, &lags->latest[kind].lag_series);
+        put_gauge(out, kinds[kind].lag_metric, kinds[kind].lag_help, &lags->latest[kind].lag_series,
+                  &lags->of_projects[kind].lag_series);
         if (kinds[kind].backlog_metric != NULL)
-            put_gauge(out, kinds[kind].backlog_metric, kinds[kind].backlog_help, &lags->latest[kind].backlog_series);
+            put_gauge(out, kinds[kind].backlog_metric, kinds[kind].backlog_help, &lags->latest[kind].backlog_series,
+                      &lags->of_projects[kind].backlog_series);
     }
     buf_put_text(out, "# HELP " LATE_METRIC
                       " rows that came too late for a continuous view's watermark\n# TYPE " LATE_METRIC " counter\n");
     buf_put_bytes(out, buf_view(&lags->latest[READER_VIEWS].late_series));
+    buf_put_bytes(out, buf_view(&lags->of_projects[READER_VIEWS].late_series));
 }
