@@ -101,12 +101,15 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
         else node_on_shard(n, i, hear_led, mem_copy(&news, size));
 }
 
-/* A new database takes no transaction until its leader has been steered. */
+/* A new table takes no transaction until its leader has been steered. One with many partitions waits for the next tick, unless it is a
+ * database. */
 static bool awaits_first_retention(const struct shard *s, const struct replica_info *info)
 {
-    return s->port != NULL && s->catalog != NULL && info->raft.role == RAFT_LEADER &&
-           info->counters.retention_ms == 0 && info->counters.keys == 0 &&
-           catalog_is_database(s->catalog, catalog_table_of_rows(s->catalog, info->table));
+    if (s->port == NULL || s->catalog == NULL || info->raft.role != RAFT_LEADER || info->counters.retention_ms != 0 ||
+        info->counters.keys != 0)
+        return false;
+    const struct catalog_table *table = catalog_table_of_rows(s->catalog, info->table);
+    return table != NULL && (table->is.partitions == 1 || catalog_is_database(s->catalog, table));
 }
 
 void shard_replica_changed(void *ctx, struct replica *r)

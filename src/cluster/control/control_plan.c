@@ -27,9 +27,10 @@
 /* Load is forgotten as soon as it ends. Without this rest, each pause between two bursts could undo the moves that they caused. */
 #define STORE_SIZES_REST_NS (1800 * NS_PER_S)
 
-/* A new leader first listens: what it has not heard of yet is not dead. */
+/* A new leader first listens: what it has not heard of yet is not dead. The founder of a cluster has nobody to hear from. */
 bool control_may_plan(const struct control *c)
 {
+    if (c->led_term == 1 && c->catalog->node_count == 1) return true;
     return c->led_term != 0 && env_now_ns(c->env) - c->led_since_ns > 2 * c->options.report_ns;
 }
 
