@@ -19,7 +19,7 @@ static const struct cli_option option_table[] = {
     {"project", CLI_TEXT, &options.project, "NAME",
      "the project that is branched whole; create prints an environment file", 0, 0},
     {"mask", CLI_TEXT, &options.mask, "FILE",
-     "create, with --project: SQL that runs before the branch opens, and at each reset", 0, 0},
+     "create, reset, with --project: a list of what the branch keeps or replaces, or a SQL script", 0, 0},
     {"database", CLI_TEXT, &options.database, "NAME", "create: the SQL database to branch; otherwise one to log in to",
      0, 0},
     {"mongo-database", CLI_TEXT, &options.mongo_database, "NAME", "create: a MongoDB database", 0, 0},
@@ -41,6 +41,7 @@ void branch_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
     printf("\nExample: cairn branch create pr42 --project shop --expires-in 2d > pr42.env\n");
+    printf("Example: cairn branch draft-mask --project shop > shop.mask\n");
     printf("Example: cairn branch create rehearsal --database shop --table default --bucket uploads --at -5m\n");
 }
 
@@ -241,13 +242,14 @@ static enum status diff(struct command *c)
 
 static const struct verb {
     const char *name;
-    enum status (*run)(struct command *c);
+    enum status (*run)(struct command *c); /* NULL: it needs --project, and takes no name */
     bool (*run_for_project)(const struct project_branch_command *command);
     const char *options; /* beside --address, --project and --database, each between spaces */
 } verbs[] = {
     {"create", create, cli_create_project_branch, " mask mongo-database table bucket topic at expires-in json "},
     {"list", list, cli_list_project_branches, " json "},
-    {"reset", reset, cli_reset_project_branch, " at json "},
+    {"reset", reset, cli_reset_project_branch, " mask at json "},
+    {"draft-mask", NULL, cli_draft_mask, ""},
     {"diff", diff, cli_diff_project_branch, " since-branching "},
     {"drop", drop, cli_drop_project_branch, " if-exists "}};
 
@@ -281,6 +283,7 @@ static bool takes_its_options(const struct verb *verb)
     if (options.project != NULL && has_parts)
         cli_error("--project branches all of a project, and takes no list of parts");
     else if (options.project == NULL && options.mask != NULL) cli_error("--mask needs --project");
+    else if (options.project == NULL && verb->run == NULL) cli_error("'cairn branch %s' needs --project", verb->name);
     else return true;
     return false;
 }
@@ -288,9 +291,9 @@ static bool takes_its_options(const struct verb *verb)
 static const struct verb *choose_verb(int argc, char **argv)
 {
     for (const struct verb *verb = verbs; argc > 1 && verb < verbs + ARRAY_COUNT(verbs); verb++)
-        if (strcmp(argv[1], verb->name) == 0 && (argc > 2 || verb->run == list))
+        if (strcmp(argv[1], verb->name) == 0 && (verb->run == NULL ? argc == 2 : argc > 2 || verb->run == list))
             return takes_its_options(verb) ? verb : NULL;
-    cli_error("say list, or one of create, reset, diff and drop with the name of a branch");
+    cli_error("say list or draft-mask, or one of create, reset, diff and drop with the name of a branch");
     return NULL;
 }
 

@@ -10,6 +10,7 @@
 #include "cli/branch.h"
 #include "cli/cli.h"
 #include "cli/project_environment.h"
+#include "sql/branch/project/mask_list.h"
 #include "sql/branch/project/origin.h"
 
 #define LIST_TIMEOUT_NS (30 * NS_PER_S)
@@ -34,13 +35,6 @@ static json_t *ask(const char *address, const char *path, json_t *body, bool is_
     json_decref(body);
     free(text);
     return page;
-}
-
-static json_t *body_of(const struct project_branch_command *command)
-{
-    json_t *body = json_copy(command->times);
-    json_object_set_new(body, "name", json_string(command->name));
-    return body;
 }
 
 static void print_page(const json_t *page)
@@ -119,25 +113,35 @@ bool cli_list_project_branches(const struct project_branch_command *command)
 
 static json_t *read_mask(const char *path)
 {
-    static char text[MASK_BYTES_MAX + 1];
+    static char text[MASK_LIST_BYTES_MAX + 1];
     FILE *file = fopen(path, "rb");
     size_t length = file != NULL ? fread(text, 1, sizeof text, file) : 0;
     json_t *mask = NULL;
     if (file == NULL || ferror(file)) cli_error("%s can't be read: %s", path, strerror(errno));
-    else if (length > MASK_BYTES_MAX) cli_error("a mask script has at most %d KiB", MASK_BYTES_MAX >> 10);
+    else if (length > (mask_text_is_list(bytes_of(text, length)) ? MASK_LIST_BYTES_MAX : (size_t)MASK_BYTES_MAX))
+        cli_error("a mask script has at most %d KiB, and a list %d KiB", MASK_BYTES_MAX >> 10, MASK_LIST_BYTES_MAX >> 10);
     else if (memchr(text, 0, length) != NULL || (mask = json_stringn(text, length)) == NULL)
         cli_error("%s is not text in UTF-8", path);
     if (file != NULL) fclose(file);
     return mask;
 }
 
-bool cli_create_project_branch(const struct project_branch_command *command)
+/* NULL if the mask can't be read. */
+static json_t *body_of(const struct project_branch_command *command)
 {
     json_t *mask = command->mask_path != NULL ? read_mask(command->mask_path) : NULL;
-    if (command->mask_path != NULL && mask == NULL) return false;
-    json_t *body = body_of(command);
-    json_object_set_new(body, "project", json_string(command->project));
+    if (command->mask_path != NULL && mask == NULL) return NULL;
+    json_t *body = json_copy(command->times);
+    json_object_set_new(body, "name", json_string(command->name));
     if (mask != NULL) json_object_set_new(body, "mask", mask);
+    return body;
+}
+
+bool cli_create_project_branch(const struct project_branch_command *command)
+{
+    json_t *body = body_of(command);
+    if (body == NULL) return false;
+    json_object_set_new(body, "project", json_string(command->project));
     json_t *login = ask(command->address, "/api/projects/branch", body, false);
     bool ok = login != NULL && (command->json || project_print_environment(command->address, login));
     if (ok && command->json) print_page(login);
@@ -149,7 +153,8 @@ static bool change(const struct project_branch_command *command, const char *pat
 {
     json_t *found = find_named(command);
     bool exists = json_array_size(found) != 0;
-    json_t *answer = exists ? ask(command->address, path, body_of(command), false) : NULL;
+    json_t *body = exists ? body_of(command) : NULL;
+    json_t *answer = body != NULL ? ask(command->address, path, body, false) : NULL;
     bool ok = (exists ? answer : found) != NULL;
     json_decref(answer);
     json_decref(found);
@@ -168,6 +173,17 @@ bool cli_drop_project_branch(const struct project_branch_command *command)
     if (ok) printf("Branch %s is gone.\n", printable_of(&arena, command->name));
     arena_deinit(&arena);
     return ok;
+}
+
+bool cli_draft_mask(const struct project_branch_command *command)
+{
+    json_t *body = json_object();
+    json_object_set_new(body, "project", json_string(command->project));
+    json_t *answer = ask(command->address, "/api/projects/draft-mask", body, false);
+    const char *mask = json_string_value(json_object_get(answer, "mask"));
+    if (mask != NULL) fputs(mask, stdout);
+    json_decref(answer);
+    return mask != NULL;
 }
 
 bool cli_diff_project_branch(const struct project_branch_command *command)

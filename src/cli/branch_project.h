@@ -24,6 +24,7 @@ bool cli_list_project_branches(const struct project_branch_command *command);
 bool cli_create_project_branch(const struct project_branch_command *command);
 bool cli_reset_project_branch(const struct project_branch_command *command);
 bool cli_drop_project_branch(const struct project_branch_command *command);
+bool cli_draft_mask(const struct project_branch_command *command);
 bool cli_diff_project_branch(const struct project_branch_command *command);
 
 #endif

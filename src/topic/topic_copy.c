@@ -29,15 +29,15 @@ static bool add_log(void *ctx, const struct topic *topic)
     return true;
 }
 
-enum status topics_live_ranges(struct data_session *from, bool with_records, struct arena *arena, struct buf *out,
+enum status topics_live_ranges(struct data_session *from, enum topic_parts parts, struct arena *arena, struct buf *out,
                                struct error *err)
 {
     struct range_list list = {arena, out};
     add_kind(&list, TOPIC_ROW_DEFINITION);
     add_kind(&list, TOPIC_ROW_LAST_PRODUCER);
-    if (!with_records) return ST_OK;
-    add_kind(&list, TOPIC_ROW_OFFSET);
-    add_kind(&list, TOPIC_ROW_PENDING_OFFSET);
+    if (parts == TOPICS_EMPTY) return ST_OK;
+    if (parts == TOPICS_WITH_GROUPS) add_kind(&list, TOPIC_ROW_OFFSET);
+    if (parts == TOPICS_WITH_GROUPS) add_kind(&list, TOPIC_ROW_PENDING_OFFSET);
     add_kind(&list, TOPIC_ROW_TRANSACTION);
     add_kind(&list, TOPIC_ROW_UNDECIDED);
     return topic_each(from, add_log, &list, err);

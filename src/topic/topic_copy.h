@@ -10,13 +10,15 @@
 #include "base/arena.h"
 #include "data/data.h"
 
-/* Appends a struct data_range for each run of keys that can be copied as it is. Consumers' offsets come with the records. */
-enum status topics_live_ranges(struct data_session *from, bool with_records, struct arena *arena, struct buf *out,
+enum topic_parts { TOPICS_EMPTY, TOPICS_WITH_RECORDS, TOPICS_WITH_GROUPS /* and with records */ };
+
+/* Appends a struct data_range for each run of keys that can be copied as it is. */
+enum status topics_live_ranges(struct data_session *from, enum topic_parts parts, struct arena *arena, struct buf *out,
                                struct error *err);
 /* For a copy with records, before its ranges, and while `to` has no transaction. If an attachment of the moment has gone, so has the
  * history of its row, and the copy of the ranges then fails. */
 enum status topics_copy_attached(struct data_session *from, struct data_session *to, struct error *err);
-/* For a copy with records. The groups get no members, because a new consumer would have to wait until those time out. For
+/* For a copy with groups. They get no members, because a new consumer would have to wait until those time out. For
  * the same reason, it aborts the producers' open transactions in the copy, whose ranges must be there. */
 enum status topics_copy_groups(struct data_session *from, struct data_session *to, struct error *err);
 /* For a copy without records. Each partition begins where its source ends, so the positions of continuous views stay valid. */

@@ -224,6 +224,10 @@ static enum status gather_extents(struct blob_client *c, const struct data_row *
 static enum status add_row(struct blob_client *c, struct filling *f, const struct data_row *row)
 {
     size_t path_at = f->from.n;
+    bool is_current = row->key.p[0] == ROW_FILE || row->key.p[0] == ROW_LISTING;
+    if (f->copy->wants_file != NULL &&
+        !(is_current && f->copy->wants_file(f->copy->ctx, bytes_of(row->key.p + path_at, row->key.n - path_at))))
+        return data_yield(f->copy->caller, &c->err);
     buf_put_varint(&f->rows, f->to.n + row->key.n - path_at);
     buf_put_bytes(&f->rows, buf_view(&f->to));
     buf_put(&f->rows, row->key.p + path_at, row->key.n - path_at);

@@ -16,6 +16,9 @@ struct bucket_copy {
     uint64_t branch_id;
     struct data_session *reader; /* in a transaction at the moment, and in the source's project */
     struct data_session *caller; /* the filling ends early if that one is cancelled */
+    /* May be NULL. Otherwise only the files that it wants are copied, and no old versions. */
+    bool (*wants_file)(const void *ctx, struct bytes path);
+    const void *ctx;
 };
 
 enum status bucket_copy_check_source(struct blob_client *c,

@@ -10,7 +10,7 @@
 #include "model/txn/txn_transfer.h"
 #include "router/admin/table_change.h"
 
-enum { PAGE_BYTES = 1 << 20, IMPORT_ATTEMPTS = 20 };
+enum { PAGE_BYTES = 1 << 20, IMPORT_ATTEMPTS = 20, HASH_BOUNDARY_BYTES = 2 };
 
 /* ---- the moment ---- */
 
@@ -58,7 +58,7 @@ enum status txn_begin_at_moment(struct data_session *s, const uint32_t *tables, 
 
 /* ---- the table ---- */
 
-static struct table_borders boundaries_of(struct gate *gate, uint32_t table)
+static struct table_borders boundaries_of(struct gate *gate, uint32_t table, size_t bytes_max)
 {
     struct gate_map map;
     struct table_borders borders = {0};
@@ -66,17 +66,17 @@ static struct table_borders boundaries_of(struct gate *gate, uint32_t table)
     if (map.partition_count <= 1) return borders;
     borders.at = mem_alloc(MIN(map.partition_count, TABLE_PARTITIONS_MAX) * sizeof *borders.at);
     for (size_t step = map.partition_count / TABLE_PARTITIONS_MAX + 1, i = step; i < map.partition_count; i += step)
-        borders.at[borders.count++] = map.partitions[i].lo;
+        if (map.partitions[i].lo.n <= bytes_max) borders.at[borders.count++] = map.partitions[i].lo;
     return borders;
 }
 
-enum status data_create_like(struct data_session *s, uint32_t source, struct table_definition definition,
-                             uint32_t *out_table, struct error *err)
+static enum status create_like(struct data_session *s, uint32_t source, struct table_definition definition,
+                             size_t boundary_bytes_max, uint32_t *out_table, struct error *err)
 {
     struct gate *gate = s->data->gate;
     struct table_change change = {.verb = TABLE_CREATE, .definition = definition};
     if (definition.colocated[0] != 0) change.definition.partitions = change.definition.replicas = 0;
-    else if (place_ordered(definition.by) && !is_directory(definition.by)) change.borders = boundaries_of(gate, source);
+    else if (place_ordered(definition.by) && !is_directory(definition.by)) change.borders = boundaries_of(gate, source, boundary_bytes_max);
     change.home_ranges = catalog_home_ranges(gate_catalog(gate), source);
     enum status st = data_change_table(s, &change, err);
     if (st == ST_OK && gate_any_table_named(gate, definition_project(&definition), bytes_str(definition.name)) == NULL)
@@ -88,6 +88,18 @@ enum status data_create_like(struct data_session *s, uint32_t source, struct tab
         return error_set(err, ST_CONFLICT, "table '%s' was dropped as soon as it was made", definition.name);
     *out_table = made->id;
     return ST_OK;
+}
+
+enum status data_create_like(struct data_session *s, uint32_t source, struct table_definition definition,
+                             uint32_t *out_table, struct error *err)
+{
+    return create_like(s, source, definition, POINT_UNIT_MAX, out_table, err);
+}
+
+enum status data_create_like_without_keys(struct data_session *s, uint32_t source, struct table_definition definition,
+                                          uint32_t *out_table, struct error *err)
+{
+    return create_like(s, source, definition, HASH_BOUNDARY_BYTES, out_table, err);
 }
 
 /* ---- its keys ---- */
@@ -149,13 +161,24 @@ static enum status import_page(const struct export_reader *from, uint32_t to, st
     }
 }
 
+static enum status import_wanted(const struct export_reader *from, uint32_t to, struct bytes records, struct error *err)
+{
+    struct buf wanted = {0};
+    struct key_record record;
+    for (struct reader in = reader_of(records); key_record_get(&in, &record);)
+        if (from->wants_key(from->ctx, record.key)) key_record_put(&record, &wanted);
+    enum status st = wanted.n != 0 ? import_page(from, to, buf_view(&wanted), err) : ST_OK;
+    buf_deinit(&wanted);
+    return st;
+}
+
 enum status data_copy_records(struct export_reader *from, uint32_t to, struct data_session *caller, struct error *err)
 {
     for (;;) {
         struct bytes records = {0};
         enum status st = data_yield(caller, err);
         if (st == ST_OK) st = export_reader_next(from, &records, err);
-        if (st == ST_OK && records.n != 0) st = import_page(from, to, records, err);
+        if (st == ST_OK && records.n != 0) st = (from->wants_key != NULL ? import_wanted : import_page)(from, to, records, err);
         if (st != ST_OK || records.n == 0) return st;
     }
 }

@@ -20,6 +20,9 @@ enum status data_table_time(struct data_session *s, uint32_t table, hlc_t *out, 
 /* The definition is the source's, with the caller's changes. The table also gets the source's boundaries and homes. */
 enum status data_create_like(struct data_session *s, uint32_t source, struct table_definition definition,
                              uint32_t *out_table, struct error *err);
+/* The same without the boundaries that are keys of rows. Those that only divide a hash stay. */
+enum status data_create_like_without_keys(struct data_session *s, uint32_t source, struct table_definition definition,
+                                          uint32_t *out_table, struct error *err);
 
 /* Reads keys of any type as records (model/txn/txn_transfer.h), in the order of their rows. The caller sets the first fields. */
 struct export_reader {
@@ -27,6 +30,8 @@ struct export_reader {
     uint32_t table;
     hlc_t moment;        /* 0: each page shows the newest state */
     struct bytes prefix; /* in an ordered table: only the keys that begin with it. It is shorter than POINT_UNIT_MAX */
+    bool (*wants_key)(const void *ctx, struct bytes key); /* only data_copy_records asks it; NULL: all are copied */
+    const void *ctx;
 
     struct partitioner by;
     uint32_t rows;

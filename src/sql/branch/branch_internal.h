@@ -5,6 +5,7 @@
 
 #include "data/bulk/bulk.h"
 #include "sql/branch/branch.h"
+#include "sql/branch/project/project_copy.h"
 #include "sql/catalog/txn.h"
 
 /* The internal table, and the first bytes of its keys. Each value is an encoded branch. */
@@ -75,7 +76,9 @@ struct branching {
     struct attempts *so_far;
     /* Only for the copy of a whole project (project/project_copy.h): */
     struct data_session *across; /* the default project's, which reaches the tables of both */
-    bool is_masked;
+    enum copy_purpose purpose;
+    const struct mask_list *list;
+    struct buf sink_directories; /* const char *: as the continuous views that were copied so far name them */
 };
 
 /* The session whose cancel and deadline end the attempt. */

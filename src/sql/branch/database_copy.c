@@ -32,6 +32,9 @@ struct database_copy {
     struct map storage_ids;  /* a set: those that the copied objects use */
     struct buf storage_list; /* uint32_t: the same */
     struct map erasable;     /* a set: 1 + the home_oid of each table that has garbage among the keys to be copied */
+    struct map garbage;      /* a set: the storage ids whose keys are garbage in placed tables */
+    struct map kinds;        /* the enum placement_kind of each placed table, by its home_oid */
+    enum placement_kind kind; /* of the one that is being copied */
     struct map schemas;      /* their names, by oid */
     struct buf homes;        /* uint32_t: for each placed table its group_oid, and then its home_oid */
     struct buf
@@ -46,6 +49,7 @@ struct database_copy {
 
 /* The copy then has the oid of its source, and the default database keeps what it knows about the others. */
 static bool is_of_whole_project(const struct database_copy *copy) { return copy->branching->across != NULL; }
+static bool is_masked(const struct database_copy *copy) { return copy->branching->purpose != COPY_WHOLE; }
 
 /* ---- which keys are copied ---- */
 
@@ -58,13 +62,15 @@ static void note_storage(struct database_copy *copy, uint32_t storage_id)
 static void note_placement(struct database_copy *copy, const struct placement *placement)
 {
     const uint32_t oids[] = {placement->group_oid, placement->home_oid};
-    if (placement->kind != PLACED_IN_DATABASE) buf_put(&copy->homes, oids, sizeof oids);
+    if (placement->kind == PLACED_IN_DATABASE) return;
+    buf_put(&copy->homes, oids, sizeof oids);
+    map_set(&copy->kinds, placement->home_oid, (void *)(uintptr_t)placement->kind);
 }
 
 static void note_object(struct database_copy *copy, const struct relation *object)
 {
     const uint32_t ids[] = {object->storage_id, object->move.storage_id, object->cache_id, object->continuous.state_id,
-                            copy->branching->is_masked ? 0 : object->continuous.sinks.state_id};
+                            is_masked(copy) ? 0 : object->continuous.sinks.state_id};
     for (size_t i = 0; i < ARRAY_COUNT(ids); i++) note_storage(copy, ids[i]);
     for (size_t i = 0; i < object->index_count; i++) {
         note_storage(copy, object->indexes[i].storage_id);
@@ -102,7 +108,7 @@ static bool is_space_left_out(const struct database_copy *copy, uint32_t space)
     if (space >= OID_FIRST_USER) return map_get(&copy->storage_ids, space) == NULL;
     return space == PREFIX_KEY_CHANGED || space == PREFIX_SCHEMA_LOG || space == PREFIX_PROGRESS ||
            space == PREFIX_NOTIFICATION || space == PREFIX_DROPPED_DATABASE ||
-           (space == PREFIX_STATISTICS && copy->branching->is_masked);
+           (space == PREFIX_STATISTICS && is_masked(copy));
 }
 
 /* Placed tables are copied whole, so their garbage comes along, and the copy collects it. Garbage is erased without history, so the
@@ -113,6 +119,7 @@ static bool take_garbage(struct database_copy *copy, const struct data_row *row)
     uint32_t home_oid = row->value.n >= PLACEMENT_GARBAGE_BYTES ? get_be32(row->value.p) : 0;
     if (home_oid != 0 || map_get(&copy->storage_ids, get_be32(row->key.p + 4)) != NULL)
         map_set(&copy->erasable, 1 + (uint64_t)home_oid, copy);
+    if (home_oid != 0) map_set(&copy->garbage, get_be32(row->key.p + 4), copy);
     return home_oid != 0;
 }
 
@@ -196,6 +203,18 @@ static enum status filter_own_row(void *ctx, const struct data_row *row, struct 
     buf_put_bytes(resume, row->key);
     buf_put_u8(resume, 0);
     return st;
+}
+
+/* No client reads garbage, but a split could make one of its keys a boundary. A hashed table's boundaries are hashes. */
+static enum status filter_placed_row(void *ctx, const struct data_row *row, struct buf *resume, struct error *err)
+{
+    const struct database_copy *copy = ctx;
+    if (copy->kind == PLACED_BY_HASH || row->key.n < 4 || get_be32(row->key.p) < OID_FIRST_USER) return ST_OK;
+    uint32_t storage_id = get_be32(copy->kind == PLACED_BY_RANGE ? row->key.p + row->key.n - 4 : row->key.p);
+    if (map_get(&copy->garbage, storage_id) == NULL || map_get(&copy->storage_ids, storage_id) != NULL) return ST_OK;
+    buf_put_bytes(resume, row->key);
+    buf_put_u8(resume, 0);
+    return ST_OK;
 }
 
 /* ---- tables ---- */
@@ -297,8 +316,13 @@ static enum status copy_table(struct database_copy *copy, uint32_t home_oid, uin
     st = branching_create_table(b, source, definition, &rows, &is_cloned);
     if (st != ST_OK) return st;
     if (home_oid == 0) return copy_own_rows(copy, rows, is_cloned);
+    if (b->purpose == COPY_AFTER_LIST) {
+        copy->kind = (enum placement_kind)(uintptr_t)map_get(&copy->kinds, home_oid);
+        rows.filter = copy->kind != PLACED_IN_DATABASE ? filter_placed_row : NULL;
+        rows.ctx = copy;
+    }
     st = is_cloned ? clone_rows(copy, &rows, home_oid) : branching_copy_rows(b, &rows);
-    return st == ST_OK && b->is_masked ? delete_statistics(copy, home_oid, rows.load.table) : st;
+    return st == ST_OK && is_masked(copy) ? delete_statistics(copy, home_oid, rows.load.table) : st;
 }
 
 static enum status copy_placed_tables(struct database_copy *copy)
@@ -387,8 +411,11 @@ static enum status start_view(struct database_copy *copy, struct bytes stored)
     const char *schema = map_get(&copy->schemas, view->namespace_oid);
     const char *name = arena_printf(&work->arena, "%s.%s", schema != NULL ? schema : "public", view->name);
     later_grants_apply(&copy->later, view);
-    if (!is_of_whole_project(copy) || copy->branching->is_masked)
+    if (!is_of_whole_project(copy) || copy->branching->purpose == COPY_FOR_SCRIPT)
         view->continuous.sinks.are_off = view->continuous.sinks.state_id != 0;
+    if (copy->branching->purpose == COPY_BEFORE_LIST && view->continuous.sinks.files != NULL)
+        buf_put(&copy->branching->sink_directories,
+                &(const char *){arena_strdup(&work->arena, view->continuous.sinks.files)}, sizeof(const char *));
     enum status st = gate_require_version(branch_work_gate(work), FEATURE_BRANCHES, "a template with a continuous view",
                                           copy->err);
     if (st == ST_OK)
@@ -491,6 +518,8 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     map_deinit(&copy.storage_ids);
     buf_deinit(&copy.storage_list);
     map_deinit(&copy.erasable);
+    map_deinit(&copy.garbage);
+    map_deinit(&copy.kinds);
     map_deinit(&copy.schemas);
     buf_deinit(&copy.homes);
     buf_deinit(&copy.sampled_apart);

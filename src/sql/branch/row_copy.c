@@ -14,13 +14,22 @@ static struct data_session *copier(const struct branching *b)
     return b->across != NULL ? b->across : b->work->session;
 }
 
+enum status branching_create_like(struct branching *b, uint32_t source, struct table_definition definition,
+                                  uint32_t *out_table)
+{
+    return b->purpose == COPY_AFTER_LIST
+               ? data_create_like_without_keys(copier(b), source, definition, out_table, &b->work->err)
+               : data_create_like(copier(b), source, definition, out_table, &b->work->err);
+}
+
 enum status branching_create_table(struct branching *b, const struct catalog_table *source,
                                    struct table_definition definition, struct range_copy *out, bool *out_is_cloned)
 {
     struct gate *gate = branch_work_gate(b->work);
     uint32_t from = source->id, family = clone_family(&source->is, source->id);
     bool is_base = catalog_colocated(gate_catalog(gate), source, NULL) != NULL;
-    bool may_clone = !b->so_far->clone_has_failed && data_may_clone(data_of(b->reader), from);
+    /* A clone has the boundaries of its source. */
+    bool may_clone = b->purpose != COPY_AFTER_LIST && !b->so_far->clone_has_failed && data_may_clone(data_of(b->reader), from);
     *out = (struct range_copy){from, b->branch->moment, b->load};
     *out_is_cloned = false;
     enum status st = may_clone ? data_is_worth_cloning(b->reader, from, out_is_cloned, &b->work->err) : ST_OK;
@@ -30,7 +39,7 @@ enum status branching_create_table(struct branching *b, const struct catalog_tab
     if (*out_is_cloned || (is_base && may_clone)) definition.extra[TABLE_EXTRA_BESIDE] = from;
     if (gate_has_feature(gate, FEATURE_STORE_MOVES))
         definition.extra[TABLE_EXTRA_FAMILY] = *out_is_cloned ? family : CLONE_FAMILY_OWN;
-    return st == ST_OK ? data_create_like(copier(b), from, definition, &out->load.table, &b->work->err) : st;
+    return st == ST_OK ? branching_create_like(b, from, definition, &out->load.table) : st;
 }
 
 enum status branching_copy_rows(struct branching *b, const struct range_copy *rows)

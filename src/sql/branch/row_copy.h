@@ -17,5 +17,8 @@ enum status branching_create_table(struct branching *b, const struct catalog_tab
 enum status branching_copy_rows(struct branching *b, const struct range_copy *rows);
 /* The ranges are as in struct range_clone. */
 enum status branching_clone_rows(struct branching *b, const struct range_copy *rows, struct bytes ranges);
+/* Only creates a table, of any kind. */
+enum status branching_create_like(struct branching *b, uint32_t source, struct table_definition definition,
+                                  uint32_t *out_table);
 
 #endif

@@ -50,6 +50,7 @@ struct branch_call {
     struct http_exchange *exchange;
     struct branch_request request;
     json_t *body, *notices;
+    struct buf draft; /* of a mask, with a zero behind it */
     struct error err;
 };
 
@@ -80,6 +81,7 @@ static void end_call(struct branch_call *call, enum status st, const char *actio
         json_begin_object(&j, NULL);
         if (login != NULL) project_login_put_json(call->request.name, login, &j);
         else json_put_text(&j, "name", call->request.name);
+        if (call->draft.n != 0) json_put_text(&j, "mask", (const char *)call->draft.p);
         json_begin_array(&j, "notices");
         for (size_t i = 0; i < json_array_size(call->notices); i++)
             json_put_text(&j, NULL, json_string_value(json_array_get(call->notices, i)));
@@ -91,6 +93,7 @@ static void end_call(struct branch_call *call, enum status st, const char *actio
     }
     json_decref(call->body);
     json_decref(call->notices);
+    buf_deinit(&call->draft);
 }
 
 static enum status refuse_body(struct branch_call *call, const char *members)
@@ -145,12 +148,26 @@ void project_branches_reset(struct shard *s, struct http_exchange *x, const stru
 {
     struct branch_call call;
     json_t *at = NULL;
+    const char *mask = NULL;
     begin_call(&call, s, x, r);
-    enum status st = json_unpack(call.body, "{s:s s?o !}", "name", &call.request.name, "at_us", &at) == 0
+    enum status st = json_unpack(call.body, "{s:s s?o s?s !}", "name", &call.request.name, "at_us", &at, "mask", &mask) == 0
                          ? read_moment(&call, at)
-                         : refuse_body(&call, "a name, and perhaps at_us");
+                         : refuse_body(&call, "a name, and perhaps at_us and mask");
+    if (st == ST_OK) st = read_mask(&call, mask);
     if (st == ST_OK) st = project_branch_reset(&call.request, &call.err);
     end_call(&call, st, "reset", NULL);
+}
+
+void project_branches_draft_mask(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    struct branch_call call;
+    begin_call(&call, s, x, r);
+    enum status st = json_unpack(call.body, "{s:s !}", "project", &call.request.parent) == 0
+                         ? project_branch_draft_mask(&call.request, &call.draft, &call.err)
+                         : refuse_body(&call, "a project");
+    if (call.request.parent != NULL) call.request.name = call.request.parent;
+    buf_put_u8(&call.draft, 0);
+    end_call(&call, st, "draft-mask", NULL);
 }
 
 void project_branches_drop(struct shard *s, struct http_exchange *x, const struct http_request *r)

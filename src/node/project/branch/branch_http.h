@@ -10,6 +10,7 @@
 void project_branches_list(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void project_branches_create(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void project_branches_reset(struct shard *s, struct http_exchange *x, const struct http_request *r);
+void project_branches_draft_mask(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void project_branches_drop(struct shard *s, struct http_exchange *x, const struct http_request *r);
 
 #endif

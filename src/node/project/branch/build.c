@@ -2,17 +2,17 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  *   without a mask    parent ──copy──► branch
- *   with one          parent ──copy──► scratch project, where the script runs ──copy──► branch
+ *   with one          parent ──copy──► scratch project, where the mask is applied ──copy──► branch
  *
  * A copy has no history. So the second copy leaves a masked branch nothing of the original values to find, by whichever way a client
- * reads the past. Where rows are cloned, it costs little. */
+ * reads the past. */
 #include "base/cluster_version.h"
 #include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
 #include "data/projects.h"
 #include "data/shares.h"
 #include "job/storage_meter.h"
-#include "node/project/branch/build_internal.h"
+#include "node/project/branch/mask/mask.h"
 #include "router/gate/gate.h"
 #include "sql/branch/project/project_copy.h"
 #include "sql/catalog/txn.h"
@@ -29,9 +29,10 @@ static void drop_event(void *ctx) {}
 static void begin_copy(void *ctx, bool from_client, bool binary, size_t column_count) {}
 static bool drop_copied(void *ctx, struct bytes data, struct sql_error *err) { return true; }
 
-static bool drop_row(void *ctx, const struct sql_result_shape *shape, const struct value *values, struct sql_error *err)
+static bool pass_row(void *ctx, const struct sql_result_shape *shape, const struct value *values, struct sql_error *err)
 {
-    return true;
+    struct row_taker taker = ((const struct branch_build *)ctx)->rows;
+    return taker.take == NULL || taker.take(taker.ctx, shape, values, err);
 }
 
 static bool refuse_copy(void *ctx, struct bytes *out, struct sql_error *err)
@@ -53,7 +54,7 @@ static void terminate(void *build, const struct sql_error *cause)
 struct sql_session *build_open_session(struct branch_build *build, struct data *project)
 {
     static const struct sql_frontend frontend = {.describe = drop_description,
-                                                 .row = drop_row,
+                                                 .row = pass_row,
                                                  .complete = drop_tag,
                                                  .notice = pass_notice,
                                                  .copy_begin = begin_copy,
@@ -93,11 +94,11 @@ static bool may_pass(enum status st, bool is_of_the_past)
 }
 
 /* Each attempt fills a project of its own. The caller ends *out, whatever the status. */
-static enum status copy_project(struct branch_build *build, uint32_t source, hlc_t moment, struct draft_project *out)
+static enum status copy_project(struct branch_build *build, uint32_t source, hlc_t moment, enum copy_purpose purpose, struct draft_project *out)
 {
     struct data *from = data_of_project(build->request->data, source);
     if (from == NULL) return error_set(build->err, ST_STOPPED, "%s", data_stop_reason(build->request->data));
-    struct project_copy copy = {sql_session_txn(build_open_session(build, from)), .is_masked = build->mask.n != 0};
+    struct project_copy copy = {sql_session_txn(build_open_session(build, from)), .purpose = purpose, .list = &build->list};
     enum status st = ST_OK;
     for (unsigned count = 1; st == ST_OK && (st = draft_add(build, source, out)) == ST_OK; count++) {
         bool could_clone = !copy.clone_has_failed;
@@ -118,15 +119,24 @@ static enum status copy_project(struct branch_build *build, uint32_t source, hlc
     return st;
 }
 
+static enum status mask_and_copy(struct branch_build *build, struct draft_project *scratch, struct draft_project *out)
+{
+    bool is_list = mask_is_packed_list(build->origin.mask);
+    enum status st = draft_take_users(build, scratch);
+    if (st == ST_OK) st = (is_list ? mask_apply_list : mask_run_script)(build, scratch);
+    if (st == ST_OK) st = copy_project(build, scratch->id, 0, is_list ? COPY_AFTER_LIST : COPY_FOR_SCRIPT, out);
+    if (st == ST_OK && is_list) st = draft_take_users(build, out);
+    return st == ST_OK && is_list ? mask_analyze(build, out) : st;
+}
+
 static enum status fill_and_open(struct branch_build *build)
 {
     struct draft_project first = {0}, masked = {0};
     bool has_mask = build->mask.n != 0;
-    enum status st = copy_project(build, build->origin.parent, build->request->moment, &first);
+    enum copy_purpose purpose = !has_mask ? COPY_WHOLE : mask_is_packed_list(build->origin.mask) ? COPY_BEFORE_LIST : COPY_FOR_SCRIPT;
+    enum status st = copy_project(build, build->origin.parent, build->request->moment, purpose, &first);
     build->origin.moment = first.moment;
-    if (st == ST_OK && has_mask) st = draft_take_users(build, &first);
-    if (st == ST_OK && has_mask) st = mask_apply(build, first.data);
-    if (st == ST_OK && has_mask) st = copy_project(build, first.id, 0, &masked);
+    if (st == ST_OK && has_mask) st = mask_and_copy(build, &first, &masked);
     if (st == ST_OUTCOME_UNKNOWN) st = ST_UNAVAILABLE; /* that of the whole is known */
     if (st == ST_OK && is_cancelled(build->request)) st = error_set(build->err, ST_CANCELLED, "the client is gone");
     if (st == ST_OK) st = draft_open(build, has_mask ? &masked : &first);
@@ -183,10 +193,12 @@ static enum status run(struct branch_build *build, enum status (*plan)(struct br
     enum status st = prepare(build->request, build->err);
     if (st == ST_OK) st = plan(build);
     if (st == ST_OK && build->replaced == 0) st = check_share_has_room(build);
-    if (st == ST_OK) st = project_login_make(data_access(d), &build->login, build->err);
+    if (st == ST_OK && build->replaced == 0) st = project_login_make(data_access(d), &build->login, build->err);
+    else build->login.key = access_make_project_key(data_access(d)); /* a reset keeps the passwords, so it hashes none */
     if (st == ST_OK) st = fill_and_open(build);
     env_timer_stop(&build->cancel_timer);
     buf_deinit(&build->mask);
+    arena_deinit(&build->arena);
     return st;
 }
 
@@ -195,6 +207,19 @@ enum status project_branch_create(const struct branch_request *request, struct p
     struct branch_build build = {request, err};
     enum status st = run(&build, build_plan_creation);
     if (st == ST_OK) *out = build.login;
+    return st;
+}
+
+enum status project_branch_draft_mask(const struct branch_request *request, struct buf *out, struct error *err)
+{
+    struct branch_build build = {request, err};
+    const struct project *parent = NULL;
+    enum status st = build_find_parent(&build, &parent);
+    if (st != ST_OK) return st;
+    struct data *project = data_ref(data_of_project(request->data, parent->id));
+    if (project == NULL) return error_set(err, ST_STOPPED, "%s", data_stop_reason(request->data));
+    st = mask_draft(&build, project, out);
+    data_unref(project);
     return st;
 }
 

@@ -1,11 +1,13 @@
 /* edits.c - who may branch a project, and the changes of the cluster's policy that add, open and drop a branch.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "data/access/project_life.h"
 #include "data/clock.h"
 #include "data/projects.h"
 #include "model/catalog/catalog_access.h"
 #include "node/project/branch/build_internal.h"
+#include "router/gate/gate.h"
 
 /* What a project's administrator may take of the cluster's policy. */
 enum { BRANCHES_OF_FAMILY_MAX = 100, SHARED_POLICY_BYTES_MAX = CATALOG_ACCESS_BYTES_MAX / 4 * 3 };
@@ -47,24 +49,44 @@ static enum status refuse_unknown(const char *name, struct error *err)
 
 /* ---- planning ---- */
 
-static enum status plan(struct branch_build *build, const struct project *parent, uint64_t lifetime_ms,
-                        struct bytes mask)
+/* `stored` is the mask of the branch that is reset. */
+static enum status choose_mask(struct branch_build *build, struct bytes stored)
+{
+    struct bytes given = build->request->mask;
+    if (!mask_text_is_list(given)) {
+        if (given.n > MASK_BYTES_MAX)
+            return error_set(build->err, ST_INVALID, "a mask script has at most %d KiB", MASK_BYTES_MAX >> 10);
+        buf_put_bytes(&build->mask, given.n != 0 ? given : stored);
+        return mask_is_packed_list(buf_view(&build->mask))
+                   ? mask_list_unpack(buf_view(&build->mask), &build->arena, &build->list, build->err)
+                   : ST_OK;
+    }
+    enum status st = gate_require_version(data_gate(build->request->data), FEATURE_LISTED_MASKS,
+                                          "a mask that is a list", build->err);
+    if (st == ST_OK) st = mask_list_parse(given, &build->arena, &build->list, build->err);
+    if (st != ST_OK) return st;
+    mask_list_pack(given, &build->mask);
+    if (build->mask.n <= MASK_BYTES_MAX) return ST_OK;
+    return error_set(build->err, ST_INVALID, "a mask's list has at most %d KiB when it is compressed",
+                     MASK_BYTES_MAX >> 10);
+}
+
+static enum status plan(struct branch_build *build, const struct project *parent, uint64_t lifetime_ms, struct bytes stored_mask)
 {
     hlc_t moment = build->request->moment;
-    if (mask.n > MASK_BYTES_MAX)
-        return error_set(build->err, ST_INVALID, "a mask script has at most %d KiB", MASK_BYTES_MAX >> 10);
+    enum status st = choose_mask(build, stored_mask);
+    if (st != ST_OK) return st;
     if (hlc_ms(moment) > data_wall_ms(build->request->data))
         return error_set(build->err, ST_INVALID, "the time of a branch must lie in the recent past");
     if (moment != 0 && hlc_ms(moment) < MAX(parent->created_ms, parent->built_ms))
         return error_set(build->err, ST_INVALID, "project '%s' did not exist at that time, or was reset since",
                          parent->name);
-    buf_put_bytes(&build->mask, mask);
     build->origin = (struct branch_origin){project_family(parent), parent->id, moment, lifetime_ms,
                                            buf_view(&build->mask)};
     return ST_OK;
 }
 
-enum status build_plan_creation(struct branch_build *build)
+enum status build_find_parent(struct branch_build *build, const struct project **out)
 {
     const struct branch_request *request = build->request;
     const struct project *parent = policy_open_project(known_policy(build), bytes_str(request->parent));
@@ -73,9 +95,20 @@ enum status build_plan_creation(struct branch_build *build)
     if (strcmp(request->parent, "default") == 0)
         return error_set(build->err, ST_UNSUPPORTED, "the default project can only be branched by naming its parts");
     if (parent == NULL) return error_set(build->err, ST_NOT_FOUND, "project '%.80s' does not exist", request->parent);
+    *out = parent;
+    return ST_OK;
+}
+
+enum status build_plan_creation(struct branch_build *build)
+{
+    const struct branch_request *request = build->request;
+    const struct project *parent = NULL;
+    enum status st = build_find_parent(build, &parent);
+    if (st != ST_OK) return st;
+    ASSERT(parent != NULL);
     if (policy_open_project(known_policy(build), bytes_str(request->name)) != NULL)
         return error_set(build->err, ST_EXISTS, "a project or a branch '%s' already exists", request->name);
-    return plan(build, parent, request->lifetime_ms, request->mask);
+    return plan(build, parent, request->lifetime_ms, (struct bytes){0});
 }
 
 enum status build_plan_reset(struct branch_build *build)

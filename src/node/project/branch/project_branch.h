@@ -20,7 +20,8 @@ struct branch_request {
     /* Of a creation. A reset keeps what the branch has. */
     const char *parent;
     uint64_t lifetime_ms;
-    struct bytes mask;
+
+    struct bytes mask; /* a script or a list. A reset without one keeps the branch's */
 
     bool (*is_cancelled)(void *ctx); /* is asked several times a second; may be NULL, like the next */
     void (*notice)(void *ctx, const char *text);
@@ -29,6 +30,8 @@ struct branch_request {
 
 enum status project_branch_create(const struct branch_request *request, struct project_login *out, struct error *err);
 enum status project_branch_reset(const struct branch_request *request, struct error *err);
+/* Appends a mask's list for the project `parent`. It needs no name. */
+enum status project_branch_draft_mask(const struct branch_request *request, struct buf *out, struct error *err);
 /* Also ends a creation or a reset of that name. There is no undo. */
 enum status project_branch_drop(const struct branch_request *request, struct error *err);
 

@@ -73,11 +73,14 @@ enum status copy_all_topics(struct branching *b, uint32_t from)
 {
     struct error *err = &b->work->err;
     struct buf ranges = {0};
-    enum status st = topics_live_ranges(b->reader, !b->is_masked, &b->work->arena, &ranges, err);
-    if (st == ST_OK && !b->is_masked) st = topics_copy_attached(b->reader, b->publisher, err);
+    enum topic_parts parts = b->purpose == COPY_FOR_SCRIPT   ? TOPICS_EMPTY
+                             : b->purpose == COPY_AFTER_LIST ? TOPICS_WITH_RECORDS
+                                                             : TOPICS_WITH_GROUPS;
+    enum status st = topics_live_ranges(b->reader, parts, &b->work->arena, &ranges, err);
+    if (st == ST_OK && parts != TOPICS_EMPTY) st = topics_copy_attached(b->reader, b->publisher, err);
     if (st == ST_OK) st = copy_ranges(b, from, &ranges);
     buf_deinit(&ranges);
-    if (st != ST_OK) return st;
+    if (st != ST_OK || parts == TOPICS_WITH_RECORDS) return st;
     publisher_begin(b);
-    return publisher_end(b, (b->is_masked ? topics_copy_ends : topics_copy_groups)(b->reader, b->publisher, err));
+    return publisher_end(b, (parts == TOPICS_EMPTY ? topics_copy_ends : topics_copy_groups)(b->reader, b->publisher, err));
 }

@@ -16,7 +16,7 @@ struct branch_origin {
     uint32_t parent;
     hlc_t moment;
     uint64_t lifetime_ms; /* from its creation or its last reset; 0: it does not expire */
-    struct bytes mask;    /* borrowed; empty: it has none */
+    struct bytes mask;    /* borrowed: a script, or a packed list (mask_list.h); empty: it has none */
 };
 
 void branch_origin_encode(const struct branch_origin *origin, struct buf *out);

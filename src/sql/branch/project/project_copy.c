@@ -20,7 +20,9 @@
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_project_hold.h"
 #include "router/admin/table_change.h"
+#include "sql/branch/project/mask_list.h"
 #include "sql/branch/project/project_copy_internal.h"
+#include "sql/branch/row_copy.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/storage/load_memory.h"
 #include "topic/topic.h"
@@ -79,10 +81,44 @@ static enum status list_buckets(struct branching *b, struct buf *out, uint32_t *
 
 static enum status show_bucket(struct blob_client *client, void *copy) { return bucket_copy_show(client, copy); }
 
+/* A sink names its directory as /bucket/path, or with a scheme. */
+static bool lies_in_directory(const char *directory, const char *bucket, struct bytes path)
+{
+    const char *scheme_end = strstr(directory, "://");
+    if (scheme_end != NULL) directory = scheme_end + strlen("://");
+    directory += strspn(directory, "/");
+    if (!bytes_equal(bytes_of(directory, strcspn(directory, "/")), bytes_str(bucket))) return false;
+    directory += strlen(bucket);
+    struct bytes prefix = bytes_str(directory + strspn(directory, "/"));
+    while (prefix.n != 0 && prefix.p[prefix.n - 1] == '/') prefix.n--;
+    return prefix.n == 0 || (path.n > prefix.n && path.p[prefix.n] == '/' && memcmp(path.p, prefix.p, prefix.n) == 0);
+}
+
+struct listed_files {
+    const struct branching *branching;
+    const char *bucket;
+    const struct mask_entry *entry;
+};
+
+static bool is_file_listed(const void *ctx, struct bytes path)
+{
+    const struct listed_files *files = ctx;
+    const struct buf *directories = &files->branching->sink_directories;
+    for (size_t i = 0; i < BUF_COUNT(*directories, const char *); i++)
+        if (lies_in_directory(BUF_ITEMS(*directories, const char *)[i], files->bucket, path)) return false;
+    return mask_verb_of(mask_rule_matching(files->entry, path)) != MASK_DROP;
+}
+
 static enum status copy_bucket(struct branching *b, struct branch_part *part)
 {
     struct blob_client client = {data_servers(data_of(b->publisher))->files, b->publisher};
     struct bucket_copy copy = {part->source, part->name, b->branch->id, b->reader, b->txn->data};
+    struct listed_files files = {b, part->source};
+    if (b->purpose == COPY_BEFORE_LIST) {
+        files.entry = mask_list_find(b->list, (struct mask_object){MASK_BUCKET, .name = part->source});
+        copy.wants_file = is_file_listed;
+        copy.ctx = &files;
+    }
     enum status st = bucket_copy_check_source(&client, &copy);
     if (st == ST_NOT_FOUND && b->is_of_the_past) return ST_OK; /* it is newer */
     if (st == ST_OK) st = bucket_copy_fill(&client, &copy);
@@ -92,6 +128,11 @@ static enum status copy_bucket(struct branching *b, struct branch_part *part)
 }
 
 /* ---- key-value tables ---- */
+
+static bool is_key_listed(const void *entry, struct bytes key)
+{
+    return mask_verb_of(mask_rule_matching(entry, key)) != MASK_DROP;
+}
 
 /* The copy is hidden while it is filled, so that the import does not count as a restore. */
 static enum status copy_keys(struct branching *b, struct branch_part *part)
@@ -109,8 +150,12 @@ static enum status copy_keys(struct branching *b, struct branch_part *part)
     extra[TABLE_EXTRA_HIDDEN] = 1;
     extra[TABLE_EXTRA_COPIED_AT] = b->branch->moment;
     struct export_reader reader = {b->across, from, MUTATION("project_copy_reads_newest_keys") ? 0 : b->branch->moment};
-    st = data_create_like(b->across, from, show.definition, &to, err);
-    if (st == ST_OK) st = data_copy_records(&reader, to, b->txn->data, err);
+    if (b->purpose == COPY_BEFORE_LIST) {
+        reader.wants_key = is_key_listed;
+        reader.ctx = mask_list_find(b->list, (struct mask_object){MASK_KEYS, .name = part->source});
+    }
+    st = branching_create_like(b, from, show.definition, &to);
+    if (st == ST_OK && (reader.wants_key == NULL || reader.ctx != NULL)) st = data_copy_records(&reader, to, b->txn->data, err);
     export_reader_deinit(&reader);
     if (st == ST_OK) st = data_table_time(b->across, to, &extra[TABLE_EXTRA_COPIED_AT], err);
     data_see(b->across, extra[TABLE_EXTRA_COPIED_AT]);
@@ -262,20 +307,31 @@ static enum status copy_documents_and_topics(struct branching *b)
     return name_what_is_too_old(b, &(struct branch_part){BRANCH_DATABASE, SQL_DEFAULT_DATABASE}, st);
 }
 
-static enum status copy_all(struct branching *b)
+static enum status copy_parts(struct branching *b, const struct buf *parts)
 {
     static enum status (*const copiers[BRANCH_KINDS])(struct branching *, struct branch_part *) = {
         [BRANCH_BUCKET] = copy_bucket, [BRANCH_TABLE] = copy_keys, [BRANCH_DATABASE] = copy_database};
-    struct buf parts = {0};
-    enum status st = choose_moment(b, &parts);
-    if (st == ST_OK) st = list_databases(b, &parts);
-    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(parts, struct branch_part); i++) {
-        struct branch_part *part = &BUF_ITEMS(parts, struct branch_part)[i];
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(*parts, struct branch_part); i++) {
+        struct branch_part *part = &BUF_ITEMS(*parts, struct branch_part)[i];
         st = data_yield(b->txn->data, &b->work->err);
         if (st == ST_OK) st = data_yield(b->publisher, &b->work->err);
         if (st == ST_OK) st = name_what_is_too_old(b, part, copiers[part->kind](b, part));
     }
+    return st;
+}
+
+/* Under a list the databases come first, because their views say which files are derived. */
+static enum status copy_all(struct branching *b)
+{
+    struct buf parts = {0}, databases = {0};
+    bool is_listed = b->purpose == COPY_BEFORE_LIST;
+    enum status st = choose_moment(b, &parts);
+    if (st == ST_OK) st = list_databases(b, &databases);
+    if (st == ST_OK) st = copy_parts(b, is_listed ? &databases : &parts);
+    if (st == ST_OK) st = copy_parts(b, is_listed ? &parts : &databases);
     buf_deinit(&parts);
+    buf_deinit(&databases);
     if (st == ST_OK) st = drop_hold(b, KEYS_HOLD);
     if (st == ST_OK) st = drop_hold(b, FILES_HOLD);
     return st == ST_OK ? copy_documents_and_topics(b) : st;
@@ -298,7 +354,8 @@ enum status project_copy(struct project_copy *copy, struct error *err)
                           .is_of_the_past = copy->moment != 0,
                           .so_far = &so_far,
                           .across = data_session_open(data_of_default_project(copy->target), PRINCIPAL_NODE),
-                          .is_masked = copy->is_masked};
+                          .purpose = copy->purpose,
+ .list = copy->list};
     enum status st = copy_all(&b);
     if (st != ST_OK) error_set(err, st, "%s", work.err.text);
     copy->moment = branch.moment;
@@ -308,6 +365,7 @@ enum status project_copy(struct project_copy *copy, struct error *err)
     data_session_close(b.publisher);
     data_session_close(b.across);
     buf_deinit(&b.tables);
+    buf_deinit(&b.sink_directories);
     load_give_memory(memory);
     branch_work_deinit(&work);
     return st;
