@@ -13,6 +13,7 @@
 #include "cli/debug.h"
 #include "cli/job.h"
 #include "cli/project.h"
+#include "cli/run/run.h"
 #include "cli/settings.h"
 #include "cli/topic.h"
 #include "cli/upgrade.h"
@@ -48,6 +49,10 @@ static const struct cli_command commands[] = {
      "their data.\n"
      "Settings after -- apply to every node.",
      local_main, local_help},
+    {"run", "[--setup COMMAND] [--workers N] [--nodes N] [--faults] … -- COMMAND [ARGUMENT …]",
+     "runs a command, such as a test suite, against a private cluster",
+     "The command gets the environment of a project. cairn run ends as the command did, and leaves nothing behind.",
+     run_main, run_help},
     {"status", "[--all] [--check | --json] [--address HOST:PORT]", "shows nodes, partitions and health of a cluster",
      NULL, status_main, status_help},
     {"alerts",
@@ -165,7 +170,7 @@ static const struct cli_command commands[] = {
      "lists the tables, collections and databases that were dropped or truncated, or brings one back",
      "It reaches as far back as the database's retention, which SELECT cairn.set_retention('1 hour') sets.", undo_main,
      undo_help},
-    {"branch", "create NAME | list | reset NAME | diff NAME | drop NAME [--address HOST:PORT] …",
+    {"branch", "create NAME | list | reset NAME | diff NAME | drop NAME | draft-mask [--address HOST:PORT] …",
      "makes writable copies of a project, or of some databases, key-value tables and buckets, as of one moment",
      "Without any source, create branches the SQL database cairn. It takes an administrator of every source.",
      branch_main, branch_help},
@@ -214,7 +219,7 @@ static const struct cli_command commands[] = {
 static const struct {
     const char *title, *names[10];
 } groups[] = {
-    {"Get started", {"local", "project", "sql", "import", "status"}},
+    {"Get started", {"local", "run", "project", "sql", "import", "status"}},
     {"Work with data", {"query", "table", "load", "fs", "bucket", "topic", "job", "branch"}},
     {"Set up a cluster", {"serve", "init", "cert", "user", "settings", "upgrade"}},
     {"Find out what is wrong", {"alerts", "top", "hot", "locks", "check", "debug"}},

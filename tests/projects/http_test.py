@@ -150,6 +150,8 @@ def every_route():
     call("POST /api/projects/branch", {"name": shop.marker, "project": "shop"})
     call("POST /api/projects/branch", {"name": "foreign", "project": "blog"}, statuses=[403, 404])
     call("GET /api/projects/branches", marked=True)
+    call("POST /api/projects/draft-mask", {"project": "shop"})
+    call("POST /api/projects/draft-mask", {"project": "blog"}, statuses=[403, 404])
     for verb in ("reset", "drop-branch"):
         call(f"POST /api/projects/{verb}", {"name": shop.marker})
         assert shop.ask("POST", f"/api/projects/{verb}", {"name": blog.marker})[0] in (403, 404)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What backups have gained after 0.4.0 is neither stored nor sent until the cluster is at version 6."""
+"""What backups and masks have gained after 0.4.0 is neither stored nor sent until the cluster is at version 6."""
 # SPDX-License-Identifier: Apache-2.0
 import re
 import secrets
@@ -52,6 +52,10 @@ def check_features(place, are_there):
     assert restorable(node)["backups"] == (1 if are_there else 2)
     needs_version_6("restore", "--from", place, "--project", "shop", "--table", "default", "--as", "copy")
     needs_version_6("create", "--to", f"{place}-sealed", "--key-file", key_file, "--via", "nodes")
+    mask = place.with_suffix(".mask")
+    mask.write_text("mask list\nkeys default\nkeep k")
+    said = cairn(node, "branch", "create", "listed", "--project", "shop", "--mask", mask, code=0 if are_there else 1)
+    assert are_there or "a mask that is a list needs cluster version 6" in said, said
 
 
 with Cluster(sys.argv[1], 0, OPTIONS) as cluster:

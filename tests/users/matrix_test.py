@@ -43,13 +43,14 @@ ROUTES = {
         users/create users/drop users/grant users/revoke users/password users/key users/drop-key users/share
         users/drop-share
         projects/create projects/credentials projects/drop projects/undo projects/share projects/drop-share
-        projects/branch alerts/silence alerts/settings""".split()], ADMIN),
+        projects/branch projects/draft-mask alerts/silence alerts/settings""".split()], ADMIN),
     **dict.fromkeys(["GET /api/users", "GET /api/users/cluster-key", "GET /api/projects"], ADMIN),
     **dict.fromkeys(["GET /api/projects/branches", "POST /api/projects/reset", "POST /api/projects/drop-branch"],
                     LOGIN),  # these find only the branches that the user administers
 }
 BODIES = {  # well-formed, and without effect
     "POST /api/projects/branch": {"name": "absent", "project": "absent"},
+    "POST /api/projects/draft-mask": {"project": "absent"},
     "POST /api/tables": {"name": "default"}, "PATCH /api/tables": {"name": "absent", "retention": "1h"},
     "POST /api/repartition": {"name": "absent", "partitions": 2},
     "POST /api/tenants": {"name": "absent", "tenants": ["x"]},

@@ -193,8 +193,7 @@ static enum status run(struct branch_build *build, enum status (*plan)(struct br
     enum status st = prepare(build->request, build->err);
     if (st == ST_OK) st = plan(build);
     if (st == ST_OK && build->replaced == 0) st = check_share_has_room(build);
-    if (st == ST_OK && build->replaced == 0) st = project_login_make(data_access(d), &build->login, build->err);
-    else build->login.key = access_make_project_key(data_access(d)); /* a reset keeps the passwords, so it hashes none */
+    if (st == ST_OK) st = project_login_make(data_access(d), &build->login, build->err);
     if (st == ST_OK) st = fill_and_open(build);
     env_timer_stop(&build->cancel_timer);
     buf_deinit(&build->mask);
