@@ -19,7 +19,7 @@ static const struct cli_option option_table[] = {
     {"project", CLI_TEXT, &options.project, "NAME",
      "the project that is branched whole; create prints an environment file", 0, 0},
     {"mask", CLI_TEXT, &options.mask, "FILE",
-     "create, reset, with --project: a list of what the branch keeps or replaces, or a SQL script", 0, 0},
+     "create, reset, for a project: a list of what the branch keeps or replaces, or a SQL script", 0, 0},
     {"database", CLI_TEXT, &options.database, "NAME", "create: the SQL database to branch; otherwise one to log in to",
      0, 0},
     {"mongo-database", CLI_TEXT, &options.mongo_database, "NAME", "create: a MongoDB database", 0, 0},
@@ -282,7 +282,8 @@ static bool takes_its_options(const struct verb *verb)
                      options.buckets != NULL || options.topics != NULL;
     if (options.project != NULL && has_parts)
         cli_error("--project branches all of a project, and takes no list of parts");
-    else if (options.project == NULL && options.mask != NULL) cli_error("--mask needs --project");
+    else if (options.project == NULL && options.mask != NULL && verb->run == create)
+        cli_error("--mask needs --project");
     else if (options.project == NULL && verb->run == NULL) cli_error("'cairn branch %s' needs --project", verb->name);
     else return true;
     return false;
@@ -346,7 +347,8 @@ static bool run_verb(struct command *c, const struct verb *verb)
                                              json_object(),   options.json, options.if_exists};
     bool has_times = options.at != NULL || options.expires_in != NULL;
     enum status st = options.project == NULL || has_times ? connect_sql(c) : ST_OK;
-    bool is_of_project = st == ST_OK && (options.project != NULL || names_project_branch(c, verb));
+    bool is_of_project = st == ST_OK &&
+                         (options.project != NULL || options.mask != NULL || names_project_branch(c, verb));
     if (is_of_project && has_times) st = read_times(c, command.times);
     if (st == ST_OK && !is_of_project) st = verb->run(c);
     if (st != ST_OK) print_failure(c);

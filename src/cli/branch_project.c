@@ -119,7 +119,8 @@ static json_t *read_mask(const char *path)
     json_t *mask = NULL;
     if (file == NULL || ferror(file)) cli_error("%s can't be read: %s", path, strerror(errno));
     else if (length > (mask_text_is_list(bytes_of(text, length)) ? MASK_LIST_BYTES_MAX : (size_t)MASK_BYTES_MAX))
-        cli_error("a mask script has at most %d KiB, and a list %d KiB", MASK_BYTES_MAX >> 10, MASK_LIST_BYTES_MAX >> 10);
+        cli_error("a mask script has at most %d KiB, and a list %d KiB", MASK_BYTES_MAX >> 10,
+                  MASK_LIST_BYTES_MAX >> 10);
     else if (memchr(text, 0, length) != NULL || (mask = json_stringn(text, length)) == NULL)
         cli_error("%s is not text in UTF-8", path);
     if (file != NULL) fclose(file);

@@ -11,8 +11,9 @@ from statements import connect, run
 
 
 def fill_small_project(node: Node, project: Project) -> None:
+    login = {"CAIRN_USER": project.user, "CAIRN_PASSWORD": project.password}
     subprocess.run([node.binary, "bucket", "create", "files", "--address", node.address], check=True,
-                   capture_output=True, env=os.environ | {"CAIRN_USER": project.user, "CAIRN_PASSWORD": project.password})
+                   capture_output=True, env=os.environ | login)
     with closing(connect(node.port, user=project.user, password=project.password)) as sql:
         run(sql, "CREATE TABLE t (id int PRIMARY KEY, v text); CREATE INDEX ON t (v);"
                  "INSERT INTO t SELECT i, md5(i::text) FROM generate_series(1, 1000) i")

@@ -14,7 +14,7 @@ import psycopg2
 import pymongo
 import redis
 from cassandra.auth import PlainTextAuthProvider
-from cluster import PATIENT, Cluster, wait_until
+from cluster import PATIENT, Cluster, by_tier, wait_until
 from projects import Project, create_project
 from statements import run
 
@@ -118,7 +118,7 @@ collection app.items
 keys default
     drop settings:private
     keep settings:*
-    replace user:* with CASE WHEN field IS NULL OR field = 'email' THEN key || '@example.com' WHEN field = 'plan' THEN value END
+    replace user:* with CASE coalesce(field, 'email') WHEN 'email' THEN key || '@example.com' WHEN 'plan' THEN value END
 topic prices
     keep key, value, headers
 topic events
@@ -466,8 +466,8 @@ def test_script_warns():
     assert "public.later" not in notices
 
 
-with Cluster(sys.argv[1], 1, [*PATIENT, "--split-keys", "150"], aged=False) as cluster:
-    node = cluster.nodes[0]
+with Cluster(sys.argv[1], by_tier(1, 3), [*PATIENT, "--split-keys", "150"], aged=False) as cluster:
+    node = cluster.nodes[-1]
     shop = create_project(node, "shop")
     began_s = sql(shop, "SELECT extract(epoch FROM now())::int", database="cairn")[0][0]
     fill(shop)

@@ -16,15 +16,15 @@
 #include "cli/project_environment.h"
 #include "cli/run/run_internal.h"
 
-#define PROJECT     "app"
-#define START_NS    (120 * NS_PER_S)
-#define ANSWER_NS   (3600 * NS_PER_S) /* the set-up command may have stored much */
-#define SPREADING_NS (20 * NS_PER_MS) /* between questions whether all replicas exist */
+#define PROJECT      "app"
+#define START_NS     (120 * NS_PER_S)
+#define ANSWER_NS    (3600 * NS_PER_S) /* the set-up command may have stored much */
+#define SPREADING_NS (20 * NS_PER_MS)  /* between questions whether all replicas exist */
 
 /* They would lead a client elsewhere, or make it log in otherwise. */
-static const char *const misleading_variables[] = {"CAIRN_TLS",   "CAIRN_TOKEN", "PGHOSTADDR",        "PGSERVICE",
-                                                   "PGSSLROOTCERT", "AWS_PROFILE", "AWS_DEFAULT_PROFILE",
-                                                   "AWS_SESSION_TOKEN", RUN_BRANCH_VARIABLE, "CAIRN_RUN_WORKER"};
+static const char *const misleading_variables[] = {
+    "CAIRN_TLS",   "CAIRN_TOKEN",         "PGHOSTADDR",        "PGSERVICE",         "PGSSLROOTCERT",
+    "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SESSION_TOKEN", RUN_BRANCH_VARIABLE, "CAIRN_RUN_WORKER"};
 
 struct keeper {
     const struct run *run;
@@ -76,9 +76,11 @@ static void take_signals(struct keeper *k)
 static void await_event(struct keeper *k, uint64_t until_ns)
 {
     struct pollfd sources[2 + RUN_NODES_MAX] = {{k->first, POLLIN}, {k->signals, POLLIN}};
-    for (size_t i = 0; i < RUN_NODES_MAX; i++) sources[2 + i] = (struct pollfd){k->cluster.nodes[i].announcement, POLLIN};
+    for (size_t i = 0; i < RUN_NODES_MAX; i++)
+        sources[2 + i] = (struct pollfd){k->cluster.nodes[i].announcement, POLLIN};
     uint64_t left_ns = until_ns - MIN(until_ns, now_ns(k));
-    if (poll(sources, ARRAY_COUNT(sources), until_ns != 0 ? (int)((left_ns + NS_PER_MS - 1) / NS_PER_MS) : -1) <= 0) return;
+    if (poll(sources, ARRAY_COUNT(sources), until_ns != 0 ? (int)((left_ns + NS_PER_MS - 1) / NS_PER_MS) : -1) <= 0)
+        return;
     k->is_alone |= sources[0].revents != 0;
     take_signals(k);
     for (size_t i = 0; i < RUN_NODES_MAX; i++)
@@ -194,7 +196,8 @@ static bool set_up(struct keeper *k)
     json_t *login = make_project(k, "/api/projects/create", json_pack("{ss}", "name", PROJECT));
     bool ok = login != NULL && look_up(k);
     if (ok && k->run->setup != NULL) {
-        ok = export_login(k, login) && start_command(k, (char *[]){"/bin/sh", "-c", (char *)k->run->setup, NULL}, false);
+        ok = export_login(k, login) &&
+             start_command(k, (char *[]){"/bin/sh", "-c", (char *)k->run->setup, NULL}, false);
         await_commands(k);
         if (k->status != 0 && k->signal_number == 0) cli_error("the set-up command has failed");
     }

@@ -17,8 +17,8 @@
 #include "node/settings.h"
 
 #define FIRST_FAULT_NS (200 * NS_PER_MS)
-#define CALM_NS        NS_PER_S       /* between faults, at most */
-#define FAULT_MIN_NS   NS_PER_S       /* longer than an election takes */
+#define CALM_NS        NS_PER_S /* between faults, at most */
+#define FAULT_MIN_NS   NS_PER_S /* longer than an election takes */
 #define FAULT_MAX_NS   (3 * NS_PER_S)
 #define HEALING_NS     (100 * NS_PER_MS) /* between questions */
 enum { SHARDS_MAX = 4, LOG_END_BYTES = 2000 };
@@ -82,7 +82,8 @@ static pid_t launch_node(struct run_cluster *cluster, struct run_node *node, str
     snprintf(data, sizeof data, "%s/node-%u", run->directory, number_of(cluster, node));
     snprintf(shards, sizeof shards, "%u", MIN(MAX(cli_cores() / 2 / (unsigned)run->nodes, 1u), (unsigned)SHARDS_MAX));
     snprintf(memory, sizeof memory, "%lluMiB",
-             (unsigned long long)MAX(node_default_memory_limit(cluster->env) / 2 / run->nodes, NODE_MEMORY_LIMIT_MIN) >> 20);
+             (unsigned long long)MAX(node_default_memory_limit(cluster->env) / 2 / run->nodes, NODE_MEMORY_LIMIT_MIN) >>
+                 20);
     /* The command needs cores and memory too. With a file of settings these flags are left out, because they would win over it. */
     char *arguments[20] = {"cairn", "serve", "--listen", node->address, "--data", data};
     char *own[] = {"--shards", shards, "--memory-limit", memory, "--idle-poll", "0s"};
@@ -109,8 +110,8 @@ bool run_node_start(struct run_cluster *cluster, struct run_node *node)
     if (nothing < 0 || log < 0 || pipe2(output, O_CLOEXEC) != 0)
         cli_error("can't start node %u: %s", number_of(cluster, node), strerror(errno));
     else
-        node->pid = launch_node(cluster, node,
-                                (struct launch){"/proc/self/exe", NULL, cluster->environment, 0, nothing, output[1], log});
+        node->pid = launch_node(
+            cluster, node, (struct launch){"/proc/self/exe", NULL, cluster->environment, 0, nothing, output[1], log});
     const int used[] = {nothing, log, output[1]};
     for (size_t i = 0; i < ARRAY_COUNT(used); i++)
         if (used[i] >= 0) close(used[i]);
@@ -144,7 +145,8 @@ void run_cluster_note_end(struct run_cluster *cluster, pid_t pid, int status)
     for (struct run_node *node = cluster->nodes; node < cluster->nodes + RUN_NODES_MAX; node++) {
         if (node->pid != pid) continue;
         cli_error("node %u has ended with %s %d. Its log ends:", number_of(cluster, node),
-                  WIFSIGNALED(status) ? "signal" : "exit code", WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+                  WIFSIGNALED(status) ? "signal" : "exit code",
+                  WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
         print_end_of_log(cluster, node);
         node->pid = 0;
         cluster->has_failed = true;

@@ -51,7 +51,8 @@ static pid_t parent_of(const char *pid)
     line[fread(line, 1, sizeof line - 1, file)] = 0;
     fclose(file);
     const char *name_end = strrchr(line, ')');
-    return name_end != NULL && strlen(name_end) > strlen(") S ") ? (pid_t)strtol(name_end + strlen(") S "), NULL, 10) : 0;
+    return name_end != NULL && strlen(name_end) > strlen(") S ") ? (pid_t)strtol(name_end + strlen(") S "), NULL, 10)
+                                                                 : 0;
 }
 
 void run_list_children(struct buf *out)
@@ -93,7 +94,10 @@ void run_end_descendants(const struct buf *spared)
 
 static int remove_entry(const char *path, const struct stat *is, int type, struct FTW *walk) { return remove(path); }
 
-static bool remove_tree(const char *path) { return nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0; }
+static bool remove_tree(const char *path)
+{
+    return nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0;
+}
 
 static void remove_if_abandoned(const char *path)
 {
@@ -127,7 +131,8 @@ bool run_make_directory(struct run *run)
     snprintf(run->directory, sizeof run->directory, "%s/" DIRECTORY_PREFIX "XXXXXX", parent);
     bool is_made = mkdtemp(run->directory) != NULL;
     int lock = is_made ? open(run->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    int mark = lock >= 0 && flock(lock, LOCK_EX) == 0 ? openat(lock, LOCKED_MARK, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
+    int mark = lock >= 0 && flock(lock, LOCK_EX) == 0 ? openat(lock, LOCKED_MARK, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)
+                                                      : -1;
     if (mark >= 0) return close(mark) == 0;
     cli_error("can't make a directory in '%s': %s. TMPDIR chooses another place", parent, strerror(errno));
     if (is_made) rmdir(run->directory);

@@ -22,7 +22,8 @@ static struct run run;
 static bool resets;
 
 static const struct cli_option option_table[] = {
-    {"setup", CLI_TEXT, &run.setup, "COMMAND", "a shell command that runs once, first; each worker gets a branch of its result"},
+    {"setup", CLI_TEXT, &run.setup, "COMMAND",
+     "a shell command that runs once, first; each worker gets a branch of its result"},
     {"workers", CLI_NUMBER, &run.workers, "N", "runs the command so many times in parallel [1]", 1, RUN_WORKERS_MAX},
     {"nodes", CLI_NUMBER, &run.nodes, "N", "how many nodes [1]", 1, RUN_NODES_MAX},
     {"faults", CLI_FLAG, &run.has_faults, NULL, "kills or pauses one node after another while the command runs"},

@@ -25,9 +25,9 @@ struct run {
     char **command;
 
     char directory[PATH_MAX - 64];
-    pid_t group;           /* of the first process */
-    sigset_t awaited;      /* they are blocked */
-    sigset_t given_mask;   /* that the first process was started with */
+    pid_t group;         /* of the first process */
+    sigset_t awaited;    /* they are blocked */
+    sigset_t given_mask; /* that the first process was started with */
 };
 
 /* ---- processes.c ---- */
@@ -35,7 +35,7 @@ struct run {
 struct launch {
     const char *program; /* is searched in PATH */
     char **arguments, **environment;
-    pid_t group;       /* 0: a new one */
+    pid_t group;               /* 0: a new one */
     int input, output, errors; /* -1: as this process has it */
 };
 /* The process dies with this one. Returns 0 after an error. If the program can't be executed, the process says so and exits as a shell would. */
@@ -76,9 +76,9 @@ struct run_cluster {
 bool run_cluster_init(struct run_cluster *cluster, const struct run *run);
 void run_cluster_deinit(struct run_cluster *cluster);
 bool run_node_start(struct run_cluster *cluster, struct run_node *node);
-void run_node_hear(struct run_node *node); /* its announcement can be read */
+void run_node_hear(struct run_node *node);                                     /* its announcement can be read */
 void run_cluster_note_end(struct run_cluster *cluster, pid_t pid, int status); /* of any process */
-bool run_cluster_is_whole(const struct run_cluster *cluster); /* blocks for up to a second */
+bool run_cluster_is_whole(const struct run_cluster *cluster);                  /* blocks for up to a second */
 void run_faults_begin(struct run_cluster *cluster);
 void run_faults_step(struct run_cluster *cluster); /* once next_step_ns has come */
 

@@ -22,8 +22,8 @@
 
 /* ---- forgetting ---- */
 
-/* Partitions that are no more, and that nobody leads: what a split has just made is not in the catalog either. False: some of those
- * that are not there are led. */
+/* Partitions that are no more. A dropped replica never says that it has ceased to lead, so its report goes too. What a split has just made
+ * is not in the catalog either, and stays while it is led. False: there are such. */
 static bool forget_gone(struct control *c, struct leads *l)
 {
     struct plan_report r;
@@ -31,7 +31,7 @@ static bool forget_gone(struct control *c, struct leads *l)
     bool all = true;
     for (size_t i = 0; leads_each(l, &i, &r);) {
         if (catalog_has(c->catalog, r.partition_id)) continue;
-        if (r.leader == 0) buf_put_u64(&gone, r.partition_id);
+        if (r.leader == 0 || catalog_partition_gone(c->catalog, r.partition_id)) buf_put_u64(&gone, r.partition_id);
         else all = false;
     }
     for (size_t at = 0; at < gone.n; at += 8) leads_remove(l, get_u64(gone.p + at));

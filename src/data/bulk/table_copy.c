@@ -71,12 +71,13 @@ static struct table_borders boundaries_of(struct gate *gate, uint32_t table, siz
 }
 
 static enum status create_like(struct data_session *s, uint32_t source, struct table_definition definition,
-                             size_t boundary_bytes_max, uint32_t *out_table, struct error *err)
+                               size_t boundary_bytes_max, uint32_t *out_table, struct error *err)
 {
     struct gate *gate = s->data->gate;
     struct table_change change = {.verb = TABLE_CREATE, .definition = definition};
     if (definition.colocated[0] != 0) change.definition.partitions = change.definition.replicas = 0;
-    else if (place_ordered(definition.by) && !is_directory(definition.by)) change.borders = boundaries_of(gate, source, boundary_bytes_max);
+    else if (place_ordered(definition.by) && !is_directory(definition.by))
+        change.borders = boundaries_of(gate, source, boundary_bytes_max);
     change.home_ranges = catalog_home_ranges(gate_catalog(gate), source);
     enum status st = data_change_table(s, &change, err);
     if (st == ST_OK && gate_any_table_named(gate, definition_project(&definition), bytes_str(definition.name)) == NULL)
@@ -178,7 +179,8 @@ enum status data_copy_records(struct export_reader *from, uint32_t to, struct da
         struct bytes records = {0};
         enum status st = data_yield(caller, err);
         if (st == ST_OK) st = export_reader_next(from, &records, err);
-        if (st == ST_OK && records.n != 0) st = (from->wants_key != NULL ? import_wanted : import_page)(from, to, records, err);
+        if (st == ST_OK && records.n != 0)
+            st = (from->wants_key != NULL ? import_wanted : import_page)(from, to, records, err);
         if (st != ST_OK || records.n == 0) return st;
     }
 }

@@ -30,6 +30,7 @@
 #define PASS_EVERY_NS    NS_PER_S
 #define BUCKETS_EVERY_NS (30 * NS_PER_S) /* the search for those of projects without a record */
 #define LOG_EVERY_NS     (60 * NS_PER_S)
+enum { BACKLOG_MAX = 32, RELIEF_MAX = 3 /* more than one reset leaves behind */ };
 
 struct purger {
     struct data *data;
@@ -191,6 +192,31 @@ static void run(void *of_default)
         if (now_ns(&p) < p.next_buckets_ns || MUTATION("late_bucket_outlives_project")) continue;
         purge_late_buckets(&p);
         p.next_buckets_ns = now_ns(&p) + BUCKETS_EVERY_NS;
+    }
+    blob_client_close(&p.client);
+}
+
+/* A random one, so that builders seldom choose the same; or 0 if there is no backlog. */
+static uint32_t choose_from_backlog(const struct purger *p)
+{
+    const struct policy *policy = policy_of(p);
+    uint32_t chosen = 0, count = 0;
+    for (const struct project *project = policy->projects; project < policy->projects + policy->project_count;
+         project++)
+        if (project->state == PROJECT_PURGING && !archive_needs(p, project) &&
+            env_random_u64(env_loop_env(data_loop(p->data))) % ++count == 0)
+            chosen = project->id;
+    return count > BACKLOG_MAX ? chosen : 0;
+}
+
+void project_purger_relieve(struct data *of_default)
+{
+    struct purger p = {of_default};
+    blob_client_open(&p.client, data_servers(p.data)->files, PRINCIPAL_NODE);
+    data_set_frees_space(p.client.session, true);
+    for (uint32_t count = 0, id; count < RELIEF_MAX && (id = choose_from_backlog(&p)) != 0; count++) {
+        purge(&p, id);
+        if (policy_project(policy_of(&p), id) != NULL) break; /* it has failed, and the next would too */
     }
     blob_client_close(&p.client);
 }

@@ -8,5 +8,8 @@
 struct data;
 
 void project_purger_start(struct data *of_default);
+/* For the builder of a branch, on any shard; it blocks. If many projects wait for their purge, it purges a few. So builders can't outrun the
+ * one purger until the cluster has no room for projects or tables. */
+void project_purger_relieve(struct data *of_default);
 
 #endif

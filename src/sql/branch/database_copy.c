@@ -28,15 +28,15 @@ struct database_copy {
     struct branching *branching;
     const struct branch_part *part;
     struct error *err;
-    uint32_t from, to;       /* the databases' own tables */
-    struct map storage_ids;  /* a set: those that the copied objects use */
-    struct buf storage_list; /* uint32_t: the same */
-    struct map erasable;     /* a set: 1 + the home_oid of each table that has garbage among the keys to be copied */
-    struct map garbage;      /* a set: the storage ids whose keys are garbage in placed tables */
-    struct map kinds;        /* the enum placement_kind of each placed table, by its home_oid */
+    uint32_t from, to;        /* the databases' own tables */
+    struct map storage_ids;   /* a set: those that the copied objects use */
+    struct buf storage_list;  /* uint32_t: the same */
+    struct map erasable;      /* a set: 1 + the home_oid of each table that has garbage among the keys to be copied */
+    struct map garbage;       /* a set: the storage ids whose keys are garbage in placed tables */
+    struct map kinds;         /* the enum placement_kind of each placed table, by its home_oid */
     enum placement_kind kind; /* of the one that is being copied */
-    struct map schemas;      /* their names, by oid */
-    struct buf homes;        /* uint32_t: for each placed table its group_oid, and then its home_oid */
+    struct map schemas;       /* their names, by oid */
+    struct buf homes;         /* uint32_t: for each placed table its group_oid, and then its home_oid */
     struct buf
         sampled_apart; /* uint32_t: the home_oid and the storage id of each table whose statistics lie among its rows */
     struct buf views;  /* the stored continuous views, each lp */

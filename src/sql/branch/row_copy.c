@@ -29,7 +29,8 @@ enum status branching_create_table(struct branching *b, const struct catalog_tab
     uint32_t from = source->id, family = clone_family(&source->is, source->id);
     bool is_base = catalog_colocated(gate_catalog(gate), source, NULL) != NULL;
     /* A clone has the boundaries of its source. */
-    bool may_clone = b->purpose != COPY_AFTER_LIST && !b->so_far->clone_has_failed && data_may_clone(data_of(b->reader), from);
+    bool may_clone = b->purpose != COPY_AFTER_LIST && !b->so_far->clone_has_failed &&
+                     data_may_clone(data_of(b->reader), from);
     *out = (struct range_copy){from, b->branch->moment, b->load};
     *out_is_cloned = false;
     enum status st = may_clone ? data_is_worth_cloning(b->reader, from, out_is_cloned, &b->work->err) : ST_OK;

@@ -8,7 +8,7 @@ from cluster import PATIENT, Cluster, by_tier, wait_until
 from small_branches import fill_small_project, make_and_drop, read_branch
 from projects import create_project
 
-BRANCHES, WORKERS = by_tier(300, 5000), 4
+BRANCHES, WORKERS = by_tier(300, 5000), 12
 
 
 def listed():

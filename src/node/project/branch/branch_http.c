@@ -150,7 +150,8 @@ void project_branches_reset(struct shard *s, struct http_exchange *x, const stru
     json_t *at = NULL;
     const char *mask = NULL;
     begin_call(&call, s, x, r);
-    enum status st = json_unpack(call.body, "{s:s s?o s?s !}", "name", &call.request.name, "at_us", &at, "mask", &mask) == 0
+    enum status st = json_unpack(call.body, "{s:s s?o s?s !}", "name", &call.request.name, "at_us", &at, "mask",
+                                 &mask) == 0
                          ? read_moment(&call, at)
                          : refuse_body(&call, "a name, and perhaps at_us and mask");
     if (st == ST_OK) st = read_mask(&call, mask);

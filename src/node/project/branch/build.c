@@ -13,6 +13,7 @@
 #include "data/shares.h"
 #include "job/storage_meter.h"
 #include "node/project/branch/mask/mask.h"
+#include "node/project/purger.h"
 #include "router/gate/gate.h"
 #include "sql/branch/project/project_copy.h"
 #include "sql/catalog/txn.h"
@@ -94,11 +95,13 @@ static bool may_pass(enum status st, bool is_of_the_past)
 }
 
 /* Each attempt fills a project of its own. The caller ends *out, whatever the status. */
-static enum status copy_project(struct branch_build *build, uint32_t source, hlc_t moment, enum copy_purpose purpose, struct draft_project *out)
+static enum status copy_project(struct branch_build *build, uint32_t source, hlc_t moment, enum copy_purpose purpose,
+                                struct draft_project *out)
 {
     struct data *from = data_of_project(build->request->data, source);
     if (from == NULL) return error_set(build->err, ST_STOPPED, "%s", data_stop_reason(build->request->data));
-    struct project_copy copy = {sql_session_txn(build_open_session(build, from)), .purpose = purpose, .list = &build->list};
+    struct project_copy copy = {sql_session_txn(build_open_session(build, from)), .purpose = purpose,
+                                .list = &build->list};
     enum status st = ST_OK;
     for (unsigned count = 1; st == ST_OK && (st = draft_add(build, source, out)) == ST_OK; count++) {
         bool could_clone = !copy.clone_has_failed;
@@ -133,7 +136,9 @@ static enum status fill_and_open(struct branch_build *build)
 {
     struct draft_project first = {0}, masked = {0};
     bool has_mask = build->mask.n != 0;
-    enum copy_purpose purpose = !has_mask ? COPY_WHOLE : mask_is_packed_list(build->origin.mask) ? COPY_BEFORE_LIST : COPY_FOR_SCRIPT;
+    enum copy_purpose purpose = !has_mask                                 ? COPY_WHOLE
+                                : mask_is_packed_list(build->origin.mask) ? COPY_BEFORE_LIST
+                                                                          : COPY_FOR_SCRIPT;
     enum status st = copy_project(build, build->origin.parent, build->request->moment, purpose, &first);
     build->origin.moment = first.moment;
     if (st == ST_OK && has_mask) st = mask_and_copy(build, &first, &masked);
@@ -194,6 +199,7 @@ static enum status run(struct branch_build *build, enum status (*plan)(struct br
     if (st == ST_OK) st = plan(build);
     if (st == ST_OK && build->replaced == 0) st = check_share_has_room(build);
     if (st == ST_OK) st = project_login_make(data_access(d), &build->login, build->err);
+    if (st == ST_OK) project_purger_relieve(d);
     if (st == ST_OK) st = fill_and_open(build);
     env_timer_stop(&build->cancel_timer);
     buf_deinit(&build->mask);

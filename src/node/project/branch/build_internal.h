@@ -26,13 +26,13 @@ struct branch_build {
     const struct branch_request *request;
     struct error *err;
     struct branch_origin origin;
-    struct buf mask;   /* to which the origin points */
+    struct buf mask;       /* to which the origin points */
     struct mask_list list; /* if the mask is one */
     struct arena arena;
     uint32_t replaced; /* 0: it is no reset */
     struct project_login login;
     struct sql_session *session; /* the one that a cancel must stop; may be NULL */
-    struct row_taker rows; /* of that session; zero: they are dropped */
+    struct row_taker rows;       /* of that session; zero: they are dropped */
     struct env_timer cancel_timer;
 };
 

@@ -71,7 +71,8 @@ static enum status choose_mask(struct branch_build *build, struct bytes stored)
                      MASK_BYTES_MAX >> 10);
 }
 
-static enum status plan(struct branch_build *build, const struct project *parent, uint64_t lifetime_ms, struct bytes stored_mask)
+static enum status plan(struct branch_build *build, const struct project *parent, uint64_t lifetime_ms,
+                        struct bytes stored_mask)
 {
     hlc_t moment = build->request->moment;
     enum status st = choose_mask(build, stored_mask);

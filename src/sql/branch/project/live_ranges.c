@@ -82,5 +82,6 @@ enum status copy_all_topics(struct branching *b, uint32_t from)
     buf_deinit(&ranges);
     if (st != ST_OK || parts == TOPICS_WITH_RECORDS) return st;
     publisher_begin(b);
-    return publisher_end(b, (parts == TOPICS_EMPTY ? topics_copy_ends : topics_copy_groups)(b->reader, b->publisher, err));
+    return publisher_end(b,
+                         (parts == TOPICS_EMPTY ? topics_copy_ends : topics_copy_groups)(b->reader, b->publisher, err));
 }

@@ -102,8 +102,8 @@ static const char *take_name(struct parser *p, const char *stops)
 
 static enum status refuse(const struct parser *p, const char *expected, const char *more)
 {
-    return error_set(p->err, ST_INVALID, "line %u of the mask: write %s%s%s", p->line, expected, more != NULL ? " " : "",
-                     more != NULL ? more : "");
+    return error_set(p->err, ST_INVALID, "line %u of the mask: write %s%s%s", p->line, expected,
+                     more != NULL ? " " : "", more != NULL ? more : "");
 }
 
 /* ---- entries and rules ---- */
@@ -202,7 +202,8 @@ static enum status check_rules_are_apart(struct mask_entry *entry, struct error 
     for (const struct mask_rule *rule = entry->rules + 1; rule < entry->rules + entry->rule_count; rule++) {
         size_t length = strlen(rule[-1].name);
         if (strncmp(rule[-1].name, rule->name, length) == 0 &&
-            (rule->name[length] == 0 || (rule->name[length] == '.' && (kind == MASK_COLLECTION || kind == MASK_DYNAMODB))))
+            (rule->name[length] == 0 ||
+             (rule->name[length] == '.' && (kind == MASK_COLLECTION || kind == MASK_DYNAMODB))))
             return error_set(err, ST_INVALID, "lines %u and %u of the mask both have a rule for \"%.200s\"",
                              MIN(rule[-1].line, rule->line), MAX(rule[-1].line, rule->line), rule->name);
     }

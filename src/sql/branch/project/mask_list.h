@@ -67,7 +67,10 @@ struct mask_entry *mask_list_find(const struct mask_list *list, struct mask_obje
 /* The entry may be NULL. Both return the first rule that applies, or NULL. */
 const struct mask_rule *mask_rule_named(const struct mask_entry *entry, struct bytes name);
 const struct mask_rule *mask_rule_matching(const struct mask_entry *entry, struct bytes name);
-static inline enum mask_verb mask_verb_of(const struct mask_rule *rule) { return rule != NULL ? rule->verb : MASK_DROP; }
+static inline enum mask_verb mask_verb_of(const struct mask_rule *rule)
+{
+    return rule != NULL ? rule->verb : MASK_DROP;
+}
 
 /* These append what the parser reads back. The second is the line that begins an entry, without its end. */
 void mask_put_name(const char *name, struct buf *out);

@@ -155,7 +155,8 @@ static enum status copy_keys(struct branching *b, struct branch_part *part)
         reader.ctx = mask_list_find(b->list, (struct mask_object){MASK_KEYS, .name = part->source});
     }
     st = branching_create_like(b, from, show.definition, &to);
-    if (st == ST_OK && (reader.wants_key == NULL || reader.ctx != NULL)) st = data_copy_records(&reader, to, b->txn->data, err);
+    if (st == ST_OK && (reader.wants_key == NULL || reader.ctx != NULL))
+        st = data_copy_records(&reader, to, b->txn->data, err);
     export_reader_deinit(&reader);
     if (st == ST_OK) st = data_table_time(b->across, to, &extra[TABLE_EXTRA_COPIED_AT], err);
     data_see(b->across, extra[TABLE_EXTRA_COPIED_AT]);
@@ -355,7 +356,7 @@ enum status project_copy(struct project_copy *copy, struct error *err)
                           .so_far = &so_far,
                           .across = data_session_open(data_of_default_project(copy->target), PRINCIPAL_NODE),
                           .purpose = copy->purpose,
- .list = copy->list};
+                          .list = copy->list};
     enum status st = copy_all(&b);
     if (st != ST_OK) error_set(err, st, "%s", work.err.text);
     copy->moment = branch.moment;

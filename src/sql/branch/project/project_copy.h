@@ -18,17 +18,17 @@ enum copy_purpose {
     COPY_WHOLE,
     COPY_FOR_SCRIPT,  /* before and after a mask script. Topics are empty, and sinks are off */
     COPY_BEFORE_LIST, /* it has only the keys and files that the list names, and no file of a view's sink */
-    COPY_AFTER_LIST,  /* it has no consumer groups, and neither rows nor partition boundaries that are left from before */
+    COPY_AFTER_LIST, /* it has no consumer groups, and neither rows nor partition boundaries that are left from before */
 };
 
 struct project_copy {
     struct sql_txn *txn; /* of the source's engine, for its cancel, its memory and its notices. It needs no database */
     struct data *target;
-    hlc_t moment;   /* 0: now, and it is set */
+    hlc_t moment; /* 0: now, and it is set */
     enum copy_purpose purpose;
     const struct mask_list *list; /* for COPY_BEFORE_LIST */
-    bool clone_has_failed; /* is set if one does. Keep it for the next attempt, which then copies the rows */
-    hlc_t filled_at;       /* is set: a snapshot from then on has all of the copy */
+    bool clone_has_failed;        /* is set if one does. Keep it for the next attempt, which then copies the rows */
+    hlc_t filled_at;              /* is set: a snapshot from then on has all of the copy */
 };
 
 enum status project_copy(struct project_copy *copy, struct error *err);

@@ -63,17 +63,18 @@ static const char *staging_query(struct masking *m, const struct cql_table *tabl
             buf_printf(&encoded, ", v%zu", i);
         }
     }
-    const char *is_static = table->has_static
-                                ? arena_printf(&m->arena, "%s IS NULL",
-                                               mask_identifier(m, table->relation->columns[STORED_CELLS + table->partition_count].name))
-                                : "false";
-    return arena_printf(&m->arena,
-                        "SELECT ttl, is_static%s FROM (SELECT \"$ttl\" AS ttl, \"$static\" AS is_static%s "
-                        "FROM (SELECT least(coalesce(expiry - " NOW ", 0), %d) AS \"$ttl\", %s AS \"$static\"%s FROM %s "
-                        "WHERE (expiry IS NULL OR expiry > " NOW ") AND (marker = 0 OR marker > " NOW "%s)) AS %s) AS masked",
-                        mask_take_text(m, &encoded), mask_take_text(m, &masked), CQL_TTL_MAX, is_static,
-                        mask_take_text(m, &cells), mask_relation_name(m, table->relation), mask_take_text(m, &live),
-                        mask_identifier(m, table->name));
+    const char *is_static =
+        table->has_static
+            ? arena_printf(&m->arena, "%s IS NULL",
+                           mask_identifier(m, table->relation->columns[STORED_CELLS + table->partition_count].name))
+            : "false";
+    return arena_printf(
+        &m->arena,
+        "SELECT ttl, is_static%s FROM (SELECT \"$ttl\" AS ttl, \"$static\" AS is_static%s "
+        "FROM (SELECT least(coalesce(expiry - " NOW ", 0), %d) AS \"$ttl\", %s AS \"$static\"%s FROM %s "
+        "WHERE (expiry IS NULL OR expiry > " NOW ") AND (marker = 0 OR marker > " NOW "%s)) AS %s) AS masked",
+        mask_take_text(m, &encoded), mask_take_text(m, &masked), CQL_TTL_MAX, is_static, mask_take_text(m, &cells),
+        mask_relation_name(m, table->relation), mask_take_text(m, &live), mask_identifier(m, table->name));
 }
 
 /* The columns outside the key come first, as an UPDATE needs it. */
@@ -94,7 +95,8 @@ static struct row_statement plan_statement(struct masking *m, const struct cql_t
         const char *marker = rules[column]->verb == MASK_REPLACE ? "fromJson(?)" : "?";
         buf_printf(&names, "%s%s", i != 0 ? ", " : "", name);
         buf_printf(&markers, "%s%s", i != 0 ? ", " : "", marker);
-        if (column >= table->key_count) buf_printf(&additions, "%s%s = %s + %s", i != 0 ? ", " : "", name, name, marker);
+        if (column >= table->key_count)
+            buf_printf(&additions, "%s%s = %s + %s", i != 0 ? ", " : "", name, name, marker);
         else buf_printf(&conditions, "%s%s = %s", conditions.n != 0 ? " AND " : "", name, marker);
     }
     const char *target = arena_printf(&m->arena, "%s.%s", cql_name(m, table->keyspace), cql_name(m, table->name));
@@ -162,7 +164,7 @@ static bool add_row(void *ctx, const struct sql_result_shape *shape, const struc
     struct bytes *values = ARENA_ARRAY(&batch->arena, struct bytes, statement->count + 1);
     for (size_t i = 0; i < statement->count; i++) {
         struct value cell = row[STAGED_VALUES + statement->columns[i]];
-        values[i] = !cell.null                                  ? cql_copy(&batch->arena, value_view(cell))
+        values[i] = !cell.null                                   ? cql_copy(&batch->arena, value_view(cell))
                     : refill->is_replaced[statement->columns[i]] ? CQL_NULL
                                                                  : CQL_UNSET;
     }

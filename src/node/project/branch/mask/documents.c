@@ -166,7 +166,8 @@ static bool mask_collection(struct masking *m, uint32_t table, struct mask_objec
     return ok;
 }
 
-bool mask_each_collection(struct masking *m, bool (*visit)(struct masking *m, uint32_t table, struct mask_object object))
+bool mask_each_collection(struct masking *m,
+                          bool (*visit)(struct masking *m, uint32_t table, struct mask_object object))
 {
     uint32_t table;
     if (data_internal_table_find(m->project, DOCUMENT_TABLE, &table) != ST_OK) return true;

@@ -17,12 +17,18 @@
 #include "sql/catalog/user_types.h"
 #include "topic/topic.h"
 
-enum { SAMPLED_DOCUMENTS = 100, SAMPLED_FIELDS_MAX = 200, HASH_CHARACTERS = 32, VARCHAR_HEADER = 4, SALT_CHARACTERS = 16 };
+enum {
+    SAMPLED_DOCUMENTS = 100,
+    SAMPLED_FIELDS_MAX = 200,
+    HASH_CHARACTERS = 32,
+    VARCHAR_HEADER = 4,
+    SALT_CHARACTERS = 16
+};
 
-#define INTRODUCTION                                                                                          \
-    MASK_LIST_HEADING                                                                                         \
+#define INTRODUCTION                                                                                                 \
+    MASK_LIST_HEADING                                                                                                \
     "\n\n# A branch with this mask has only what a rule keeps or replaces. An object that is not listed is empty.\n" \
-    "# A column that is not listed stops the branch. Read each rule before you rely on it.\n"                 \
+    "# A column that is not listed stops the branch. Read each rule before you rely on it.\n"                        \
     "# The hashes hide their values only from those who can't read this file.\n"
 
 struct draft {
@@ -130,7 +136,10 @@ static void draft_cql_table(struct masking *m, const struct cql_table *table)
 {
     for (size_t i = 0; i < table->column_count; i++) {
         const char *name = table->columns[i].name;
-        put_rule(m, i >= table->key_count ? MASK_DROP : cql_is_string(table->columns[i].type) ? MASK_REPLACE : MASK_KEEP,
+        put_rule(m,
+                 i >= table->key_count                   ? MASK_DROP
+                 : cql_is_string(table->columns[i].type) ? MASK_REPLACE
+                                                         : MASK_KEEP,
                  name, hash_of(m, mask_identifier(m, name)));
     }
 }
@@ -181,7 +190,8 @@ static bool note_fields(void *ctx, struct bson document)
     struct sample *sample = ctx;
     struct bson id = bson_get(document, "_id");
     sample->has_plain_ids = sample->has_plain_ids && (id.type == BSON_OBJECT_ID || bson_is_number(id));
-    for (struct bson_field field = bson_fields(document); sample->field_count < SAMPLED_FIELDS_MAX && bson_next(&field);) {
+    for (struct bson_field field = bson_fields(document);
+         sample->field_count < SAMPLED_FIELDS_MAX && bson_next(&field);) {
         size_t i = 0;
         while (i < sample->field_count && strcmp(sample->fields[i], field.name) != 0) i++;
         if (i == sample->field_count && strcmp(field.name, "_id") != 0 && strchr(field.name, '.') == NULL)

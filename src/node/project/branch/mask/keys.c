@@ -121,6 +121,6 @@ static bool replace_in_table(struct masking *m, const struct mask_entry *entry)
 
 bool mask_keys(struct masking *m)
 {
-    return mask_each_replacing_entry(m, MASK_KEYS, "SELECT ", " FROM (SELECT $1 AS key, $2 AS field, $3 AS value) AS entry",
-                                     replace_in_table);
+    return mask_each_replacing_entry(m, MASK_KEYS, "SELECT ",
+                                     " FROM (SELECT $1 AS key, $2 AS field, $3 AS value) AS entry", replace_in_table);
 }

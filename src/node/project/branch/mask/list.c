@@ -13,7 +13,8 @@
 /* ---- triggers ---- */
 
 /* As a replica, a session fires no ordinary trigger, and follows no foreign key. The other triggers are disabled by name. */
-#define QUIET_SESSION "SET session_replication_role = replica; SET row_security = off; SET client_min_messages = warning"
+#define QUIET_SESSION \
+    "SET session_replication_role = replica; SET row_security = off; SET client_min_messages = warning"
 
 struct trigger_switches {
     struct buf events_off, tables_off, tables_on, events_on;

@@ -88,7 +88,8 @@ bool mask_refill_cql_table(struct masking *m, const struct cql_refill *refill, c
 
 /* ---- the other steps ---- */
 
-bool mask_each_collection(struct masking *m, bool (*visit)(struct masking *m, uint32_t table, struct mask_object object));
+bool mask_each_collection(struct masking *m,
+                          bool (*visit)(struct masking *m, uint32_t table, struct mask_object object));
 bool mask_each_topic(struct masking *m, bool (*visit)(struct masking *m, struct data_session *s, struct topic *topic));
 bool mask_documents(struct masking *m);
 bool mask_keys(struct masking *m);

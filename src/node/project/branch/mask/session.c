@@ -159,8 +159,8 @@ bool mask_evaluate(struct masking *m, const struct mask_rule *rule, const struct
     char name[STATEMENT_NAME_BYTES];
     ASSERT(count <= PARAMETERS_MAX);
     for (size_t i = 0; i < count; i++)
-        parameters[i] = (struct sql_parameter){
-            arguments[i], .null = arguments[i].p == NULL || !sql_check_utf8(arguments[i], &ignored)};
+        parameters[i] = (struct sql_parameter){arguments[i], .null = arguments[i].p == NULL ||
+                                                                     !sql_check_utf8(arguments[i], &ignored)};
     out->value = value_null();
     m->build->rows = (struct row_taker){keep_result,
                                         &(struct evaluation){session, out->arena, &out->value, out->keeps_jsonb}};

@@ -183,9 +183,9 @@ static bool check_foreign_key(struct masking *m, const struct foreign_check *che
     uint64_t orphans;
     m->subject = check->subject;
     return mask_count_rows(m, check->query, &orphans) &&
-           (orphans == 0 || sql_fail(&m->err, "23503",
-                                     "its foreign key \"%s\" no longer holds: list %s, and mask both sides alike",
-                                     check->name, check->parent));
+           (orphans == 0 ||
+            sql_fail(&m->err, "23503", "its foreign key \"%s\" no longer holds: list %s, and mask both sides alike",
+                     check->name, check->parent));
 }
 
 /* ---- large objects ---- */
@@ -250,10 +250,11 @@ static bool plan_object(struct masking *m, const struct relation *table, void *c
     if (entry == NULL) return true;
     m->subject = mask_describe(m, object);
     struct table_plan plan = {m->subject, arena_printf(&m->arena, "%s.t%u", m->stage, table->oid)};
-    bool ok = object.kind == MASK_TABLE      ? plan_sql_table(m, table, entry, &plan)
-              : object.kind == MASK_DYNAMODB ? plan_dynamo_table(m, table, entry, &plan)
-                                             : mask_plan_cql_table(m, cql_table_of(sql_session_txn(m->build->session), table),
-                                                                   entry, &plan.query, &plan.cql);
+    bool ok = object.kind == MASK_TABLE ? plan_sql_table(m, table, entry, &plan)
+              : object.kind == MASK_DYNAMODB
+                  ? plan_dynamo_table(m, table, entry, &plan)
+                  : mask_plan_cql_table(m, cql_table_of(sql_session_txn(m->build->session), table), entry, &plan.query,
+                                        &plan.cql);
     buf_put(&all->tables, &plan, sizeof plan);
     return ok;
 }

@@ -39,15 +39,16 @@ static bool stage_records(struct masking *m, const struct mask_entry *entry)
                    record_parts[i].name);
     }
     return mask_query(
-        m, arena_printf(
-               &m->arena,
-               "CREATE SCHEMA %s; CREATE TABLE %s.records AS "
-               "SELECT row_number() OVER (ORDER BY _partition, _offset) AS number, _partition%s "
-               "FROM (SELECT _partition, _offset, _key AS key_bytes, convert_from(_key, 'UTF8') AS key, "
-               "_value AS value_bytes, convert_from(_value, 'UTF8') AS value, _headers AS headers "
-               "FROM read_topic(%s) AS t (_partition int, _offset bigint, _key bytea, _value bytea, _headers jsonb)) AS record; "
-               "CREATE INDEX ON %s.records (number)",
-               m->stage, m->stage, mask_take_text(m, &parts), mask_literal(m, entry->object.name), m->stage));
+        m,
+        arena_printf(
+            &m->arena,
+            "CREATE SCHEMA %s; CREATE TABLE %s.records AS "
+            "SELECT row_number() OVER (ORDER BY _partition, _offset) AS number, _partition%s "
+            "FROM (SELECT _partition, _offset, _key AS key_bytes, convert_from(_key, 'UTF8') AS key, "
+            "_value AS value_bytes, convert_from(_value, 'UTF8') AS value, _headers AS headers "
+            "FROM read_topic(%s) AS t (_partition int, _offset bigint, _key bytea, _value bytea, _headers jsonb)) AS record; "
+            "CREATE INDEX ON %s.records (number)",
+            m->stage, m->stage, mask_take_text(m, &parts), mask_literal(m, entry->object.name), m->stage));
 }
 
 static bool produce_records(struct masking *m, const char *topic)
@@ -56,12 +57,13 @@ static bool produce_records(struct masking *m, const char *topic)
     const char *name = mask_literal(m, topic);
     bool ok = true;
     for (uint64_t done = 0, count = BATCH_RECORDS; ok && count == BATCH_RECORDS; done += count, arena_reset(&arena))
-        ok = mask_count_rows(m,
-                             arena_printf(&arena,
-                                          "SELECT cairn.produce(%s, key, value, headers::jsonb, _partition) FROM (SELECT * FROM "
-                                          "%s.records WHERE number > %" PRIu64 " ORDER BY number LIMIT %d) AS batch",
-                                          name, m->stage, done, BATCH_RECORDS),
-                             &count);
+        ok = mask_count_rows(
+            m,
+            arena_printf(&arena,
+                         "SELECT cairn.produce(%s, key, value, headers::jsonb, _partition) FROM (SELECT * FROM "
+                         "%s.records WHERE number > %" PRIu64 " ORDER BY number LIMIT %d) AS batch",
+                         name, m->stage, done, BATCH_RECORDS),
+            &count);
     arena_deinit(&arena);
     return ok && mask_query(m, arena_printf(&m->arena, "DROP SCHEMA %s CASCADE", m->stage));
 }
@@ -104,7 +106,8 @@ bool mask_each_topic(struct masking *m, bool (*visit)(struct masking *m, struct 
     if (data_internal_table_find(m->project, TOPIC_TABLE, &table) != ST_OK) return true;
     struct data_session *s = data_session_open(m->project, PRINCIPAL_NODE);
     bool ok = mask_check(m, topic_each(s, note_topic, &topics, &err), &err);
-    for (size_t i = 0; ok && i < BUF_COUNT(topics, struct topic); i++) ok = visit(m, s, &BUF_ITEMS(topics, struct topic)[i]);
+    for (size_t i = 0; ok && i < BUF_COUNT(topics, struct topic); i++)
+        ok = visit(m, s, &BUF_ITEMS(topics, struct topic)[i]);
     data_session_close(s);
     buf_deinit(&topics);
     return ok;
