@@ -55,7 +55,7 @@ def check_features(place, are_there):
     mask = place.with_suffix(".mask")
     mask.write_text("mask list\nkeys default\nkeep k")
     said = cairn(node, "branch", "create", "listed", "--project", "shop", "--mask", mask, code=0 if are_there else 1)
-    assert are_there or "a mask that is a list needs cluster version 6" in said, said
+    assert are_there or "a mask that is a list: not until all nodes are upgraded" in said, said
 
 
 with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
