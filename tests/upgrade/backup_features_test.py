@@ -44,12 +44,21 @@ def check_accounts(are_there):
     assert 400000 < sql(node, f"SELECT pg_table_size('sized_{are_there}')")[0][0] < 600000
 
 
+def check_mask(are_there):
+    mask = cluster.directory / "kept.mask"
+    mask.write_text("mask list\nkeys default\nkeep k")
+    said = cairn(node, "branch", "create", "listed", "--project", "shop", "--mask", mask, code=0 if are_there else 1)
+    assert are_there or "a mask that is a list: not until all nodes are upgraded" in said, said
+
+
 with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     node = start_at_version_5(cluster)
     prepare(node)
     check_features(node, cluster.directory / "before", False)
     check_accounts(False)
+    check_mask(False)
     cairn(node, "upgrade", "finish")
     wait_until(lambda: node.status()["cluster_version"] >= 6, "the cluster version has risen")
     check_features(node, cluster.directory / "after", True)
     check_accounts(True)
+    check_mask(True)
