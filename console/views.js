@@ -1,21 +1,28 @@
-// The continuous views of all databases: how far each is behind, and how fast it takes rows.
+// The continuous views of all databases: how far each is behind, how fast it takes rows, and the pipelines that they form.
 // SPDX-License-Identifier: Apache-2.0
 import { queryEachDatabase } from './api.js';
-import { card, h, loader, notice, numbers, oneAtATime, table } from './dom.js';
+import { card, failure, h, loader, notice, numbers, oneAtATime, table } from './dom.js';
 import { count, durationOrDash } from './format.js';
 import { rateMeter } from './rates.js';
+import { viewPipelines } from './view_pipelines.js';
 
 const VIEWS = 'SELECT *, 1000 * extract(epoch FROM lag) AS lag_ms FROM cairn.continuous_views ORDER BY schema_name, name';
 
 async function views(rate) {
   const databases = await queryEachDatabase(VIEWS);
+  const pipelines = [];
+  for (const { name, rows = [] } of databases) {
+    for (const view of rows) view.rate = rate(`${name}/${view.schema_name}/${view.name}`, Number(view.input_rows));
+    if (rows.length > 0) pipelines.push(await viewPipelines(name, rows).catch(failure));
+  }
   const rows = databases.flatMap(({ name, rows = [] }) => rows.map(view => [
-    `${view.schema_name}.${view.name}`, name, durationOrDash(view.lag_ms), rate(`${name}/${view.schema_name}/${view.name}`, Number(view.input_rows)),
+    `${view.schema_name}.${view.name}`, name, durationOrDash(view.lag_ms), view.rate,
     ...[view.input_rows, view.late_rows, view.skipped_rows, view.rejected_rows].map(count), view.job && h('a', { href: `#jobs/${view.job}` }, `Job ${view.job}`)]));
   return [
     card('Continuous views', 'a view without input shows a lag of a second or two', table(
       ['Name', 'Database', ...numbers('Lag', 'Rows a second', 'Rows taken', 'Late', 'Skipped', 'Rejected'), 'Kept by'], rows,
       'There is none. CREATE MATERIALIZED VIEW … WITH (continuous) makes one.')),
+    pipelines,
     databases.filter(each => each.error).map(({ name, error }) => notice('plain', `The database ${name} is left out.`, error.message)),
   ];
 }

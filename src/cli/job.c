@@ -21,7 +21,7 @@ static struct {
     const char *address, *input, *output, *mapper, *combiner, *reducer, *file;
     const char *statements, *database, *format;
     uint64_t reducers, split_bytes, task_memory_bytes, task_output_bytes, task_time_ns;
-    bool no_wait, json;
+    bool no_wait, json, replaces;
     const char *files[FILES_MAX];
     size_t file_count;
     uint64_t id;
@@ -369,6 +369,16 @@ static enum status put_topology_files(struct json *j, const char *path, const js
     return st;
 }
 
+static void print_warnings(const json_t *warnings)
+{
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        if (!json_is_string(json_array_get(warnings, i))) continue;
+        fputs("cairn: warning: ", stderr);
+        remote_print(stderr, json_string_value(json_array_get(warnings, i)));
+        fputc('\n', stderr);
+    }
+}
+
 static enum status run_topology(struct remote *r, void *ctx)
 {
     const char *path = ctx;
@@ -388,9 +398,11 @@ static enum status run_topology(struct remote *r, void *ctx)
     buf_printf(&body, ",\"topology\":");
     json_dumpb(topology, (char *)buf_extend(&body, length), length, JSON_COMPACT);
     json_end_object(&j);
-    if (st == ST_OK) st = call(r, "POST", NULL, buf_view(&body), &job);
+    if (st == ST_OK) st = call(r, "POST", options.replaces ? "/replace" : NULL, buf_view(&body), &job);
+    print_warnings(json_object_get(job, "warnings"));
     if (st == ST_OK && options.json) print_json(job);
-    else if (st == ST_OK) printf("job %" PRIu64 " submitted\n", remote_number(job, "id"));
+    else if (st == ST_OK)
+        printf("job %" PRIu64 " %s\n", remote_number(job, "id"), options.replaces ? "replaced" : "submitted");
     json_decref(job);
     json_decref(topology);
     buf_deinit(&body);
@@ -440,11 +452,10 @@ static bool has_mapreduce_options(void)
 
 int job_main(int argc, char **argv)
 {
-    static struct verb verbs[] = {{"list", "GET", NULL, print_jobs},
-                                  {"show", "GET", "", print_job},
-                                  {"logs", "GET", "/logs", print_attempts},
-                                  {"cancel", "POST", "/cancel", print_state}};
-    if (!take_files(&argc, argv) || !cli_options(job_options, ARRAY_COUNT(job_options), &argc, argv, 2))
+    static struct verb verbs[] = {{"list", "GET", NULL, print_jobs},        {"show", "GET", "", print_job},
+                                  {"logs", "GET", "/logs", print_attempts}, {"cancel", "POST", "/cancel", print_state},
+                                  {"pause", "POST", "/pause", print_state}, {"resume", "POST", "/resume", print_state}};
+    if (!take_files(&argc, argv) || !cli_options(job_options, ARRAY_COUNT(job_options), &argc, argv, 3))
         return EXIT_USAGE;
     const char *name = argc > 1 ? argv[1] : "";
     if (strcmp(name, "mapreduce") == 0 && argc == 2 && !lacks_mapreduce_options())
@@ -454,6 +465,9 @@ int job_main(int argc, char **argv)
         return remote_command(options.address, submit, &(enum job_kind){JOB_SQL});
     if (strcmp(name, "run") == 0 && argc == 3 && !has_mapreduce_options())
         return remote_command(options.address, run_topology, argv[2]);
+    options.replaces = strcmp(name, "replace") == 0;
+    if (options.replaces && argc == 4 && parse_number(argv[2], &options.id) && !has_mapreduce_options())
+        return remote_command(options.address, run_topology, argv[3]);
     for (size_t i = 0; i < ARRAY_COUNT(verbs) && !has_mapreduce_options(); i++) {
         bool fits = verbs[i].action == NULL ? argc == 2 : argc == 3 && parse_number(argv[2], &options.id);
         if (fits && strcmp(name, verbs[i].name) == 0) return remote_command(options.address, ask, &verbs[i]);
@@ -463,6 +477,6 @@ int job_main(int argc, char **argv)
             "cairn job sql takes the statements or one --file, and may have --output, --format, --database and --no-wait");
     else
         cli_error(
-            "say what to do: cairn job mapreduce --input PATH --output PATH --mapper COMMAND, sql STATEMENTS, run FILE, list, show ID, logs ID or cancel ID");
+            "say what to do: cairn job mapreduce --input PATH --output PATH --mapper COMMAND, sql STATEMENTS, run FILE, list, show ID, logs ID, cancel ID, pause ID, resume ID or replace ID FILE");
     return EXIT_USAGE;
 }

@@ -10,7 +10,8 @@ enum { FORMAT = 1 };
 
 const char *job_kind_name(enum job_kind kind)
 {
-    static const char *const names[JOB_KIND_COUNT] = {"mapreduce", "sql", "view", "topology", "subscription"};
+    static const char *const names[JOB_KIND_COUNT] = {"mapreduce", "sql",          "view",
+                                                      "topology",  "subscription", "schedules"};
     return names[kind];
 }
 
@@ -18,6 +19,11 @@ const char *job_state_name(enum job_state state)
 {
     static const char *const names[JOB_STATE_COUNT] = {"running", "succeeded", "failed", "cancelled"};
     return names[state];
+}
+
+const char *job_shown_state(const struct job *job)
+{
+    return job->state == JOB_RUNNING && job->is_paused ? "paused" : job_state_name(job->state);
 }
 
 const char *job_stage_name(enum job_stage stage)
@@ -167,6 +173,7 @@ void job_encode(const struct job *job, struct buf *out)
     }
     put_text(out, job->error);
     put_text(out, job->error_output);
+    if (job->is_paused) buf_put_u8(out, true);
 }
 
 bool job_decode(struct bytes value, struct job *out)
@@ -192,6 +199,7 @@ bool job_decode(struct bytes value, struct job *out)
     }
     take_text(&r, out->error, sizeof out->error);
     take_text(&r, out->error_output, sizeof out->error_output);
+    out->is_paused = reader_left(&r) != 0 && reader_u8(&r) != 0;
     return reader_done(&r);
 }
 

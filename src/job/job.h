@@ -22,7 +22,7 @@ enum {
 };
 
 /* The numbers of these four enums are stored. */
-enum job_kind { JOB_MAPREDUCE, JOB_SQL, JOB_VIEW, JOB_TOPOLOGY, JOB_SUBSCRIPTION, JOB_KIND_COUNT };
+enum job_kind { JOB_MAPREDUCE, JOB_SQL, JOB_VIEW, JOB_TOPOLOGY, JOB_SUBSCRIPTION, JOB_SCHEDULES, JOB_KIND_COUNT };
 enum job_state { JOB_RUNNING, JOB_SUCCEEDED, JOB_FAILED, JOB_CANCELLED, JOB_STATE_COUNT };
 enum job_stage { STAGE_MAP, STAGE_REDUCE, STAGE_SQL, STAGE_COUNT };
 enum attempt_outcome {
@@ -58,6 +58,7 @@ struct job {
     struct job_spec spec;
     uint64_t role_id; /* with by_node, the principal that has submitted it; a view or a subscription has none */
     bool by_node;
+    bool is_paused; /* only a topology, from FEATURE_TOPOLOGY_CHANGES on */
     struct {
         uint64_t tasks, done;
         uint64_t run_ms; /* of the attempts that succeeded */
@@ -107,6 +108,7 @@ struct task_output {
 
 const char *job_kind_name(enum job_kind kind);
 const char *job_state_name(enum job_state state);
+const char *job_shown_state(const struct job *job); /* the name of its state, or "paused" */
 const char *job_stage_name(enum job_stage stage);
 const char *attempt_outcome_name(enum attempt_outcome outcome);
 

@@ -3,6 +3,7 @@
 #include "job/report.h"
 
 #include "base/json.h"
+#include "job/standing/progress.h"
 #include "job/standing/standing.h"
 #include "job/topology/topology.h"
 
@@ -10,7 +11,7 @@ static void put_summary(struct json *j, const struct job *job)
 {
     json_put_u64(j, "id", job->id);
     json_put_text(j, "type", job_kind_name(job->kind));
-    json_put_text(j, "state", job_state_name(job->state));
+    json_put_text(j, "state", job_shown_state(job));
     if (job->state == JOB_RUNNING && job_is_standing(job)) json_put_bool(j, "failing", job->error[0] != 0);
     json_put_u64(j, "submitted_ms", job->submitted_ms);
     if (job->state != JOB_RUNNING) json_put_u64(j, "ended_ms", job->ended_ms);
@@ -91,11 +92,15 @@ static enum status put_log_entry(struct job_store *s, void *ctx, const struct da
     return ST_OK;
 }
 
-static enum status put_holder(struct job_store *s, void *ctx, const struct data_row *row)
+static enum status put_holder_and_lag(struct job_store *s, const struct job *job, struct json *j)
 {
     struct standing_task task;
-    if (!standing_task_decode(row->value, &task)) return job_row_corrupt(s);
-    if (task.node != 0) json_put_u64(ctx, "node", task.node);
+    enum status st = standing_task_get(s, job->id, DATA_NO_LOCK, &task);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
+    uint64_t now_ms = blob_wall_ms(&s->client);
+    if (task.node != 0) json_put_u64(j, "node", task.node);
+    if (standing_has_progress(&task))
+        json_put_u64(j, "lag_ms", now_ms - MIN(now_ms, standing_progress_of(&task, job, now_ms).complete_until_ms));
     return ST_OK;
 }
 
@@ -144,8 +149,7 @@ static enum status report_body(struct data_session *session, void *ctx, struct e
         put_summary(&j, &job);
         if (job.kind == JOB_TOPOLOGY && (st = topology_put_graph(s, job.id, &j)) != ST_OK) return st;
         put_details(&j, &job);
-        if (job.state == JOB_RUNNING && job_is_standing(&job))
-            st = job_row_scan(s, job_key_of_job(JOB_ROW_STANDING, job.id), put_holder, &j);
+        if (job.state == JOB_RUNNING && job_is_standing(&job)) st = put_holder_and_lag(s, &job, &j);
         json_begin_array(&j, "running");
         if (st == ST_OK)
             st = job_row_scan(s, job_key_of_job(task_row_of(job_last_stage(&job)), job.id), put_running_task, &j);

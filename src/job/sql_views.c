@@ -35,7 +35,7 @@ static enum status add_job(struct job_store *store, void *rows, const struct dat
     }
     const struct value values[] = {number_value(job.id),
                                    value_string(job_kind_name(job.kind)),
-                                   value_string(job_state_name(job.state)),
+                                   value_string(job_shown_state(&job)),
                                    time_value(job.submitted_ms),
                                    time_value(job.ended_ms),
                                    text_value(job.spec.input),

@@ -12,6 +12,7 @@
 #include "node/anti_entropy.h"
 #include "node/console/console.h"
 #include "node/init.h"
+#include "node/job_hooks.h"
 #include "node/memory/node_memory.h"
 #include "node/node_internal.h"
 #include "node/recover/checkpoint.h"
@@ -374,6 +375,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
                        const struct node_options *options, struct node **out, struct error *err)
 {
     sql_register_built_ins(cql_functions);
+    node_register_job_hooks();
     struct node *n = mem_zalloc(sizeof *n);
     n->env = env;
     n->options = *options;

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * GET  /api/jobs, /api/jobs/ID, /api/jobs/ID/logs
- * POST /api/jobs, /api/jobs/ID/cancel */
+ * POST /api/jobs, /api/jobs/ID/cancel, /api/jobs/ID/pause, /api/jobs/ID/resume, /api/jobs/ID/replace */
 #include "node/node_jobs.h"
 
 #include <jansson.h>
@@ -125,8 +125,15 @@ static enum status take_spec(json_t *body, struct job_spec *spec, struct buf *fi
 
 /* ---- routes ---- */
 
+/* What a submission is answered with. */
+struct acceptance {
+    bool replaces; /* the topology that has the id */
+    uint64_t id;
+    struct buf warnings; /* texts, each with a zero byte */
+};
+
 static enum status submit_topology(const struct shard *s, const json_t *body, struct principal principal,
-                                   struct job_store *store, uint64_t *out_id)
+                                   struct job_store *store, struct acceptance *accepted)
 {
     const json_t *description = json_object_get(body, "topology"), *list = json_object_get(body, "files");
     struct buf files = {0};
@@ -138,9 +145,11 @@ static enum status submit_topology(const struct shard *s, const json_t *body, st
     json_dumpb(description, (char *)buf_extend(&text, length), length, JSON_COMPACT);
     enum status st = list != NULL ? take_files(list, &files, &store->client.err) : ST_OK;
     struct data *data = data_of(store->client.session);
-    struct topology_submission submission = {buf_view(&text), buf_view(&files), data_servers(data)->sql,
-                                             s->options.job_programs, principal};
-    if (st == ST_OK) st = topology_submit(store, &submission, out_id);
+    struct topology_submission submission = {buf_view(&text),         buf_view(&files), data_servers(data)->sql,
+                                             s->options.job_programs, principal,        &accepted->warnings};
+    if (st == ST_OK)
+        st = accepted->replaces ? topology_replace(store, accepted->id, &submission)
+                                : topology_submit(store, &submission, &accepted->id);
     buf_deinit(&text);
     buf_deinit(&files);
     return st;
@@ -179,18 +188,58 @@ static enum status submit_mapreduce(const struct shard *s, json_t *body, struct 
     return st;
 }
 
-static enum status submit(struct shard *s, struct http_transfer *t, struct principal principal, struct job_store *store,
-                          uint64_t *out_id)
+static bool has_type(const json_t *body, const char *wanted)
 {
+    const char *type = json_string_value(json_object_get(body, "type"));
+    return type != NULL && strcmp(type, wanted) == 0;
+}
+
+static enum status submit(const struct shard *s, json_t *body, struct job_store *store, struct acceptance *accepted)
+{
+    struct principal principal = store->client.requester.principal;
+    if (accepted->replaces && !has_type(body, "topology"))
+        return error_set(&store->client.err, ST_INVALID, "'type' must be \"topology\"");
+    enum status st = has_type(body, "sql")        ? submit_sql(body, principal, store, &accepted->id)
+                     : has_type(body, "topology") ? submit_topology(s, body, principal, store, accepted)
+                                                  : submit_mapreduce(s, body, store, &accepted->id);
+    if (st == ST_OK) project_expect_job(data_of(store->client.session));
+    return st;
+}
+
+enum status node_submit_finite_job(const struct shard *s, struct bytes text, struct job_store *store, uint64_t *out_id)
+{
+    struct acceptance accepted = {0};
+    json_error_t problem;
+    if (text.n > BODY_BYTES_MAX)
+        return error_set(&store->client.err, ST_TOO_LARGE, "the job is larger than %d MiB", BODY_BYTES_MAX >> 20);
+    json_t *body = json_loadb((const char *)text.p, text.n, JSON_REJECT_DUPLICATES, &problem);
+    enum status st = has_type(body, "sql") || has_type(body, "mapreduce")
+                         ? submit(s, body, store, &accepted)
+                         : error_set(&store->client.err, ST_INVALID,
+                                     "a job is a JSON object whose 'type' is \"sql\" or \"mapreduce\"");
+    json_decref(body);
+    *out_id = accepted.id;
+    return st;
+}
+
+static enum status answer_submission(struct shard *s, struct http_transfer *t, struct job_store *store,
+                                     struct acceptance accepted, struct buf *out)
+{
+    struct json j = {out};
     json_t *body = NULL;
     enum status st = read_body(t, &body, &store->client.err);
-    const char *type = json_string_value(json_object_get(body, "type"));
-    if (st == ST_OK && type != NULL && strcmp(type, "sql") == 0) st = submit_sql(body, principal, store, out_id);
-    else if (st == ST_OK && type != NULL && strcmp(type, "topology") == 0)
-        st = submit_topology(s, body, principal, store, out_id);
-    else if (st == ST_OK) st = submit_mapreduce(s, body, store, out_id);
-    if (st == ST_OK) project_expect_job(data_of(store->client.session));
+    if (st == ST_OK) st = submit(s, body, store, &accepted);
+    json_begin_object(&j, NULL);
+    json_put_u64(&j, "id", accepted.id);
+    if (accepted.warnings.n != 0) {
+        const char *texts = (const char *)accepted.warnings.p;
+        json_begin_array(&j, "warnings");
+        for (size_t at = 0; at < accepted.warnings.n; at += strlen(texts + at) + 1) json_put_text(&j, NULL, texts + at);
+        json_end_array(&j);
+    }
+    json_end_object(&j);
     json_decref(body);
+    buf_deinit(&accepted.warnings);
     return st;
 }
 
@@ -207,33 +256,26 @@ static enum status list_jobs(struct job_store *store, struct buf *out)
     return st == ST_OK ? job_report(store, REPORT_ALL_JOBS, 0, out) : st;
 }
 
-static enum status route_collection(struct shard *s, struct http_transfer *t, struct principal principal,
-                                    struct job_store *store, bool is_post, struct buf *out)
-{
-    uint64_t id = 0;
-    if (!is_post) return list_jobs(store, out);
-    enum status st = submit(s, t, principal, store, &id);
-    if (st == ST_OK) project_expect_job(http_transfer_data(t));
-    buf_printf(out, "{\"id\":%llu}", (unsigned long long)id);
-    return st;
-}
-
-static enum status route(struct shard *s, struct http_transfer *t, struct principal principal, struct job_store *store,
-                         struct buf *out)
+static enum status route(struct shard *s, struct http_transfer *t, struct job_store *store, struct buf *out)
 {
     const struct http_head *head = http_transfer_head(t);
     const char *rest = head->path + strlen(PREFIX);
     bool is_post = strcmp(head->method, "POST") == 0, is_get = strcmp(head->method, "GET") == 0;
     uint64_t id = 0;
-    if (rest[0] == 0 && (is_get || is_post)) return route_collection(s, t, principal, store, is_post, out);
+    if (rest[0] == 0 && is_get) return list_jobs(store, out);
+    if (rest[0] == 0 && is_post) return answer_submission(s, t, store, (struct acceptance){0}, out);
     rest += rest[0] == '/';
     const char *action = rest + strcspn(rest, "/");
-    bool is_known = is_post ? strcmp(action, "/cancel") == 0
+    bool cancels = strcmp(action, "/cancel") == 0, replaces = strcmp(action, "/replace") == 0,
+         pauses = strcmp(action, "/pause") == 0;
+    bool is_known = is_post ? cancels || replaces || pauses || strcmp(action, "/resume") == 0
                             : is_get && (action[0] == 0 || strcmp(action, "/logs") == 0);
     if (!is_known || !bytes_to_u64(bytes_of(rest, (size_t)(action - rest)), &id))
         return error_set(&store->client.err, ST_NOT_FOUND, "there is no route %s %.100s", head->method, head->path);
+    if (replaces) return answer_submission(s, t, store, (struct acceptance){true, id}, out);
     enum status st = job_store_attach(store);
-    if (st == ST_OK && is_post) st = job_cancel(store, id);
+    if (st == ST_OK && is_post) st = cancels ? job_cancel(store, id) : topology_set_paused(store, id, pauses);
+    if (st == ST_OK && is_post) project_expect_job(http_transfer_data(t));
     return st == ST_OK ? job_report(store, is_get && action[0] != 0 ? REPORT_ATTEMPTS : REPORT_JOB, id, out) : st;
 }
 
@@ -288,7 +330,7 @@ void node_serve_jobs(struct shard *s, struct http_transfer *t, const char *peer)
     job_store_open(&store, data_servers(http_transfer_data(t))->files);
     store.client.requester = (struct blob_requester){
         REQUESTER_NAMED, principal, .origin = {peer, strcmp(http_transfer_head(t)->scheme, "https") == 0}};
-    status = http_status_of(route(s, t, principal, &store, &answer));
+    status = http_status_of(route(s, t, &store, &answer));
     if (status != 200) {
         struct json j = {&answer};
         buf_clear(&answer);

@@ -7,10 +7,13 @@
 
 #include "wire/http/http_transfer.h"
 
+struct job_store;
 struct shard;
 
 bool node_is_job_route(const char *path);
 /* Answers, and ends the transfer. Once the cluster has users, every route is for administrators alone. */
 void node_serve_jobs(struct shard *s, struct http_transfer *t, const char *peer);
+/* Takes the body of POST /api/jobs for a SQL or MapReduce job. The store's requester is the user, who must be an administrator. */
+enum status node_submit_finite_job(const struct shard *s, struct bytes text, struct job_store *store, uint64_t *out_id);
 
 #endif

@@ -251,7 +251,7 @@ async function topicsViewsAndSizes() {
 async function jobs() {
   await go('Jobs');
   await page.getByRole('img', { name: /map: 2 of 2 tasks; reduce: 2 of 2 tasks/ }).waitFor();
-  await page.getByRole('img', { name: /clicks: reads a stream; clean: runs a program/ }).waitFor();
+  await page.getByRole('img', { name: /clicks: reads a stream, .*; clean: runs a program/ }).waitFor();
   await done('graphs');
   await page.getByRole('link', { name: 'Job 1' }).click();
   await sees('uniq -c');

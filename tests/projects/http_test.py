@@ -143,6 +143,12 @@ def every_route():
     assert call("POST /api/console/project", {}).count('"_jobs"') == 1
     call("GET /api/jobs/1/logs")
     call("POST /api/jobs/1/cancel", {}, statuses=[409])
+    copy = {"type": "topology", "topology": {"name": "copy", "stages": [
+        {"name": "in", "stream": "unread"}, {"name": "out", "input": "in", "stream": "unwritten"}]}}
+    assert json.loads(call("POST /api/jobs", copy)) == {"id": 2}
+    for verb, body in (("pause", {}), ("replace", copy), ("resume", {}), ("cancel", {})):
+        call(f"POST /api/jobs/1/{verb}", body, statuses=[400, 409])
+        call(f"POST /api/jobs/2/{verb}", body)
     call("POST /api/jobs", {"type": "sql", "sql": "INSERT INTO t VALUES ('by a job')"})
     assert "in a project" in call("POST /api/jobs", {"type": "mapreduce"}, statuses=[403])
     wait_until(lambda: ["by a job"] in shop.sql("TABLE t"), "the job has run")

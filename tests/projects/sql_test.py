@@ -72,6 +72,8 @@ OWN_CALLS = {
     "undoable": "", "undo": "'MARK'", "undo_database": "'MARK'", "undo_collection": "'MARK.MARK'",
     "create_branch": "'twig', 'postgres'", "branches": "", "branch_changes": "'twig'", "reset_branch": "'twig'",
     "drop_branch": "'twig'",
+    "next_run": "'@daily', now()", "check_schedule_user": "'same'", "start_schedules": "",
+    "run_job": """'{"type": "sql", "sql": "DELETE FROM same WHERE false"}'""",
 }
 ARGUMENTS = {
     "text": ["'same'", "'cairn'", "'select'"], "name": ["'same'", "'cairn'", "'app'"], "boolean": ["true"],
@@ -145,6 +147,7 @@ def call_own_functions(tenant):
     names = {name for (name,) in tenant.rows("SELECT proname FROM pg_proc WHERE pronamespace = 'cairn'::regnamespace")}
     names.add("undo")  # a procedure that pg_proc does not list
     assert names == set(OWN_CALLS), names ^ set(OWN_CALLS)
+    tenant.rows("CREATE EXTENSION pg_cron")
     tenant.rows("DROP TABLE MARK")
     tenant.rows("DROP DATABASE MARK")
     with pymongo.MongoClient(tenant.node.address, username=tenant.project.user,

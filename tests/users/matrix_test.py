@@ -200,6 +200,7 @@ def walk_http(clients):
         target = f"{path}?name=absent&key=k&id=999&from=never"
         judge(route, allowed, clients, lambda c: c.http(method, target, BODIES.get(route))[0] in (401, 403))
     for route in ("GET /api/jobs", "POST /api/jobs", "GET /api/jobs/9", "GET /api/jobs/9/logs",
+                  "POST /api/jobs/9/pause", "POST /api/jobs/9/resume", "POST /api/jobs/9/replace",
                   "POST /api/jobs/9/cancel"):  # where jobs are not allowed, an administrator gets 403 too
         method, path = route.split()
         judge(route, ADMIN, clients,

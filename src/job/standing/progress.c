@@ -33,6 +33,29 @@ void standing_progress_excuse_rest(struct job_counters *counters, uint64_t until
     if (until_ms > excused_until_ms) job_count(counters, PAUSE, (int64_t)(until_ms - excused_until_ms));
 }
 
+bool standing_has_progress(const struct standing_task *task)
+{
+    return task->kind == JOB_VIEW || task->kind == JOB_TOPOLOGY;
+}
+
+/* A job that rests would have given up its long lease if there had been input. */
+static bool is_resting(const struct standing_task *task, const struct job *job, uint64_t now_ms)
+{
+    return standing_lease_is_long(task, now_ms) && counter_or(&job->counters, PAUSE, 0) == 0;
+}
+
+struct standing_progress standing_progress_of(const struct standing_task *task, const struct job *job, uint64_t now_ms)
+{
+    /* A node of an earlier release stores only the lag, when it renews its lease. */
+    uint64_t lag_ms = counter_or(&job->counters, LAG, UINT64_MAX), pause_ms = counter_or(&job->counters, PAUSE, 0);
+    uint64_t estimate_ms = lag_ms < task->ready_ms ? task->ready_ms - lag_ms : job->submitted_ms;
+    uint64_t complete_ms = is_resting(task, job, now_ms) ? now_ms
+                                                         : counter_or(&job->counters, COMPLETE_UNTIL, estimate_ms);
+    if (complete_ms == 0) complete_ms = job->submitted_ms;
+    return (struct standing_progress){
+        complete_ms, task->is_paused ? now_ms - MIN(now_ms, complete_ms) + STANDING_LEASE_MS : pause_ms};
+}
+
 struct progress_listing {
     struct wakeup *wakeup;
     void (*each)(void *ctx, const struct job *job, struct standing_progress progress);
@@ -47,26 +70,16 @@ static enum status keep_task(struct job_store *s, void *ctx, const struct data_r
     struct standing_task task;
     if (!standing_task_decode(row->value, &task)) return job_row_corrupt(s);
     listing->version_sum += row->version;
-    if (task.kind != JOB_SUBSCRIPTION) buf_put(&listing->tasks, &task, sizeof task);
+    if (standing_has_progress(&task)) buf_put(&listing->tasks, &task, sizeof task);
     return ST_OK;
 }
 
 static void list_job(const struct progress_listing *listing, const struct standing_task *task, const struct job *job,
                      uint64_t now_ms)
 {
-    /* A node of an earlier release stores only the lag, when it renews its lease. */
-    uint64_t lag_ms = counter_or(&job->counters, LAG, UINT64_MAX), pause_ms = counter_or(&job->counters, PAUSE, 0);
-    uint64_t estimate_ms = lag_ms < task->ready_ms ? task->ready_ms - lag_ms : job->submitted_ms;
-    uint64_t complete_ms = counter_or(&job->counters, COMPLETE_UNTIL, estimate_ms);
-    /* A job that rests would have given up its long lease if there had been input. */
-    if (standing_lease_is_long(task, now_ms) && pause_ms == 0) {
-        complete_ms = now_ms;
-        wakeup_within(listing->wakeup, (task->ready_ms - now_ms) * NS_PER_MS);
-    } else {
-        wakeup_poll(listing->wakeup);
-    }
-    listing->each(listing->ctx, job,
-                  (struct standing_progress){complete_ms != 0 ? complete_ms : job->submitted_ms, pause_ms});
+    if (is_resting(task, job, now_ms)) wakeup_within(listing->wakeup, (task->ready_ms - now_ms) * NS_PER_MS);
+    else wakeup_poll(listing->wakeup);
+    listing->each(listing->ctx, job, standing_progress_of(task, job, now_ms));
 }
 
 static enum status list_jobs(struct job_store *s, const struct progress_listing *listing,

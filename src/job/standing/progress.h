@@ -9,6 +9,7 @@
 
 #include "job/store.h"
 
+struct standing_task;
 struct wakeup;
 
 struct standing_progress {
@@ -19,6 +20,8 @@ struct standing_progress {
 void standing_progress_count(struct job_counters *counters, struct standing_progress progress, uint64_t now_ms);
 /* The job had no input from its checkpoint until that time, which therefore counts as a pause. */
 void standing_progress_excuse_rest(struct job_counters *counters, uint64_t until_ms);
+bool standing_has_progress(const struct standing_task *task); /* it is a view or a topology */
+struct standing_progress standing_progress_of(const struct standing_task *task, const struct job *job, uint64_t now_ms);
 /* For each view and topology that runs. One without a checkpoint is complete until its submission. `each` must not block.
  * If all of them rest, and so have no lag, the wake-up is pending for as long as that stays true. */
 enum status standing_progress_each(struct data_session *session, struct wakeup *wakeup,

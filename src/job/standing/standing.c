@@ -17,6 +17,7 @@ void standing_task_encode(const struct standing_task *task, struct buf *out)
     buf_put_u8(out, FORMAT);
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
     buf_put_lp(out, bytes_str(task->database));
+    if (task->is_paused) buf_put_u8(out, true);
 }
 
 bool standing_task_decode(struct bytes value, struct standing_task *out)
@@ -25,7 +26,7 @@ bool standing_task_decode(struct bytes value, struct standing_task *out)
     if (reader_u8(&in) != FORMAT) return false;
     *out = (struct standing_task){.job = reader_varint(&in)};
     uint64_t kind = reader_varint(&in);
-    out->kind = kind == JOB_VIEW ? JOB_VIEW : kind == JOB_SUBSCRIPTION ? JOB_SUBSCRIPTION : JOB_TOPOLOGY;
+    out->kind = kind >= JOB_VIEW && kind < JOB_KIND_COUNT ? (enum job_kind)kind : JOB_VIEW;
     out->needs_programs = reader_varint(&in) != 0;
     out->oid = (uint32_t)reader_varint(&in);
     out->attempt = reader_varint(&in);
@@ -34,9 +35,26 @@ bool standing_task_decode(struct bytes value, struct standing_task *out)
     out->log_entries = reader_varint(&in);
     out->failing = reader_varint(&in) != 0;
     struct bytes database = reader_lp(&in);
+    out->is_paused = reader_left(&in) != 0 && reader_u8(&in) != 0;
     if (!reader_done(&in) || kind != out->kind || database.n == 0 || database.n >= sizeof out->database) return false;
     memcpy(out->database, database.p, database.n);
     return true;
+}
+
+enum status standing_task_get(struct job_store *s, uint64_t job, enum data_lock lock, struct standing_task *out)
+{
+    struct data_value row;
+    enum status st = job_row_get(s, job_key_of_job(JOB_ROW_STANDING, job), lock, &row);
+    if (st != ST_OK) return st;
+    if (!row.found) return error_set(&s->client.err, ST_NOT_FOUND, "job %" PRIu64 " has ended", job);
+    return standing_task_decode(row.value, out) ? ST_OK : job_row_corrupt(s);
+}
+
+enum status standing_task_put(struct job_store *s, const struct standing_task *task)
+{
+    buf_clear(&s->value);
+    standing_task_encode(task, &s->value);
+    return job_row_put(s, job_key_of_job(JOB_ROW_STANDING, task->job), buf_view(&s->value));
 }
 
 enum status standing_job_add(struct job_store *s, struct standing_task *task, struct principal submitter,
@@ -56,26 +74,20 @@ enum status standing_job_add(struct job_store *s, struct standing_task *task, st
                       .by_node = submitter.is_node};
     snprintf(job.spec.input, sizeof job.spec.input, "%s", input);
     snprintf(job.spec.output, sizeof job.spec.output, "%s", output);
-    buf_clear(&s->value);
-    standing_task_encode(task, &s->value);
-    st = job_row_put(s, job_key_of_job(JOB_ROW_STANDING, task->job), buf_view(&s->value));
+    st = standing_task_put(s, task);
     return st == ST_OK ? job_put(s, &job) : st;
 }
 
 enum status standing_lease_shorten(struct job_store *s, uint64_t job)
 {
-    struct job_key key = job_key_of_job(JOB_ROW_STANDING, job);
     struct standing_task task;
-    struct data_value row;
-    enum status st = job_row_get(s, key, DATA_EXCLUSIVE, &row);
-    if (st != ST_OK || !row.found) return st;
-    if (!standing_task_decode(row.value, &task)) return job_row_corrupt(s);
+    enum status st = standing_task_get(s, job, DATA_EXCLUSIVE, &task);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
     uint64_t now_ms = blob_wall_ms(&s->client);
-    if (!standing_lease_is_long(&task, now_ms)) return ST_OK;
-    task.ready_ms = now_ms + STANDING_LEASE_MS;
-    buf_clear(&s->value);
-    standing_task_encode(&task, &s->value);
-    return job_row_put(s, key, buf_view(&s->value));
+    if (!task.is_paused && !standing_lease_is_long(&task, now_ms)) return ST_OK;
+    task.ready_ms = now_ms + (task.is_paused ? 0 : STANDING_LEASE_MS);
+    task.is_paused = false;
+    return standing_task_put(s, &task);
 }
 
 static enum status start_for_object(enum job_kind kind, struct data_session *session, const char *database,

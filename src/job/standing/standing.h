@@ -1,4 +1,4 @@
-/* standing.h - jobs that run until they are cancelled: continuous views, topologies and subscriptions.
+/* standing.h - jobs that run until they are cancelled: continuous views, topologies, subscriptions and schedules.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   such a job has one task, which a node holds by a lease. The lease only decides who does the work; the job's
@@ -19,25 +19,30 @@ struct standing_task {
     enum job_kind kind;
     bool needs_programs;
     char database[NAME_BYTES_MAX + 1];
-    uint32_t oid;     /* of its view or subscription */
+    uint32_t oid;     /* of its view or subscription; for schedules, of their database */
     uint64_t attempt; /* rises with each claim */
     uint64_t node;    /* that holds it; 0: none has yet */
     uint64_t ready_ms;
     uint64_t log_entries;
     bool failing;
+    bool is_paused; /* no node claims it */
 };
 
-/* A job with nothing to do gets a long lease, which also ends when its node is down or has restarted. */
+/* A job with nothing to do gets a long lease, which also ends when its node is unfit or has restarted. */
 enum { STANDING_LEASE_MS = 5000, STANDING_LONG_LEASE_MS = 105000 };
 static inline bool standing_lease_is_long(const struct standing_task *task, uint64_t now_ms)
 {
     return task->ready_ms > now_ms + 2ull * STANDING_LEASE_MS;
 }
-/* Makes a long lease short, in the store's open transaction. The holder then looks at its job at once. */
+/* Makes a long lease short and ends a pause, in the store's open transaction. A node then looks at the job at once. */
 enum status standing_lease_shorten(struct job_store *s, uint64_t job);
 
 void standing_task_encode(const struct standing_task *task, struct buf *out);
 bool standing_task_decode(struct bytes value, struct standing_task *out);
+
+enum status standing_task_get(struct job_store *s, uint64_t job, enum data_lock lock,
+                              struct standing_task *out); /* ST_NOT_FOUND */
+enum status standing_task_put(struct job_store *s, const struct standing_task *task);
 
 /* Gives the job an id, and writes it and its task in the store's open transaction. */
 enum status standing_job_add(struct job_store *s, struct standing_task *task, struct principal submitter,
@@ -51,6 +56,13 @@ enum status standing_start_subscription(struct data_session *session, const char
 
 /* ---- a node's part ---- */
 
+/* What the failure detector says of a node. */
+enum node_fitness {
+    NODE_FIT,
+    NODE_DOUBTFUL, /* it has not answered for some seconds */
+    NODE_IMPAIRED, /* it answers, but is cut off from another node, or its disk stalls */
+};
+
 struct standing_options {
     struct data *data;
     struct blob_service *files;
@@ -59,6 +71,8 @@ struct standing_options {
     bool runs_programs;
     bool *out_failing; /* is kept true while a job of the project keeps failing, or has failed a short time ago */
     struct job_polling *polling;
+    enum node_fitness (*fitness)(void *ctx, uint64_t node); /* does not block */
+    void *ctx;
 };
 
 /* Call it once the table of jobs exists. Starts the fiber that claims tasks and renews their leases. It ends when the shard stops. */
@@ -97,7 +111,7 @@ struct standing_work {
     /* Is asked each second of a rest for news that no leader tells. It does not block, and may be NULL. */
     bool (*ends_rest)(const void *state);
 };
-extern const struct standing_work view_work, topology_work, subscription_work;
+extern const struct standing_work view_work, topology_work, subscription_work, schedules_work;
 /* Whether the error says nothing about the job, which only has to try again. */
 bool standing_error_comes_of_the_cluster(const struct sql_error *err);
 

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * While all leases are long, the loop sends nothing. It reads the tasks again when their leader tells of a change, when a holder is
- * down, or before a lease runs out. The failure detector may err, which is harmless (invariant 1). */
+ * down or unfit, or before a lease runs out. The failure detector may err, which is harmless (invariant 1). */
 #include <stdio.h>
 
 #include "base/buf_array.h"
@@ -86,7 +86,11 @@ static void show_error(struct held_job *job, const struct sql_error *err)
 
 static const struct standing_work *work_of(enum job_kind kind)
 {
-    return kind == JOB_VIEW ? &view_work : kind == JOB_TOPOLOGY ? &topology_work : &subscription_work;
+    static const struct standing_work *const works[JOB_KIND_COUNT] = {[JOB_VIEW] = &view_work,
+                                                                      [JOB_TOPOLOGY] = &topology_work,
+                                                                      [JOB_SUBSCRIPTION] = &subscription_work,
+                                                                      [JOB_SCHEDULES] = &schedules_work};
+    return works[kind];
 }
 
 /* A dropped database may keep its tables, so no leader tells of that. */
@@ -198,11 +202,22 @@ static enum status put_log_entry(struct job_store *s, struct standing_task *task
 
 static enum status put_task(struct supervisor *supervisor, struct standing_task *task, bool is_long)
 {
-    struct job_store *s = &supervisor->store;
     task->ready_ms = env_wall_ms(supervisor->env) + (is_long ? STANDING_LONG_LEASE_MS : STANDING_LEASE_MS);
-    buf_clear(&s->value);
-    standing_task_encode(task, &s->value);
-    return job_row_put(s, job_key_of_job(JOB_ROW_STANDING, task->job), buf_view(&s->value));
+    return standing_task_put(&supervisor->store, task);
+}
+
+static enum node_fitness fitness_of(const struct supervisor *supervisor, uint64_t node)
+{
+    return node != 0 && !MUTATION("unfit_node_keeps_its_jobs")
+               ? supervisor->options.fitness(supervisor->options.ctx, node)
+               : NODE_FIT;
+}
+
+/* Such a node may renew a lease without being able to work. It loses its jobs only to a fit one, so they do not go back and forth. */
+static bool is_impaired(const struct supervisor *supervisor, uint64_t node)
+{
+    return fitness_of(supervisor, node) == NODE_IMPAIRED &&
+           fitness_of(supervisor, gate_self(data_gate(supervisor->options.data))) == NODE_FIT;
 }
 
 struct task_change {
@@ -224,7 +239,7 @@ static enum status claim_body(struct job_store *s, void *ctx)
     struct job job;
     enum status st = lock_task(s, &change->job->run.task, &job, task);
     if (st != ST_OK) return st;
-    if (task->ready_ms != change->job->run.task.ready_ms)
+    if (task->ready_ms != change->job->run.task.ready_ms && !is_impaired(supervisor, task->node))
         return error_set(&s->client.err, ST_STALE, "the lease has been renewed");
     change->ended = job.state != JOB_RUNNING;
     change->role_id = change->ended ? 0 : job.role_id;
@@ -232,9 +247,10 @@ static enum status claim_body(struct job_store *s, void *ctx)
         standing_progress_excuse_rest(&job.counters, env_wall_ms(supervisor->env));
         st = job_put(s, &job);
     }
-    if (st == ST_OK && task->node != 0 && !change->ended)
-        st = put_log_entry(s, task,
-                           (struct attempt){.outcome = ATTEMPT_LOST, .error = "the node did not renew its lease"});
+    struct attempt loss = {.outcome = ATTEMPT_LOST, .error = "the node did not renew its lease"};
+    if (is_impaired(supervisor, task->node))
+        snprintf(loss.error, sizeof loss.error, "the node was cut off from another, or its disk stalled");
+    if (st == ST_OK && task->node != 0 && !change->ended) st = put_log_entry(s, task, loss);
     task->attempt++;
     task->node = gate_self(data_gate(supervisor->options.data));
     return st == ST_OK ? put_task(supervisor, task, false) : st;
@@ -342,7 +358,8 @@ static struct held_job *find_held(const struct supervisor *supervisor, uint64_t 
 static bool is_gone(const struct supervisor *supervisor, uint64_t node)
 {
     struct gate *gate = data_gate(supervisor->options.data);
-    return (gate_node_is_down(gate, node) || catalog_node(gate_catalog(gate), node) == NULL) &&
+    return (gate_node_is_down(gate, node) || catalog_node(gate_catalog(gate), node) == NULL ||
+            fitness_of(supervisor, node) == NODE_DOUBTFUL || is_impaired(supervisor, node)) &&
            !MUTATION("rest_outlives_its_node");
 }
 
@@ -359,18 +376,21 @@ static enum status consider_task(struct job_store *s, void *ctx, const struct da
     struct standing_task task;
     if (!standing_task_decode(row->value, &task)) return job_row_corrupt(s);
     uint64_t now_ms = env_wall_ms(supervisor->env);
+    struct held_job *held = find_held(supervisor, task.job);
+    supervisor->version_sum += row->version;
+    if (held != NULL && task.attempt != held->run.task.attempt) held->has_long_lease = false;
+    if (task.is_paused) return ST_OK;
     supervisor->some_exist = true;
     supervisor->some_failing = supervisor->some_failing || task.failing ||
                                now_ms > task.ready_ms + 2ull * STANDING_LEASE_MS;
-    supervisor->version_sum += row->version;
-    struct held_job *held = find_held(supervisor, task.job);
     bool is_long = standing_lease_is_long(&task, now_ms);
     bool is_forgotten = held == NULL && task.node == gate_self(data_gate(supervisor->options.data)) &&
                         !MUTATION("rest_outlives_a_restart");
-    bool is_free = is_long
-                       ? is_forgotten || is_gone(supervisor, task.node)
-                       : now_ms >= task.ready_ms + LOAD_WAIT_MS * MIN(supervisor->held_count, (size_t)LOAD_STEPS_MAX);
-    if (held != NULL && (!is_long || task.attempt != held->run.task.attempt)) held->has_long_lease = false;
+    bool is_free = is_long ? is_forgotten || is_gone(supervisor, task.node)
+                           : is_impaired(supervisor, task.node) ||
+                                 now_ms >=
+                                     task.ready_ms + LOAD_WAIT_MS * MIN(supervisor->held_count, (size_t)LOAD_STEPS_MAX);
+    if (held != NULL && !is_long) held->has_long_lease = false;
     if (is_long && !is_free) {
         buf_put(&supervisor->holders, &task.node, sizeof task.node);
         wakeup_within(supervisor->wakeup, (task.ready_ms - now_ms) * NS_PER_MS);

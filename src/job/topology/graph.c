@@ -4,16 +4,18 @@
 #include "job/topology/topology.h"
 #include "job/topology/topology_internal.h"
 
-static void put_stage(const struct topology_spec *spec, const struct stage_spec *stage, struct json *j)
+static void put_stage(const struct topology_spec *spec, const struct stage_spec *stage, struct arena *arena,
+                      struct json *j)
 {
-    static const char *const roles[] = {[READS_STREAM] = "reads a stream",
-                                        [READS_TABLE] = "reads a table",
-                                        [RUNS_SQL] = "runs SQL",
-                                        [RUNS_PROGRAM] = "runs a program",
-                                        [WRITES_STREAM] = "writes a stream"};
+    static const char *const roles[] = {
+        [READS_STREAM] = "reads a stream", [READS_TABLE] = "reads a table",   [READS_TOPIC] = "reads a topic",
+        [RUNS_SQL] = "runs SQL",           [RUNS_PROGRAM] = "runs a program", [WRITES_STREAM] = "writes a stream",
+        [WRITES_TOPIC] = "writes a topic"};
+    const char *object = stage_object_name(stage, arena);
     json_begin_object(j, NULL);
     json_put_text(j, "name", stage->name);
     json_put_text(j, "role", roles[stage->role]);
+    if (object != NULL) json_put_text(j, "object", object);
     json_begin_array(j, "inputs");
     for (size_t i = 0; i < spec->stage_count; i++)
         if (stage->inputs >> i & 1) json_put_text(j, NULL, spec->stages[i].name);
@@ -23,17 +25,14 @@ static void put_stage(const struct topology_spec *spec, const struct stage_spec 
 
 enum status topology_put_graph(struct job_store *s, uint64_t id, struct json *j)
 {
-    struct job_key key = job_key_of_job(JOB_ROW_STATE, id);
     struct data_value description;
-    struct topology_spec spec;
+    struct stored_topology stored;
     struct arena arena = {0};
     struct sql_error problem;
-    put_be16(key.bytes + key.length, SPACE_DESCRIPTION);
-    key.length += 2;
-    enum status st = job_row_get(s, key, DATA_NO_LOCK, &description);
-    if (st == ST_OK && description.found && topology_parse(description.value, &arena, &spec, &problem)) {
+    enum status st = job_row_get(s, topology_key(id, SPACE_DESCRIPTION), DATA_NO_LOCK, &description);
+    if (st == ST_OK && description.found && stored_topology_decode(description.value, &arena, &stored, &problem)) {
         json_begin_array(j, "graph");
-        for (size_t i = 0; i < spec.stage_count; i++) put_stage(&spec, &spec.stages[i], j);
+        for (size_t i = 0; i < stored.spec.stage_count; i++) put_stage(&stored.spec, &stored.spec.stages[i], &arena, j);
         json_end_array(j);
     }
     arena_deinit(&arena);

@@ -6,8 +6,10 @@
 #include <stdio.h>
 
 #include "job/job.h"
+#include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
+#include "topic/topic.h"
 
 enum { NAME_MAX_BYTES = 48, KEY_MAX_BYTES = 512, COLUMNS_MAX = 200, ATTEMPTS_MAX = 100 };
 
@@ -95,8 +97,9 @@ static bool take_inputs(const struct object_reader *r, const struct topology_spe
         while (at < topology->stage_count && !bytes_equal(names[i], bytes_str(topology->stages[at].name))) at++;
         if (at == topology->stage_count)
             return INVALID(r, "its input '%.60s' is no stage before it", arena_string(r->arena, names[i]));
-        if (topology->stages[at].role == WRITES_STREAM)
-            return INVALID(r, "its input '%s' writes a stream, and gives no records", topology->stages[at].name);
+        if (topology->stages[at].role >= WRITES_STREAM)
+            return INVALID(r, "its input '%s' writes a %s, and gives no records", topology->stages[at].name,
+                           topology->stages[at].role == WRITES_STREAM ? "stream" : "topic");
         stage->inputs |= UINT64_C(1) << at;
     }
     return true;
@@ -110,9 +113,88 @@ static bool take_stream(const struct object_reader *r, const char *member, const
     return true;
 }
 
-static bool take_start(const struct object_reader *r, struct position *out)
+static bool as_whole_number(struct bytes node, int64_t *out)
 {
+    return jsonb_kind(node) == JSON_KIND_NUMBER && numeric_as_int64(jsonb_number(node), out) && *out >= 0;
+}
+
+/* Words such as "now" are refused, as they would mean another time whenever the description is read again. */
+static bool take_time(const struct object_reader *r, struct bytes node, int64_t *out_ms)
+{
+    struct time_zone utc = {0};
+    struct sql_context context = {.arena = r->arena, .error = r->err, .time_zone = &utc};
+    struct value time;
+    if (as_whole_number(node, out_ms)) return true;
+    if (jsonb_kind(node) != JSON_KIND_STRING || jsonb_string(node).n < strlen("2000-01-01") ||
+        jsonb_string(node).n > KEY_MAX_BYTES || !bytes_to_u64(bytes_of(jsonb_string(node).p, 4), &(uint64_t){0}) ||
+        !datetime_parse(&context, TYPE_TIMESTAMPTZ, jsonb_string(node), &time) || !timestamp_is_finite(time.i))
+        return INVALID(r, "'time' must be a time such as 2030-01-31T12:00:00Z, or the milliseconds since 1970");
+    *out_ms = MAX(time.i / 1000 + SQL_EPOCH_UNIX_US / 1000, 0);
+    return true;
+}
+
+static bool take_partition_offsets(const struct object_reader *r, struct bytes object, struct topic_start *out)
+{
+    out->offset_count = jsonb_count(object);
+    out->offsets = ARENA_ARRAY(r->arena, struct partition_offset, out->offset_count);
+    for (size_t i = 0; i < out->offset_count; i++)
+        if (!bytes_to_u64(jsonb_key_at(object, i), &out->offsets[i].partition) ||
+            !as_whole_number(jsonb_at(object, i), &out->offsets[i].offset))
+            return false;
+    return true;
+}
+
+static bool is_text(struct bytes node, const char *text)
+{
+    return jsonb_kind(node) == JSON_KIND_STRING && bytes_equal(jsonb_string(node), bytes_str(text));
+}
+
+static bool take_topic_start(const struct object_reader *r, struct stage_spec *stage)
+{
+    struct topic_start *start = &stage->start;
+    if (find(r, "time", &stage->start_json)) {
+        start->kind = START_AT_TIME;
+        return has(r, "offset") ? INVALID(r, "give 'offset' or 'time', not both")
+                                : take_time(r, stage->start_json, &start->number);
+    }
+    if (!find(r, "offset", &stage->start_json) || is_text(stage->start_json, "earliest")) return true;
+    if (is_text(stage->start_json, "latest")) start->kind = START_LATEST;
+    else if (as_whole_number(stage->start_json, &start->number)) start->kind = START_AT_OFFSET;
+    else if (jsonb_kind(stage->start_json) != JSON_KIND_OBJECT || !take_partition_offsets(r, stage->start_json, start))
+        return INVALID(
+            r, "'offset' must be \"earliest\", \"latest\", a number, or an object of partitions and their offsets");
+    return true;
+}
+
+static bool take_topic(const struct object_reader *r, const struct topology_spec *topology, struct stage_spec *stage)
+{
+    const char *format = "json";
+    stage->role = has(r, "input") ? WRITES_TOPIC : READS_TOPIC;
+    if (!take_text(r, "topic", KEY_MAX_BYTES, &stage->topic)) return false;
+    if (!topic_is_name(bytes_str(stage->topic)))
+        return INVALID(r, "'%.60s' can't be the name of a topic", stage->topic);
+    if (stage->role == WRITES_TOPIC)
+        return check_members(r, " name input topic key ") && take_inputs(r, topology, stage) &&
+               (!has(r, "key") || take_text(r, "key", KEY_MAX_BYTES, &stage->key_member));
+    if (!check_members(r, " name topic format offset time ") || !take_text(r, "format", NAME_MAX_BYTES, &format))
+        return false;
+    stage->takes_text = strcmp(format, "text") == 0;
+    return (stage->takes_text || strcmp(format, "json") == 0 || INVALID(r, "'format' must be json or text")) &&
+           take_topic_start(r, stage);
+}
+
+static bool take_stream_start(const struct object_reader *r, struct stage_spec *stage)
+{
+    struct position *out = &stage->after;
     const char *id = "0-0";
+    int64_t time_ms = 0;
+    if (find(r, "time", &stage->start_json)) {
+        if (has(r, "after")) return INVALID(r, "give 'after' or 'time', not both");
+        if (!take_time(r, stage->start_json, &time_ms)) return false;
+        if (time_ms != 0) *out = (struct position){(uint64_t)time_ms - 1, UINT64_MAX};
+        return true;
+    }
+    (void)find(r, "after", &stage->start_json);
     if (!take_text(r, "after", KEY_MAX_BYTES, &id)) return false;
     const char *dash = strchr(id, '-');
     return (dash != NULL && bytes_to_u64(bytes_of(id, (size_t)(dash - id)), &out->major) &&
@@ -177,11 +259,12 @@ static bool take_role(const struct object_reader *r, const struct topology_spec 
         if (has(r, "input")) return INVALID(r, "to write to a table, use a stage with 'sql' and an INSERT");
         return check_members(r, " name table ") && take_text(r, "table", KEY_MAX_BYTES, &stage->table);
     }
-    if (!has(r, "stream")) return INVALID(r, "it needs one of 'stream', 'table', 'sql' and 'program'");
+    if (has(r, "topic")) return take_topic(r, topology, stage);
+    if (!has(r, "stream")) return INVALID(r, "it needs one of 'stream', 'topic', 'table', 'sql' and 'program'");
     stage->role = has(r, "input") ? WRITES_STREAM : READS_STREAM;
     if (!take_stream(r, "stream", NULL, &stage->stream)) return false;
     if (stage->role == READS_STREAM)
-        return check_members(r, " name stream in_table after ") && take_start(r, &stage->after);
+        return check_members(r, " name stream in_table after time ") && take_stream_start(r, stage);
     return check_members(r, " name input stream in_table ") && take_inputs(r, topology, stage);
 }
 
@@ -196,6 +279,7 @@ static bool take_stage(struct object_reader r, struct topology_spec *topology)
         if (strcmp(topology->stages[i].name, stage->name) == 0) return INVALID(&r, "another stage has this name");
     if (!take_role(&r, topology, stage)) return false;
     topology->has_programs = topology->has_programs || stage->role == RUNS_PROGRAM;
+    topology->uses_topics_or_times = topology->uses_topics_or_times || stage->topic != NULL || has(&r, "time");
     topology->stage_count++;
     return true;
 }
@@ -212,6 +296,12 @@ static bool check_sources(const struct object_reader *r, const struct topology_s
             return INVALID(r, "'%s' reads the topology's own dead letters", stage->name);
     }
     return true;
+}
+
+const char *stage_object_name(const struct stage_spec *stage, struct arena *arena)
+{
+    if (stage->stream.key.n != 0) return arena_string(arena, stage->stream.key);
+    return stage->table != NULL ? stage->table : stage->topic;
 }
 
 bool topology_parse(struct bytes text, struct arena *arena, struct topology_spec *out, struct sql_error *err)

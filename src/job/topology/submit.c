@@ -1,19 +1,15 @@
 /* submit.c - checks a topology and stores it as a job.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "job/submit.h"
+
+#include <inttypes.h>
 #include <stdio.h>
 
+#include "base/cluster_version.h"
 #include "data/projects.h"
-#include "job/submit.h"
-#include "job/topology/topology.h"
-#include "job/topology/topology_internal.h"
+#include "job/topology/submit_internal.h"
+#include "router/gate/gate.h"
 #include "sql/catalog/object.h"
-
-struct new_topology {
-    const struct topology_submission *submission;
-    struct topology_spec spec;
-    struct standing_task task;
-    const char *input;
-};
 
 static bool check_stream(struct sql_session *session, struct stream_name name, struct sql_error *err)
 {
@@ -23,71 +19,144 @@ static bool check_stream(struct sql_session *session, struct stream_name name, s
     return ok;
 }
 
-/* Whether all that the topology names is there now. */
-static bool check_names(struct sql_session *session, const struct topology_spec *spec, struct sql_error *err)
+/* Topics are created last, so that a description that is refused for another reason leaves none behind. */
+static bool check_names(struct sql_session *session, struct new_topology *new, struct sql_error *err)
 {
+    const struct topology_spec *spec = &new->stored.spec;
+    struct sql_txn *txn = sql_session_txn(session);
     if (!job_session_start(session, spec->database, err) || !topology_prepare_statements(session, spec, err) ||
         !job_session_begin(session, err) || !check_stream(session, spec->dead_letters, err))
         return false;
-    for (const struct stage_spec *stage = spec->stages; stage < spec->stages + spec->stage_count; stage++) {
+    new->first = ARENA_ARRAY(&new->arena, struct first_offsets, spec->stage_count);
+    for (size_t i = 0; i < spec->stage_count; i++) {
+        const struct stage_spec *stage = &spec->stages[i];
         const struct relation *table = NULL;
         if ((stage->table != NULL && !job_session_find_table(session, stage->table, &table, err)) ||
-            (stage->stream.key.n != 0 && !check_stream(session, stage->stream, err)))
+            (stage->stream.key.n != 0 && !check_stream(session, stage->stream, err)) ||
+            (stage->role == READS_TOPIC && !topic_stage_find_start(txn, stage, &new->arena, &new->first[i], err)))
             return topology_blame(stage, err);
         object_unref(table);
     }
+    for (const struct stage_spec *stage = spec->stages; stage < spec->stages + spec->stage_count; stage++)
+        if (stage->role == WRITES_TOPIC && !topic_stage_prepare(txn, stage, err)) return topology_blame(stage, err);
     return true;
+}
+
+static enum status refuse(const struct sql_error *problem, struct error *err)
+{
+    bool may_pass = (problem->sqlstate[0] == '5' && problem->sqlstate[1] != '5') || problem->sqlstate[1] == '0';
+    return error_set(err, may_pass ? ST_UNAVAILABLE : ST_INVALID, "%s%s%s", problem->context,
+                     problem->context[0] != 0 ? ": " : "", problem->message);
+}
+
+static enum status check_allowed(struct data *data, const struct new_topology *new, struct error *err)
+{
+    const struct topology_spec *spec = &new->stored.spec;
+    if (spec->has_programs && data_refuse_in_project(data, "running programs on the nodes", err) != ST_OK)
+        return ST_DENIED;
+    if (spec->has_programs && !new->submission->may_run_programs)
+        return error_set(
+            err, ST_DENIED,
+            "this node does not run programs: send the job to a node that was started with --job-programs");
+    if (!spec->uses_topics_or_times) return ST_OK;
+    return gate_require_version(data_gate(data), FEATURE_TOPOLOGY_CHANGES, "a topology with 'topic' or 'time'", err);
+}
+
+enum status new_topology_check(struct job_store *s, struct new_topology *new)
+{
+    const struct topology_submission *submission = new->submission;
+    struct error *err = &s->client.err;
+    struct sql_error problem = {0};
+    if (!stored_topology_parse(submission->description, &new->arena, &new->stored, &problem))
+        return refuse(&problem, err);
+    enum status st = check_allowed(data_of(s->client.session), new, err);
+    if (st == ST_OK) st = job_check_files(submission->files, err);
+    if (st != ST_OK) return st;
+    new->input = "";
+    for (size_t i = 0; i < new->stored.spec.stage_count; i++) {
+        const struct stage_spec *stage = &new->stored.spec.stages[i];
+        if (stage->inputs != 0) continue;
+        new->input = arena_printf(&new->arena, "%s%s%s", new->input, new->input[0] != 0 ? ", " : "",
+                                  stage_object_name(stage, &new->arena));
+    }
+    struct sql_session *session = job_session_new(submission->engine, submission->submitter.role_id);
+    bool ok = check_names(session, new, &problem);
+    sql_session_free(session);
+    return ok ? ST_OK : refuse(&problem, err);
+}
+
+void new_topology_warn(const struct new_topology *new, const char *text)
+{
+    buf_put(new->submission->warnings, text, strlen(text) + 1);
+}
+
+enum status stored_topology_put(struct job_store *s, uint64_t id, const struct stored_topology *stored)
+{
+    buf_clear(&s->value);
+    stored_topology_encode(stored, &s->value);
+    return job_row_put(s, topology_key(id, SPACE_DESCRIPTION), buf_view(&s->value));
+}
+
+/* ---- a new job ---- */
+
+struct start {
+    struct new_topology new;
+    struct standing_task task;
+    uint64_t namesake; /* the last topology of the same name that runs, or else the last that was cancelled; 0: none */
+    bool namesake_runs;
+};
+
+static enum status find_namesake(struct job_store *s, void *ctx, const struct data_row *row)
+{
+    struct start *start = ctx;
+    struct job job;
+    if (!job_decode(row->value, &job)) return job_row_corrupt(s);
+    if (job.kind != JOB_TOPOLOGY || strcmp(job.spec.output, start->new.stored.spec.name) != 0 ||
+        (start->namesake_runs && job.state != JOB_RUNNING))
+        return ST_OK;
+    start->namesake = job.id;
+    start->namesake_runs = job.state == JOB_RUNNING;
+    return ST_OK;
+}
+
+static void warn_of_namesake(struct start *start)
+{
+    new_topology_warn(
+        &start->new,
+        arena_printf(&start->new.arena,
+                     "topology '%s' %s as job %" PRIu64 ". The new job does not continue from its position, "
+                     "so records may be processed twice. To keep a position, use cairn job pause, resume and replace",
+                     start->new.stored.spec.name, start->namesake_runs ? "already exists" : "has run before",
+                     start->namesake));
 }
 
 static enum status store_topology(struct job_store *s, void *ctx)
 {
-    struct new_topology *new = ctx;
-    enum status st = standing_job_add(s, &new->task, new->submission->submitter, new->input, new->spec.name);
-    struct job_key key = job_key_of_job(JOB_ROW_STATE, new->task.job);
-    put_be16(key.bytes + key.length, SPACE_DESCRIPTION);
-    key.length += 2;
-    if (st == ST_OK) st = job_row_put(s, key, new->submission->description);
-    return st == ST_OK ? job_row_put(s, job_key_of_job(JOB_ROW_FILES, new->task.job), new->submission->files) : st;
-}
-
-static enum status check_topology(const struct data *data, struct new_topology *new, struct arena *arena,
-                                  struct error *err)
-{
-    struct sql_session *session = job_session_new(new->submission->engine, new->submission->submitter.role_id);
-    struct sql_error problem = {0};
-    bool ok = topology_parse(new->submission->description, arena, &new->spec, &problem) &&
-              check_names(session, &new->spec, &problem);
-    sql_session_free(session);
-    if (!ok)
-        return error_set(err, problem.sqlstate[0] == '5' || problem.sqlstate[1] == '0' ? ST_UNAVAILABLE : ST_INVALID,
-                         "%s%s%s", problem.context, problem.context[0] != 0 ? ": " : "", problem.message);
-    if (new->spec.has_programs && data_refuse_in_project(data, "running programs on the nodes", err) != ST_OK)
-        return ST_DENIED;
-    if (new->spec.has_programs && !new->submission->may_run_programs)
-        return error_set(
-            err, ST_DENIED,
-            "this node does not run programs: send the job to a node that was started with --job-programs");
-    return job_check_files(new->submission->files, err);
+    struct start *start = ctx;
+    const struct new_topology *new = &start->new;
+    const struct topology_spec *spec = &new->stored.spec;
+    enum status st = standing_job_add(s, &start->task, new->submission->submitter, new->input, spec->name);
+    uint64_t id = start->task.job;
+    for (size_t i = 0; st == ST_OK && i < spec->stage_count; i++)
+        if (spec->stages[i].role == READS_TOPIC)
+            st = topic_stage_store_start(s, id, new->stored.spaces[i], &new->first[i]);
+    if (st == ST_OK) st = stored_topology_put(s, id, &new->stored);
+    return st == ST_OK ? job_row_put(s, job_key_of_job(JOB_ROW_FILES, id), new->submission->files) : st;
 }
 
 enum status topology_submit(struct job_store *s, const struct topology_submission *submission, uint64_t *out_id)
 {
-    struct new_topology new = {.submission = submission, .task.kind = JOB_TOPOLOGY, .input = ""};
-    struct arena arena = {0};
+    struct start start = {.new.submission = submission, .task.kind = JOB_TOPOLOGY};
     enum status st = job_store_attach(s);
-    if (st == ST_OK) st = check_topology(data_of(s->client.session), &new, &arena, &s->client.err);
-    for (size_t i = 0; st == ST_OK && i < new.spec.stage_count; i++) {
-        const struct stage_spec *stage = &new.spec.stages[i];
-        if (stage->inputs != 0) continue;
-        new.input = arena_printf(&arena, "%s%s%s", new.input, new.input[0] != 0 ? ", " : "",
-                                 stage->table != NULL ? stage->table : arena_string(&arena, stage->stream.key));
-    }
+    if (st == ST_OK) st = new_topology_check(s, &start.new);
+    if (st == ST_OK) st = job_row_scan(s, job_key_of_kind(JOB_ROW_JOB), find_namesake, &start);
     if (st == ST_OK) {
-        new.task.needs_programs = new.spec.has_programs;
-        snprintf(new.task.database, sizeof new.task.database, "%s", new.spec.database);
-        st = job_transact_rows(s, store_topology, &new);
+        start.task.needs_programs = start.new.stored.spec.has_programs;
+        snprintf(start.task.database, sizeof start.task.database, "%s", start.new.stored.spec.database);
+        st = job_transact_rows(s, store_topology, &start);
     }
-    *out_id = new.task.job;
-    arena_deinit(&arena);
+    if (st == ST_OK && start.namesake != 0) warn_of_namesake(&start);
+    *out_id = start.task.job;
+    arena_deinit(&start.new.arena);
     return st;
 }

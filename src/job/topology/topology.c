@@ -15,14 +15,10 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/txn.h"
-#include "sql/continuous/record.h"
 #include "sql/continuous/rest.h"
 #include "sql/continuous/table_feed.h"
 
-#define READING_NS (250 * NS_PER_MS) /* for so long an epoch goes on reading one stream */
 #define SPACING_NS (100 * NS_PER_MS) /* between epochs, unless there is a backlog */
-
-enum { BATCH_BYTES = 4 << 20 };
 
 static bool pass_on(struct topology *topology, size_t from, struct records records);
 
@@ -128,6 +124,7 @@ static bool run_stage(struct topology *topology, size_t stage, struct records in
     counters_of(topology, stage)->major += input.count;
     bool ok = role == RUNS_SQL       ? run_statement(topology, stage, input, &arena, &output)
               : role == RUNS_PROGRAM ? program_stage_run(topology, stage, input, &arena, &output)
+              : role == WRITES_TOPIC ? topic_stage_write(topology, stage, input)
                                      : write_stream(topology, stage, input, &arena);
     ok = ok && pass_on(topology, stage, output);
     arena_deinit(&arena);
@@ -147,17 +144,7 @@ static bool pass_on(struct topology *topology, size_t from, struct records recor
 
 /* ---- sources ---- */
 
-struct source_batch {
-    struct topology *topology;
-    size_t stage;
-    struct arena arena;
-    struct sql_context context;
-    struct records records;
-    const struct relation *table;
-    struct record_writer writer;
-};
-
-static bool send_batch(struct source_batch *batch)
+bool topology_send_batch(struct source_batch *batch)
 {
     counters_of(batch->topology, batch->stage)->major += batch->records.count;
     batch->topology->checkpoint.input_rows += batch->records.count;
@@ -200,19 +187,19 @@ static bool read_stream(struct source_batch *batch)
     struct stream_entry entry;
     uint64_t deadline_ns = sql_txn_clock_ns(sql_session_txn(topology->session)) + READING_NS;
     uint64_t missed;
-    bool ok = stream_resume(&reader, &topology->state, (uint16_t)batch->stage, &missed);
+    bool ok = stream_resume(&reader, &topology->state, topology->spaces[batch->stage], &missed);
     topology->checkpoint.skipped_rows += missed;
     do {
         ok = ok && stream_read_page(&reader, BATCH_RECORDS, topology->err);
         while (ok && stream_next_entry(&reader, &entry)) ok = add_entry(batch, &entry);
-        ok = ok && send_batch(batch);
+        ok = ok && topology_send_batch(batch);
     } while (ok && !reader.at_end && sql_txn_clock_ns(sql_session_txn(topology->session)) < deadline_ns);
     *position = reader.position;
     if (!reader.at_end) {
         topology->has_backlog = true;
         topology->checkpoint.complete_ms = MIN(topology->checkpoint.complete_ms, position->major);
     }
-    ok = ok && stream_suspend(&reader, &topology->state, (uint16_t)batch->stage);
+    ok = ok && stream_suspend(&reader, &topology->state, topology->spaces[batch->stage]);
     stream_reader_deinit(&reader);
     return ok;
 }
@@ -245,7 +232,7 @@ static bool add_change(void *ctx, struct bytes image, int64_t weight)
     jsonb_close(&writer, object);
     if (!jsonb_finish(&batch->context, true, &writer, &record)) return false;
     records_add(&batch->records, &batch->arena, value_view(record));
-    return (batch->records.count < BATCH_RECORDS && batch->arena.bytes < BATCH_BYTES) || send_batch(batch);
+    return (batch->records.count < BATCH_RECORDS && batch->arena.bytes < BATCH_BYTES) || topology_send_batch(batch);
 }
 
 static bool read_table(struct source_batch *batch)
@@ -255,10 +242,23 @@ static bool read_table(struct source_batch *batch)
                                 topology->err))
         return false;
     struct table_feed feed = {
-        &topology->state, (uint16_t)batch->stage, batch->table, NULL, make_image, add_change, batch};
-    bool ok = table_feed_read_in_order(&feed, &topology->checkpoint.positions[batch->stage]) && send_batch(batch);
+        &topology->state, topology->spaces[batch->stage], batch->table, NULL, make_image, add_change, batch};
+    bool ok = table_feed_read_in_order(&feed, &topology->checkpoint.positions[batch->stage]) &&
+              topology_send_batch(batch);
     object_unref(batch->table);
     return ok;
+}
+
+static bool read_source(struct topology *topology, size_t stage)
+{
+    enum stage_role role = topology->spec.stages[stage].role;
+    struct source_batch batch = {.topology = topology, .stage = stage};
+    batch.context = job_session_context(topology->session, &batch.arena, topology->err);
+    bool ok = role == READS_STREAM  ? read_stream(&batch)
+              : role == READS_TOPIC ? topic_stage_read(&batch)
+                                    : role != READS_TABLE || read_table(&batch);
+    arena_deinit(&batch.arena);
+    return ok || (topology->err->context[0] == 0 && topology_blame(&topology->spec.stages[stage], topology->err));
 }
 
 /* ---- epochs ---- */
@@ -280,14 +280,17 @@ static bool follow_tables(struct topology *topology)
     return true;
 }
 
-/* The description is deleted with the job's state. Its lock keeps a former holder from writing state after that. */
+/* The description is deleted with the job's state. Its lock keeps a former holder from writing state after that, and
+ * from running an epoch of a topology that has been paused or replaced since it was loaded. */
 static bool lock_description(struct topology *topology, struct bytes *out)
 {
     struct buf key = {0};
     state_key_begin(&topology->state, SPACE_DESCRIPTION, &key);
     bool ok = state_lock(&topology->state, buf_view(&key), DATA_KEY_SHARE, out);
     buf_deinit(&key);
-    return ok && (out->p != NULL || sql_fail(topology->err, "57014", "the job has ended"));
+    if (!ok || out->p == NULL) return ok && sql_fail(topology->err, "57014", "the job has ended");
+    return topology->stored.n == 0 || bytes_equal(*out, topology->stored) ||
+           sql_fail(topology->err, "57014", "the topology has been changed");
 }
 
 static bool load_checkpoint(struct topology *topology, struct arena *arena)
@@ -318,6 +321,8 @@ static void publish_counters(const struct topology *topology, uint64_t now_ms)
                            : 1;
         snprintf(name, sizeof name, "%s.nodes", topology->spec.stages[i].name);
         if (nodes > 1) job_count(counters, name, (int64_t)nodes);
+        snprintf(name, sizeof name, "%s.unread", topology->spec.stages[i].name);
+        if (topology->unread[i] != 0) job_count(counters, name, (int64_t)topology->unread[i]);
         snprintf(name, sizeof name, "%s.dead_letters", topology->spec.stages[i].name);
         if (counters_of(topology, i)->minor != 0) job_count(counters, name, (int64_t)counters_of(topology, i)->minor);
     }
@@ -334,18 +339,14 @@ static bool run_epoch(struct topology *topology, struct arena *arena, struct sta
         return false;
     uint64_t rows_before = checkpoint->input_rows, began_ms = checkpoint->complete_ms = env_wall_ms(env);
     uint64_t missed_before = checkpoint->skipped_rows;
-    topology->has_backlog = false;
+    topology->has_backlog = topology->has_moved = false;
     rest_await_schema(topology->state.txn, topology->state.wakeup);
-    for (size_t i = 0; i < topology->spec.stage_count; i++) {
-        enum stage_role role = topology->spec.stages[i].role;
-        struct source_batch batch = {.topology = topology, .stage = i};
-        batch.context = job_session_context(topology->session, &batch.arena, topology->err);
-        bool ok = role == READS_STREAM ? read_stream(&batch) : role != READS_TABLE || read_table(&batch);
-        arena_deinit(&batch.arena);
-        if (!ok) return false;
-    }
+    for (size_t i = 0; i < topology->spec.stage_count; i++)
+        if (!read_source(topology, i)) return false;
+    if (!topic_stages_flush(topology)) return false;
     uint64_t missed = checkpoint->skipped_rows - missed_before;
-    out->is_quiet = checkpoint->input_rows == rows_before && missed == 0 && topology_places(topology) == places_before;
+    out->is_quiet = checkpoint->input_rows == rows_before && missed == 0 && !topology->has_moved &&
+                    topology_places(topology) == places_before;
     if (!out->is_quiet || began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS) {
         out->rests = out->is_quiet && !topology->has_backlog && wakeup_may_rest(topology->state.wakeup);
         checkpoint->number++;
@@ -364,10 +365,15 @@ static bool load_topology(struct topology *topology)
 {
     struct job_key files = job_key_of_job(JOB_ROW_FILES, topology->run->task.job);
     struct bytes description, files_key = bytes_of(files.bytes, files.length), *stored;
+    struct stored_topology *loaded = ARENA_NEW(&topology->arena, struct stored_topology);
     if (!job_session_begin(topology->session, topology->err) || !lock_description(topology, &description) ||
-        !topology_parse(description, &topology->arena, &topology->spec, topology->err))
+        !stored_topology_decode(description, &topology->arena, loaded, topology->err))
         return false;
-    topology->description = bytes_in_arena(&topology->arena, description);
+    if (loaded->is_paused) return sql_fail(topology->err, "57014", "the topology is paused");
+    topology->stored = bytes_in_arena(&topology->arena, description);
+    topology->description = loaded->description;
+    topology->spec = loaded->spec;
+    topology->spaces = loaded->spaces;
     if (!state_get(&topology->state, &files_key, 1, &topology->arena, &stored)) return false;
     topology->files = stored[0];
     job_session_abort(topology->session);
@@ -406,6 +412,7 @@ static bool step_topology(struct standing_run *run, void **state, struct standin
                                      bytes_of(topology->prefix.bytes, topology->prefix.length), err, run->wakeup};
     wakeup_reset(run->wakeup, SPACING_NS);
     bool ok = (!is_new || load_topology(topology)) && run_epoch(topology, &arena, out);
+    topic_stages_end(topology);
     job_session_abort(run->session);
     if (!ok && MUTATION("topology_failed_epoch_acknowledged") && topology->checkpoint.positions != NULL)
         checkpoint_write(&topology->state, &topology->checkpoint);

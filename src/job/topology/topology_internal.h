@@ -6,12 +6,17 @@
 #define CAIRN_JOB_TOPOLOGY_TOPOLOGY_INTERNAL_H
 
 #include "job/standing/standing.h"
-#include "job/topology/spec.h"
+#include "job/topology/stored.h"
 #include "sql/continuous/checkpoint.h"
+#include "sql/continuous/record.h"
+#include "topic/topic.h"
 
-enum { BATCH_RECORDS = 1024, SPACE_DESCRIPTION = SPACE_CHECKPOINT + 0x100, ROUND_CHANNEL = 0 };
+#define READING_NS (250 * NS_PER_MS) /* for so long an epoch goes on reading one stream or topic */
+
+enum { BATCH_RECORDS = 1024, BATCH_BYTES = 4 << 20, ROUND_CHANNEL = 0 };
 
 struct program_stage;
+struct topic_writer;
 
 /* A node that only runs some of its programs has no run, session, state or epoch. */
 struct topology {
@@ -21,6 +26,8 @@ struct topology {
     struct arena arena;
     struct topology_spec spec;
     struct bytes description, files;
+    struct bytes stored;    /* the row that the description came from */
+    const uint16_t *spaces; /* see struct stored_topology */
     struct job_key prefix;
     struct state state;
 
@@ -36,6 +43,20 @@ struct topology {
     /* Of the epoch. For each stage the checkpoint has a position, and after all those its records and dead letters. */
     struct checkpoint checkpoint;
     bool has_backlog;
+    bool has_moved;                       /* in a topic, perhaps only past markers and aborted records */
+    uint64_t unread[TOPOLOGY_STAGES_MAX]; /* offsets that a reader of a topic has left */
+    struct topic_writer *writers[TOPOLOGY_STAGES_MAX];
+};
+
+/* What a source has read, and not passed on yet. */
+struct source_batch {
+    struct topology *topology;
+    size_t stage;
+    struct arena arena;
+    struct sql_context context;
+    struct records records;
+    const struct relation *table;
+    struct record_writer writer;
 };
 
 /* ---- topology.c ---- */
@@ -45,6 +66,29 @@ bool topology_prepare_statements(struct sql_session *session, const struct topol
 bool topology_give_up(struct topology *topology, size_t stage, struct bytes record, const char *why,
                       const char *error_output);
 bool topology_blame(const struct stage_spec *stage, struct sql_error *err); /* names it in the error; returns false */
+
+bool topology_send_batch(struct source_batch *batch); /* through all later stages; resets its arena */
+
+/* ---- topic_stages.c ---- */
+
+/* Where a new reader begins. */
+struct first_offsets {
+    struct topic topic;
+    struct bytes offsets;
+};
+
+bool topic_stage_find_start(struct sql_txn *txn, const struct stage_spec *stage, struct arena *arena,
+                            struct first_offsets *out, struct sql_error *err);
+enum status topic_stage_store_start(struct job_store *s, uint64_t job, uint16_t space,
+                                    const struct first_offsets *first);
+bool topic_stage_read(struct source_batch *batch);
+
+/* Checks that the stage can write to its topic, and creates that if it is missing. */
+bool topic_stage_prepare(struct sql_txn *txn, const struct stage_spec *stage, struct sql_error *err);
+/* The records are appended in the epoch's transaction, at the latest by topic_stages_flush. */
+bool topic_stage_write(struct topology *topology, size_t stage, struct records input);
+bool topic_stages_flush(struct topology *topology);
+void topic_stages_end(struct topology *topology); /* after each epoch */
 
 /* ---- placement.c ---- */
 

@@ -188,6 +188,18 @@ static bool runs_programs(const struct served_project *p)
     return p->shard->options.job_programs && data_project(p->data) == PROJECT_DEFAULT;
 }
 
+#define DOUBT_NS (3 * NS_PER_S) /* a node that is merely late has objected to a suspicion by then */
+
+static enum node_fitness fitness_of_node(void *shard, uint64_t node_id)
+{
+    const struct node *n = ((const struct shard *)shard)->node;
+    struct swim_health health;
+    if (n->control == NULL || !control_health(n->control, node_id, &health)) return NODE_FIT;
+    if (health.state >= SWIM_SUSPECT)
+        return env_now_ns(n->env) >= health.since_ns + DOUBT_NS ? NODE_DOUBTFUL : NODE_FIT;
+    return (health.troubles & (SWIM_CUT | SWIM_DISK)) != 0 ? NODE_IMPAIRED : NODE_FIT;
+}
+
 /* The first job creates the table. Until then a node does nothing for jobs. */
 static void start_job_runner(struct served_project *p)
 {
@@ -203,7 +215,8 @@ static void start_job_runner(struct served_project *p)
                                                  &p->job_polling});
     bool *failing = data_project(p->data) == PROJECT_DEFAULT ? &s->node->jobs_failing : &p->jobs_failing;
     standing_supervisor_start((struct standing_options){p->data, servers->files, servers->sql, s->node->dir,
-                                                        runs_programs(p), failing, &p->job_polling});
+                                                        runs_programs(p), failing, &p->job_polling, fitness_of_node,
+                                                        s});
 }
 
 /* ---- all of them ---- */

@@ -40,6 +40,7 @@ extern const struct function session_functions[], privilege_functions[], partiti
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
     extension_script_functions[], key_read_functions[], topic_functions[];
 extern const struct function id_functions[], event_trigger_functions[];
+extern const struct function job_functions[]; /* of sql/schedule */
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -131,6 +132,7 @@ static const struct function *tables[] = {
     user_range_functions,
     id_functions,
     event_trigger_functions,
+    job_functions,
 };
 
 static const struct extension extensions[] = {

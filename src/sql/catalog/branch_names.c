@@ -53,6 +53,13 @@ static bool load_names(struct sql_txn *txn, struct sql_error *err)
     return sql_txn_ok(txn, st, err);
 }
 
+bool database_is_branch(struct sql_txn *txn, bool *out, struct sql_error *err)
+{
+    bool ok = load_names(txn, err);
+    *out = txn->database->branch_names.n != 0;
+    return ok;
+}
+
 bool branch_resolve(struct sql_txn *txn, enum branch_kind kind, enum branch_use use, struct bytes *name,
                     struct sql_error *err)
 {

@@ -25,6 +25,9 @@ bool branch_resolve(struct sql_txn *txn, enum branch_kind kind, enum branch_use 
 bool branch_resolve_text(struct sql_txn *txn, enum branch_kind kind, enum branch_use use, const char **name,
                          struct sql_error *err);
 
+bool database_is_branch(struct sql_txn *txn, bool *out,
+                        struct sql_error *err); /* not true in the branch of a whole project */
+
 /* The row PREFIX_DEFAULTS + DEFAULT_BRANCH_NAMES of such a database is a list of these. The first that fits a name counts. */
 struct branch_alias {
     enum branch_kind kind;

@@ -7,6 +7,7 @@
 #include "env/encrypted.h"
 #include "scalar/func/extension.h"
 #include "scalar/value/scalar.h"
+#include "sql/catalog/cron_extension.h"
 #include "sql/catalog/txn.h"
 
 enum { LISTING_BYTES_MAX = 256 << 10, CONTROL_BYTES_MAX = 64 << 10, SCRIPT_BYTES_MAX = 8 << 20 };
@@ -67,17 +68,29 @@ static bool fetch(const struct extension_files *files, void (*work)(void *ctx), 
 
 static int by_name(const void *a, const void *b) { return strcmp(*(const char *const *)a, *(const char *const *)b); }
 
+static void list_file(struct extension_files *files, const char *name)
+{
+    files->names = arena_grow(files->arena, files->names, files->count, sizeof *files->names);
+    files->names[files->count++] = name;
+}
+
+/* The directory may have the files of the original, which needs a library. */
+static bool is_hidden(const char *name)
+{
+    return strcmp(name, CRON_CONTROL_FILE) == 0 || strncmp(name, CRON_EXTENSION "--", strlen(CRON_EXTENSION "--")) == 0;
+}
+
 bool extension_files_list(struct extension_files *files)
 {
     const char *directory = files->txn->engine->options.extension_dir;
-    struct bytes listing;
-    if (directory == NULL || *directory == 0 || strcmp(directory, "none") == 0) return true;
-    if (!fetch(files, list_directory, "", LISTING_BYTES_MAX, &listing)) return false;
-    for (size_t at = 0; at < listing.n; at += strlen((const char *)listing.p + at) + 1) {
-        files->names = arena_grow(files->arena, files->names, files->count, sizeof *files->names);
-        files->names[files->count++] = (const char *)listing.p + at;
-    }
-    if (files->count > 0) qsort(files->names, files->count, sizeof *files->names, by_name);
+    struct bytes listing = {0};
+    bool has_directory = directory != NULL && *directory != 0 && strcmp(directory, "none") != 0;
+    if (has_directory && !fetch(files, list_directory, "", LISTING_BYTES_MAX, &listing)) return false;
+    for (size_t at = 0; at < listing.n; at += strlen((const char *)listing.p + at) + 1)
+        if (!is_hidden((const char *)listing.p + at)) list_file(files, (const char *)listing.p + at);
+    list_file(files, CRON_CONTROL_FILE);
+    list_file(files, CRON_SCRIPT_FILE);
+    qsort(files->names, files->count, sizeof *files->names, by_name);
     return true;
 }
 
@@ -101,6 +114,8 @@ static bool read_text(const struct extension_files *files, const char *file, siz
     struct bytes content;
     struct value checked;
     ASSERT(is_listed(files, file));
+    *out = cron_extension_file(file, files->arena);
+    if (*out != NULL) return true;
     if (!fetch(files, read_file, file, bytes_max, &content)) return false;
     *out = (const char *)content.p;
     if (value_from_binary(&context, TYPE_TEXT, -1, content, &checked)) return true;

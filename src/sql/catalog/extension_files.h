@@ -20,7 +20,7 @@ struct extension_files {
     size_t count;
 };
 
-bool extension_files_list(struct extension_files *files); /* none if the node has no such directory */
+bool extension_files_list(struct extension_files *files); /* with those of cron_extension.h */
 /* The extension whose primary control file has this place in the list, or NULL. Those that are built in hide others. */
 const char *extension_files_name_at(const struct extension_files *files, size_t index);
 /* With a version, its secondary control file counts too. Error 0A000 if there is no such extension. */

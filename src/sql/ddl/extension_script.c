@@ -5,6 +5,7 @@
 #include "scalar/func/extension.h"
 #include "scalar/func/support.h"
 #include "scalar/func/writers.h"
+#include "sql/catalog/cron_extension.h"
 #include "sql/catalog/extension_files.h"
 #include "sql/catalog/extensions.h"
 #include "sql/ddl/extension.h"
@@ -198,6 +199,7 @@ static bool choose_schema(struct installer *in, const char **out)
 {
     const char *fixed = in->control.schema, *asked = in->request->schema;
     *out = fixed != NULL ? fixed : asked;
+    if (strcmp(in->request->name, CRON_EXTENSION) == 0) return true; /* its members lie in a schema of their own */
     if (strcmp(*out, "pg_catalog") == 0)
         return sql_unsupported(in->ddl->err, "an extension of SQL files in pg_catalog");
     if (fixed == NULL) return true;

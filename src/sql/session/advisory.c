@@ -6,6 +6,7 @@
  * a session that loses it is ended, as it would be by a failover of PostgreSQL. */
 #include "data/txn/advisory.h"
 #include "data/txn/deadlock.h"
+#include "sql/session/guard_lock.h"
 #include "sql/session/session_internal.h"
 
 enum { ADVISORY_LOCKS_MAX = 10000 };
@@ -19,13 +20,14 @@ struct advisory_lock {
     bool for_transaction;
     uint64_t savepoint; /* under which it became that */
     bool asked_exclusive;
+    bool is_guard; /* see guard_lock.h */
 };
 
 static struct advisory_lock *find_lock(struct sql_session *session, struct advisory_request request)
 {
     struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
     for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
-        if (locks[i].number == request.number && locks[i].pair == request.pair) return &locks[i];
+        if (locks[i].number == request.number && locks[i].pair == request.pair && !locks[i].is_guard) return &locks[i];
     return NULL;
 }
 
@@ -114,6 +116,13 @@ bool advisory_lock(struct sql_session *session, struct advisory_request request,
     return (st == ST_LOCKED && !request.wait) || sql_txn_ok(session->txn, st, err);
 }
 
+void sql_session_guard(struct sql_session *session, struct data_session *holder, int64_t number)
+{
+    struct advisory_lock lock = {number, .holder = holder, .exclusive_count = 1, .asked_exclusive = true,
+                                 .is_guard = true};
+    buf_put(&session->advisory_locks, &lock, sizeof lock);
+}
+
 bool advisory_unlock(struct sql_session *session, struct advisory_request request, bool *out_held,
                      struct sql_error *err)
 {
@@ -134,7 +143,7 @@ void advisory_unlock_all(struct sql_session *session)
 {
     struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
     for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
-        locks[i].shared_count = locks[i].exclusive_count = 0;
+        if (!locks[i].is_guard) locks[i].shared_count = locks[i].exclusive_count = 0;
     release_unused(session);
 }
 
