@@ -145,7 +145,8 @@ static void test_an_idle_schedule_costs_as_little_as_a_resting_view(void **state
     sql("CREATE TABLE IF NOT EXISTS t (n int)");
     sql("CREATE MATERIALIZED VIEW IF NOT EXISTS v WITH (continuous) AS SELECT count(*) FROM t");
     uint64_t with_view = entries_within(600);
-    printf("log entries in ten minutes: %" PRIu64 " with a schedule, %" PRIu64 " with a resting view\n", with_schedule, with_view);
+    printf("log entries in ten minutes: %" PRIu64 " with a schedule, %" PRIu64 " with a resting view\n", with_schedule,
+           with_view);
     assert_true(with_schedule <= 2 * with_view);
     stop_cluster();
 }

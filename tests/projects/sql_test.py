@@ -196,6 +196,7 @@ def main():
         shop.rows("SELECT pg_terminate_backend(pid) FROM generate_series(pg_backend_pid() + 1, pg_backend_pid() + 50) "
                   "pid WHERE pid NOT IN (SELECT pid FROM pg_stat_activity WHERE client_port IS NULL)")
         call_own_functions(shop)
+        shop.rows("DROP EXTENSION pg_cron")  # like the original, it answers XX000 for a job that does not exist
         call_other_functions(shop)
         for tenant, state in zip(others, before[1:]):
             tenant.locker.rows("NOTIFY same, 'last'; COMMIT")

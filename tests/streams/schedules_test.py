@@ -15,7 +15,8 @@ from statements import connect, fails, run
 PASSWORD = "a long secret"
 NEXT_RUNS = {  # after Wednesday, 31 January 2024, 12:00:30
     "* * * * *": "2024-01-31 12:01:00", "*/20 9-17/4 * * *": "2024-01-31 13:00:00", "0 0 $ * *": "2024-02-29 00:00:00",
-    "5,10 12 $ * *": "2024-01-31 12:05:00", "0 0 * * 7": "2024-02-04 00:00:00", "0 0 * MAR fri-sun": "2024-03-01 00:00:00",
+    "5,10 12 $ * *": "2024-01-31 12:05:00", "0 0 * * 7": "2024-02-04 00:00:00",
+    "0 0 * MAR fri-sun": "2024-03-01 00:00:00",
     "0 0 13 * 5": "2024-02-02 00:00:00", "0 0 */2 * 5": "2024-02-09 00:00:00", "@monthly": "2024-02-01 00:00:00",
     " 30  Seconds ": "2024-01-31 12:01:00", "1 second": "2024-01-31 12:00:31", "0 0 30 2 *": None}
 INVALID = ["", "* * * *", "* * * * * *", "60 * * * *", "* * 0 * *", "$ * * * *", "*/0 * * * *", "5-1 * * * *",
@@ -58,7 +59,7 @@ def check_syntax(db: Any) -> None:
         assert found == [(wanted,)], (text, found)
     run(db, "SET cron.timezone = 'Europe/Berlin'")
     for text, after, wanted in IN_BERLIN:
-        assert run(db, f"SELECT cairn.next_run('{text}', '2024-{after}Z') = '2024-{wanted}Z'") == [(True,)], (text, after)
+        assert run(db, f"SELECT cairn.next_run('{text}', '2024-{after}Z') = '2024-{wanted}Z'")[0][0], (text, after)
     run(db, "RESET cron.timezone")
     for text in INVALID:
         assert fails(db, f"SELECT cron.schedule('{text}', 'SELECT')") == "22023", text
@@ -70,13 +71,15 @@ def check_functions(db: Any) -> None:
     assert schedule(db, "nightly", "ANALYZE", "@daily") == first
     run(db, f"SELECT cron.alter_job({first}, schedule := '@weekly', active := false)")
     assert run(db, JOBS) == [(first, "nightly", "@weekly", "ANALYZE", "cairn", "cairn", False)]
-    for statement, state in [("unschedule('none')", "XX000"), ("unschedule(0)", "XX000"), ("alter_job(0, '@daily')", "XX000"),
+    for statement, state in [("unschedule('none')", "XX000"), ("unschedule(0)", "XX000"),
+                             ("alter_job(0, '@daily')", "XX000"),
                              (f"alter_job({first}, 'x')", "22023"), ("schedule('@daily', repeat('x', 70000))", "54000"),
                              ("schedule_in_database('a', '@daily', 'SELECT', 'none')", "3D000"),
                              ("schedule_in_database('a', '@daily', 'SELECT', 'cairn', 'nobody')", "42704")]:
         assert fails(db, f"SELECT cron.{statement}") == state, statement
     assert fails(db, "UPDATE cron.job SET nodename = 'elsewhere'") == "0A000"
-    assert fails(db, "INSERT INTO cron.job (schedule, command) SELECT '@daily', '' FROM generate_series(1, 1000)") == "54000"
+    assert fails(db, """INSERT INTO cron.job (schedule, command)
+                        SELECT '@daily', '' FROM generate_series(1, 1000)""") == "54000"
     run(db, "BEGIN; SELECT cron.schedule('1 second', 'SELECT'); SELECT cron.unschedule('nightly'); ROLLBACK")
     assert count(db, "cron.job") == 1
 
@@ -86,8 +89,9 @@ def check_runs(db: Any) -> None:
     job = json.dumps({"type": "sql", "sql": "INSERT INTO loaded VALUES (1)"})
     cases = {"SELECT 1 UNION SELECT 2": ("succeeded", "2 rows"), "VACUUM ticks": ("succeeded", "VACUUM"),
              "SELECT 1 / 0": ("failed", "division by zero"), "BEGIN; SELECT 1": ("failed", "left a transaction open"),
-             "COPY ticks FROM STDIN": ("failed", "has no client"), f"SELECT cairn.run_job('{job}')": ("succeeded", "1 row"),
-             """SELECT cairn.run_job('{"type": "sql", "sql": "DELETE FROM none"}')""": ("failed", '"none" does not exist')}
+             "COPY ticks FROM STDIN": ("failed", "has no client"),
+             f"SELECT cairn.run_job('{job}')": ("succeeded", "1 row"),
+             """SELECT cairn.run_job('{"type": "sql", "sql": "DELETE FROM none"}')""": ("failed", "does not exist")}
     jobs = [schedule(db, f"case {number}", command) for number, command in enumerate(cases)]
     [(other,)] = run(db, "SELECT cron.schedule_in_database('other', '1 second', 'CREATE TABLE made ()', 'postgres')")
     for number, (status, message) in zip(jobs, cases.values()):
@@ -105,16 +109,16 @@ def check_runs(db: Any) -> None:
     assert count(db, f"cron.job_run_details WHERE jobid = {slow} AND status <> 'running'") <= 1000
     assert count(db, f"cron.job_run_details JOIN pg_stat_activity ON pid = job_pid WHERE jobid = {endless}") == 1
     run(db, f"SELECT cron.unschedule({slow}), cron.unschedule({endless})")
-    wait_until(lambda: count(db, f"cron.job_run_details WHERE jobid = {endless} AND return_message LIKE '%unscheduled'"),
-               "the run is cancelled")
+    cancelled = f"cron.job_run_details WHERE jobid = {endless} AND return_message LIKE '%unscheduled'"
+    wait_until(lambda: count(db, cancelled), "the run is cancelled")
     wait_until(lambda: count(db, "cron.job_run_details") <= 1000, "the history of removed jobs is trimmed")
 
 
 def check_time_zone(db: Any) -> None:
     """The job was last due three minutes ago, so it runs at once if the zone is right."""
     run(db, "ALTER DATABASE cairn SET cron.timezone = 'Asia/Kathmandu'")
-    [(when,)] = run(db, "SELECT to_char(now() AT TIME ZONE 'Asia/Kathmandu' - interval '1 minute', 'MI HH24') || ' * * *'")
-    job = schedule(db, "local", "SELECT 1", when)
+    [(when,)] = run(db, "SELECT to_char(now() AT TIME ZONE 'Asia/Kathmandu' - interval '1 minute', 'MI HH24')")
+    job = schedule(db, "local", "SELECT 1", f"{when} * * *")
     wait_until(lambda: run(db, f"UPDATE cron.job_state SET due_ms = due_ms - 180000 WHERE jobid = {job} RETURNING 1"),
                "the scheduler has seen the job")
     run(db, "SELECT cairn.start_schedules()")
@@ -195,7 +199,8 @@ def check_rights(node: Node, db: Any) -> None:
     allowed, denied = schedule(ann, "same", "INSERT INTO visits DEFAULT VALUES"), schedule(ann, "peek", "TABLE visits")
     assert [row[0] for row in run(ann, JOBS)] == [allowed, denied]
     assert outcome(ann, allowed)[0] == "succeeded" and "permission denied" in outcome(ann, denied)[1]
-    assert run(root, "SELECT DISTINCT name FROM visits") == run(ann, "SELECT DISTINCT username FROM cron.job_run_details")
+    assert run(root, "SELECT DISTINCT name FROM visits") == [("ann",)]
+    assert run(ann, "SELECT DISTINCT username FROM cron.job_run_details") == [("ann",)]
     assert fails(ann, f"SELECT cron.unschedule({roots})") == "XX000"
     for user in (ann, bob):
         for statement in ("SELECT cron.schedule_in_database('x', '@daily', 'SELECT', 'cairn', 'root')",

@@ -60,7 +60,8 @@ def test_running_a_cancelled_topology_again_warns(client: Client) -> None:
 def test_positions_outlast_a_pause_and_a_replacement(client: Client) -> None:
     client.sql("""CREATE TABLE seen (n int); CREATE TABLE origin (n int PRIMARY KEY); INSERT INTO origin VALUES (200);
                   SELECT cairn.create_topic('fed', 2)""")
-    stream, topic, table = {"name": "s", "stream": "fed"}, {"name": "k", "topic": "fed"}, {"name": "t", "table": "origin"}
+    stream, topic = {"name": "s", "stream": "fed"}, {"name": "k", "topic": "fed"}
+    table = {"name": "t", "table": "origin"}
     client.add("fed", [{"n": 100}])
     produce(client, "fed", 0, 3)
     job = start(client, "keep", stream, topic, table, save("s", "seen") | {"input": ["s", "k", "t"]})
@@ -72,8 +73,8 @@ def test_positions_outlast_a_pause_and_a_replacement(client: Client) -> None:
     client.add("added", [{"n": 300}])
     produce(client, "fed", 4, 5)
     client.sql("INSERT INTO origin VALUES (201)")
-    later: list[Stage] = [{"name": "new", "stream": "added"}, table | {"name": "renamed"}, topic | {"offset": 1}, stream,
-                          save("s", "seen", "-n") | {"input": ["s", "k", "renamed", "new"]}]
+    later: list[Stage] = [{"name": "new", "stream": "added"}, table | {"name": "renamed"}, topic | {"offset": 1},
+                          stream, save("s", "seen", "-n") | {"input": ["s", "k", "renamed", "new"]}]
     replaced = command(client, "replace", job, name="keep", stages=later)
     assert replaced.stdout == f"job {job} replaced\n" and "'k' keeps its position" in replaced.stderr, replaced
     assert client.sql(f"SELECT state FROM cairn.jobs WHERE id = {job}") == [("paused",)]
@@ -120,7 +121,8 @@ def test_records_of_topics(client: Client) -> None:
         b"7": {"id": 7, "_key": "\\xff", "_offset": 0, "_headers": {"trace": "t"}} | place,
         None: {"_value": None, "_key": "gone", "_offset": 3} | place}
     consumer.close()
-    assert {(letter["stage"], json.loads(letter["record"])["_offset"]) for letter in client.entries("records:dead")} == {
+    letters = client.entries("records:dead")
+    assert {(letter["stage"], json.loads(letter["record"])["_offset"]) for letter in letters} == {
         ("in", 1), ("in", 2), ("out", 4)}
     assert client.sql("SELECT _value::jsonb ->> '_value' FROM read_topic('created') AS r (_value text) LIMIT 1") == [
         ("nonsense",)]
@@ -148,7 +150,8 @@ def test_starts(client: Client) -> None:
                            ({"offset": -1}, "'offset' must be"), ({"time": "yesterday"}, "'time' must be"),
                            ({"time": "2999-01-01"}, "not come yet"), ({"time": 1, "offset": 1}, "not both"),
                            ({"topic": "none"}, "does not exist"), ({"format": "avro"}, "json or text")]:
-        result = command(client, "run", name="bad", stages=[{"name": "in", "topic": "past", **source}, save("in", "seen")])
+        result = command(client, "run", name="bad",
+                         stages=[{"name": "in", "topic": "past", **source}, save("in", "starts")])
         assert result.returncode == 1 and reason in result.stderr, (source, result)
 
 

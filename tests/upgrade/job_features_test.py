@@ -26,7 +26,8 @@ def check_features(are_there):
                        (f"/{job}/replace", topology(stream="original")), (f"/{job}/resume", {})]:
         code, answer = post(path, body)
         assert code == 200 if are_there else "needs cluster version 6" in answer["error"], (path, answer)
-    for statement in ("CREATE EXTENSION pg_cron", """SELECT cairn.run_job('{"type": "sql", "sql": "DO $$BEGIN END$$"}')"""):
+    for statement in ("CREATE EXTENSION pg_cron",
+                      """SELECT cairn.run_job('{"type": "sql", "sql": "DO $$BEGIN END$$"}')"""):
         assert fails(session, statement) == (None if are_there else "0A000"), statement
 
 

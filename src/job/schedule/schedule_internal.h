@@ -37,7 +37,7 @@ struct scheduled_run {
 
 /* ---- run.c ---- */
 
-void scheduled_run_main(void *run);                                       /* a fiber; it frees the run */
+void scheduled_run_main(void *ctx);                                       /* a fiber for the run, which it frees */
 void scheduled_run_interrupt(struct scheduled_run *run, const char *why); /* `why` must be a literal */
 
 /* ---- owner.c ---- */

@@ -15,7 +15,7 @@ struct job_hooks {
     bool (*run_job)(struct sql_txn *txn, struct bytes json, uint64_t *out_id, struct sql_error *err);
 };
 
-void job_hooks_register(const struct job_hooks *hooks);
+void job_hooks_register(const struct job_hooks *registered);
 
 bool schedules_time_zone(const struct sql_txn *txn, struct time_zone *out,
                          struct sql_error *err); /* by the setting cron.timezone */

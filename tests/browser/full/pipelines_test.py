@@ -46,6 +46,7 @@ with Cluster(sys.argv[1]) as cluster:
     with subprocess.Popen(["node", Path(__file__).parent.parent / "pipelines.mjs", node.address, ODD,
                            *sys.argv[2:]]) as browser:
         while browser.poll() is None:
-            run(db, """SELECT cairn.produce('orders', NULL, '{"item": ' || n % 2 || '}') FROM generate_series(1, 4) n""")
+            run(db, """SELECT cairn.produce('orders', NULL, '{"item": ' || n % 2 || '}')
+                       FROM generate_series(1, 4) n""")
             time.sleep(0.2)
     assert browser.returncode == 0
