@@ -73,6 +73,8 @@ OWN_CALLS = {
     "undoable": "", "undo": "'MARK'", "undo_database": "'MARK'", "undo_collection": "'MARK.MARK'",
     "create_branch": "'twig', 'postgres'", "branches": "", "branch_changes": "'twig'", "reset_branch": "'twig'",
     "drop_branch": "'twig'",
+    "next_run": "'@daily', now()", "check_schedule_user": "'same'", "start_schedules": "",
+    "run_job": """'{"type": "sql", "sql": "DELETE FROM same WHERE false"}'""",
 }
 ARGUMENTS = {
     "text": ["'same'", "'cairn'", "'select'"], "name": ["'same'", "'cairn'", "'app'"], "boolean": ["true"],
@@ -147,6 +149,7 @@ def call_own_functions(tenant):
     names -= FUNCTIONS_OF_CLUSTER
     names.add("undo")  # a procedure that pg_proc does not list
     assert names == set(OWN_CALLS), names ^ set(OWN_CALLS)
+    tenant.rows("CREATE EXTENSION pg_cron")
     tenant.rows("DROP TABLE MARK")
     tenant.rows("DROP DATABASE MARK")
     with pymongo.MongoClient(tenant.node.address, username=tenant.project.user,
@@ -195,6 +198,7 @@ def main():
         shop.rows("SELECT pg_terminate_backend(pid) FROM generate_series(pg_backend_pid() + 1, pg_backend_pid() + 99) "
                   "pid WHERE pid NOT IN (SELECT pid FROM pg_stat_activity WHERE client_port IS NULL)")
         call_own_functions(shop)
+        shop.rows("DROP EXTENSION pg_cron")  # like the original, it answers XX000 for a job that does not exist
         call_other_functions(shop)
         for tenant, state in zip(others, before[1:]):
             tenant.locker.rows("NOTIFY same, 'last'; COMMIT")

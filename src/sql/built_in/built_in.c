@@ -41,6 +41,7 @@ extern const struct function session_functions[], privilege_functions[], partiti
     extension_script_functions[], key_read_functions[], topic_functions[];
 extern const struct function id_functions[], event_trigger_functions[];
 extern const struct function oversight_functions[];
+extern const struct function job_functions[]; /* of sql/schedule */
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -133,6 +134,7 @@ static const struct function *tables[] = {
     id_functions,
     event_trigger_functions,
     oversight_functions,
+    job_functions,
 };
 
 static const struct extension extensions[] = {
