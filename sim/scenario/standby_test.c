@@ -99,7 +99,8 @@ static enum status memory_put(struct storage *s, struct storage_name name, struc
 
 static enum status memory_get(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
 {
-    if (now.holds_readers_up && world_now_ns(now.world) > now.next_pause_ns && strcmp(name.folder, CHANGES) == 0 && rng_chance(&now.rng, 12)) {
+    if (now.holds_readers_up && world_now_ns(now.world) > now.next_pause_ns && strcmp(name.folder, CHANGES) == 0 &&
+        rng_chance(&now.rng, 12)) {
         now.late_runners++;
         world_pause(now.world->context.process->node, 7 * NS_PER_S);
         now.next_pause_ns = world_now_ns(now.world) + 10 * NS_PER_S;
@@ -434,7 +435,8 @@ static void check_promoted(void)
     for (uint64_t s = now.final_second; is_planned && expected == 0 && s < now.first_second + SECONDS_MAX; s++)
         expected = now.digests[s - now.first_second];
     now.is_compared = expected != 0; /* faults may have kept the primary's second from being read */
-    if (now.is_compared && read_digest(0) != expected) FIND("the promoted standby differs from the primary's second %" PRIu64, second);
+    if (now.is_compared && read_digest(0) != expected)
+        FIND("the promoted standby differs from the primary's second %" PRIu64, second);
     check_reads();
     if (is_planned && (!now.promoted.lost_nothing || now.seen < now.acknowledged))
         FIND("a planned switch has lost %" PRId64 " transfers", now.acknowledged - now.seen);
@@ -455,9 +457,9 @@ static void start_act(void *unused) { fiber_start(now.options.fibers, act_and_fi
 
 static void start_client(void *unused, struct env *env, struct env_loop **loops, unsigned loop_count)
 {
-    now.options = (struct backup_options){loops[0],      fiber_pool_new(loops[0]),     env_worker_new(env, "backup", 1), &memory,
-                                          .parallel = 4, .patience_ns = 30 * NS_PER_S, .limits = BACKUP_LIMITS,
-                                          .place = {PLACE}};
+    now.options = (struct backup_options){
+        loops[0],      fiber_pool_new(loops[0]),     env_worker_new(env, "backup", 1), &memory,
+        .parallel = 4, .patience_ns = 30 * NS_PER_S, .limits = BACKUP_LIMITS,          .place = {PLACE}};
     now.options.limits.segment_seconds = 12;
 }
 
@@ -478,8 +480,9 @@ static struct sim_node *begin_world(uint64_t seed, unsigned nodes, uint64_t faul
 {
     now.world = world_new(seed);
     now.cluster = sim_cluster_new(
-        now.world, &(struct sim_cluster_options){
-                       .nodes = nodes, .shards = 1, .partitions = nodes + 1, .fault_every_ns = fault_every_ns, .faults = faults});
+        now.world,
+        &(struct sim_cluster_options){
+            .nodes = nodes, .shards = 1, .partitions = nodes + 1, .fault_every_ns = fault_every_ns, .faults = faults});
     now.cluster->base.files = (struct blob_limits){.inline_bytes = 300,
                                                    .chunk_bytes = 3000,
                                                    .volume_bytes = 64 << 10,
@@ -519,7 +522,10 @@ static bool run_seed(uint64_t seed)
 
     if (now.acknowledged < 100 || now.reads < 20) FIND("the clients did too little");
     printf("seed %" PRIu64 ": %" PRId64 " transfers, %" PRId64 " on the standby, %u reads, %u late runners: %s\n", seed,
-           now.acknowledged, now.seen, now.reads, now.late_runners, now.finding[0] != 0 ? now.finding : now.is_compared ? "good" : "good, but not compared");
+           now.acknowledged, now.seen, now.reads, now.late_runners,
+           now.finding[0] != 0 ? now.finding
+           : now.is_compared   ? "good"
+                               : "good, but not compared");
     fflush(stdout);
     while (object_count != 0) free(objects[--object_count].data);
     return now.finding[0] == 0;

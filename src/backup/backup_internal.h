@@ -127,8 +127,8 @@ enum status repository_read_block_in(struct backup_run *run, const struct block_
                                      const struct block_ref *block, uint8_t *out, struct error *err);
 
 /* Manifests and segments are named by times. Appends the names, oldest first, each in BACKUP_NAME_BYTES. */
-enum status repository_list_times(struct backup_run *run, struct storage_name prefix, bool (*is_wanted)(const char *name),
-                                  struct buf *out_names);
+enum status repository_list_times(struct backup_run *run, struct storage_name prefix,
+                                  bool (*is_wanted)(const char *name), struct buf *out_names);
 static inline const char *backup_name_at(const struct buf *names, size_t index)
 {
     return (const char *)names->p + index * BACKUP_NAME_BYTES;

@@ -189,8 +189,8 @@ static bool is_backup_name(const char *name)
 
 static int compare_names(const void *a, const void *b) { return strcmp(a, b); }
 
-enum status repository_list_times(struct backup_run *run, struct storage_name prefix, bool (*is_wanted)(const char *name),
-                                  struct buf *out_names)
+enum status repository_list_times(struct backup_run *run, struct storage_name prefix,
+                                  bool (*is_wanted)(const char *name), struct buf *out_names)
 {
     struct storage *storage = run->options.storage;
     struct buf names = {0};

@@ -201,7 +201,9 @@ static enum status create_table(struct restore *r, size_t index)
     } else if (place_ordered(definition.by) && r->options->scope == RESTORE_COLLECTION) {
         definition.partitions = 1; /* its keys change */
     } else if (place_ordered(definition.by)) {
-        definition.partitions = 1 + (is_directory(definition.by) ? 0 : restore_put_boundaries(source->boundaries, &boundaries));
+        definition.partitions = 1 + (is_directory(definition.by)
+                                         ? 0
+                                         : restore_put_boundaries(source->boundaries, &boundaries));
     } else if (definition.by.kind == EVERYWHERE) {
         definition.partitions = sets_count(definition.by);
         definition.by.argument = 0;

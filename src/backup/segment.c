@@ -150,7 +150,10 @@ static bool are_versions_of_one(const char *a, const char *b)
            strtoul(a + length, NULL, 16) / VERSIONS_MAX == strtoul(b + length, NULL, 16) / VERSIONS_MAX;
 }
 
-enum status segment_list(struct backup_run *run, struct buf *out_names) { return segment_list_with(run, "", out_names); }
+enum status segment_list(struct backup_run *run, struct buf *out_names)
+{
+    return segment_list_with(run, "", out_names);
+}
 
 enum status segment_list_with(struct backup_run *run, const char *prefix, struct buf *out_names)
 {

@@ -14,8 +14,8 @@
 #include "blob/transfer.h"
 #include "data/access/project.h"
 #include "data/audited.h"
-#include "data/read_only.h"
 #include "data/bulk/transfer_stamp.h"
+#include "data/read_only.h"
 #include "model/catalog/catalog.h"
 
 #define OWNERLESS_HOLD "0 0"
@@ -306,7 +306,8 @@ static int http_status_of(enum status st)
 /* A standby has no backups of its own: they would be of another cluster's place, or have its progress in them. */
 static enum status check_role(struct served *r, const char *verb)
 {
-    bool begins_backups = strcmp(verb, "hold") == 0 || strcmp(verb, "archive") == 0 || strcmp(verb, "set-schedule") == 0;
+    bool begins_backups = strcmp(verb, "hold") == 0 || strcmp(verb, "archive") == 0 ||
+                          strcmp(verb, "set-schedule") == 0;
     bool is_standby = catalog_standby_id(gate_catalog(r->gate)) != 0;
     bool is_refused = strcmp(verb, "mark") == 0 || (is_standby && begins_backups);
     return is_refused ? data_check_writable(data_of(r->session), r->err) : ST_OK;

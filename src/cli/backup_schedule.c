@@ -245,8 +245,11 @@ int backup_schedule_ask(const char *address, enum status (*ask)(struct backup_ru
 {
     struct env *env = env_real_new();
     struct env_loop *loop = env_real_loop_new(env);
-    struct backup_options run_options = {
-        .loop = loop, .fibers = fiber_pool_new(loop), .address = address, .patience_ns = PATIENCE_NS, .note = print_note};
+    struct backup_options run_options = {.loop = loop,
+                                         .fibers = fiber_pool_new(loop),
+                                         .address = address,
+                                         .patience_ns = PATIENCE_NS,
+                                         .note = print_note};
     struct question question = {{run_options}, ask};
     fiber_start(run_options.fibers, ask_in_fiber, &question);
     env_real_loop_run(loop);
@@ -277,7 +280,8 @@ int backup_schedule_main(int argc, char **argv)
     if (strcmp(verb, "show") == 0)
         return cli_options(show_options, ARRAY_COUNT(show_options), &argc, argv, 2) ? show() : EXIT_USAGE;
     if (strcmp(verb, "remove") == 0) /* it takes only the address */
-        return cli_options(show_options, 1, &argc, argv, 2) ? backup_schedule_ask(options.address, remove_schedule) : EXIT_USAGE;
+        return cli_options(show_options, 1, &argc, argv, 2) ? backup_schedule_ask(options.address, remove_schedule)
+                                                            : EXIT_USAGE;
     if (!cli_options(set_options, ARRAY_COUNT(set_options), &argc, argv, 2)) return EXIT_USAGE;
     if (take_schedule(&err) == ST_OK) return backup_schedule_ask(options.address, set_schedule);
     cli_error("%s", err.text);

@@ -15,8 +15,10 @@ static struct {
     bool planned, now, accept_unarchived, json;
 } options = {.address = DEFAULT_ADDRESS};
 
-#define ADDRESS_OPTION \
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"}
+#define ADDRESS_OPTION                                                                                         \
+    {                                                                                                          \
+        "address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]" \
+    }
 
 static const struct cli_option start_options[] = {
     {"from", CLI_TEXT, &options.from, "PLACE", "the primary's place, which the nodes' --backup-places must allow"},
@@ -24,7 +26,8 @@ static const struct cli_option start_options[] = {
     {"s3-endpoint", CLI_TEXT, &options.endpoint, "URL", "the S3 service of an s3:// place [$AWS_ENDPOINT_URL]"},
     ADDRESS_OPTION,
 };
-static const struct cli_option show_options[] = {{"json", CLI_FLAG, &options.json, NULL, "prints JSON"}, ADDRESS_OPTION};
+static const struct cli_option show_options[] = {{"json", CLI_FLAG, &options.json, NULL, "prints JSON"},
+                                                 ADDRESS_OPTION};
 static const struct cli_option demote_options[] = {
     {"accept-unarchived", CLI_FLAG, &options.accept_unarchived, NULL,
      "also if the cluster has tables that the archive leaves out"},
@@ -93,9 +96,8 @@ static int show(void)
 
 static enum status start(struct backup_run *run)
 {
-    struct backup_schedule place = {.every_ms = SCHEDULE_EVERY_MS_MAX,
-                                    .verify_every_ms = SCHEDULE_EVERY_MS_MAX,
-                                    .parallel = STANDBY_PARALLEL};
+    struct backup_schedule place = {
+        .every_ms = SCHEDULE_EVERY_MS_MAX, .verify_every_ms = SCHEDULE_EVERY_MS_MAX, .parallel = STANDBY_PARALLEL};
     enum status st = backup_schedule_take_place(options.from, options.endpoint, options.key_file, &place, &run->err);
     if (st == ST_OK) st = standby_start(run, &place);
     if (st == ST_OK)
@@ -124,7 +126,8 @@ static void print_promotion(const struct promoted *promoted, uint64_t now_ms)
     printf("the standby is promoted, and takes writes. It has the primary's data of %s\n", time);
     if (promoted->lost_nothing) printf("nothing is lost: the primary was demoted before then\n");
     else
-        printf("what the primary has acknowledged since then is lost: at most the last %" PRIu64 " s. Values of sequences "
+        printf("what the primary has acknowledged since then is lost: at most the last %" PRIu64
+               " s. Values of sequences "
                "and offsets of topics from that time will be given out again\n"
                "nothing stops the old primary from taking writes: shut it down, or keep its clients away\n",
                (now_ms - MIN(now_ms, promoted->applied.ms)) / 1000 + 1);

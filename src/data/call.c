@@ -359,7 +359,9 @@ enum status call_each_partition_above(struct data_session *s, const struct table
         left = (struct buf){0};
         for (size_t i = 0; i < count; i++) {
             struct txn_address to = table_address(table, &parts[i].lo);
-            call_init(&calls[i], &to, opcode, (struct txn_header){.owner = 1, .attempt = opcode == TXN_OP_FORGET ? NO_ATTEMPT : 0, .above = above});
+            call_init(
+                &calls[i], &to, opcode,
+                (struct txn_header){.owner = 1, .attempt = opcode == TXN_OP_FORGET ? NO_ATTEMPT : 0, .above = above});
         }
         session_calls_run(s, calls, count);
         for (size_t i = 0; i < count; i++) {

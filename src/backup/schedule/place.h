@@ -20,7 +20,7 @@ struct scheduled_place {
     struct blob_service *files;
     struct backup_schedule schedule;
     struct http_stop stop; /* once it is due, it must stay so */
-    bool is_standby; /* it is the primary's place, and the runs' requests may write to this cluster */
+    bool is_standby;       /* it is the primary's place, and the runs' requests may write to this cluster */
 
     struct backup_options options;
     struct storage *impatient; /* the same place. It reports a store that is busy or down, and does not wait for it */

@@ -261,7 +261,8 @@ static enum status prepare_inventory(struct application *a, struct copied_tables
     const struct inventory *inventory = &a->cursor->inventory;
     struct buf reused = {0};
     if (memcmp(inventory->cluster_id, s->tables.inventory.cluster_id, CLUSTER_ID_BYTES) != 0)
-        return error_set(&s->err, ST_INVALID, "the place has the archive of another cluster than the standby's primary");
+        return error_set(&s->err, ST_INVALID,
+                         "the place has the archive of another cluster than the standby's primary");
     next->stored = a->cursor->stored;
     bool is_decoded = inventory_decode(buf_view(&inventory->encoded), &next->inventory);
     ASSERT(is_decoded);

@@ -145,7 +145,8 @@ enum status standby_promote(struct backup_run *run, enum promotion how, struct p
     out->lost_nothing = reader_u8(&in) != 0;
     buf_deinit(&answer);
     if (st == ST_OK && state.stale_tables[0] != 0)
-        run_note(run, "these tables are missing or out of date, as the archive leaves them out: %s", state.stale_tables);
+        run_note(run, "these tables are missing or out of date, as the archive leaves them out: %s",
+                 state.stale_tables);
     return st;
 }
 
@@ -182,6 +183,7 @@ enum status standby_demote(struct backup_run *run, bool accepts_unarchived, uint
     if (st == ST_OK && *out_final_second == 0)
         return error_set(&run->err, ST_INVALID, "it was promoted again meanwhile");
     if (st == ST_UNAVAILABLE)
-        error_prefix(&run->err, st, "the cluster may be read-only; run the command again, or `cairn standby promote`: ");
+        error_prefix(&run->err, st,
+                     "the cluster may be read-only; run the command again, or `cairn standby promote`: ");
     return st == ST_OK ? drain_archive(run, *out_final_second) : st;
 }

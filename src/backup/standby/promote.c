@@ -130,8 +130,8 @@ static enum status check_may_demote(struct served *r, bool accepts_unarchived)
     for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++) {
         if (t->id == TABLE_CATALOG || catalog_table_is_dropped(t) || t->repartition == REPARTITION_SETTLED) continue;
         if (t->successor_of != 0 || (t->salt.of != 0 && t->salt.state != SALT_SALTED))
-            return error_set(r->err, ST_INVALID, "table '%s' is being repartitioned or salted: wait until that has ended",
-                             t->is.name);
+            return error_set(r->err, ST_INVALID,
+                             "table '%s' is being repartitioned or salted: wait until that has ended", t->is.name);
         if (!accepts_unarchived && (t->salt.of != 0 || !backup_can_archive(&t->is)))
             return error_set(r->err, ST_INVALID,
                              "the standby lacks the changes of table '%s': " UNFOLLOWED_TEXT
@@ -158,9 +158,10 @@ static enum status find_final_second(struct served *r, uint64_t *out)
     data_pass_read_only(session);
     enum status st = inform_all_nodes(r, session);
     struct catalog *catalog = catalog_ref((struct catalog *)gate_catalog(r->gate));
-    for (const struct catalog_table *t = catalog->tables; st == ST_OK && t < catalog->tables + catalog->table_count; t++)
-        if (t->id != TABLE_CATALOG && catalog_table_is_own(t) && !catalog_table_is_dropped(t) &&
-            t->salted_count == 0 && backup_can_archive(&t->is))
+    for (const struct catalog_table *t = catalog->tables; st == ST_OK && t < catalog->tables + catalog->table_count;
+         t++)
+        if (t->id != TABLE_CATALOG && catalog_table_is_own(t) && !catalog_table_is_dropped(t) && t->salted_count == 0 &&
+            backup_can_archive(&t->is))
             st = data_outwait_writes(session, t->id, &latest, r->err);
     catalog_unref(catalog);
     data_session_close(session);
@@ -174,7 +175,8 @@ static enum status store_final_second(struct served *r, uint64_t id)
     uint64_t second;
     enum status st = find_final_second(r, &second);
     uint64_t now_ms = data_wall_ms(data_of(r->session));
-    if (st == ST_OK && now_ms < second * 1000) st = data_sleep(r->session, (second * 1000 - now_ms) * NS_PER_MS, r->err);
+    if (st == ST_OK && now_ms < second * 1000)
+        st = data_sleep(r->session, (second * 1000 - now_ms) * NS_PER_MS, r->err);
     return st == ST_OK ? served_write(r, final_second_setting(id, second)) : st;
 }
 

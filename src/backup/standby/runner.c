@@ -15,12 +15,12 @@
 #include "data/clock.h"
 #include "model/catalog/catalog.h"
 
-#define RUNNER_KEY     BYTES_LIT("runner")
-#define CLAIM_EVERY_NS (500 * NS_PER_MS)
-#define FAILED_REST_NS (1500 * NS_PER_MS)
-#define POLL_NS        (200 * NS_PER_MS)
-#define ERASE_EVERY_NS (2 * NS_PER_S)
-#define QUIET_NS       (10 * NS_PER_S) /* after so long without a new second, the runner looks for the reason */
+#define RUNNER_KEY      BYTES_LIT("runner")
+#define CLAIM_EVERY_NS  (500 * NS_PER_MS)
+#define FAILED_REST_NS  (1500 * NS_PER_MS)
+#define POLL_NS         (200 * NS_PER_MS)
+#define ERASE_EVERY_NS  (2 * NS_PER_S)
+#define QUIET_NS        (10 * NS_PER_S) /* after so long without a new second, the runner looks for the reason */
 #define GAP_PATIENCE_NS (5 * NS_PER_S)
 
 struct watcher {
@@ -239,7 +239,8 @@ static enum status claim(struct term *term, struct data_session *holder)
     struct data_value ignored;
     enum status st = standby_open_table(s);
     txn_begin(holder, (struct txn_options){0});
-    if (st == ST_OK) st = data_get(holder, s->table, &key, 1, DATA_EXCLUSIVE, DATA_LATEST | DATA_NOWAIT, &ignored, &s->err);
+    if (st == ST_OK)
+        st = data_get(holder, s->table, &key, 1, DATA_EXCLUSIVE, DATA_LATEST | DATA_NOWAIT, &ignored, &s->err);
     if (st == ST_OK) txn_watch_locks(holder, end_term, term);
     return st;
 }

@@ -12,8 +12,8 @@
 enum status standby_copy_settings(struct standby *s, const struct inventory *inventory)
 {
     struct buf stored = {0};
-    struct served request = {s->service,     NULL,    s->session, s->gate, PRINCIPAL_NODE, reader_of(inventory->settings),
-                             .out = &stored, &s->err};
+    struct served request = {
+        s->service, NULL, s->session, s->gate, PRINCIPAL_NODE, reader_of(inventory->settings), .out = &stored, &s->err};
     enum status st = serve_settings(&request);
     buf_deinit(&stored);
     return st;

@@ -40,8 +40,8 @@ static void decode_tables(struct bytes input)
 /* Each line is the value of one setting. */
 static void parse_settings(struct bytes input)
 {
-    static const char *const names[] = {"demoted",         "demoted-at",    "standby", "standby-applied",
-                                        "standby-problem", "standby-stale"};
+    static const char *const names[] = {"demoted",         "demoted-at",      "standby",
+                                        "standby-applied", "standby-problem", "standby-stale"};
     struct standby_record record;
     struct catalog *catalog = catalog_new();
     catalog->settings = mem_zalloc(ARRAY_COUNT(names) * sizeof *catalog->settings);

@@ -104,9 +104,9 @@ void archive_cursor_deinit(struct archive_cursor *cursor);
 
 /* The seconds that one transaction applies. Their inventory is the cursor's. */
 struct step {
-    struct buf parts;    /* struct replayed_segment */
-    uint64_t second;     /* the last; 0: the archive has none yet at which all tables are whole */
-    uint32_t last_table; /* the highest id in the parts' inventories */
+    struct buf parts;                   /* struct replayed_segment */
+    uint64_t second;                    /* the last; 0: the archive has none yet at which all tables are whole */
+    uint32_t last_table;                /* the highest id in the parts' inventories */
     char waits_for[TABLE_NAME_MAX + 1]; /* without a second: the table that has a gap, if that is why */
 };
 /* Errors are left in the run. */

@@ -13,8 +13,9 @@
 #include "data/clock.h"
 #include "model/catalog/catalog.h"
 
-#define START_ANSWERS_NS  (20 * NS_PER_S)
-#define NEWEST_ANSWERS_NS (3 * NS_PER_S) /* a promotion does not wait longer for a place that has died with the primary */
+#define START_ANSWERS_NS (20 * NS_PER_S)
+#define NEWEST_ANSWERS_NS \
+    (3 * NS_PER_S) /* a promotion does not wait longer for a place that has died with the primary */
 
 /* One look at a place. */
 struct look {
@@ -49,7 +50,8 @@ static enum status look_open(struct served *r, const struct backup_schedule *pla
 /* The client would repeat the request for minutes if a storage's error kept its status. */
 static enum status look_close(struct served *r, struct look *look, enum status st)
 {
-    if (st != ST_OK) st = error_set(r->err, data_stopping(look->place.data) ? st : ST_INVALID, "%s", look->run.err.text);
+    if (st != ST_OK)
+        st = error_set(r->err, data_stopping(look->place.data) ? st : ST_INVALID, "%s", look->run.err.text);
     backup_run_deinit(&look->run);
     scheduled_place_close(&look->place);
     mem_free(look);
@@ -99,8 +101,8 @@ static enum status check_place(struct backup_run *run, struct backup_manifest *o
     if (memcmp(run->cluster.cluster_id, out_seed->inventory.cluster_id, CLUSTER_ID_BYTES) == 0)
         return error_set(&run->err, ST_INVALID, "the place has this cluster's own backups: name a node of the standby");
     if (is_served_by(endpoint, &run->cluster) || is_served_by(endpoint, &out_seed->inventory))
-        return error_set(&run->err, ST_INVALID, "the place must lie outside both clusters, and %s is one of their nodes",
-                         endpoint);
+        return error_set(&run->err, ST_INVALID,
+                         "the place must lie outside both clusters, and %s is one of their nodes", endpoint);
     if (chain_began > out_seed->inventory.moment)
         return error_set(&run->err, ST_INVALID,
                          "the archive has begun after the newest backup: wait until the primary has made another");

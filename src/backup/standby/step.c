@@ -111,7 +111,8 @@ enum status archive_check_chain(struct archive_cursor *cursor, hlc_t reached)
     bool goes_on = !is_empty && begins_later(backup_name_at(&names, names.n / BACKUP_NAME_BYTES - 1), &b);
     buf_deinit(&names);
     if (st == ST_OK && is_empty)
-        return error_set(&cursor->run->err, ST_NOT_FOUND, "the place has no archive: it was emptied, or is not mounted");
+        return error_set(&cursor->run->err, ST_NOT_FOUND,
+                         "the place has no archive: it was emptied, or is not mounted");
     if (st == ST_OK && goes_on) st = find_segment(cursor, reached, &next); /* that listing may have had it too */
     bool has_hole = st == ST_OK && goes_on && next.to == 0;
     segment_deinit(&next);
@@ -207,7 +208,8 @@ enum status step_choose(struct archive_cursor *cursor, hlc_t reached, uint64_t l
 
 const struct segment *step_last_segment(const struct step *step)
 {
-    return &BUF_ITEMS(step->parts, struct replayed_segment)[BUF_COUNT(step->parts, struct replayed_segment) - 1].segment;
+    return &BUF_ITEMS(step->parts, struct replayed_segment)[BUF_COUNT(step->parts, struct replayed_segment) - 1]
+                .segment;
 }
 
 void step_deinit(struct step *step)

@@ -25,7 +25,8 @@ bool standby_is_progress_table(const struct table_definition *table)
 
 bool standby_copies(const struct inventory_table *source)
 {
-    return source->salted_in == 0 && backup_can_archive(&source->definition) && !standby_is_progress_table(&source->definition);
+    return source->salted_in == 0 && backup_can_archive(&source->definition) &&
+           !standby_is_progress_table(&source->definition);
 }
 
 static bool is_stale(const struct inventory *inventory, const struct inventory_table *table, const struct buf *gaps,

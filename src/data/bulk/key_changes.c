@@ -39,9 +39,8 @@ struct key_changes *key_changes_new(struct data_session *s)
     struct data *d = s->data;
     struct key_changes *changes = mem_alloc(sizeof *changes);
     *changes = (struct key_changes){s, .adds_data = true};
-    changes->sorted = write_set_new(&(struct write_set_options){d->env, d->shard->files, d->shard->spill_dir,
-                                                                d->shard->options.txn_memory_bytes, d,
-                                                                &changes->adds_data});
+    changes->sorted = write_set_new(&(struct write_set_options){
+        d->env, d->shard->files, d->shard->spill_dir, d->shard->options.txn_memory_bytes, d, &changes->adds_data});
     return changes;
 }
 

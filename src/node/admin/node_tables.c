@@ -189,8 +189,8 @@ static void done(struct table_change *t)
     static const struct {
         enum status status;
         int http;
-    } codes[] = {{ST_INVALID, 400}, {ST_NOT_FOUND, 404}, {ST_EXISTS, 409},
-                 {ST_STALE, 409},   {ST_DENIED, 409},    {ST_OUTCOME_UNKNOWN, 504}, {ST_READ_ONLY, 409}};
+    } codes[] = {{ST_INVALID, 400}, {ST_NOT_FOUND, 404},       {ST_EXISTS, 409},   {ST_STALE, 409},
+                 {ST_DENIED, 409},  {ST_OUTCOME_UNKNOWN, 504}, {ST_READ_ONLY, 409}};
     struct exchange_change *c = CONTAINER_OF(t, struct exchange_change, change);
     const struct catalog_table *table = gate_table_named(c->shard->gate, data_project(http_data(c->exchange)),
                                                          bytes_str(c->name));

@@ -124,5 +124,6 @@ uint32_t database_oid_of_table(const char *name)
 bool database_has_table_name(const char *name)
 {
     struct database_table_name own;
-    return name[0] == TABLE_INTERNAL_MARK && strcmp(name + 1, database_table_name(&own, database_oid_of_table(name))) == 0;
+    return name[0] == TABLE_INTERNAL_MARK &&
+           strcmp(name + 1, database_table_name(&own, database_oid_of_table(name))) == 0;
 }

@@ -14,7 +14,7 @@ struct database_table_name {
     char text[24];
 };
 const char *database_table_name(struct database_table_name *name, uint32_t oid);
-bool database_has_table_name(const char *name); /* as the cluster lists it: the table is a database's own */
+bool database_has_table_name(const char *name);   /* as the cluster lists it: the table is a database's own */
 uint32_t database_oid_of_table(const char *name); /* from the name of a database's table, as the cluster lists it */
 
 enum status database_registry_open(struct data_session *s, uint32_t *out_table, struct error *err);

@@ -2,9 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
-#include "scalar/func/support.h"
 #include "data/read_only.h"
 #include "router/gate/gate.h"
+#include "scalar/func/support.h"
 #include "sql/bind/print.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"

@@ -173,7 +173,7 @@ static enum error_code code_of(const char *sqlstate, enum cql_write write)
         {"53", ERROR_OVERLOADED},       {"40", ERROR_OVERLOADED},
         {"55P03", ERROR_OVERLOADED},    {"72000", ERROR_READ_TIMEOUT},
         {"58", ERROR_SERVER},           {"XX", ERROR_SERVER},
-        {"38000", ERROR_FUNCTION}, {"25006", ERROR_UNAUTHORIZED},
+        {"38000", ERROR_FUNCTION},      {"25006", ERROR_UNAUTHORIZED},
     };
     for (size_t i = 0; i < ARRAY_COUNT(codes); i++)
         if (strncmp(sqlstate, codes[i].prefix, strlen(codes[i].prefix)) == 0)
