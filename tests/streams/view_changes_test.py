@@ -8,7 +8,7 @@ import sys
 import redis  # type: ignore[import]
 
 from cluster import Cluster, wait_until
-from stream_client import FAST, OPTIONS, Client, notices, progress
+from stream_client import FAST, OPTIONS, Client, notices, progress, send
 
 
 def wait_for_sink(client: Client, topic: str, columns: str, view: str) -> None:
@@ -90,6 +90,25 @@ def test_sinks_get_only_the_difference(client: Client) -> None:
     client.expect("SELECT n, _weight FROM read_topic('copies') AS t (_offset bigint, n int, _weight int) "
                   "WHERE _offset >= 99", [(1, -1), (1, -1), (1, -1), (2, -1), (98, 1), (99, 1), (200, 1)])
     assert "adding a column" in client.refusal("CALL cairn.replace_view('copies', 'SELECT 1 AS n, 2 AS m')")
+
+
+def test_a_view_with_lookups_and_final_rows(client: Client) -> None:
+    query = """SELECT window_start, sum(price / n) FROM read_topic('fares') AS f (k int, n int, at timestamp)
+               JOIN fares USING (k), tumble(at, '1 minute') {} GROUP BY 1"""
+    client.sql("SELECT cairn.create_topic('fares', 2)")
+    client.sql("CREATE TABLE fares (k int PRIMARY KEY, price int); INSERT INTO fares VALUES (1, 10)")
+    client.sql(f"""CREATE MATERIALIZED VIEW final WITH ({FAST}, lookup = 'fares', emit = 'final', retention = '1 day',
+                       watermark = '0', idle_timeout = '1 hour', on_error = 'skip') AS {query.format('')}""")
+    for partition, n, minute in (0, 1, 0), (0, 1, 5), (1, 2, 0), (1, 0, 0), (1, 1, 1):
+        send(client, "fares", f'{{"k": 1, "n": {n}, "at": "2020-01-01 00:0{minute}"}}', partition=partition)
+    client.expect("SELECT sum FROM final", [(15,)])
+    assert client.sql("SELECT partition, position FROM cairn.set_aside_rows('final')") == [(1, "1")]
+    assert "its state and its rows" in notices(client, f"CALL cairn.replace_view('final', $${query.format('')}$$)")
+    client.sql(f"CALL cairn.replace_view('final', $${query.format('WHERE n < 2')}$$)")
+    client.expect("SELECT sum FROM final", [(10,)])
+    for option in "retention = '2 days'", "lookup = 'fares'", "emit = 'updates'", "store_rows = off":
+        refusal = client.refusal(f"ALTER MATERIALIZED VIEW final SET ({option})")
+        assert f'changing the option "{option.split()[0]}"' in refusal, refusal
 
 
 def test_repartitioning_under_a_view(client: Client) -> None:

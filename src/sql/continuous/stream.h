@@ -29,11 +29,17 @@ struct stream_reader {
     size_t entries_left;      /* in the page */
     struct buf page;
     struct reader rest;
+    bool reads_ahead;         /* the caller will take all entries of each page, and then ask for the next */
+    struct read_ahead *ahead; /* of that page; or NULL */
 
     /* Of the entries that were ever added to the stream, so many have been taken, or removed before that. */
     uint64_t passed;
     bool knows_passed;
+    struct position last_at_resume;
 };
+
+/* Whether it has taken an entry that was added after stream_resume. */
+bool stream_has_newer_entries(const struct stream_reader *reader);
 
 bool stream_check_privilege(struct sql_txn *txn, struct stream_name name, struct sql_error *err);
 

@@ -171,6 +171,7 @@ struct view_request {
     bool is_change; /* of ALTER: `options` begins as what the view has */
     struct continuous_options options;
     const char *key_column; /* of the option topic_key, or NULL */
+    bool has_upserts;       /* by the option topic_format */
 };
 
 /* Checks all options of a materialized view. Zero `out` first, or set it up for a change. */
