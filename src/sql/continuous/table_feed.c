@@ -285,12 +285,13 @@ static bool sort_change(void *ctx, struct bytes image, int64_t weight)
     return sorting_ok(sorting);
 }
 
-/* The stamp follows in the key. */
+enum { CONTENT_KEY_BYTES = SHA256_DIGEST_LENGTH + 1 + sizeof(struct stamp) }; /* the stamp comes last */
+
 static bool sort_by_content(void *ctx, struct bytes image, int64_t weight)
 {
     struct sorting *sorting = ctx;
     const struct stamp *stamp = sorting->feed->sharing.stamp != NULL ? sorting->feed->sharing.stamp : &sorting->stamp;
-    uint8_t key[SHA256_DIGEST_LENGTH + 1 + sizeof *stamp];
+    uint8_t key[CONTENT_KEY_BYTES];
     SHA256(image.p, image.n, key);
     key[SHA256_DIGEST_LENGTH] = weight > 0;
     memcpy(key + SHA256_DIGEST_LENGTH + 1, stamp->bytes, sizeof *stamp);
@@ -309,18 +310,19 @@ static bool tell_sorted(const struct table_feed *feed, struct bytes key, struct 
 static bool tell_net_changes(struct sorting *sorting)
 {
     const struct table_feed *feed = sorting->feed;
-    struct buf went_key = {0}, went_image = {0};
+    uint8_t went_key[CONTENT_KEY_BYTES] = {0};
+    struct buf went_image = {0};
     uint64_t went = 0;
     bool ok = true;
     for (bool has_next = true; ok && has_next;) {
         struct spool_entry next;
         has_next = spool_peek(&sorting->context, sorting->changes, &next);
-        bool is_same = has_next && went != 0 && memcmp(next.key.p, went_key.p, SHA256_DIGEST_LENGTH) == 0;
-        for (; ok && !is_same && went != 0; went--) ok = tell_sorted(feed, buf_view(&went_key), buf_view(&went_image));
+        bool is_same = has_next && went != 0 && memcmp(next.key.p, went_key, SHA256_DIGEST_LENGTH) == 0;
+        for (; ok && !is_same && went != 0; went--)
+            ok = tell_sorted(feed, bytes_of(went_key, sizeof went_key), buf_view(&went_image));
         if (!ok || !has_next) break;
         if (next.key.p[SHA256_DIGEST_LENGTH] == 0) {
-            buf_clear(&went_key);
-            buf_put_bytes(&went_key, next.key);
+            memcpy(went_key, next.key.p, sizeof went_key);
             buf_clear(&went_image);
             buf_put_bytes(&went_image, next.value);
             went++;
@@ -332,7 +334,6 @@ static bool tell_net_changes(struct sorting *sorting)
         spool_pass(sorting->changes);
         ok = ok && sql_txn_poll(feed->state->txn, feed->state->err);
     }
-    buf_deinit(&went_key);
     buf_deinit(&went_image);
     return ok;
 }
