@@ -479,15 +479,8 @@ static bool replay_page(struct state_scan *scan, const struct data_row *rows, si
         if (group->n != 0 && row->key.n > group->n && memcmp(row->key.p, group->p, group->n) == 0) continue;
         buf_clear(group);
         buf_put_bytes(group, row->key);
-        struct value *values = ARENA_ARRAY(&aggregate->arena, struct value, op->row_columns.count);
-        struct partial *totals = ARENA_ARRAY(&aggregate->arena, struct partial, aggregate->call_count);
-        struct reader in = reader_of(row->value);
-        reader_varint(&in);
-        if (!flow_decode_row(op->flow, aggregate->keys, &in, &aggregate->arena, values)) return false;
-        for (size_t i = 0; i < aggregate->call_count; i++)
-            accumulator_decode(&aggregate->calls[i].accumulator, &in, &totals[i]);
-        if (!reader_done(&in)) return state_corrupt(&op->flow->state);
-        if (!compute_results(aggregate, totals, values) || !flow_emit(op, values, 1)) return false;
+        struct stored_group stored;
+        if (!load_group(aggregate, row->value, &stored) || !flow_emit(op, stored.row, 1)) return false;
     }
     arena_reset(&aggregate->arena);
     return evaluator_poll(&op->flow->evaluator);

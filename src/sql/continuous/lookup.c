@@ -295,8 +295,8 @@ struct flow_operator *flow_lookup(struct flow_operator *events, const struct flo
     ASSERT(events->append_only);
     flow_inherit(&lookup->base, events);
     lookup->base.is_unique = false;
-    lookup->base.carries_origins = true;
     lookup->base.place = FLOW_ANYWHERE;
+    lookup->base.carries_origins = true;
     lookup->plan = *plan;
     lookup->keys.seed = flow->hash_seed;
     column_list_add_all(&flow->arena, columns, plan->event_columns.ids, plan->event_columns.count);

@@ -345,7 +345,8 @@ static bool run_own_epoch(struct sql_txn *txn, const struct relation *view, bool
 bool continuous_view_build(struct sql_txn *txn, const struct relation *view, struct sql_error *err)
 {
     struct dataflow flow;
-    bool ok = open_flow(&flow, txn, view, sql_txn_clock_us(txn), err) && follow_sources(&flow);
+    bool ok = open_flow(&flow, txn, view, sql_txn_clock_us(txn), err) && flow_advise(&flow, true) &&
+              follow_sources(&flow);
     flow_close(&flow);
     return ok && run_own_epoch(txn, view, txn->run->alone, err);
 }
