@@ -19,6 +19,7 @@ struct resp_conn;
 #define RESP_SENTINEL_NAME "mymaster" /* as in the examples of Redis and its clients */
 
 struct resp_door;
+struct table_change;
 struct table_users;
 
 /* A question that goes round all doors of the node, one after another, and comes back. */
@@ -30,6 +31,8 @@ struct resp_round {
 struct resp_door_config {
     struct gate *gate;
     struct data *data;
+    /* Submits a client's change, if the layers above allow it. NULL: all are submitted. */
+    void (*guard_change)(struct gate *gate, struct data *data, struct table_change *change);
     struct mesh *mesh;           /* NULL: there are no other nodes */
     struct budget_share *budget; /* of the memory that connections hold; NULL: no bound but their own */
     uint32_t table;              /* what database 0 is */

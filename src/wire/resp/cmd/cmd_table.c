@@ -10,7 +10,6 @@
 
 #include "base/mem.h"
 #include "data/project_tables.h"
-#include "job/standing/stream_guard.h"
 #include "model/catalog/catalog_home.h"
 #include "router/admin/table_change.h"
 #include "wire/resp/cmd/cmd_door.h"
@@ -55,7 +54,9 @@ static void ask(struct table_job *j, enum table_verb verb, void (*answered)(stru
     j->change.verb = (uint8_t)verb;
     j->change.done = on_change_done;
     j->change.err = (struct error){0};
-    stream_guard_submit(j->cmd->door->gate, j->cmd->door->config.data, &j->change);
+    const struct resp_door *door = j->cmd->door;
+    if (door->config.guard_change != NULL) door->config.guard_change(door->gate, door->config.data, &j->change);
+    else table_change_submit(door->gate, &j->change);
 }
 
 /* False: there is no room for the command, and the error is written. */
