@@ -30,7 +30,7 @@ function variables({ user, password = 'PASSWORD', key = 'KEY', secret = 'SECRET'
       KAFKA_SASL_USERNAME: user, KAFKA_SASL_PASSWORD: password },
     'S3 and DynamoDB': { AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret, AWS_REGION: 'us-east-1', AWS_DEFAULT_REGION: 'us-east-1',
       AWS_ENDPOINT_URL: endpoint, AWS_ENDPOINT_URL_S3: endpoint, AWS_ENDPOINT_URL_DYNAMODB: endpoint },
-    cairn: { CAIRN_ADDRESS: all, CAIRN_USER: user, CAIRN_PASSWORD: password },
+    cairn: { CAIRN_ADDRESS: address, CAIRN_NODES: all, CAIRN_USER: user, CAIRN_PASSWORD: password },
   };
 }
 

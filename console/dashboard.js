@@ -1,6 +1,6 @@
 // The first page within a project: its use, its connection strings and its branches.
 // SPDX-License-Identifier: Apache-2.0
-import { get, visited } from './api.js';
+import { get, post, visited } from './api.js';
 import { administers, cluster } from './cluster.js';
 import { connectionStrings } from './connect.js';
 import { badge, card, fill, h, loader, oneAtATime, table } from './dom.js';
@@ -19,8 +19,7 @@ export async function projectBranches(changed) {
 
 /** A project sees one share: its own, or as a branch its parent's. */
 async function use() {
-  const [[name, ofShare] = []] = await readShares();
-  const project = cluster.projects?.find(each => each.name === cluster.project && each.state === 'open') ?? cluster.status;
+  const [[[name, ofShare] = []], project] = await Promise.all([readShares(), post('project', { use: true })]);
   return card('Use and limits', name && name !== cluster.project && `it counts against the share of ${name}`, meters(project, ofShare));
 }
 

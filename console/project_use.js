@@ -21,17 +21,24 @@ function meter(label, used, limit, show) {
     isLimited && h(`div.bar.${tone}`, { role: 'img', 'aria-label': `${label}: ${count(100 * share)} % of the limit` }, h('span', { style: { width: `${100 * share}%` } })));
 }
 
-const storedMeter = ({ use, limits, share }, ofShare = {}) => use
-  ? meter('Stored', use.live_bytes, limits?.stored_bytes, bytes)
-  : meter('Stored', ofShare.stored_bytes, share?.stored_bytes ?? ofShare.stored_limit, bytes);
+/** A share's limit applies to a project and its branches together, so their sum is shown too if it is larger. */
+function storedMeters({ use, limits, share }, ofShare) {
+  if (!use) return meter('Stored', ofShare.stored_bytes, share?.stored_bytes ?? ofShare.stored_limit, bytes);
+  const isShared = Number(ofShare.stored_limit) === limits.stored_bytes && Number(ofShare.stored_bytes) > use.live_bytes;
+  return [meter('Stored', use.live_bytes, limits.stored_bytes, bytes), isShared && meter('Stored in the share', ofShare.stored_bytes, limits.stored_bytes, bytes)];
+}
+
+/** These limits apply to each node, so the node that has the most stands against them. */
+const nodeMeter = (label, total, ofNode, limit, show) => limit > 0 ? meter(`${label}, busiest node`, ofNode, limit, show) : meter(label, total, 0, show);
 
 /** `project` is one of /api/projects, as far as the user may read that. `ofShare` is its row of readShares. */
 export function meters(project, ofShare = {}) {
   const { use, limits = {}, share = {} } = project;
   const [memoryLimit, longLimit] = [share.memory_bytes ?? ofShare.memory_limit, share.long_statements ?? ofShare.long_statements_limit];
-  return h('div.meters', {}, storedMeter(project, ofShare),
+  return h('div.meters', {}, storedMeters(project, ofShare),
     use && [meter('History', use.history_bytes, 0, bytes), meter('Held for readers', use.held_bytes, 0, bytes),
-      meter('Spilled', use.spill_bytes, limits.spill_bytes, bytes), meter('Connections', use.connections, limits.connections, count)],
+      nodeMeter('Spilled', use.spill_bytes, use.node_spill_bytes, limits.spill_bytes, bytes),
+      nodeMeter('Connections', use.connections, use.node_connections, limits.connections, count)],
     (!use || memoryLimit > 0) && meter('Memory', ofShare.memory_bytes, memoryLimit, bytes),
     (!use || longLimit > 0) && meter('Long statements', ofShare.long_statements, longLimit, count),
     meter('Running time', ofShare.running_ms, 0, duration));

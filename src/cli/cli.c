@@ -140,13 +140,20 @@ static bool option_take(const struct cli_option *options, size_t count, int argc
     return option_set(o, equals != NULL ? equals + 1 : argv[++*at]);
 }
 
+/* An environment file has both. Whoever sets another CAIRN_ADDRESS afterwards means that one alone. */
+static bool begins_with_address(const char *nodes, const char *address)
+{
+    return nodes != NULL && strncmp(nodes, address, strlen(address)) == 0 && nodes[strlen(address)] == ',';
+}
+
 static bool take_address_variable(const struct cli_option *address)
 {
-    const char *value = getenv("CAIRN_ADDRESS");
+    const char *value = getenv("CAIRN_ADDRESS"), *nodes = getenv("CAIRN_NODES");
     struct error err = {0};
     if (value == NULL || value[0] == 0) return true;
+    if (address->type == CLI_ADDRESS && begins_with_address(nodes, value)) value = nodes;
     if (address->type == CLI_ADDRESS && address_list_check(value, &err) != ST_OK) {
-        cli_error("CAIRN_ADDRESS: %s", err.text);
+        cli_error("%s: %s", value == nodes ? "CAIRN_NODES" : "CAIRN_ADDRESS", err.text);
         return false;
     }
     *(const char **)address->out = value;

@@ -5,7 +5,8 @@
  * has at most one parameter, and the certificate authority is named by variables of its own.
  *
  * A variable lists all nodes only if every client that reads it takes a list. libpq does, but node-postgres, Prisma and SQLAlchemy read
- * DATABASE_URL and PGHOST too, and take one host. So does each Redis URL. Those lists have variables of their own. */
+ * DATABASE_URL and PGHOST too, and take one host. So does each Redis URL, and a script that puts CAIRN_ADDRESS into a URL. Those lists
+ * have variables of their own. */
 #include "cli/project_environment.h"
 
 #include <limits.h>
@@ -186,7 +187,8 @@ bool project_print_environment(const char *address, const json_t *login)
     put_databases(&e);
     put_kafka(&e);
     put_aws(&e);
-    put("CAIRN_ADDRESS", "%s", e.nodes);
+    put("CAIRN_ADDRESS", "%s", address);
+    put("CAIRN_NODES", "%s", e.nodes);
     put("CAIRN_USER", "%s", e.user);
     put("CAIRN_PASSWORD", "%s", e.password);
     if (e.has_tls) put_authority();

@@ -4,7 +4,9 @@
  * A project that has no limit must still leave places for others, whose needs nobody knows. So it may hold at most four times as many
  * places of a shard as are still free (Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches", 1998).
  * One greedy project then gets four fifths, and each further one four fifths of the rest. All branches of a project count as one more
- * project, so that they can take the places neither of their parent nor, by their number, of its neighbours. */
+ * project, so that they can take the places neither of their parent nor, by their number, of its neighbours.
+ *
+ * The rule is only a guess. So a project's own limit replaces it, and it does not bind a project that has the cluster to itself. */
 #include "data/account.h"
 
 #include <stdatomic.h>
@@ -173,9 +175,28 @@ static enum status refuse_for_others(const struct data *d, struct error *err)
                      name_of(d));
 }
 
+/* Nobody else can log in, except administrators, who have their reserve. */
+static bool is_alone(const struct policy *policy, uint32_t project)
+{
+    for (const struct project *other = policy->projects; other < policy->projects + policy->project_count; other++)
+        if (other->id != project && other->state == PROJECT_OPEN) return false;
+    for (const struct role *role = policy->roles; role < policy->roles + policy->role_count; role++)
+        if (role->can_log_in && !policy_administers(policy, role->id)) return false;
+    return policy_has_users(policy);
+}
+
+static bool may_take_last_places(const struct data *d, enum place_kind kind)
+{
+    const struct project *project = policy_project(policy_of(d), d->project);
+    const struct shard_accounts *shard = d->shard->accounts;
+    return project != NULL && shard->open[kind] <= shard->places[kind] &&
+           (project->limits.connections != 0 || (kind == PLACE_CLIENT && is_alone(policy_of(d), d->project)));
+}
+
 enum status account_move_connection(struct data *from, struct data *to, enum place_kind kind, struct error *err)
 {
-    if (to->project != PROJECT_DEFAULT && !leaves_places_for_others(to, kind, held_by_group(to, kind) + 1))
+    if (to->project != PROJECT_DEFAULT && !leaves_places_for_others(to, kind, held_by_group(to, kind) + 1) &&
+        !may_take_last_places(to, kind))
         return refuse_for_others(to, err);
     uint32_t limit = project_limits_of(policy_of(to), to->project).connections;
     bool fits = add_connection(to, kind) <= limit || limit == 0; /* it adds first, as other shards do the same */

@@ -25,7 +25,9 @@ struct account {
 struct account_host {
     void (*measure_disks)(void *ctx);    /* on shard 0: begins what ends with disk_use_note */
     void (*measure_projects)(void *ctx); /* on any shard: has shard 0 run sizes_measure_projects */
-    enum status (*list_sizes)(struct data *d, struct stored_objects *out, struct error *err); /* sizes_list */
+    /* sizes_list */
+    enum status (*list_sizes)(struct data *d, struct data_session *asker, struct stored_objects *out,
+                              struct error *err);
     void *ctx;
 };
 

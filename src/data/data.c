@@ -4,6 +4,7 @@
 #include "data/access/draft.h"
 #include "data/account.h"
 #include "data/backends.h"
+#include "data/cancel.h"
 #include "data/data_configure.h"
 #include "data/data_internal.h"
 #include "data/memory_pressure.h"
@@ -214,6 +215,7 @@ struct data_session *data_session_open(struct data *d, struct principal principa
     struct data_session *s = mem_zalloc(sizeof *s);
     s->data = data_ref(d);
     s->principal = principal;
+    list_init(&s->dependents);
     return s;
 }
 
@@ -237,6 +239,8 @@ bool data_set_frees_space(struct data_session *s, bool frees)
 void data_session_close(struct data_session *s)
 {
     if (s == NULL) return;
+    ASSERT(list_empty(&s->dependents));
+    if (link_linked(&s->in_dependents)) link_remove(&s->in_dependents);
     txn_abort(s);
     access_draft_roll_back(s, 0);
     results_clear(&s->results);
@@ -252,6 +256,16 @@ void data_cancel(struct data_session *s)
 {
     s->cancelled = true;
     if (s->sleeper != NULL) fiber_wake(s->sleeper);
+    for (struct link *k = list_first(&s->dependents); k != NULL; k = list_next(&s->dependents, k))
+        data_cancel(CONTAINER_OF(k, struct data_session, in_dependents));
+}
+
+void data_cancel_with(struct data_session *s, struct data_session *asker)
+{
+    if (asker == NULL) return;
+    s->cancelled = asker->cancelled;
+    s->deadline_ns = asker->deadline_ns;
+    list_push_back(&asker->dependents, &s->in_dependents);
 }
 
 void data_set_deadline(struct data_session *s, uint64_t timeout_ns)

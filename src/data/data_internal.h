@@ -101,6 +101,8 @@ struct data_session {
     bool patient;                            /* data_set_patient */
     struct wait_observer *observer;          /* or NULL */
     struct spill_allowance *spill_allowance; /* NULL: it has never had a limit */
+    struct list dependents;                  /* data_cancel_with: the sessions that are cancelled with this one */
+    struct link in_dependents;
     struct link in_sleepers;
     struct fiber *sleeper;
     struct buf results; /* struct buf: what the values of the last data_get point into */

@@ -4,6 +4,7 @@
 
 #include "base/cluster_version.h"
 #include "data/account.h"
+#include "data/cancel.h"
 #include "data/changes/project_holds.h"
 #include "data/disk_use.h"
 #include "data/projects.h"
@@ -22,14 +23,16 @@ static uint64_t now_ns(struct data *d) { return env_now_ns(env_loop_env(data_loo
 
 /* ---- one project ---- */
 
-/* `objects` may be NULL. */
-static enum status measure_holds(struct data *d, struct stored_objects *objects, uint64_t *out_bytes, struct error *err)
+/* `asker` and `objects` may be NULL. */
+static enum status measure_holds(struct data *d, struct data_session *asker, struct stored_objects *objects,
+                                 uint64_t *out_bytes, struct error *err)
 {
     struct data_session *s = data_session_open(d, PRINCIPAL_NODE);
     struct catalog_hold hold;
     struct buf holds = {0};
     enum status st = ST_OK;
     *out_bytes = 0;
+    data_cancel_with(s, asker);
     for (size_t at = 0; data_next_hold(d, &at, &hold);)
         if (hold.need == HOLD_NEEDS_VERSIONS && hold.state == HOLD_ACTIVE) buf_put(&holds, &hold, sizeof hold);
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(holds, struct catalog_hold); i++) {
@@ -43,12 +46,13 @@ static enum status measure_holds(struct data *d, struct stored_objects *objects,
     return st;
 }
 
-static enum status measure(struct data *d, struct stored_objects *objects, struct error *err)
+static enum status measure(struct data *d, struct data_session *asker, struct stored_objects *objects,
+                           struct error *err)
 {
     uint64_t held_bytes;
     data_ref(d);
-    enum status st = storage_meter_measure(d, objects, err);
-    if (st == ST_OK) st = measure_holds(d, objects, &held_bytes, err);
+    enum status st = storage_meter_measure(d, asker, objects, err);
+    if (st == ST_OK) st = measure_holds(d, asker, objects, &held_bytes, err);
     if (st == ST_OK) data_account(d)->held_bytes = held_bytes;
     data_unref(d);
     return st;
@@ -63,7 +67,7 @@ void sizes_measure_projects(void *of_default)
     for (uint32_t id = 0; !data_stopping(d) && (project = storage_meter_project_after(d, id)) != NULL;) {
         id = project->id;
         struct data *open = project->state == PROJECT_OPEN ? data_of_project(d, id) : NULL;
-        if (open != NULL) measure(open, NULL, &ignored);
+        if (open != NULL) measure(open, NULL, NULL, &ignored);
     }
     measuring_end(measuring_of_projects(d), now_ns(d));
 }
@@ -179,7 +183,8 @@ static void add_measured(void *use, uint32_t project, const struct account *acco
     use_of(use, project)->held_bytes += account->held_bytes;
 }
 
-static enum status gather(struct data *d, bool measures_projects, struct cluster_use *out, struct error *err)
+static enum status gather(struct data *d, struct data_session *asker, bool measures_projects, struct cluster_use *out,
+                          struct error *err)
 {
     d = data_of_default_project(d);
     enum status st = gate_require_version(data_gate(d), FEATURE_MEASURED_SIZES, "the sizes of projects", err);
@@ -187,6 +192,7 @@ static enum status gather(struct data *d, bool measures_projects, struct cluster
     struct data_session *s = data_session_open(d, PRINCIPAL_NODE);
     struct measuring *measuring = measuring_of_projects(d);
     uint64_t until_ns = now_ns(d) + PATIENCE_NS;
+    data_cancel_with(s, asker);
     if (measures_projects && measuring_begin(measuring, now_ns(d)))
         accounts_host(d)->measure_projects(accounts_host(d)->ctx);
     st = ask_nodes(s, out, err);
@@ -199,7 +205,7 @@ static enum status gather(struct data *d, bool measures_projects, struct cluster
 
 enum status cluster_use_gather(struct data *d, struct cluster_use *out, struct error *err)
 {
-    return gather(d, true, out, err);
+    return gather(d, NULL, true, out, err);
 }
 
 struct project_use cluster_use_of(const struct cluster_use *use, uint32_t project)
@@ -254,15 +260,17 @@ static void list_projects(const struct policy *policy, const struct cluster_use 
     out->project = own;
 }
 
-enum status sizes_list(struct data *d, struct stored_objects *out, struct error *err)
+enum status sizes_list(struct data *d, struct data_session *asker, struct stored_objects *out, struct error *err)
 {
     struct cluster_use use = {0};
     bool is_default = data_project(d) == PROJECT_DEFAULT;
     const struct project *project = policy_project(policy_of(d), data_project(d));
     out->project = arena_string(&out->arena, bytes_str(project != NULL ? project->name : "default"));
     data_ref(d);
-    enum status st = gather(d, is_default, &use, err);
-    if (st == ST_OK) st = measure(d, out, err);
+    enum status st = gather(d, asker, is_default, &use, err);
+    if (st == ST_OK) st = measure(d, asker, out, err);
+    /* Each model reports a cancel in its own way. */
+    if (st != ST_OK && asker != NULL && data_yield(asker, err) != ST_OK) st = err->status;
     if (st == ST_OK) list_history(d, &use, out);
     if (st == ST_OK && is_default) list_projects(policy_of(d), &use, out);
     cluster_use_deinit(&use);

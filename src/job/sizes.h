@@ -29,8 +29,9 @@ enum status cluster_use_gather(struct data *d, struct cluster_use *out, struct e
 struct project_use cluster_use_of(const struct cluster_use *use, uint32_t project);
 void cluster_use_deinit(struct cluster_use *use); /* also after an error */
 
-/* Appends each object of the project. For the default project, it adds the totals of all others. */
-enum status sizes_list(struct data *d, struct stored_objects *out, struct error *err);
+/* Appends each object of the project. For the default project, it adds the totals of all others. A cancel of `asker`, which may be
+ * NULL, ends it. */
+enum status sizes_list(struct data *d, struct data_session *asker, struct stored_objects *out, struct error *err);
 
 /* For account_host.measure_projects: a fiber's function, which notes the sizes of all open projects in their accounts. */
 void sizes_measure_projects(void *of_default);

@@ -18,6 +18,7 @@
 #include "data/access/project.h"
 #include "data/account.h"
 #include "data/bulk/transfer.h"
+#include "data/cancel.h"
 #include "data/projects.h"
 #include "data/shares.h"
 #include "data/stored_objects.h"
@@ -43,6 +44,7 @@ struct meter {
     struct buf chosen;   /* struct storage_account *: those that the present object counts for */
     struct data *data;   /* of the project that is being read */
     struct data_session *session;
+    struct data_session *asker; /* whose cancel ends the measuring; may be NULL */
     uint64_t passes;
     uint32_t last_in_turn; /* the project that was last measured without a request */
     struct error err;
@@ -179,7 +181,7 @@ static enum status measure_tables(struct meter *m)
 static enum status measure_sql(struct meter *m)
 {
     struct sql_error error;
-    if (stored_sizes_add(data_servers(m->data)->sql, accounts_of(m), account_count(m), &error)) return ST_OK;
+    if (stored_sizes_add(data_servers(m->data)->sql, m->asker, accounts_of(m), account_count(m), &error)) return ST_OK;
     return error_set(&m->err, ST_UNAVAILABLE, "%.200s", error.message);
 }
 
@@ -230,6 +232,7 @@ static enum status measure_buckets(struct meter *m)
     uint32_t table;
     if (data_internal_table_find(m->data, BLOB_TABLE, &table) != ST_OK) return ST_OK;
     blob_client_open(&client, data_servers(m->data)->files, PRINCIPAL_NODE);
+    data_cancel_with(client.session, m->asker);
     enum status st = bucket_list(&client, note_bucket, &names);
     for (size_t at = 0; st == ST_OK && at < names.n; at += strlen((const char *)names.p + at) + 1) {
         const char *name = (const char *)names.p + at;
@@ -292,6 +295,7 @@ static enum status measure_project(struct meter *m, struct data *data)
     enum status st = ST_OK;
     m->data = data;
     m->session = data_session_open(data, PRINCIPAL_NODE);
+    data_cancel_with(m->session, m->asker);
     for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(steps); i++) st = steps[i](m);
     data_session_close(m->session);
     return st;
@@ -343,9 +347,10 @@ enum status storage_meter_with_copy(struct data *d, uint32_t family, uint32_t co
     return st == ST_OK ? ST_OK : error_set(err, st, "%s", m.err.text);
 }
 
-enum status storage_meter_measure(struct data *d, struct stored_objects *objects, struct error *err)
+enum status storage_meter_measure(struct data *d, struct data_session *asker, struct stored_objects *objects,
+                                  struct error *err)
 {
-    struct meter m = {0};
+    struct meter m = {.asker = asker};
     buf_put(&m.accounts, &(struct storage_account){.has_everything = true, .objects = objects},
             sizeof(struct storage_account));
     data_ref(d);
@@ -365,7 +370,7 @@ static void measure_branch(struct data *d, uint32_t id, uint64_t limit)
     struct error err;
     if (account == NULL || (account->measurings_due == 0 && account->live_bytes < limit)) return;
     if (account->measurings_due != 0) account->measurings_due--; /* only the node's meter lowers it */
-    if (storage_meter_measure(branch, NULL, &err) != ST_OK && !data_stopping(d))
+    if (storage_meter_measure(branch, NULL, NULL, &err) != ST_OK && !data_stopping(d))
         diag(DIAG_INFO, "share.unmeasured why=\"%s\"", err.text);
 }
 

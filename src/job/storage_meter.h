@@ -14,6 +14,7 @@
 #include "base/status.h"
 
 struct data;
+struct data_session;
 struct project;
 struct stored_objects;
 
@@ -21,8 +22,10 @@ void storage_meter_start(struct data *of_default);
 /* What the share of the project `family` would store with one more copy of the project `copied`. Blocks; on any shard. */
 enum status storage_meter_with_copy(struct data *d, uint32_t family, uint32_t copied, uint64_t *out_bytes,
                                     struct error *err);
-/* Notes the project's live bytes in its account, and lists what has them in `objects`, which may be NULL. Blocks; on any shard. */
-enum status storage_meter_measure(struct data *d, struct stored_objects *objects, struct error *err);
+/* Notes the project's live bytes in its account, and lists what has them in `objects`, which may be NULL. A cancel of `asker`, which may
+ * be NULL too, ends it. Blocks; on any shard. */
+enum status storage_meter_measure(struct data *d, struct data_session *asker, struct stored_objects *objects,
+                                  struct error *err);
 /* Goes through the projects by their ids, because the policy may change while a caller waits. NULL after the last. */
 const struct project *storage_meter_project_after(const struct data *d, uint32_t id);
 

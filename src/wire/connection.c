@@ -226,7 +226,7 @@ static void forget_stream(struct connection *c)
     c->intake = NULL;
     c->stream = NULL;
     c->all->front_ends[c->protocol].open_count--;
-    account_disconnect(c->data, PLACE_CLIENT);
+    account_disconnect(c->is_unproven ? c->all->data : c->data, PLACE_CLIENT);
     c->all->moved_count -= c->was_moved;
     if (c->user_count != NULL) --*c->user_count;
     c->all->left(c->all->ctx);
@@ -410,7 +410,7 @@ static enum status refuse_place(struct connection *c)
     return ST_OVERLOADED;
 }
 
-enum status connection_enter_project(struct connection *c, struct error *err)
+static enum status enter_project(struct connection *c, bool is_proven, struct error *err)
 {
     if (c->principal.project == data_project(c->data))
         return account_check_login(c->data, c->principal, err) == ST_OK ? ST_OK : refuse_place(c);
@@ -422,7 +422,8 @@ enum status connection_enter_project(struct connection *c, struct error *err)
                    ? error_set(err, ST_DENIED, "a connection stays in the project of its first login: open another one")
                    : error_set(err, ST_UNAVAILABLE, "this node does not serve the project now");
     }
-    if (account_move_connection(c->data, data, PLACE_CLIENT, err) != ST_OK) return refuse_place(c);
+    if (is_proven && account_move_connection(c->data, data, PLACE_CLIENT, err) != ST_OK) return refuse_place(c);
+    c->is_unproven = !is_proven;
     backend_close(&c->backend);
     data_unref(c->data);
     c->data = data_ref(data);
@@ -430,6 +431,18 @@ enum status connection_enter_project(struct connection *c, struct error *err)
     if (c->type->is_backend)
         backend_open(&c->backend, data, &backend_type, c->protocol, &c->principal, env_stream_peer(c->stream));
     return ST_OK;
+}
+
+enum status connection_enter_project(struct connection *c, struct error *err) { return enter_project(c, true, err); }
+enum status connection_claim_project(struct connection *c, struct error *err) { return enter_project(c, false, err); }
+
+/* The client may have left during its login, and then it has no place to move. */
+enum status connection_take_place(struct connection *c, struct principal principal, struct error *err)
+{
+    if (!c->is_unproven || c->stream == NULL) return account_check_login(c->data, principal, err);
+    enum status st = account_move_connection(c->all->data, c->data, PLACE_CLIENT, err);
+    c->is_unproven = st != ST_OK;
+    return st;
 }
 
 void connections_close_project(struct connections *all, const struct data *data)

@@ -96,6 +96,7 @@ struct connection {
     struct buf arrived; /* takes the stream's data while the input is borrowed */
     size_t input_at, awaited_bytes;
     bool is_borrowed, was_moved;
+    bool is_unproven; /* it is in a project, but still counts for the default one: see connection_claim_project */
     _Atomic unsigned *user_count; /* the one of connections.of_user that counts it; or NULL */
     size_t request_count, request_bytes;
     struct fiber *waiter;
@@ -133,6 +134,10 @@ void connections_stop(struct connections *all);
  * project. A connection leaves only the default project, and must by then keep nothing of that one's server. After an error the
  * principal is nobody, so a front end must close the connection if the default project needs no login. */
 enum status connection_enter_project(struct connection *connection, struct error *err);
+/* The same for a front end that needs the project's server before the login. The connection takes none of the project's places until
+ * connection_take_place, which follows the login. That fails with ST_OVERLOADED, and the connection must then be closed. */
+enum status connection_claim_project(struct connection *connection, struct error *err);
+enum status connection_take_place(struct connection *connection, struct principal principal, struct error *err);
 void connection_logged_in(struct connection *connection);
 /* Before a session begins: hands the client to the shard that leads its database, if that is another one of this node and has room.
  * There it begins again with `message`, which is the borrowed one. True: here it is closed. */

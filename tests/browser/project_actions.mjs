@@ -92,15 +92,12 @@ async function manage() {
   assert.deepEqual(Object.fromEntries(Object.entries(blog).map(([name, value]) => [name, renewed(value)])), printed);
 }
 
-/** The answer stands for that of a node that keeps projects' accounts. */
+/** Each of two nodes has about 20 connections, and may have 50. */
 async function drawsAccounts() {
-  await page.route('**/api/projects', route => route.fulfill({ json: { projects: [{ id: 1, name: 'shop', state: 'open', created_ms: 1, users: 1, partitions: 1,
-    use: { live_bytes: 900 << 20, history_bytes: 5 << 20, held_bytes: 0, spill_bytes: 0, connections: 40 }, limits: { stored_bytes: 1 << 30, connections: 40 } }] } }));
-  await page.getByRole('img', { name: 'Stored: 88 % of the limit' }).waitFor();
-  await page.getByRole('img', { name: 'Connections: 100 % of the limit' }).waitFor();
-  assert.equal(await page.getByRole('img', { name: /^Spilled/ }).count(), 0);
+  await page.getByRole('img', { name: /^Connections, busiest node: [45]\d % of the limit/ }).waitFor();
+  await page.getByRole('img', { name: 'Spilled, busiest node: 0 % of the limit' }).waitFor();
+  await page.getByRole('img', { name: 'Stored: 0 % of the limit' }).waitFor();
   await done('accounts');
-  await page.unroute('**/api/projects');
 }
 
 async function oversee() {
@@ -149,6 +146,7 @@ async function visit() {
 
 async function lesserRights() {
   await logIn('app~shop', shopPassword, { colorScheme: 'dark' });
+  await drawsAccounts();
   await act('Branch shop', 'Create branch', 'mine');
   await newLogin();
   await act('Reset mine', 'Reset branch');
@@ -160,6 +158,8 @@ async function lesserRights() {
   await logIn('clerk~shop', password, { viewport: { width: 420, height: 800 } });
   await sees('None that you administer.');
   await sees('clerk~shop:PASSWORD@');
+  await sees('Running time');
+  assert.equal(await page.getByText('Connections').count(), 0);
   assert.equal(await actions().count(), 0);
   await done('narrow');
   await isRefused('create', 'drop', 'undo', 'enter', 'branch', 'reset', 'drop-branch');

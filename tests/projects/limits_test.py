@@ -195,6 +195,24 @@ def connections(protocol, held, hog):
     assert take_all(held, PROTOCOLS[protocol], hog) == 1, "all protocols count together"
 
 
+def strangers(held, hog):
+    """They name the project, and never log in."""
+    share(hog, connections=2)
+    for _ in range(3):
+        client = held.enter_context(socket.create_connection((node.host, node.port), PATIENCE_SECONDS))
+        startup = f"user\0{hog.user}\0\0".encode()
+        client.sendall(struct.pack(">ii", 8 + len(startup), 3 << 16) + startup)
+        assert client.recv(1) == b"R"
+        forged = f"AWSAccessKeyId={hog.key}&Expires=4000000000&Signature=AAAA"
+        for path in f"/files~{hog.name}/a", f"/files/a?{forged}":
+            client = held.enter_context(contextlib.closing(http.client.HTTPConnection(node.host, node.port)))
+            client.request("GET", path)
+            assert client.getresponse().status == 403
+    assert listed(hog)["use"]["connections"] == 0
+    held.callback(open_sql(hog).close)
+    assert take_all(held, PROTOCOLS["S3"], hog) == 1
+
+
 def all_places(protocol, held, hog):
     assert CLIENTS_MAX // 2 < take_all(held, CLIENTS[protocol], hog) <= CLIENTS_MAX * 5 // 6
 
@@ -328,6 +346,7 @@ SORTS = neighbour_runs("SET cairn.statement_memory = '1MB'", SORT)
 RESOURCES = [
     *((f"connections of {name}", partial(connections, name), lambda name=name: PROTOCOLS[name](neighbour).close())
       for name in PROTOCOLS),
+    ("connections of strangers", strangers, others_connect),
     *((f"clients-max, by {name}", partial(all_places, name), others_connect) for name in ("Redis", "SQL", "Kafka")),
     ("clients-max, by branches", places_by_branches, others_connect),
     ("stored bytes", stored_bytes, INSERTS),
@@ -367,6 +386,19 @@ def default_project(clerk):
         others_connect()
 
 
+def projects_that_may_take_all():
+    """One that has the cluster to itself, and one whose own limit allows it."""
+    alone = create_project(node, "alone")
+    for has_limit in False, True:
+        await_free_places()
+        with contextlib.ExitStack() as held:
+            assert CLIENTS_MAX <= take_all(held, open_redis, alone) <= CLIENTS_MAX + 1  # a shard rounds its part up
+            open_sql(root).close()
+        if not has_limit:
+            create_project(node, "beside")
+            share(alone, connections=CLIENTS_MAX)
+
+
 def await_free_places():
     wait_until(lambda: node.metric("cairn_project_connections") == 1, "only this request has a connection")
 
@@ -381,6 +413,12 @@ with Cluster(sys.argv[1], options=OPTIONS) as cluster:
     node.login = root.user, root.password
     await_free_places()
     user = administrators_have_a_reserve()
+    await_free_places()
+    with contextlib.closing(open_sql(root)) as session:
+        run(session, "ALTER USER clerk NOLOGIN")
+    projects_that_may_take_all()
+    with contextlib.closing(open_sql(root)) as session:
+        run(session, "ALTER USER clerk LOGIN")
     await_free_places()
     neighbour = create_project(node, "neighbour")
     neighbour_runs(f"CREATE TABLE notes AS {ROWS.format(1)}")()

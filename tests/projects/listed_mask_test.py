@@ -68,6 +68,25 @@ SELECT cairn.commit_offset({S}, 'prices', 0, 0, 1);
 CREATE MATERIALIZED VIEW emails WITH (continuous, topic = 'emails', files = '/uploads/public/emails',
     files_interval = '100 ms') AS SELECT email, count(*) FROM people GROUP BY 1;
 CREATE MATERIALIZED VIEW seen WITH (continuous) AS SELECT DISTINCT who FROM read_topic('events') AS t (who text);
+CREATE MATERIALIZED VIEW careful WITH (continuous, on_error = 'skip', on_lost_input = 'fail') AS
+    SELECT who FROM read_topic('private') AS t (who int);
+CREATE MATERIALIZED VIEW resumed WITH (continuous, start_at = '{{"private": [5], "events": [5]}}') AS
+    SELECT who FROM read_topic('private') AS a (who text) UNION ALL SELECT who FROM read_topic('events') AS b (who text);
+CREATE MATERIALIZED VIEW recent WITH (continuous, start_at = 'latest') AS
+    SELECT who FROM read_topic('private') AS t (who text);
+CREATE MATERIALIZED VIEW windows WITH (continuous, watermark = '1 second') AS SELECT window_start, count(who)
+    FROM read_stream('visits') AS t (who text, seen timestamp), tumble(seen, '1 minute') GROUP BY 1;
+CREATE MATERIALIZED VIEW relayed WITH (continuous, store_rows = off, lookup = 'people', topic = 'relayed') AS
+    SELECT email FROM read_topic('events') AS t (n int) JOIN people ON id = n;
+CREATE MATERIALIZED VIEW waiting WITH (continuous, store_rows = off, topic = 'waiting', sinks = off) AS
+    SELECT who FROM read_topic('events') AS t (who text);
+CREATE MATERIALIZED VIEW looked_up WITH (continuous, lookup = 'people') AS
+    SELECT email FROM read_topic('events') AS t (n int) JOIN people ON id = n;
+ALTER MATERIALIZED VIEW looked_up SET (paused);
+CREATE MATERIALIZED VIEW rejecting WITH (continuous, files = '/uploads/rejecting', files_interval = '100 ms',
+    on_sink_error = 'skip') AS SELECT email, 'infinity'::timestamp AS never FROM people WHERE id = 1;
+CREATE EXTENSION pg_cron;
+SELECT cron.schedule({S}, '1 seconds', 'SELECT ' || {S});
 CREATE MATERIALIZED VIEW of_file AS SELECT * FROM read_text('/uploads/private.txt');
 CREATE MATERIALIZED VIEW of_keys AS SELECT key, value FROM cairn.entries('default');
 ANALYZE;
@@ -131,8 +150,12 @@ bucket uploads
 """
 RECORDS = "SELECT _key, _value, _headers FROM read_topic('{}') AS t (_key text, _value text, _headers jsonb)"
 OWN_VIEWS = ["partitions", "placements", "continuous_views", "jobs", "job_attempts", "job_counters", "progress",
-             "locks", "holds", "undoable()"]
-TOPICS = ["events", "private", "prices", "emails"]
+             "locks", "holds", "undoable()", "set_aside_rows('careful')", "late_rows('windows')",
+             "rejected_rows('rejecting')", "sizes"]
+TOPICS = ["events", "private", "prices", "emails", "relayed", "waiting", "copied"]
+# The values of its second topic are no JSON, so they become dead letters.
+TOPOLOGY = {"name": "copier", "stages": [{"name": "a", "topic": "private"}, {"name": "b", "topic": "texts"},
+                                         {"name": "c", "input": ["a", "b"], "topic": "copied"}]}
 
 
 def connect(project, database="store"):
@@ -205,6 +228,8 @@ def fill_keys_and_files(project):
     store.set("user:1", MARKER, ex=100000)
     store.hset("user:2", mapping={"email": MARKER, "plan": "gold", MARKER: 1})
     store.xadd("stream", {"f": MARKER})
+    for minute in (9, 0):
+        store.xadd("visits", {"who": MARKER, "seen": f"2020-01-01 00:0{minute}"})
     keys(project, 3).rpush("list", MARKER)
     s3.create_bucket(Bucket="uploads")
     s3.put_bucket_versioning(Bucket="uploads", VersioningConfiguration={"Status": "Enabled"})
@@ -249,9 +274,16 @@ def fill(project):
         *(f"SELECT cairn.create_topic('{topic}')" for topic in TOPICS), database="cairn")
     fill_keys_and_files(project)
     fill_documents_and_items(project)
-    sql(project, *SCHEMA)
+    sql(project, "SELECT cairn.create_topic('texts')", f"SELECT cairn.produce('texts', 'k', {S})", *SCHEMA)
+    node.login = project.user, project.password
+    assert node.http("POST", "/api/jobs", json.dumps({"type": "topology", "topology": TOPOLOGY}))[0] < 300
+    node.login = None
     sql(project, f"CREATE TABLE elsewhere AS SELECT {S} AS v", database="postgres")
     wait_for_sinks(project)
+    wait_until(lambda: sql(project, "SELECT 1 FROM cron.job_run_details WHERE status = 'failed'"), "the schedule runs")
+    sql(project, "UPDATE cron.job SET active = false")
+    wait_until(lambda: keys(project).exists("copier:dead") and sql(project, RECORDS.format("copied")),
+               "the topology runs")
 
 
 def wait_for_sinks(project):
@@ -259,6 +291,8 @@ def wait_for_sinks(project):
         wait_until(lambda: len(run(connection, RECORDS.format("emails"))) == 200, "the view writes its topic")
         wait_until(lambda: attempt(connection, "SELECT count(*) FROM read_parquet('/uploads/public/emails/*')")
                    == [(200,)], "the view writes its files")
+        wait_until(lambda: len(run(connection, RECORDS.format("relayed"))) == 200, "a view without rows writes too")
+        wait_until(lambda: run(connection, "SELECT 1 FROM cairn.rejected_rows('rejecting')"), "a sink rejects its row")
 
 
 def read_database(project, database, times):
@@ -343,7 +377,9 @@ def test_readers_find_the_marker_in_the_parent():
                 'cairn: wide."t$rows"', 'cairn: wide."by_v$rows"', "past people", "large objects", "parquet",
                 "documents as of", "topic emails", "topic private", "group", "keys 0", "keys 3", "cql",
                 "collection view", "index of documents", "versions", "file public/logo", "file avatars/1", "items",
-                "stream of items"}
+                "stream of items", "store: looked_up", "store: resumed", "topic relayed", "topic copied",
+                "store: cairn.set_aside_rows('careful')", "store: cairn.late_rows('windows')",
+                "store: cairn.rejected_rows('rejecting')", "store: cron.job", "store: cron.job_run_details"}
     wait_until(lambda: MARKER in str(sql(shop, "TABLE cairn.partitions")) or
                MARKER.encode().hex() in str(sql(shop, "TABLE cairn.partitions")), "a table splits at a marked key")
     assert not expected - (found := finders(shop)), expected - found
@@ -353,6 +389,8 @@ def check_listed_values(copy):
     assert sql(copy, "SELECT id, email, note, mood, born::text, loud FROM people WHERE email = 'user7@example.com'") \
         == [(7, "user7@example.com", None, "glad", "2000-01-01", "user7@example.com!")]
     for table, count in {"orders": 200, "ranged": 200, "y1": 1, "audit": 0, "unlisted": 0, "earlier": 200,
+                         "looked_up": 200, "resumed": 250, "cron.job": 0,
+                         "pg_class WHERE 'on_lost_input=fail' = ANY (reloptions)": 1,
                          "emails": 200, "pg_stats WHERE attname = 'note' AND null_frac = 1": 1,
                          "pg_largeobject_metadata": 1,
                          "pg_trigger WHERE tgenabled = 'A'": 2, "pg_event_trigger WHERE evtenabled = 'A'": 1,
@@ -379,9 +417,15 @@ def check_listed_values(copy):
 
 def test_list():
     copy, notices = branch("masked", mask_option(MASK + "table public.absent\n"), by=shop)
-    for notice in ("topic emails is the sink", "of_file of database store is left empty", "lists table public.absent"):
+    for notice in ("topic emails is the sink", "of_file of database store is left empty", "lists table public.absent",
+                   "recent of database store loses its option start_at"):
         assert notice in notices, notices
+    assert "loses the effect" not in notices, notices
     check_listed_values(copy)
+    sql(copy, "ALTER EVENT TRIGGER every_change DISABLE", "ALTER MATERIALIZED VIEW waiting SET (sinks = on)",
+        """SELECT cairn.produce('private', 'k', '{"who": "new"}')""")
+    wait_until(lambda: len(sql(copy, RECORDS.format("waiting"))) == 250, "the sink writes what has waited")
+    wait_until(lambda: sql(copy, "TABLE recent") == [("new",)], "the view reads the first record of the new topic")
     assert not (found := finders(copy)), found
     assert not (found := finders(branch("child", parent="masked", by=copy)[0])), found
     command("create", "older", "--project", "masked", "--at", filled_at, by=copy, refusal="did not exist at that time")
@@ -435,6 +479,7 @@ def test_draft():
     for line in ("table public.people\n    keep id\n    replace email with left(md5(", "drop note", "cql wide.t",
                  "dynamodb items", "collection app.items", "keys default", "topic events", "bucket uploads"):
         assert line in draft, (line, draft)
+    assert "cron." not in draft
     copy, _ = branch("drafted", mask_option(draft))
     assert sql(copy, "SELECT count(*) FROM orders JOIN people USING (email)") == [(200,)]
     assert not (found := finders(copy)), found
@@ -461,7 +506,9 @@ def test_refusals():
 def test_script_warns():
     _, notices = branch("scripted", mask_option("\\c store\nREFRESH MATERIALIZED VIEW later"))
     for notice in ("public.people of database store has triggers", "public.earlier of database store was not refreshed",
-                   "files in /uploads/public/emails", "materialized view of CQL", "draft-mask"):
+                   "files in /uploads/public/emails", "materialized view of CQL", "draft-mask",
+                   "looked_up of database store has the values that it looked up",
+                   "careful of database store has the records that it set aside"):
         assert notice in notices, notices
     assert "public.later" not in notices
 

@@ -156,6 +156,14 @@ def lists_buckets(variables):
         return False
 
 
+def is_shut_out(session):
+    try:
+        session.rows("TABLE zero")
+    except psycopg2.Error:
+        return True
+    return False
+
+
 def visits():
     for login, text in (shop, "whole cluster"), (WATCHER, "admin"):
         for verb in "enter", "leave":
@@ -184,18 +192,30 @@ def visits():
     assert again["PGPASSWORD"] != visit["PGPASSWORD"] and lists_buckets(again) and not lists_buckets(visit)
     cairn(ROOT, "project", "leave", "shop")
     assert not lists_buckets(again) and "wrong" in cairn(again, "user", "whoami", code=1)
-    try:
-        inside.rows("TABLE zero")
-        raise AssertionError("an open session outlasts the visit")
-    except psycopg2.Error:
-        assert owner.rows("TABLE shown") == [(0,)]
+    assert is_shut_out(inside) and owner.rows("TABLE shown") == [(0,)]
+
+
+def visits_end_with_rights():
+    kept = environment(cairn(ROOT, "project", "enter", "shop"))
+    root.rows("CREATE ROLE staff SUPERUSER")
+    for number, loss in enumerate(["REVOKE staff FROM {}", "ALTER USER {} NOLOGIN", "DROP USER {}",
+                                   "ALTER ROLE staff NOSUPERUSER"]):
+        deputy = Project("default", f"deputy{number}", "a-password", "", "")
+        root.rows(f"CREATE USER {deputy.user} PASSWORD '{deputy.password}' IN ROLE staff")
+        visit = environment(cairn(deputy, "project", "enter", "shop"))
+        inside = Session(first, Project("shop", visit["PGUSER"], visit["PGPASSWORD"], "", ""))
+        assert inside.rows("TABLE zero") and lists_buckets(visit)
+        root.rows(loss.format(deputy.user))
+        assert not lists_buckets(visit) and "wrong" in cairn(visit, "user", "whoami", code=1), loss
+        assert is_shut_out(inside), loss
+    assert lists_buckets(kept)
 
 
 def environment_names_all_nodes():
     nodes = ",".join(node.address for node in (second, first, third))
     copy = environment(cairn(blog, "branch", "create", "copy", "--project", "blog", address=second.address))
-    lists = ("REDIS_NODES", "CASSANDRA_NODES", "KAFKA_BOOTSTRAP_SERVERS", "CAIRN_ADDRESS")
-    assert all(copy[name] == nodes for name in lists), copy
+    lists = ("REDIS_NODES", "CASSANDRA_NODES", "KAFKA_BOOTSTRAP_SERVERS", "CAIRN_NODES")
+    assert all(copy[name] == nodes for name in lists) and copy["CAIRN_ADDRESS"] == second.address, copy
     assert all(f"@{second.address}/" in copy[name] for name in ("DATABASE_URL", "REDIS_URL")), copy
     assert copy["PGHOST"] == copy["CASSANDRA_CONTACT_POINTS"] == second.host
     outer, balancer = f"localhost:{second.port},localhost:{first.port}", f"localhost:{third.port}"
@@ -208,6 +228,8 @@ def environment_names_all_nodes():
     with pymongo.MongoClient(copy["MONGODB_URI"]) as client:
         assert client.get_default_database().things.count_documents({}) == 0
     assert "user app" in cairn(copy, "user", "whoami")
+    chosen = f"localhost:{second.port}"
+    assert chosen in cairn(copy | {"CAIRN_ADDRESS": chosen}, "user", "whoami", code=1), "the list no longer applies"
 
 
 def hot_keys_and_regions():
@@ -256,6 +278,7 @@ with tempfile.TemporaryDirectory() as directory:
             sessions_and_locks(pool)
             statements()
             visits()
+            visits_end_with_rights()
             hot_keys_and_regions()
             alerts_and_slots()
             environment_names_all_nodes()

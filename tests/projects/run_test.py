@@ -16,12 +16,13 @@ EXAMPLE = Path(__file__).parents[2] / "examples/shop"
 LINGERING = "setsid sh -c 'sleep 1000 & sleep 1000' > /dev/null 2>&1 & echo $PPID; "
 # It goes on until it has seen both kinds of faults. A repeated INSERT may find its first attempt.
 THROUGH_FAULTS = """
-import os, pathlib, sys, psycopg2
-ports = ",".join(node.split(":")[1] for node in os.environ["CAIRN_RUN_NODES"].split(","))
+import os, pathlib, subprocess, sys, psycopg2
+nodes = os.environ["CAIRN_NODES"]
+assert len(set(nodes.split(","))) == 3 and nodes == os.environ["REDIS_NODES"] == os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 def query(statement):
     while True:
         try:
-            connection = psycopg2.connect(host="127.0.0.1,127.0.0.1,127.0.0.1", port=ports, connect_timeout=2)
+            connection = psycopg2.connect(os.environ["DATABASE_NODES_URL"], connect_timeout=2)
             connection.autocommit = True
             cursor = connection.cursor()
             cursor.execute(statement + "; SELECT count(*) FROM t")
@@ -32,6 +33,8 @@ count = 0
 while not all(word in pathlib.Path(sys.argv[1]).read_text() for word in ("restarted node", "resumed node")):
     count += 1
     assert query(f"INSERT INTO t SELECT {count} FROM pg_sleep(0.1) ON CONFLICT DO NOTHING") == count
+subprocess.run(["cairn", "run", "--reset"], check=True)
+assert query("SELECT") == 0
 """
 
 

@@ -190,12 +190,19 @@ def dropped_project():
     wait_until(lambda: 4 * MIB < listed("blog")["held_bytes"] < 6 * MIB, "two replicas give the same figure")
 
 
+def cancel():
+    """The measuring waits for a majority, which is gone."""
+    run(session, "BEGIN; DECLARE sizes CURSOR FOR TABLE cairn.sizes; SET LOCAL statement_timeout = '1s'")
+    cluster.nodes[0].kill()
+    assert fails(session, "FETCH sizes") == "57014"
+
+
 # History counts once it is flushed, which by default takes a minute.
 with Cluster(sys.argv[1], 3, ["--engine-flush-interval", "500ms"]) as cluster:
     node = cluster.nodes[2]
     shop, blog = (create_project(node, name) for name in ("shop", "blog"))
     session = connect(node.port, user=shop.user, password=shop.password)
     for part in (tables, sampled_table, indexes, other_models, large_ordered_table, history, all_show_the_same, rights,
-                 workers_obey_temp_file_limit, dropped_project):
+                 workers_obey_temp_file_limit, dropped_project, cancel):
         print(part.__name__, flush=True)
         part()

@@ -126,16 +126,6 @@ static json_t *make_project(const struct keeper *k, const char *path, json_t *bo
 
 /* ---- environments ---- */
 
-static void export_addresses(const struct keeper *k)
-{
-    struct buf all = {0};
-    for (size_t i = 0; i < ARRAY_COUNT(misleading_variables); i++) unsetenv(misleading_variables[i]);
-    for (size_t i = 0; i < k->run->nodes; i++) buf_printf(&all, "%s%s", i != 0 ? "," : "", k->cluster.nodes[i].address);
-    buf_put_u8(&all, 0);
-    setenv(RUN_NODES_VARIABLE, (const char *)all.p, 1);
-    buf_deinit(&all);
-}
-
 /* No value needs quotes here, because the cluster has no TLS and the run chooses all names. */
 static void export_lines(FILE *file)
 {
@@ -232,7 +222,7 @@ int run_keep(const struct run *run, int first)
 {
     struct keeper k = {run, .first = first, .signals = signalfd(-1, &run->awaited, SFD_NONBLOCK | SFD_CLOEXEC)};
     bool ok = run_cluster_init(&k.cluster, run) && k.signals >= 0;
-    if (ok) export_addresses(&k);
+    for (size_t i = 0; i < ARRAY_COUNT(misleading_variables); i++) unsetenv(misleading_variables[i]);
     ok = ok && start_cluster(&k) && set_up(&k) && run_workers(&k);
     run_cluster_deinit(&k.cluster);
     if (k.status != 0 || (ok && !k.cluster.has_failed)) return k.status;

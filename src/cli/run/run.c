@@ -44,7 +44,7 @@ void run_help(void)
 /* A branch's own login may not reset it. The default project of a run needs none. */
 static int reset_branch(void)
 {
-    const char *nodes = getenv(RUN_NODES_VARIABLE), *branch = getenv(RUN_BRANCH_VARIABLE);
+    const char *nodes = getenv("CAIRN_NODES"), *branch = getenv(RUN_BRANCH_VARIABLE);
     if (nodes == NULL || branch == NULL) {
         cli_error("--reset works only in a command that 'cairn run' has started");
         return EXIT_USAGE;

@@ -1,11 +1,13 @@
 /* change.c - changes the policy in the catalog, by compare-and-set.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/audit.h"
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "data/access/access_internal.h"
 #include "data/access/draft.h"
 #include "data/access/follow.h"
 #include "data/access/prefix_grants.h"
+#include "data/access/project_visit.h"
 #include "data/access/role_options.h"
 #include "data/clock.h"
 #include "data/data.h"
@@ -150,6 +152,8 @@ static enum status compare_and_set(struct access *access,
         if (!policy_has_users(&policy)) access_make_password(of_default, policy.cluster_key, CLUSTER_KEY_LENGTH);
         st = attempt < ATTEMPTS_MAX ? edit(&policy, ctx, err)
                                     : error_set(err, ST_OVERLOADED, "too many changes of users at the same time");
+        if (st == ST_OK && access == of_default && gate_has_feature(data_gate(access->data), FEATURE_PROJECT_OVERSIGHT))
+            project_visits_follow_rights(&policy, &of_default->policy);
         if (st == ST_OK) policy_stamp_projects(&policy, &of_default->policy, data_wall_ms(access->data));
         if (st == ST_OK) st = policy_check_projects(&policy, err);
         if (st == ST_OK) st = access_encode_policy(&policy, &encoded, err);

@@ -20,6 +20,7 @@ enum { ATTEMPTS_MAX = 4 };
 struct visit_edit {
     const char *project;
     char visitor[FULL_ROLE_NAME_MAX + 1]; /* for the audit log; empty if nobody has logged in */
+    struct principal by;
     uint64_t now_ms;
     struct project_visit visit;
     bool was_overtaken; /* another request has begun the visit first, with the key that `visit` now has */
@@ -31,12 +32,19 @@ bool role_is_visitor(const struct role *role)
     return strncmp(role->name, VISITOR_ROLE, length) == 0 && (role->name[length] == 0 || role->name[length] == '.');
 }
 
-static void name_role(const struct access *access, struct principal by, char out[ROLE_NAME_MAX + 1])
+/* The id 0 stands for anybody in a cluster without users. */
+static bool may_visit(const struct policy *cluster, uint64_t user_id)
 {
-    const char *user = access_name(access, by);
+    const struct role *user = policy_role(cluster, user_id);
+    return user_id == 0 ? !policy_has_users(cluster)
+                        : user != NULL && user->can_log_in && policy_administers(cluster, user_id);
+}
+
+static void name_role(const char *user, uint64_t user_id, char out[ROLE_NAME_MAX + 1])
+{
     if (user == NULL) snprintf(out, ROLE_NAME_MAX + 1, VISITOR_ROLE);
     else if (snprintf(out, ROLE_NAME_MAX + 1, VISITOR_ROLE ".%s", user) > ROLE_NAME_MAX)
-        snprintf(out, ROLE_NAME_MAX + 1, VISITOR_ROLE ".%.24s.%" PRIu64, user, by.role_id);
+        snprintf(out, ROLE_NAME_MAX + 1, VISITOR_ROLE ".%.24s.%" PRIu64, user, user_id);
 }
 
 static enum status prepare(struct access *access, struct principal by, const char *project, struct visit_edit *out,
@@ -44,9 +52,9 @@ static enum status prepare(struct access *access, struct principal by, const cha
 {
     const char *visitor = access_audited_name(access, by);
     ASSERT(access->project == PROJECT_DEFAULT);
-    *out = (struct visit_edit){project, .now_ms = env_wall_ms(access->env)};
+    *out = (struct visit_edit){project, .by = by, .now_ms = env_wall_ms(access->env)};
     snprintf(out->visitor, sizeof out->visitor, "%s", visitor != NULL ? visitor : "");
-    name_role(access, by, out->visit.login.role);
+    name_role(access_name(access, by), by.role_id, out->visit.login.role);
     enum status st = gate_require_version(data_gate(access->data), FEATURE_PROJECT_OVERSIGHT, "entering a project",
                                           err);
     if (st == ST_OK && data_is_being_restored(access->data))
@@ -112,6 +120,8 @@ static enum status admit(struct policy *cluster, void *ctx, struct error *err)
     struct visit_edit *edit = ctx;
     struct project_login *login = &edit->visit.login;
     struct policy *users = NULL;
+    if (!edit->by.is_node && !may_visit(cluster, edit->by.role_id))
+        return error_set(err, ST_DENIED, "this user no longer administers the cluster");
     enum status st = find_users(cluster, edit->project, &users, err);
     if (st != ST_OK) return st;
     ASSERT(users != NULL);
@@ -158,7 +168,36 @@ enum status project_visit_begin(struct access *access, struct principal by, cons
 
 /* ---- ending ---- */
 
-/* It does not go through policy_apply, as a visit must end even if the project has dropped its other administrators. */
+/* It does not go through policy_apply, as a visit must end even if the project has dropped its other administrators. False: the
+ * project has no such role. */
+static bool lock_out(struct policy *users, const char *name)
+{
+    const struct role *found = policy_role_named(users, bytes_str(name));
+    if (found == NULL) return false;
+    struct role *role = &users->roles[found - users->roles];
+    role->can_log_in = false;
+    role->password = (struct scram_verifier){0};
+    drop_keys(users, role->id);
+    return true;
+}
+
+/* Dropped projects count too, because they can come back. */
+static void follow_user(struct policy *cluster, const struct policy *before, const char *user, uint64_t user_id)
+{
+    char name[ROLE_NAME_MAX + 1];
+    if (!may_visit(before, user_id) || may_visit(cluster, user_id)) return;
+    name_role(user, user_id, name);
+    for (size_t i = 0; i < cluster->project_count; i++) lock_out(&cluster->projects[i].policy, name);
+}
+
+void project_visits_follow_rights(struct policy *cluster, const struct policy *before)
+{
+    if (before->project_count == 0) return;
+    follow_user(cluster, before, NULL, 0);
+    for (size_t i = 0; i < before->role_count; i++)
+        follow_user(cluster, before, before->roles[i].name, before->roles[i].id);
+}
+
 static enum status dismiss(struct policy *cluster, void *ctx, struct error *err)
 {
     const struct visit_edit *edit = ctx;
@@ -166,13 +205,8 @@ static enum status dismiss(struct policy *cluster, void *ctx, struct error *err)
     enum status st = find_users(cluster, edit->project, &users, err);
     if (st != ST_OK) return st;
     ASSERT(users != NULL);
-    const struct role *found = policy_role_named(users, bytes_str(edit->visit.login.role));
-    if (found == NULL) return error_set(err, ST_NOT_FOUND, "this user has not entered project '%s'", edit->project);
-    struct role *role = &users->roles[found - users->roles];
-    role->can_log_in = false;
-    role->password = (struct scram_verifier){0};
-    drop_keys(users, role->id);
-    return ST_OK;
+    if (lock_out(users, edit->visit.login.role)) return ST_OK;
+    return error_set(err, ST_NOT_FOUND, "this user has not entered project '%s'", edit->project);
 }
 
 enum status project_visit_end(struct access *access, struct principal by, const char *project, struct error *err)

@@ -25,6 +25,9 @@ enum status project_visit_begin(struct access *access, struct principal by, cons
 /* Blocks. The visitor's open sessions lose their rights too. */
 enum status project_visit_end(struct access *access, struct principal by, const char *project, struct error *err);
 
+/* For each edit of the cluster's policy, so it does not block. Ends the visits of those whom the edit takes from its administrators. */
+void project_visits_follow_rights(struct policy *cluster, const struct policy *before);
+
 bool role_is_visitor(const struct role *role); /* of a role in a project */
 
 #endif

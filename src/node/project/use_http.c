@@ -215,7 +215,7 @@ void sizes_get(struct shard *s, struct http_exchange *x, const struct http_reque
     struct data *data;
     struct error err;
     enum status st = choose_project(x, r, &data, &err);
-    if (st == ST_OK) st = sizes_list(data, &objects, &err);
+    if (st == ST_OK) st = sizes_list(data, NULL, &objects, &err);
     if (st == ST_OK) {
         buf_put(&totals, &(struct project_totals){objects.project}, sizeof(struct project_totals));
         add_up(&objects, &totals);

@@ -69,8 +69,10 @@ static void note_placement(struct database_copy *copy, const struct placement *p
 
 static void note_object(struct database_copy *copy, const struct relation *object)
 {
+    /* What waits for a sink after a list was computed from masked rows, and a view that stores no rows has it nowhere else. */
+    bool keeps_sinks = !is_masked(copy) || copy->branching->purpose == COPY_AFTER_LIST;
     const uint32_t ids[] = {object->storage_id, object->move.storage_id, object->cache_id, object->continuous.state_id,
-                            is_masked(copy) ? 0 : object->continuous.sinks.state_id};
+                            keeps_sinks ? object->continuous.sinks.state_id : 0};
     for (size_t i = 0; i < ARRAY_COUNT(ids); i++) note_storage(copy, ids[i]);
     for (size_t i = 0; i < object->index_count; i++) {
         note_storage(copy, object->indexes[i].storage_id);

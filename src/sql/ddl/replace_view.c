@@ -32,7 +32,7 @@ bool continuous_check_loss(struct ddl *ddl, const struct relation *old, const st
     }
     sql_error_set(&told, "01000", "view \"%s\" loses the effect of records that %s no longer has", view->name, source);
     sql_error_hint(&told, "The option on_lost_input = 'fail' refuses such a statement.");
-    ddl->txn->notice(ddl->txn, "WARNING", &told);
+    if (ddl->txn->settings->warnings) ddl->txn->notice(ddl->txn, "WARNING", &told);
     *warned = true;
     return true;
 }

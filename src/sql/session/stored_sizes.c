@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/buf_array.h"
+#include "data/cancel.h"
 #include "data/stored_objects.h"
 #include "rowset/estimate.h"
 #include "sql/catalog/database_registry.h"
@@ -129,7 +130,16 @@ static bool charge_database(struct visit visit)
     return ok;
 }
 
-bool stored_sizes_add(struct sql_engine *engine, struct storage_account *accounts, size_t count, struct sql_error *err)
+static void open_reader(struct background_reader *reader, struct sql_engine *engine, struct data_session *asker,
+                        struct sql_error *err)
+{
+    background_reader_init(reader, engine, err);
+    data_cancel_with(reader->txn->data, asker);
+    data_cancel_with(reader->txn->side, asker);
+}
+
+bool stored_sizes_add(struct sql_engine *engine, struct data_session *asker, struct storage_account *accounts,
+                      size_t count, struct sql_error *err)
 {
     struct background_reader reader;
     struct arena arena = {0};
@@ -137,7 +147,7 @@ bool stored_sizes_add(struct sql_engine *engine, struct storage_account *account
     size_t database_count = 0;
     uint32_t table;
     if (!database_find_default(engine->options.data, &table)) return true;
-    background_reader_init(&reader, engine, err);
+    open_reader(&reader, engine, asker, err);
     bool ok = database_open(reader.txn, SQL_DEFAULT_DATABASE, &reader.txn->database, err) &&
               database_list(reader.txn, &arena, &databases, &database_count, err);
     background_reader_deinit(&reader);
@@ -146,7 +156,7 @@ bool stored_sizes_add(struct sql_engine *engine, struct storage_account *account
         if (data_internal_table_find(engine->options.data, database_table_name(&name, databases[i].oid), &table) !=
             ST_OK)
             continue; /* it is unused, and opening it would create its table */
-        background_reader_init(&reader, engine, err);
+        open_reader(&reader, engine, asker, err);
         snprintf(reader.txn->names.database_name, sizeof reader.txn->names.database_name, "%s", databases[i].name);
         ok = database_open(reader.txn, databases[i].name, &reader.txn->database, err) &&
              catalog_refresh(reader.txn, err) && charge_database((struct visit){reader.txn, accounts, count, err});

@@ -7,7 +7,8 @@
 
 #include "sql/session/stored_charges.h"
 
-/* Adds to the bytes of each account. */
-bool stored_sizes_add(struct sql_engine *engine, struct storage_account *accounts, size_t count, struct sql_error *err);
+/* Adds to the bytes of each account. A cancel of `asker`, which may be NULL, ends it. */
+bool stored_sizes_add(struct sql_engine *engine, struct data_session *asker, struct storage_account *accounts,
+                      size_t count, struct sql_error *err);
 
 #endif

@@ -18,7 +18,8 @@ bool cluster_sizes_rows(struct system_scan *scan)
     struct data *data = data_of(txn->side);
     struct stored_objects objects = {0};
     bool ok = privileges_check_cluster(txn, MAY_MONITOR, scan->context.error) &&
-              sql_txn_ok(txn, accounts_host(data)->list_sizes(data, &objects, &txn->data_error), scan->context.error);
+              sql_txn_ok(txn, accounts_host(data)->list_sizes(data, txn->side, &objects, &txn->data_error),
+                         scan->context.error);
     for (size_t i = 0; ok && i < stored_objects_count(&objects); i++) {
         const struct stored_object *object = stored_object_at(&objects, i);
         row_begin(scan);

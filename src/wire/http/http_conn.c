@@ -99,6 +99,7 @@ struct http_conn {
     struct http_transfer *transfer; /* TRANSFER */
     struct backend backend;
     struct data *listed_in; /* a reference to the project that has the backend; NULL: the default one */
+    bool has_place;         /* it counts for that project; else for the default one */
 };
 
 struct http_exchange {
@@ -157,7 +158,7 @@ static void conn_end(struct http_conn *c)
         http_transfer_wake(c->transfer);
     }
     backend_close(&c->backend);
-    account_disconnect(c->listed_in != NULL ? c->listed_in : d->o.data, PLACE_HTTP);
+    account_disconnect(c->has_place ? c->listed_in : d->o.data, PLACE_HTTP);
     data_unref(c->listed_in);
     link_remove(&c->link);
     buf_deinit(&c->headers);
@@ -343,31 +344,28 @@ static struct data *data_in(struct http_scope scope)
 struct data *http_data(const struct http_exchange *x) { return data_in(x->scope); }
 struct data *http_transfer_data(const struct http_transfer *t) { return data_in(t->scope); }
 
-/* Moves a connection and its request to the list and the account of a project. Either may be NULL. */
-static enum status list_in(struct http_conn *c, struct backend_request *request, struct http_scope scope,
-                           struct error *err)
+/* Moves a connection and its request to the list of a project. Either may be NULL. The connection gives up its place in another. */
+static void list_in(struct http_conn *c, struct backend_request *request, struct http_scope scope)
 {
-    if (scope.of_default == NULL || (c != NULL && c->listed_in == scope.entered)) return ST_OK;
+    if (scope.of_default == NULL || (c != NULL && c->listed_in == scope.entered)) return;
     if (c != NULL) {
-        enum status st = account_move_connection(data_in((struct http_scope){scope.of_default, c->listed_in}),
-                                                 data_in(scope), PLACE_HTTP, err);
-        if (st != ST_OK) return st;
+        if (c->has_place) (void)!account_move_connection(c->listed_in, scope.of_default, PLACE_HTTP, NULL);
+        c->has_place = false;
         backend_close(&c->backend);
         data_unref(c->listed_in);
         c->listed_in = data_ref(scope.entered);
         backend_open(&c->backend, data_in(scope), &backend_type, PROTOCOL_HTTP, NULL, env_stream_peer(c->stream));
     }
-    if (request == NULL) return ST_OK;
+    if (request == NULL) return;
     struct backend_request before = *request;
     backend_request_end(request, false);
     if (c != NULL) backend_request_begin(request, &c->backend);
     else backend_request_visit(request, data_in(scope), 0);
     request->began_ns = before.began_ns;
     backend_request_use(request, before.sessions[0], before.sessions[1], before.use);
-    return ST_OK;
 }
 
-static enum status enter(struct http_conn *c, struct backend_request *request, struct http_scope *scope,
+static enum status claim(struct http_conn *c, struct backend_request *request, struct http_scope *scope,
                          uint32_t project, struct error *err)
 {
     if (project != PROJECT_DEFAULT && scope->entered == NULL) {
@@ -377,7 +375,17 @@ static enum status enter(struct http_conn *c, struct backend_request *request, s
     ASSERT(project == PROJECT_DEFAULT || project == data_project(scope->entered));
     if (scope->entered != NULL && data_stopping(scope->entered))
         return error_set(err, ST_UNAVAILABLE, "%s", data_stop_reason(scope->entered));
-    enum status st = list_in(c, request, *scope, err);
+    list_in(c, request, *scope);
+    return ST_OK;
+}
+
+static enum status enter(struct http_conn *c, struct backend_request *request, struct http_scope *scope,
+                         uint32_t project, struct error *err)
+{
+    enum status st = claim(c, request, scope, project, err);
+    if (st != ST_OK || project == PROJECT_DEFAULT || c == NULL || c->has_place) return st;
+    st = account_move_connection(scope->of_default, scope->entered, PLACE_HTTP, err);
+    c->has_place = st == ST_OK;
     if (st == ST_OK) return ST_OK;
     c->keep_alive = false; /* or it would keep a place all the same */
     if (c->transfer != NULL) c->transfer->keep_alive = false;
@@ -394,6 +402,11 @@ enum status http_transfer_enter_project(struct http_transfer *t, uint32_t projec
     return enter(t->conn, &t->listed, &t->scope, project, err);
 }
 
+enum status http_transfer_claim_project(struct http_transfer *t, uint32_t project, struct error *err)
+{
+    return claim(t->conn, &t->listed, &t->scope, project, err);
+}
+
 void http_door_close_project(struct http_door *d, const struct data *data)
 {
     if (d == NULL) return;
@@ -403,8 +416,8 @@ void http_door_close_project(struct http_door *d, const struct data *data)
         if (c->listed_in != data) continue;
         if (c->state == STREAMING || (c->transfer != NULL && c->transfer->scope.entered == data))
             on_terminate(&c->backend);
-        else if (c->transfer != NULL) list_in(c, &c->transfer->listed, outside, NULL);
-        else list_in(c, c->exchange != NULL ? &c->exchange->listed : NULL, outside, NULL);
+        else if (c->transfer != NULL) list_in(c, &c->transfer->listed, outside);
+        else list_in(c, c->exchange != NULL ? &c->exchange->listed : NULL, outside);
     }
 }
 

@@ -12,9 +12,14 @@
 #include "data/projects.h"
 #include "wire/http/http_transfer.h"
 
-/* ST_UNAVAILABLE: the shard does not serve the project now. A request can't leave a project that is not the default one. */
+/* ST_UNAVAILABLE: the shard does not serve the project now. ST_OVERLOADED: the project has no place for the connection.
+ * A request can't leave a project that is not the default one. */
 enum status http_enter_project(struct http_exchange *x, uint32_t project, struct error *err);
 enum status http_transfer_enter_project(struct http_transfer *t, uint32_t project, struct error *err);
+
+/* For a request that names a project and has proved nothing yet. Its connection takes none of the project's places, unless it has one
+ * already, until http_transfer_enter_project names that project too. */
+enum status http_transfer_claim_project(struct http_transfer *t, uint32_t project, struct error *err);
 
 struct data *http_data(const struct http_exchange *x);
 struct data *http_transfer_data(const struct http_transfer *t);

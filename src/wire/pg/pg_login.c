@@ -4,7 +4,6 @@
 
 #include "data/access/external.h"
 #include "data/access/project.h"
-#include "data/account.h"
 #include "env/tls.h"
 #include "wire/pg/pg_internal.h"
 
@@ -135,8 +134,7 @@ bool pg_enter_project(struct pg_connection *connection, const char *user, struct
     if (!access_is_project_login(access, bytes_str(user))) return true;
     access_role_of_login(access, bytes_str(user), &named);
     connection->base.principal = (struct principal){.project = named.project};
-    enum status st = connection_enter_project(&connection->base, &refusal);
-    return st == ST_OK || sql_fail(err, st == ST_OVERLOADED ? "53300" : "57P03", "%s", refusal.text);
+    return connection_claim_project(&connection->base, &refusal) == ST_OK || sql_fail(err, "57P03", "%s", refusal.text);
 }
 
 bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_token, struct sql_error *err)
@@ -149,7 +147,7 @@ bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_t
     if (principal.project != data_project(connection->base.data))
         return sql_fail(err, "57P03", "the project was created or reset during the login: connect again");
     struct error refusal;
-    if (account_check_login(connection->base.data, principal, &refusal) != ST_OK)
+    if (connection_take_place(&connection->base, principal, &refusal) != ST_OK)
         return sql_fail(err, "53300", "%s", refusal.text);
     sql_session_set_principal(connection->session, principal);
     put_authentication(connection, AUTHENTICATION_OK, BYTES_LIT(""));

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The form's fields take the place of the request's headers, and its file that of the body. From there on it is a PutObject. */
+#include "wire/http/http_project.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_form.h"
 #include "wire/s3/s3_internal.h"
@@ -94,6 +95,7 @@ static enum status check_signature(struct post *p)
     if (st == ST_OK) st = follow_key(r);
     if (st != ST_OK || policy == NULL) return st;
     if (s3_checks_signature(r)) st = s3_verify_signature(r, policy);
+    if (st == ST_OK) st = http_transfer_enter_project(r->transfer, r->principal.project, &r->client.err);
     if (st != ST_OK) return st;
     if (s3_is_in_project(r))
         http_transfer_describe(r->transfer, PROTOCOL_S3, r->principal, "PostObject", bytes_str(r->name.bucket));

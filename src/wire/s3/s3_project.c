@@ -3,7 +3,7 @@
  *
  * The first of these decides: a bucket that is written NAME~PROJECT, a password or a token, and the id of the access key in a signature.
  * The first and the last prove nothing, so the request enters as a stranger. Its signature is then checked against the keys of that
- * project alone. */
+ * project alone. A stranger takes none of the project's places for connections, or anybody could shut the project out. */
 #include "data/access/project.h"
 #include "data/backends.h"
 #include "wire/http/http_project.h"
@@ -30,7 +30,7 @@ bool s3_is_in_project(const struct s3_request *r)
 static enum status enter(struct s3_request *r, uint32_t project)
 {
     if (project == PROJECT_DEFAULT || s3_is_in_project(r)) return ST_OK;
-    enum status st = http_transfer_enter_project(r->transfer, project, &r->client.err);
+    enum status st = http_transfer_claim_project(r->transfer, project, &r->client.err);
     if (st != ST_OK) return st;
     struct data *data = http_transfer_data(r->transfer);
     s3_close_client(r);

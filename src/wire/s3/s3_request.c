@@ -5,6 +5,7 @@
 #include "base/hex.h"
 #include "data/backends.h"
 #include "data/data.h"
+#include "wire/http/http_project.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_internal.h"
 
@@ -436,6 +437,7 @@ static enum status serve(struct s3_request *r, struct http_head *head, struct bu
     enum status st = http_query_pairs(bytes_str(head->query), &r->params, &r->client.err);
     if (st == ST_OK) st = s3_enter_named_project(r);
     if (st == ST_OK) st = is_preflight ? place_preflight(r) : authenticate(r);
+    if (st == ST_OK) st = http_transfer_enter_project(r->transfer, r->principal.project, &r->client.err);
     if (st != ST_OK) return refuse_with_cors(r, st);
     if (r->signature.presigned) {
         s3_lift_query_headers(head->headers, buf_view(&r->params), lifted_headers);

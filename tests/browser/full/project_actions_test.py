@@ -15,7 +15,7 @@ PASSWORD = "a-password"
 with Cluster(sys.argv[1], nodes=2, options=["--undo-retention", "1h"], aged=False) as cluster:
     node = cluster.nodes[1]
     shop = create_project(node, "shop")
-    change_projects(node, "share", name="shop", stored_bytes=1 << 30)
+    change_projects(node, "share", name="shop", stored_bytes=1 << 30, connections=50, spill_bytes=1 << 30)
     node.login = (shop.user, shop.password)
     assert node.http("PUT", "/texts")[0] == 200
     holder = psycopg2.connect(host=node.host, port=node.port, user=shop.user, password=shop.password, dbname="cairn")
@@ -27,6 +27,8 @@ with Cluster(sys.argv[1], nodes=2, options=["--undo-retention", "1h"], aged=Fals
     run("SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
     change_projects(node, "branch", name="pr42", project="shop")
     run('BEGIN; SELECT n AS "<img src=x onerror=window.injected=1>" FROM marker_shop FOR UPDATE')
+    idle = [psycopg2.connect(host=each.host, port=each.port, user=shop.user, password=shop.password, dbname="cairn")
+            for each in cluster.nodes for _ in range(20)]
     node.login = None
     for name, role in ("root", "admin"), ("watcher", "monitor"):
         body = json.dumps({"name": name, "password": PASSWORD, "roles": [role]})

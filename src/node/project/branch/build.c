@@ -184,7 +184,7 @@ static enum status check_branch_has_room(struct branch_build *build, uint64_t li
 {
     struct data *parent = data_ref(data_of_project(build->request->data, build->origin.parent));
     struct error ignored;
-    bool is_full = parent != NULL && storage_meter_measure(parent, NULL, &ignored) == ST_OK &&
+    bool is_full = parent != NULL && storage_meter_measure(parent, NULL, NULL, &ignored) == ST_OK &&
                    data_account(parent)->live_bytes >= limit;
     data_unref(parent);
     if (!is_full) return ST_OK;

@@ -13,6 +13,7 @@
 #include "model/catalog/catalog.h"
 #include "node/project/branch/mask/mask_internal.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/cron_extension.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/user_types.h"
 #include "topic/topic.h"
@@ -154,10 +155,17 @@ static void draft_dynamo_table(struct masking *m, const struct relation *table)
                  hash_of(m, "value"));
 }
 
+/* No schedule runs in a branch, and a hash is no valid schedule. */
+static bool is_of_schedules(struct masking *m, const struct relation *table)
+{
+    const struct relation *extension = schema_find_extension(mask_names(m), CRON_EXTENSION);
+    return extension != NULL && table->extension_oid == extension->oid;
+}
+
 static bool draft_table(struct masking *m, const struct relation *table, void *ctx)
 {
     struct mask_object object;
-    if (!mask_object_of_table(m, table, &object)) return true;
+    if (is_of_schedules(m, table) || !mask_object_of_table(m, table, &object)) return true;
     put_entry(m, object, "");
     if (object.kind == MASK_CQL) draft_cql_table(m, cql_table_of(sql_session_txn(m->build->session), table));
     if (object.kind == MASK_DYNAMODB) draft_dynamo_table(m, table);

@@ -84,6 +84,7 @@ static enum status end_masking(struct masking *m, bool ok)
                                     m->subject != NULL ? m->subject : "database ",
                                     m->subject != NULL ? "" : m->database, m->err.message, m->err.sqlstate);
     buf_deinit(&m->sink_topics);
+    buf_deinit(&m->new_topics);
     arena_deinit(&m->arena);
     return st;
 }

@@ -21,6 +21,7 @@ struct masking {
     const char *subject;    /* what an error is about, as a list names it; may be NULL */
     const char *stage;      /* the schema of the tables that hold masked rows for a while */
     struct buf sink_topics; /* const char *: those that continuous views write */
+    struct buf new_topics;  /* const char *: those that were created anew, and so have other offsets */
     struct sql_error err;
 };
 

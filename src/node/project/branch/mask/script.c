@@ -55,6 +55,10 @@ static void warn_of_derived_data(struct masking *m, const struct relation *objec
         warn(m, "materialized view", object, "was not refreshed by the script, and has the values from before");
     if (object->continuous.state_id != 0 && object->continuous.watermark_us >= 0 && !is_renewed)
         warn(m, "continuous view", object, "has the values from before the script in its closed windows");
+    if (object->continuous.rules.lookup_count != 0 && !object->continuous.rules.discards_rows && !is_renewed)
+        warn(m, "continuous view", object, "has the values that it looked up before the script");
+    if (object->continuous.reading.has_skipped_errors && !is_renewed)
+        warn(m, "continuous view", object, "has the records that it set aside before the script");
     if (object->continuous.sinks.files != NULL)
         warn(m, "continuous view", object,
              arena_printf(&m->arena, "has written values from before the script to the files in %s",

@@ -87,6 +87,7 @@ static bool mask_topic(struct masking *m, struct data_session *s, struct topic *
         has_records = false;
     }
     if (has_records && count_parts(entry, MASK_KEEP) == ARRAY_COUNT(record_parts)) return true;
+    buf_put(&m->new_topics, &(const char *){arena_strdup(&m->arena, topic->name)}, sizeof(const char *));
     return (!has_records || stage_records(m, entry)) &&
            mask_check(m, txn_run(s, TXN_READ_COMMITTED, create_anew, topic, &err), &err) &&
            (!has_records || produce_records(m, topic->name)) && mask_poll(m);
