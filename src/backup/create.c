@@ -380,7 +380,7 @@ enum status backup_create(struct backup_run *run, struct create_options options,
     dispatch_end(run);
     if (st == ST_OK && c.mode == PUT_ALWAYS) repair_after_full_backup(run);
     if (st == ST_OK) backup_name(run->cluster.moment, out_name);
-    if (st == ST_OK && run->cluster.restore_mark.n != 0)
+    if (st == ST_OK && run->cluster.restore_mark.n != 0 && inventory_final_second(&run->cluster) == 0)
         run_note(run, "a restore into this cluster is unfinished, and the backup has only what it has written so far");
     if (st == ST_OK) record_and_prune(run, options, out_name);
     if (c.holding) release_hold(&c, st == ST_OK ? run->cluster.moment : 0);

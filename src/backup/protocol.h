@@ -62,6 +62,7 @@
  *   standby-state    -                                             role, its id, the ms that it or its archive has reached, problem, stale tables
  *   standby-promote  that id, whether it is planned u8             the numbers ms and final_second, whether nothing is lost u8
  *   standby-demote   whether unarchived tables are accepted u8     the second that has the last write
+ *   standby-withdraw the demotion's id                             a second by which the archive names no last write
  *   finish     a policy whose roles are added; clears the mark     the names that existed already, as text */
 #ifndef CAIRN_BACKUP_PROTOCOL_H
 #define CAIRN_BACKUP_PROTOCOL_H

@@ -283,6 +283,7 @@ static const struct {
     {"standby-state", serve_standby_state},
     {"standby-promote", serve_standby_promote},
     {"standby-demote", serve_standby_demote},
+    {"standby-withdraw", serve_standby_withdraw},
 };
 
 static int http_status_of(enum status st)

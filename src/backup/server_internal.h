@@ -57,6 +57,7 @@ enum status serve_standby_newest(struct served *r);
 enum status serve_standby_state(struct served *r);
 enum status serve_standby_promote(struct served *r);
 enum status serve_standby_demote(struct served *r);
+enum status serve_standby_withdraw(struct served *r);
 
 /* server_record.c */
 enum status serve_record_window(struct served *r);

@@ -35,7 +35,7 @@ static const struct cli_option demote_options[] = {
 };
 static const struct cli_option promote_options[] = {
     {"planned", CLI_FLAG, &options.planned, NULL, "only if the primary is demoted, and nothing can be lost"},
-    {"now", CLI_FLAG, &options.now, NULL, "gives up what the place has and the standby has not applied"},
+    {"now", CLI_FLAG, &options.now, NULL, "does not wait for the archive, and gives up what is not applied"},
     ADDRESS_OPTION,
 };
 

@@ -55,7 +55,8 @@ static void renew_leases(struct runner *r)
     for (unsigned i = 0; i < r->options.slots; i++) {
         struct slot *slot = &r->slots[i];
         if (!slot->busy || env_now_ns(r->env) - slot->renewed_ns < RENEW_NS) continue;
-        if (task_renew(&r->store, slot->task.id, slot->task.attempt) == ST_STALE) stop_attempt(slot);
+        enum status st = task_renew(&r->store, slot->task.id, slot->task.attempt);
+        if (st == ST_STALE || st == ST_READ_ONLY) stop_attempt(slot);
         slot->renewed_ns = env_now_ns(r->env);
     }
 }

@@ -13,6 +13,7 @@
 #define HELD_UP_NS    (3 * NS_PER_S)  /* a promotion does not wait longer for a runner that has a problem */
 #define NOTE_EVERY_NS (5 * NS_PER_S)  /* while a command waits */
 #define DRAIN_NS      (60 * NS_PER_S) /* that a demotion waits for an archive which does not move */
+#define WITHDRAW_NS   (10 * NS_PER_S) /* likewise, before a demoted cluster is opened again */
 enum { CHECKS_AT_ONCE = 32 };
 
 struct state {
@@ -43,6 +44,19 @@ static enum status ask_state(struct backup_run *run, struct state *out)
     backup_copy_text(stale_tables != NULL ? stale_tables : "", out->stale_tables, sizeof out->stale_tables);
     if (st == ST_OK && in.failed) st = dispatch_cut_short(&run->err);
     buf_deinit(&answer);
+    return st;
+}
+
+/* Waits until a demoted cluster's archive has the second, or stands still for so long, or the cluster is opened. *out tells which. */
+static enum status await_archive(struct backup_run *run, uint64_t second, uint64_t patience_ns, struct state *out)
+{
+    uint64_t moved_ns = run_now_ns(run), before_ms = 0;
+    enum status st;
+    for (; (st = ask_state(run, out)) == ST_OK && out->reached_ms / 1000 < second; fiber_sleep(POLL_NS)) {
+        if (out->reached_ms != before_ms) moved_ns = run_now_ns(run);
+        before_ms = out->reached_ms;
+        if (out->role != CLUSTER_DEMOTED || run_now_ns(run) - moved_ns > patience_ns) break;
+    }
     return st;
 }
 
@@ -121,6 +135,22 @@ static enum status catch_up(struct backup_run *run, struct state *state)
     return st;
 }
 
+/* A cluster whose archive has failed must be opened all the same. */
+static enum status withdraw_last_second(struct backup_run *run, bool waits, struct state *state)
+{
+    struct buf body = {0}, answer = {0};
+    buf_put_varint(&body, state->id);
+    enum status st = call(run, "standby-withdraw", &body, &answer);
+    struct reader in = reader_of(buf_view(&answer));
+    uint64_t second = reader_varint(&in);
+    buf_deinit(&answer);
+    if (st == ST_OK && waits) st = await_archive(run, second, WITHDRAW_NS, state);
+    if (st == ST_OK && state->reached_ms / 1000 < second)
+        run_note(run, "the archive does not have this change yet, so `promote --planned` on the standby may "
+                      "wrongly say that nothing is lost");
+    return st;
+}
+
 enum status standby_promote(struct backup_run *run, enum promotion how, struct promoted *out)
 {
     struct buf body = {0}, answer = {0};
@@ -133,7 +163,8 @@ enum status standby_promote(struct backup_run *run, enum promotion how, struct p
     if (state.role == CLUSTER_PRIMARY) return ST_OK;
     if (state.role == CLUSTER_DEMOTED && how == PROMOTE_PLANNED)
         return error_set(&run->err, ST_INVALID, "this is the demoted primary: name a node of the standby");
-    if (state.role == CLUSTER_STANDBY && how != PROMOTE_NOW) st = catch_up(run, &state);
+    if (state.role == CLUSTER_DEMOTED) st = withdraw_last_second(run, how != PROMOTE_NOW, &state);
+    else if (state.role == CLUSTER_STANDBY && how != PROMOTE_NOW) st = catch_up(run, &state);
     if (st == ST_BUSY && how == PROMOTE_CAUGHT_UP) run_note(run, "%s", run->err.text);
     else if (st != ST_OK) return st;
     buf_put_varint(&body, id);
@@ -155,19 +186,14 @@ enum status standby_promote(struct backup_run *run, enum promotion how, struct p
 static enum status drain_archive(struct backup_run *run, uint64_t final_second)
 {
     struct state state;
-    uint64_t moved_ns = run_now_ns(run), before_ms = 0;
-    enum status st;
-    for (; (st = ask_state(run, &state)) == ST_OK && state.reached_ms / 1000 < final_second; fiber_sleep(POLL_NS)) {
-        if (state.role != CLUSTER_DEMOTED) return error_set(&run->err, ST_INVALID, "it was promoted again meanwhile");
-        if (state.reached_ms != before_ms) moved_ns = run_now_ns(run);
-        before_ms = state.reached_ms;
-        if (run_now_ns(run) - moved_ns > DRAIN_NS)
-            return error_set(&run->err, ST_TIMEOUT,
-                             "the cluster is read-only, but its archive does not move%s%s. Run the command again, or "
-                             "open the cluster with `cairn standby promote`",
-                             state.problem[0] != 0 ? ": " : "", state.problem);
-    }
-    return st;
+    enum status st = await_archive(run, final_second, DRAIN_NS, &state);
+    if (st == ST_OK && state.role != CLUSTER_DEMOTED)
+        return error_set(&run->err, ST_INVALID, "it was promoted again meanwhile");
+    if (st != ST_OK || state.reached_ms / 1000 >= final_second) return st;
+    return error_set(&run->err, ST_TIMEOUT,
+                     "the cluster is read-only, but its archive does not move%s%s. Run the command again, or "
+                     "open the cluster with `cairn standby promote`",
+                     state.problem[0] != 0 ? ": " : "", state.problem);
 }
 
 enum status standby_demote(struct backup_run *run, bool accepts_unarchived, uint64_t *out_final_second)

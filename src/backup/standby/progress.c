@@ -6,7 +6,7 @@
  *
  *   "progress"  format u8 | the standby's cluster id (16) | reached | tables written | promoted u8
  *   "tables"    tables written | the inventory's block | pairs lp, each source and own id | retired lp | the inventory
- * Other numbers are varints. runner.c and apply.c have the table's other keys. */
+ * Other numbers are varints. runner.c, apply.c and settings.c have the table's other keys. */
 #include "backup/standby/standby_internal.h"
 #include "base/buf_array.h"
 #include "base/mutation.h"

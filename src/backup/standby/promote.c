@@ -9,7 +9,10 @@
  *   2. Every node has that catalog, or can lead no partition until it has. That is how a drop reaches all nodes, and it
  *      survives restarts only for a change of a table. So the default table is altered, to what it is.
  *   3. Each partition logs an op behind the writes that it had admitted, and tells its time.
- *   4. The catalog gets the second of the latest time. The archive's inventory takes that to the standby. */
+ *   4. The catalog gets the second of the latest time. The archive's inventory takes that to the standby.
+ *
+ * Before a demoted cluster takes writes again, that second is withdrawn and the archive gets the news. Otherwise its standby could
+ * still be promoted as if nothing were lost. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -31,7 +34,7 @@ enum status standby_finish_promotion(struct standby *s)
     ASSERT(s->progress.is_promoted);
     enum status st = standby_settle(s);
     if (st == ST_OK) st = standby_check_current(s);
-    if (st == ST_OK) st = standby_copy_settings(s, &s->tables.inventory);
+    if (st == ST_OK) st = standby_copy_last_settings(s);
     if (st == ST_OK) st = standby_write_setting(s, standby_applied_setting(s->id, standby_applied_of(s)));
     if (st == ST_OK) st = data_set_setting(s->session, STANDBY_SETTING, "", &s->err);
     if (st == ST_OK) diag(DIAG_INFO, "standby.promoted reached_ms=%" PRIu64, hlc_ms(s->progress.reached));
@@ -196,4 +199,17 @@ enum status serve_standby_demote(struct served *r)
         st = store_final_second(r, catalog_demotion_id(gate_catalog(r->gate)));
     if (st == ST_OK) buf_put_varint(r->out, catalog_final_second(gate_catalog(r->gate)));
     return st;
+}
+
+/* It answers with a second that has yet to begin on every node, so the round of the archiver that has it reads a later inventory. */
+enum status serve_standby_withdraw(struct served *r)
+{
+    uint64_t id = reader_varint(&r->in);
+    enum status st = reader_done(&r->in) ? data_catch_up_settings(r->session, r->err) : served_malformed(r);
+    if (st == ST_OK && id == catalog_demotion_id(gate_catalog(r->gate)))
+        st = served_write(r, final_second_setting(id, 0));
+    if (st != ST_OK) return st;
+    project_await_nodes(data_of(r->session));
+    buf_put_varint(r->out, data_wall_ms(data_of(r->session)) / 1000 + 2);
+    return ST_OK;
 }

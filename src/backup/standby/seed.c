@@ -9,16 +9,6 @@
 #include "base/diag.h"
 #include "base/mem.h"
 
-enum status standby_copy_settings(struct standby *s, const struct inventory *inventory)
-{
-    struct buf stored = {0};
-    struct served request = {
-        s->service, NULL, s->session, s->gate, PRINCIPAL_NODE, reader_of(inventory->settings), .out = &stored, &s->err};
-    enum status st = serve_settings(&request);
-    buf_deinit(&stored);
-    return st;
-}
-
 static enum status load(struct standby *s, struct backup_run *run, const struct backup_manifest *manifest,
                         const struct copied_tables *tables)
 {
@@ -57,7 +47,7 @@ static enum status seed_from(struct standby *s, struct backup_run *run, const st
     if (st == ST_OK) st = standby_prepare_tables(s, &tables, &reused);
     ASSERT(reused.n == 0);
     if (st == ST_OK) st = load(s, run, manifest, &tables);
-    if (st == ST_OK) st = standby_copy_settings(s, inventory);
+    if (st == ST_OK) st = standby_copy_first_settings(s, inventory);
     if (st == ST_OK) {
         txn_begin(s->session, (struct txn_options){0});
         st = standby_commit(s, (struct progress){.reached = inventory->moment}, &tables);

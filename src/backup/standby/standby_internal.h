@@ -86,8 +86,12 @@ enum status standby_copy_users(struct standby *s, const struct inventory *invent
 /* ---- seed.c ---- */
 
 enum status standby_seed(struct standby *s, struct backup_run *run);
-/* Stores those of the primary's settings that the standby has no value for, and the reminders of unrestored.h. */
-enum status standby_copy_settings(struct standby *s, const struct inventory *inventory);
+
+/* ---- settings.c ---- */
+
+/* Both store those of the primary's settings for which the standby has no value of its own. They may be repeated. */
+enum status standby_copy_first_settings(struct standby *s, const struct inventory *seed);
+enum status standby_copy_last_settings(struct standby *s); /* and the reminders of unrestored.h */
 
 /* ---- step.c ---- */
 

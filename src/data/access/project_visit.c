@@ -13,6 +13,7 @@
 #include "data/access/access_internal.h"
 #include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
+#include "data/read_only.h"
 #include "router/gate/gate.h"
 
 enum { ATTEMPTS_MAX = 4 };
@@ -57,6 +58,7 @@ static enum status prepare(struct access *access, struct principal by, const cha
     name_role(access_name(access, by), by.role_id, out->visit.login.role);
     enum status st = gate_require_version(data_gate(access->data), FEATURE_PROJECT_OVERSIGHT, "entering a project",
                                           err);
+    if (st == ST_OK) st = data_check_writable(access->data, err);
     if (st == ST_OK && data_is_being_restored(access->data))
         return error_set(err, ST_UNAVAILABLE, "projects can't be entered while the cluster is being restored");
     return st == ST_OK ? project_check_name(project, err) : st;

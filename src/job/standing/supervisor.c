@@ -11,6 +11,7 @@
 #include "blob/rows.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/wakeup.h"
+#include "data/read_only.h"
 #include "data/shares.h"
 #include "job/polling.h"
 #include "job/scheduler.h"
@@ -330,9 +331,12 @@ static void renew(struct supervisor *supervisor, struct held_job *job)
     if (st == ST_STALE || job->ended) stop_work(job);
 }
 
+/* A demoted cluster could commit nothing. Its jobs would call their programs for the same records again and again, and keep the
+ * publishers' slots from the promoted standby. */
 static void tend_jobs(struct supervisor *supervisor)
 {
-    bool stopping = data_stopping(supervisor->options.data);
+    bool is_demoted = data_role(supervisor->options.data) == CLUSTER_DEMOTED;
+    bool stopping = data_stopping(supervisor->options.data) || is_demoted;
     for (struct link *link = list_first(&supervisor->held), *next; link != NULL; link = next) {
         struct held_job *job = CONTAINER_OF(link, struct held_job, link);
         next = list_next(&supervisor->held, link);
@@ -341,6 +345,7 @@ static void tend_jobs(struct supervisor *supervisor)
         else if (env_now_ns(supervisor->env) - job->renewed_ns >= period_ns) renew(supervisor, job);
         if (job->working || !(job->ended || atomic_load(&job->run.stop))) continue;
         if (job->ended) (void)remove_task(&supervisor->store, job->run.task.job);
+        else wakeup_reset(supervisor->wakeup, 0); /* its row tells nobody that it is free */
         link_remove(link);
         supervisor->held_count--;
         mem_free(job);

@@ -14,6 +14,7 @@
 
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
+#include "model/catalog/catalog_standby.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/slots.h"
@@ -183,6 +184,14 @@ void dropped_databases_sweep(struct data_session *s)
 
 /* ---- sessions ---- */
 
+/* On a standby, any second that is applied may have a drop. */
+static uint64_t sign_of_last_drop(struct data *data)
+{
+    const struct catalog *catalog = gate_catalog(data_gate(data));
+    return strtoull(data_setting(data, LAST_DROP_SETTING), NULL, 16) +
+           catalog_standby_applied(catalog, catalog_standby_id(catalog)).ms;
+}
+
 bool dropped_database_refuse(struct sql_txn *txn, struct sql_error *err)
 {
     struct sql_database *database = txn->database;
@@ -190,7 +199,7 @@ bool dropped_database_refuse(struct sql_txn *txn, struct sql_error *err)
     if (database->oid < OID_FIRST_USER) return true;
     uint64_t epoch = gate_epoch(data_gate(data));
     if (database->named_at_epoch == epoch) return true;
-    uint64_t last_drop = strtoull(data_setting(data, LAST_DROP_SETTING), NULL, 16);
+    uint64_t last_drop = sign_of_last_drop(data);
     if (last_drop != database->last_drop) {
         struct catalog_key slot;
         struct bytes key = catalog_key(&slot, PREFIX_DROPPED_DATABASE, database->oid);

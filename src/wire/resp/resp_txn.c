@@ -8,6 +8,7 @@
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "router/gate/gate_role.h"
 #include "table/place.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
@@ -302,16 +303,22 @@ struct exec {
     struct buf results;
 };
 
+/* A cluster that takes no writes would refuse to log it. */
+static bool is_sent_as_read(const struct exec *e)
+{
+    return !e->txn.writes && !e->evaluate && e->txn.once_ms == 0 && gate_role(e->job.door->gate) != CLUSTER_PRIMARY;
+}
+
 static bool exec_part(struct resp_job *j, struct request *r)
 {
     struct exec *e = (struct exec *)j;
     if (j->next != 0 && !e->asks_again) return false;
     e->asks_again = false;
-    r->kind = REQUEST_WRITE;
+    r->kind = is_sent_as_read(e) ? REQUEST_READ : REQUEST_WRITE;
     r->at = e->at;
     if (j->across) r->of_rows = e->watch_rows;
     r->opcode = KV_MULTI;
-    r->op_flags = e->evaluate ? OP_EVALUATE : 0;
+    r->op_flags = r->kind == REQUEST_READ ? OP_READ : e->evaluate ? OP_EVALUATE : 0;
     if (e->txn.once_ms != 0) {
         r->opcode = KV_ONCE;
         kv_build_multi(&r->body, &(struct kv_watch){id_of(&e->txn), e->txn.once_ms}, 1, 1);
