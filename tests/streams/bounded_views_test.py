@@ -60,7 +60,7 @@ def test_an_event_meets_a_row_once(client: Client) -> None:
         == [(True,)]
     assert "stores no rows" in client.refusal("TABLE priced")
     assert "has no stored rows" in client.refusal("CREATE MATERIALIZED VIEW v WITH (continuous) AS TABLE priced")
-    assert "may get some of them again" in notices(client, "REFRESH MATERIALIZED VIEW priced")
+    assert "may get some of them again" in notices(client, "CALL cairn.refresh_view('priced', accept_loss => true)")
     client.expect("SELECT count(*) FROM read_topic('priced') AS p (id int)", [(2 * 1004,)])
 
 

@@ -1,4 +1,4 @@
-"""The part of random_views_test.py for lookup joins, final rows, retention and views without rows.
+"""The part of random_views_test.py for lookup joins, final rows, retention, views without rows, and their new queries.
 
 PostgreSQL joins each round's events with the tables as they are then, and keeps the pairs.
 A view must equal its query over those."""
@@ -7,7 +7,7 @@ import json
 import random
 from typing import Any
 
-from stream_client import Client
+from stream_client import Client, notices
 from topic_admin import create_topic
 
 VIEWS, ROUNDS, ROUND_SECONDS, RETENTION_SECONDS = 14, 5, 60, 40
@@ -64,6 +64,16 @@ class View:
         return f"SELECT x.at, x.k, {value}::bigint AS v, {self.pick('xy')}.t::text AS t FROM {joined} ON {on}" + \
             self.pick(["", "", " WHERE y.v IS NULL OR x.k < 4"])
 
+    def full_query(self) -> str:
+        return self.query.format(pairs=f"({self.pairs.format(events=self.source)})")
+
+    def replace(self, client: Client) -> None:
+        """The pairs of earlier rounds stay as they are."""
+        self.pairs = f"SELECT at, k, {self.pick(['v', 'v + 1', 'v * k'])} AS v, t FROM ({self.pairs}) p" + \
+            self.pick(["", " WHERE k <> 2", " WHERE v IS NULL OR t < 'c'"])
+        told = notices(client, f"CALL cairn.replace_view('{self.name}', $${self.full_query()}$$)")
+        assert "has kept its state" in told, (told, self.options, self.full_query())
+
     def check(self, client: Client, oracle: Any) -> None:
         watermark = f"(SELECT max(at) FROM met_{self.name}) - interval '{ROUND_SECONDS} s'"
         told = f"SELECT * FROM ({self.query.format(pairs='met_' + self.name)}) r WHERE " + \
@@ -116,8 +126,7 @@ def run_event_seed(seed: int, client: Client, oracle: Any) -> None:
     change_tables()
     count = append(0)
     for view in views:
-        query = view.query.format(pairs=f"({view.pairs.format(events=view.source)})")
-        client.sql(f"CREATE MATERIALIZED VIEW {view.name} WITH ({view.options}) AS {query}")
+        client.sql(f"CREATE MATERIALIZED VIEW {view.name} WITH ({view.options}) AS {view.full_query()}")
     for minute in range(1, ROUNDS):
         change_tables()
         count += append(minute)
@@ -127,5 +136,7 @@ def run_event_seed(seed: int, client: Client, oracle: Any) -> None:
                 view.check(client, oracle)
             except AssertionError as error:
                 raise AssertionError(f"WITH ({view.options}) AS {view.query}, of {view.pairs}") from error
+        for view in rng.sample(views, VIEWS // 3):
+            view.replace(client)
     both("DROP SCHEMA seed CASCADE")
     print(f"seed {seed}: {VIEWS} views of events were right after each of {ROUNDS} rounds", flush=True)

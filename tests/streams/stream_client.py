@@ -30,7 +30,7 @@ def connect(port: int, database: str = "cairn", user: str = "cairn", password: s
 class Client:
     def __init__(self, node: Node, database: str = "cairn") -> None:
         self.node = node
-        self.cursor = connect(node.port, database).cursor()
+        self.cursor = connect(node.port, database, *node.login or ()).cursor()
         self.redis = redis.Redis(port=node.port, decode_responses=True)
 
     def sql(self, text: str) -> list[Row]:

@@ -57,6 +57,21 @@ def test_running_a_cancelled_topology_again_warns(client: Client) -> None:
     assert "has been cancelled" in command(client, "resume", job).stderr
 
 
+def test_salting_under_a_topology(client: Client) -> None:
+    def salt(key: str) -> tuple[int, bytes]:
+        return client.node.http("POST", "/api/salted", json.dumps({"name": "spicy", "key": key, "as": "stream"}))
+
+    client.redis.execute_command("TABLE", "CREATE", "spicy")
+    job = start(client, "spice", {"name": "in", "stream": "hot", "in_table": "spicy"},
+                {"name": "out", "input": "in", "stream": "hotter", "in_table": "spicy"})
+    assert command(client, "pause", job).returncode == 0
+    for code, body in map(salt, ["hot", "hotter"]):
+        assert code == 409 and f"topology of job {job} uses this stream" in body.decode(), body
+    assert salt("other")[0] == 200
+    assert command(client, "cancel", job).returncode == 0
+    assert salt("hot")[0] == 200
+
+
 def test_positions_outlast_a_pause_and_a_replacement(client: Client) -> None:
     client.sql("""CREATE TABLE seen (n int); CREATE TABLE origin (n int PRIMARY KEY); INSERT INTO origin VALUES (200);
                   SELECT cairn.create_topic('fed', 2)""")

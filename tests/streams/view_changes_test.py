@@ -105,8 +105,9 @@ def test_a_view_with_lookups_and_final_rows(client: Client) -> None:
     assert client.sql("SELECT partition, position FROM cairn.set_aside_rows('final')") == [(1, "1")]
     assert "its state and its rows" in notices(client, f"CALL cairn.replace_view('final', $${query.format('')}$$)")
     client.sql(f"CALL cairn.replace_view('final', $${query.format('WHERE n < 2')}$$)")
+    client.sql("CALL cairn.refresh_view('final')")
     client.expect("SELECT sum FROM final", [(10,)])
-    for option in "retention = '2 days'", "lookup = 'fares'", "emit = 'updates'", "store_rows = off":
+    for option in "lookup = 'fares'", "emit = 'updates'", "store_rows = off":
         refusal = client.refusal(f"ALTER MATERIALIZED VIEW final SET ({option})")
         assert f'changing the option "{option.split()[0]}"' in refusal, refusal
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Schedules, and what topologies have gained after 0.4.0, are refused until the cluster is at version 6."""
+"""Schedules, and what topologies and views have gained after 0.4.0, are refused until cluster version 6."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import sys
@@ -9,6 +9,19 @@ from fixture import FIXTURES, OPTIONS, key_options
 from cluster import Cluster, Node, wait_until
 from statements import connect, fails, run
 from steps import must_run
+
+EVENTS = "read_stream('none') AS s (n int, at timestamp), tumble(at, '1 hour')"
+WINDOWS = f"SELECT window_end, count(*) FROM {EVENTS} GROUP BY 1"
+VIEW_OPTIONS = ["paused", "on_error = skip", "on_lost_input = fail", "start_at = latest", "idle_timeout = '1 s'",
+                "emit = final", "retention = '1 day'", "store_rows = off, topic = 'out'",
+                "topic = 'out', topic_key = window_end, topic_format = upsert"]
+VIEW_CHANGES = [
+    """CREATE MATERIALIZED VIEW looks_up WITH (continuous, lookup = looked_up) AS
+       SELECT n FROM read_stream('none') AS s (n int) JOIN looked_up USING (n)""",
+    *(f"ALTER MATERIALIZED VIEW earlier {change}" for change in
+      ("SET (paused)", "RESET (paused)", "SET (on_error = skip)", "SET (watermark = '1 s')", "SET (spread_rows = 5)")),
+    f"CALL cairn.replace_view('earlier', $${WINDOWS.replace('GROUP', 'WHERE n > 0 GROUP')}$$)",
+    "CALL cairn.refresh_view('earlier')"]
 
 
 def topology(**source):
@@ -28,6 +41,12 @@ def check_features(are_there):
         assert code == 200 if are_there else "needs cluster version 6" in answer["error"], (path, answer)
     for statement in ("CREATE EXTENSION pg_cron",
                       """SELECT cairn.run_job('{"type": "sql", "sql": "DO $$BEGIN END$$"}')"""):
+        assert fails(session, statement) == (None if are_there else "0A000"), statement
+    for number, options in enumerate(VIEW_OPTIONS):
+        statement = (f"CREATE MATERIALIZED VIEW new{number} WITH (continuous, watermark = '0', {options}) AS "
+                     + ("SELECT n FROM " + EVENTS if "store_rows" in options else WINDOWS))
+        assert fails(session, statement) == (None if are_there else "0A000"), statement
+    for statement in VIEW_CHANGES:
         assert fails(session, statement) == (None if are_there else "0A000"), statement
 
 
@@ -49,6 +68,8 @@ with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     node.wait_ready()
     session = connect(node.port)
     run(session, "SELECT cairn.create_topic('copied')")
+    run(session, f"""CREATE TABLE looked_up (n int PRIMARY KEY);
+                     CREATE MATERIALIZED VIEW earlier WITH (continuous, watermark = '0') AS {WINDOWS}""")
     job = post("", topology(stream="original"))[1]["id"]
     add_and_await(1)
     check_features(False)

@@ -1,4 +1,4 @@
-/* stream_guard.h - refuses to spread a stream over several partitions while a continuous view reads it, which would stop the view.
+/* stream_guard.h - refuses to spread a stream over several partitions while a continuous view or a topology uses it, which would stop that job.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   it guards against mistakes and is no lock: a view that is created at the same moment stops, and says why.

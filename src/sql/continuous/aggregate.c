@@ -55,8 +55,9 @@ struct aggregate_operator {
     size_t call_count;
     struct window_key window; /* the first key; its watermark is NULL if that is no window */
     bool gives_final_rows;
-    bool has_all_rows; /* of this epoch */
-    int64_t idle_us;   /* after which a group is forgotten; 0: never */
+    bool has_all_rows;  /* of this epoch */
+    int64_t idle_us;    /* after which a group is forgotten; 0: never */
+    int64_t arrived_us; /* a group is idle only as of this time, as its next row may be in the backlog */
     struct timers timers;
     struct buf evicted_group; /* the key of the last one */
     struct arena arena;       /* of the changes */
@@ -589,7 +590,7 @@ static bool check_idle_groups(void *ctx, const struct bytes *names, size_t count
     for (size_t i = 0; ok && i < count; i++) {
         struct stored_group group;
         ok = (stored[i].p != NULL || state_corrupt(&op->flow->state)) && load_group(aggregate, stored[i], &group) &&
-             (group.changed_us + aggregate->idle_us < op->flow->now_us
+             (group.changed_us + aggregate->idle_us < aggregate->arrived_us
                   ? forget_group(aggregate, keys[i], group.row)
                   : set_timer(aggregate, keys[i], group.changed_us));
     }
@@ -600,7 +601,9 @@ static bool check_idle_groups(void *ctx, const struct bytes *names, size_t count
 static bool forget_idle_groups(struct aggregate_operator *aggregate)
 {
     struct flow_operator *op = &aggregate->base;
-    return timers_fire(&aggregate->timers, &flow_position(op)->major, op->flow->now_us, check_idle_groups, aggregate) &&
+    return flow_share_arrival_time(op, &aggregate->arrived_us) &&
+           timers_fire(&aggregate->timers, &flow_position(op)->major, aggregate->arrived_us, check_idle_groups,
+                       aggregate) &&
            flow_emit_rest(op);
 }
 

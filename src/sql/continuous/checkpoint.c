@@ -1,17 +1,19 @@
 /* checkpoint.c - reads and writes a checkpoint.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The row is a format byte, the numbers of struct checkpoint as varints, and then two varints for each position. */
+ * The row is a format byte, the numbers of struct checkpoint as varints, and then two varints for each position. The second
+ * format, which needs FEATURE_VIEW_CHANGES, has the space as a third. */
 #include "sql/continuous/checkpoint.h"
 
 #include "sql/catalog/txn.h"
 
-enum { FORMAT = 1 };
+enum { FORMAT = 1, FORMAT_WITH_SPACES };
 
 bool checkpoint_decode(struct bytes stored, struct arena *arena, struct checkpoint *out)
 {
     struct reader in = reader_of(stored);
-    if (reader_u8(&in) != FORMAT) return false;
+    uint8_t format = reader_u8(&in);
+    if (format != FORMAT && format != FORMAT_WITH_SPACES) return false;
     out->number = reader_varint(&in);
     out->fingerprint = reader_varint(&in);
     out->written_ms = reader_varint(&in);
@@ -26,6 +28,11 @@ bool checkpoint_decode(struct bytes stored, struct arena *arena, struct checkpoi
         struct position *position = &out->positions[out->position_count++];
         position->major = reader_varint(&in);
         position->minor = reader_varint(&in);
+        if (format != FORMAT_WITH_SPACES) continue;
+        uint64_t space = reader_varint(&in);
+        if (space >= (uint64_t)4 * OPERATORS_MAX) return false;
+        out->spaces = arena_grow(arena, out->spaces, out->position_count - 1, sizeof *out->spaces);
+        out->spaces[out->position_count - 1] = (uint16_t)space;
     }
     return !in.failed;
 }
@@ -51,11 +58,12 @@ void checkpoint_encode(const struct checkpoint *checkpoint, struct buf *out)
         checkpoint->number,       checkpoint->fingerprint,   checkpoint->written_ms,
         checkpoint->complete_ms,  checkpoint->input_rows,    checkpoint->late_rows,
         checkpoint->skipped_rows, checkpoint->has_watermark, (uint64_t)checkpoint->watermark_us};
-    buf_put_u8(out, FORMAT);
+    buf_put_u8(out, checkpoint->spaces != NULL ? FORMAT_WITH_SPACES : FORMAT);
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
     for (size_t i = 0; i < checkpoint->position_count; i++) {
         buf_put_varint(out, checkpoint->positions[i].major);
         buf_put_varint(out, checkpoint->positions[i].minor);
+        if (checkpoint->spaces != NULL) buf_put_varint(out, checkpoint->spaces[i]);
     }
 }
 

@@ -20,7 +20,8 @@ enum {
     SPACE_INPUT_TIMES = 0xf030,
     SPACE_SET_ASIDE,
     SPACE_SET_ASIDE_COUNT,
-    SPACE_EARLIER_LOSSES
+    SPACE_EARLIER_LOSSES,
+    SPACE_SET_ASIDE_QUEUE
 };
 
 struct checkpoint {
@@ -33,7 +34,14 @@ struct checkpoint {
     int64_t watermark_us; /* the lowest */
     struct position *positions;
     size_t position_count;
+    uint16_t *spaces; /* for each position, where its operator's state is stored; NULL: under the operator's number */
 };
+
+static inline void checkpoint_locate_spaces(const struct checkpoint *checkpoint, struct state *state)
+{
+    state->moved_spaces = checkpoint->spaces;
+    state->moved_count = checkpoint->spaces != NULL ? checkpoint->position_count : 0;
+}
 
 void checkpoint_encode(const struct checkpoint *checkpoint, struct buf *out);
 bool checkpoint_decode(struct bytes stored, struct arena *arena, struct checkpoint *out); /* zero it first */

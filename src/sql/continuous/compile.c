@@ -14,6 +14,7 @@
 #include "sql/continuous/clock_expr.h"
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/join_order.h"
+#include "sql/continuous/lineage.h"
 #include "sql/continuous/lookup_plan.h"
 #include "sql/continuous/rewrite.h"
 #include "sql/continuous/routines.h"
@@ -43,6 +44,7 @@ struct compiler {
     size_t ordinal_slots;
     int ordinal_count;
     bool has_groups;
+    struct lineage lineage; /* with PRINT_LAYOUT, it stands in for those ordinals */
 };
 
 /* What the operator above asks of a subtree. */
@@ -80,6 +82,10 @@ static void note_bytes(struct compiler *c, struct bytes bytes) { note_number(c, 
 static void note_columns(struct compiler *c, const int *ids, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
+        if (lineage_of(c->lineage, ids[i]) != 0) {
+            note_number(c, lineage_of(c->lineage, ids[i]));
+            continue;
+        }
         while (c->ordinal_slots <= (size_t)ids[i]) {
             c->ordinals = arena_grow(c->arena, c->ordinals, c->ordinal_slots, sizeof *c->ordinals);
             c->ordinals[c->ordinal_slots++] = 0;
@@ -90,19 +96,17 @@ static void note_columns(struct compiler *c, const int *ids, size_t count)
     }
 }
 
-/* What only a new query can change: see enum flow_print. */
-static void note_details(struct compiler *c, const struct expr *expr)
+/* With PRINT_LAYOUT, takes back all that has been noted since the fingerprint was `before`, and returns a hash of that. */
+static uint64_t leave_out(struct compiler *c, uint64_t before)
 {
-    struct buf value = {0};
-    if (c->flow->print == PRINT_STORED) return;
-    note_number(c, (uint64_t)expr->arg_count << 32 | (uint32_t)expr->typmod);
-    note_number(c, (uint64_t)expr->collation << 32 | (expr->kind != EXPR_COLUMN ? (uint32_t)expr->number : 0));
-    if (expr->function != NULL) note_number(c, (uint64_t)expr->function->variant);
-    for (size_t i = 0; expr->shape != NULL && i < expr->shape->count; i++)
-        note_bytes(c, bytes_str(expr->shape->names[i]));
-    if (expr->kind == EXPR_CONSTANT && !expr->value.null) value_encode(expr->type, expr->value, &value);
-    note_bytes(c, buf_view(&value));
-    buf_deinit(&value);
+    uint64_t reached = c->flow->fingerprint;
+    if (c->flow->print == PRINT_LAYOUT) c->flow->fingerprint = before;
+    return reached;
+}
+
+static void note_for_layout(struct compiler *c, uint64_t number)
+{
+    if (c->flow->print == PRINT_LAYOUT) note_number(c, number);
 }
 
 /* With PRINT_GROUPS, the fingerprint begins anew at the first grouping that is met. Returns whether this is it. */
@@ -142,7 +146,7 @@ static bool check_expr(struct compiler *c, const struct expr *expr)
     if (expr->kind == EXPR_SUBQUERY) refuse(c, "a subquery in this place", "Write it as a join.");
     if (c->builder->failed || (expr->function != NULL && !check_function(c, expr->function))) return false;
     note_number(c, (uint64_t)expr->kind << 32 | expr->type);
-    note_details(c, expr);
+    if (c->flow->print != PRINT_STORED) note_number(c, lineage_of_node(expr));
     if (expr->kind == EXPR_CONSTANT) note_number(c, value_hash(expr->type, expr->value, 0));
     if (expr->kind == EXPR_COLUMN) note_columns(c, &expr->number, 1);
     for (size_t i = 0; i < expr->arg_count; i++)
@@ -298,7 +302,9 @@ static struct flow_operator *satisfy(struct compiler *c, struct flow_operator *o
     }
     if (plain.count != 0) {
         struct expr *all = expr_combine(c->builder, EXPR_AND, plain);
+        uint64_t before = c->flow->fingerprint;
         struct flow_expr *condition = compile_exprs(c, &all, 1);
+        if (op->append_only) leave_out(c, before);
         op = c->builder->failed ? NULL : flow_filter(op, *condition, with_columns_of(c, demand.columns, timed));
     }
     if (op != NULL && !has_only_bounds)
@@ -389,8 +395,10 @@ static struct flow_operator *compile_source(struct compiler *c, const struct pla
     bool is_topic = plan->source->class == &topic_source;
     if (plan->source->class != &stream_source && !is_topic)
         return refuse(c, "files as a source", "Load them into a table, and let the view read that.");
+    uint64_t before = c->flow->fingerprint;
     note_bytes(c, plan->source->description);
     note_columns(c, plan->produces.ids, plan->produces.count);
+    leave_out(c, before);
     struct flow_operator *stream = (is_topic ? flow_topic : flow_stream)(c->flow, plan->source->description,
                                                                          plan->produces);
     if (stream == NULL) c->builder->failed = true;
@@ -451,8 +459,10 @@ static struct flow_operator *compile_map(struct compiler *c, const struct plan *
     struct column_set read = only_those_in(c, with_columns_of(c, with_columns_of(c, wanted, timed), exprs), below);
     struct flow_operator *op = compile(c, plan->inputs[0], (struct demand){read, pushed, demand.lateral});
     if (op != NULL && exprs.count != 0) {
+        uint64_t before = c->flow->fingerprint;
         note_columns(c, produced.ids, produced.count);
         op = flow_map(op, compile_exprs(c, exprs.items, exprs.count), produced);
+        if (op->append_only) leave_out(c, before);
     }
     for (; op != NULL && timed.count != 0; timed.count--, timed_columns.count--) {
         struct column_set kept = column_set_minus(c->arena, with_columns_of(c, wanted, timed),
@@ -502,9 +512,12 @@ static struct flow_operator *compile_timely(struct compiler *c, const struct pla
     const struct flow_expr *event_time = compile_exprs(c, &time, 1);
     if (input == NULL || c->builder->failed) return NULL;
     c->has_window = c->needs_version_3 = input->is_endless = true;
+    uint64_t before = c->flow->fingerprint;
+    struct column_list shown = list_of(c, demand.columns);
+    leave_out(c, before);
     return flow_window(input, *event_time,
                        (struct watermark){.closed_us = INT64_MIN, .end_column = time_column, .of_instants = true},
-                       list_of(c, demand.columns));
+                       shown);
 }
 
 static struct flow_operator *compile_expand(struct compiler *c, const struct plan *plan, struct demand demand)
@@ -514,18 +527,23 @@ static struct flow_operator *compile_expand(struct compiler *c, const struct pla
     struct column_set kept = only_those_in(c, columns_for(c, demand), below);
     struct flow_call *calls = ARENA_ARRAY(c->arena, struct flow_call, plan->call_count);
     bool has_watermark = false;
+    uint64_t before = c->flow->fingerprint;
     for (size_t i = 0; i < plan->call_count; i++) {
         calls[i] = compile_call(c, &plan->calls[i], &read);
         has_watermark = has_watermark || (function_is_time_window(calls[i].resolved.function) &&
                                           c->flow->view->continuous.watermark_us >= 0);
     }
+    uint64_t calls_print = leave_out(c, before);
     if (has_watermark && plan->call_count != 1) return refuse(c, "tumble or hop beside another function", NULL);
     if (has_watermark)
         kept = column_set_union(c->arena, column_set_union(c->arena, kept, read), source_columns(c, below));
     struct flow_operator *op = compile(c, plan->inputs[0],
                                        (struct demand){column_set_union(c->arena, kept, read), pushed, demand.lateral});
     if (op == NULL || c->builder->failed) return NULL;
+    before = c->flow->fingerprint;
     note_columns(c, plan->produces.ids, plan->produces.count);
+    note_for_layout(c, calls_print);
+    if (!has_watermark && op->append_only) leave_out(c, before);
     op = flow_expand(op, calls, plan->call_count, plan->produces, kept);
     return satisfy(c, has_watermark ? add_watermark(c, op, plan, calls) : op, demand);
 }
@@ -568,6 +586,27 @@ static struct plan_call without_clock(struct compiler *c, struct plan_call call,
     return call;
 }
 
+/* With PRINT_LAYOUT, the call's arguments have a print of their own. */
+static struct flow_call compile_aggregate(struct compiler *c, const struct plan_call *call, struct column_set *columns)
+{
+    struct dataflow *flow = c->flow;
+    uint64_t before = flow->fingerprint;
+    leave_out(c, 0);
+    struct flow_call compiled = compile_call(c, call, columns);
+    if (!c->builder->failed && lists_rows(call->resolved.function)) add_order(c, call, &compiled);
+    if (flow->print != PRINT_LAYOUT) return compiled;
+    struct call_print print = {.arguments = leave_out(c, 0)};
+    note_bytes(c, bytes_str(call->resolved.function->name));
+    note_number(c, call->argument_count << 1 | call->distinct);
+    for (size_t a = 0; a < call->args.count; a++) note_number(c, call->args.items[a]->type);
+    for (size_t k = 0; k < compiled.order_count; k++) note_number(c, flow_key_flags(&compiled.order[k]));
+    print.function = leave_out(c, before);
+    note_number(c, print.function);
+    flow->call_prints = arena_grow(c->arena, flow->call_prints, flow->call_print_count, sizeof print);
+    flow->call_prints[flow->call_print_count++] = print;
+    return compiled;
+}
+
 /* Applies the options emit and retention. */
 static bool bound_groups(struct compiler *c, const struct flow_operator *input, struct flow_operator *groups)
 {
@@ -601,21 +640,23 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
     bool of_sessions = c->watermark_is_of_rows && order_session_keys(c->builder, plan->inputs[0], &keys);
     struct column_set read = column_set_of(c->arena, keys);
     if (plan->kind == PLAN_UNIQUE && !column_set_within(wanted, read)) return refuse(c, "DISTINCT ON", NULL);
+    size_t first_print = c->flow->call_print_count;
     struct plan_mapper timed = {c->builder, plan->inputs[0]};
     struct flow_call *calls = ARENA_ARRAY(c->arena, struct flow_call, plan->call_count);
     for (size_t i = 0; i < plan->call_count; i++) {
         int result = plan->produces.ids[plan->keys.count + i];
         if (!column_set_has(wanted, result)) continue;
         struct plan_call call = without_clock(c, plan->calls[i], &timed);
-        calls[results.count] = compile_call(c, &call, &read);
+        calls[results.count] = compile_aggregate(c, &call, &read);
         if (c->builder->failed) return NULL;
-        if (lists_rows(call.resolved.function)) add_order(c, &call, &calls[results.count]);
         column_list_add(c->arena, &results, result);
     }
     note_columns(c, keys.ids, keys.count);
     note_columns(c, results.ids, results.count);
     struct flow_operator *input = compile(c, plan_mapper_finish(&timed), (struct demand){read});
     if (input == NULL) return NULL;
+    for (size_t i = 0; c->flow->print == PRINT_LAYOUT && !input->append_only && i < results.count; i++)
+        note_number(c, c->flow->call_prints[first_print + i].arguments);
     struct flow_operator *groups = flow_aggregate(input, keys, calls, results);
     if (!bound_groups(c, input, groups)) return NULL;
     if (is_last) {
@@ -861,6 +902,7 @@ static struct flow_operator *compile_union(struct compiler *c, const struct plan
     struct flow_operator **inputs = ARENA_ARRAY(c->arena, struct flow_operator *, count);
     struct column_list *renamed = ARENA_ARRAY(c->arena, struct column_list, count);
     struct expr_list pushed = is_cte ? push_into_cte(c, plan, &demand.conditions) : (struct expr_list){0};
+    uint64_t before = c->flow->fingerprint;
     struct column_list produced = list_of(c, columns_for(c, demand));
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < produced.count; k++) {
@@ -869,9 +911,11 @@ static struct flow_operator *compile_union(struct compiler *c, const struct plan
                             is_cte ? plan->cte->results.ids[at] : plan->exprs.items[i * width + at]->number);
         }
         note_columns(c, renamed[i].ids, renamed[i].count);
+        leave_out(c, before);
         inputs[i] = compile(c, is_cte ? plan->cte->plan : plan->inputs[i],
                             (struct demand){column_set_of(c->arena, renamed[i]), pushed});
         if (inputs[i] == NULL) return NULL;
+        before = c->flow->fingerprint;
     }
     return satisfy(c, flow_union(inputs, count, renamed, produced), demand);
 }
@@ -924,6 +968,7 @@ static struct flow_operator *compile_equijoin(struct compiler *c, const struct p
             return NULL;
         sides[side].watermark = forgets ? flow_window_watermark(sides[side].input) : NULL;
         sides[side].reach_us = forgets ? interval.reach_us[side] : 0;
+        note_for_layout(c, (uint64_t)sides[side].reach_us);
     }
     for (size_t side = 0; side < 2 && keys[0].count != 0 && !forgets; side++) {
         const struct plan *scan = plan_plain_scan(plan->inputs[side]);
@@ -1018,17 +1063,21 @@ static struct flow_operator *compile_lookup(struct compiler *c, const struct pla
     struct column_set read = with_columns_of(c, with_columns_of(c, given, others), equalities);
     struct column_set of_event = only_those_in(c, read, events->outputs);
     struct column_set of_row = only_those_in(c, read, table.scan->outputs);
+    uint64_t before = c->flow->fingerprint;
     c->looked_up |= lookup_bit(c, table.scan);
     note_number(c, (uint64_t)PLAN_JOIN << 32 | JOIN_LOOKUP << 8 | plan->join);
     lookup.positions = table_positions(c, table.scan, of_row);
     lookup.row_columns = list_of(c, of_row);
     lookup.event_columns = list_of(c, of_event);
     choose_index(c, table.scan, equalities, lookup.is_left ? others : none, &lookup);
+    leave_out(c, before);
     struct flow_operator *op = compile_events(c, events, (struct demand){of_event, pushed}, table.scan);
     if (op == NULL) return NULL;
+    before = c->flow->fingerprint;
     op = satisfy(c, flow_lookup(op, &lookup), (struct demand){given, lookup.is_left ? none : others});
     note_columns(c, computed.ids, computed.count);
     if (op != NULL && values.count != 0) op = flow_map(op, compile_exprs(c, values.items, values.count), computed);
+    leave_out(c, before);
     return satisfy(c, op, demand);
 }
 
@@ -1067,7 +1116,7 @@ static struct flow_operator *compile(struct compiler *c, const struct plan *plan
     while (is_unread_mark(c, plan, demand)) plan = plan->inputs[0];
     if (!builder_step(c->builder)) return NULL;
     if (c->flow->operator_count > OPERATORS_MAX) return refuse(c, "so many operators", "Divide it into several views.");
-    note_number(c, c->flow->print == PRINT_STORED ? 1 : plan->kind);
+    if (c->flow->print != PRINT_LAYOUT) note_number(c, c->flow->print == PRINT_STORED ? 1 : plan->kind);
     demand.conditions.capacity = 0; /* the list is the caller's */
     switch (plan->kind) {
     case PLAN_SCAN: return compile_scan(c, plan, demand);
@@ -1097,6 +1146,16 @@ static void note_rules(struct compiler *c)
 {
     unsigned rules = (c->rules->retention_us != 0) | c->rules->emits_final << 1 | c->rules->discards_rows << 2;
     if (rules != 0) note_number(c, rules);
+}
+
+/* A stored row that may go must be found again. One that stays needs only to keep the columns of its key in their places. */
+static void note_stored_rows(struct compiler *c, const struct flow_operator *root)
+{
+    bool has_keys = !c->rules->discards_rows && flow_shows_unique_columns(root, c->results);
+    if (!root->append_only) note_columns(c, c->results.ids, c->results.count);
+    note_number(c, has_keys);
+    for (size_t k = 0; has_keys && k < root->unique_columns.count; k++)
+        note_number(c, (uint64_t)column_list_find(c->results, root->unique_columns.ids[k]));
 }
 
 static bool check_lookups_are_used(struct compiler *c)
@@ -1138,7 +1197,8 @@ bool flow_compile(struct dataflow *flow)
     c.results = statement.results;
     c.rules = &view->continuous.rules;
     note_rules(&c);
-    note_columns(&c, statement.results.ids, statement.results.count);
+    if (flow->print == PRINT_LAYOUT) c.lineage = lineage_trace(c.builder, statement.plan);
+    else note_columns(&c, statement.results.ids, statement.results.count);
     struct flow_operator *root = compile(&c, statement.plan,
                                          (struct demand){column_set_of(c.arena, statement.results)});
     flow->state.err->position = 0;
@@ -1149,6 +1209,7 @@ bool flow_compile(struct dataflow *flow)
         return sql_fail(flow->state.err, "0A000", "this query in a continuous view: not until all nodes are upgraded");
     struct flow_result result = {statement.plan, root, statement.results, c.has_final_groups, c.has_idle_groups};
     if (!check_lookups_are_used(&c) || !flow_add_output(&result)) return false;
+    if (flow->print == PRINT_LAYOUT) note_stored_rows(&c, root);
     return c.has_window || view->continuous.watermark_us < 0 ||
            sql_fail(
                flow->state.err, "22023",

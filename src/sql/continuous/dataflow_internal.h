@@ -165,11 +165,18 @@ struct flow_operator {
     struct arena held_arena;
 };
 
-/* What the fingerprint covers. The last two only compare two queries, and are never stored. */
+/* What the fingerprint covers. All but the first only compare two queries, and are never stored. */
 enum flow_print {
     PRINT_STORED,
     PRINT_EXACT,  /* also every detail of the plan and of its expressions */
     PRINT_GROUPS, /* the same, for last_groups and all below it alone; the result is groups_print */
+    /* Only what the state means: no step that has none and whose rows never go, and not the arguments of aggregates of such rows. */
+    PRINT_LAYOUT,
+};
+
+struct call_print {
+    uint64_t function; /* with its types, and all else that the form of its state depends on */
+    uint64_t arguments;
 };
 
 struct dataflow {
@@ -189,6 +196,8 @@ struct dataflow {
     enum flow_print print;
     uint64_t groups_print;
     const struct flow_operator *last_groups; /* with PRINT_GROUPS: the grouping that is nearest to the root, or NULL */
+    struct call_print *call_prints;          /* with PRINT_LAYOUT: of all aggregates */
+    size_t call_print_count;
     uint64_t hash_seed;
     bool calls_routines;
     bool follows_clock; /* its rows may change without input */
@@ -311,7 +320,8 @@ bool flow_take_rows(void *op, struct bytes message);              /* of another 
 bool flow_drain(struct dataflow *flow, uint32_t channel, bool (*take)(void *ctx, struct bytes message), void *ctx);
 bool flow_share(struct flow_operator *op, struct bytes own, struct bytes **out_all); /* what each task has given */
 bool flow_share_highest(struct flow_operator *op, int64_t *number);
-bool flow_keep_late_row(struct dataflow *flow, struct bytes row); /* counts and stores it */
+bool flow_share_arrival_time(struct flow_operator *op, int64_t *out_us); /* until which its sources have been read */
+bool flow_keep_late_row(struct dataflow *flow, struct bytes row);        /* counts and stores it */
 
 /* ---- compile.c ---- */
 
@@ -420,6 +430,7 @@ struct flow_lookup {
 struct flow_operator *flow_lookup(struct flow_operator *events, const struct flow_lookup *plan);
 /* Drops old late rows, and unless it is NULL, the old rows of `output`. Those are numbered, or stored by `window`. */
 void flow_retention(struct dataflow *flow, struct flow_operator *output, const struct window_key *window);
+hlc_t flow_newest_old_version(const struct dataflow *flow); /* what was stored until then is past the retention */
 void flow_sink_output(struct flow_operator *input, struct column_list results);
 
 /* ---- over.c, clock.c, timed.c, sets.c ---- */

@@ -8,6 +8,7 @@
  * A message is any number of blocks. A block has a number of columns and their ids, a number of rows, and for each row its weight,
  * its stamp if the dataflow has stamps, and its values. The numbers are varints. */
 #include "base/hash.h"
+#include "scalar/value/datetime.h"
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/distribute/team.h"
 
@@ -211,6 +212,15 @@ bool flow_share(struct flow_operator *op, struct bytes own, struct bytes **out_a
         all[from] = bytes_in_arena(&flow->arena, all[from]);
     }
     return true;
+}
+
+bool flow_share_arrival_time(struct flow_operator *op, int64_t *out_us)
+{
+    const struct dataflow *flow = op->flow;
+    int64_t negated = -MIN(flow->now_us, (int64_t)flow->checkpoint.complete_ms * 1000 - SQL_EPOCH_UNIX_US);
+    bool ok = flow_share_highest(op, &negated);
+    *out_us = -negated;
+    return ok;
 }
 
 bool flow_share_highest(struct flow_operator *op, int64_t *number)

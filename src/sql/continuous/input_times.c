@@ -9,7 +9,7 @@
  * side of an interval join follows the other. When input returns after all inputs were idle, each gets the whole time-out again:
  * producers that start together never do so at quite the same moment.
  *
- *   key     the numbers of the window and of the source (2 bytes each, big-endian)
+ *   key     the spaces of the window and of the source (2 bytes each, big-endian)
  *   value   for each partition: its newest event time, and when it last gave a row (varints) */
 #include "sql/continuous/input_times.h"
 
@@ -267,8 +267,8 @@ static struct bytes key_of_track(struct dataflow *flow, const struct track *trac
 {
     struct buf key = {0};
     state_key_begin(&flow->state, SPACE_INPUT_TIMES, &key);
-    buf_put_be16(&key, track->window->number);
-    buf_put_be16(&key, track->source->number);
+    buf_put_be16(&key, state_space(&flow->state, track->window->number));
+    buf_put_be16(&key, state_space(&flow->state, track->source->number));
     struct bytes copy = bytes_in_arena(&flow->arena, buf_view(&key));
     buf_deinit(&key);
     return copy;

@@ -83,7 +83,10 @@ static bool pair_matches(struct lookup_operator *lookup, bool *out)
     bool ok = expr_eval(evaluator, lookup->plan.condition->expr, &lookup->pair_as_batch, &op->scratch, &result);
     *out = ok && value_is_true(*result);
     arena_release(&op->scratch, mark);
-    return (ok || flow_defer_error(op->flow, lookup->weight)) && evaluator_work(evaluator, 1);
+    if (ok) return evaluator_work(evaluator, 1);
+    lookup->has_match = true; /* an event that is set aside is not given without a row either */
+    op->flow->failed_columns = lookup->plan.condition->columns;
+    return flow_defer_row(op, &(struct delta){lookup->pair_as_batch, &lookup->weight, NULL, &op->origin});
 }
 
 /* With NULL, gives the event without a row. */

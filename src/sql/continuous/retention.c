@@ -28,7 +28,7 @@ struct retention_operator {
 
 static uint64_t rank_of(int64_t time_us) { return (uint64_t)time_us ^ UINT64_C(1) << 63; }
 
-static hlc_t newest_old_version(const struct dataflow *flow)
+hlc_t flow_newest_old_version(const struct dataflow *flow)
 {
     int64_t unix_us = flow->now_us + SQL_EPOCH_UNIX_US - flow->view->continuous.rules.retention_us;
     return hlc_from_ms((uint64_t)MAX(unix_us, 0) / 1000);
@@ -86,7 +86,7 @@ static bool drop_old_rows(struct retention_operator *retention)
     flow_begin_row_key(retention->output, &retention->lo);
     flow_begin_row_key(retention->output, &retention->hi);
     if (retention->window == NULL) {
-        retention->newest = newest_old_version(flow);
+        retention->newest = flow_newest_old_version(flow);
         buf_put_be64(&retention->lo, first);
         buf_put_be64(&retention->hi, UINT64_MAX);
     } else {
@@ -107,7 +107,7 @@ static bool drop_late_rows(struct state_scan *scan, const struct data_row *rows,
     struct retention_operator *retention = scan->ctx;
     struct dataflow *flow = retention->base.flow;
     for (const struct data_row *row = rows; row < rows + count; row++) {
-        scan->done = row->version > newest_old_version(flow) || !take_room(retention);
+        scan->done = row->version > flow_newest_old_version(flow) || !take_room(retention);
         if (scan->done) break;
         flow_position(&retention->base)->minor = get_be64(row->key.p + row->key.n - sizeof(uint64_t));
         if (!state_delete(&flow->state, row->key)) return false;

@@ -87,7 +87,7 @@ static int64_t seconds_of(hlc_t time) { return (int64_t)(hlc_ms(time) / 1000); }
 /* It lies in pass->key. */
 static struct bytes reminder_key(struct comparison_pass *pass, int64_t time_s, struct bytes identity)
 {
-    state_key_begin(pass->feed->state, REMINDER_SPACES + pass->feed->space, &pass->key);
+    state_key_begin(pass->feed->state, REMINDER_SPACES + state_space(pass->feed->state, pass->feed->space), &pass->key);
     buf_put_be64(&pass->key, (uint64_t)time_s);
     buf_put_bytes(&pass->key, identity);
     return buf_view(&pass->key);

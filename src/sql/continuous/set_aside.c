@@ -4,10 +4,11 @@
  * A record of a stream or a topic never goes, and is known by its position. Any other row is known by the error and by the columns
  * that the failing expression reads: which other columns travel with it depends on how rows are cut into deltas.
  *
- *   key     an operator's number (2 bytes, big-endian) | 0, the position (8 and 8); or 1, the error and those columns, shortened
+ *   key     an operator's space (2 bytes, big-endian) | enum entry_kind (1) | the position (8 and 8); or the error and those columns, shortened
  *   value   copies, the partition plus 1 (varints) | the source, the position, the reason, the record (each lp)
  *
- * The sum of all copies is one varint in a space of its own. Only the first task writes. The others send it each key (lp), its
+ * With a retention, the key of each entry whose row never goes is also queued under a number that rises (8), and so in the order of age.
+ * The numbers of struct tally are varints in a space of their own. Only the first task writes. The others send it each key (lp), its
  * copies (varint) and the rest of its value (lp). */
 #include "sql/continuous/set_aside.h"
 
@@ -22,8 +23,14 @@
 
 #define ASIDE_CHANNEL ((uint32_t)SPACE_SET_ASIDE * CHANNELS)
 
-enum { BY_POSITION, BY_CONTENT };
+enum entry_kind { BY_POSITION, BY_CONTENT, BY_CONTENT_FOR_GOOD };
 enum { RECORD_BYTES_MAX = 16 << 10, HELD_BYTES_MAX = 1 << 20, PAGE_ENTRIES = 128 };
+enum { DROPPED_MIN = 50000 }; /* an epoch may drop so many entries, and twice as many as it queues */
+
+struct tally {
+    int64_t copies;           /* of all entries */
+    uint64_t queued, dropped; /* the last numbers of the queue */
+};
 
 struct held_entry {
     struct memo_entry memo;
@@ -34,7 +41,8 @@ struct held_entry {
 struct set_aside {
     struct arena arena;
     struct memo held;
-    int64_t copies; /* that this epoch has stored */
+    bool has_tally;
+    struct tally tally, stored_tally;
     struct buf key, value;
 };
 
@@ -58,18 +66,68 @@ void set_aside_free(struct dataflow *flow)
 
 /* ---- writing ---- */
 
+static bool read_tally(const struct state *state, struct tally *out)
+{
+    struct buf key = {0};
+    struct bytes stored = {0};
+    state_key_begin(state, SPACE_SET_ASIDE_COUNT, &key);
+    bool ok = state_lock(state, buf_view(&key), DATA_NO_LOCK, &stored);
+    struct reader in = reader_of(stored);
+    out->copies = (int64_t)reader_varint(&in);
+    out->queued = reader_varint(&in);
+    out->dropped = reader_varint(&in);
+    buf_deinit(&key);
+    return ok;
+}
+
+static bool load_tally(struct dataflow *flow, struct set_aside *list)
+{
+    if (list->has_tally) return true;
+    list->has_tally = read_tally(&flow->state, &list->stored_tally);
+    list->tally = list->stored_tally;
+    return list->has_tally;
+}
+
+static bool store_tally(struct dataflow *flow, struct set_aside *list)
+{
+    if (memcmp(&list->tally, &list->stored_tally, sizeof list->tally) == 0) return true;
+    state_key_begin(&flow->state, SPACE_SET_ASIDE_COUNT, &list->key);
+    buf_clear(&list->value);
+    buf_put_varint(&list->value, (uint64_t)list->tally.copies);
+    buf_put_varint(&list->value, list->tally.queued);
+    buf_put_varint(&list->value, list->tally.dropped);
+    return state_put(&flow->state, buf_view(&list->key), buf_view(&list->value));
+}
+
+static struct bytes queue_key(const struct dataflow *flow, uint64_t number, struct buf *key)
+{
+    state_key_begin(&flow->state, SPACE_SET_ASIDE_QUEUE, key);
+    buf_put_be64(key, number);
+    return buf_view(key);
+}
+
+static bool queue_new_entry(struct dataflow *flow, struct set_aside *list, struct bytes key)
+{
+    size_t kind_at = flow->state.prefix.n + 2 * sizeof(uint16_t);
+    return flow->view->continuous.rules.retention_us == 0 || key.n <= kind_at || key.p[kind_at] == BY_CONTENT ||
+           state_put(&flow->state, queue_key(flow, ++list->tally.queued, &list->value), key);
+}
+
 static bool store_held(struct dataflow *flow, struct set_aside *list)
 {
     size_t count = memo_count(&list->held);
     struct bytes *stored;
-    if (!state_get(&flow->state, memo_keys(&list->held, 0, count, &list->arena), count, &list->arena, &stored))
+    if (count == 0) return true;
+    if (!load_tally(flow, list) ||
+        !state_get(&flow->state, memo_keys(&list->held, 0, count, &list->arena), count, &list->arena, &stored))
         return false;
     for (size_t i = 0; i < count; i++) {
         const struct held_entry *entry = memo_at(&list->held, i);
         struct reader in = reader_of(stored[i]);
         int64_t copies = weight_sum(entry->copies, stored[i].p != NULL ? (int64_t)reader_varint(&in) : 0);
         if (entry->copies == 0) continue;
-        list->copies = weight_sum(list->copies, entry->copies);
+        if (stored[i].p == NULL && !queue_new_entry(flow, list, entry->memo.key)) return false;
+        list->tally.copies = weight_sum(list->tally.copies, entry->copies);
         buf_clear(&list->value);
         buf_put_varint(&list->value, (uint64_t)copies);
         buf_put_bytes(&list->value, entry->rest);
@@ -123,18 +181,42 @@ bool set_aside_take(void *ctx, struct bytes message)
     return true;
 }
 
-static bool add_to_count(const struct state *state, int64_t copies)
+static bool delete_entry(struct dataflow *flow, struct bytes key, struct bytes value)
 {
-    struct buf key = {0}, value = {0};
-    int64_t count = 0;
-    if (copies == 0) return true;
-    bool ok = set_aside_count(state, &count);
-    state_key_begin(state, SPACE_SET_ASIDE_COUNT, &key);
-    buf_put_varint(&value, (uint64_t)weight_sum(count, copies));
-    ok = ok && state_put(state, buf_view(&key), buf_view(&value));
-    buf_deinit(&key);
-    buf_deinit(&value);
-    return ok;
+    struct reader in = reader_of(value);
+    flow->set_aside->tally.copies -= (int64_t)reader_varint(&in);
+    return state_delete(&flow->state, key);
+}
+
+static bool drop_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    struct dataflow *flow = scan->ctx;
+    struct set_aside *list = flow->set_aside;
+    size_t old = 0;
+    while (old < count && rows[old].version <= flow_newest_old_version(flow)) old++;
+    scan->done = old < count;
+    if (old == 0) return true;
+    arena_reset(&list->arena);
+    struct bytes *keys = ARENA_ARRAY(&list->arena, struct bytes, old), *stored;
+    for (size_t i = 0; i < old; i++) keys[i] = rows[i].value;
+    if (!state_get(&flow->state, keys, old, &list->arena, &stored)) return false;
+    for (size_t i = 0; i < old; i++)
+        if (!delete_entry(flow, keys[i], stored[i]) || !state_delete(&flow->state, rows[i].key)) return false;
+    list->tally.dropped += old;
+    flow->has_clock_changes = true;
+    return evaluator_poll(&flow->evaluator);
+}
+
+static bool drop_old_entries(struct dataflow *flow, struct set_aside *list)
+{
+    const struct tally *tally = &list->tally;
+    if (flow->task != 0 || flow->view->continuous.rules.retention_us == 0) return true;
+    if (!load_tally(flow, list)) return false;
+    uint64_t end = tally->dropped + 1 + DROPPED_MIN + 2 * (tally->queued - list->stored_tally.queued);
+    return tally->dropped == tally->queued ||
+           state_scan(&flow->state, &(struct state_scan){queue_key(flow, tally->dropped + 1, &list->key),
+                                                         queue_key(flow, end, &list->value), .expected_rows = 1,
+                                                         .page = drop_page, .ctx = flow});
 }
 
 bool set_aside_finish(struct dataflow *flow)
@@ -142,28 +224,23 @@ bool set_aside_finish(struct dataflow *flow)
     if (!flow->view->continuous.reading.has_skipped_errors) return true;
     struct set_aside *list = list_of(flow);
     return flush(flow, list) && (flow->task_count == 1 || flow_drain(flow, ASIDE_CHANNEL, set_aside_take, flow)) &&
-           flush(flow, list) && add_to_count(&flow->state, list->copies);
+           flush(flow, list) && drop_old_entries(flow, list) && store_tally(flow, list);
 }
 
 static bool forget_page(struct state_scan *scan, const struct data_row *rows, size_t count)
 {
-    struct dataflow *flow = scan->ctx;
-    for (size_t i = 0; i < count; i++) {
-        struct reader in = reader_of(rows[i].value);
-        list_of(flow)->copies -= (int64_t)reader_varint(&in);
-        if (!state_delete(&flow->state, rows[i].key)) return false;
-    }
+    for (size_t i = 0; i < count; i++)
+        if (!delete_entry(scan->ctx, rows[i].key, rows[i].value)) return false;
     return true;
 }
 
-bool set_aside_forget_from(struct dataflow *flow, uint16_t number)
+bool set_aside_forget(struct dataflow *flow, uint16_t number)
 {
     struct set_aside *list = list_of(flow);
     state_key_begin(&flow->state, SPACE_SET_ASIDE, &list->key);
-    buf_put_be16(&list->key, number);
-    state_key_begin(&flow->state, SPACE_SET_ASIDE + 1, &list->value);
-    return state_scan(&flow->state, &(struct state_scan){buf_view(&list->key), buf_view(&list->value),
-                                                         .page = forget_page, .ctx = flow});
+    buf_put_be16(&list->key, state_space(&flow->state, number));
+    return load_tally(flow, list) &&
+           state_scan(&flow->state, &(struct state_scan){buf_view(&list->key), .page = forget_page, .ctx = flow});
 }
 
 /* ---- making entries ---- */
@@ -204,12 +281,12 @@ static bool add_entry(struct dataflow *flow, struct origin origin, const char *r
     return ok;
 }
 
-static struct buf *begin_key(struct dataflow *flow, uint16_t number, uint8_t kind)
+static struct buf *begin_key(struct dataflow *flow, uint16_t number, enum entry_kind kind)
 {
     struct buf *key = &list_of(flow)->key;
     state_key_begin(&flow->state, SPACE_SET_ASIDE, key);
-    buf_put_be16(key, number);
-    buf_put_u8(key, kind);
+    buf_put_be16(key, state_space(&flow->state, number));
+    buf_put_u8(key, (uint8_t)kind);
     return key;
 }
 
@@ -264,7 +341,8 @@ bool set_aside_row(struct dataflow *flow, const struct flow_operator *from, cons
     if (has_position) {
         put_position_key(flow, origin);
     } else {
-        struct buf *key = begin_key(flow, from != NULL ? from->number : 0, BY_CONTENT);
+        struct buf *key = begin_key(flow, from != NULL ? from->number : 0,
+                                    from != NULL && from->append_only ? BY_CONTENT_FOR_GOOD : BY_CONTENT);
         size_t start = key->n;
         buf_put_lp(key, bytes_str(reason));
         for (int id = 0; id < (int)flow->builder.column_count; id++)
@@ -281,13 +359,9 @@ bool set_aside_row(struct dataflow *flow, const struct flow_operator *from, cons
 
 bool set_aside_count(const struct state *state, int64_t *out)
 {
-    struct buf key = {0};
-    struct bytes stored;
-    state_key_begin(state, SPACE_SET_ASIDE_COUNT, &key);
-    bool ok = state_lock(state, buf_view(&key), DATA_NO_LOCK, &stored);
-    struct reader in = reader_of(stored);
-    *out = (int64_t)reader_varint(&in);
-    buf_deinit(&key);
+    struct tally tally;
+    bool ok = read_tally(state, &tally);
+    *out = tally.copies;
     return ok;
 }
 

@@ -21,8 +21,8 @@ bool set_aside_row(struct dataflow *flow, const struct flow_operator *from, cons
 bool set_aside_finish(struct dataflow *flow);         /* in all tasks, after all operators */
 bool set_aside_take(void *ctx, struct bytes message); /* of another task, for the dataflow `ctx` */
 void set_aside_free(struct dataflow *flow);
-/* Forgets the rows that this operator and all later ones gave. */
-bool set_aside_forget_from(struct dataflow *flow, uint16_t number);
+/* Forgets the rows that this operator gave. */
+bool set_aside_forget(struct dataflow *flow, uint16_t number);
 
 /* An empty text is not known. */
 struct aside_entry {

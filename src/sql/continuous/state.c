@@ -11,7 +11,7 @@ void state_key_begin(const struct state *state, uint16_t space, struct buf *key)
 {
     buf_clear(key);
     buf_put_bytes(key, state->prefix);
-    buf_put_be16(key, space);
+    buf_put_be16(key, state_space(state, space));
 }
 
 void state_key_shorten(struct buf *key, size_t start)

@@ -20,7 +20,15 @@ struct state {
     struct bytes prefix;
     struct sql_error *err;
     struct wakeup *wakeup; /* sources name here what they have read; or NULL */
+    /* Where the first spaces are stored, if a new query has given operators other numbers than they had. */
+    const uint16_t *moved_spaces;
+    size_t moved_count;
 };
+
+static inline uint16_t state_space(const struct state *state, uint16_t space)
+{
+    return space < state->moved_count ? state->moved_spaces[space] : space;
+}
 
 /* How far a source has been read, or what else an operator carries from one checkpoint to the next. Zero is the start. */
 struct position {

@@ -103,6 +103,7 @@ static bool load_checkpoint(struct dataflow *flow)
     struct checkpoint *checkpoint = &flow->checkpoint;
     catalog_guard(flow->state.txn, flow->view);
     if (!checkpoint_read(&flow->state, DATA_UPDATE, &flow->arena, checkpoint)) return false;
+    checkpoint_locate_spaces(checkpoint, &flow->state);
     flow->is_first = checkpoint->number == 0;
     if (checkpoint->position_count == 0) {
         checkpoint->fingerprint = flow->fingerprint;
@@ -451,6 +452,7 @@ static bool join_epoch(struct dataflow *flow, struct team *team, const struct ta
     if (!checkpoint_decode(order->checkpoint, &flow->arena, checkpoint) ||
         checkpoint->fingerprint != flow->fingerprint || checkpoint->position_count != flow->operator_count)
         return false;
+    checkpoint_locate_spaces(checkpoint, &flow->state);
     checkpoint->input_rows = checkpoint->skipped_rows = 0;
     flow->is_first = checkpoint->number == 0;
     flow->reading_ns = order->reading_ns;

@@ -24,15 +24,22 @@ bool view_change_check(struct sql_txn *txn, const struct relation *view, struct 
 bool view_change_find_loss(struct sql_txn *txn, const struct relation *old, const struct relation *view,
                            struct arena *arena, const char **out, struct sql_error *err);
 
+/* Whether its sinks have got rows that it may not have kept, and would get them again if it were built again. Locks their progress. */
+bool view_change_would_repeat(struct sql_txn *txn, const struct relation *view, bool *out, struct sql_error *err);
+
 enum kept_state {
     KEEPS_NOTHING,
-    KEEPS_GROUPS, /* the queries differ only in what they make of their last groups, all of which are in the state */
-    KEEPS_ALL,    /* they compute the same in the same way */
+    KEEPS_POSITION, /* state and rows stay as they are, and the new query applies to the input that has not been read */
+    KEEPS_GROUPS,   /* the queries differ only in what they make of their last groups, all of which are in the state */
+    KEEPS_ALL,      /* they compute the same in the same way */
 };
 
 /* Unless the result is KEEPS_NOTHING, the checkpoint is locked. */
 bool view_change_compare(struct sql_txn *txn, const struct relation *old, const struct relation *view,
                          enum kept_state *out, struct sql_error *err);
+/* After KEEPS_POSITION. Fits the checkpoint to the new query. */
+bool view_change_go_on(struct sql_txn *txn, const struct relation *old, const struct relation *view,
+                       struct sql_error *err);
 /* After KEEPS_GROUPS. Fills the view's new, empty storage from the groups, and fits the checkpoint to the new query. */
 bool view_change_reuse_groups(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
 

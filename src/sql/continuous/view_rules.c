@@ -168,7 +168,7 @@ bool flow_add_output(const struct flow_result *result)
     bool stores_endlessly = root->is_endless && !options->rules.discards_rows;
     check_upserts(result);
     if (flow->builder.failed || !check_final(result)) return false;
-    if (options->rules.retention_us != 0 && !stores_endlessly && !result->has_idle_groups && options->watermark_us < 0)
+    if (options->rules.retention_us != 0 && !root->is_endless && !result->has_idle_groups && options->watermark_us < 0)
         return refuse(flow, "a retention with nothing to drop", "This view does not grow with its input.");
     flow->advice.stores_endlessly = stores_endlessly && options->rules.retention_us == 0;
     if (!options->rules.discards_rows) return add_stored_output(result);

@@ -217,6 +217,7 @@ static const struct changeable_option {
     {"start_at", FIELD(reading.start_at), true, true},
     {"idle_timeout", FIELD(reading.idle_timeout_us), true, true},
     {"watermark", FIELD(watermark_us), true},
+    {"retention", FIELD(rules.retention_us), true},
     {"checkpoint_interval", FIELD(interval_us), true},
     {"spread_rows", FIELD(spread_rows), true},
     {"when_stopped", FIELD(stop_fails_readers), true},
@@ -254,6 +255,8 @@ static bool change_options(struct ddl *ddl, struct relation *view, const PgQuery
             return false;
         if (strcmp(found->name, "watermark") == 0 && (resets || options->watermark_us < 0))
             return refuse_change(ddl, "adding or removing the option watermark");
+        if (strcmp(found->name, "retention") == 0 && (resets || options->rules.retention_us == 0))
+            return refuse_change(ddl, "adding or removing the option retention");
         if (resets)
             memcpy((char *)options + found->offset, (const char *)&default_options + found->offset, found->size);
         concerns_query = concerns_query || (found->concerns_query && !resets);

@@ -195,6 +195,8 @@ bool replace_view_run(struct ddl *ddl, const PgQuery__FuncCall *call);
 /* Before `view` is built in place of `old`: fails or warns, as its option says, if a source has lost input that `old` has read.
  * It does nothing once *warned is set. */
 bool continuous_check_loss(struct ddl *ddl, const struct relation *old, const struct relation *view, bool *warned);
+/* Likewise: fails if the view's sinks would get rows a second time. */
+bool continuous_check_repeats(struct ddl *ddl, const struct relation *view);
 
 /* ---- index.c ---- */
 

@@ -109,9 +109,9 @@ static bool refresh_continuous(struct ddl *ddl, struct relation *view, bool fill
 {
     const struct relation *old = object_ref(ddl_object(ddl, view->oid));
     bool warned = false;
-    bool ok = ddl_check_administrator(ddl) && continuous_check_loss(ddl, old, view, &warned) &&
-              table_renew_storage(ddl, view) && continuous_start(ddl, view, fill) &&
-              continuous_check_loss(ddl, old, view, &warned);
+    bool ok = ddl_check_administrator(ddl) && continuous_check_repeats(ddl, old) &&
+              continuous_check_loss(ddl, old, view, &warned) && table_renew_storage(ddl, view) &&
+              continuous_start(ddl, view, fill) && continuous_check_loss(ddl, old, view, &warned);
     object_unref(old);
     return ok;
 }

@@ -37,6 +37,18 @@ bool continuous_check_loss(struct ddl *ddl, const struct relation *old, const st
     return true;
 }
 
+bool continuous_check_repeats(struct ddl *ddl, const struct relation *view)
+{
+    bool repeats;
+    if (!view_change_would_repeat(ddl->txn, view, &repeats, ddl->err)) return false;
+    if (!repeats) return true;
+    sql_error_set(ddl->err, "55000",
+                  "view \"%s\" would be built again, and its sinks would get again the rows that it has not kept",
+                  view->name);
+    return sql_hint(ddl->err,
+                    "To accept that, call cairn.refresh_view or cairn.replace_view with accept_loss => true.");
+}
+
 /* ---- the new definition ---- */
 
 static bool take_column(struct ddl *ddl, struct relation *view, size_t position, const struct query_column *column)
@@ -119,18 +131,22 @@ static bool build_beside(struct ddl *ddl, const struct relation *old, struct rel
     struct sql_txn *txn = ddl->txn;
     bool is_settled = accepts_loss;
     return (!txn->run->alone || continuous_view_follow_early(txn, view, ddl->err)) &&
-           continuous_check_loss(ddl, old, view, &is_settled) && table_renew_storage(ddl, view) &&
-           continuous_renew_state(ddl, view) && continuous_view_build(txn, view, ddl->err) &&
-           lock_unchanged(ddl, old) && continuous_renew_job(ddl, view) && ddl_store(ddl, view) &&
-           continuous_view_catch_up(txn, view, ddl->err) && continuous_check_loss(ddl, old, view, &is_settled);
+           (accepts_loss || continuous_check_repeats(ddl, old)) && continuous_check_loss(ddl, old, view, &is_settled) &&
+           table_renew_storage(ddl, view) && continuous_renew_state(ddl, view) &&
+           continuous_view_build(txn, view, ddl->err) && lock_unchanged(ddl, old) && continuous_renew_job(ddl, view) &&
+           ddl_store(ddl, view) && continuous_view_catch_up(txn, view, ddl->err) &&
+           continuous_check_loss(ddl, old, view, &is_settled);
 }
 
 static bool replace(struct ddl *ddl, const struct relation *old, struct relation *view,
                     const struct replacement *request)
 {
-    static const char *const outcomes[] = {[KEEPS_NOTHING] = "was built again from its sources",
-                                           [KEEPS_GROUPS] = "has kept its state, and got new rows from it",
-                                           [KEEPS_ALL] = "has kept its state and its rows"};
+    static const char *const outcomes[] = {
+        [KEEPS_NOTHING] = "was built again from its sources",
+        [KEEPS_POSITION] =
+            "has kept its state and its position; the new query applies only to input that it has not read yet",
+        [KEEPS_GROUPS] = "has kept its state, and got new rows from it",
+        [KEEPS_ALL] = "has kept its state and its rows"};
     enum kept_state kept;
     if (request->query == NULL) return build_beside(ddl, old, view, request->accepts_loss);
     if (!define(ddl, view, request->query) || !continuous_check_query(ddl, view, &(bool){false}) ||
@@ -139,6 +155,9 @@ static bool replace(struct ddl *ddl, const struct relation *old, struct relation
     bool ok;
     if (kept == KEEPS_NOTHING) ok = build_beside(ddl, old, view, request->accepts_loss);
     else if (kept == KEEPS_ALL) ok = lock_unchanged(ddl, old) && ddl_store(ddl, view);
+    else if (kept == KEEPS_POSITION)
+        ok = lock_unchanged(ddl, old) && continuous_renew_job(ddl, view) && ddl_store(ddl, view) &&
+             view_change_go_on(ddl->txn, old, view, ddl->err);
     else
         ok = lock_unchanged(ddl, old) && table_renew_storage(ddl, view) && continuous_renew_job(ddl, view) &&
              ddl_store(ddl, view) && view_change_reuse_groups(ddl->txn, view, ddl->err);
