@@ -118,6 +118,14 @@ enum cluster_feature {
     FEATURE_MEASURED_SIZES = CLUSTER_VERSION_6,    /* leaders report the bytes of tables, indexes and history */
     FEATURE_PROJECT_OVERSIGHT = CLUSTER_VERSION_6, /* the cluster's administrator sees and enters projects */
     FEATURE_LISTED_MASKS = CLUSTER_VERSION_6,      /* a branch's mask lists what is kept */
+
+    FEATURE_USER_OPERATORS = CLUSTER_VERSION_6,    /* users' casts, operators and text search configurations */
+    FEATURE_DATABASE_RENAMES = CLUSTER_VERSION_6,  /* ALTER DATABASE … RENAME */
+    FEATURE_CONSUMER_PROTOCOL = CLUSTER_VERSION_6, /* Kafka's groups in which the coordinator assigns partitions */
+    FEATURE_BUCKET_EVENTS = CLUSTER_VERSION_6,     /* S3's notifications */
+    FEATURE_STORAGE_CLASSES = CLUSTER_VERSION_6,   /* an object has a storage class, as a label */
+    FEATURE_JSON_KEYS = CLUSTER_VERSION_6,         /* Redis's JSON commands */
+    FEATURE_REDIS_FUNCTIONS = CLUSTER_VERSION_6,   /* FUNCTION and FCALL */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
