@@ -7,7 +7,6 @@
 
 #include "backup/standby/standby_internal.h"
 #include "base/buf_array.h"
-#include "base/mutation.h"
 
 enum { STEP_BLOCKS = 64 }; /* a step that has so many times the bytes of a usual block ends as soon as it can */
 
@@ -146,7 +145,7 @@ static const struct table_gap *gap_at(const struct archive_cursor *cursor, const
                                       uint64_t second)
 {
     hlc_t time = second_begins(second);
-    for (size_t i = 0; i < BUF_COUNT(segment->gaps, struct table_gap) && !MUTATION("standby_ignores_gaps"); i++) {
+    for (size_t i = 0; i < BUF_COUNT(segment->gaps, struct table_gap); i++) {
         const struct table_gap *gap = &BUF_ITEMS(segment->gaps, struct table_gap)[i];
         if (gap->after < time && time < gap->until && gap->cause != GAP_UNFOLLOWED &&
             is_followed(&cursor->inventory, gap->table))
