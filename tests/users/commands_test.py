@@ -17,7 +17,7 @@ from secure_cluster import CAIRN, Client, password_of, run
 from statements import connect
 
 SOURCES = Path(__file__).resolve().parents[2]
-WITHOUT_ADDRESS = {"serve", "local", "restore", "cert", "sim", "demo", "version", "help"}
+WITHOUT_ADDRESS = {"serve", "local", "run", "restore", "cert", "sim", "demo", "version", "help"}
 ASK_EVERY_NODE = ["status", "node list", "hot", "moves", "recover --explain"]
 # In order: a command line, and what it must print.
 COMMANDS = [
@@ -37,7 +37,7 @@ COMMANDS = [
     ("branch create trial --database cairn --bucket logs", "cairn_trial"), ("branch list", "logs-trial"),
     ("branch diff trial", ""), ("branch reset trial", "cairn_trial"), ("branch drop trial", ""),
     ("project create shop", "CAIRN_USER=app~shop"), ("project list", "shop"), ("project drop shop", ""),
-    ("sizes", "public.people"),
+    ("sizes", "public.people"), ("standby show", "takes writes"),
     ("checkpoint", "checkpoints"), ("backup create --to backups --quiet", ""),
     ("backup restore --from backups --table carts --as old_carts --quiet", ""),
     ("bench --requests 100 --clients 2 --route map --quiet", "100"),
