@@ -289,10 +289,10 @@ def test_past_and_clones():
 
 with Cluster(sys.argv[1], 1, PATIENT, aged=False) as cluster:
     node = cluster.nodes[0]
+    test_past_and_clones()  # before any drop, whose compaction may rewrite a table that is shared at that moment
     shop = create_project(node, "shop")
     fill(shop)
     test_copy_and_reset()
     test_mask()
     test_branch_of_branch()
     test_failures()
-    test_past_and_clones()
