@@ -26,10 +26,10 @@ ANYBODY = LOGIN | {None}
 
 ROUTES = {
     "GET /health": ANYBODY,
-    **dict.fromkeys(["GET /api/tables", "GET /api/users/self"], LOGIN),
+    **dict.fromkeys(["GET /api/tables", "GET /api/users/self", "GET /api/project"], LOGIN),
     **dict.fromkeys(["GET /metrics", "GET /status.json", "GET /hot.json", "GET /moves.json", "GET /api/rebalance",
                      "GET /api/settings", "GET /api/tenants", "GET /api/checkpoints", "GET /api/locks",
-                     "GET /api/sizes", "GET /api/sizes/metrics",
+                     "GET /api/sizes", "GET /api/sizes/metrics", "GET /api/project/hot",
                      "GET /api/alerts", "GET /api/alerts/history", "GET /api/debug"], MONITOR),
     "GET /api/cluster-settings": MONITOR,
     **dict.fromkeys(["DELETE /api/settings", "POST /api/cluster-settings", "DELETE /api/cluster-settings",
@@ -44,7 +44,7 @@ ROUTES = {
         users/create users/drop users/grant users/revoke users/password users/key users/drop-key users/share
         users/drop-share
         projects/create projects/credentials projects/drop projects/undo projects/share projects/drop-share
-        projects/branch projects/draft-mask alerts/silence alerts/settings""".split()], ADMIN),
+        projects/branch projects/draft-mask projects/enter projects/leave alerts/silence alerts/settings""".split()], ADMIN),
     **dict.fromkeys(["GET /api/users", "GET /api/users/cluster-key", "GET /api/projects"], ADMIN),
     **dict.fromkeys(["GET /api/projects/branches", "POST /api/projects/reset", "POST /api/projects/drop-branch"],
                     LOGIN),  # these find only the branches that the user administers
