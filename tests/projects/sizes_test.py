@@ -191,10 +191,10 @@ def dropped_project():
 
 
 def cancel():
-    """The measuring waits for a majority, which is gone."""
-    run(session, "BEGIN; DECLARE sizes CURSOR FOR TABLE cairn.sizes; SET LOCAL statement_timeout = '1s'")
+    """Once the leases have run out, the measuring waits for a majority, which is gone."""
+    run(session, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE cairn.sizes; SET LOCAL statement_timeout = '1s'")
     cluster.nodes[0].kill()
-    assert fails(session, "FETCH sizes") == "57014"
+    assert wait_until(lambda: fails(session, "TABLE cairn.sizes"), "the statement fails") == "57014"
 
 
 # History counts once it is flushed, which by default takes a minute.
