@@ -544,7 +544,7 @@ static void the_standby_has_whole_seconds(void **state)
         assert_true(run_seed(seed));
         compared += now.is_compared;
     }
-    assert_true(compared >= CLEAN_SEEDS * 2 / 3);
+    assert_true(3 * (compared + 1) > 2 * CLEAN_SEEDS);
 }
 
 static void planted_bugs_are_caught(void **state)

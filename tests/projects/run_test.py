@@ -98,6 +98,7 @@ def test_terminal():
     """The command is in the foreground: it reads the terminal, and gets Ctrl-C."""
     pid, terminal = pty.fork()
     if pid == 0:
+        signal.signal(signal.SIGINT, signal.SIG_DFL)  # a shell that starts the tests in the background ignores it
         os.execve(BINARY, ["cairn", "run", "--", "sh", "-c", "read word; echo got $word; exec sleep 1000"], environment)
     os.write(terminal, b"it\n")
     seen = b""

@@ -59,7 +59,7 @@ BOTH_NAMES = "'same', 'same'"
 OWN_CALLS = {
     **dict.fromkeys(["shares", "advise_placement", "registered_buckets", "collections", "check_grants"], ""),
     **dict.fromkeys(["documents", "check_collection", "collection_size"], BOTH_NAMES),
-    **dict.fromkeys(["state_rows", "late_rows", "rejected_rows"], "'tally'"),
+    **dict.fromkeys(["state_rows", "late_rows", "rejected_rows", "set_aside_rows"], "'tally'"),
     **dict.fromkeys(["get_key", "get_key_bytes", "delete_key"], "'default', 'same'"),
     **dict.fromkeys(["set_retention", "set_collection_retention"], "'3h'"),
     "set_bucket_retention": "'same', '3h'", "check_table": "'same'", "past": "NULL::same, now()",

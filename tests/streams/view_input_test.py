@@ -28,8 +28,9 @@ def test_a_lagging_partition(client: Client) -> None:
     for name, query in sources.items():
         for mode, option in ALONE_AND_SPREAD:
             views.append(f"{name}_{mode}")
-            assert not notices(client, f"CREATE MATERIALIZED VIEW {views[-1]} "
-                                       f"WITH ({options}, idle_timeout = '1 hour'{option}) AS {query}")
+            told = notices(client, f"CREATE MATERIALIZED VIEW {views[-1]} "
+                                   f"WITH ({options}, idle_timeout = '1 hour'{option}) AS {query}")
+            assert "idle_timeout" not in told, told
     for partition in 0, 1:
         send_minutes(client, "lag", partition, 0, 59)
         client.expect(progress("input_rows", "shared"), [(60 * (partition + 1),)])

@@ -30,14 +30,17 @@ static enum status keep_task(struct job_store *s, void *ctx, const struct data_r
     return ST_OK;
 }
 
-/* With key.p == NULL, any stream of the table counts. */
+/* With key.p == NULL, any stream of the table counts. A topology that has ended keeps its task until its node notices. */
 static bool topology_uses(struct sql_txn *txn, const struct stream_guard *guard, uint64_t job, struct bytes key,
                           bool *out, struct sql_error *err)
 {
     struct job_store store = {.client.session = guard->session, .table = guard->jobs_table};
     struct stored_topology stored = {0};
-    struct data_value row;
-    enum status st = job_row_get(&store, topology_key(job, SPACE_DESCRIPTION), DATA_NO_LOCK, &row);
+    struct data_value row = {0};
+    struct job record;
+    enum status st = job_get(&store, job, DATA_NO_LOCK, &record);
+    if (st == ST_NOT_FOUND || (st == ST_OK && record.state != JOB_RUNNING)) return true;
+    if (st == ST_OK) st = job_row_get(&store, topology_key(job, SPACE_DESCRIPTION), DATA_NO_LOCK, &row);
     txn->data_error = store.client.err;
     bool ok = sql_txn_ok(txn, st, err) && (!row.found || stored_topology_decode(row.value, &txn->arena, &stored, err));
     for (size_t i = 0; ok && !*out && i < stored.spec.stage_count; i++) {
