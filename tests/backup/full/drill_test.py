@@ -88,8 +88,9 @@ with Cluster(sys.argv[1], 0) as doomed, Cluster(sys.argv[1], 0) as rebuilt:
     all_go_on(old)
     witness = old.any_node()
     wait_until(lambda: not alerts(witness) and witness.metric("cairn_archive_lag_seconds") < 5, "all is well again")
+    wait_until(lambda: restorable(witness)["oldest_backup_ms"] > first_backup_ms, "the first backup is pruned")
     window = restorable(witness)
-    assert len(window["spans"]) == 1 and window["oldest_backup_ms"] > first_backup_ms, window
+    assert len(window["spans"]) == 1, window
 
     end = time.time()
     for node in old.nodes:
