@@ -261,12 +261,29 @@ static bool attempt_epoch(struct epoch *epoch)
     return (MUTATION("view_position_committed_apart") && !flow->is_first) || checkpoint_write(&flow->state, checkpoint);
 }
 
+struct attempt_mark {
+    uint64_t savepoint;
+    struct catalog_mark catalog;
+};
+
+static struct attempt_mark mark_attempt(struct sql_txn *txn)
+{
+    return (struct attempt_mark){txn_savepoint(txn->data), catalog_mark(txn)};
+}
+
+/* The rollback ends the attempt's guards. The catalog must know, or it would not guard those definitions again. */
+static void undo_attempt(struct sql_txn *txn, struct attempt_mark mark)
+{
+    txn_rollback_to(txn->data, mark.savepoint);
+    catalog_roll_back(txn, mark.catalog);
+}
+
 /* An epoch begins in one task, as most have little input. It begins again with several once it has met many rows, and in the end
  * with one if nodes keep getting lost. The caller closes epoch->flow. */
 static bool work_epoch(struct epoch *epoch)
 {
     struct dataflow *flow = &epoch->flow;
-    uint64_t savepoint = txn_savepoint(epoch->txn->data);
+    struct attempt_mark mark = mark_attempt(epoch->txn);
     size_t deferred_bytes = epoch->txn->storage->deferred_triggers.n;
     epoch->may_spread = epoch->may_spread && team_is_possible(epoch->txn);
     for (unsigned lost_teams = 0; !attempt_epoch(epoch); flow_close(flow)) {
@@ -274,7 +291,7 @@ static bool work_epoch(struct epoch *epoch)
         lost_teams += !flow->wants_tasks;
         epoch->is_known_busy = true;
         epoch->may_spread = lost_teams < LOST_TEAMS_MAX;
-        txn_rollback_to(epoch->txn->data, savepoint);
+        undo_attempt(epoch->txn, mark);
     }
     team_end(flow->team);
     flow->team = NULL;
@@ -368,7 +385,7 @@ static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct w
                       struct view_progress *out, struct sql_error *err)
 {
     uint64_t interval_ns = (uint64_t)view->continuous.interval_us * NS_PER_US, began_ns = sql_txn_clock_ns(txn);
-    uint64_t savepoint = txn_savepoint(txn->data);
+    struct attempt_mark mark = mark_attempt(txn);
     struct epoch epoch = {txn, view, err, interval_ns, .may_spread = true};
     struct dataflow *flow = &epoch.flow;
     /* A longer interval is a schedule that the user has chosen, and no commit shortens it. */
@@ -379,7 +396,7 @@ static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct w
     bool ok = work_epoch(&epoch);
     if (!ok && has_unfollowed_source(flow)) { /* such as a new partition; the next epoch will read it */
         struct sql_error cause = *err;
-        txn_rollback_to(txn->data, savepoint);
+        undo_attempt(txn, mark);
         if (follow_sources(flow) && txn->engine->callbacks->commit(txn, err)) *err = cause;
     }
     ok = ok && (!epoch.is_worth_committing || txn->engine->callbacks->commit(txn, err));
