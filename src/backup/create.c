@@ -244,8 +244,13 @@ static enum status ask_version(struct creation *c)
     c->cluster_version = st == ST_OK ? reader_varint(&in) : 0;
     buf_deinit(&answer);
     if (st != ST_OK && st != ST_STALE) return st;
-    if (c->cluster_version >= CLUSTER_VERSION_3 || c->run->options.key == NULL) return ST_OK;
-    return error_set(&c->run->err, ST_UNSUPPORTED, "encrypted backups: not until all nodes are upgraded");
+    const struct backup_key *key = c->run->options.key;
+    if (key != NULL && c->cluster_version < CLUSTER_VERSION_3)
+        return error_set(&c->run->err, ST_UNSUPPORTED, "encrypted backups: not until all nodes are upgraded");
+    /* An older node would only call the task malformed. */
+    if (key == NULL || key->other_count == 0 || c->run->options.via != VIA_NODES) return ST_OK;
+    return cluster_version_require((uint32_t)c->cluster_version, FEATURE_SEVERAL_BACKUP_KEYS,
+                                   "several keys for backups", &c->run->err);
 }
 
 static enum status write_manifest(struct creation *c)

@@ -141,7 +141,8 @@ def standby(trial: Trial, cluster: Cluster) -> None:
         for node in cluster.nodes:
             node.kill()
         stale = str(shown(other.nodes[0])["stale_tables"] or "")
-        trial.note(None, f"the standby does not follow {stale}", is_refusal=True)
+        if stale:
+            trial.note(None, f"the standby does not follow {stale}", is_refusal=True)
         absent: dict[Part, str | None] = {Part("table", name): None for name in stale.split(", ")}
         trial.dump = {part: items for part, items in trial.dump.items() if part not in absent}
         trial.say("followed")
