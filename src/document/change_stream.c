@@ -46,7 +46,8 @@ struct change_stream {
     struct version_reader *reader;
     const struct data_version *waiting; /* its latest, while the replacements of that commit are being read */
     struct replacements replacements;
-    bool follows_remark; /* the entry at hand, which therefore is a replacement */
+    bool follows_remark;       /* the entry at hand, which therefore is a replacement: … */
+    struct buf replaced_paths; /* … of these subdocuments, or if this is empty of the document */
     struct place place, start;
     hlc_t window_start; /* the hold's position, as last seen */
     struct map owners;  /* struct owner, by the id of an index */
@@ -211,8 +212,13 @@ static bool differs_by_fields(struct bson before, struct bson after)
     return plain;
 }
 
+struct differences {
+    struct bson replaced_paths; /* a document that has these paths as names; or a missing value */
+    struct doc_builder updated, removed;
+};
+
 static void put_differences(struct doc_context *context, const char *prefix, struct bson before, struct bson after,
-                            struct doc_builder *updated, struct doc_builder *removed)
+                            struct differences *out)
 {
     struct bson_field now = bson_fields(after);
     bool more = bson_next(&now);
@@ -221,18 +227,17 @@ static void put_differences(struct doc_context *context, const char *prefix, str
         bool stays = more && strcmp(old.name, now.name) == 0;
         if (!stays || old.value.type != now.value.type || !bytes_equal(old.value.data, now.value.data)) {
             const char *path = arena_printf(&context->arena, "%s%s", prefix, old.name);
-            if (!stays) doc_put_text(removed, "", path);
+            if (!stays) doc_put_text(&out->removed, "", path);
             else if (old.value.type != BSON_DOCUMENT || now.value.type != BSON_DOCUMENT ||
+                     bson_get(out->replaced_paths, path).type != BSON_MISSING ||
                      !differs_by_fields(old.value, now.value))
-                doc_put(updated, path, now.value);
-            else
-                put_differences(context, arena_printf(&context->arena, "%s.", path), old.value, now.value, updated,
-                                removed);
+                doc_put(&out->updated, path, now.value);
+            else put_differences(context, arena_printf(&context->arena, "%s.", path), old.value, now.value, out);
         }
         if (stays) more = bson_next(&now);
     }
     for (; more && doc_poll_at(context, step++); more = bson_next(&now))
-        doc_put(updated, arena_printf(&context->arena, "%s%s", prefix, now.name), now.value);
+        doc_put(&out->updated, arena_printf(&context->arena, "%s%s", prefix, now.name), now.value);
 }
 
 /* No path of ours leads into an array, so a part that looks like an index is the name of a field. */
@@ -258,16 +263,20 @@ static struct bson disambiguated_paths(struct doc_context *context, struct bson 
     return doc_end(&paths);
 }
 
-static struct bson describe_update(struct doc_context *context, struct bson before, struct bson after, bool expands)
+static struct bson describe_update(struct doc_context *context, const struct change_stream *stream, struct bson before,
+                                   struct bson after)
 {
-    struct doc_builder description = doc_begin(context, BSON_DOCUMENT), updated = doc_begin(context, BSON_DOCUMENT),
-                       removed = doc_begin(context, BSON_ARRAY);
-    put_differences(context, "", before, after, &updated, &removed);
-    doc_put(&description, "updatedFields", doc_end(&updated));
-    doc_put(&description, "removedFields", doc_end(&removed));
+    struct doc_builder description = doc_begin(context, BSON_DOCUMENT);
+    struct differences found = {BSON_NONE, doc_begin(context, BSON_DOCUMENT), doc_begin(context, BSON_ARRAY)};
+    if (stream->replaced_paths.n != 0)
+        found.replaced_paths = (struct bson){BSON_DOCUMENT, buf_view(&stream->replaced_paths)};
+    put_differences(context, "", before, after, &found);
+    doc_put(&description, "updatedFields", doc_end(&found.updated));
+    doc_put(&description, "removedFields", doc_end(&found.removed));
     doc_put(&description, "truncatedArrays", doc_array_of(context, (struct doc_list){0}));
     struct bson plain = doc_end(&description);
-    return expands ? doc_path_set(context, plain, "disambiguatedPaths", disambiguated_paths(context, plain)) : plain;
+    return stream->expands ? doc_path_set(context, plain, "disambiguatedPaths", disambiguated_paths(context, plain))
+                           : plain;
 }
 
 static struct bson image_of(struct doc_context *context, const struct owner *owner, enum image wanted,
@@ -302,7 +311,7 @@ static struct bson document_event(struct doc_context *context, struct change_str
     const char *dot = strchr(owner->name, '.');
     if (dot == NULL) return BSON_NONE;
     bool replaces = v->origin == ORIGIN_NET_EFFECT ? replacements_have(&stream->replacements, v->key)
-                                                   : stream->follows_remark;
+                                                   : stream->follows_remark && stream->replaced_paths.n == 0;
     bool updates = v->existed && v->exists && !replaces && differs_by_fields(before, after);
     const char *type = !v->existed ? "insert" : !v->exists ? "delete" : updates ? "update" : "replace";
     struct doc_builder event = begin_event(context, stream, type);
@@ -312,7 +321,7 @@ static struct bson document_event(struct doc_context *context, struct change_str
             namespace_of(context, doc_string(context, bytes_of(owner->name, (size_t)(dot - owner->name))),
                          doc_string(context, bytes_str(dot + 1))));
     doc_put(&event, "documentKey", doc_of(context, "_id", bson_get(v->exists ? after : before, "_id")));
-    if (updates) doc_put(&event, "updateDescription", describe_update(context, before, after, stream->expands));
+    if (updates) doc_put(&event, "updateDescription", describe_update(context, stream, before, after));
     doc_put(&event, "fullDocumentBeforeChange", image_of(context, owner, stream->before, before));
     return doc_end(&event);
 }
@@ -536,6 +545,8 @@ struct bson change_stream_next(struct doc_context *context, struct change_stream
         if (v != NULL) {
             event = event_of(context, stream, v);
             stream->follows_remark = v->origin == ORIGIN_REMARK;
+            buf_clear(&stream->replaced_paths);
+            if (stream->follows_remark) buf_put_bytes(&stream->replaced_paths, v->detail);
             continue;
         }
         if (st == ST_TOO_OLD) doc_fail(context, DOC_HISTORY_LOST, "the changes since that time are no longer kept");
@@ -625,6 +636,7 @@ void change_stream_close(struct change_stream *stream)
     replacements_deinit(&stream->replacements);
     data_session_close(stream->session);
     forget_owners(stream);
+    buf_deinit(&stream->replaced_paths);
     mem_free(stream->database);
     mem_free(stream->collection);
     mem_free(stream);

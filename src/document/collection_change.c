@@ -24,6 +24,9 @@ static void change_document(void *ctx, struct bson before)
         collection_write(changer->collection, before, after, false);
         if (changer->update != NULL && update_is_replacement(changer->update))
             replacement_mark(changer->collection, after);
+        else if (changer->update != NULL && changer->change->marks_fields)
+            replacement_mark_fields(changer->collection, after,
+                                    update_replaced_paths(context, changer->update, before));
         changer->effect.modified++;
     }
     if (changer->change->returns_document) changer->effect.returned = changer->change->returns_new ? after : before;

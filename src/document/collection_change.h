@@ -12,6 +12,7 @@ struct collection_change {
     struct bson update; /* missing: delete */
     struct bson array_filters, order;
     bool many, upsert, returns_document, returns_new;
+    bool marks_fields; /* tells change streams which subdocuments the update has replaced */
 };
 
 struct effect {

@@ -85,6 +85,8 @@ bool update_is_replacement(const struct update *update);
 /* `filter` has found the document; NULL: it is about to be inserted. */
 struct bson update_apply(struct doc_context *context, const struct update *update, const struct filter *filter,
                          struct bson document);
+/* The subdocuments of `document` that the update's operators may replace as a whole. The result has a field for each path. */
+struct bson update_replaced_paths(struct doc_context *context, const struct update *update, struct bson document);
 struct bson update_make_upsert(struct doc_context *context, const struct update *update, const struct filter *filter);
 
 /* ---- expression.c ---- */

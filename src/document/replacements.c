@@ -16,21 +16,39 @@
 
 enum { MARK_BYTES = 2 + 8 };
 
+static struct bytes key_of(struct collection *collection, struct bson document)
+{
+    struct doc_context *context = collection->context;
+    struct bytes id_key = index_key(context, collection->indexes, bson_get(document, "_id"));
+    return stored_key(context, collection->indexes, INDEX_ENTRIES, id_key);
+}
+
 void replacement_mark(struct collection *collection, struct bson document)
 {
     struct doc_context *context = collection->context;
     struct error err;
     uint8_t hash[8];
     if (!doc_ok(context)) return;
-    struct bytes id_key = index_key(context, collection->indexes, bson_get(document, "_id"));
-    struct bytes key = stored_key(context, collection->indexes, INDEX_ENTRIES, id_key);
-    doc_check_status(context, journal_remark(context->session, collection->table, key, &err), &err);
+    struct bytes key = key_of(collection, document);
+    doc_check_status(context, journal_remark(context->session, collection->table, key, BYTES_LIT(""), &err), &err);
     if (gate_has_feature(data_gate(data_of(context->session)), FEATURE_ORDERED_EVENTS) ||
         !change_streams_are_on(context))
         return;
     put_be64(hash, hash64(key, 0));
     struct bytes mark = stored_key_join(context, MARKS, bytes_of(hash, sizeof hash));
     doc_check_status(context, data_put(context->session, collection->table, mark, BYTES_LIT(""), &err), &err);
+}
+
+/* An older node would take the remark for that of a replaced document. */
+void replacement_mark_fields(struct collection *collection, struct bson document, struct bson paths)
+{
+    struct doc_context *context = collection->context;
+    struct error err;
+    if (!doc_ok(context) || bson_count(paths) == 0 ||
+        gate_cluster_version(data_gate(data_of(context->session))) < CLUSTER_VERSION_6)
+        return;
+    struct bytes key = key_of(collection, document);
+    doc_check_status(context, journal_remark(context->session, collection->table, key, paths.data, &err), &err);
 }
 
 enum status replacements_read(struct replacements *r, struct data_session *session, uint32_t table, hlc_t ts,

@@ -1,4 +1,4 @@
-/* replacements.h - tells a change stream which documents were replaced as a whole, as their versions do not show that.
+/* replacements.h - tells a change stream which documents and subdocuments were replaced as a whole, as their versions do not show that.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a replacement puts a remark into its transaction's journal. Until the cluster has FEATURE_ORDERED_EVENTS it writes a
@@ -13,6 +13,9 @@
 
 /* After collection_write has replaced the document. */
 void replacement_mark(struct collection *collection, struct bson document);
+/* After it has updated the document. `paths` is from update_replaced_paths, and becomes the remark's detail, which is otherwise
+ * empty. Does nothing below cluster version 6. */
+void replacement_mark_fields(struct collection *collection, struct bson document, struct bson paths);
 
 struct replacements {
     struct version_reader *reader;

@@ -468,6 +468,18 @@ struct bson update_apply(struct doc_context *context, const struct update *updat
     return result;
 }
 
+struct bson update_replaced_paths(struct doc_context *context, const struct update *update, struct bson document)
+{
+    struct doc_builder paths = doc_begin(context, BSON_DOCUMENT);
+    for (size_t i = 0; i < update->change_count && doc_poll(context); i++) {
+        const struct change *change = &update->changes[i];
+        const char *path = is(change, "$rename") ? bson_text(change->operand) : change->path;
+        if (is(change, "$set $min $max $rename") && doc_path_get(document, path).type == BSON_DOCUMENT)
+            doc_put(&paths, path, bson_bool(true));
+    }
+    return doc_end(&paths);
+}
+
 struct seed {
     struct doc_context *context;
     struct bson document;

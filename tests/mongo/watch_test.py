@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Change streams on three nodes: events, options, resuming, and a node's death."""
 # SPDX-License-Identifier: Apache-2.0
+import subprocess
 import sys
 
 from bson import Timestamp
@@ -131,6 +132,36 @@ def check_expanded_events(first, second):
     fails(47, watch, fullDocument="required")
 
 
+def check_whole_subdocuments(node, first, second):
+    c = first.moved.c
+    c.insert_one({"_id": 1, "address": {"city": "Rome", "zip": 1}, "a": {"b": {"x": 1}, "y": 1}, "next": {"city": "B"}})
+    stream = second.moved.c.watch(max_await_time_ms=100)
+    matching = second.moved.c.watch([{"$match": {"updateDescription.updatedFields.address": {"$exists": True}}}])
+
+    def described(count=1):
+        return [(each["updateDescription"]["updatedFields"], each["updateDescription"]["removedFields"])
+                for each in take(stream, count)]
+
+    c.update_one({}, {"$set": {"address": {"city": "Oslo"}}})
+    same(described(), [({"address.city": "Oslo"}, ["address.zip"])])
+    subprocess.run([node.binary, "settings", "set", "mongo-whole-subdocuments", "yes", "--address", node.address],
+                   check=True)
+    c.update_one({}, {"$set": {"address": {"city": "Bern"}, "a.b": {"x": 2}, "a.y": 2}})
+    resume_after = stream.resume_token
+    whole = {"address": {"city": "Bern"}, "a.b": {"x": 2}, "a.y": 2}
+    same(described(), [(whole, [])])
+    for each in matching, c.watch(resume_after=resume_after):
+        same(take(each, 1)[0]["updateDescription"]["updatedFields"], whole)
+    with first.start_session() as session, session.start_transaction():
+        for update in ({"$set": {"address": {"city": "Linz"}}}, {"$set": {"address.city": "Graz"}},
+                       {"$set": {"address": {"city": "Graz"}, "n": 1}}, {"$rename": {"next": "address"}}):
+            c.update_one({}, update, session=session)
+        c.replace_one({}, {"address": {"city": "Pisa"}}, session=session)
+    same(described(4), [({"address": {"city": "Linz"}}, []), ({"address.city": "Graz"}, []), ({"n": 1}, []),
+                        ({"address": {"city": "B"}}, ["next"])])
+    same(brief(take(stream, 1)), [("replace", "c", 1)])
+
+
 def check_a_death(cluster, clients):
     client = MongoClient([node.address for node in cluster.nodes])
     stream = client.shop.log.watch(max_await_time_ms=100, batch_size=7)
@@ -150,4 +181,5 @@ with Cluster(sys.argv[1], 3) as nodes:
     check_operation_times(direct[1], direct[0])
     check_scopes(direct[1], direct[2])
     check_expanded_events(direct[2], direct[0])
+    check_whole_subdocuments(nodes.nodes[0], direct[0], direct[1])
     check_a_death(nodes, direct)

@@ -122,7 +122,8 @@ enum status journal_add_message(struct data_session *s, uint32_t scope, struct b
     return add(s->txn, scope, ORIGIN_MESSAGE, &(struct journal_entry){scope, key, .detail = detail}, err);
 }
 
-enum status journal_remark(struct data_session *s, uint32_t scope, struct bytes key, struct error *err)
+enum status journal_remark(struct data_session *s, uint32_t scope, struct bytes key, struct bytes detail,
+                           struct error *err)
 {
     struct txn *t = s->txn;
     struct table_ref table;
@@ -133,7 +134,8 @@ enum status journal_remark(struct data_session *s, uint32_t scope, struct bytes 
     if (st != ST_OK) return st;
     ASSERT(own.sequence != 0);
     return add(t, scope, ORIGIN_REMARK,
-               &(struct journal_entry){scope, key, .position = position_of_write(own.sequence) - 1}, err);
+               &(struct journal_entry){scope, key, .detail = detail, .position = position_of_write(own.sequence) - 1},
+               err);
 }
 
 /* ---- a stream that has begun during the transaction ---- */

@@ -36,6 +36,7 @@ enum status journal_add(struct data_session *s, uint32_t scope, const struct jou
 enum status journal_add_message(struct data_session *s, uint32_t scope, struct bytes key, struct bytes detail,
                                 struct error *err);
 /* Puts an ORIGIN_REMARK ahead of the entry for the transaction's last write of a key of the scope's own table. */
-enum status journal_remark(struct data_session *s, uint32_t scope, struct bytes key, struct error *err);
+enum status journal_remark(struct data_session *s, uint32_t scope, struct bytes key, struct bytes detail,
+                           struct error *err);
 
 #endif
