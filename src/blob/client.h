@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "data/access/principal.h"
 
+struct arena_budget;
 struct blob_service;
 struct data_session;
 
@@ -42,6 +43,18 @@ struct blob_requester {
     struct client_origin origin;
 };
 
+/* Why a client changes files, which decides the names of a bucket's events (files/events.h). */
+enum blob_cause {
+    CAUSE_PLAIN,
+    CAUSE_FORM,
+    CAUSE_COPY,
+    CAUSE_MULTIPART,
+    CAUSE_TAGGING,
+    CAUSE_UNTAGGING,
+    CAUSE_ACL,
+    CAUSE_LIFECYCLE,
+};
+
 struct blob_client {
     struct blob_service *service;
     struct data_session *session;
@@ -51,8 +64,11 @@ struct blob_client {
     bool has_table;      /* internal */
     unsigned read_flags; /* internal: how the open transaction reads */
     struct blob_requester requester;
-    bool has_entered;         /* internal: see blob_client_enter */
-    uint32_t entered_project; /* internal */
+    enum blob_cause cause;
+    const char *request_id;      /* for events; may be NULL */
+    struct arena_budget *budget; /* is charged for events until the commit; may be NULL */
+    bool has_entered;            /* internal: see blob_client_enter */
+    uint32_t entered_project;    /* internal */
 };
 
 /* A principal other than the node's is refused until data_authorize has passed on the client's session. */

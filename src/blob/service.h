@@ -10,9 +10,11 @@
 #include "base/json.h"
 #include "mesh/mesh.h"
 
+struct blob_client;
 struct blob_service;
 struct catalog;
 struct data;
+struct file_event;
 struct policy_judge;
 
 /* The simulator shrinks all of these. */
@@ -37,6 +39,8 @@ struct blob_options {
     struct blob_limits limits;
     uint64_t lost_after_ns; /* fragments on a node that is unreachable for so long are made elsewhere; 0: never */
     const struct policy_judge *judge; /* of buckets' policies; NULL where no front end can set one */
+    /* Adds an event to the open transaction, if the rules ask for it (files/events.h). NULL likewise. */
+    enum status (*notify)(struct blob_client *c, const char *rules, const struct file_event *event);
 };
 
 struct blob_service *blob_service_new(const struct blob_options *options);

@@ -9,6 +9,7 @@
  * A project's session touches only the project's tables, even with the node's rights. So an id that a client has forged, or that a
  * branch has copied from its parent, reaches nothing. */
 #include "data/access/draft.h"
+#include "data/as_node.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog_dropped.h"
 
@@ -18,6 +19,19 @@ void data_set_principal(struct data_session *s, struct principal principal)
 {
     s->principal = principal;
     s->authorized = false;
+}
+
+enum status data_as_node(struct data_session *s,
+                         enum status (*step)(struct data_session *s, void *ctx, struct error *err), void *ctx,
+                         struct error *err)
+{
+    struct principal own = s->principal;
+    bool authorized = s->authorized;
+    s->principal = PRINCIPAL_NODE;
+    enum status st = step(s, ctx, err);
+    s->principal = own;
+    s->authorized = authorized;
+    return st;
 }
 
 enum status data_authorize(struct data_session *s, struct access_object object, unsigned privileges, struct error *err)

@@ -26,6 +26,7 @@
 #include "wire/kafka/kafka_server.h"
 #include "wire/mongo/mongo_server.h"
 #include "wire/s3/s3_judge.h"
+#include "wire/s3/s3_notify.h"
 
 #define TICK_NS  (50 * NS_PER_MS)
 #define QUIET_NS NS_PER_S /* between ticks while there is nothing to do */
@@ -269,6 +270,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     struct blob_options blobs = {s->data, s->mesh, index, n->dir, n->options.files, n->options.replace_after_ns};
     blobs.limits.reserve_bytes += n->options.limits.log.reserve_bytes;
     blobs.judge = &s3_judge;
+    blobs.notify = s3_notify;
     s->blobs = blob_service_new(&blobs);
     s->outside = bucket_reader_new(s->loop);
     s->backups = backup_service_new(

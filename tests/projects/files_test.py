@@ -133,6 +133,7 @@ def every_s3_operation():
         "PutBucketTagging": BUCKET | {"Tagging": shop.tags},
         "PutBucketPolicy": BUCKET | {"Policy": shop.policy},
         "PutBucketCors": BUCKET | {"CORSConfiguration": shop.cors},
+        "PutBucketNotification": BUCKET | {"NotificationConfiguration": {}},
         "PutBucketLifecycle": BUCKET | {"LifecycleConfiguration": shop.rules},
         "PutPublicAccessBlock": BUCKET | {"PublicAccessBlockConfiguration": {"IgnorePublicAcls": True}},
         "PutBucketOwnershipControls": BUCKET | {"OwnershipControls": {"Rules": [{"ObjectOwnership": "ObjectWriter"}]}},
@@ -154,6 +155,7 @@ def every_s3_operation():
     }
     calls |= dict.fromkeys("""GetObject HeadObject GetObjectAcl GetObjectTagging GetObjectRetention GetObjectLegalHold
         CreateMultipartUpload DeleteObjectTagging DeleteObject""".split(), FILE)
+    calls["GetBucketNotification"] = BUCKET
     calls |= dict.fromkeys("""GetBucketLocation ListObjectVersions ListMultipartUploads GetBucketVersioning GetBucketAcl
         GetBucketTagging GetBucketPolicy GetBucketPolicyStatus GetPublicAccessBlock GetBucketOwnershipControls
         GetBucketCors GetBucketLifecycle GetObjectLockConfiguration ListObjects HeadBucket DeleteBucketTagging

@@ -94,7 +94,7 @@ S3 = {name: users for users, names in [
         BUCKET:GET:tagging BUCKET:GET: BUCKET:HEAD: OBJECT:GET:uploadId OBJECT:GET:attributes OBJECT:GET:acl
         OBJECT:GET:tagging OBJECT:GET: OBJECT:HEAD: BUCKET:GET:policy BUCKET:GET:policyStatus BUCKET:GET:cors
         BUCKET:GET:publicAccessBlock BUCKET:GET:ownershipControls BUCKET:GET:lifecycle BUCKET:GET:object-lock
-        OBJECT:GET:retention OBJECT:GET:legal-hold BUCKET:GET:encryption"""),
+        OBJECT:GET:retention OBJECT:GET:legal-hold BUCKET:GET:encryption BUCKET:GET:notification"""),
     (WRITE, """BUCKET:POST:delete BUCKET:PUT: OBJECT:POST:uploads OBJECT:PUT:uploadId OBJECT:POST:uploadId
         OBJECT:DELETE:uploadId OBJECT:PUT:acl OBJECT:PUT:tagging OBJECT:DELETE:tagging OBJECT:PUT: OBJECT:DELETE:
         OBJECT:PUT:retention OBJECT:PUT:legal-hold"""),
@@ -102,7 +102,7 @@ S3 = {name: users for users, names in [
         BUCKET:PUT:policy BUCKET:DELETE:policy BUCKET:PUT:cors BUCKET:DELETE:cors BUCKET:PUT:publicAccessBlock
         BUCKET:DELETE:publicAccessBlock BUCKET:PUT:ownershipControls BUCKET:DELETE:ownershipControls
         BUCKET:PUT:lifecycle BUCKET:DELETE:lifecycle BUCKET:PUT:object-lock BUCKET:PUT:home BUCKET:PUT:encryption
-        BUCKET:DELETE:encryption"""),
+        BUCKET:DELETE:encryption BUCKET:PUT:notification"""),
 ] for name in names.split()}
 
 WEBHDFS = {name: users for users, names in [

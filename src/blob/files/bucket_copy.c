@@ -163,12 +163,14 @@ static void put_policy(const struct bucket_copy *copy, const char *policy, struc
 }
 
 /* The settings are those of today, so that no access returns that was taken away, and because the chunks are at today's home. A bucket
- * never loses versioning or object lock, so they suit older files too. The copy leaves the moving of those chunks to its source. */
-static void choose_attributes(struct filling *f)
+ * never loses versioning or object lock, so they suit older files too. The copy leaves the moving of those chunks to its source.
+ * A copy in its source's project gets no notifications, which would go to the source's topics. */
+static void choose_attributes(struct filling *f, bool is_in_same_project)
 {
     struct id_text id;
     struct bytes source = f->bucket.root.attributes;
     for (struct pair a; pairs_next(&source, &a);) {
+        if (is_in_same_project && strcmp(a.name, BUCKET_EVENTS) == 0) continue;
         if (strcmp(a.name, BUCKET_REHOMED) == 0) pairs_put(&f->attributes, BUCKET_CONVERTED, a.value);
         if (strcmp(a.name, BUCKET_POLICY) == 0) put_policy(f->copy, a.value, &f->attributes);
         else if (strcmp(a.name, BUCKET_CONVERTED) != 0 && strcmp(a.name, BUCKET_RETENTION) != 0 &&
@@ -260,7 +262,7 @@ enum status bucket_copy_fill(struct blob_client *c, const struct bucket_copy *co
     struct filling f = {copy};
     struct bucket then;
     enum status st = read_source(c, copy, &f.bucket, &then);
-    choose_attributes(&f);
+    choose_attributes(&f, blob_project(c) == data_project(data_of(copy->reader)));
     if (st == ST_OK) st = blob_transact(c, BLOB_LATEST, take_name, &f);
     for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(rows_of_files); i++) st = copy_rows(c, &f, rows_of_files[i]);
     if (st == ST_OK) st = commit_batch(c, &f);

@@ -32,7 +32,8 @@ static enum status remove_version(struct blob_client *c, const struct deleting *
     if (st != ST_OK) return st;
     st = history_find(c, name, d->version_id, DATA_EXCLUSIVE, &version, &found);
     if (st == ST_OK) d->refusal = ask_guard(d, found ? &version : NULL);
-    if (st == ST_OK && found && d->refusal == ST_OK) st = history_remove(c, name, &version, d->bypasses_governance);
+    if (st == ST_OK && found && d->refusal == ST_OK)
+        st = history_remove(c, &all->bucket, name, &version, d->bypasses_governance);
     if (st == ST_DENIED) d->refusal = st, st = ST_OK;
     d->version = version.version;
     file_deinit(&version);

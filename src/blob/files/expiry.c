@@ -99,7 +99,7 @@ static enum status expire_version(struct pass *p, struct file_name name, const c
     if (st == ST_OK && found) st = judge_version(p, name, &file, &due);
     if (st == ST_OK && found && (due || MUTATION("expiry_trusts_its_listing")))
         st = kind_of(&file) == SUBJECT_CURRENT ? history_delete(p->client, &p->bucket, name, &file, &marker)
-                                               : history_remove(p->client, name, &file, false);
+                                               : history_remove(p->client, &p->bucket, name, &file, false);
     file_deinit(&file);
     return st;
 }
@@ -241,9 +241,11 @@ static enum status walk(struct pass *p, bool of_uploads)
 enum status expiry_pass(struct blob_client *c, const char *bucket, uint64_t *seen)
 {
     struct pass p = {.client = c, .name = bucket};
+    c->cause = CAUSE_LIFECYCLE;
     enum status st = read_rules(&p);
     if (st == ST_OK) st = walk(&p, false);
     if (st == ST_OK) st = walk(&p, true);
+    c->cause = CAUSE_PLAIN;
     *seen += p.seen;
     file_deinit(&p.bucket.root);
     buf_deinit(&p.rules);

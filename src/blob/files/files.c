@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "blob/chunk/owners.h"
+#include "blob/files/events.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/permit.h"
@@ -445,6 +446,8 @@ static enum status edit_file_body(struct blob_client *c, void *ctx)
     enum status st = read_existing(c, change, DATA_UPDATE, &file);
     if (st == ST_OK) st = change->editor.edit(change->editor.ctx, &file);
     if (st == ST_OK) st = history_rewrite(c, change->name, &file);
+    if (st == ST_OK && c->cause != CAUSE_PLAIN)
+        st = file_announce_in(c, (struct file_event){EFFECT_EDITED, change->name, &file});
     file_deinit(&file);
     return st;
 }

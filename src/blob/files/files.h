@@ -23,6 +23,8 @@
 #define BUCKET_RETENTION  "@retention" /* for how many ms the content of deleted files is kept */
 #define BUCKET_BRANCH     "@branch"    /* see bucket_copy.h, as for the next */
 #define BUCKET_HIDDEN     "@hidden"
+/* This needs FEATURE_BUCKET_EVENTS. */
+#define BUCKET_EVENTS     "@notifications" /* see events.h */
 
 struct bucket {
     struct layout layout;

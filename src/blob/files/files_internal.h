@@ -72,8 +72,8 @@ enum status history_put(struct blob_client *c, const struct bucket *bucket, stru
 enum status history_delete(struct blob_client *c, const struct bucket *bucket, struct file_name name,
                            const struct file *current, struct file_version *out_marker);
 /* Removes a version for good. ST_DENIED, before any write, if it is locked. */
-enum status history_remove(struct blob_client *c, struct file_name name, const struct file *version,
-                           bool bypasses_governance);
+enum status history_remove(struct blob_client *c, const struct bucket *bucket, struct file_name name,
+                           const struct file *version, bool bypasses_governance);
 /* Finds a version (NULL: the current one), which may be a delete marker. `lock` is taken on the path. As manifest_get. */
 enum status history_find(struct blob_client *c, struct file_name name, const char *version_id, enum data_lock lock,
                          struct file *out, bool *out_found);

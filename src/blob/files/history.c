@@ -12,6 +12,7 @@
  * with its blobs. One function removes versions, and it checks their locks. For lifecycle rules, a listing proposes
  * candidates, and the transaction that removes one reads it and the rules again. */
 #include "base/mutation.h"
+#include "blob/files/events.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/lock.h"
@@ -118,12 +119,13 @@ static enum status promote_newest(struct blob_client *c, struct file_name name)
     return st;
 }
 
-enum status history_remove(struct blob_client *c, struct file_name name, const struct file *version,
-                           bool bypasses_governance)
+enum status history_remove(struct blob_client *c, const struct bucket *bucket, struct file_name name,
+                           const struct file *version, bool bypasses_governance)
 {
     enum status st = destroy(c, name, version, bypasses_governance);
     bool may_hide_others = version->version.replaced_ms == 0 && version->version.stamp != 0;
-    return st == ST_OK && may_hide_others ? promote_newest(c, name) : st;
+    if (st == ST_OK && may_hide_others) st = promote_newest(c, name);
+    return st == ST_OK ? file_announce(c, bucket, (struct file_event){EFFECT_REMOVED, name, version}) : st;
 }
 
 /* ---- adding ---- */
@@ -176,7 +178,8 @@ enum status history_put(struct blob_client *c, const struct bucket *bucket, stru
     if (st == ST_OK) st = bucket_convert_late(c, bucket, file->extents);
     struct file stored = *file; /* a transaction that runs again must find the lock that was asked for */
     lock_apply_default(bucket, blob_wall_ms(c), &stored.version.lock);
-    return st == ST_OK ? file_write_rows(c, name, &stored) : st;
+    if (st == ST_OK) st = file_write_rows(c, name, &stored);
+    return st == ST_OK ? file_announce(c, bucket, (struct file_event){EFFECT_CREATED, name, &stored}) : st;
 }
 
 enum status history_delete(struct blob_client *c, const struct bucket *bucket, struct file_name name,
@@ -186,10 +189,11 @@ enum status history_delete(struct blob_client *c, const struct bucket *bucket, s
     *out_marker = marker.version;
     enum status st = file_permit(c, bucket, (struct file_request){FILE_DELETE, name});
     if (st != ST_OK) return st;
-    if (!bucket_has_versions(bucket)) return current != NULL ? destroy(c, name, current, false) : ST_OK;
+    if (!bucket_has_versions(bucket)) return current != NULL ? history_remove(c, bucket, name, current, false) : ST_OK;
     st = make_way(c, bucket, name, current, &marker.version);
     marker.version.is_deletion = true;
     if (st == ST_OK && current != NULL) st = file_delete_rows(c, name);
     *out_marker = marker.version;
-    return st == ST_OK ? history_rewrite(c, name, &marker) : st;
+    if (st == ST_OK) st = history_rewrite(c, name, &marker);
+    return st == ST_OK ? file_announce(c, bucket, (struct file_event){EFFECT_MARKED, name, &marker}) : st;
 }

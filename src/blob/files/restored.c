@@ -35,7 +35,7 @@ const char *bucket_row_for_restore(struct buf *value, bool is_renamed)
     bool drops_policy = is_renamed && pairs_get(old, BUCKET_POLICY) != NULL;
     for (struct pair a; pairs_next(&old, &a);)
         if (strcmp(a.name, BUCKET_LIFECYCLE) != 0 && strcmp(a.name, BUCKET_CONVERTED) != 0 &&
-            !(is_renamed && strcmp(a.name, BUCKET_BRANCH) == 0) &&
+            !(is_renamed && (strcmp(a.name, BUCKET_BRANCH) == 0 || strcmp(a.name, BUCKET_EVENTS) == 0)) &&
             !(drops_policy && strcmp(a.name, BUCKET_POLICY) == 0))
             pairs_put(&attributes, a.name, a.value);
     bool disables = put_disabled_rules(&bucket, &attributes);

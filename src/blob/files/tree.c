@@ -9,6 +9,7 @@
 
 #include "base/hex.h"
 #include "blob/chunk/owners.h"
+#include "blob/files/events.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/lock.h"
@@ -391,7 +392,8 @@ static enum status append_body(struct blob_client *c, void *ctx)
     if (st == ST_OK) st = content_adopt(c, a->added);
     if (st == ST_OK) st = convert_added(c, a);
     if (st == ST_OK) st = bucket_release(c, a->name.bucket, NULL, a->replaced);
-    return st == ST_OK ? file_write_rows(c, a->name, &a->after) : st;
+    if (st == ST_OK) st = file_write_rows(c, a->name, &a->after);
+    return st == ST_OK ? file_announce_in(c, (struct file_event){EFFECT_CREATED, a->name, &a->after}) : st;
 }
 
 /* If the writer saw all of the content the ETag is its MD5. Otherwise it has the form of a multipart ETag, which says that it is not. */
@@ -573,7 +575,8 @@ static enum status move_file(struct blob_client *c, struct renaming *r, const ch
     buf_deinit(&attributes);
     if (st == ST_OK && !layout_equal(r->from_bucket.layout, r->target_bucket.layout))
         st = content_convert(c, file->extents, r->target_bucket.layout);
-    return st == ST_OK ? file_delete_rows(c, source) : st;
+    if (st == ST_OK) st = file_delete_rows(c, source);
+    return st == ST_OK ? file_announce(c, &r->from_bucket, (struct file_event){EFFECT_REMOVED, source, file}) : st;
 }
 
 static enum status move_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)

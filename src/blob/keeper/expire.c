@@ -5,6 +5,7 @@
 #include "blob/files/scope.h"
 #include "blob/keeper/keeper_internal.h"
 #include "data/access/project.h"
+#include "data/projects.h"
 #include "model/catalog/catalog_home.h"
 #include "router/gate/gate.h"
 
@@ -25,6 +26,29 @@ static bool is_open(const struct blob_service *s, uint32_t id)
     return project != NULL && project->state == PROJECT_OPEN;
 }
 
+static bool may_have(const struct data_row *row, const char *attribute)
+{
+    return memmem(row->value.p, row->value.n, attribute, strlen(attribute) + 1) != NULL;
+}
+
+/* Only a session of the bucket's project can write to its topics. Other buckets are not worth opening their project's servers. */
+static enum status expire_bucket(struct task *task, const struct bucket_id *bucket, bool has_events, uint64_t *seen)
+{
+    if (!has_events) {
+        blob_client_enter(&task->client, bucket->project);
+        return expiry_pass(&task->client, bucket->name, seen);
+    }
+    struct data *data = data_of_project(task->keeper->service->options.data, bucket->project);
+    struct blob_client client;
+    if (data == NULL)
+        return error_set(&task->client.err, ST_UNAVAILABLE, "the project of bucket '%s' is not open", bucket->name);
+    blob_client_open(&client, data_servers(data)->files, PRINCIPAL_NODE);
+    enum status st = expiry_pass(&client, bucket->name, seen);
+    task->client.err = client.err;
+    blob_client_close(&client);
+    return st;
+}
+
 enum status keeper_expire(struct task *task)
 {
     struct blob_service *s = task->keeper->service;
@@ -36,12 +60,9 @@ enum status keeper_expire(struct task *task)
         st = page_next(&task->client, &page);
         for (const struct data_row *row = page.rows; st == ST_OK && row < page.rows + page.count; row++) {
             struct bucket_id bucket = bucket_of_key(row->key);
-            bool may_have_rules = memmem(row->value.p, row->value.n, BUCKET_LIFECYCLE, sizeof BUCKET_LIFECYCLE) != NULL;
-            if (!may_have_rules || !is_own(s, row->key) || !is_open(s, bucket.project)) continue;
-            blob_client_enter(&task->client, bucket.project);
-            enum status passed = expiry_pass(&task->client, bucket.name,
-                                             &seen); /* one bucket's trouble does not stop the others */
-            if (passed != ST_OK) failure = passed;
+            if (!may_have(row, BUCKET_LIFECYCLE) || !is_own(s, row->key) || !is_open(s, bucket.project)) continue;
+            enum status passed = expire_bucket(task, &bucket, may_have(row, BUCKET_EVENTS), &seen);
+            if (passed != ST_OK) failure = passed; /* one bucket's trouble does not stop the others */
         }
         seen += page.count;
     } while (st == ST_OK && page.count == PAGE_ROWS);
@@ -63,7 +84,7 @@ enum status keeper_rehome(struct task *task)
         st = page_next(c, &page);
         for (const struct data_row *row = page.rows; st == ST_OK && row < page.rows + page.count; row++) {
             struct bucket_id bucket = bucket_of_key(row->key);
-            if (memmem(row->value.p, row->value.n, BUCKET_REHOMED, sizeof BUCKET_REHOMED) == NULL) continue;
+            if (!may_have(row, BUCKET_REHOMED)) continue;
             any = true;
             blob_client_enter(&task->client, bucket.project);
             bool is_due = is_own(c->service, row->key) && is_open(c->service, bucket.project);

@@ -25,6 +25,7 @@ static bool begin_write(struct model_call *call, struct file_write *write)
     write->call = call;
     files_connect(call->txn, &write->outside);
     files_join(&write->outside, &write->within);
+    write->within.budget = model_budget(call);
     if (path.n > (size_t)2 * FILE_PATH_MAX) return sql_fail(call->err, "22023", "the path is too long");
     if (!files_resolve(&write->outside, call->context.arena, arena_string(call->context.arena, path), MAY_WRITE,
                        &write->name, call->err))

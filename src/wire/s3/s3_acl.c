@@ -99,6 +99,7 @@ enum status s3_put_acl(struct s3_request *r)
         st = s3_permit(r, &r->target, (struct s3_ask){of_object ? S3_PUT_ACL : S3_PUT_BUCKET_ACL, .acl = name});
     if (st == ST_OK) st = s3_take_acl(r, name, &attribute);
     const char *value = pairs_get(buf_view(&attribute), ATTRIBUTE_ACL);
+    s3_name_cause(r, CAUSE_ACL);
     if (st == ST_OK && (value != NULL || pairs_get(s3_subject(&r->target)->attributes, ATTRIBUTE_ACL) != NULL))
         st = of_object ? s3_set_attribute(r, ATTRIBUTE_ACL, value)
                        : bucket_configure(&r->client, r->name.bucket, ATTRIBUTE_ACL, value);

@@ -172,6 +172,7 @@ enum status s3_put_tagging(struct s3_request *r)
     const char *tags = pairs_get(buf_view(&attribute), FILE_ATTRIBUTE_TAGS);
     if (st == ST_OK && puts && of_object)
         st = s3_permit(r, &r->target, (struct s3_ask){S3_PUT_TAGS, .tags = s3_or(tags, "")});
+    s3_name_cause(r, puts ? CAUSE_TAGGING : CAUSE_UNTAGGING);
     if (st == ST_OK) st = s3_set_attribute(r, FILE_ATTRIBUTE_TAGS, tags);
     s3_xml_free(root);
     buf_deinit(&attribute);

@@ -42,6 +42,7 @@ enum status s3_delete_object(struct s3_request *r)
     struct conditions wanted = {s3_header(r, "if-match"), s3_header(r, "x-amz-if-match-size"),
                                 s3_header(r, "x-amz-if-match-last-modified-time")};
     struct deletion d = deletion_of(r, r->name.path, r->target.version_id, &wanted);
+    s3_name_cause(r, CAUSE_PLAIN);
     enum status st = file_delete(&r->client, r->name.bucket, &d, 1);
     if (st == ST_OK) st = outcome_of(r, &d);
     if (st != ST_OK) return st;
@@ -110,6 +111,7 @@ static enum status delete_listed(struct s3_request *r, const struct s3_element *
         else report(r, xml, &deletions[count], st);
         fiber_yield();
     }
+    s3_name_cause(r, CAUSE_PLAIN);
     enum status st = count != 0 ? file_delete(&r->client, r->name.bucket, deletions, count) : ST_OK;
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (deletions[i].refusal != ST_OK || !quiet) report(r, xml, &deletions[i], outcome_of(r, &deletions[i]));

@@ -14,6 +14,7 @@
 
 #define S3_OBJECT_BYTES_MAX     ((uint64_t)5 << 30) /* in one request; larger objects are uploaded in parts */
 #define S3_PAGE_MAX             1000u
+#define S3_OWNER                "cairn" /* of every bucket and object */
 #define S3_HOME                 "x-cairn-home"
 #define S3_SURVIVE              "x-cairn-survive"
 #define S3_REDUNDANCY           "x-cairn-redundancy"
@@ -210,6 +211,11 @@ enum status s3_put_versioning(struct s3_request *r);
 enum status s3_get_lifecycle(struct s3_request *r);
 enum status s3_put_lifecycle(struct s3_request *r);
 enum status s3_delete_lifecycle(struct s3_request *r);
+
+/* s3_notify.c */
+void s3_name_cause(struct s3_request *r, enum blob_cause cause); /* before it changes objects, for their events */
+enum status s3_get_notifications(struct s3_request *r);
+enum status s3_put_notifications(struct s3_request *r);
 
 /* s3_encryption.c */
 /* Refuses encryption that the request or its bucket asks for and the cluster lacks. Tells the client of what the cluster has. */

@@ -365,6 +365,7 @@ static enum status complete(struct s3_request *r, struct completion *c, const st
     struct digest_value etags = digest_result(&c->etags);
     hex_format(digest_view(&etags), md5);
     snprintf(file.etag, sizeof file.etag, "%s-%zu", md5, c->count);
+    s3_name_cause(r, CAUSE_MULTIPART);
     if (st == ST_OK) st = multipart_complete(&r->client, upload_of(r), c->parts, c->count, &file, s3_write_guard(r));
     if (st == ST_OK) st = answer_completed(r, &file);
     buf_deinit(&attributes);

@@ -34,11 +34,9 @@ void s3_put_etag_header(struct s3_request *r, const char *etag)
     http_transfer_header(r->transfer, "ETag", quoted);
 }
 
-#define OWNER "cairn" /* of every bucket and object */
-
 void s3_put_owner(struct buf *xml, const char *element)
 {
-    buf_printf(xml, "<%s><ID>" OWNER "</ID><DisplayName>" OWNER "</DisplayName></%s>", element, element);
+    buf_printf(xml, "<%s><ID>" S3_OWNER "</ID><DisplayName>" S3_OWNER "</DisplayName></%s>", element, element);
 }
 
 const char *s3_error_code(const struct s3_request *r, enum status st, int *out_status)
@@ -186,7 +184,6 @@ static const struct {
 } unsupported[] = {
     {"website", "static websites", "NoSuchWebsiteConfiguration"},
     {"replication", "replication between buckets", "ReplicationConfigurationNotFoundError"},
-    {"notification", "event notifications", NULL},
     {"logging", "access logs", NULL},
     {"requestPayment", "requester pays", NULL},
     {"accelerate", "transfer acceleration", NULL},
@@ -225,10 +222,10 @@ enum status s3_refuse_headers(struct s3_request *r)
     for (struct pair h; pairs_next(&headers, &h);)
         for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
             if (s3_has_prefix(h.name, rows[i].prefix)) return s3_unsupported(r, rows[i].feature);
-    if (!s3_is(s3_or(s3_header(r, "x-amz-expected-bucket-owner"), OWNER), OWNER) ||
-        !s3_is(s3_or(s3_header(r, "x-amz-source-expected-bucket-owner"), OWNER), OWNER))
+    if (!s3_is(s3_or(s3_header(r, "x-amz-expected-bucket-owner"), S3_OWNER), S3_OWNER) ||
+        !s3_is(s3_or(s3_header(r, "x-amz-source-expected-bucket-owner"), S3_OWNER), S3_OWNER))
         return s3_fail(r, 403, "AccessDenied",
-                       "The expected bucket owner is wrong: all buckets belong to '" OWNER "'.");
+                       "The expected bucket owner is wrong: all buckets belong to '" S3_OWNER "'.");
     if (!s3_is(s3_or(s3_header(r, "x-amz-storage-class"), "STANDARD"), "STANDARD"))
         return s3_fail(r, 400, "InvalidStorageClass",
                        "The only storage class is STANDARD; redundancy is set per bucket.");
@@ -305,6 +302,8 @@ static const struct route routes[] = {
     {"GetBucketLifecycle", ON_BUCKET, "GET", "lifecycle", S3_GET_LIFECYCLE, s3_get_lifecycle},
     {"PutBucketLifecycle", ON_BUCKET, "PUT", "lifecycle", S3_PUT_LIFECYCLE, s3_put_lifecycle},
     {"DeleteBucketLifecycle", ON_BUCKET, "DELETE", "lifecycle", S3_PUT_LIFECYCLE, s3_delete_lifecycle},
+    {"GetBucketNotification", ON_BUCKET, "GET", "notification", S3_GET_NOTIFICATIONS, s3_get_notifications},
+    {"PutBucketNotification", ON_BUCKET, "PUT", "notification", S3_PUT_NOTIFICATIONS, s3_put_notifications},
     {"GetObjectLockConfiguration", ON_BUCKET, "GET", "object-lock", S3_GET_LOCK, s3_get_lock},
     {"PutObjectLockConfiguration", ON_BUCKET, "PUT", "object-lock", S3_PUT_LOCK, s3_put_lock},
     {"DeleteObjects", ON_BUCKET, "POST", "delete", S3_DELETE, s3_delete_objects, PERMIT_WITH_BODY},
@@ -398,7 +397,8 @@ static enum status dispatch(struct s3_request *r, const struct route *route)
     if (st == ST_OK && plain && !only_reads(r)) st = refuse_unknown_params(r);
     if (st == ST_OK && !is_form && s3_actions[route->action].name != NULL) st = check_target(r);
     data_set_frees_space(r->client.session, s3_is(route->method, "DELETE") || route->action == S3_DELETE ||
-                                                route->action == S3_PUT_LIFECYCLE);
+                                                route->action == S3_PUT_LIFECYCLE ||
+                                                route->action == S3_PUT_NOTIFICATIONS);
     return st == ST_OK ? route->run(r) : st;
 }
 

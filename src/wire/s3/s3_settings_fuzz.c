@@ -1,9 +1,10 @@
-/* s3_settings_fuzz.c - any bytes as a bucket policy, CORS rules, lifecycle rules, a form and its policy.
+/* s3_settings_fuzz.c - any bytes as a bucket policy, CORS rules, lifecycle rules, notification rules, a form and its policy.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/base64.h"
 #include "blob/files/lifecycle.h"
 #include "data/access/scram.h"
 #include "wire/s3/s3_cors.h"
+#include "wire/s3/s3_events.h"
 #include "wire/s3/s3_form.h"
 #include "wire/s3/s3_policy.h"
 #include "wire/s3/s3_rules.h"
@@ -67,6 +68,34 @@ static void as_rules(struct bytes document, bool of_cors)
     buf_deinit(&second);
 }
 
+/* As rewrite, for notifications. */
+static bool rewrite_events(struct bytes document, struct buf *xml)
+{
+    struct s3_element *root = NULL;
+    struct buf rules = {0};
+    struct event_rule rule = {0};
+    enum status st = s3_xml_parse(document, "NotificationConfiguration", 1, &root, NULL);
+    if (st == ST_OK) st = s3_events_parse(root, &rules, NULL);
+    s3_xml_begin(xml, "NotificationConfiguration");
+    if (st == ST_OK) s3_events_put_xml((const char *)rules.p, xml);
+    if (st == ST_OK) s3_events_find((const char *)rules.p, "ObjectCreated:Put", "in/a.jpg", &rule);
+    s3_xml_close(xml, "NotificationConfiguration");
+    s3_xml_free(root);
+    buf_deinit(&rules);
+    buf_deinit(&rule.row);
+    return st == ST_OK;
+}
+
+static void as_events(struct bytes document, const char *text)
+{
+    struct buf first = {0}, second = {0};
+    if (rewrite_events(document, &first))
+        ASSERT(rewrite_events(buf_view(&first), &second) && bytes_equal(buf_view(&first), buf_view(&second)));
+    s3_events_put_xml(text, &first);
+    buf_deinit(&first);
+    buf_deinit(&second);
+}
+
 /* Appends the fields and the file. False: the form is refused, or does not end. */
 static bool read_form(struct bytes body, size_t piece_bytes, struct buf *out)
 {
@@ -122,6 +151,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     as_policy(input, text);
     as_rules(input, true);
     as_rules(input, false);
+    as_events(input, text);
     as_form(input, text);
     as_time(text);
     buf_deinit(&copy);

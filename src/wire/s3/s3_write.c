@@ -71,6 +71,7 @@ enum status s3_store_body(struct s3_request *r, char out_etag[FILE_ETAG_MAX + 1]
     struct s3_upload upload = {0};
     struct buf attributes = {0};
     struct file file = {0};
+    s3_name_cause(r, s3_is(r->head->method, "POST") ? CAUSE_FORM : CAUSE_PLAIN);
     enum status st = s3_describe_new_object(r, &attributes, &file.version.lock);
     if (st == ST_OK) st = s3_receive_body(r, r->target.bucket.layout, &upload);
     if (st == ST_OK) st = commit_upload(r, &upload, &attributes, &file);
@@ -161,6 +162,7 @@ static enum status copy_object(struct s3_request *r)
     struct buf xml = {0};
     const struct s3_algorithm *algorithm = NULL;
     bool replaced = false;
+    s3_name_cause(r, CAUSE_COPY);
     enum status st = s3_request_algorithm(r, &algorithm);
     if (st == ST_OK) st = s3_get_copy_source(r, &copy.source);
     if (st == ST_OK) st = choose_attributes(r, &copy.source, &copy.attributes, &replaced);
