@@ -154,6 +154,37 @@ class Versions(unittest.TestCase):
             body = f"<LifecycleConfiguration><Rule><Status>Enabled</Status>{rule}</Rule></LifecycleConfiguration>"
             self.assertIn(code, request(node, "PUT", f"/{self.bucket}?lifecycle", body)[2])
 
+    def test_storage_classes_are_labels(self):
+        bucket = {"Bucket": self.bucket}
+
+        def classes():
+            listed = {each["Key"]: each["StorageClass"] for each in reader.list_objects_v2(**bucket)["Contents"]}
+            for key, name in listed.items():
+                self.assertEqual(s3.head_object(**bucket, Key=key).get("StorageClass", "STANDARD"), name)
+                attributes = s3.get_object_attributes(**bucket, Key=key, ObjectAttributes=["StorageClass"])
+                self.assertEqual(attributes["StorageClass"], name)
+            return listed
+
+        self.put("a", b"data", StorageClass="STANDARD_IA")
+        self.put("b", b"data")
+        s3.copy_object(**bucket, Key="b", CopySource=bucket | {"Key": "b"}, StorageClass="GLACIER_IR")
+        s3.copy_object(**bucket, Key="c", CopySource=bucket | {"Key": "a"})
+        upload = bucket | {"Key": "d"}
+        upload["UploadId"] = s3.create_multipart_upload(**upload, StorageClass="ONEZONE_IA")["UploadId"]
+        part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"x")["ETag"]}
+        self.assertEqual(s3.list_parts(**upload)["StorageClass"], "ONEZONE_IA")
+        self.assertEqual(s3.list_multipart_uploads(**bucket)["Uploads"][0]["StorageClass"], "ONEZONE_IA")
+        s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+        s3.put_object_tagging(**bucket, Key="a", Tagging={"TagSet": []})
+        self.assertEqual(classes(), {"a": "STANDARD_IA", "b": "GLACIER_IR", "c": "STANDARD", "d": "ONEZONE_IA"})
+        self.assertEqual(self.get("b"), b"data")
+        self.versioning("Enabled")
+        self.put("a", b"newer", StorageClass="REDUCED_REDUNDANCY")
+        self.assertEqual([each["StorageClass"] for each in s3.list_object_versions(**bucket, Prefix="a")["Versions"]],
+                         ["REDUCED_REDUNDANCY", "STANDARD_IA"])
+        for name in "GLACIER", "DEEP_ARCHIVE", "standard":
+            self.refused("InvalidStorageClass", s3.put_object, Key="e", StorageClass=name)
+
     def test_a_backup_keeps_versions_and_locks(self):
         self.put("k", content(70001))
         self.versioning("Enabled")

@@ -178,13 +178,14 @@ class Node:
             return {}
         return {"Authorization": "Basic " + base64.b64encode(":".join(self.login).encode()).decode()}
 
-    def http(self, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
+    def http(self, method: str, path: str, body: str | None = None,
+             more_headers: dict[str, str] | None = None) -> tuple[int, bytes]:
         connection = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_SECONDS)
         if "--tls" in self.options:
             connection = http.client.HTTPSConnection(self.host, self.port, timeout=PATIENCE_SECONDS, context=self.tls())
         try:
             headers = {"Content-Type": "application/json"} if body else {}
-            connection.request(method, path, body, headers | self.login_header())
+            connection.request(method, path, body, headers | self.login_header() | (more_headers or {}))
             response = connection.getresponse()
             return response.status, response.read()
         finally:

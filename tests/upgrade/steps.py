@@ -2,7 +2,7 @@
 
     redis TABLE COMMAND [ARGUMENT …]    a Redis command on a table
     cairn COMMAND [ARGUMENT …]          the command line; $address is the node's address, and $login the user of a URL
-    http METHOD PATH [BODY]             a request to the node's port
+    http METHOD PATH [BODY [HEADER]]    a request to the node's port; a header is NAME:VALUE
     cql STATEMENT                       a CQL statement
     dynamo OPERATION JSON               a DynamoDB request
     mongo DATABASE JSON                 a MongoDB command
@@ -100,8 +100,9 @@ def run_cairn(node: Node, *words: str) -> Outcome:
     return Outcome(f"exit {done.returncode}", done.returncode != 0, done.stderr if done.returncode else done.stdout)
 
 
-def run_http(node: Node, method: str, path: str, body: str | None = None) -> Outcome:
-    code, answer = node.http(method, path, body)
+def run_http(node: Node, method: str, path: str, body: str | None = None, header: str = "") -> Outcome:
+    name, _, value = header.partition(":")
+    code, answer = node.http(method, path, body, {name: value} if header else None)
     return Outcome(f"http {code}", code >= 400, answer.decode("latin-1"))
 
 

@@ -6,11 +6,13 @@
  *   9   8   when it was modified, in milliseconds since 1970
  *   17  2   mode
  *   19  …   ETag, owner and group, each after its length as a varint
- *       35  in format 2 only: stamp, salt, when it was replaced and the end of its retention (8 bytes each); whether it is a
+ *       35  in formats 2 and 4: stamp, salt, when it was replaced and the end of its retention (8 bytes each); whether it is a
  *           delete marker, its retention and its legal hold (a byte each)
+ *       1   in formats 3 and 4: the storage class
  *       …   attributes and extents, each after its length as a varint
  *
- * Format 2 belongs to cluster version 3, and is written only in buckets with versioning. */
+ * Format 2 belongs to cluster version 3, and is written only in buckets with versioning. Formats 3 and 4 belong to cluster
+ * version 6, and are written only for a storage class other than the standard one. */
 #include "blob/files/manifest.h"
 
 #include <inttypes.h>
@@ -19,7 +21,7 @@
 #include "base/status.h"
 #include "blob/chunk/content.h"
 
-enum { FORMAT_PLAIN = 1, FORMAT_VERSIONED = 2 };
+enum { FORMAT_PLAIN = 1, FORMAT_VERSIONED = 2, FORMAT_CLASS_STEP = 2 /* is added to either */ };
 
 struct version_id version_position(const struct file_version *v)
 {
@@ -72,7 +74,8 @@ static bool take_version(struct reader *r, struct file_version *out)
 
 void manifest_encode_front(const struct file *f, struct buf *out)
 {
-    buf_put_u8(out, is_plain(&f->version) ? FORMAT_PLAIN : FORMAT_VERSIONED);
+    bool has_class = f->storage_class != CLASS_STANDARD;
+    buf_put_u8(out, (is_plain(&f->version) ? FORMAT_PLAIN : FORMAT_VERSIONED) + (has_class ? FORMAT_CLASS_STEP : 0));
     buf_put_u64(out, f->size);
     buf_put_u64(out, f->modified_ms);
     buf_put_u16(out, f->mode);
@@ -80,6 +83,7 @@ void manifest_encode_front(const struct file *f, struct buf *out)
     buf_put_lp(out, bytes_str(f->owner));
     buf_put_lp(out, bytes_str(f->group));
     if (!is_plain(&f->version)) put_version(&f->version, out);
+    if (has_class) buf_put_u8(out, (uint8_t)f->storage_class);
 }
 
 void manifest_encode(const struct file *f, struct buf *out)
@@ -98,17 +102,29 @@ static bool take_text(struct reader *r, char *out, size_t size)
     return strlen(out) == text.n;
 }
 
+static bool take_class(struct reader *r, enum storage_class *out)
+{
+    uint8_t number = reader_u8(r);
+    if (r->failed || number == CLASS_STANDARD || number >= STORAGE_CLASS_COUNT) return false;
+    *out = (enum storage_class)number;
+    return true;
+}
+
 static bool take_front(struct reader *r, struct file *out)
 {
     uint8_t format = reader_u8(r);
+    bool has_class = format > FORMAT_VERSIONED;
+    if (has_class) format -= FORMAT_CLASS_STEP;
     if (format != FORMAT_PLAIN && format != FORMAT_VERSIONED) return false;
     out->version = (struct file_version){0};
+    out->storage_class = CLASS_STANDARD;
     out->size = reader_u64(r);
     out->modified_ms = reader_u64(r);
     out->mode = reader_u16(r);
     out->attributes = out->extents = (struct bytes){0};
     return take_text(r, out->etag, sizeof out->etag) && take_text(r, out->owner, sizeof out->owner) &&
-           take_text(r, out->group, sizeof out->group) && (format == FORMAT_PLAIN || take_version(r, &out->version));
+           take_text(r, out->group, sizeof out->group) && (format == FORMAT_PLAIN || take_version(r, &out->version)) &&
+           (!has_class || take_class(r, &out->storage_class));
 }
 
 bool manifest_decode_front(struct bytes value, struct file *out)

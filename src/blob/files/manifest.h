@@ -43,12 +43,25 @@ struct version_id version_position(const struct file_version *v);
 struct version_id version_id_of(const struct file_version *v);
 bool version_id_is_valid(const char *text);
 
+/* Only a label: a bucket's layout decides how content is stored. These numbers are stored. All but the first need
+ * FEATURE_STORAGE_CLASSES. */
+enum storage_class {
+    CLASS_STANDARD,
+    CLASS_REDUCED_REDUNDANCY,
+    CLASS_STANDARD_IA,
+    CLASS_ONEZONE_IA,
+    CLASS_INTELLIGENT_TIERING,
+    CLASS_GLACIER_IR,
+    STORAGE_CLASS_COUNT
+};
+
 struct file {
     uint64_t size, modified_ms;
     char etag[FILE_ETAG_MAX + 1];                              /* without quotes */
     uint16_t mode;                                             /* POSIX permission bits, with FILE_MODE_SET; 0: none */
     char owner[FILE_OWNER_MAX + 1], group[FILE_OWNER_MAX + 1]; /* "": none */
     struct file_version version;
+    enum storage_class storage_class;
     struct bytes attributes; /* pairs (base/pairs.h) */
     struct bytes extents;    /* chunk/content.h */
     struct buf row;          /* of a file that was read: what the views point into */

@@ -83,10 +83,12 @@ static enum status start_body(struct blob_client *c, void *ctx)
 }
 
 enum status multipart_start(struct blob_client *c, struct file_name name, struct bytes attributes,
-                            struct file_lock lock, char out_id[MULTIPART_ID_BYTES + 1])
+                            struct file_lock lock, enum storage_class storage_class,
+                            char out_id[MULTIPART_ID_BYTES + 1])
 {
     uint8_t id[MULTIPART_ID_BYTES / 2];
-    struct file started = {.modified_ms = blob_wall_ms(c), .version.lock = lock, .attributes = attributes};
+    struct file started = {
+        .modified_ms = blob_wall_ms(c), .version.lock = lock, .storage_class = storage_class, .attributes = attributes};
     struct addition a = {{name, out_id}, 0, &started};
     put_be64(id, started.modified_ms << 16);
     blob_random(c, id + 6, sizeof id - 6);

@@ -21,8 +21,9 @@ struct chosen_part {
 };
 
 enum status multipart_start(struct blob_client *c, struct file_name name, struct bytes attributes,
-                            struct file_lock lock, char out_id[MULTIPART_ID_BYTES + 1]);
-/* An empty file with the upload's attributes, lock and time. */
+                            struct file_lock lock, enum storage_class storage_class,
+                            char out_id[MULTIPART_ID_BYTES + 1]);
+/* An empty file with the upload's attributes, lock, storage class and time. */
 enum status multipart_get(struct blob_client *c, struct multipart upload, struct file *out);
 /* `part` has exactly one extent. It replaces an earlier part of that number. Sets part->modified_ms. */
 enum status multipart_put_part(struct blob_client *c, struct multipart upload, uint32_t number, struct file *part);

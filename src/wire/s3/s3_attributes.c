@@ -1,8 +1,11 @@
-/* s3_attributes.c - the metadata and tags of objects, and the tags of buckets.
+/* s3_attributes.c - the metadata, storage class and tags of objects, and the tags of buckets.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "base/cluster_version.h"
 #include "base/mem.h"
+#include "data/data.h"
+#include "router/gate/gate.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_internal.h"
 
@@ -55,6 +58,38 @@ enum status s3_take_metadata(struct s3_request *r, struct buf *attributes)
     if (user_bytes <= METADATA_BYTES_MAX) return ST_OK;
     return s3_fail(r, 400, "MetadataTooLarge", "The metadata has %zu bytes; the limit is %d.", user_bytes,
                    METADATA_BYTES_MAX);
+}
+
+/* ---- storage classes ---- */
+
+/* GLACIER and DEEP_ARCHIVE are missing: clients skip such an object until RestoreObject has brought it back. */
+const char *const s3_storage_classes[STORAGE_CLASS_COUNT] = {
+    [CLASS_STANDARD] = "STANDARD",
+    [CLASS_REDUCED_REDUNDANCY] = "REDUCED_REDUNDANCY",
+    [CLASS_STANDARD_IA] = "STANDARD_IA",
+    [CLASS_ONEZONE_IA] = "ONEZONE_IA",
+    [CLASS_INTELLIGENT_TIERING] = "INTELLIGENT_TIERING",
+    [CLASS_GLACIER_IR] = "GLACIER_IR",
+};
+
+enum storage_class s3_asked_storage_class(const struct s3_request *r)
+{
+    const char *name = s3_or(s3_header(r, S3_STORAGE_CLASS), s3_storage_classes[CLASS_STANDARD]);
+    enum storage_class asked = CLASS_STANDARD;
+    while (asked < STORAGE_CLASS_COUNT && !s3_is(name, s3_storage_classes[asked])) asked++;
+    return asked;
+}
+
+enum status s3_check_storage_class(struct s3_request *r)
+{
+    enum storage_class asked = s3_asked_storage_class(r);
+    if (asked == CLASS_STANDARD) return ST_OK;
+    if (asked == STORAGE_CLASS_COUNT)
+        return s3_fail(r, 400, "InvalidStorageClass", "Cairn does not support the storage class '%.40s'.",
+                       s3_header(r, S3_STORAGE_CLASS));
+    enum status st = gate_require_version(data_gate(data_of(r->client.session)), FEATURE_STORAGE_CLASSES,
+                                          "a storage class other than STANDARD", &r->client.err);
+    return st == ST_UNSUPPORTED ? s3_coded(r, st, "InvalidStorageClass") : st;
 }
 
 /* ---- tags ---- */

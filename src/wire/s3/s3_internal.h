@@ -15,6 +15,7 @@
 #define S3_OBJECT_BYTES_MAX     ((uint64_t)5 << 30) /* in one request; larger objects are uploaded in parts */
 #define S3_PAGE_MAX             1000u
 #define S3_OWNER                "cairn" /* of every bucket and object */
+#define S3_STORAGE_CLASS        "x-amz-storage-class"
 #define S3_HOME                 "x-cairn-home"
 #define S3_SURVIVE              "x-cairn-survive"
 #define S3_REDUNDANCY           "x-cairn-redundancy"
@@ -164,6 +165,9 @@ enum status s3_receive_setting(struct s3_request *r, const char *root, const cha
 enum status s3_receive_text(struct s3_request *r, size_t bytes_max, struct buf *out);
 
 /* s3_attributes.c */
+extern const char *const s3_storage_classes[STORAGE_CLASS_COUNT];
+enum status s3_check_storage_class(struct s3_request *r);
+enum storage_class s3_asked_storage_class(const struct s3_request *r);      /* once that has passed */
 enum status s3_take_metadata(struct s3_request *r, struct buf *attributes); /* from the headers */
 enum status s3_take_tags(struct s3_request *r, struct buf *attributes);     /* from x-amz-tagging */
 enum status s3_read_tags(struct s3_request *r, const struct s3_element *tagging, struct buf *attributes);

@@ -64,7 +64,7 @@ static void add_entry(void *ctx, const struct listed *entry)
         if (!version->is_deletion) s3_xml_number(xml, "Size", entry->file.size);
     }
     if (page->with_owner) s3_put_owner(xml, "Owner");
-    if (!version->is_deletion) s3_xml_text(xml, "StorageClass", "STANDARD");
+    if (!version->is_deletion) s3_xml_text(xml, "StorageClass", s3_storage_classes[entry->file.storage_class]);
     s3_xml_close(xml, element);
 }
 

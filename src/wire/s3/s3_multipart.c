@@ -73,7 +73,9 @@ enum status s3_start_upload(struct s3_request *r)
     enum status st = s3_describe_new_object(r, &attributes, &started.version.lock);
     if (s3_header(r, "x-amz-acl") != NULL) pairs_put(&attributes, ATTRIBUTE_ASKED_ACL, s3_header(r, "x-amz-acl"));
     if (st == ST_OK) st = choose_checksum(r, &attributes);
-    if (st == ST_OK) st = multipart_start(&r->client, r->name, buf_view(&attributes), started.version.lock, id);
+    if (st == ST_OK)
+        st = multipart_start(&r->client, r->name, buf_view(&attributes), started.version.lock,
+                             s3_asked_storage_class(r), id);
     buf_deinit(&attributes);
     if (st != ST_OK) return st;
     s3_put_expiry_headers(r, SUBJECT_UPLOAD, &started);
@@ -206,7 +208,7 @@ enum status s3_list_parts(struct s3_request *r)
     s3_xml_text(&page.xml, "UploadId", upload_of(r).id);
     s3_put_owner(&page.xml, "Initiator");
     s3_put_owner(&page.xml, "Owner");
-    s3_xml_text(&page.xml, "StorageClass", "STANDARD");
+    s3_xml_text(&page.xml, "StorageClass", s3_storage_classes[started.storage_class]);
     s3_xml_text(&page.xml, "ChecksumAlgorithm", pairs_get(started.attributes, ATTRIBUTE_ALGORITHM));
     s3_xml_text(&page.xml, "ChecksumType", pairs_get(started.attributes, ATTRIBUTE_CHECKSUM_TYPE));
     s3_xml_number(&page.xml, "PartNumberMarker", page.last);
@@ -361,7 +363,9 @@ static enum status complete(struct s3_request *r, struct completion *c, const st
         if (a.name[0] != FILE_ATTRIBUTE_OF_CONTENT) pairs_put(&attributes, a.name, a.value);
     pairs_put(&attributes, ATTRIBUTE_UPLOAD, upload_of(r).id);
     if (c->algorithm != NULL) st = put_object_checksum(r, c, &attributes);
-    struct file file = {.version.lock = started->version.lock, .attributes = buf_view(&attributes)};
+    struct file file = {.version.lock = started->version.lock,
+                        .storage_class = started->storage_class,
+                        .attributes = buf_view(&attributes)};
     struct digest_value etags = digest_result(&c->etags);
     hex_format(digest_view(&etags), md5);
     snprintf(file.etag, sizeof file.etag, "%s-%zu", md5, c->count);

@@ -190,6 +190,8 @@ static void begin_download(struct download *d)
     put_validators(r, &d->file);
     put_stored_headers(r, d->file.attributes);
     s3_put_lock_headers(r);
+    if (d->file.storage_class != CLASS_STANDARD)
+        http_transfer_header(r->transfer, S3_STORAGE_CLASS, s3_storage_classes[d->file.storage_class]);
     if (d->file.version.replaced_ms == 0) s3_put_expiry_headers(r, SUBJECT_CURRENT, &d->file);
     http_transfer_header(r->transfer, "Accept-Ranges", "bytes");
     if (d->partial) {
@@ -303,7 +305,7 @@ enum status s3_get_object_attributes(struct s3_request *r)
     }
     if (wants_attribute(r, "ObjectParts") && pairs_get(file.attributes, ATTRIBUTE_UPLOAD) != NULL)
         put_object_parts(&xml, &file, after, max);
-    if (wants_attribute(r, "StorageClass")) s3_xml_text(&xml, "StorageClass", "STANDARD");
+    if (wants_attribute(r, "StorageClass")) s3_xml_text(&xml, "StorageClass", s3_storage_classes[file.storage_class]);
     if (wants_attribute(r, "ObjectSize")) s3_xml_number(&xml, "ObjectSize", file.size);
     return s3_answer_xml(r, &xml, "GetObjectAttributesResponse");
 }

@@ -226,12 +226,9 @@ enum status s3_refuse_headers(struct s3_request *r)
         !s3_is(s3_or(s3_header(r, "x-amz-source-expected-bucket-owner"), S3_OWNER), S3_OWNER))
         return s3_fail(r, 403, "AccessDenied",
                        "The expected bucket owner is wrong: all buckets belong to '" S3_OWNER "'.");
-    if (!s3_is(s3_or(s3_header(r, "x-amz-storage-class"), "STANDARD"), "STANDARD"))
-        return s3_fail(r, 400, "InvalidStorageClass",
-                       "The only storage class is STANDARD; redundancy is set per bucket.");
     if (!version_id_is_valid(s3_or(r->target.version_id, VERSION_ID_NULL)))
         return s3_fail(r, 400, "InvalidArgument", "That is no version id.");
-    return ST_OK;
+    return s3_check_storage_class(r);
 }
 
 /* "PUT /bucket/key?newFeature" must not be taken for a plain PUT, which would replace the object by the request's XML. */

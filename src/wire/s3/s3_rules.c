@@ -139,8 +139,7 @@ static enum status read_rule(struct reading *r, const struct s3_element *source)
     const char *id = s3_xml_child_text(source, "ID"), *status = s3_xml_child_text(source, "Status");
     const struct s3_element *filter = s3_xml_child(source, "Filter");
     if (s3_xml_child(source, "Transition") != NULL || s3_xml_child(source, "NoncurrentVersionTransition") != NULL)
-        return refuse(r, "InvalidStorageClass",
-                      "Cairn does not support transitions: the only storage class is STANDARD.");
+        return refuse(r, "InvalidStorageClass", "Cairn does not support transitions: a storage class is only a label.");
     enum status st = s3_xml_check(
         source, "ID Status Prefix Filter Expiration NoncurrentVersionExpiration AbortIncompleteMultipartUpload", "",
         r->err);

@@ -57,6 +57,7 @@ static enum status commit_upload(struct s3_request *r, const struct s3_upload *u
     extent_put(&extents, &upload->extent);
     *file = (struct file){.size = upload->extent.size,
                           .version.lock = file->version.lock,
+                          .storage_class = s3_asked_storage_class(r),
                           .attributes = buf_view(attributes),
                           .extents = buf_view(&extents)};
     snprintf(file->etag, sizeof file->etag, "%s", upload->etag);
@@ -111,7 +112,7 @@ static enum status choose_attributes(struct s3_request *r, const struct s3_targe
             pairs_put(out, a.name, a.value);
     if (st == ST_OK && new_metadata) st = s3_take_metadata(r, out);
     if (st == ST_OK && new_tags) st = s3_take_tags(r, out);
-    *out_replaced = new_metadata || new_tags || s3_asks_for_encryption(r);
+    *out_replaced = new_metadata || new_tags || s3_asks_for_encryption(r) || s3_header(r, S3_STORAGE_CLASS) != NULL;
     return st;
 }
 
@@ -131,6 +132,7 @@ static enum status relabel(void *ctx, struct file *file)
         return s3_fail(copy->request, 409, "OperationAborted", "The object changed during the copy; try again.");
     enum status st = check_write_conditions(copy->request, file);
     file->attributes = buf_view(&copy->attributes);
+    file->storage_class = s3_asked_storage_class(copy->request);
     file->modified_ms = blob_wall_ms(&copy->request->client);
     copy->result = *file;
     return st;
@@ -172,7 +174,7 @@ static enum status copy_object(struct s3_request *r)
     bool has_versions = bucket_has_versions(&copy.source.bucket);
     if (st == ST_OK && onto_itself && !replaced && !(has_versions && copy.source.version_id != NULL))
         st = s3_fail(r, 400, "InvalidRequest",
-                     "A copy of an object onto itself must replace its metadata or its tags.");
+                     "A copy of an object onto itself must replace its metadata, tags or storage class.");
     if (st == ST_OK) st = onto_itself && !has_versions ? copy_onto_itself(r, &copy) : copy_bytes(r, &copy, algorithm);
     if (st == ST_OK) {
         s3_put_new_version_headers(r, &copy.result);
