@@ -87,6 +87,7 @@ struct node_options {
     uint16_t job_tasks;                    /* … so many at a time; 0: as many as it has shards */
     const struct sandbox_calls *sandboxes; /* the simulator's; NULL: real ones */
     char project_hosts[1024];
+    uint16_t cassandra_version;                 /* the major one that CQL's clients are told */
     char client_networks[400], proxy_from[400]; /* wire/networks.h */
     char redis_sentinel_name[64];
     char backup_places

@@ -12,7 +12,7 @@
 
 /* ---- writing ---- */
 
-static void put_quoted(const char *text, char quote, struct buf *out)
+void cql_put_quoted(const char *text, char quote, struct buf *out)
 {
     buf_put_u8(out, (uint8_t)quote);
     for (; *text != 0; text++) {
@@ -25,15 +25,15 @@ static void put_quoted(const char *text, char quote, struct buf *out)
 static void put_name(const char *before, const char *name, struct buf *out)
 {
     buf_put_text(out, before);
-    put_quoted(name, '"', out);
+    cql_put_quoted(name, '"', out);
 }
 
-static void put_type(const struct cql_type *type, struct buf *out)
+void cql_put_type_text(const struct cql_type *type, bool (*is_bare)(const char *name), struct buf *out)
 {
     bool frozen = type->frozen && type->kind != CQL_TUPLE;
     if (frozen) buf_put_text(out, "frozen<");
-    if (type->kind == CQL_UDT) put_name("", type->name, out);
-    else if (cql_is_native(type)) buf_put_text(out, type->name);
+    if (type->kind == CQL_UDT && (is_bare == NULL || !is_bare(type->name))) put_name("", type->name, out);
+    else if (type->kind == CQL_UDT || cql_is_native(type)) buf_put_text(out, type->name);
     else
         buf_put_text(out, type->kind == CQL_LIST  ? "list"
                           : type->kind == CQL_SET ? "set"
@@ -41,10 +41,22 @@ static void put_type(const struct cql_type *type, struct buf *out)
                                                   : "tuple");
     for (size_t i = 0; type->kind != CQL_UDT && i < type->part_count; i++) {
         buf_put_text(out, i == 0 ? "<" : ", ");
-        put_type(type->parts[i], out);
+        cql_put_type_text(type->parts[i], is_bare, out);
         if (i + 1 == type->part_count) buf_put_u8(out, '>');
     }
     if (frozen) buf_put_u8(out, '>');
+}
+
+void cql_put_option_map(const struct cql_option *option, struct buf *out)
+{
+    buf_put_u8(out, '{');
+    for (size_t i = 0; i < option->entry_count; i++) {
+        if (i > 0) buf_put_text(out, ", ");
+        cql_put_quoted(option->entries[i].name, '\'', out);
+        buf_put_text(out, ": ");
+        cql_put_quoted(option->entries[i].value, '\'', out);
+    }
+    buf_put_u8(out, '}');
 }
 
 static void put_options(struct cql_options options, const char *first_word, struct buf *out)
@@ -52,15 +64,9 @@ static void put_options(struct cql_options options, const char *first_word, stru
     for (size_t i = 0; i < options.count; i++) {
         const struct cql_option *option = &options.at[i];
         put_name(i == 0 ? first_word : " AND ", option->name, out);
-        buf_put_text(out, option->value != NULL ? " = " : " = {");
-        for (size_t k = 0; k < option->entry_count; k++) {
-            if (k > 0) buf_put_text(out, ", ");
-            put_quoted(option->entries[k].name, '\'', out);
-            buf_put_text(out, ": ");
-            put_quoted(option->entries[k].value, '\'', out);
-        }
-        if (option->value != NULL) put_quoted(option->value, '\'', out);
-        else buf_put_u8(out, '}');
+        buf_put_text(out, " = ");
+        if (option->value != NULL) cql_put_quoted(option->value, '\'', out);
+        else cql_put_option_map(option, out);
     }
 }
 
@@ -74,7 +80,7 @@ void cql_put_keyspace_text(const struct cql_keyspace *keyspace, struct buf *out)
         for (size_t k = 0; k < type->part_count; k++) {
             put_name(k == 0 ? " (" : ", ", type->field_names[k], out);
             buf_put_u8(out, ' ');
-            put_type(type->parts[k], out);
+            cql_put_type_text(type->parts[k], NULL, out);
         }
         buf_put_u8(out, ')');
     }
@@ -111,7 +117,7 @@ static void put_index_class(const struct cql_index *index, struct buf *out)
 {
     struct cql_option options = index->options;
     buf_put_text(out, " USING ");
-    put_quoted(index->class_name, '\'', out);
+    cql_put_quoted(index->class_name, '\'', out);
     put_options((struct cql_options){&options, 1}, " WITH ", out);
 }
 
@@ -122,7 +128,7 @@ void cql_put_table_text(const struct cql_table *table, struct buf *out)
     for (size_t i = 0; i < table->column_count; i++) {
         put_name(i == 0 ? " (" : ", ", table->columns[i].name, out);
         buf_put_u8(out, ' ');
-        put_type(table->columns[i].type, out);
+        cql_put_type_text(table->columns[i].type, NULL, out);
         if (table->columns[i].is_static) buf_put_text(out, " STATIC");
     }
     for (size_t i = 0; i < table->key_count; i++) {

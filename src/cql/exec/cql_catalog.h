@@ -11,6 +11,10 @@
 void cql_put_keyspace_text(const struct cql_keyspace *keyspace, struct buf *out);
 void cql_put_table_text(const struct cql_table *table, struct buf *out);
 void cql_put_where_text(const struct cql_table *base, const struct cql_view *view, struct buf *out);
+/* A user type's name gets quotes unless is_bare, which may be NULL, says that it needs none. */
+void cql_put_type_text(const struct cql_type *type, bool (*is_bare)(const char *name), struct buf *out);
+void cql_put_option_map(const struct cql_option *option, struct buf *out);
+void cql_put_quoted(const char *text, char quote, struct buf *out);
 
 /* These give NULL if there is none, or the relation is not one of CQL's. */
 const struct cql_keyspace *cql_keyspace_of(const struct relation *relation);

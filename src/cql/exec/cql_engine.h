@@ -26,6 +26,7 @@ struct cql_engine_options {
     bool (*send_event)(void *ctx, const struct data *data, enum cql_event event, const char *network,
                        struct bytes body);
     void *ctx;
+    const uint16_t *major_version; /* the shard's setting cassandra-version, which may change */
 };
 
 struct cql_engine *cql_engine_new(const struct cql_engine_options *options);

@@ -55,11 +55,12 @@ bool cql_require_keyspace(struct cql_request *request, const char *name, const s
 bool cql_require_table(struct cql_request *request, const char *keyspace, const char *name,
                        const struct cql_table **out);
 
-/* ---- cql_select.c, cql_modify.c, cql_ddl.c ---- */
+/* ---- cql_select.c, cql_modify.c, cql_ddl.c, cql_describe.c ---- */
 
 bool cql_select(struct cql_request *request, struct cql_call call);
 bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_t count, bool batch);
 bool cql_define(struct cql_request *request, const struct cql_statement *statement, const char *keyspace);
+bool cql_describe(struct cql_request *request, const struct cql_statement *statement, const char *keyspace);
 /* What follows the kind of a result or an event. `name` is NULL for a keyspace. */
 void cql_put_schema_change(const char *change, const char *target, const char *keyspace, const char *name,
                            struct buf *out); /* does not block */
@@ -196,7 +197,13 @@ void cql_watch_factors(struct cql_engine *engine); /* does so from time to time 
 
 /* ---- cql_system.c; none blocks but cql_system_rows ---- */
 
+/* Drivers read its tables from Cassandra 4 on. They are empty, and no listing has them. */
+#define CQL_VIRTUAL_SCHEMA "system_virtual_schema"
+#define CQL_CLUSTER_NAME   "Cairn"
+
+extern const struct cql_keyspace cql_system_keyspaces[2];
 bool cql_is_system_keyspace(const char *name);
+const struct cql_table *cql_system_tables(struct cql_engine *engine); /* the last one has no name */
 const struct cql_table *cql_system_table(struct cql_engine *engine, const char *keyspace, const char *name);
 /* column_count cells for each row. */
 bool cql_system_rows(struct cql_request *request, const struct cql_table *table, struct cql_cell **out,

@@ -26,7 +26,8 @@ bool cql_is_at_one(const struct cql_message *message)
 
 bool cql_needs_majority(const struct cql_message *message, const struct cql_statement *statement)
 {
-    if (statement->kind != STATEMENT_SELECT) return statement->kind != STATEMENT_USE;
+    if (statement->kind != STATEMENT_SELECT)
+        return statement->kind != STATEMENT_USE && statement->kind != STATEMENT_DESCRIBE;
     return statement->table->relation != NULL && !(cql_is_at_one(message) && statement->selection->may_lag);
 }
 

@@ -58,7 +58,9 @@ bool cql_require_table(struct cql_request *request, const char *keyspace, const 
                        const struct cql_table **out)
 {
     const struct cql_keyspace *found;
-    bool system = cql_is_system_keyspace(keyspace);
+    bool is_virtual = strcmp(keyspace, CQL_VIRTUAL_SCHEMA) == 0 && *request->engine->options.major_version >= 4 &&
+                      cql_find_keyspace(request->txn, keyspace) == NULL;
+    bool system = is_virtual || cql_is_system_keyspace(keyspace);
     if (!system && !cql_require_keyspace(request, keyspace, &found)) return false;
     *out = system ? cql_system_table(request->engine, keyspace, name) : cql_find_table(request->txn, keyspace, name);
     return *out != NULL || cql_invalid(request->context.error, "Table %s.%s does not exist", keyspace, name);
@@ -419,6 +421,7 @@ static bool run_plan(struct cql_request *request, const struct plan *plan, struc
         return sql_fail(request->context.error, "57P03", "The request needs a majority of the replicas");
     if (statement->kind == STATEMENT_SELECT) return cql_select(request, call);
     if (statement->kind == STATEMENT_USE) return use_keyspace(request, statement->name.keyspace);
+    if (statement->kind == STATEMENT_DESCRIBE) return cql_describe(request, statement, keyspace_of(plan, statement));
     if (statement->kind < STATEMENT_BATCH) return cql_modify(request, &call, 1, false);
     if (statement->kind != STATEMENT_BATCH) return cql_define(request, statement, keyspace_of(plan, statement));
     struct cql_call *calls = ARENA_ARRAY(&request->arena, struct cql_call, statement->child_count);

@@ -7,9 +7,6 @@
 #include "cql/exec/cql_internal.h"
 #include "scalar/value/scalar.h"
 
-/* The release whose system tables and protocol these are. */
-#define CASSANDRA_RELEASE "3.11.0"
-
 struct system_rows {
     struct cql_request *request;
     struct sql_context *context;
@@ -18,11 +15,14 @@ struct system_rows {
     size_t count;
 };
 
-static const char *const system_keyspaces[] = {"system", "system_schema"};
+static struct cql_option local_strategy = {"class", "org.apache.cassandra.locator.LocalStrategy"};
+static struct cql_option local_replication = {"replication", NULL, &local_strategy, 1};
+const struct cql_keyspace cql_system_keyspaces[2] = {{"system", {&local_replication, 1}},
+                                                     {"system_schema", {&local_replication, 1}}};
 
 bool cql_is_system_keyspace(const char *name)
 {
-    return strcmp(name, system_keyspaces[0]) == 0 || strcmp(name, system_keyspaces[1]) == 0;
+    return strcmp(name, cql_system_keyspaces[0].name) == 0 || strcmp(name, cql_system_keyspaces[1].name) == 0;
 }
 
 /* ---- making rows. A column that the table lacks is passed over, as peers and peers_v2 share their code. ---- */
@@ -112,7 +112,7 @@ static void add_node(struct system_rows *rows, const struct cql_node *node, size
     set_text(rows, "data_center", node->data_center);
     set_text(rows, "rack", node->rack);
     set_value(rows, "host_id", node->uuid);
-    set_text(rows, "release_version", CASSANDRA_RELEASE);
+    set_text(rows, "release_version", *rows->request->engine->options.major_version >= 4 ? "4.0.0" : "3.11.0");
     set_texts(rows, "tokens", &token, 1);
     set_schema_version(rows);
 }
@@ -142,7 +142,7 @@ static void local_rows(struct system_rows *rows)
     if (rows->count == 0) return;
     set_text(rows, "key", "local");
     set_text(rows, "bootstrapped", "COMPLETED");
-    set_text(rows, "cluster_name", "Cairn");
+    set_text(rows, "cluster_name", CQL_CLUSTER_NAME);
     set_text(rows, "cql_version", CQL_LANGUAGE_VERSION);
     set_number(rows, "native_protocol_version", CQL_PROTOCOL);
     set_text(rows, "partitioner", "org.apache.cassandra.dht.Murmur3Partitioner");
@@ -161,7 +161,8 @@ static void each_keyspace(struct system_rows *rows, void (*add)(struct system_ro
 static void each_table(struct system_rows *rows, void (*add)(struct system_rows *, const struct cql_table *))
 {
     const struct cql_table *table;
-    for (table = rows->request->engine->system_tables; table->name != NULL; table++) add(rows, table);
+    for (table = rows->request->engine->system_tables; table->name != NULL; table++)
+        if (cql_is_system_keyspace(table->keyspace)) add(rows, table);
     for (size_t at = 0; (table = cql_next_table(rows->request->txn, NULL, &at)) != NULL;) add(rows, table);
 }
 
@@ -170,7 +171,6 @@ static void add_keyspace(struct system_rows *rows, const struct cql_keyspace *ke
     begin_row(rows);
     set_text(rows, "keyspace_name", keyspace->name);
     set_text(rows, "durable_writes", "true");
-    set_texts(rows, "replication", (const char *const[]){"class", "org.apache.cassandra.locator.LocalStrategy"}, 2);
     set_options(rows, keyspace->options);
 }
 
@@ -305,8 +305,7 @@ static void add_built_indexes(struct system_rows *rows, const struct cql_table *
 
 static void keyspace_rows(struct system_rows *rows)
 {
-    for (size_t i = 0; i < ARRAY_COUNT(system_keyspaces); i++)
-        add_keyspace(rows, &(struct cql_keyspace){system_keyspaces[i]});
+    for (size_t i = 0; i < ARRAY_COUNT(cql_system_keyspaces); i++) add_keyspace(rows, &cql_system_keyspaces[i]);
     each_keyspace(rows, add_keyspace);
 }
 
@@ -322,6 +321,9 @@ static void built_index_rows(struct system_rows *rows) { each_table(rows, add_bu
 
 #define NODE_COLUMNS \
     "data_center text, host_id uuid, rack text, release_version text, schema_version uuid, tokens set<text>"
+#define COLUMN_COLUMNS                                                                                        \
+    "(keyspace_name text, table_name text, column_name text, clustering_order text, column_name_bytes blob, " \
+    "kind text, position int, type text, PRIMARY KEY (keyspace_name, table_name, column_name))"
 #define TEXT_MAP  "frozen<map<text, text>>"
 #define TEXT_LIST "frozen<list<text>>"
 #define OPTION_COLUMNS                                                                            \
@@ -353,9 +355,7 @@ static const struct {
     {"system_schema.tables (keyspace_name text, table_name text, flags frozen<set<text>>, " OPTION_COLUMNS
      ", PRIMARY KEY (keyspace_name, table_name))",
      table_rows},
-    {"system_schema.columns (keyspace_name text, table_name text, column_name text, clustering_order text, "
-     "column_name_bytes blob, kind text, position int, type text, PRIMARY KEY (keyspace_name, table_name, column_name))",
-     column_rows},
+    {"system_schema.columns " COLUMN_COLUMNS, column_rows},
     {"system_schema.types (keyspace_name text, type_name text, field_names " TEXT_LIST ", field_types " TEXT_LIST
      ", PRIMARY KEY (keyspace_name, type_name))",
      type_rows},
@@ -373,6 +373,10 @@ static const struct {
     {"system_schema.aggregates (keyspace_name text, aggregate_name text, argument_types " TEXT_LIST
      ", final_func text, "
      "initcond text, return_type text, state_func text, state_type text, PRIMARY KEY (keyspace_name, aggregate_name, argument_types))"},
+    {CQL_VIRTUAL_SCHEMA ".keyspaces (keyspace_name text PRIMARY KEY)"},
+    {CQL_VIRTUAL_SCHEMA
+     ".tables (keyspace_name text, table_name text, comment text, PRIMARY KEY (keyspace_name, table_name))"},
+    {CQL_VIRTUAL_SCHEMA ".columns " COLUMN_COLUMNS},
 };
 
 static void define_tables(struct cql_engine *engine)
@@ -392,10 +396,15 @@ static void define_tables(struct cql_engine *engine)
     }
 }
 
-const struct cql_table *cql_system_table(struct cql_engine *engine, const char *keyspace, const char *name)
+const struct cql_table *cql_system_tables(struct cql_engine *engine)
 {
     if (engine->system_tables == NULL) define_tables(engine);
-    for (const struct cql_table *table = engine->system_tables; table->name != NULL; table++)
+    return engine->system_tables;
+}
+
+const struct cql_table *cql_system_table(struct cql_engine *engine, const char *keyspace, const char *name)
+{
+    for (const struct cql_table *table = cql_system_tables(engine); table->name != NULL; table++)
         if (strcmp(table->keyspace, keyspace) == 0 && strcmp(table->name, name) == 0) return table;
     return NULL;
 }

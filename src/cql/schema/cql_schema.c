@@ -246,13 +246,14 @@ size_t *cql_column_order(struct arena *arena, const struct cql_table *table)
 
 /* ---- indexes ---- */
 
-static const char *const target_words[] = {"full", "values", "keys", "entries"};
+const char *const cql_index_target_words[4] = {"full", "values", "keys", "entries"};
 
 const char *cql_index_target_text(struct arena *arena, const struct cql_table *table, const struct cql_index *index)
 {
     const struct cql_column *column = &table->columns[index->column];
     const char *name = cql_quote_name(arena, column->name);
-    return cql_is_collection(column->type) ? arena_printf(arena, "%s(%s)", target_words[index->target], name) : name;
+    return cql_is_collection(column->type) ? arena_printf(arena, "%s(%s)", cql_index_target_words[index->target], name)
+                                           : name;
 }
 
 static bool check_index_target(const struct cql_column *column, const char *part, enum cql_index_target target,
@@ -270,7 +271,7 @@ static bool check_index_target(const struct cql_column *column, const char *part
         return cql_invalid(err, "Cannot create index on non-frozen UDT column %s", column->name);
     if (collection && type->frozen && target != CQL_INDEX_WHOLE)
         return cql_invalid(err, "Cannot create %s() index on frozen column %s. It can have a full() index",
-                           target_words[target], column->name);
+                           cql_index_target_words[target], column->name);
     if (part != NULL && target == CQL_INDEX_WHOLE && !(collection && type->frozen))
         return cql_invalid(err, "full() indexes can only be created on frozen collections");
     if (part != NULL && !collection)
@@ -288,8 +289,8 @@ bool cql_define_index(struct sql_context *context, const struct cql_table *table
     if (!cql_require_column(table, statement->definition.columns[0].name, &out->column, context->error)) return false;
     const struct cql_column *column = &table->columns[out->column];
     out->target = cql_is_collection(column->type) ? CQL_INDEX_VALUES : CQL_INDEX_WHOLE;
-    for (size_t i = 0; part != NULL && i < ARRAY_COUNT(target_words); i++)
-        if (strcmp(part, target_words[i]) == 0) out->target = (enum cql_index_target)i;
+    for (size_t i = 0; part != NULL && i < ARRAY_COUNT(cql_index_target_words); i++)
+        if (strcmp(part, cql_index_target_words[i]) == 0) out->target = (enum cql_index_target)i;
     if (table->has_counters)
         return cql_invalid(context->error, "Secondary indexes are not supported on counter tables");
     if (out->column == 0 && table->partition_count == 1)

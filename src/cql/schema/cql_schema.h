@@ -93,6 +93,7 @@ int cql_find_column(const struct cql_table *table, const char *name); /* its pos
 bool cql_require_column(const struct cql_table *table, const char *name, size_t *out, struct sql_error *err);
 /* The columns as SELECT * gives them: the key, the static ones by name, the others by name. */
 size_t *cql_column_order(struct arena *arena, const struct cql_table *table);
+extern const char *const cql_index_target_words[4]; /* by enum cql_index_target */
 const char *cql_index_target_text(struct arena *arena, const struct cql_table *table, const struct cql_index *index);
 
 /* ---- cql_custom_index.c; pure ---- */

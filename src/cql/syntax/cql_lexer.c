@@ -220,6 +220,15 @@ bool parser_sees_name(const struct parser *parser)
     return true;
 }
 
+bool cql_is_bare_name(const char *name)
+{
+    struct parser parser = {.token = bytes_str(name)};
+    size_t end;
+    parser.kind = cut(parser.token, &end);
+    return parser.kind == TOKEN_WORD && strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == parser.token.n &&
+           parser_sees_name(&parser);
+}
+
 /* A doubled quote stands for one. The result is followed by a zero byte. */
 static struct bytes unquote(struct arena *arena, struct bytes quoted)
 {

@@ -209,8 +209,6 @@ static void refuse_known(struct parser *parser)
         {"or", "A user function"},
         {"aggregate", "A user aggregate"},
         {"trigger", "A trigger"},
-        {"describe", "DESCRIBE"},
-        {"desc", "DESCRIBE"},
         {"role", "Managing roles through CQL"},
         {"user", "Managing users through CQL"},
         {"list", "Listing roles or permissions through CQL"},
@@ -268,8 +266,61 @@ static void parse_definition(struct parser *parser, struct cql_statement *statem
         parse_options(parser, statement);
 }
 
+/* Most of these words are not reserved, so before a dot they name a keyspace. */
+static enum cql_subject parse_subject(struct parser *parser)
+{
+    static const struct {
+        const char *word, *second_word;
+        enum cql_subject subject;
+    } subjects[] = {
+        {"cluster", NULL, DESCRIBE_CLUSTER},
+        {"keyspaces", NULL, DESCRIBE_KEYSPACES},
+        {"tables", NULL, DESCRIBE_TABLES},
+        {"columnfamilies", NULL, DESCRIBE_TABLES},
+        {"types", NULL, DESCRIBE_TYPES},
+        {"functions", NULL, DESCRIBE_FUNCTIONS},
+        {"aggregates", NULL, DESCRIBE_AGGREGATES},
+        {"schema", NULL, DESCRIBE_SCHEMA},
+        {"full", "schema", DESCRIBE_FULL_SCHEMA},
+        {"keyspace", NULL, DESCRIBE_KEYSPACE},
+        {"only", "keyspace", DESCRIBE_ONLY_KEYSPACE},
+        {"table", NULL, DESCRIBE_TABLE},
+        {"columnfamily", NULL, DESCRIBE_TABLE},
+        {"index", NULL, DESCRIBE_INDEX},
+        {"materialized", "view", DESCRIBE_VIEW},
+        {"type", NULL, DESCRIBE_TYPE},
+    };
+    struct parser ahead = *parser;
+    parser_advance(&ahead);
+    for (size_t i = 0; i < ARRAY_COUNT(subjects) && !parser_sees(&ahead, "."); i++) {
+        const char *second_word = subjects[i].second_word;
+        if ((second_word != NULL && !parser_sees(&ahead, second_word)) || !parser_takes(parser, subjects[i].word))
+            continue;
+        if (second_word != NULL) parser_advance(parser);
+        return subjects[i].subject;
+    }
+    if (parser_sees_name(&ahead)) refuse_known(parser);
+    return DESCRIBE_NAME;
+}
+
+static void parse_describe(struct parser *parser, struct cql_statement *statement)
+{
+    statement->kind = STATEMENT_DESCRIBE;
+    statement->subject = parse_subject(parser);
+    if (statement->subject >= DESCRIBE_TABLE) statement->name = parse_qualified_name(parser);
+    else if (statement->subject >= DESCRIBE_KEYSPACE && parser_sees_name(parser))
+        statement->name.keyspace = parse_name(parser);
+    if (!parser_takes(parser, "with")) return;
+    parser_expect(parser, "internals");
+    parser_refuse(parser, "DESCRIBE WITH INTERNALS");
+}
+
 void parse_schema_statement(struct parser *parser, struct cql_statement *statement)
 {
+    if (parser_takes(parser, "describe") || parser_takes(parser, "desc")) {
+        parse_describe(parser, statement);
+        return;
+    }
     if (parser_takes(parser, "use")) {
         statement->kind = STATEMENT_USE;
         statement->name.keyspace = parse_name(parser);

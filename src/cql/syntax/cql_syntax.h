@@ -144,6 +144,24 @@ enum statement_kind {
     STATEMENT_CREATE,
     STATEMENT_ALTER,
     STATEMENT_DROP,
+    STATEMENT_DESCRIBE,
+};
+enum cql_subject {
+    DESCRIBE_CLUSTER,
+    DESCRIBE_KEYSPACES, /* these five list names */
+    DESCRIBE_TABLES,
+    DESCRIBE_TYPES,
+    DESCRIBE_FUNCTIONS,
+    DESCRIBE_AGGREGATES,
+    DESCRIBE_SCHEMA, /* from here on, those that give statements */
+    DESCRIBE_FULL_SCHEMA,
+    DESCRIBE_KEYSPACE,
+    DESCRIBE_ONLY_KEYSPACE,
+    DESCRIBE_TABLE,
+    DESCRIBE_INDEX,
+    DESCRIBE_VIEW,
+    DESCRIBE_TYPE,
+    DESCRIBE_NAME, /* whatever has the name */
 };
 enum schema_target { TARGET_KEYSPACE, TARGET_TABLE, TARGET_TYPE, TARGET_INDEX, TARGET_VIEW };
 enum alteration { ALTER_OPTIONS, ALTER_ADD, ALTER_DROP, ALTER_RENAME };
@@ -186,6 +204,7 @@ struct cql_statement {
     struct cql_statement *children;
     size_t child_count;
     struct definition_syntax definition;
+    enum cql_subject subject;
 
     const struct cql_table *table; /* bound */
     struct cql_access *access;
@@ -194,6 +213,7 @@ struct cql_statement {
 };
 
 bool cql_parse(struct arena *arena, struct bytes text, struct cql_statement *out, struct sql_error *err);
+bool cql_is_bare_name(const char *name); /* it is read as it is without quotes */
 struct kind_text;
 void cql_shape(struct bytes text, struct kind_text *out); /* the text with ? for its constants, and no comments */
 /* Several statements, as definitions are stored. They are the children of `out`. */

@@ -228,8 +228,8 @@ void project_servers_open(struct served_project *p, size_t value_bytes_max)
     struct shard *s = p->shard;
     servers->files = blob_service_new_view(s->blobs, p->data);
     open_sql(p);
-    servers->cql = cql_engine_new(
-        &(struct cql_engine_options){p->data, servers->sql, s->index == 0, cql_send_event, &s->connections});
+    servers->cql = cql_engine_new(&(struct cql_engine_options){p->data, servers->sql, s->index == 0, cql_send_event,
+                                                               &s->connections, &s->options.cassandra_version});
     servers->kafka = kafka_server_new(p->data, s->index == 0);
     kafka_server_set_auto_topics(servers->kafka, s->options.auto_topics);
     *data_front_ends(p->data) = (struct deferred_front_ends){run_deferred_command, publish_events, p, value_bytes_max};
