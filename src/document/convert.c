@@ -118,8 +118,10 @@ struct bson convert(struct doc_context *context, struct bson value, enum bson_ty
     else if (type == BSON_STRING && convert_put_text(&text, value)) result = doc_string(context, buf_view(&text));
     buf_deinit(&text);
     if (result.type == BSON_MISSING)
-        doc_fail(context, DOC_CONVERSION_FAILURE, "this %s cannot be converted to %s", bson_type_name(value.type),
-                 bson_type_name(type));
+        doc_fail(context, DOC_CONVERSION_FAILURE, "this %s cannot be converted to %s%s", bson_type_name(value.type),
+                 bson_type_name(type),
+                 value.type == BSON_BINARY || type == BSON_BINARY ? ": Cairn does not support conversions of binData"
+                                                                  : "");
     return bson_or_null(result);
 }
 

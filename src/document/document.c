@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "document/collation.h"
 #include "document/decimal.h"
+#include "document/lacking.h"
 #include "env/fiber_pages.h"
 
 enum { ARRAY_PADDING_MAX = 1500000, SORT_WORK_PER_YIELD = 4 << 20, ENTRIES_PER_YIELD = 1 << 14 };
@@ -32,7 +33,8 @@ bool doc_fail(struct doc_context *context, enum doc_code code, const char *forma
 
 bool doc_unsupported(struct doc_context *context, const char *kind, const char *name)
 {
-    return doc_fail(context, DOC_NOT_IMPLEMENTED, "%s '%s' is unknown or not supported", kind, name);
+    return doc_fail(context, DOC_NOT_IMPLEMENTED, "%s '%s' is unknown or not supported%s", kind, name,
+                    doc_lacking(name));
 }
 
 static enum doc_code code_of_status(enum status st)
@@ -189,8 +191,8 @@ bool doc_check_fields(struct doc_context *context, struct bson document, const c
 {
     for (struct bson_field field = bson_fields(document); bson_next(&field);)
         if (!doc_name_in(field.name, names) && !doc_option_is_neutral(field))
-            return doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
-                            what);
+            return doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported%s", field.name,
+                            what, doc_lacking(field.name));
     return doc_expect(context, document, BSON_DOCUMENT, what);
 }
 

@@ -7,6 +7,7 @@
 
 #include "document/geo_query.h"
 #include "document/json_schema.h"
+#include "document/lacking.h"
 #include "document/text_query.h"
 
 enum {
@@ -365,7 +366,8 @@ static void add_query(struct doc_context *context, struct filter *all, struct bs
         } else if (strcmp(field.name, "$sampleRate") == 0) {
             add_sample(context, all, field.value);
         } else if (strcmp(field.name, "$comment") != 0) {
-            doc_fail(context, DOC_BAD_VALUE, "unknown or unsupported top level operator: %s", field.name);
+            doc_fail(context, DOC_BAD_VALUE, "unknown or unsupported top level operator: %s%s", field.name,
+                     doc_lacking(field.name));
         }
     }
 }

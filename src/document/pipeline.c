@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "document/early_match.h"
 #include "document/group.h"
+#include "document/lacking.h"
 #include "document/oplog_diff.h"
 #include "document/spool.h"
 #include "document/stages.h"
@@ -667,5 +668,5 @@ void pipeline_refuse_stage(struct doc_context *context, const char *name)
         "$querySettings $queryStats $rankFusion $search $searchMeta $shardedDataDistribution $vectorSearch";
     if (doc_name_in(name, mongodb_stages)) doc_unsupported(context, "pipeline stage", name);
     else if (runner_of(name) == NULL)
-        doc_fail(context, DOC_UNKNOWN_STAGE, "Unrecognized pipeline stage name: '%s'", name);
+        doc_fail(context, DOC_UNKNOWN_STAGE, "Unrecognized pipeline stage name: '%s'%s", name, doc_lacking(name));
 }

@@ -60,6 +60,8 @@ with Cluster(sys.argv[1], 0) as cluster:
 
     for own_key in {"ServerSideEncryption": "aws:kms"}, AES | {"SSEKMSKeyId": "k"}, {"SSECustomerAlgorithm": "AES256"}:
         assert "NotImplemented" in refusal(s3.put_object, **FILE, **own_key)
+        name = "SSE-C" if "SSECustomerAlgorithm" in own_key else "SSE-KMS"
+        assert name in refusal(s3.put_object, **FILE, **own_key)
     for own_key in {"SSEAlgorithm": "aws:kms"}, {"KMSMasterKeyID": "k"}:
         assert "NotImplemented" in refusal(s3.put_bucket_encryption, **BUCKET, **configuration(**own_key))
     assert "InvalidArgument" in refusal(s3.put_object, **FILE, ServerSideEncryption="ROT13")

@@ -158,6 +158,21 @@ static bool check_argument_count(struct binder *binder, const struct term *term)
                        term->name, wanted, term->part_count);
 }
 
+/* Whether a later Cassandra has such a function. Its names with underscores are those of version 5. */
+static bool is_of_later_release(const char *name)
+{
+    static const char *const names[] = {"abs",          "exp",      "log",          "log10",
+                                        "round",        "floor",    "length",       "octet_length",
+                                        "maxwritetime", "map_keys", "map_values",   "min_timeuuid",
+                                        "max_timeuuid", "to_date",  "to_timestamp", "to_unix_timestamp"};
+    static const char *const prefixes[] = {"mask_", "similarity_", "collection_", "current_", "format_", "blob_as_"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
+        if (strcmp(name, names[i]) == 0) return true;
+    for (size_t i = 0; i < ARRAY_COUNT(prefixes); i++)
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) return true;
+    return strstr(name, "_as_blob") != NULL;
+}
+
 bool cql_bind_call(struct binder *binder, struct term *term, const struct cql_type *expected)
 {
     struct sql_error *err = binder->context.error;
@@ -168,6 +183,8 @@ bool cql_bind_call(struct binder *binder, struct term *term, const struct cql_ty
         overloads++;
     }
     if (overloads == 0) term->function = blob_function(binder->context.arena, term->name);
+    if (term->function == NULL && is_of_later_release(term->name))
+        return cql_invalid(err, "The function %s is not supported", term->name);
     if (term->function == NULL) return cql_invalid(err, "Unknown function %s called", term->name);
     if (!check_argument_count(binder, term)) return false;
     enum action action = term->function->action;

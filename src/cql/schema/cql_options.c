@@ -65,6 +65,20 @@ static bool read_value(struct sql_context *context, const struct cql_option *opt
 
 static bool unknown_option(struct sql_context *context, const struct cql_option *option)
 {
+    static const char *const lacking[] = {"id",
+                                          "allow_auto_snapshot",
+                                          "incremental_backups",
+                                          "auto_repair",
+                                          "transactional_mode",
+                                          "fast_path",
+                                          "tablets",
+                                          "tombstone_gc",
+                                          "synchronous_updates",
+                                          "paxos_grace_seconds",
+                                          "per_partition_rate_limit"};
+    for (size_t i = 0; i < ARRAY_COUNT(lacking); i++)
+        if (strcmp(option->name, lacking[i]) == 0)
+            return sql_fail(context->error, "42601", "The property '%s' is not supported", option->name);
     return sql_fail(context->error, "42601", "Unknown property '%s'", option->name);
 }
 

@@ -31,6 +31,11 @@ void parser_refuse(struct parser *parser, const char *feature)
     parser_fail(parser, "0A000", arena_printf(parser->arena, "%s is not supported", feature));
 }
 
+void parser_refuse_syntax(struct parser *parser, const char *feature)
+{
+    parser_fail(parser, "42601", arena_printf(parser->arena, "%s is not supported", feature));
+}
+
 void parser_unexpected(struct parser *parser, const char *expected)
 {
     if (parser->failed) return;
@@ -40,9 +45,11 @@ void parser_unexpected(struct parser *parser, const char *expected)
         column = *at == '\n' ? 0 : column + 1;
     }
     struct bytes found = parser->kind == TOKEN_END ? BYTES_LIT("the end") : utf8_clip(parser->token, 60);
-    parser_fail(
-        parser, "42601",
-        arena_printf(parser->arena, "line %zu:%zu: expected %s, but found %.*s", line, column, expected, SHOWN(found)));
+    const char *feature = parser_lacking_feature(parser, expected);
+    const char *fault = arena_printf(parser->arena, "line %zu:%zu: expected %s, but found %.*s", line, column, expected,
+                                     SHOWN(found));
+    parser_fail(parser, "42601",
+                feature != NULL ? arena_printf(parser->arena, "%s is not supported (%s)", feature, fault) : fault);
 }
 
 bool parser_descend(struct parser *parser)

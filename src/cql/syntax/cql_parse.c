@@ -337,6 +337,7 @@ static void parse_select(struct parser *parser, struct cql_statement *statement)
         parser_expect(parser, "by");
         do CQL_APPEND(parser->arena, statement->group, statement->group_count)->column = parse_name(parser);
         while (parser_takes(parser, ","));
+        if (parser_sees(parser, "(")) parser_refuse_syntax(parser, "GROUP BY a function");
     }
     if (parser_takes(parser, "order")) {
         parser_expect(parser, "by");

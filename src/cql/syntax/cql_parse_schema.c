@@ -12,8 +12,11 @@ struct type_syntax parse_type(struct parser *parser)
     if (parser->kind == TOKEN_STRING) parser_refuse(parser, "A custom type");
     if (!parser_takes(parser, "set")) type.name = parse_qualified_name(parser);
     if (!parser_takes(parser, "<") || !parser_descend(parser)) return type;
-    do *CQL_APPEND(parser->arena, type.parts, type.part_count) = parse_type(parser);
-    while (parser_takes(parser, ","));
+    do {
+        if (parser->kind == TOKEN_INTEGER && strcmp(type.name.name, "vector") == 0)
+            parser_refuse_syntax(parser, "The type vector");
+        *CQL_APPEND(parser->arena, type.parts, type.part_count) = parse_type(parser);
+    } while (parser_takes(parser, ","));
     parser->depth--;
     parser_expect(parser, ">");
     return type;
@@ -136,6 +139,7 @@ static void parse_index(struct parser *parser, struct cql_statement *statement)
     statement->name = parse_qualified_name(parser);
     parser_expect(parser, "(");
     if (parser_sees(parser, "(")) parser_refuse(parser, "A local index");
+    if (parser_sees(parser, ")")) parser_refuse_syntax(parser, "An index without a column");
     struct parser ahead = *parser;
     parser_advance(&ahead);
     for (size_t i = 0; i < ARRAY_COUNT(parts) && definition->index_part == NULL && parser_sees(&ahead, "("); i++)

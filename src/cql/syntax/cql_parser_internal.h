@@ -32,7 +32,13 @@ struct bytes parse_constant(struct parser *parser); /* its text, without quotes 
 void parser_unexpected(struct parser *parser, const char *expected);
 void parser_fail(struct parser *parser, const char *sqlstate, const char *message);
 void parser_refuse(struct parser *parser, const char *feature);
+void parser_refuse_syntax(struct parser *parser, const char *feature); /* the same as a syntax error */
 bool parser_descend(struct parser *parser); /* if true, the caller takes one from `depth` when it is done */
+
+/* ---- cql_lacking.c ---- */
+
+/* The feature that the current token belongs to, where parser_unexpected is called; or NULL. */
+const char *parser_lacking_feature(const struct parser *parser, const char *expected);
 
 /* ---- cql_parse.c, cql_parse_schema.c ---- */
 

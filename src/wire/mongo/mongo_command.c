@@ -9,6 +9,7 @@
 #include "data/clock.h"
 #include "data/query_budget.h"
 #include "data/txn/snapshot.h"
+#include "document/lacking.h"
 #include "wire/mongo/mongo_watch.h"
 
 /* ---- commands that touch no data ---- */
@@ -201,8 +202,8 @@ static void check_options(struct mongo_command *command, const struct command_ki
     while (kind->fields != NULL && bson_next(&field))
         if (!doc_name_in(field.name, MONGO_COMMON_FIELDS) && !doc_name_in(field.name, kind->fields) &&
             !doc_option_is_neutral(field))
-            doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
-                     command->name);
+            doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported%s", field.name,
+                     command->name, doc_lacking(field.name));
     if (sequence != NULL && (kind->fields == NULL || !doc_name_in(sequence, kind->fields) ||
                              !doc_name_in(sequence, "documents updates deletes ops")))
         doc_unsupported(context, "document sequence", sequence);
@@ -289,7 +290,7 @@ void mongo_command_run(struct mongo_command *command)
     context->now_ms = data_wall_ms(command->server->options.data);
     const struct command_kind *kind = find_kind(command->name);
     if (kind == NULL) {
-        doc_fail(context, DOC_COMMAND_NOT_FOUND, "no such command: '%s'", command->name);
+        doc_fail(context, DOC_COMMAND_NOT_FOUND, "no such command: '%s'%s", command->name, doc_lacking(command->name));
         return;
     }
     if (kind->run == mongo_aggregate && mongo_pipeline_writes(command)) kind = &aggregate_into;

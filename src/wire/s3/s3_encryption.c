@@ -15,7 +15,8 @@
 #define ALGORITHM "AES256"
 #define ROOT      "ServerSideEncryptionConfiguration"
 #define DEFAULT   "ApplyServerSideEncryptionByDefault"
-#define OWN_KEYS  "server-side encryption with keys of KMS or of the client"
+#define KMS_KEYS  "SSE-KMS, server-side encryption with keys of KMS"
+#define OWN_KEYS  "SSE-C, server-side encryption with keys of the client"
 
 enum { POLL_MS = 50, POLLS_MAX = 60 };
 
@@ -51,7 +52,7 @@ static enum status require_encrypted_disks(struct s3_request *r)
 
 static enum status check_algorithm(struct s3_request *r, const char *algorithm, const char *code)
 {
-    if (s3_has_prefix(algorithm, "aws:")) return s3_unsupported(r, OWN_KEYS);
+    if (s3_has_prefix(algorithm, "aws:")) return s3_unsupported(r, KMS_KEYS);
     if (s3_is(algorithm, ALGORITHM)) return require_encrypted_disks(r);
     return s3_fail(r, 400, code, "'%.40s' is no algorithm of server-side encryption.", algorithm);
 }
@@ -68,7 +69,7 @@ enum status s3_check_encryption(struct s3_request *r, enum s3_action action)
     for (struct pair h; pairs_next(&headers, &h);)
         if ((s3_has_prefix(h.name, HEADER "-") && !s3_is(h.name, HEADER "-bucket-key-enabled")) ||
             s3_has_prefix(h.name, "x-amz-copy-source-server-side-encryption"))
-            return s3_unsupported(r, OWN_KEYS);
+            return s3_unsupported(r, strstr(h.name, "-customer-") != NULL ? OWN_KEYS : KMS_KEYS);
     if (s3_asks_for_encryption(r)) {
         st = check_algorithm(r, s3_header(r, HEADER), "InvalidArgument");
     } else if (action == S3_PUT && s3_setting(&r->target, SETTING_ENCRYPTION) != NULL) {
@@ -105,7 +106,7 @@ static enum status save_rule(struct s3_request *r, const struct s3_element *rule
     const char *bucket_key = s3_or(s3_xml_child_text(rule, "BucketKeyEnabled"), "false");
     if (!s3_is_among(bucket_key, "true false"))
         return s3_fail(r, 400, "MalformedXML", "BucketKeyEnabled must be true or false.");
-    if (*s3_or(s3_xml_child_text(by_default, "KMSMasterKeyID"), "") != 0) return s3_unsupported(r, OWN_KEYS);
+    if (*s3_or(s3_xml_child_text(by_default, "KMSMasterKeyID"), "") != 0) return s3_unsupported(r, KMS_KEYS);
     st = check_algorithm(r, s3_or(s3_xml_child_text(by_default, "SSEAlgorithm"), ""), "MalformedXML");
     return st == ST_OK ? s3_save_setting(r, SETTING_ENCRYPTION, bucket_key) : st;
 }
