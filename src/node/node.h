@@ -81,11 +81,13 @@ struct node_options {
     struct host_limits limits;
     struct blob_limits files;
     char mongo_replica_set[64];            /* "": to MongoDB drivers the node is a router */
+    bool mongo_whole_subdocuments;         /* see replacement_mark_fields */
     char s3_domain[128];                   /* "": no host's name is that of a bucket */
     bool job_programs;                     /* the node runs the programs of jobs */
     uint16_t job_tasks;                    /* … so many at a time; 0: as many as it has shards */
     const struct sandbox_calls *sandboxes; /* the simulator's; NULL: real ones */
     char project_hosts[1024];
+    uint16_t cassandra_version;                 /* the major one that CQL's clients are told */
     char client_networks[400], proxy_from[400]; /* wire/networks.h */
     char redis_sentinel_name[64];
     char backup_places

@@ -57,6 +57,7 @@ static enum status commit_upload(struct s3_request *r, const struct s3_upload *u
     extent_put(&extents, &upload->extent);
     *file = (struct file){.size = upload->extent.size,
                           .version.lock = file->version.lock,
+                          .storage_class = s3_asked_storage_class(r),
                           .attributes = buf_view(attributes),
                           .extents = buf_view(&extents)};
     snprintf(file->etag, sizeof file->etag, "%s", upload->etag);
@@ -71,6 +72,7 @@ enum status s3_store_body(struct s3_request *r, char out_etag[FILE_ETAG_MAX + 1]
     struct s3_upload upload = {0};
     struct buf attributes = {0};
     struct file file = {0};
+    s3_name_cause(r, s3_is(r->head->method, "POST") ? CAUSE_FORM : CAUSE_PLAIN);
     enum status st = s3_describe_new_object(r, &attributes, &file.version.lock);
     if (st == ST_OK) st = s3_receive_body(r, r->target.bucket.layout, &upload);
     if (st == ST_OK) st = commit_upload(r, &upload, &attributes, &file);
@@ -110,7 +112,7 @@ static enum status choose_attributes(struct s3_request *r, const struct s3_targe
             pairs_put(out, a.name, a.value);
     if (st == ST_OK && new_metadata) st = s3_take_metadata(r, out);
     if (st == ST_OK && new_tags) st = s3_take_tags(r, out);
-    *out_replaced = new_metadata || new_tags || s3_asks_for_encryption(r);
+    *out_replaced = new_metadata || new_tags || s3_asks_for_encryption(r) || s3_header(r, S3_STORAGE_CLASS) != NULL;
     return st;
 }
 
@@ -130,6 +132,7 @@ static enum status relabel(void *ctx, struct file *file)
         return s3_fail(copy->request, 409, "OperationAborted", "The object changed during the copy; try again.");
     enum status st = check_write_conditions(copy->request, file);
     file->attributes = buf_view(&copy->attributes);
+    file->storage_class = s3_asked_storage_class(copy->request);
     file->modified_ms = blob_wall_ms(&copy->request->client);
     copy->result = *file;
     return st;
@@ -161,6 +164,7 @@ static enum status copy_object(struct s3_request *r)
     struct buf xml = {0};
     const struct s3_algorithm *algorithm = NULL;
     bool replaced = false;
+    s3_name_cause(r, CAUSE_COPY);
     enum status st = s3_request_algorithm(r, &algorithm);
     if (st == ST_OK) st = s3_get_copy_source(r, &copy.source);
     if (st == ST_OK) st = choose_attributes(r, &copy.source, &copy.attributes, &replaced);
@@ -170,7 +174,7 @@ static enum status copy_object(struct s3_request *r)
     bool has_versions = bucket_has_versions(&copy.source.bucket);
     if (st == ST_OK && onto_itself && !replaced && !(has_versions && copy.source.version_id != NULL))
         st = s3_fail(r, 400, "InvalidRequest",
-                     "A copy of an object onto itself must replace its metadata or its tags.");
+                     "A copy of an object onto itself must replace its metadata, tags or storage class.");
     if (st == ST_OK) st = onto_itself && !has_versions ? copy_onto_itself(r, &copy) : copy_bytes(r, &copy, algorithm);
     if (st == ST_OK) {
         s3_put_new_version_headers(r, &copy.result);
