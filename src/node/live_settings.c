@@ -106,7 +106,7 @@ static void configure_front_ends(struct shard *s)
         resp_door_configure(s->resp, shard_places(s).clients, o->value_bytes_max, o->redirects, o->ordered_pipelines);
     data_front_ends(s->data)->argument_bytes_max = o->value_bytes_max;
     if (data_servers(s->data)->kafka != NULL)
-        kafka_server_set_auto_topics(data_servers(s->data)->kafka, o->auto_topics);
+        kafka_server_configure(data_servers(s->data)->kafka, o->auto_topics, o->kafka_session_ns);
     if (s->sql != NULL) s->sql->options.clients_max = o->clients_max;
     shard_follow_places(s);
     node_memory_set_client_cap(s->node->memory, node_client_bytes(o));

@@ -45,6 +45,7 @@ void node_options_default(struct node_options *o)
         .compare_ns = 10 * NS_PER_S,
         .ordered_pipelines = true,
         .auto_topics = true,
+        .kafka_session_ns = 45 * NS_PER_S,
         .clients_max = 10000,
         .column_files_bytes = UINT64_C(32) << 30,
         .client_bytes_max = 512 << 20,

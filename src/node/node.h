@@ -51,6 +51,7 @@ struct node_options {
     bool redirects;                 /* MOVED on all Redis connections */
     bool ordered_pipelines;         /* a Redis connection's commands run in order, also on different slots */
     bool auto_topics;               /* a Kafka client creates a topic by its first use */
+    uint64_t kafka_session_ns;      /* the session timeout of members that use Kafka's consumer protocol */
     uint64_t query_memory_bytes;    /* for the operators of SQL statements; 0: half of cache_bytes */
     uint64_t cache_bytes;           /* for the caches that limits leaves at 0; 0: a quarter of memory_limit_bytes */
     uint64_t memory_limit_bytes;    /* of the whole node; 0: node_default_memory_limit */

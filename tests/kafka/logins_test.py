@@ -8,8 +8,10 @@ from pathlib import Path
 import kafka
 import psycopg2
 from cluster import PATIENCE_SECONDS, Cluster
+from consumer_protocol import Member, describe, settle
 from kafka.protocol.admin import (AlterConfigsRequest, CreateTopicsRequest, DeleteGroupsRequest, DeleteTopicsRequest,
-                                  ListGroupsRequest, SaslAuthenticateRequest, SaslHandShakeRequest)
+                                  DescribeGroupsRequest, ListGroupsRequest, SaslAuthenticateRequest,
+                                  SaslHandShakeRequest)
 from kafka.protocol.commit import OffsetCommitRequest, OffsetFetchRequest
 from kafka.protocol.fetch import FetchRequest
 from kafka.protocol.metadata import MetadataRequest
@@ -99,6 +101,21 @@ def check(node, certificates):
     own = Writer(clerk, "desk")
     assert [own.add("secret"), own.send_offset("other", "news", 1)] == [29, 30]
     assert own.write("news", "v") == own.send_offset("desk", "news", 1) == own.end(True) == 0
+
+    member, root = Member(clerk, "team", "of-clerk"), Member(log_in("root")[0], "team", "of-root")
+    assert member.heartbeat(["news"]) == describe(clerk, "team")["error"] == 30
+    cairn_user("grant", "clerk", "read", "--group", "team")
+    assert member.heartbeat(["news", "secret"]) == 29 and "secret" in member.why
+    assert member.heartbeat(pattern=".*") == root.heartbeat(pattern=".*") == 0
+    settle(member, root)
+    assert {name: listed["assigned"] for name, listed in describe(root.client, "team")["members"].items()} == {
+        "of-clerk": [("news", 0)], "of-root": [("secret", 0)]}
+    assert describe(clerk, "team")["error"] == clerk.call(DescribeGroupsRequest[0](["team"])).groups[0][0] == 29
+    assert member.heartbeat(["news"], pattern="") == 0 and member.assigned
+    cairn_user("revoke", "clerk", "admin", "--topic", "news")
+    cairn_user("revoke", "clerk", "read", "--topic", "news")
+    settle(member, root)
+    assert (len(member.assigned), len(root.assigned)) == (0, 2)
 
 
 with tempfile.TemporaryDirectory() as directory:

@@ -14,6 +14,7 @@ from kafka.protocol.metadata import MetadataRequest
 from projects import Project
 
 sys.path.append(str(Path(__file__).parents[1] / "kafka"))
+from consumer_protocol import LEAVES, Member, describe  # noqa: E402
 from kafka_client import Connection, batch, kcat  # noqa: E402
 from transactional import Writer, describe_transaction, list_transactions, pack, stable_end, stable_offset  # noqa: E402
 
@@ -66,6 +67,8 @@ def fill(client, marker):
     client.member = joined.member_id
     synced = client.call(group.SyncGroupRequest[0]("readers", 1, client.member, [(client.member, marker.encode())]))
     assert synced.member_assignment == marker.encode()
+    client.consumer = Member(client, "matchers", marker)
+    assert client.consumer.heartbeat(pattern=".*") == 0 and len(client.consumer.assigned) == 2
     for name in (marker, "writer"):
         client.writer = Writer(client, name)
         assert client.writer.write(marker, marker) == client.writer.send_offset(name, "orders", 2) == 0
@@ -76,7 +79,7 @@ def look(client):
             client.call(admin.ListGroupsRequest[0]()).groups,
             list_transactions(client, "Ongoing"), describe_transaction(client, "writer"),
             client.call(commit.OffsetFetchRequest[2]("readers", None)),
-            client.call(admin.DescribeGroupsRequest[0](["readers"])).groups)
+            client.call(admin.DescribeGroupsRequest[0](["readers"])).groups, describe(client, "matchers"))
 
 
 def check_groups(own):
@@ -84,6 +87,8 @@ def check_groups(own):
     for client, error in [(other, UNKNOWN_MEMBER) for other in test.others.values()] + [(own, 0)]:
         assert own.call(group.HeartbeatRequest[0]("readers", 1, client.member)).error_code == error
         assert own.call(group.LeaveGroupRequest[0]("readers", client.member)).error_code == error
+        stranger = Member(own, "matchers", client.consumer.name)
+        assert stranger.heartbeat(epoch=client.consumer.epoch) == stranger.heartbeat(epoch=LEAVES) == error
     assert own.committed() == 1
     own.call_packed(OFFSET_DELETE, "readers", 1, "orders", 1, 0)
     assert own.committed() == -1
@@ -159,7 +164,7 @@ def check_ends(shop, blog):
     test.check_others()
 
 
-with Cluster(sys.argv[1], options=["--shards", "2", *PATIENT]) as cluster:
+with Cluster(sys.argv[1], options=["--shards", "2", "--kafka-session-timeout", "30m", *PATIENT]) as cluster:
     node = cluster.nodes[0]
     partitions = partition_count(node)
     test = Enumeration(node, Client)

@@ -6,6 +6,7 @@
     kafka producer -                    takes a producer's id
     kafka transaction TOPIC ID END N    N as a record and as the offset of the group ID. END: commit, abort or abandon
     kafka join TOPIC GROUP              a member joins, and then falls silent
+    kafka consume TOPIC GROUP OFFSET    a member of the consumer protocol joins, commits, and then falls silent
     kafka described - GROUP             the group's protocol type, which outlasts its members
     kafka commit TOPIC GROUP OFFSET
     kafka committed TOPIC GROUP
@@ -89,6 +90,21 @@ def transact(node: Node, partition: bytes, name: str, end: str, number: str) -> 
         return error
 
 
+def consume(node: Node, topic: str, partition: bytes, group: str, offset: str) -> bytes:
+    """Returns the first error code, or that of success."""
+    def compact(text: str) -> bytes:
+        return varint(len(text) + 1) + text.encode()
+
+    member = compact("member")
+    heartbeat = b"\0" + compact(group) + member + bytes(6) + TIMEOUT + b"\2" + compact(topic) + bytes(4)
+    joined = exchange(node, 68, 1, heartbeat)
+    if any(error := joined[5:7]):
+        return error
+    epoch = joined[8 + len(member):][:4]
+    body = string(group) + epoch + string("member") + bytes(8) + partition + struct.pack(">q", int(offset)) + string("")
+    return exchange(node, 8, 2, body)[-2:]
+
+
 def kafka_step(node: Node, verb: str, topic: str, *words: str) -> tuple[int, str]:
     """Returns the error code, and what the response says of the topic or its partition."""
     topics = ONE + string(topic)
@@ -113,6 +129,8 @@ def kafka_step(node: Node, verb: str, topic: str, *words: str) -> tuple[int, str
         protocols = ONE + string("range") + struct.pack(">i", len(subscription)) + subscription
         answer = exchange(node, 11, 0, string(words[0]) + struct.pack(">i", 1800000) + string("") + string("consumer")
                           + protocols)
+    elif verb == "consume":
+        answer = consume(node, topic, partition, *words)
     elif verb == "described":
         described = exchange(node, 15, 0, ONE + string(words[0]))[len(ONE):]
         _, rest = take_string(described[2 + len(string(words[0])):])  # the state

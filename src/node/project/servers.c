@@ -230,7 +230,7 @@ void project_servers_open(struct served_project *p, size_t value_bytes_max)
     servers->cql = cql_engine_new(
         &(struct cql_engine_options){p->data, servers->sql, s->index == 0, cql_send_event, &s->connections});
     servers->kafka = kafka_server_new(p->data, s->index == 0);
-    kafka_server_set_auto_topics(servers->kafka, s->options.auto_topics);
+    kafka_server_configure(servers->kafka, s->options.auto_topics, s->options.kafka_session_ns);
     *data_front_ends(p->data) = (struct deferred_front_ends){run_deferred_command, publish_events, p, value_bytes_max};
     servers->dynamo = dynamo_engine_new(&(struct dynamo_options){p->data, servers->sql, s->index == 0});
     open_mongo(p);

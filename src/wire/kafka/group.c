@@ -3,13 +3,16 @@
  *
  *   group    format u8 | state u8 | generation u32 | deadline_ms u64 | lp protocol type | lp protocol | lp leader | members
  *   member   lp id | lp instance id | lp client id | lp host | lp protocols | lp assignment | session timeout u32 |
- *            rebalance timeout u32 | seen_ms u64 | asked_ms u64 | has joined u8 */
+ *            rebalance timeout u32 | seen_ms u64 | asked_ms u64 | has joined u8
+ *
+ * A group of the consumer protocol has another format byte, and then what consumer_group.c writes. */
 #include "wire/kafka/group.h"
 
 #include "base/mutation.h"
 #include "base/status.h"
 
-enum { FORMAT = 1, SESSION_TIMEOUT_MIN_MS = 1000, SESSION_TIMEOUT_MAX_MS = 30 * 60 * 1000, NAME_BYTES_MAX = 255 };
+enum { FORMAT = 1, CONSUMER_FORMAT = 2 /* FEATURE_CONSUMER_PROTOCOL */ };
+enum { SESSION_TIMEOUT_MIN_MS = 1000, SESSION_TIMEOUT_MAX_MS = 30 * 60 * 1000 };
 
 #define EACH_MEMBER(member, group)                                                                               \
     for (struct group_member * (member) = (group)->members; (member) < (group)->members + (group)->member_count; \
@@ -18,8 +21,15 @@ enum { FORMAT = 1, SESSION_TIMEOUT_MIN_MS = 1000, SESSION_TIMEOUT_MAX_MS = 30 * 
 const char *group_state_name(const struct group *group)
 {
     static const char *const names[] = {"Dead", "Empty", "PreparingRebalance", "CompletingRebalance", "Stable"};
-    return names[group->state];
+    return group->consumers != NULL ? consumer_group_state_name(group->consumers) : names[group->state];
 }
+
+static bool has_consumers(const struct group *group)
+{
+    return group->consumers != NULL && group->consumers->member_count != 0;
+}
+
+bool group_has_members(const struct group *group) { return group->member_count != 0 || has_consumers(group); }
 
 struct group_member *group_find(const struct group *group, struct bytes member_id)
 {
@@ -78,6 +88,7 @@ static struct bytes subscription_of(struct bytes metadata)
 
 bool group_subscribes_to(const struct group *group, struct bytes topic)
 {
+    if (group->consumers != NULL) return consumer_group_has_topic(group->consumers, topic);
     EACH_MEMBER (member, group) {
         struct bytes names = subscription_of(group_metadata(group, member));
         if (names.p == NULL || !bytes_equal(group->protocol_type, BYTES_LIT("consumer"))) return true;
@@ -144,13 +155,26 @@ static void remove_overdue(struct group *group)
 
 /* ---- the stored value ---- */
 
+static void use_consumer_protocol(struct group *group, struct consumer_group *consumers)
+{
+    ASSERT(group->member_count == 0);
+    group->consumers = consumers;
+    group->state = GROUP_EMPTY;
+    group->protocol_type = BYTES_LIT("consumer");
+}
+
 bool group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, struct group *out)
 {
     struct reader in = reader_of(stored);
     *out = (struct group){
         .arena = arena, .now_ms = now_ms, .members = arena_grow(arena, NULL, 0, sizeof *out->members)};
     if (stored.n == 0) return true;
-    uint8_t format = reader_u8(&in), state = reader_u8(&in);
+    uint8_t format = reader_u8(&in);
+    if (format == CONSUMER_FORMAT) {
+        use_consumer_protocol(out, ARENA_NEW(arena, struct consumer_group));
+        return consumer_group_decode(arena, reader_bytes(&in, reader_left(&in)), now_ms, out->consumers);
+    }
+    uint8_t state = reader_u8(&in);
     out->generation = (int32_t)reader_u32(&in);
     out->deadline_ms = reader_u64(&in);
     out->protocol_type = reader_lp(&in);
@@ -180,7 +204,11 @@ bool group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, str
 void group_encode(const struct group *group, struct buf *out)
 {
     if (group->state == GROUP_ABSENT) return;
-    buf_put_u8(out, FORMAT);
+    buf_put_u8(out, group->consumers != NULL ? CONSUMER_FORMAT : FORMAT);
+    if (group->consumers != NULL) {
+        consumer_group_encode(group->consumers, out);
+        return;
+    }
     buf_put_u8(out, (uint8_t)group->state);
     buf_put_u32(out, (uint32_t)group->generation);
     buf_put_u64(out, group->deadline_ms);
@@ -238,11 +266,11 @@ static enum kafka_error check_join(const struct group *group, const struct kafka
 {
     if (request->session_timeout_ms < SESSION_TIMEOUT_MIN_MS || request->session_timeout_ms > SESSION_TIMEOUT_MAX_MS)
         return KAFKA_INVALID_SESSION_TIMEOUT;
-    if (request->protocol_type.n == 0 || request->protocols.count == 0 ||
+    if (has_consumers(group) || request->protocol_type.n == 0 || request->protocols.count == 0 ||
         request->protocols.count > GROUP_PROTOCOLS_MAX ||
         (group->member_count != 0 && !bytes_equal(request->protocol_type, group->protocol_type)))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    return request->instance_id.n > NAME_BYTES_MAX ? KAFKA_INVALID_REQUEST : KAFKA_OK;
+    return request->instance_id.n > MEMBER_NAME_BYTES_MAX ? KAFKA_INVALID_REQUEST : KAFKA_OK;
 }
 
 /* Whether a member that joins again can keep the assignment of this generation. A static member that has restarted says something
@@ -272,6 +300,8 @@ enum kafka_error group_join(struct group *group, const struct kafka_message *req
     struct bytes protocols = encode_protocols(group->arena, request);
     if (first_common(group, protocols, member).p == NULL) return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     bool keeps_generation = member != NULL && changes_nothing(group, member, protocols, is_new);
+    if (group->consumers != NULL) group->generation = group->consumers->epoch;
+    group->consumers = NULL;
     if (member == NULL) {
         if (group->member_count == GROUP_MEMBERS_MAX) return KAFKA_GROUP_MAX_SIZE_REACHED;
         group->members = arena_grow(group->arena, group->members, group->member_count, sizeof *member);
@@ -279,7 +309,7 @@ enum kafka_error group_join(struct group *group, const struct kafka_message *req
         member->instance_id = request->instance_id;
     }
     if (is_new) member->id = joiner->new_id;
-    member->client_id = bytes_of(request->client_id.p, MIN(request->client_id.n, (size_t)NAME_BYTES_MAX));
+    member->client_id = bytes_of(request->client_id.p, MIN(request->client_id.n, (size_t)MEMBER_NAME_BYTES_MAX));
     member->host = joiner->host;
     member->asked_ms = joiner->asked_ms;
     member->protocols = protocols;
@@ -345,15 +375,33 @@ enum kafka_error group_leave(struct group *group, struct bytes member_id, struct
     return KAFKA_OK;
 }
 
+/* Epochs go on from the generations of the other protocol, and the other way round, so that neither is ever used twice. */
+enum kafka_error group_consumer_heartbeat(struct group *group, const struct consumer_heartbeat *heartbeat,
+                                          struct consumer_answer *out)
+{
+    if (group->consumers != NULL) return consumer_group_heartbeat(group->consumers, heartbeat, out);
+    if (group->member_count != 0 && heartbeat->request->generation == CONSUMER_JOINS) {
+        out->why = "the group has members that use the classic protocol: stop them before starting any with "
+                   "group.protocol=consumer";
+        return KAFKA_GROUP_ID_NOT_FOUND;
+    }
+    struct consumer_group *consumers = consumer_group_new(group->arena, group->generation, group->now_ms);
+    enum kafka_error error = consumer_group_heartbeat(consumers, heartbeat, out);
+    if (consumers->member_count != 0) use_consumer_protocol(group, consumers);
+    return error;
+}
+
 enum kafka_error group_commit(struct group *group, const struct kafka_message *request)
 {
     struct group_member *sender;
     if (request->call == KAFKA_TXN_OFFSET_COMMIT) {
         bool names_member = request->version >= 3 && (request->generation >= 0 || request->member_id.n != 0);
+        if (names_member && has_consumers(group)) return consumer_group_check_commit(group->consumers, request);
         if (names_member) return hear_from(group, request, &sender);
         if (group->state == GROUP_ABSENT) group->state = GROUP_EMPTY;
         return KAFKA_OK;
     }
+    if (has_consumers(group)) return consumer_group_check_commit(group->consumers, request);
     if ((request->generation < 0 || request->version == 0) && group->member_count == 0) {
         group->state = GROUP_EMPTY;
         return KAFKA_OK;

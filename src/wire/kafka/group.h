@@ -1,4 +1,4 @@
-/* group.h - the membership of a consumer group, by Kafka's classic protocol.
+/* group.h - a consumer group, and its membership by Kafka's classic protocol. consumer_group.h has the consumer protocol.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    decides. A group is one stored value; each call decodes it, lets time pass, takes a step and stores the result if
@@ -6,15 +6,16 @@
  * Ownership:  a group borrows from its stored value, its arena and the messages of its steps.
  * Threading:  pure.
  * Invariants: a generation begins only when every member has joined again or has been removed. It has one assignment.
+ *             All members use the same protocol. The first member to join an empty group chooses it.
  *
  *   EMPTY ── group_join ──► JOINING ── all have joined, or time is up ──► ASSIGNING ── the leader's group_sync ──► STABLE
  *                              ▲──────────────── a member comes, goes or changes ─────┴────────────────────────────────┘ */
 #ifndef CAIRN_WIRE_KAFKA_GROUP_H
 #define CAIRN_WIRE_KAFKA_GROUP_H
 
-#include "wire/kafka/kafka_message.h"
+#include "wire/kafka/consumer_group.h"
 
-enum { GROUP_MEMBERS_MAX = 1000, GROUP_PROTOCOLS_MAX = 16, GROUP_BYTES_MAX = 4 << 20 };
+enum { GROUP_PROTOCOLS_MAX = 16, GROUP_BYTES_MAX = 4 << 20 };
 
 /* These numbers are stored, except the first: such a group has no row. */
 enum group_state { GROUP_ABSENT, GROUP_EMPTY, GROUP_JOINING, GROUP_ASSIGNING, GROUP_STABLE };
@@ -38,6 +39,7 @@ struct group {
     struct bytes protocol_type, protocol, leader_id;
     struct group_member *members;
     size_t member_count;
+    struct consumer_group *consumers; /* not NULL: it uses the consumer protocol, and the classic state is EMPTY */
 };
 
 /* An empty value is an absent group. Members whose time is up at now_ms are removed. */
@@ -45,6 +47,7 @@ bool group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, str
 void group_encode(const struct group *group, struct buf *out);
 
 const char *group_state_name(const struct group *group);
+bool group_has_members(const struct group *group); /* of either protocol */
 struct group_member *group_find(const struct group *group, struct bytes member_id);
 /* For the protocol of the generation; p is NULL if the member lacks that one. */
 struct bytes group_metadata(const struct group *group, const struct group_member *member);
@@ -64,8 +67,11 @@ enum kafka_error group_join(struct group *group, const struct kafka_message *req
 enum kafka_error group_sync(struct group *group, const struct kafka_message *request);
 enum kafka_error group_heartbeat(struct group *group, const struct kafka_message *request);
 enum kafka_error group_leave(struct group *group, struct bytes member_id, struct bytes instance_id);
+/* ConsumerGroupHeartbeat, as consumer_group_heartbeat. */
+enum kafka_error group_consumer_heartbeat(struct group *group, const struct consumer_heartbeat *heartbeat,
+                                          struct consumer_answer *out);
 /* Whether the sender may commit offsets. One without a generation may while the group has no members, or in a
- * transaction, which its producer's epoch fences. */
+ * transaction, which its producer's epoch fences. The request's topics must have their ids. */
 enum kafka_error group_commit(struct group *group, const struct kafka_message *request);
 
 #endif

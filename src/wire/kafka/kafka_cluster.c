@@ -111,7 +111,7 @@ static void describe_partition(struct kafka_request *request, const struct topic
 static void describe_topic(struct kafka_request *request, const struct topic *topic, struct kafka_topic *out)
 {
     struct kafka_partition *partitions = ARENA_ARRAY(&request->arena, struct kafka_partition, topic->partition_count);
-    out->id = kafka_topic_id(topic);
+    out->id = kafka_topic_uuid(topic->id);
     out->operations = kafka_operations(request, ON_TOPIC, out->name, request->message.wants_operations);
     out->partitions = (struct kafka_array){partitions, topic->partition_count};
     for (uint32_t i = 0; i < topic->partition_count; i++) {

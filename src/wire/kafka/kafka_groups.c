@@ -67,6 +67,7 @@ static enum status try_step(struct data_session *s, void *ctx, struct error *err
     st = decode(call->request, stored, &group, err);
     if (st != ST_OK) return st;
     attempt->error = call->step(&group, call->ctx);
+    if (call->only_reads) return ST_OK;
     group_encode(&group, &changed);
     attempt->has_changed = !bytes_equal(buf_view(&changed), stored);
     if (changed.n > GROUP_BYTES_MAX) st = error_set(err, ST_TOO_LARGE, "a consumer group holds at most 4 MiB");
@@ -80,7 +81,7 @@ static enum status try_step(struct data_session *s, void *ctx, struct error *err
 int16_t kafka_call_group(struct group_call *call)
 {
     struct kafka_request *request = call->request;
-    struct attempt attempt = {call, arena_mark(&request->arena), .has_changed = true};
+    struct attempt attempt = {call, arena_mark(&request->arena), .has_changed = !call->only_reads};
     int16_t error = kafka_authorize_group(request, call->id, call->privileges);
     if (error != KAFKA_OK) return error;
     enum status st = topic_table(request->session, true, &call->table, &request->err);
@@ -89,6 +90,17 @@ int16_t kafka_call_group(struct group_call *call)
         st = txn_run(request->session, TXN_READ_COMMITTED, try_step, &attempt, &request->err);
     if (st != ST_OK) return kafka_group_error(st);
     return (int16_t)attempt.error;
+}
+
+static enum kafka_error look(struct group *group, void *ctx)
+{
+    *(struct group *)ctx = *group;
+    return KAFKA_OK;
+}
+
+int16_t kafka_read_group(struct kafka_request *request, struct bytes id, struct group *out)
+{
+    return kafka_call_group(&(struct group_call){request, id, MAY_READ, look, .ctx = out, .only_reads = true});
 }
 
 /* ---- members ---- */
@@ -152,9 +164,9 @@ static enum kafka_error withdraw(struct group *group, void *ctx)
     return group_leave(group, ((struct member_call *)ctx)->joiner.new_id, BYTES_LIT(""));
 }
 
-static void name_new_member(struct member_call *call)
+struct group_joiner kafka_joiner(struct kafka_request *request)
 {
-    struct kafka_request *request = call->request;
+    struct group_joiner joiner = {.asked_ms = data_wall_ms(request->server->data)};
     struct bytes client_id = request->message.client_id;
     const char *peer = request->connection->backend.peer, *colon = strrchr(peer, ':');
     uint64_t random[2];
@@ -163,20 +175,17 @@ static void name_new_member(struct member_call *call)
            client_id.p[length] <= '~')
         length++;
     env_random(request->server->env, random, sizeof random);
-    call->joiner.new_id = bytes_str(arena_printf(&request->arena, "%.*s-%016llx%016llx", length,
-                                                 (const char *)client_id.p, (unsigned long long)random[0],
-                                                 (unsigned long long)random[1]));
-    call->joiner.host = bytes_str(
-        arena_printf(&request->arena, "/%.*s", (int)(colon != NULL ? colon - peer : 0), peer));
+    joiner.new_id = bytes_str(arena_printf(&request->arena, "%.*s-%016llx%016llx", length, (const char *)client_id.p,
+                                           (unsigned long long)random[0], (unsigned long long)random[1]));
+    joiner.host = bytes_str(arena_printf(&request->arena, "/%.*s", (int)(colon != NULL ? colon - peer : 0), peer));
+    return joiner;
 }
 
 void kafka_join_group(struct kafka_request *request)
 {
     struct kafka_message *message = &request->message;
-    struct member_call call = {request};
+    struct member_call call = {request, kafka_joiner(request)};
     bool is_new = message->member_id.n == 0;
-    name_new_member(&call);
-    call.joiner.asked_ms = data_wall_ms(request->server->data);
     message->generation = -1;
     message->error = take_step(&call, join);
     if (message->error != KAFKA_OK) return;
@@ -245,18 +254,12 @@ void kafka_leave_group(struct kafka_request *request)
 
 /* ---- administration ---- */
 
-static enum kafka_error look(struct group *group, void *ctx)
-{
-    *(struct group *)ctx = *group;
-    return KAFKA_OK;
-}
-
 void kafka_describe_groups(struct kafka_request *request)
 {
     KAFKA_EACH (kafka_group, asked, request->message.groups) {
         struct group group = {0};
         if (!kafka_go_on(request)) return;
-        asked->error = kafka_call_group(&(struct group_call){request, asked->id, MAY_READ, look, .ctx = &group});
+        asked->error = kafka_read_group(request, asked->id, &group);
         asked->operations = kafka_operations(request, ON_CONSUMER_GROUP, asked->id,
                                              request->message.wants_operations && asked->error == KAFKA_OK);
         if (asked->error != KAFKA_OK) continue;
@@ -264,6 +267,7 @@ void kafka_describe_groups(struct kafka_request *request)
         asked->protocol_type = group.protocol_type;
         asked->protocol = group.protocol;
         asked->members = list_members(request, &group);
+        if (group.consumers != NULL) kafka_describe_as_classic(request, group.consumers, asked);
     }
 }
 
@@ -275,15 +279,19 @@ static enum status list_group(struct kafka_request *request, const struct data_r
     struct group group;
     if (kafka_authorize_group(request, id, MAY_READ) != KAFKA_OK) return ST_OK;
     enum status st = decode(request, row->value, &group, &request->err);
-    arena_release(&request->arena, mark);
+    if (st != ST_OK) return st;
     struct bytes state = bytes_str(group_state_name(&group));
-    bool is_wanted = message->names.count == 0;
-    KAFKA_EACH (kafka_name, wanted, message->names) is_wanted = is_wanted || bytes_equal(wanted->name, state);
-    if (st == ST_OK && is_wanted) {
-        struct kafka_group listed = {kafka_copy(request, id), state, kafka_copy(request, group.protocol_type)};
+    const char *type = group.consumers != NULL ? "consumer" : "classic";
+    arena_release(&request->arena, mark);
+    bool has_state = message->names.count == 0, has_type = message->group_types.count == 0;
+    KAFKA_EACH (kafka_name, wanted, message->names) has_state = has_state || bytes_equal(wanted->name, state);
+    KAFKA_EACH (kafka_name, wanted, message->group_types) has_type = has_type || bytes_equal_nocase(wanted->name, type);
+    if (has_state && has_type) {
+        struct kafka_group listed = {kafka_copy(request, id), state, kafka_copy(request, group.protocol_type),
+                                     .type = bytes_str(type)};
         *KAFKA_ADD(kafka_group, &request->arena, message->groups) = listed;
     }
-    return st;
+    return ST_OK;
 }
 
 /* Clients ask every broker and add up the lists, so each node lists the groups that it is the coordinator of. */
@@ -314,7 +322,7 @@ void kafka_list_groups(struct kafka_request *request)
 static enum kafka_error delete_group(struct group *group, void *ctx)
 {
     if (group->state == GROUP_ABSENT) return KAFKA_GROUP_ID_NOT_FOUND;
-    if (group->member_count != 0) return KAFKA_NON_EMPTY_GROUP;
+    if (group_has_members(group)) return KAFKA_NON_EMPTY_GROUP;
     group->state = GROUP_ABSENT;
     return KAFKA_OK;
 }

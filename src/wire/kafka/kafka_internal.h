@@ -16,6 +16,7 @@ struct kafka_server {
     struct env *env;
     struct kafka_server *of_default; /* that of the default project */
     bool no_auto_topics;             /* the node's setting; only that of `of_default` counts */
+    uint32_t session_timeout_ms;     /* likewise */
     /* For appenders that take turns (kafka_produce.c). All projects share the loop, so they use these of `of_default`. */
     unsigned large_commits;                /* under way */
     uint64_t own_requests, other_requests; /* its part of share_request_count, and the rest when it last looked */
@@ -77,10 +78,6 @@ int16_t kafka_topic_error(enum status st, enum kafka_error passing);
 const struct topic *kafka_open_topic(struct kafka_request *request, struct kafka_topic *asked, unsigned privileges,
                                      enum kafka_error passing);
 
-static inline struct kafka_uuid kafka_topic_id(const struct topic *topic)
-{
-    return (struct kafka_uuid){.low = ~topic->id, .high = topic->id};
-}
 static inline bool kafka_has_id(const struct kafka_topic *asked) { return (asked->id.low | asked->id.high) != 0; }
 /* Gives each topic that the request names by its id a name, or an error. One that the client may not read is unknown. */
 void kafka_name_topics(struct kafka_request *request, enum kafka_error passing);
@@ -96,13 +93,24 @@ struct group_call {
     /* May be NULL. Runs after a step that has succeeded, in a transaction that has locked the group. */
     enum status (*write)(const struct group_call *call, struct error *err);
     void *ctx;
-    uint32_t table; /* set by kafka_call_group */
+    bool only_reads; /* nothing is stored, not even the removal of members whose time is up */
+    uint32_t table;  /* set by kafka_call_group */
 };
 
 /* What the step has kept of the group is in the request's arena. */
 int16_t kafka_call_group(struct group_call *call);
+/* Reads a group, without the members whose time is up, into the request's arena. Writes nothing. */
+int16_t kafka_read_group(struct kafka_request *request, struct bytes id, struct group *out);
+/* The host that the request came from, and an id for its sender if that has none. */
+struct group_joiner kafka_joiner(struct kafka_request *request);
 int16_t kafka_authorize_group(struct kafka_request *request, struct bytes id, unsigned privileges);
 int16_t kafka_group_error(enum status st);
+
+/* ---- kafka_consumer_groups.c ---- */
+
+/* For DescribeGroups: shows the group as if its members used the classic protocol. */
+void kafka_describe_as_classic(struct kafka_request *request, const struct consumer_group *group,
+                               struct kafka_group *out);
 
 /* ---- kafka_offsets.c ---- */
 
@@ -148,6 +156,8 @@ void kafka_join_group(struct kafka_request *request);
 void kafka_sync_group(struct kafka_request *request);
 void kafka_heartbeat(struct kafka_request *request);
 void kafka_leave_group(struct kafka_request *request);
+void kafka_consumer_group_heartbeat(struct kafka_request *request);
+void kafka_consumer_group_describe(struct kafka_request *request);
 void kafka_describe_groups(struct kafka_request *request);
 void kafka_list_groups(struct kafka_request *request);
 void kafka_delete_groups(struct kafka_request *request);

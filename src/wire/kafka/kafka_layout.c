@@ -24,6 +24,9 @@
 #define TOPICS(...)          MESSAGE(topics), OF(kafka_topic, {TOPIC(name)}, __VA_ARGS__)
 #define PARTITIONS(...)      TOPIC(partitions), OF(kafka_partition, {PARTITION(index)}, __VA_ARGS__)
 #define PARTITION_NUMBERS    TOPIC(partitions), OF_BARE(kafka_partition, index)
+#define ASSIGNED(...)        OF(kafka_topic, __VA_ARGS__, {TOPIC(partition_numbers), OF_BARE(kafka_number, value)})
+#define STRUCT(...)          .kind = FIELD_STRUCT, .fields = FIELDS(__VA_ARGS__)
+#define IF_PRESENT(flag)     .nullable = true, .offset = offsetof(struct kafka_message, flag)
 #define RESOURCES(...)       MESSAGE(topics), OF(kafka_topic, {TOPIC(resource_type)}, {TOPIC(name)}, __VA_ARGS__)
 
 #define NULLABLE .nullable = true
@@ -94,16 +97,17 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                        {PARTITION(live_replicas), OF_BARE(kafka_number, value)}, {EMPTY_ARRAY, .since = 5})},
                    {TOPIC(operations), .since = 8})},
                {MESSAGE(operations), .since = 8, .before = 11})},
-    [KAFKA_OFFSET_COMMIT] = {8, 8,
+    [KAFKA_OFFSET_COMMIT] = {9, 8,
         FIELDS({MESSAGE(group_id)}, {MESSAGE(generation), .since = 1}, {MESSAGE(member_id), .since = 1},
                {MESSAGE(instance_id), NULLABLE, .since = 7},
                {CONSTANT(8, -1), .since = 2, .before = 5}, /* how long to keep them */
                {TOPICS({PARTITIONS({PARTITION(offset)}, {LEADER_EPOCH, .since = 6},
                                    {PARTITION(time_ms), .since = 1, .before = 2}, {PARTITION(metadata)})})}),
         FIELDS({THROTTLE_TIME, .since = 3}, {TOPICS({PARTITIONS({PARTITION(error)})})})},
-    [KAFKA_OFFSET_FETCH] = {8, 6,
+    [KAFKA_OFFSET_FETCH] = {9, 6,
         FIELDS({MESSAGE(group_id), .before = 8}, {TOPICS({PARTITION_NUMBERS}), .before = 8},
                {MESSAGE(groups), .since = 8, OF(kafka_group, {GROUP(id)},
+                   {GROUP(member_id), NULLABLE, .since = 9}, {GROUP(epoch), .since = 9},
                    {GROUP(topics), OF(kafka_topic, {TOPIC(name)}, {PARTITION_NUMBERS})})},
                {MESSAGE(wants_stable_offsets), .since = 7}),
         FIELDS({THROTTLE_TIME, .since = 3}, {MESSAGE(topics), COMMITTED_OFFSETS, .before = 8},
@@ -154,10 +158,12 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                    {GROUP(members), OF(kafka_member, {MEMBER(id)}, {MEMBER(instance_id), NULLABLE, .since = 4},
                        {MEMBER(client_id)}, {MEMBER(host)}, {MEMBER(metadata), BLOB}, {MEMBER(assignment), BLOB})},
                    {GROUP(operations), .since = 3})})},
-    [KAFKA_LIST_GROUPS] = {4, 3,
-        FIELDS({MESSAGE(names), OF_BARE(kafka_name, name), .since = 4}),
+    [KAFKA_LIST_GROUPS] = {5, 3,
+        FIELDS({MESSAGE(names), OF_BARE(kafka_name, name), .since = 4},
+               {MESSAGE(group_types), OF_BARE(kafka_name, name), .since = 5}),
         FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error)},
-               {MESSAGE(groups), OF(kafka_group, {GROUP(id)}, {GROUP(protocol_type)}, {GROUP(state), .since = 4})})},
+               {MESSAGE(groups), OF(kafka_group, {GROUP(id)}, {GROUP(protocol_type)}, {GROUP(state), .since = 4},
+                                    {GROUP(type), .since = 5})})},
     [KAFKA_SASL_HANDSHAKE] = {1, NEVER_COMPACT,
         FIELDS({MESSAGE(mechanism)}),
         FIELDS({MESSAGE(error)}, {MESSAGE(names), OF_BARE(kafka_name, name)})},
@@ -259,5 +265,25 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                {MESSAGE(duration_ms), .since = 1}),
         FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, {MESSAGE(names), OF_BARE(kafka_name, name)},
                {MESSAGE(transactions), OF(kafka_transaction, {TXN(id)}, {TXN(producer_id)}, {TXN(state)})})},
+    [KAFKA_CONSUMER_GROUP_HEARTBEAT] = {1, 0,
+        FIELDS({MESSAGE(group_id)}, {MESSAGE(member_id)}, {MESSAGE(generation)}, {MESSAGE(instance_id), NULLABLE},
+               {MESSAGE(rack), NULLABLE}, {MESSAGE(rebalance_timeout_ms)}, {MESSAGE(names), OF_BARE(kafka_name, name)},
+               {MESSAGE(pattern), NULLABLE, .since = 1}, {MESSAGE(assignor), NULLABLE},
+               {MESSAGE(topics), ASSIGNED({TOPIC(id)})}),
+        FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, {MESSAGE(error_text), NULLABLE}, {MESSAGE(member_id), NULLABLE},
+               {MESSAGE(generation)}, {MESSAGE(heartbeat_interval_ms)},
+               {STRUCT({MESSAGE(topics), ASSIGNED({TOPIC(id)})}), IF_PRESENT(has_assignment)})},
+    [KAFKA_CONSUMER_GROUP_DESCRIBE] = {1, 0,
+        FIELDS({MESSAGE(groups), OF_BARE(kafka_group, id)}, {MESSAGE(wants_operations)}),
+        FIELDS({THROTTLE_TIME},
+               {MESSAGE(groups), OF(kafka_group, {GROUP(error)}, {GROUP(error_text), NULLABLE}, {GROUP(id)}, {GROUP(state)},
+                   {GROUP(epoch)}, {GROUP(epoch)}, /* the target assignment never lags behind the group */
+                   {GROUP(protocol)},
+                   {GROUP(members), OF(kafka_member, {MEMBER(id)}, {MEMBER(instance_id), NULLABLE}, {MEMBER(rack), NULLABLE},
+                       {MEMBER(epoch)}, {MEMBER(client_id)}, {MEMBER(host)}, {MEMBER(names), OF_BARE(kafka_name, name)},
+                       {MEMBER(pattern), NULLABLE}, {STRUCT({MEMBER(topics), ASSIGNED({TOPIC(id)}, {TOPIC(name)})})},
+                       {STRUCT({MEMBER(target_topics), ASSIGNED({TOPIC(id)}, {TOPIC(name)})})},
+                       {CONSTANT(1, 1), .since = 1})}, /* it uses the consumer protocol */
+                   {GROUP(operations)})})},
 };
 /* clang-format on */

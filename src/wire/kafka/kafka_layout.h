@@ -11,6 +11,7 @@ enum kafka_field_kind {
     FIELD_INTEGER,
     FIELD_BYTES,
     FIELD_ARRAY,
+    FIELD_STRUCT, /* its fields are members of the enclosing struct. If it is nullable, a bool says that it is present */
     FIELD_CONSTANT,    /* an integer that is skipped when it is read */
     FIELD_NULL_STRING, /* likewise a string */
     FIELD_EMPTY_ARRAY  /* only in responses */
@@ -25,7 +26,7 @@ struct kafka_field {
     bool is_bare; /* an array of single values, which have no tagged fields */
     int32_t constant;
     uint16_t item_bytes;
-    const struct kafka_field *fields; /* of an item */
+    const struct kafka_field *fields; /* of an item, or of a FIELD_STRUCT */
 };
 
 struct kafka_layout {

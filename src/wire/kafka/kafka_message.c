@@ -84,6 +84,15 @@ static struct kafka_array take_array(struct decoder *d, const struct kafka_field
     return (struct kafka_array){items, (uint32_t)count};
 }
 
+static void take_struct(struct decoder *d, const struct kafka_field *field, uint8_t *out)
+{
+    bool is_present = !field->nullable || (int8_t)reader_u8(&d->in) >= 0;
+    if (field->nullable) *(bool *)(out + field->offset) = is_present;
+    if (!is_present) return;
+    take_fields(d, field->fields, out);
+    skip_tags(d);
+}
+
 static void take_fields(struct decoder *d, const struct kafka_field *fields, uint8_t *out)
 {
     for (const struct kafka_field *field = fields; field->kind != FIELD_END; field++) {
@@ -96,6 +105,7 @@ static void take_fields(struct decoder *d, const struct kafka_field *fields, uin
             break;
         case FIELD_BYTES: *(struct bytes *)member = take_bytes(d, field); break;
         case FIELD_ARRAY: *(struct kafka_array *)member = take_array(d, field); break;
+        case FIELD_STRUCT: take_struct(d, field, out); break;
         case FIELD_CONSTANT: reader_bytes(&d->in, field->size); break;
         case FIELD_NULL_STRING: take_bytes(d, field); break;
         case FIELD_EMPTY_ARRAY:
@@ -178,6 +188,15 @@ static void put_array(const struct encoder *e, const struct kafka_field *field, 
     }
 }
 
+static void put_struct(const struct encoder *e, const struct kafka_field *field, const uint8_t *from)
+{
+    bool is_present = !field->nullable || *(const bool *)(from + field->offset);
+    if (field->nullable) buf_put_u8(e->out, is_present ? 1 : UINT8_MAX);
+    if (!is_present) return;
+    put_fields(e, field->fields, from);
+    put_tags(e);
+}
+
 static void put_fields(const struct encoder *e, const struct kafka_field *fields, const uint8_t *from)
 {
     for (const struct kafka_field *field = fields; field->kind != FIELD_END; field++) {
@@ -188,6 +207,7 @@ static void put_fields(const struct encoder *e, const struct kafka_field *fields
         case FIELD_INTEGER: put_integer(e, member, field->size); break;
         case FIELD_BYTES: put_bytes(e, field, *(const struct bytes *)member); break;
         case FIELD_ARRAY: put_array(e, field, member); break;
+        case FIELD_STRUCT: put_struct(e, field, from); break;
         case FIELD_CONSTANT: put_integer(e, &(int64_t){field->constant}, field->size); break;
         case FIELD_NULL_STRING: put_length(e, -1, false); break;
         case FIELD_EMPTY_ARRAY: put_length(e, 0, true); break;

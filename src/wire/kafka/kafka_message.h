@@ -47,6 +47,8 @@ enum kafka_call {
     KAFKA_DESCRIBE_CLUSTER = 60,
     KAFKA_DESCRIBE_TRANSACTIONS = 65,
     KAFKA_LIST_TRANSACTIONS = 66,
+    KAFKA_CONSUMER_GROUP_HEARTBEAT = 68,
+    KAFKA_CONSUMER_GROUP_DESCRIBE = 69,
     KAFKA_CALL_COUNT
 };
 
@@ -104,7 +106,12 @@ enum kafka_error {
     KAFKA_UNSTABLE_OFFSET_COMMIT = 88,
     KAFKA_PRODUCER_FENCED = 90,
     KAFKA_UNKNOWN_TOPIC_ID = 100,
-    KAFKA_TRANSACTIONAL_ID_NOT_FOUND = 105
+    KAFKA_TRANSACTIONAL_ID_NOT_FOUND = 105,
+    KAFKA_FENCED_MEMBER_EPOCH = 110,
+    KAFKA_UNRELEASED_INSTANCE_ID = 111,
+    KAFKA_UNSUPPORTED_ASSIGNOR = 112,
+    KAFKA_STALE_MEMBER_EPOCH = 113,
+    KAFKA_INVALID_REGULAR_EXPRESSION = 128
 };
 
 /* In all of these structs, bytes whose p is NULL are a null where the protocol has one, and empty elsewhere. */
@@ -169,6 +176,11 @@ struct kafka_uuid {
     uint64_t low, high;
 };
 
+static inline struct kafka_uuid kafka_topic_uuid(uint64_t topic_id)
+{
+    return (struct kafka_uuid){.low = ~topic_id, .high = topic_id};
+}
+
 /* Also any other resource that has a configuration. */
 struct kafka_topic {
     struct bytes name, error_text;
@@ -177,7 +189,8 @@ struct kafka_topic {
     int32_t partition_count, operations;
     struct kafka_uuid id;
     struct kafka_array partitions, configs;
-    struct kafka_array config_names; /* kafka_name */
+    struct kafka_array config_names;      /* kafka_name */
+    struct kafka_array partition_numbers; /* kafka_number: of an assignment */
 };
 
 struct kafka_log_dir {
@@ -193,6 +206,11 @@ struct kafka_protocol {
 struct kafka_member {
     struct bytes id, instance_id, client_id, host, metadata, assignment;
     int16_t error;
+
+    int32_t epoch; /* the rest is for the consumer protocol */
+    struct bytes rack, pattern;
+    struct kafka_array names; /* kafka_name: the topics that it subscribes to */
+    struct kafka_array topics, target_topics;
 };
 
 struct kafka_group {
@@ -201,6 +219,8 @@ struct kafka_group {
     int32_t coordinator, port, operations;
     struct bytes host;
     struct kafka_array members, topics;
+    struct bytes type, member_id;
+    int32_t epoch; /* the group's; in OffsetFetch, the member's */
 };
 
 struct kafka_transaction {
@@ -219,7 +239,7 @@ struct kafka_message {
     int16_t error;
     struct bytes error_text;
     struct kafka_array topics, groups, members, protocols, brokers, log_dirs;
-    struct kafka_array names;    /* kafka_name: states of groups or transactions, or SASL's mechanisms */
+    struct kafka_array names; /* kafka_name: states of groups or transactions, a subscription, or SASL's mechanisms */
     struct kafka_array versions; /* kafka_versions */
     struct kafka_array unused;   /* kafka_topic: what a fetch session is to forget */
 
@@ -243,7 +263,11 @@ struct kafka_message {
     int32_t wait_ms, min_bytes, max_bytes, session_id;
 
     struct bytes group_id, member_id, instance_id, leader_id, protocol_type, protocol, assignment;
-    int32_t generation, session_timeout_ms, rebalance_timeout_ms;
+    int32_t generation; /* in the consumer protocol, the member's epoch */
+    int32_t session_timeout_ms, rebalance_timeout_ms, heartbeat_interval_ms;
+    struct bytes rack, pattern, assignor;
+    bool has_assignment;
+    struct kafka_array group_types; /* kafka_name */
 
     struct bytes mechanism, token;
 };

@@ -20,6 +20,26 @@ static void check_round_trips(struct arena *arena, const struct kafka_message *r
     buf_deinit(&second);
 }
 
+/* Each name stands for a topic whose id and size follow from its length. */
+static void act_as_consumer(struct group *group, const struct kafka_message *request)
+{
+    struct consumer_topic topics[8];
+    struct consumer_heartbeat heartbeat = {request, BYTES_LIT("host"), 45000, .topics = topics};
+    struct consumer_subscription subscription = {0};
+    struct consumer_answer answer;
+    const char *why;
+    if (consumer_heartbeat_check(request, &why) != KAFKA_OK || request->member_id.n == 0) return;
+    heartbeat.has_topics = consumer_group_needs_topics(group->consumers, group->arena, request, &subscription);
+    for (struct reader in = reader_of(subscription.names);
+         heartbeat.has_topics && reader_left(&in) != 0 && heartbeat.topic_count < ARRAY_COUNT(topics);) {
+        struct bytes name = reader_lp(&in);
+        topics[heartbeat.topic_count++] = (struct consumer_topic){name.n, name, 1 + name.n % 16};
+    }
+    heartbeat.topic_count = consumer_topics_sort(topics, heartbeat.topic_count);
+    group_consumer_heartbeat(group, &heartbeat, &answer);
+    if (group->consumers != NULL) consumer_group_describe(group->consumers);
+}
+
 /* Returns the group as it is stored afterwards. */
 static struct bytes act(struct arena *arena, struct bytes stored, uint64_t now_ms, const struct kafka_message *request)
 {
@@ -34,6 +54,7 @@ static struct bytes act(struct arena *arena, struct bytes stored, uint64_t now_m
     if (request->call == KAFKA_HEARTBEAT) group_heartbeat(&group, request);
     if (request->call == KAFKA_LEAVE_GROUP) group_leave(&group, request->member_id, request->instance_id);
     if (request->call == KAFKA_OFFSET_COMMIT || request->call == KAFKA_TXN_OFFSET_COMMIT) group_commit(&group, request);
+    if (request->call == KAFKA_CONSUMER_GROUP_HEARTBEAT) act_as_consumer(&group, request);
     group_subscribes_to(&group, request->group_id);
     ASSERT((group.state <= GROUP_EMPTY) == (group.member_count == 0));
     group_encode(&group, &out);

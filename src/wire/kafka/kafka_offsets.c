@@ -21,21 +21,18 @@ static struct data_cursor *scan_group(struct data_session *s, uint32_t table, st
 
 struct offset_change {
     struct kafka_request *request;
-    uint64_t *topic_ids;                 /* in the order of the request */
-    bool *is_subscribed;                 /* likewise; for OffsetDelete */
+    bool *is_subscribed;                 /* for OffsetDelete, in the order of the request's topics */
     struct transaction_call transaction; /* for TxnOffsetCommit */
 };
 
 static void check_partitions(struct offset_change *change)
 {
     struct kafka_request *request = change->request;
-    size_t i = 0;
-    change->topic_ids = ARENA_ARRAY(&request->arena, uint64_t, request->message.topics.count);
     change->is_subscribed = ARENA_ARRAY(&request->arena, bool, request->message.topics.count);
     KAFKA_EACH (kafka_topic, asked, request->message.topics) {
         const struct topic *topic = kafka_open_topic(request, asked, MAY_READ, KAFKA_COORDINATOR_NOT_AVAILABLE);
-        change->topic_ids[i++] = topic != NULL ? topic->id : 0;
         if (topic == NULL) continue;
+        asked->id = kafka_topic_uuid(topic->id);
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
             if ((uint32_t)partition->index >= topic->partition_count)
                 partition->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -61,8 +58,7 @@ static enum status write_offsets(const struct group_call *call, struct error *er
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
             if (st != ST_OK || partition->error != KAFKA_OK || change->is_subscribed[i]) continue;
             group_offset_key(&key, call->id, asked->name, partition->index);
-            group_offset_encode(&value, change->topic_ids[i],
-                                (struct group_offset){partition->offset, partition->metadata});
+            group_offset_encode(&value, asked->id.high, (struct group_offset){partition->offset, partition->metadata});
             struct pending_offset pending = {
                 call->id,    asked->name,     partition->index, message->producer_id, message->transactional_id,
                 deadline_ms, buf_view(&value)};
@@ -248,11 +244,25 @@ static void withhold_unstable(struct unstable_offsets *unstable, struct kafka_gr
     }
 }
 
+/* Only members of the consumer protocol name themselves in an OffsetFetch. */
+static int16_t check_fetcher(struct kafka_request *request, const struct kafka_group *asked)
+{
+    struct arena_mark mark = arena_mark(&request->arena);
+    struct group group;
+    if (request->message.version < 9 || (asked->member_id.n == 0 && asked->epoch < 0)) return KAFKA_OK;
+    int16_t error = kafka_read_group(request, asked->id, &group);
+    if (error == KAFKA_OK && group.consumers != NULL)
+        error = (int16_t)consumer_group_check_fetch(group.consumers, asked->member_id, asked->epoch);
+    arena_release(&request->arena, mark);
+    return error;
+}
+
 /* Pending offsets are read first, so one that is committed meanwhile is seen in one place or the other. */
 static void fetch_of_group(struct kafka_request *request, struct kafka_group *group)
 {
     struct unstable_offsets unstable = {request};
     group->error = kafka_authorize_group(request, group->id, MAY_READ);
+    if (group->error == KAFKA_OK) group->error = check_fetcher(request, group);
     if (group->error == KAFKA_OK && request->message.wants_stable_offsets)
         group->error = kafka_group_error(
             pending_offset_each(request->session, group->id, note_unstable, &unstable, &request->err));

@@ -80,6 +80,8 @@ static const struct {
     [KAFKA_DESCRIBE_CLUSTER] = {"DescribeCluster", kafka_describe_cluster},
     [KAFKA_DESCRIBE_TRANSACTIONS] = {"DescribeTransactions", kafka_describe_transactions},
     [KAFKA_LIST_TRANSACTIONS] = {"ListTransactions", kafka_list_transactions},
+    [KAFKA_CONSUMER_GROUP_HEARTBEAT] = {"ConsumerGroupHeartbeat", kafka_consumer_group_heartbeat, true},
+    [KAFKA_CONSUMER_GROUP_DESCRIBE] = {"ConsumerGroupDescribe", kafka_consumer_group_describe},
 };
 
 static struct kafka_connection *kafka_of(struct connection *base)
@@ -327,7 +329,11 @@ struct kafka_server *kafka_server_new(struct data *data, bool does_upkeep)
     return server;
 }
 
-void kafka_server_set_auto_topics(struct kafka_server *server, bool creates) { server->no_auto_topics = !creates; }
+void kafka_server_configure(struct kafka_server *server, bool creates_topics, uint64_t session_timeout_ns)
+{
+    server->no_auto_topics = !creates_topics;
+    server->session_timeout_ms = (uint32_t)(session_timeout_ns / NS_PER_MS);
+}
 
 void kafka_server_free(struct kafka_server *server)
 {

@@ -16,7 +16,8 @@ extern const struct connection_type kafka_connection_type;
 /* `does_upkeep`: it runs retention and compaction, as one shard of each node must. */
 struct kafka_server *kafka_server_new(struct data *data, bool does_upkeep);
 void kafka_server_free(struct kafka_server *server); /* after connections_stop; NULL is fine */
-/* Whether asking for a topic's metadata may create it. The default project's server decides for all. */
-void kafka_server_set_auto_topics(struct kafka_server *server, bool creates);
+/* `creates_topics`: asking for a topic's metadata may create it. The timeout is that of the consumer protocol's members. The
+ * default project's server decides for all. */
+void kafka_server_configure(struct kafka_server *server, bool creates_topics, uint64_t session_timeout_ns);
 
 #endif

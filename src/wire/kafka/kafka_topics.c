@@ -285,7 +285,7 @@ void kafka_create_topics(struct kafka_request *request)
         if (!kafka_go_on(request)) return;
         answer(request, asked, create(request, asked, &topic));
         asked->configs = (struct kafka_array){0};
-        if (asked->error == KAFKA_OK && !request->message.validates_only) asked->id = kafka_topic_id(&topic);
+        if (asked->error == KAFKA_OK && !request->message.validates_only) asked->id = kafka_topic_uuid(topic.id);
         if (asked->error == KAFKA_OK) list_settings(request, &topic.settings, asked);
         else asked->partition_count = asked->replica_count = -1;
     }
