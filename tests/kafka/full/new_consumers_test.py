@@ -75,7 +75,8 @@ def try_features(servers):
         while not condition():
             assert time.monotonic() < deadline
             for consumer in consumers:
-                assert (record := consumer.poll(0.05)) is None or not record.error(), record.error()
+                if (record := consumer.poll(0.05)) is not None:  # only a deleted topic may cause an error
+                    assert record.topic() == "pair-2" and not record.error().fatal(), record.error()
 
     def owned(consumer):
         return sorted((partition.topic, partition.partition) for partition in consumer.assignment())
@@ -119,6 +120,9 @@ def try_features(servers):
     producer.send_offsets_to_transaction([TopicPartition("pair-1", 0, 7)], a.consumer_group_metadata())
     producer.commit_transaction()
     assert a.committed([TopicPartition("pair-1", 0)])[0].offset == 7
+    admin.delete_topics(["pair-2"])["pair-2"].result()
+    create("pair-3")
+    poll_until(lambda: [owned(a), owned(b)] == [[("pair-1", n), ("pair-3", n)] for n in (0, 1)], a, b)
     a.close()
     b.close()
 
