@@ -16,6 +16,7 @@ PLANTED = {"count": "INCR count", "list": "LSET list 2000 x", "set": "SADD set y
 def as_replica(move):
     source, target = move.source, move.target
     fill_all(source)
+    do(source, "SET early 1; MOVE early 3")
     assert "0 refused" in move.run("--check") and target("DBSIZE") == 0
     with move.running():
         do(source, CHANGES)
@@ -53,6 +54,7 @@ def by_scan(move):
     source = move.source
     do(source, "ACL SETUSER mover on >p@ss ~* +@read +@connection +info +function|dump; SET timed 1 EX 9000")
     do(source, "SET cairn:import 1; SETRANGE huge 17000000 x; SET moved 1; MOVE moved 17; RPUSH list a b")
+    do(source, "SWAPDB 5 6")
     source("SADD", "wide", "x" * 70000)
     source("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")
     move.address = f"redis://mover:secret@127.0.0.1:{move.port}"
@@ -60,7 +62,7 @@ def by_scan(move):
     assert "WRONGPASS" in output and "secret" not in output, output
     move.address = move.address.replace("secret", "p%40ss")
     output = move.run(code=1)
-    for text in '"cairn:import"', '"huge"', '"wide"', "name=lib", "database 17", "command move", "writers must stop":
+    for text in '"cairn:import"', '"huge"', '"wide"', "name=lib", "database 17", "command swapdb", "writers must stop":
         assert text in output, (text, output)
     assert move.target("DBSIZE") == 0
     assert "later writes are not followed" in move.run("--skip-refused")

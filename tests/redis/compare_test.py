@@ -122,6 +122,19 @@ XREADGROUP GROUP g third BLOCK 5000 STREAMS x >
 XREADGROUP GROUP g third BLOCK 10 STREAMS x >
 XCLAIM x g fourth 0 1-3
 XAUTOCLAIM x g fifth 0 0
+XTRIM x MAXLEN 9
+XTRIM x MAXLEN 1
+XGROUP DELCONSUMER x g nobody
+XGROUP DELCONSUMER x g fifth
+XGROUP DELCONSUMER x g second
+XGROUP DESTROY x g
+XGROUP DESTROY x g
+SADD twice a
+SUNIONSTORE twice twice
+DEL twice twice
+SET moved 1 EX 9000
+MOVE moved 1
+MOVE moved 1
 PUBLISH __keyevent@0__:end end
 """
 
@@ -221,6 +234,39 @@ class Compare(unittest.TestCase):
             self.fill("x", 9000)
             self.same_lines(lines + "\nXLEN x\nXRANGE x - + COUNT 5\nDEL x")
 
+    def test_long_trims_make_one_event(self):
+        listeners = self.connect()
+        for listener in listeners:
+            listener.ask("SUBSCRIBE", "__keyevent@0__:xtrim")
+        for lines in "XTRIM x MAXLEN 3", "MULTI\nXTRIM x MINID 4990\nEXEC":
+            self.fill("x", 5000)
+            self.same("CONFIG", "SET", "notify-keyspace-events", "Et")
+            self.same_lines(lines + "\nXLEN x\nDEL x\nPUBLISH __keyevent@0__:xtrim end")
+            self.same("CONFIG", "SET", "notify-keyspace-events", "")
+            self.assertEqual(*[[listener.read(), listener.read()] for listener in listeners])
+
+    def test_keys_change_their_database(self):
+        self.same_lines("""RPUSH l a b
+                           PEXPIREAT l 4000000000000
+                           SET s here
+                           COPY s s DB 7
+                           SET s newer
+                           COPY s s DB 7
+                           MOVE s 7
+                           COPY s t DB 7 REPLACE
+                           MOVE absent 7
+                           MOVE l 0
+                           MULTI
+                           MOVE l 7
+                           EXISTS l
+                           EXEC
+                           SELECT 7
+                           MGET s t
+                           PEXPIRETIME l
+                           EVAL "return redis.call('move', 'l', 0)" 0
+                           SELECT 0
+                           LRANGE l 0 -1""")
+
     def test_xreadgroup_returns_any_number_of_entries(self):
         self.fill("x", 9000)
         self.fill("y", 1000)
@@ -245,7 +291,7 @@ class Compare(unittest.TestCase):
         self.addCleanup(self.same, "CONFIG", "SET", "notify-keyspace-events", "")
         listeners = self.connect()
         for listener in listeners:
-            listener.ask("PSUBSCRIBE", "__keyevent@0__:*")
+            listener.ask("PSUBSCRIBE", "__keyevent@*")
         self.same_lines(WRITES)
         heard = [list(iter(lambda: (m := listener.read()) and b":end" not in m and m, False)) for listener in listeners]
         self.assertEqual(*heard)

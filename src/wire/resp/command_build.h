@@ -95,6 +95,32 @@ enum status command_sort_program(struct resp_program *p, const struct bytes *arg
 
 enum status command_xreadgroup_program(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out);
 
+/* What the deletion of a stream's entry does about the groups that still refer to it (cmd_stream_delete.c). */
+enum stream_references { REFERENCES_KEEP, REFERENCES_DELETE, REFERENCES_PROTECT };
+bool command_stream_references(struct bytes word, enum stream_references *out); /* KEEPREF, DELREF or ACKED */
+struct kv_trim;
+enum status command_trim_referenced(struct resp_program *p, struct bytes key, const struct kv_trim *trim,
+                                    enum stream_references references, int64_t *out_deleted);
+enum status command_build_xdelex(const struct bytes *argv, size_t argc, struct command_op *out);
+enum status command_build_xackdel(const struct bytes *argv, size_t argc, struct command_op *out);
+
+/* SET with IFNE, IFDEQ or IFDNE, which stands at argv[at] (cmd_conditional.c). */
+bool command_is_string_test(struct bytes word);
+enum status command_set_if(struct resp_program *p, const struct bytes *argv, size_t argc, size_t at, bool gets,
+                           struct buf *out);
+
+/* The options that SET, GETEX and their kin share; each may be said again, but at most one of its kind. */
+struct time_options {
+    struct kv_when when;
+    bool time_given;
+    struct bytes time;
+    int64_t unit_ms;
+};
+/* EX, PX, EXAT or PXAT at argv[*i], with its number. */
+bool command_take_time(const struct bytes *argv, size_t argc, size_t *i, struct time_options *o);
+bool command_take_mode(uint8_t mode, struct time_options *o);
+enum status command_check_time(struct command_op *out, const char *name, struct time_options *o); /* and sets when.ms */
+
 /* A double that is not NaN. */
 bool command_double(struct bytes arg, double *out);
 /* The last line of a builder whose command is a program. `name` is for the error where programs can't be used. */

@@ -528,14 +528,15 @@ static void test_scripts_cover_all(void **state)
     static const char *const elsewhere[] = {"flushall",  "flushdb", "dbsize", "keys",    "memory|usage",
                                             "randomkey", "scan",    "once",   "outcome", /* as above; Cairn's own */
                                             NULL};
+    static const char *const programs[] = {"dump",   "restore", "move",   "delex",   "delifeq", "digest",
+                                           "increx", "msetex",  "xdelex", "xackdel", NULL};
     const struct command *c;
     size_t missing = 0;
     if (redis.fd < 0) skip();
     for (size_t at = 0; command_each(&at, &c);) {
         bool own = c->group == GROUP_LOCK; /* Redis has no such command: cmd_lock_test.c */
         /* tests/redis compares programs, and with Valkey the commands on fields that expire. */
-        bool program = c->group == GROUP_GEO || c->group == GROUP_SCRIPTING || strcmp(c->name, "dump") == 0 ||
-                       strcmp(c->name, "restore") == 0;
+        bool program = c->group == GROUP_GEO || c->group == GROUP_SCRIPTING || any_of(c->name, programs);
         bool newer = c->group == GROUP_HASH && c->flags & COMMAND_VERSION_2;
         if (c->build == NULL || own || program || newer || any_of(c->name, elsewhere)) continue;
         uint8_t wanted = COVERED_SUCCESS;

@@ -214,9 +214,8 @@ static void test_commands_cover_the_door(void **state)
     for (size_t at = 0; command_each(&at, &c);) {
         bool exempt = c->scope != SCOPE_DOOR || is_of_sentinel(c);
         for (size_t i = 0; i < ARRAY_COUNT(none); i++) exempt = exempt || strcmp(c->name, none[i]) == 0;
-        static const char *const always_refused[] = {
-            "client|caching", "config|rewrite", "move",
-            "cluster|links",  "script|kill",    "cluster|replicas" /* of a node that is not there */};
+        static const char *const always_refused[] = {"client|caching", "config|rewrite", "cluster|links", "script|kill",
+                                                     "cluster|replicas" /* of a node that is not there */};
         bool refused = false;
         for (size_t i = 0; i < ARRAY_COUNT(always_refused); i++)
             refused = refused || strcmp(c->name, always_refused[i]) == 0;
@@ -339,8 +338,9 @@ static void test_cluster_resp3(void **state) { compare_script("cluster", "3"); }
 static bool later_than_redis(const char *name)
 {
     static const char *const names[] = {
-        "client|setinfo", "client|no-touch", "client|capa", "consistency", "session", "at", "receipt",
-        "once",           "outcome",         "siblings",    "conflicts",   "resolve"};
+        "client|setinfo", "client|no-touch", "client|capa", "consistency", "session", "at",    "receipt",
+        "once",           "outcome",         "siblings",    "conflicts",   "resolve", "delex", "delifeq",
+        "digest",         "increx",          "msetex",      "xdelex",      "xackdel"};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++)
         if (strcmp(names[i], name) == 0) return true;
     for (const struct command *c = commands_lock; c->name != NULL; c++)

@@ -30,9 +30,9 @@ bool resp_command_keys(const struct command *command, const struct bytes *argv, 
         uint64_t count;
         size_t first = command->flags & COMMAND_KEY_COUNT ? 2 : 3;
         *out_first = first;
-        *out_step = 1;
-        if (!bytes_to_u64(argv[first - 1], &count) || count == 0 || count > argc - first) return false;
-        *out_last = first + (size_t)count - 1;
+        *out_step = (size_t)MAX(command->key_step, 1);
+        if (!bytes_to_u64(argv[first - 1], &count) || count == 0 || count > (argc - first) / *out_step) return false;
+        *out_last = first + ((size_t)count - 1) * *out_step;
         return true;
     }
     if (command->key_first <= 0 || (size_t)command->key_first >= argc) return false;
@@ -314,6 +314,18 @@ static bool wants_transaction(const struct resp_conn *c, const struct command *c
     return command->flags & COMMAND_WRITE ? level.kind < LEVEL_WEAK : level.kind == LEVEL_STRONG && !c->readonly;
 }
 
+/* Of a command in parts: does it run as a program, for its events or because of an option? */
+static bool is_program(const struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
+{
+    struct buf body = {0}, error = {0};
+    struct command_op op = resp_conn_op(c, &body, &error);
+    op.takes_program = c->door->config.data != NULL && !op.version_1_only && resp_has_transactions(c);
+    bool is = op.takes_program && command->build(argv, argc, &op) == ST_OK && resp_program_needed(c, command, &op);
+    buf_deinit(&body);
+    buf_deinit(&error);
+    return is;
+}
+
 /* A command with keys, or on all of them. False: it comes again. */
 static bool execute_data(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
@@ -339,7 +351,8 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
     if (route != SALT_ROUTE_TABLE) return route == SALT_ROUTE_ANSWERED;
     if (command->scope != SCOPE_ALL && resp_command_keys(command, argv, argc, &first, &last, &step)) {
         if (one_slot(c, argv, first, last, step, &at)) {
-            if (!(command->flags & COMMAND_IN_PARTS)) return resp_execute_slot(c, command, argv, argc, &at);
+            if (!(command->flags & COMMAND_IN_PARTS) || is_program(c, command, argv, argc))
+                return resp_execute_slot(c, command, argv, argc, &at);
             if (!resp_conn_quiet(c)) return false;
             resp_job_parts(c, command, argv, argc, &at);
             return true;

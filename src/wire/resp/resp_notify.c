@@ -71,6 +71,7 @@ struct key_state {
     struct bytes name;
     int64_t before, after;           /* versions; of an absent key 0 */
     int64_t size_before, size_after; /* see read_size */
+    bool is_repeated;                /* the command has named it before */
 };
 
 struct write {
@@ -131,6 +132,8 @@ static void tell_key(struct resp_program *p, const struct write *w, size_t i)
     const char *event = event_of(w, i);
     bool changed = k->before != k->after;
     bool gone = k->after == 0, renames = opcode == KV_RENAME || opcode == KV_RENAMENX;
+    if (k->is_repeated && opcode != KV_LMOVE && opcode != KV_MSET && opcode != KV_MSETNX)
+        return; /* these write it again */
     if (op_has(opcode, OP_ADDS_CONSUMER) && k->size_after > k->size_before)
         resp_notify(p, NOTIFY_STREAM, "xgroup-createconsumer", k->name);
     if (!changed || op_has(opcode, OP_ADDS_CONSUMER) || opcode == KV_XACK) return;
@@ -185,6 +188,17 @@ static enum status read_versions(struct resp_program *p, const struct write *w, 
     return ST_OK;
 }
 
+static void mark_repeated_keys(const struct write *w)
+{
+    struct row_tree seen = {0};
+    for (size_t i = 0; w->key_count > 1 && i < w->key_count; i++) {
+        w->keys[i].is_repeated = row_tree_find(&seen, w->keys[i].name) != NULL;
+        row_tree_put(&seen, w->keys[i].name, BYTES_LIT(""));
+        if (i % 1024 == 1023) fiber_yield();
+    }
+    row_tree_deinit(&seen);
+}
+
 enum status resp_notify_run(struct resp_program *p, const struct command *command, const struct command_op *op)
 {
     struct buf keys = {0};
@@ -192,6 +206,7 @@ enum status resp_notify_run(struct resp_program *p, const struct command *comman
     struct result result = {0};
     op_keys(&(struct op){.semantics = OP_SEMANTICS, .opcode = op->opcode, .body = buf_view(op->body)}, add_key, &keys);
     struct write w = {command, op, (void *)keys.p, keys.n / sizeof *w.keys};
+    mark_repeated_keys(&w);
     enum status st = read_versions(p, &w, false);
     if (st == ST_OK) st = resp_program_op(p, op->opcode, op->flags, buf_view(op->body), &r);
     if (st == ST_OK) {
@@ -203,7 +218,8 @@ enum status resp_notify_run(struct resp_program *p, const struct command *comman
         p->result = own;
     }
     for (size_t i = 0; st == ST_OK && i < w.key_count; i++)
-        if (w.keys[i].before == 0 && w.keys[i].after != 0) resp_notify(p, NOTIFY_NEW, "new", w.keys[i].name);
+        if (w.keys[i].before == 0 && w.keys[i].after != 0 && !w.keys[i].is_repeated)
+            resp_notify(p, NOTIFY_NEW, "new", w.keys[i].name);
     for (size_t i = 0; st == ST_OK && result.tag != 'e' && i < w.key_count; i++)
         tell_key(p, &w, op->opcode == KV_LMOVE ? 1 - i : i); /* Redis tells of the push first */
     buf_deinit(&keys);

@@ -135,12 +135,63 @@ static bool beyond_limits(struct resp_program *p, const struct command *command,
     return st != ST_OK;
 }
 
-enum status resp_program_result(struct resp_program *p, const struct command *command, const struct command_op *op)
+static enum status run_once(struct resp_program *p, const struct command *command, const struct command_op *op)
 {
     struct reader result;
     if (!(op->flags & OP_READ) && resp_notify_wanted(p->door, gate_table(p->door->gate, p->table)))
         return resp_notify_run(p, command, op);
     return resp_program_op(p, op->opcode, op->flags, buf_view(op->body), &result);
+}
+
+/* The result of a COMMAND_IN_PARTS is an array around its number if there is more to do. */
+static bool has_more_steps(struct bytes encoded, int64_t *sum)
+{
+    struct reader in = reader_of(encoded);
+    struct result result = {0};
+    bool more = result_next(&in, &result) && result.tag == 'a' && result_next(&in, &result);
+    if (result.tag == 'i') *sum += result.number;
+    return more;
+}
+
+/* A command in parts tells its event once. By itself it takes only one step here: see end_submitted. */
+enum status resp_program_result(struct resp_program *p, const struct command *command, const struct command_op *op)
+{
+    int64_t sum = 0;
+    enum status st = run_once(p, command, op);
+    if (st != ST_OK || !(command->flags & COMMAND_IN_PARTS) || p->is_one_command) return st;
+    if (!has_more_steps(buf_view(&p->result), &sum)) return ST_OK;
+    struct reader unused;
+    do {
+        st = data_yield(p->session, &p->err);
+        if (st == ST_OK) st = resp_program_op(p, op->opcode, op->flags, buf_view(op->body), &unused);
+    } while (st == ST_OK && has_more_steps(buf_view(&p->result), &sum));
+    buf_clear(&p->result);
+    result_int(&p->result, sum);
+    return st;
+}
+
+enum status resp_program_call(struct resp_program *p, enum program_events events, const struct bytes *argv, size_t argc,
+                              struct reader *out)
+{
+    const struct command *command = command_find(argv[0]);
+    struct buf body = {0}, error = {0};
+    struct command_op op = p->context;
+    struct reader unused;
+    enum status st = ST_OK;
+    op.body = &body;
+    op.error = &error;
+    if (command->build(argv, argc, &op) != ST_OK) {
+        buf_clear(&p->result);
+        result_error(&p->result, "%.*s", (int)error.n, (const char *)error.p);
+    } else {
+        ASSERT(op.program == NULL);
+        st = events == WITH_EVENTS ? run_once(p, command, &op)
+                                   : resp_program_op(p, op.opcode, op.flags, buf_view(&body), &unused);
+    }
+    *out = reader_of(buf_view(&p->result));
+    buf_deinit(&body);
+    buf_deinit(&error);
+    return st;
 }
 
 enum status resp_program_built(struct resp_program *p, const struct command *command, const struct command_op *op,
@@ -276,6 +327,10 @@ struct submitted {
     size_t argc;
     void (*done)(void *ctx);
     void *ctx;
+    /* Of a COMMAND_IN_PARTS, each step of which is a transaction: */
+    uint64_t steps;        /* that have committed */
+    int64_t sum, step_sum; /* of their numbers; of the current one */
+    bool has_more;
 };
 
 struct bytes *resp_arguments_copy(const struct bytes *argv, size_t argc)
@@ -294,13 +349,34 @@ struct bytes *resp_arguments_copy(const struct bytes *argv, size_t argc)
 static enum status run_submitted(struct resp_program *p, void *ctx, struct buf *out)
 {
     struct submitted *s = ctx;
-    return resp_program_command(p, s->cmd->command, s->argv, s->argc, out);
+    p->is_one_command = !(s->cmd->command->flags & COMMAND_RUNS_SCRIPT);
+    enum status st = resp_program_command(p, s->cmd->command, s->argv, s->argc, out);
+    s->step_sum = 0;
+    s->has_more = false;
+    if (st != ST_OK || !(s->cmd->command->flags & COMMAND_IN_PARTS) || out->p[0] == '-') return st;
+    s->has_more = (out->p[0] == '*' || s->steps != 0) && has_more_steps(buf_view(&p->result), &s->step_sum);
+    if (s->steps == 0) return ST_OK;
+    buf_clear(&p->messages); /* the first step has told the event */
+    buf_clear(out);
+    resp_put_int(out, s->sum + s->step_sum);
+    return ST_OK;
 }
 
 static void end_submitted(void *ctx, const struct buf *out)
 {
     struct submitted *s = ctx;
-    if (out != NULL) buf_put_bytes(&s->cmd->reply, buf_view(out));
+    if (out != NULL && s->has_more && s->cmd->conn != NULL) {
+        s->steps++;
+        s->sum += s->step_sum;
+        resp_program_spawn(s->cmd, run_submitted, end_submitted, s);
+        return;
+    }
+    if (s->steps != 0 && (out == NULL || out->p[0] == '-')) {
+        buf_clear(&s->cmd->reply);
+        resp_put_status(&s->cmd->reply, true, ST_OUTCOME_UNKNOWN, "a step has failed after others were done");
+    } else if (out != NULL) {
+        buf_put_bytes(&s->cmd->reply, buf_view(out));
+    }
     if (s->done != NULL) s->done(s->ctx);
     else resp_cmd_done(s->cmd);
     mem_free(s->argv);

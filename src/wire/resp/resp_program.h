@@ -26,6 +26,7 @@ struct resp_program {
     struct command_op context; /* what builders are told */
     uint8_t proto;             /* of the replies that it writes */
     bool wrote;
+    bool is_one_command; /* its transaction holds nothing else */
     bool follows_writes; /* earlier commands of the client have written in its transaction */
     struct buf messages; /* to be published, lp each */
     struct buf result;   /* of the last resp_program_op */
@@ -45,6 +46,14 @@ enum status resp_program_built(struct resp_program *p, const struct command *com
                                struct buf *out);
 /* The same without a reply: the result is in p->result. */
 enum status resp_program_result(struct resp_program *p, const struct command *command, const struct command_op *op);
+/* Builds and runs a command that is one op, with its events or without. *out stands at its result, which may be the builder's error,
+ * and is valid until the next op. A sub-command is named as in its row, and its second word does not matter. */
+enum program_events { WITH_EVENTS, WITHOUT_EVENTS };
+enum status resp_program_call(struct resp_program *p, enum program_events events, const struct bytes *argv, size_t argc,
+                              struct reader *out);
+#define PROGRAM_CALL(p, events, out, name, ...)                                        \
+    resp_program_call(p, events, (const struct bytes[]){BYTES_LIT(name), __VA_ARGS__}, \
+                      1 + sizeof((const struct bytes[]){__VA_ARGS__}) / sizeof(struct bytes), out)
 /* Runs one op. *out stands at its result, which is valid until the next op. */
 enum status resp_program_op(struct resp_program *p, uint16_t opcode, uint8_t flags, struct bytes body,
                             struct reader *out);

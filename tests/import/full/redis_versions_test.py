@@ -17,16 +17,21 @@ HINCRBYFLOAT user c 1.5; HEXPIRE user 9500 GT FIELDS 2 a c; HGETDEL user FIELDS 
 HSETEX user FNX PX 1000 FIELDS 2 renewed 1 gone 1; HPERSIST user FIELDS 1 renewed"""
 
 
+OF_REDIS_8 = """MSETEX 2 m1 1 m2 2 NX EX 9000; SET m1 3 IFNE 2; DELEX m2 IFEQ 2; INCREX m3 BYINT 4 EX 9000
+BITOP ONE m4 m1 m3; XACKDEL jobs g ACKED IDS 1 2; XDELEX stream DELREF IDS 1 100001-5
+XADD stream ACKED MAXLEN 5 * f v; XTRIM stream MAXLEN ~ 500 DELREF"""
+
+
 def installed(package):
     return str(conda_environment(package.replace("=", "-"), package) / "bin" / package.split("=")[0])
 
 
-def follow(move):
+def follow(move, more="PING"):
     source = move.source
     fill_all(source)
     do(source, "HEXPIRE hash 9000 FIELDS 2 0 7; HSETEX small EX 9000 FIELDS 1 a 1")
     move.run("--no-follow")
-    do(source, f"{CHANGES};{NEWER}")
+    do(source, f"{CHANGES};{NEWER};{more}")
     source("RESTORE", "restored", 9_000_000, source("DUMP", "small"))
     wait_until(lambda: source("HLEN", "user") == 4, "a field expires")
     move.run("--no-follow")
@@ -51,7 +56,7 @@ def refusals(move):
 with Cluster(sys.argv[1]) as cluster:
     redis, valkey = installed("redis-server=8.8"), installed("valkey-server=9.1")
     with move_from(cluster.nodes[0], redis) as current:
-        follow(current)
+        follow(current, OF_REDIS_8)
         current.check_way_out(redis)
     with move_from(cluster.nodes[0], valkey) as current:
         follow(current)

@@ -315,8 +315,7 @@ static bool judge_page(struct comparison *c, struct redis_page *page)
 {
     struct redis_import *im = c->im;
     size_t kept = 0;
-    if (!redis_ask(&im->source, NULL, "SELECT %u", c->database) || !redis_page_ask(&im->source, page, "EXISTS %b"))
-        return false;
+    if (!redis_find_keys(im, c->database, page)) return false;
     for (size_t i = 0; i < page->count; i++)
         if (page->numbers[i] == 0 && !bytes_equal(page->names[i], BYTES_LIT(RECORD_KEY)))
             page->names[kept++] = page->names[i];

@@ -104,6 +104,7 @@ static void close_servers(struct import_run *run)
     struct redis_import *im = run->state;
     redis_stop_following(im);
     redis_link_close(&im->source);
+    redis_close_masters(im);
     redis_link_close(&im->target);
     redis_close_lanes(im);
     redis_drop_snapshot(im);
@@ -119,7 +120,10 @@ static bool check(struct import_run *run)
     const char *info = "";
     char size[32];
     if (im->path == NULL && !(redis_check_commands(im) && redis_info(&im->source, "default", &info))) return false;
-    if (!redis_take_snapshot(im, !run->options->scan)) return false;
+    if (im->masters != NULL)
+        say("note: the source is a cluster of %zu masters. It is copied by SCAN, and its writers must stop",
+            im->master_count);
+    if (!redis_take_snapshot(im, !run->options->scan && im->masters == NULL)) return false;
     uint64_t backlog = redis_info_number(info, "repl_backlog_size");
     if (im->replica.stream != NULL && backlog < BACKLOG_BYTES_ADVISED)
         say("note: an interrupted import can resume only within the source's repl-backlog-size, which is %s",

@@ -39,6 +39,13 @@ struct redis_batch {
     struct redis_record stored;
 };
 
+/* A master of a Redis Cluster. */
+struct redis_master {
+    struct redis_server server;
+    struct redis_link link;
+    uint64_t id_hash;
+};
+
 struct redis_import {
     struct import_run *run;
     const char *path; /* NULL: the source is a server */
@@ -46,6 +53,9 @@ struct redis_import {
     struct env *env;
     struct env_loop *loop;
     struct redis_link source, replica, target;
+    struct redis_master *masters; /* NULL: the source is no cluster */
+    size_t master_count;
+    uint16_t *slot_masters; /* for each slot, an index into `masters` */
     struct env_timer acknowledger;
     uint64_t value_max; /* of Cairn */
     uint64_t writes;    /* the source's count of them when the cutover began */
@@ -111,6 +121,22 @@ bool redis_check_commands(struct redis_import *im); /* refuses the writes in use
 bool redis_count_writes(struct redis_import *im, uint64_t *out);
 bool redis_has_lost_master(const char *info);
 bool redis_await_master(struct redis_import *im); /* fails for a replica that does not hear from its master */
+
+/* ---- cluster.c ---- */
+
+bool redis_open_masters(struct redis_import *im); /* of the cluster that im->source belongs to */
+void redis_close_masters(struct redis_import *im);
+/* The servers that have the source's keys: the masters of a cluster, or else the source itself. */
+static inline size_t redis_shard_count(const struct redis_import *im)
+{
+    return im->masters != NULL ? im->master_count : 1;
+}
+static inline struct redis_link *redis_shard(struct redis_import *im, size_t index)
+{
+    return im->masters != NULL ? &im->masters[index].link : &im->source;
+}
+bool redis_find_keys(struct redis_import *im, uint64_t database,
+                     struct redis_page *page); /* sets `numbers` as EXISTS does */
 
 /* ---- snapshot.c ---- */
 

@@ -72,6 +72,14 @@ static bool replay_set(struct replay *r)
     return queue(r);
 }
 
+static bool replay_msetex(struct replay *r)
+{
+    uint64_t keys;
+    if (bytes_to_u64(r->argv[1], &keys) && keys < r->argc)
+        hold_word(r, find_word(r, 2 + 2 * keys, "pxat") + 1, HOLDS_KEYS);
+    return queue(r);
+}
+
 static bool replay_expiry(struct replay *r)
 {
     hold_word(r, 2, HOLDS_KEYS);
@@ -117,7 +125,7 @@ static bool replay_trim(struct replay *r)
         if (has_word(r, at, "limit")) drop_words(r, at, 2);
         else if (has_word(r, at, "keepref")) drop_words(r, at, 1);
         else if (has_word(r, at, "maxlen") || has_word(r, at, "minid")) at += has_word(r, at + 1, "=") ? 3 : 2;
-        else if (has_word(r, at, "nomkstream")) at++;
+        else if (has_word(r, at, "nomkstream") || has_word(r, at, "delref") || has_word(r, at, "acked")) at++;
         else return queue(r);
     }
 }
@@ -167,6 +175,7 @@ static const struct rule {
     bool (*replay)(struct replay *r); /* NULL: it changes no data */
 } rules[] = {
     {"set", 3, replay_set},
+    {"msetex", 4, replay_msetex},
     {"pexpireat", 3, replay_expiry},
     {"hpexpireat", 3, replay_field_expiry},
     {"hsetex", 3, replay_hsetex},

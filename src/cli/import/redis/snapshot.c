@@ -95,6 +95,7 @@ static bool receive_as_replica(struct redis_import *im)
 /* ---- by SCAN ---- */
 
 struct scanner {
+    struct redis_link *link;
     struct buf front;
     uint16_t version;
 };
@@ -102,7 +103,7 @@ struct scanner {
 /* A payload may be larger than memory. Its version comes last, so a key of an unknown type is taken back out of the file. */
 static bool receive_payload(struct redis_import *im, struct scanner *scanner, struct bytes key, int64_t deadline_ms)
 {
-    struct redis_link *link = &im->source;
+    struct redis_link *link = scanner->link;
     struct bytes line, data;
     uint8_t version[2];
     uint64_t size;
@@ -131,10 +132,10 @@ static bool scan_database(struct redis_import *im, struct scanner *scanner, uint
 {
     struct redis_page page = {0};
     rdb_file_put_database(&scanner->front, database);
-    bool ok = spool_and_clear(im, &scanner->front) && redis_ask(&im->source, NULL, "SELECT %u", database);
+    bool ok = spool_and_clear(im, &scanner->front) && redis_ask(scanner->link, NULL, "SELECT %u", database);
     while (ok && !page.is_last) {
-        ok = redis_page_next(&im->source, &page) && redis_page_ask(&im->source, &page, "PEXPIRETIME %b");
-        if (ok) redis_page_send(&im->source, &page, "DUMP %b");
+        ok = redis_page_next(scanner->link, &page) && redis_page_ask(scanner->link, &page, "PEXPIRETIME %b");
+        if (ok) redis_page_send(scanner->link, &page, "DUMP %b");
         for (size_t i = 0; ok && i < page.count; i++) ok = receive_payload(im, scanner, page.names[i], page.numbers[i]);
     }
     arena_deinit(&page.arena);
@@ -160,10 +161,13 @@ static bool receive_by_scan(struct redis_import *im)
     const char *info;
     im->may_repeat_keys = true;
     rdb_file_put_header(&scanner.front, scanner.version);
-    bool ok = spool_and_clear(im, &scanner.front) && receive_functions(im) &&
-              redis_info(&im->source, "keyspace", &info);
-    for (uint64_t database; ok && redis_info_next_database(&info, &database);)
-        ok = scan_database(im, &scanner, database);
+    bool ok = spool_and_clear(im, &scanner.front) && receive_functions(im);
+    for (size_t i = 0; ok && i < redis_shard_count(im); i++) {
+        scanner.link = redis_shard(im, i);
+        ok = redis_info(scanner.link, "keyspace", &info);
+        for (uint64_t database; ok && redis_info_next_database(&info, &database);)
+            ok = scan_database(im, &scanner, database);
+    }
     rdb_file_put_end(&scanner.front);
     buf_put_u64(&scanner.front, 0);
     ok = ok && spool_and_clear(im, &scanner.front) &&

@@ -44,8 +44,8 @@ bool redis_open_source(struct redis_import *im)
                            SOURCE_VERSION_MIN);
     if (strstr(info, "_mode:sentinel") != NULL)
         return import_fail(im->run, "the source is a Sentinel: give the address of its master");
-    return redis_info_number(info, "cluster_enabled") == 0 ||
-           import_fail(im->run, "the source is a node of Redis Cluster, which cannot be imported");
+    redis_close_masters(im);
+    return redis_info_number(info, "cluster_enabled") == 0 || redis_open_masters(im);
 }
 
 /* ---- a source that is a replica ---- */
@@ -57,6 +57,7 @@ bool redis_has_lost_master(const char *info) { return strstr(info, "\nmaster_lin
 bool redis_await_master(struct redis_import *im)
 {
     uint64_t first_offset = 0;
+    if (im->masters != NULL) return true; /* they are read, whichever node was named */
     for (int looks = 0; looks < MASTER_SILENT_S_MAX * LOOKS_PER_S; looks++) {
         const char *info;
         if (!redis_info(&im->source, "replication", &info)) return false;
@@ -91,19 +92,27 @@ static bool next_use(const char **info, struct command_use *out)
     return true;
 }
 
+/* Operators run these, for example to move slots. An application does not miss them. */
+static bool is_for_operators(struct bytes name)
+{
+    static const char *const names[] = {"migrate", "restore-asking", "trimslots", "pfdebug", "lolwut"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
+        if (bytes_equal_nocase(name, names[i])) return true;
+    return false;
+}
+
 /* The writes of a script are counted as commands of their own. */
-static bool classify(struct redis_import *im, struct command_use *use)
+static bool classify(struct redis_link *link, struct command_use *use)
 {
     const struct command *command = command_find(use->name);
     struct bytes reply;
-    use->is_lacking = command == NULL || bytes_equal_nocase(use->name, "move") ||
-                      bytes_equal_nocase(use->name, "swapdb");
+    use->is_lacking = (command == NULL && !is_for_operators(use->name)) || bytes_equal_nocase(use->name, "swapdb");
     if (command != NULL) {
         use->writes = (command->flags & (COMMAND_WRITE | COMMAND_RUNS_SCRIPT)) == COMMAND_WRITE;
         return true;
     }
-    redis_send(&im->source, "COMMAND INFO %b", use->name);
-    if (!redis_link_reply(&im->source, &reply)) return false;
+    redis_send(link, "COMMAND INFO %b", use->name);
+    if (!redis_link_reply(link, &reply)) return false;
     for (struct reply_part part; (part = redis_next(&reply)).type != 0;) {
         use->writes |= bytes_equal_nocase(part.text, "write");
         use->reads |= bytes_equal_nocase(part.text, "readonly");
@@ -113,27 +122,37 @@ static bool classify(struct redis_import *im, struct command_use *use)
 
 bool redis_check_commands(struct redis_import *im)
 {
-    const char *info;
-    if (!redis_info(&im->source, "commandstats", &info)) return false;
-    for (struct command_use use; next_use(&info, &use);) {
-        if (!classify(im, &use)) return false;
-        if (use.is_lacking && use.calls != 0 && (use.writes || use.reads))
+    const char *named = " "; /* the refused commands, each followed by a blank */
+    for (size_t i = 0; i < redis_shard_count(im); i++) {
+        const char *info;
+        if (!redis_info(redis_shard(im, i), "commandstats", &info)) return false;
+        for (struct command_use use; next_use(&info, &use);) {
+            if (!classify(redis_shard(im, i), &use)) return false;
+            if (!use.is_lacking || use.calls == 0 || !(use.writes || use.reads)) continue;
+            const char *word = arena_printf(&im->run->arena, " %.*s ", SHOWN(use.name));
+            if (strstr(named, word) != NULL) continue;
+            named = arena_printf(&im->run->arena, "%s%s", named, word + 1);
             import_refuse(im->run, "the command %.*s, which the source has run since its start or CONFIG RESETSTAT",
                           SHOWN(use.name));
+        }
     }
     return true;
 }
 
+/* The ids of a cluster's masters are added in, so that a failover is not taken for silence. */
 bool redis_count_writes(struct redis_import *im, uint64_t *out)
 {
-    const char *info;
     *out = 0;
-    if (!redis_info(&im->source, "commandstats", &info)) return false;
-    if (strstr(info, "\ncmdstat_") == NULL)
-        say("note: the source does not count its commands, so a writer may go unnoticed");
-    for (struct command_use use; next_use(&info, &use);) {
-        if (!classify(im, &use)) return false;
-        if (use.writes) *out += use.calls;
+    for (size_t i = 0; i < redis_shard_count(im); i++) {
+        const char *info;
+        if (!redis_info(redis_shard(im, i), "commandstats", &info)) return false;
+        if (strstr(info, "\ncmdstat_") == NULL)
+            say("note: the source does not count its commands, so a writer may go unnoticed");
+        if (im->masters != NULL) *out += im->masters[i].id_hash;
+        for (struct command_use use; next_use(&info, &use);) {
+            if (!classify(redis_shard(im, i), &use)) return false;
+            if (use.writes) *out += use.calls;
+        }
     }
     return true;
 }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/command_row.h"
+#include "wire/resp/resp_program.h"
 
 #define FIELDS_MAX 4096u /* operations of one BITFIELD */
 
@@ -88,6 +89,71 @@ BUILD(build_bitpos)
     return command_is(out, KV_BITPOS, OP_READ);
 }
 
+/* Redis 8's operations are programs. All follow from the first source, the union of the others, and the bits that two sources share. */
+enum newer_bitop { BITOP_DIFF, BITOP_DIFF1, BITOP_ANDOR, BITOP_ONE, BITOP_NONE };
+
+static enum newer_bitop newer_bitop_named(struct bytes word)
+{
+    static const char *const names[] = {"diff", "diff1", "andor", "one"};
+    unsigned op = 0;
+    while (op < BITOP_NONE && !command_word(word, names[op])) op++;
+    return (enum newer_bitop)op;
+}
+
+struct bit_sources {
+    enum newer_bitop op;
+    struct buf first, others, shared; /* of the same length; `first` becomes the result */
+    struct bytes next;
+    bool next_is_first, next_is_last;
+};
+
+static void add_bit_source(void *ctx)
+{
+    struct bit_sources *b = ctx;
+    size_t more = b->next.n - MIN(b->next.n, b->first.n);
+    struct buf *all[] = {&b->first, &b->others, &b->shared};
+    for (size_t i = 0; more != 0 && i < ARRAY_COUNT(all); i++) memset(buf_extend(all[i], more), 0, more);
+    for (size_t i = 0; i < b->next.n; i++) {
+        b->shared.p[i] |= (b->first.p[i] | b->others.p[i]) & b->next.p[i];
+        (b->next_is_first ? &b->first : &b->others)->p[i] |= b->next.p[i];
+    }
+    for (size_t i = 0; b->next_is_last && i < b->first.n; i++) {
+        unsigned first = b->first.p[i], others = b->others.p[i];
+        b->first.p[i] = (uint8_t)(b->op == BITOP_DIFF    ? first & ~others
+                                  : b->op == BITOP_DIFF1 ? others & ~first
+                                  : b->op == BITOP_ANDOR ? first & others
+                                                         : (first | others) & ~(unsigned)b->shared.p[i]);
+    }
+}
+
+static enum status run_newer_bitop(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out)
+{
+    struct bit_sources b = {newer_bitop_named(argv[1])};
+    struct reader in;
+    bool failed = false;
+    enum status st = data_run_lock(p->session, p->table, argv + 2, argc - 2, &p->err);
+    for (size_t i = 3; st == ST_OK && i < argc; i++) {
+        struct result source = {0};
+        st = PROGRAM_CALL(p, WITHOUT_EVENTS, &in, "get", argv[i]);
+        if (st != ST_OK || (failed = resp_program_failed(in, out))) break;
+        result_next(&in, &source);
+        b.next = source.tag == 'b' ? source.bytes : (struct bytes){0};
+        b.next_is_first = i == 3;
+        b.next_is_last = i + 1 == argc;
+        st = resp_program_compute(p, MAX(b.next.n, b.first.n) / 64, add_bit_source, &b);
+        if (st == ST_OK) st = data_yield(p->session, &p->err);
+    }
+    if (st == ST_OK && !failed) {
+        st = b.first.n != 0 ? PROGRAM_CALL(p, WITH_EVENTS, &in, "set", argv[2], buf_view(&b.first))
+                            : PROGRAM_CALL(p, WITH_EVENTS, &in, "del", argv[2]);
+        resp_put_int(out, (int64_t)b.first.n);
+    }
+    buf_deinit(&b.first);
+    buf_deinit(&b.others);
+    buf_deinit(&b.shared);
+    return st;
+}
+
 BUILD(build_bitop)
 {
     static const char *const names[] = {"and", "or", "xor", "not"};
@@ -98,7 +164,12 @@ BUILD(build_bitop)
         kv_build_bitop(out->body, (uint8_t)op, argv + 2, argc - 2);
         return command_is(out, KV_BITOP, 0);
     }
-    return command_fail(out, ERROR_SYNTAX);
+    static const char *const shown[] = {"BITOP DIFF", "BITOP DIFF1", "BITOP ANDOR", "BITOP ONE"};
+    enum newer_bitop op = newer_bitop_named(argv[1]);
+    if (op == BITOP_NONE) return command_fail(out, ERROR_SYNTAX);
+    if (op != BITOP_ONE && argc < 5)
+        return command_fail(out, "ERR %s must be called with at least two source keys.", shown[op]);
+    return command_program(out, shown[op], run_newer_bitop, true);
 }
 
 static bool field_type(struct bytes arg, struct kv_field *f)

@@ -96,7 +96,7 @@ static void put_key_spec(struct buf *out, int proto, uint16_t flags, const char 
         resp_put_bulk_str(out, "firstkey");
         resp_put_int(out, 1);
         resp_put_bulk_str(out, "keystep");
-        resp_put_int(out, 1);
+        resp_put_int(out, MAX(at.step, 1));
         return;
     }
     resp_put_bulk_str(out, "lastkey");
@@ -117,7 +117,7 @@ static void put_key_specs(struct buf *out, int proto, const struct command *cmd)
         put_key_spec(out, proto, use.first, use.notes, (struct key_place){"STREAMS", from, -1, 1, 2});
     } else if (cmd->flags & COMMAND_KEY_COUNT) {
         resp_put_set(out, proto, 1);
-        put_key_spec(out, proto, use.first, use.notes, (struct key_place){.first = 1, .counted = true});
+        put_key_spec(out, proto, use.first, use.notes, (struct key_place){.first = 1, .step = step, .counted = true});
     } else if (cmd->flags & COMMAND_KEY_COUNT_SECOND) {
         resp_put_set(out, proto, first != 0 ? 2 : 1);
         if (first != 0) put_key_spec(out, proto, OW | UPDATE, NULL, (struct key_place){NULL, first, 0, 1, 0});

@@ -68,7 +68,6 @@ DOOR_HANDLER(cmd_cluster_links);
 DOOR_HANDLER(cmd_cluster_keys);
 /* cmd_table.c */
 DOOR_HANDLER(cmd_select);
-DOOR_HANDLER(cmd_move);
 DOOR_HANDLER(cmd_swapdb);
 DOOR_HANDLER(cmd_table_create);
 DOOR_HANDLER(cmd_table_alter);

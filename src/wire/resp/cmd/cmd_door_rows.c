@@ -26,8 +26,6 @@ const struct command commands_door[] = {
     DOOR_ROW("acl|help", 2, CONNECTION, 0, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_help),
     DOOR_ROW("select", 2, CONNECTION, FAST | COMMAND_NO_MULTI | BARRIER, NO_KEYS, GRANT(SELECTED_TABLE, MAY_WRITE),
              script_call_select, cmd_select),
-    DOOR_ROW("move", 3, CONNECTION, COMMAND_WRITE | COMMAND_NO_MULTI, KEYS(1, 1, 1, RW | UPDATE),
-             GRANT(CURRENT_TABLE, MAY_WRITE), NO_SCRIPT, cmd_move),
     DOOR_ROW("swapdb", 3, CONNECTION, COMMAND_WRITE | COMMAND_NO_MULTI, NO_KEYS, GRANT(CLUSTER, MAY_ADMINISTER),
              NO_SCRIPT, cmd_swapdb),
     DOOR_ROW("quit", -1, CONNECTION, FAST | BARRIER | COMMAND_NOT_QUEUED | COMMAND_SUBSCRIBED, NO_KEYS, NO_LOGIN,

@@ -78,7 +78,7 @@ BUILD(build_renamenx)
 
 BUILD(build_copy)
 {
-    bool replace = false;
+    bool replace = false, crosses = false;
     for (size_t i = 3; i < argc; i++) {
         if (command_word(argv[i], "replace")) {
             replace = true;
@@ -89,12 +89,12 @@ BUILD(build_copy)
             if (db < 0 || db > 15) return command_fail(out, "ERR DB index is out of range");
             if (db != 0 && out->cluster)
                 return command_fail(out, "ERR Copying to another database is not allowed in cluster mode");
-            if (db != out->database)
-                return command_fail(out, "ERR not executed: a copy to another database would not be atomic here");
+            crosses = db != out->database;
         } else {
             return command_fail(out, ERROR_SYNTAX);
         }
     }
+    if (crosses) return command_program(out, "COPY to another database", command_copy_program, true);
     if (bytes_equal(argv[1], argv[2])) return command_fail(out, "ERR source and destination objects are the same");
     kv_build_copy(out->body, argv[1], argv[2], replace);
     return command_is(out, KV_COPY, 0);
@@ -334,6 +334,8 @@ const struct command commands_key[] = {
              build_keys),
     DATA_ROW("memory|usage", -3, ONE_SLOT, READ | COMMAND_VERSION_2, KEYS(2, 2, 1, RO | ACCESS), NO_EVENT, NO_PARTS,
              build_memory_usage),
+    DATA_ROW("move", 3, ONE_SLOT, WRITE | COMMAND_VERSION_2, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(GENERIC),
+             NO_PARTS, command_build_move),
     DATA_ROW("object|encoding", 3, ONE_SLOT, READ, KEYS(2, 2, 1, RO), NO_EVENT, NO_PARTS, build_object_encoding),
     DATA_ROW("object|freq", 3, ONE_SLOT, READ, KEYS(2, 2, 1, RO), NO_EVENT, NO_PARTS, build_object_freq),
     DATA_ROW("object|idletime", 3, ONE_SLOT, READ, KEYS(2, 2, 1, RO), NO_EVENT, NO_PARTS, build_object_idletime),

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/command_row.h"
+#include "wire/resp/resp_program.h"
 
 #define ERROR_ID "ERR Invalid stream ID specified as stream command argument"
 
@@ -92,7 +93,8 @@ static enum status put_ids(struct command_op *out, const struct bytes *argv, siz
 struct add {
     struct kv_trim trim;
     int64_t limit;
-    bool limited, nomkstream;
+    bool limited, nomkstream, names_references;
+    enum stream_references references;
     uint8_t how;
     struct kv_id id;
 };
@@ -136,6 +138,8 @@ static enum status take_add(const struct bytes *argv, size_t argc, struct comman
             st = command_i64(out, argv[++i], &a->limit);
             if (st == ST_OK && a->limit < 0) st = command_fail(out, "ERR The LIMIT argument must be >= 0.");
             a->limited = true;
+        } else if (!a->names_references && command_stream_references(argv[i], &a->references)) {
+            a->names_references = true;
         } else if (xadd && command_word(argv[i], "nomkstream")) {
             a->nomkstream = true;
         } else if (xadd && parse_id(argv[i], 0, &a->id, &part)) {
@@ -169,6 +173,34 @@ static enum status deal(struct command_op *out, struct add *a)
     return ST_OK;
 }
 
+/* XADD or XTRIM with DELREF or ACKED. */
+static enum status run_trim_referenced(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out)
+{
+    bool adds = command_word(argv[0], "xadd");
+    struct command_op op = p->context;
+    struct buf body = {0};
+    struct reader in;
+    struct add a = {0};
+    size_t at = 0;
+    int64_t deleted = 0;
+    enum status st = take_add(argv, argc, &op, adds, &a, &at);
+    ASSERT(st == ST_OK);
+    if (adds) {
+        kv_build_xadd(&body, argv[1], a.nomkstream ? KV_XADD_NOMKSTREAM : 0, a.how, a.id, &(struct kv_trim){0},
+                      argv + at, (argc - at) / 2);
+        st = resp_program_result(p, command_find(argv[0]), &(struct command_op){.opcode = KV_XADD, .body = &body});
+        in = reader_of(buf_view(&p->result));
+        buf_deinit(&body);
+    } else {
+        st = PROGRAM_CALL(p, WITHOUT_EVENTS, &in, "xlen", argv[1]);
+    }
+    if (st != ST_OK || resp_program_failed(in, out)) return st;
+    if (adds) resp_put_result(out, p->proto, buf_view(&p->result));
+    st = command_trim_referenced(p, argv[1], &a.trim, a.references, &deleted);
+    if (!adds) resp_put_int(out, deleted);
+    return st;
+}
+
 BUILD(build_xadd)
 {
     size_t at;
@@ -179,6 +211,8 @@ BUILD(build_xadd)
     if (dealt && deal(out, &a) != ST_OK) return ST_INVALID;
     if (a.how == KV_ID_GIVEN && a.id.ms == 0 && a.id.seq == 0)
         return command_fail(out, "ERR The ID specified in XADD must be greater than 0-0");
+    if (a.references != REFERENCES_KEEP && a.trim.mode != KV_TRIM_NONE)
+        return command_program(out, "XADD with DELREF or ACKED", run_trim_referenced, true);
     bool exact = a.trim.mode != KV_TRIM_NONE && !(a.trim.mode & KV_TRIM_ABOUT);
     uint8_t flags = a.nomkstream ? KV_XADD_NOMKSTREAM : 0;
     if (exact && out->third_version && !dealt) flags |= KV_XADD_TRIM_ALL;
@@ -191,6 +225,8 @@ BUILD(build_xtrim)
     size_t at;
     struct add a = {0};
     if (take_add(argv, argc, out, false, &a, &at) != ST_OK) return ST_INVALID;
+    if (a.references != REFERENCES_KEEP)
+        return command_program(out, "XTRIM with DELREF or ACKED", run_trim_referenced, true);
     kv_build_xtrim(out->body, argv[1], &a.trim);
     return command_is(out, KV_XTRIM, 0);
 }
@@ -583,6 +619,8 @@ BUILD(build_xinfo_consumers)
 const struct command commands_stream[] = {
     DATA_ROW("xack", -4, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), NO_EVENT, PARTS(DEALT, SUM, 3),
              build_xack),
+    DATA_ROW("xackdel", -6, ONE_SLOT, WRITE | COMMAND_VERSION_2, KEYS(1, 1, 1, RW | UPDATE | DELETE),
+             EVENT(STREAM, "xdel"), NO_PARTS, command_build_xackdel),
     DATA_ROW("xadd", -5, ONE_SLOT, GROWS | FAST,
              KEYS_NOTED(1, 1, 1, RW | UPDATE, "UPDATE instead of INSERT because of the optional trimming feature"),
              EVENT(STREAM, "xadd"), ONE_PART(DEALT, ADD, 0), build_xadd),
@@ -592,6 +630,8 @@ const struct command commands_stream[] = {
              PARTS(DEALT, BY_ID, 5), build_xclaim),
     DATA_ROW("xdel", -3, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | DELETE), EVENT(STREAM, "xdel"),
              PARTS(DEALT, SUM, 2), build_xdel),
+    DATA_ROW("xdelex", -5, ONE_SLOT, WRITE | COMMAND_VERSION_2, KEYS(1, 1, 1, RW | DELETE), EVENT(STREAM, "xdel"),
+             NO_PARTS, command_build_xdelex),
     DATA_ROW("xgroup|create", -5, ONE_SLOT, GROWS, KEYS(2, 2, 1, RW | INSERT), EVENT(STREAM, "xgroup-create"),
              PARTS(DEALT, OK, 0), build_xgroup_create),
     DATA_ROW("xgroup|createconsumer", 5, ONE_SLOT, GROWS, KEYS(2, 2, 1, RW | INSERT),

@@ -23,18 +23,14 @@ BUILD(build_strlen)
     return command_is(out, KV_STRLEN, OP_READ);
 }
 
-/* The options that SET and GETEX share; each may be said again, but at most one of its kind. */
-struct options {
-    struct kv_when when;
-    bool time_given;
-    struct bytes time;
-    int64_t unit_ms;
+struct set_options {
+    struct time_options expiry;
     uint8_t flags;
     struct bytes old; /* KV_SET_IFEQ */
+    size_t test_at;   /* of IFNE, IFDEQ or IFDNE; 0: none */
 };
 
-/* EX, PX, EXAT, PXAT with their number. */
-static bool take_time(const struct bytes *argv, size_t argc, size_t *i, struct options *o)
+bool command_take_time(const struct bytes *argv, size_t argc, size_t *i, struct time_options *o)
 {
     static const struct {
         const char *word;
@@ -57,14 +53,19 @@ static bool take_time(const struct bytes *argv, size_t argc, size_t *i, struct o
     return false;
 }
 
-static bool take_mode(uint8_t mode, struct options *o)
+bool command_take_mode(uint8_t mode, struct time_options *o)
 {
     if (o->when.mode != KV_WHEN_NONE && o->when.mode != mode) return false;
     o->when.mode = mode;
     return true;
 }
 
-static bool take_set_option(const struct bytes *argv, size_t argc, size_t *i, struct options *o)
+enum status command_check_time(struct command_op *out, const char *name, struct time_options *o)
+{
+    return o->time_given ? command_expiry(out, o->time, o->when.mode, o->unit_ms, name, &o->when) : ST_OK;
+}
+
+static bool take_set_option(const struct bytes *argv, size_t argc, size_t *i, struct set_options *o)
 {
     if (command_word(argv[*i], "nx")) {
         o->flags |= KV_SET_NX;
@@ -84,29 +85,48 @@ static bool take_set_option(const struct bytes *argv, size_t argc, size_t *i, st
         o->flags |= KV_SET_GET;
         return true;
     }
-    if (command_word(argv[*i], "keepttl")) return take_mode(KV_WHEN_KEEP, o);
-    return take_time(argv, argc, i, o);
+    if (command_word(argv[*i], "keepttl")) return command_take_mode(KV_WHEN_KEEP, &o->expiry);
+    if (command_is_string_test(argv[*i]) && *i + 1 < argc && o->test_at == 0) {
+        o->test_at = (*i)++;
+        return true;
+    }
+    return command_take_time(argv, argc, i, &o->expiry);
+}
+
+static bool take_set_options(const struct bytes *argv, size_t argc, struct set_options *o)
+{
+    for (size_t i = 3; i < argc; i++)
+        if (!take_set_option(argv, argc, &i, o)) return false;
+    return o->test_at == 0 || !(o->flags & (KV_SET_NX | KV_SET_XX | KV_SET_IFEQ));
+}
+
+static enum status run_tested_set(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out)
+{
+    struct set_options o = {0};
+    take_set_options(argv, argc, &o);
+    return command_set_if(p, argv, argc, o.test_at, o.flags & KV_SET_GET, out);
 }
 
 BUILD(build_set)
 {
-    struct options o = {.unit_ms = 1};
-    for (size_t i = 3; i < argc; i++)
-        if (!take_set_option(argv, argc, &i, &o)) return command_fail(out, ERROR_SYNTAX);
-    if (o.time_given && command_expiry(out, o.time, o.when.mode, o.unit_ms, "set", &o.when) != ST_OK) return ST_INVALID;
-    if (o.flags & KV_SET_IFEQ) kv_build_set_ifeq(out->body, argv[1], o.flags, o.when, o.old, argv[2]);
-    else kv_build_set(out->body, argv[1], o.flags, o.when, argv[2]);
+    struct set_options o = {0};
+    if (!take_set_options(argv, argc, &o)) return command_fail(out, ERROR_SYNTAX);
+    if (command_check_time(out, "set", &o.expiry) != ST_OK) return ST_INVALID;
+    if (o.test_at != 0) return command_program(out, "SET with IFNE, IFDEQ or IFDNE", run_tested_set, true);
+    if (o.flags & KV_SET_IFEQ) kv_build_set_ifeq(out->body, argv[1], o.flags, o.expiry.when, o.old, argv[2]);
+    else kv_build_set(out->body, argv[1], o.flags, o.expiry.when, argv[2]);
     return command_is(out, KV_SET, 0);
 }
 
 BUILD(build_getex)
 {
-    struct options o = {.unit_ms = 1};
+    struct time_options o = {0};
     for (size_t i = 2; i < argc; i++) {
-        bool ok = command_word(argv[i], "persist") ? take_mode(KV_WHEN_PERSIST, &o) : take_time(argv, argc, &i, &o);
+        bool ok = command_word(argv[i], "persist") ? command_take_mode(KV_WHEN_PERSIST, &o)
+                                                   : command_take_time(argv, argc, &i, &o);
         if (!ok) return command_fail(out, ERROR_SYNTAX);
     }
-    if (o.time_given && command_expiry(out, o.time, o.when.mode, o.unit_ms, "getex", &o.when) != ST_OK)
+    if (command_check_time(out, "getex", &o) != ST_OK)
         return command_refuse(out, &argv[1], 1, KV_STRING, KV_ABSENT_NIL, "");
     if (o.when.mode == KV_WHEN_NONE) return build_get(argv, argc, out);
     kv_build_getex(out->body, argv[1], o.when);

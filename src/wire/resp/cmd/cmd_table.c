@@ -195,18 +195,6 @@ void cmd_select(struct resp_conn *c, const struct bytes *argv, size_t argc)
     }
 }
 
-/* What would have to change two tables at once: their partitions have different leaders. */
-void cmd_move(struct resp_conn *c, const struct bytes *argv, size_t argc)
-{
-    struct buf *out = resp_conn_out(c);
-    int64_t db;
-    if (c->door->config.redirects) resp_put_errorf(out, "ERR MOVE is not allowed in cluster mode");
-    else if (!bytes_to_i64(argv[2], &db)) resp_put_errorf(out, "ERR value is not an integer or out of range");
-    else if (db < 0 || db >= (int64_t)TABLE_DATABASES) resp_put_errorf(out, "ERR DB index is out of range");
-    else if (db == c->database) resp_put_errorf(out, "ERR source and destination objects are the same");
-    else resp_put_errorf(out, "ERR not executed: a move to another database would not be atomic here");
-}
-
 void cmd_swapdb(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf *out = resp_conn_out(c);

@@ -15,5 +15,8 @@ enum status dump_key(struct resp_program *p, struct bytes key, struct buf *out_p
 
 enum status command_build_dump(const struct bytes *argv, size_t argc, struct command_op *out);
 enum status command_build_restore(const struct bytes *argv, size_t argc, struct command_op *out);
+/* move.c: MOVE, and COPY to another database. */
+enum status command_build_move(const struct bytes *argv, size_t argc, struct command_op *out);
+enum status command_copy_program(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out);
 
 #endif
