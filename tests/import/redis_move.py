@@ -64,6 +64,7 @@ class Move:
             while loaded("PING") != b"PONG":  # LOADING
                 pass
             assert_same(self.source, loaded)
+            assert loaded("FUNCTION", "DUMP") == self.source("FUNCTION", "DUMP")
 
 
 @contextmanager

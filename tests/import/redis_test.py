@@ -37,6 +37,28 @@ def as_replica(move):
     assert "has keys already" in move.run(code=1)
 
 
+def with_functions(move):
+    def load(side, name, version):
+        code = f"#!lua name={name}\nredis.register_function('{name}', function() return {version} end)"
+        assert side("FUNCTION", "LOAD", "REPLACE", code) == name.encode()
+
+    load(move.source, "kept", 1)
+    load(move.source, "gone", 1)
+    load(move.target, "other", 1)
+    assert "has functions already" in move.run(code=1)
+    do(move.target, "FUNCTION FLUSH")
+    move.run("--no-follow")
+    load(move.source, "kept", 2)
+    do(move.source, "FUNCTION DELETE gone")
+    move.run("--no-follow")
+    assert move.target("FCALL", "kept", 0) == 2 and "not found" in move.target("FCALL", "gone", 0)
+    load(move.target, "kept", 3)
+    assert 'name=kept" differs' in move.run("--cutover", code=1)
+    move.run("--cutover", "--recopy")
+    assert move.target("FCALL", "kept", 0) == 2
+    move.check_way_out()
+
+
 def with_gap(move):
     do(move.source, "CONFIG SET repl-backlog-size 16384 repl-diskless-sync no; SET timed 1 EX 9000")
     move.run("--no-follow")
@@ -62,12 +84,13 @@ def by_scan(move):
     assert "WRONGPASS" in output and "secret" not in output, output
     move.address = move.address.replace("secret", "p%40ss")
     output = move.run(code=1)
-    for text in '"cairn:import"', '"huge"', '"wide"', "name=lib", "database 17", "command swapdb", "writers must stop":
+    for text in '"cairn:import"', '"huge"', '"wide"', "database 17", "command swapdb", "writers must stop":
         assert text in output, (text, output)
     assert move.target("DBSIZE") == 0
     assert "later writes are not followed" in move.run("--skip-refused")
     move.run("--cutover", "--skip-refused")
     do(source, "DEL cairn:import huge wide")
+    assert move.target("FCALL", "f", 0) == 1
     assert_same(source, move.target)
 
 
@@ -108,7 +131,7 @@ def abandoned(move):
 with Cluster(sys.argv[1]) as cluster:
     outsider = Connection(cluster.port)
     do(outsider, "SET outsider 1; SELECT 3; SET outsider 1")
-    for case in as_replica, with_gap, by_scan, from_file, abandoned:
+    for case in as_replica, with_functions, with_gap, by_scan, from_file, abandoned:
         with move_from(cluster.nodes[0], "redis-server", "--databases", "20") as current:
             case(current)
     assert outsider("KEYS", "*") == [b"outsider"]

@@ -145,6 +145,7 @@ def fill(project):
     sql(project, *SCHEMA)
     keys(project).set("k", "secret")
     keys(project, 3).rpush("list", 1, 2)
+    keys(project).function_load("#!lua name=lib\nredis.register_function('one', function() return 1 end)", replace=True)
     for table in KEY_TABLES:
         keys(project).execute_command("TABLE", "CREATE", table, "partitions", 1)
         sql(project, f"SELECT cairn.set_key('{table}', 'k', '{table}')")
@@ -168,7 +169,7 @@ def fill(project):
 def content(project):
     with mongo(project) as client:
         return [*(sql(project, query) for query in QUERIES), keys(project).get("k"),
-                keys(project, 3).lrange("list", 0, -1),
+                keys(project, 3).lrange("list", 0, -1), keys(project).fcall("one", 0),
                 list(client.app.items.find().hint("v_1")), cql(project, "SELECT * FROM wide.t"),
                 hash(aws(project, "s3").get_object(Bucket="uploads", Key="a")["Body"].read()),
                 aws(project, "dynamodb").scan(TableName="items")["Items"]]

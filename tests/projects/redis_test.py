@@ -72,7 +72,7 @@ class Tenant:
     def state(self):
         return [sorted(self.client.call("KEYS *")), *self.do(
             *(f"{command} {key}" for key in KEYS for command in ("dump", "pttl")), "TABLE LIST", "TABLE SHOW ordered",
-            "CONFIG GET *", "SELECT 1", "GET string", "SELECT 0", "INFO errorstats keyspace",
+            "CONFIG GET *", "SELECT 1", "GET string", "SELECT 0", "INFO errorstats keyspace", "FUNCTION LIST",
             "SCRIPT EXISTS " + sha_of(f'return "{self.mark}"'))]
 
     def heard(self):

@@ -1,6 +1,6 @@
 """The steps of workloads and transcripts: one line each, run against one node.
 
-    redis TABLE COMMAND [ARGUMENT …]    a Redis command on a table
+    redis TABLE COMMAND [ARGUMENT …]    a Redis command on a table; \\n in a word is a newline
     cairn COMMAND [ARGUMENT …]          the command line; $address is the node's address, and $login the user of a URL
     http METHOD PATH [BODY]             a request to the node's port
     cql STATEMENT                       a CQL statement
@@ -74,7 +74,7 @@ def run_redis(node: Node, table: str, *words: str) -> Outcome:
         if word == ";":
             commands.append([])
         else:
-            commands[-1].append(word)
+            commands[-1].append(word.replace("\\n", "\n"))
     with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as peer, peer.makefile("rb") as stream:
         for command in commands:
             peer.sendall(encode_command(command))

@@ -81,10 +81,11 @@ COMMANDS = {name: users for users, names in [
     (OWN, """table|create table|alter table|drop table|repartition table|cancel-repartition table|assign
         table|unassign table|salt table|unsalt"""),
     (MONITOR, "client|list config|get slowlog|len"),
-    (CLUSTER_READ, "slowlog|get replconf sync"),
+    (CLUSTER_READ, "slowlog|get replconf sync function|list function|dump"),
     (CLUSTER_WRITE, "flushall"),
     (ADMIN, """swapdb client|kill client|pause client|unpause client|unblock config|set config|resetstat config|rewrite
-        script|flush script|kill function|flush monitor slowlog|reset"""),
+        script|flush script|kill monitor slowlog|reset
+        function|load function|restore function|delete function|flush function|kill"""),
 ] for name in names.split()}
 
 S3 = {name: users for users, names in [

@@ -212,7 +212,8 @@ static void test_commands_cover_the_door(void **state)
     size_t missing = 0;
     const struct command *c;
     for (size_t at = 0; command_each(&at, &c);) {
-        bool exempt = c->scope != SCOPE_DOOR || is_of_sentinel(c);
+        bool exempt = c->scope != SCOPE_DOOR || is_of_sentinel(c) ||
+                      strncmp(c->name, "function|", 9) == 0; /* tests/redis/functions_test.py */
         for (size_t i = 0; i < ARRAY_COUNT(none); i++) exempt = exempt || strcmp(c->name, none[i]) == 0;
         static const char *const always_refused[] = {"client|caching", "config|rewrite", "cluster|links", "script|kill",
                                                      "cluster|replicas" /* of a node that is not there */};

@@ -47,12 +47,19 @@ bool resp_command_keys(const struct command *command, const struct bytes *argv, 
 
 static void unknown_command(const struct bytes *argv, size_t argc, struct buf *out)
 {
-    static const char *const left_out[] = {"fcall", "fcall_ro", "migrate"};
+    static const struct {
+        const char *name, *why; /* a name that ends with a dot is the prefix of a module's commands */
+    } left_out[] = {{"migrate", "no MIGRATE; use DUMP and RESTORE"},
+                    {"ft.", "no Redis search; use SQL's or MongoDB's indexes"},
+                    {"ts.", "no Redis time series; use a stream, or SQL"}};
     struct buf text = {0};
     for (size_t i = 0; i < ARRAY_COUNT(left_out); i++) {
-        if (!bytes_equal_nocase(argv[0], left_out[i])) continue;
-        resp_put_errorf(out, "ERR unknown command '%s': Cairn has %s", left_out[i],
-                        i < 2 ? "no functions; use EVAL" : "no MIGRATE; use DUMP and RESTORE");
+        size_t length = strlen(left_out[i].name);
+        bool is_prefix = left_out[i].name[length - 1] == '.' && argv[0].n > length;
+        if (!bytes_equal_nocase(is_prefix ? bytes_of(argv[0].p, length) : argv[0], left_out[i].name)) continue;
+        struct bytes shown = is_prefix ? argv[0] : bytes_str(left_out[i].name);
+        resp_put_errorf(out, "ERR unknown command '%.*s': Cairn has %s", (int)MIN(shown.n, 128), (const char *)shown.p,
+                        left_out[i].why);
         return;
     }
     buf_put_bytes(&text, BYTES_LIT("ERR unknown command '"));
@@ -72,11 +79,6 @@ static void unknown_command(const struct bytes *argv, size_t argc, struct buf *o
 static void unknown_subcommand(const struct command *command, struct bytes sub, struct buf *out)
 {
     char upper[40];
-    if (strcmp(command->name, "function") == 0) {
-        resp_put_errorf(out, "ERR unknown subcommand '%.*s': Cairn has no functions; use EVAL", (int)MIN(sub.n, 128),
-                        (const char *)sub.p);
-        return;
-    }
     size_t n = strlen(command->name);
     for (size_t i = 0; i <= n; i++) {
         char ch = command->name[i];

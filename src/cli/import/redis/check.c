@@ -33,6 +33,12 @@ bool redis_takes_entry(struct redis_import *im)
     return entry->kind == RDB_ENTRY_KEY && entry->database < TABLE_DATABASES && refusal_of(im, entry) == NULL;
 }
 
+bool redis_takes_library(const struct redis_import *im)
+{
+    enum { LIBRARY_BYTES_MAX = 1 << 20 };
+    return im->snapshot.entry.kind == RDB_ENTRY_FUNCTIONS && im->snapshot.entry.name.n <= LIBRARY_BYTES_MAX;
+}
+
 static bool check_room(struct redis_import *im, uint64_t wanted)
 {
     const char *info;
@@ -50,6 +56,7 @@ bool redis_check_snapshot(struct redis_import *im)
 {
     const struct rdb_entry *entry = &im->snapshot.entry;
     uint64_t wanted = 1, last_refused = 0;
+    bool has_libraries = false;
     struct error err;
     char count[32];
     im->key_count = 0;
@@ -60,7 +67,10 @@ bool redis_check_snapshot(struct redis_import *im)
         if (redis_takes_entry(im)) {
             wanted |= 1u << entry->database;
         } else if (entry->kind == RDB_ENTRY_FUNCTIONS) {
-            import_refuse(im->run, "the functions of \"%.*s\": Cairn has EVAL, but no FCALL", SHOWN(entry->name));
+            has_libraries = true;
+            if (!redis_takes_library(im))
+                import_refuse(im->run, "the library \"%.*s\": it is larger than 1 MiB",
+                              SHOWN(redis_library_title(entry->name)));
         } else if (entry->database < TABLE_DATABASES) {
             import_refuse(im->run, "the key \"%.*s\" of database %" PRIu64 ": %s%s", SHOWN(entry->name),
                           entry->database, refusal_of(im, entry), entry->module);
@@ -72,5 +82,11 @@ bool redis_check_snapshot(struct redis_import *im)
     }
     if (rdb_file_verify(&im->snapshot, &err) != ST_OK) return import_fail(im->run, "the RDB file: %s", err.text);
     say("Checked %s keys; %zu refused.", cli_thousands(im->key_count, count), im->run->refused);
+    if (has_libraries && im->run->stage == IMPORT_ABSENT) {
+        if (!redis_has_library(im, NULL, &has_libraries)) return false;
+        if (has_libraries)
+            return import_fail(im->run,
+                               "Cairn has functions already. Run FUNCTION FLUSH, or import into a new project");
+    }
     return check_room(im, wanted);
 }

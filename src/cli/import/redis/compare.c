@@ -289,6 +289,18 @@ static bool judge_keys(struct comparison *c)
     return c->ok && redis_next_entry(c->im);
 }
 
+/* A difference counts for database 0. */
+static bool judge_library(struct comparison *c, struct bytes code)
+{
+    bool is_equal;
+    if (!redis_has_library(c->im, &code, &is_equal)) return false;
+    if (is_equal) return true;
+    say("the library \"%.*s\" differs, or is missing in Cairn", SHOWN(redis_library_title(code)));
+    c->of[0].different++;
+    c->differences++;
+    return !c->repairs || redis_load_library(c->im, code);
+}
+
 static bool compare_snapshot(struct comparison *c)
 {
     struct redis_import *im = c->im;
@@ -297,6 +309,7 @@ static bool compare_snapshot(struct comparison *c)
     im->snapshot.next = (struct rdb_place){0};
     for (uint64_t count = 0; c->ok && redis_next_entry(im); count++) {
         if (entry->kind == RDB_ENTRY_END) return judge_keys(c) && redis_commit(im);
+        if (redis_takes_library(im) && !judge_library(c, entry->name)) return false;
         if (!redis_takes_entry(im)) continue;
         bool ends_round = entry->database != c->database || BUF_COUNT(c->keys, struct asked_key) == REDIS_PAGE_KEYS;
         if ((ends_round && !judge_keys(c)) || !redis_claim(im, entry->database)) return false;

@@ -144,6 +144,7 @@ static bool copy_rest(struct redis_import *im, struct pass *pass)
             pass->keys_without_lanes = 0;
         }
         if (entry->kind == RDB_ENTRY_END) return true;
+        if (redis_takes_library(im) && !redis_load_library(im, entry->name)) return false;
         if (!redis_takes_entry(im)) continue;
         bool is_new = entry->place.offset >= pass->counted_to;
         pass->count += is_new;

@@ -149,7 +149,8 @@ void redis_name_origin(struct redis_import *im); /* sets start.origin of a file'
 /* ---- check.c ---- */
 
 bool redis_check_snapshot(struct redis_import *im);
-bool redis_takes_entry(struct redis_import *im);
+bool redis_takes_entry(struct redis_import *im); /* a key */
+bool redis_takes_library(const struct redis_import *im);
 
 /* ---- copy.c ---- */
 
@@ -163,6 +164,13 @@ struct redis_item redis_take_item(struct reader *items, uint8_t type);
 void redis_stream_payload(const struct rdb_value *last_piece, struct buf *out);
 bool redis_copy_entry(struct redis_import *im, bool replaces);
 bool redis_copy_snapshot(struct redis_import *im);
+
+/* ---- functions.c ---- */
+
+struct bytes redis_library_title(struct bytes code); /* its first line */
+bool redis_load_library(struct redis_import *im, struct bytes code);
+bool redis_replay_function(struct redis_import *im, const struct bytes *argv, size_t argc);
+bool redis_has_library(struct redis_import *im, const struct bytes *code, bool *out); /* in Cairn; NULL: any */
 
 /* ---- lanes.c ---- */
 

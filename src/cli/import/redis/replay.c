@@ -167,6 +167,8 @@ static bool replay_copy(struct replay *r)
     return at < r->argc ? copy_across(r, r->argv[at], r->argv[2]) : queue(r);
 }
 
+static bool replay_function(struct replay *r) { return redis_replay_function(r->im, r->argv, r->argc); }
+
 /* ---- all commands ---- */
 
 static const struct rule {
@@ -186,6 +188,7 @@ static const struct rule {
     {"flushall", 1, replay_flush},
     {"move", 3, replay_move},
     {"copy", 3, replay_copy},
+    {"function", 2, replay_function},
     {"multi"},
     {"exec"},
     {"ping"},
@@ -206,7 +209,9 @@ static bool apply(struct replay *r)
     if (has_word(r, 0, "replconf")) im->is_asked_for_offset = true;
     if (replay == NULL) return true;
     if (r->database >= TABLE_DATABASES)
-        return has_word(r, 0, "flushall") ? replay(r) : pass_over(r, "Cairn has the databases 0 to 15");
+        return has_word(r, 0, "flushall") || replay == replay_function
+                   ? replay(r)
+                   : pass_over(r, "Cairn has the databases 0 to 15");
     return im->now.offset < im->batches[r->database].stored.applied || replay(r);
 }
 

@@ -149,7 +149,7 @@ static bool receive_functions(struct redis_import *im)
     redis_send(&im->source, "FUNCTION DUMP");
     if (!redis_link_reply(&im->source, &reply)) return false;
     struct reply_part dump = redis_next(&reply);
-    if (dump.type == '-') say("note: the source forbids FUNCTION DUMP, so its functions are not checked");
+    if (dump.type == '-') say("note: the source forbids FUNCTION DUMP, so its functions are not copied");
     return dump.type != '$' || dump.text.n <= RDB_FOOTER_BYTES ||
            spool(im, bytes_of(dump.text.p, dump.text.n - RDB_FOOTER_BYTES));
 }

@@ -95,7 +95,8 @@ static bool next_use(const char **info, struct command_use *out)
 /* Operators run these, for example to move slots. An application does not miss them. */
 static bool is_for_operators(struct bytes name)
 {
-    static const char *const names[] = {"migrate", "restore-asking", "trimslots", "pfdebug", "lolwut"};
+    static const char *const names[] = {"migrate", "restore-asking", "trimslots",
+                                        "pfdebug", "lolwut",         "function|stats"};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++)
         if (bytes_equal_nocase(name, names[i])) return true;
     return false;
@@ -107,7 +108,7 @@ static bool classify(struct redis_link *link, struct command_use *use)
     const struct command *command = command_find(use->name);
     struct bytes reply;
     use->is_lacking = (command == NULL && !is_for_operators(use->name)) || bytes_equal_nocase(use->name, "swapdb");
-    if (command != NULL) {
+    if (command != NULL && !redis_begins(use->name, "function|")) {
         use->writes = (command->flags & (COMMAND_WRITE | COMMAND_RUNS_SCRIPT)) == COMMAND_WRITE;
         return true;
     }

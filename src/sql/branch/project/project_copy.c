@@ -1,7 +1,7 @@
 /* project_copy.c - see project_copy.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- *   list the tables ─► hold ─► choose the moment ─► list them again ─► buckets, keys, databases, documents, topics
+ *   list the tables ─► hold ─► choose the moment ─► list them again ─► buckets, keys, databases, functions, documents, topics
  *
  * The copies keep their names, oids and ids, and no row has the id of a table, so rows need no translation. Two tables are left out.
  * Jobs belong to the source, and only continuous views get new ones. Without the records of branches with suffixed names, their parts
@@ -19,6 +19,7 @@
 #include "document/collection.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_project_hold.h"
+#include "model/kv/kv_functions.h"
 #include "router/admin/table_change.h"
 #include "sql/branch/project/mask_list.h"
 #include "sql/branch/project/project_copy_internal.h"
@@ -294,6 +295,33 @@ static enum status choose_moment(struct branching *b, struct buf *out_parts)
 
 /* ---- all of it ---- */
 
+static enum status put_functions(struct data_session *publisher, void *branching, struct error *err)
+{
+    struct branching *b = branching;
+    const struct data_row *rows = NULL;
+    uint32_t source = 0, target = 0;
+    enum status st = data_internal_table_open(b->reader, FUNCTION_TABLE, &source, err);
+    if (st == ST_OK) st = data_internal_table(publisher, FUNCTION_TABLE, &target, err);
+    if (st != ST_OK) return st;
+    struct data_cursor *cursor = data_scan(b->reader, source, (struct data_range){0}, 0, 0);
+    for (size_t count = 1; st == ST_OK && count != 0;) {
+        st = data_next(cursor, &rows, &count, err);
+        for (size_t i = 0; st == ST_OK && i < count; i++)
+            st = data_put(publisher, target, rows[i].key, rows[i].value, err);
+    }
+    data_cursor_close(cursor);
+    return st;
+}
+
+/* Redis's libraries are few enough for one transaction. */
+static enum status copy_functions(struct branching *b)
+{
+    uint32_t table;
+    if (data_internal_table_find(data_of(b->reader), FUNCTION_TABLE, &table) != ST_OK) return ST_OK;
+    enum status st = txn_run(b->publisher, TXN_READ_COMMITTED, put_functions, b, &b->work->err);
+    return st == ST_TOO_OLD ? error_set(&b->work->err, st, "that time is beyond the history of Redis's functions") : st;
+}
+
 static enum status copy_documents_and_topics(struct branching *b)
 {
     uint32_t table;
@@ -335,6 +363,7 @@ static enum status copy_all(struct branching *b)
     buf_deinit(&databases);
     if (st == ST_OK) st = drop_hold(b, KEYS_HOLD);
     if (st == ST_OK) st = drop_hold(b, FILES_HOLD);
+    if (st == ST_OK) st = copy_functions(b);
     return st == ST_OK ? copy_documents_and_topics(b) : st;
 }
 

@@ -109,7 +109,14 @@ DOOR_HANDLER(cmd_script_load);
 DOOR_HANDLER(cmd_script_exists);
 DOOR_HANDLER(cmd_script_flush);
 DOOR_HANDLER(cmd_script_kill);
+
+/* script/function_command.c */
+DOOR_HANDLER(cmd_function_load);
+DOOR_HANDLER(cmd_function_delete);
 DOOR_HANDLER(cmd_function_flush);
+DOOR_HANDLER(cmd_function_restore);
+DOOR_HANDLER(cmd_function_list);
+DOOR_HANDLER(cmd_function_dump);
 #undef DOOR_HANDLER
 
 /* script/script_redis.c: what these commands do when a script calls them. */

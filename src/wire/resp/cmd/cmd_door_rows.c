@@ -11,6 +11,7 @@
 #define TABLE_CHANGE (COMMAND_ADMIN | COMMAND_NO_MULTI)
 #define SUBSCRIBES   (COMMAND_VERSION_2 | COMMAND_NO_MULTI | COMMAND_SUBSCRIBED)
 #define ASKS_PEERS   (COMMAND_VERSION_2 | COMMAND_APART)
+#define OF_FUNCTIONS (COMMAND_VERSION_2 | COMMAND_APART | BARRIER)
 #define FOLLOWS      (COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_NO_MULTI | COMMAND_NEEDS_CATALOG)
 #define SCANS        (COMMAND_NEEDS_CATALOG | COMMAND_APART)
 #define LISTS_NODES  (COMMAND_NEEDS_CATALOG | COMMAND_ADMIN)
@@ -194,9 +195,22 @@ const struct command commands_door[] = {
     DOOR_ROW("script|kill", 2, SCRIPTING, ASKS_PEERS | BARRIER, NO_KEYS, GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT,
              cmd_script_kill),
     DOOR_ROW("script|help", 2, SCRIPTING, 0, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_help),
-    CONTAINER_ROW("function", CONNECTION),
-    DOOR_ROW("function|flush", -2, CONNECTION, 0, NO_KEYS, GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT,
-             cmd_function_flush),
+    CONTAINER_ROW("function", SCRIPTING),
+    DOOR_ROW("function|load", -3, SCRIPTING, OF_FUNCTIONS, NO_KEYS, GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT,
+             cmd_function_load),
+    DOOR_ROW("function|restore", -3, SCRIPTING, OF_FUNCTIONS, NO_KEYS, GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT,
+             cmd_function_restore),
+    DOOR_ROW("function|delete", 3, SCRIPTING, OF_FUNCTIONS, NO_KEYS, GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT,
+             cmd_function_delete),
+    DOOR_ROW("function|flush", -2, SCRIPTING, COMMAND_NEEDS_CATALOG | COMMAND_APART | BARRIER, NO_KEYS,
+             GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT, cmd_function_flush),
+    DOOR_ROW("function|list", -2, SCRIPTING, OF_FUNCTIONS, NO_KEYS, GRANT(CLUSTER, MAY_READ), NO_SCRIPT,
+             cmd_function_list),
+    DOOR_ROW("function|dump", 2, SCRIPTING, OF_FUNCTIONS, NO_KEYS, GRANT(CLUSTER, MAY_READ), NO_SCRIPT,
+             cmd_function_dump),
+    DOOR_ROW("function|kill", 2, SCRIPTING, ASKS_PEERS | BARRIER, NO_KEYS, GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT,
+             cmd_script_kill),
+    DOOR_ROW("function|help", 2, SCRIPTING, 0, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_help),
     DOOR_ROW("monitor", 1, CONNECTION, COMMAND_VERSION_2 | COMMAND_NO_MULTI | COMMAND_ADMIN | BARRIER, NO_KEYS,
              GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT, cmd_monitor),
     DOOR_ROW("replconf", -1, SERVER, COMMAND_ADMIN, NO_KEYS, GRANT(CLUSTER, MAY_READ), NO_SCRIPT, cmd_replconf),

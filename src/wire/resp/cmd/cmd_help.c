@@ -247,6 +247,25 @@ static const char *const script_help[] = {
     "    Prints this help.",
     NULL,
 };
+static const char *const function_help[] = {
+    "LOAD [REPLACE] <code>",
+    "    Store a library of functions for all nodes.",
+    "DELETE <library>",
+    "    Delete a library.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Delete all libraries.",
+    "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
+    "    Show the libraries and their functions.",
+    "DUMP",
+    "    Return all libraries, for RESTORE.",
+    "RESTORE <payload> [FLUSH|APPEND|REPLACE]",
+    "    Load the libraries that DUMP has returned.",
+    "KILL",
+    "    Stop the functions and scripts that have run for a second or more. They have no effect.",
+    "HELP",
+    "    Prints this help.",
+    NULL,
+};
 static const char *const slowlog_help[] = {
     "GET [<count>]",
     "    Show the newest slow commands of this node: 10 by default, all for -1.",
@@ -281,7 +300,8 @@ static const struct {
                   {"table", "TABLE", table_help},          {"xgroup", "XGROUP", xgroup_help},
                   {"xinfo", "XINFO", xinfo_help},          {"pubsub", "PUBSUB", pubsub_help},
                   {"script", "SCRIPT", script_help},       {"slowlog", "SLOWLOG", slowlog_help},
-                  {"memory", "MEMORY", memory_help},       {"acl", "ACL", acl_help}};
+                  {"memory", "MEMORY", memory_help},       {"acl", "ACL", acl_help},
+                  {"function", "FUNCTION", function_help}};
 
 void cmd_help(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {

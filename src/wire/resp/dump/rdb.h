@@ -96,6 +96,8 @@ enum rdb_outcome rdb_take_value(struct reader *in, uint8_t type, uint16_t versio
 uint64_t rdb_take_length(struct reader *in);
 struct bytes rdb_take_string(struct reader *in, uint64_t bytes_max, struct buf *room); /* lies in `in` or in `room` */
 void rdb_put_length(struct buf *out, uint64_t length);
+void rdb_put_footer(struct buf *out, size_t start, uint16_t version); /* of the payload that begins at `start` */
+bool rdb_take_footer(struct bytes *payload, uint16_t *out_version);   /* false: as RDB_BAD_FOOTER */
 bool rdb_knows_version(uint16_t version);
 bool rdb_knows_type(uint8_t type, uint16_t version);
 

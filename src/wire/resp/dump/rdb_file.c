@@ -154,13 +154,6 @@ static bool take_prefix(struct rdb_file *file, struct reader *in, uint8_t opcode
     return true;
 }
 
-static struct bytes first_line(struct bytes text)
-{
-    size_t length = 0;
-    while (length < text.n && text.p[length] != '\n') length++;
-    return bytes_of(text.p, length);
-}
-
 enum status rdb_file_next(struct rdb_file *file, struct error *err)
 {
     struct rdb_entry *entry = &file->entry;
@@ -177,7 +170,7 @@ enum status rdb_file_next(struct rdb_file *file, struct error *err)
     entry->kind = opcode == OPCODE_EOF         ? RDB_ENTRY_END
                   : opcode == OPCODE_FUNCTIONS ? RDB_ENTRY_FUNCTIONS
                                                : RDB_ENTRY_KEY;
-    if (opcode == OPCODE_FUNCTIONS) entry->name = first_line(take_text(file, &in));
+    if (opcode == OPCODE_FUNCTIONS) entry->name = take_text(file, &in);
     else if (opcode < OPCODE_FIRST) st = take_key(file, &in, opcode, err);
     else if (opcode != OPCODE_EOF)
         st = error_set(err, ST_UNSUPPORTED, "Cairn does not know the RDB opcode %u, after byte %llu", opcode, offset);
@@ -220,6 +213,20 @@ void rdb_file_put_key(struct buf *out, uint8_t type, struct bytes key, uint64_t 
     buf_put_u8(out, type);
     rdb_put_length(out, key.n);
     buf_put_bytes(out, key);
+}
+
+void rdb_file_put_library(struct buf *out, struct bytes code)
+{
+    buf_put_u8(out, OPCODE_FUNCTIONS);
+    rdb_put_length(out, code.n);
+    buf_put_bytes(out, code);
+}
+
+bool rdb_file_take_library(struct reader *in, uint64_t bytes_max, struct buf *room, struct bytes *out_code)
+{
+    if (reader_u8(in) != OPCODE_FUNCTIONS) return false;
+    *out_code = rdb_take_string(in, bytes_max, room);
+    return !in->failed;
 }
 
 void rdb_file_put_end(struct buf *out) { buf_put_u8(out, OPCODE_EOF); }

@@ -25,7 +25,7 @@ struct rdb_entry {
     enum rdb_entry_kind kind;
     struct rdb_place place; /* from which it can be read again */
     uint64_t database;
-    struct bytes name;        /* the key, or the first line of a library of functions */
+    struct bytes name;        /* the key, or the code of a library of functions */
     uint64_t deadline_ms;     /* 0: none */
     enum rdb_outcome outcome; /* RDB_OK, RDB_TOO_LARGE or RDB_UNSUPPORTED */
     char module[10];          /* the name of a module's type, or empty */
@@ -59,6 +59,9 @@ void rdb_file_put_header(struct buf *out, uint16_t version);
 void rdb_file_put_database(struct buf *out, uint64_t database);
 /* `type` is the first byte of a payload of DUMP. The caller appends the rest of that, without the footer. */
 void rdb_file_put_key(struct buf *out, uint8_t type, struct bytes key, uint64_t deadline_ms);
+/* A payload of FUNCTION DUMP is a series of libraries too, with a footer. The code that is taken lies in `in` or in `room`. */
+void rdb_file_put_library(struct buf *out, struct bytes code);
+bool rdb_file_take_library(struct reader *in, uint64_t bytes_max, struct buf *room, struct bytes *out_code);
 void rdb_file_put_end(struct buf *out); /* the caller appends the checksum as u64, or 0 for none */
 
 #endif

@@ -525,16 +525,24 @@ static void take_value(struct parser *p, uint8_t type, uint16_t version)
     buf_deinit(&p->packed);
 }
 
+bool rdb_take_footer(struct bytes *payload, uint16_t *out_version)
+{
+    if (payload->n < RDB_FOOTER_BYTES) return false;
+    const uint8_t *footer = payload->p + payload->n - RDB_FOOTER_BYTES;
+    *out_version = get_u16(footer);
+    if (!rdb_knows_version(*out_version) ||
+        get_u64(footer + 2) != rdb_checksum(bytes_of(payload->p, payload->n - sizeof(uint64_t))))
+        return false;
+    payload->n -= RDB_FOOTER_BYTES;
+    return true;
+}
+
 enum rdb_outcome rdb_read(struct bytes payload, struct rdb_limits limits, struct rdb_value *out)
 {
+    uint16_t version;
     *out = (struct rdb_value){0};
-    if (payload.n < RDB_FOOTER_BYTES) return RDB_BAD_FOOTER;
-    const uint8_t *footer = payload.p + payload.n - RDB_FOOTER_BYTES;
-    uint16_t version = get_u16(footer);
-    if (!rdb_knows_version(version) ||
-        get_u64(footer + 2) != rdb_checksum(bytes_of(payload.p, payload.n - sizeof(uint64_t))))
-        return RDB_BAD_FOOTER;
-    struct parser p = {.in = reader_of(bytes_of(payload.p, payload.n - RDB_FOOTER_BYTES)), limits, .value = out};
+    if (!rdb_take_footer(&payload, &version)) return RDB_BAD_FOOTER;
+    struct parser p = {.in = reader_of(payload), limits, .value = out};
     uint8_t type = reader_u8(&p.in);
     take_value(&p, type, version);
     return p.outcome == RDB_OK && !reader_done(&p.in) ? RDB_BAD_DATA : p.outcome;

@@ -231,8 +231,14 @@ void rdb_write(const struct rdb_value *value, struct buf *out)
     } else {
         (value->type == KV_HASH ? put_hash : value->type == KV_STREAM ? put_stream : put_members)(value, out);
     }
-    buf_put_u16(out, value->has_deadlines       ? VERSION_OF_REDIS_7_4
-                     : value->type == KV_STREAM ? VERSION_OF_REDIS_7_0
-                                                : VERSION_OF_REDIS_5);
+    rdb_put_footer(out, start,
+                   value->has_deadlines       ? VERSION_OF_REDIS_7_4
+                   : value->type == KV_STREAM ? VERSION_OF_REDIS_7_0
+                                              : VERSION_OF_REDIS_5);
+}
+
+void rdb_put_footer(struct buf *out, size_t start, uint16_t version)
+{
+    buf_put_u16(out, version);
     buf_put_u64(out, rdb_checksum(bytes_of(out->p + start, out->n - start)));
 }

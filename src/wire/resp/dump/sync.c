@@ -14,6 +14,7 @@
 #include "wire/resp/dump/rdb_file.h"
 #include "wire/resp/resp_branch.h"
 #include "wire/resp/resp_program.h"
+#include "wire/resp/script/function_store.h"
 
 /* Redis 7.0 refuses a later version. Later releases read their own types of values whatever the header says. */
 enum { FILE_VERSION = 10 };
@@ -155,6 +156,19 @@ static enum status send_table(struct sync *s, size_t index)
     return st;
 }
 
+static enum status put_functions(struct data_session *session, void *ctx, struct error *err)
+{
+    struct sync *s = ctx;
+    struct function_store store;
+    buf_clear(&s->part);
+    rdb_file_put_header(&s->part, FILE_VERSION);
+    enum status st = function_store_open(&store, &s->program, FUNCTIONS_READ);
+    if (st == ST_OK) st = function_put_libraries(&store, &s->part);
+    function_store_close(&store);
+    if (st != ST_OK) *err = s->program.err;
+    return st;
+}
+
 static enum status send_file(struct sync *s)
 {
     char mark[RDB_MARK_BYTES + 1] = "";
@@ -162,7 +176,7 @@ static enum status send_file(struct sync *s)
     buf_printf(&s->part, "$EOF:%s\r\n", mark);
     enum status st = send_part(s);
     s->checksum = 0;
-    rdb_file_put_header(&s->part, FILE_VERSION);
+    if (st == ST_OK) st = txn_run(s->program.session, TXN_READ_COMMITTED, put_functions, s, &s->program.err);
     for (size_t i = 0; st == ST_OK && i < s->table_count; i++) st = send_table(s, i);
     if (st != ST_OK) return st;
     rdb_file_put_end(&s->part);

@@ -1,4 +1,4 @@
-/* script_command.c - EVAL, EVALSHA and SCRIPT, and the cache of script texts.
+/* script_command.c - EVAL, EVALSHA, FCALL and SCRIPT, and the cache of script texts.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Each shard keeps the texts that it has seen. One that lacks a text asks all others, so a script is known to the cluster for as long
@@ -14,6 +14,7 @@
 #include "wire/resp/command_build.h"
 #include "wire/resp/command_row.h"
 #include "wire/resp/resp_peers.h"
+#include "wire/resp/script/function_store.h"
 #include "wire/resp/script/script_internal.h"
 
 #define TEXTS_MAX              16384u
@@ -56,7 +57,7 @@ void script_sha(struct bytes text, char out[SCRIPT_SHA_TEXT + 1])
 
 /* ---- the cache ---- */
 
-static struct row_node *find_text(struct resp_door *d, struct bytes sha)
+struct row_node *script_find_text(struct resp_door *d, struct bytes sha)
 {
     struct resp_scripts *all = script_all(d);
     uint8_t lower[SCRIPT_SHA_TEXT];
@@ -81,10 +82,10 @@ static void forget_old_texts(struct resp_scripts *all)
     }
 }
 
-static void keep_text(struct resp_door *d, struct bytes sha, struct bytes text)
+void script_keep_text(struct resp_door *d, struct bytes sha, struct bytes text)
 {
     struct resp_scripts *all = script_all(d);
-    if (find_text(d, sha) != NULL || text.n > SCRIPT_TEXT_MAX) return;
+    if (script_find_text(d, sha) != NULL || text.n > SCRIPT_TEXT_MAX) return;
     size_t bytes_max = d->project == PROJECT_DEFAULT ? TEXT_BYTES_MAX : PROJECT_TEXT_BYTES_MAX;
     if (all->texts.count >= TEXTS_MAX || all->text_bytes > bytes_max) forget_old_texts(all);
     row_tree_put(&all->texts, sha, text)->number = ++all->uses;
@@ -95,20 +96,20 @@ static void keep_text(struct resp_door *d, struct bytes sha, struct bytes text)
 PEERS_ANSWER(script_answer_store)
 {
     struct bytes sha = reader_bytes(body, SCRIPT_SHA_TEXT);
-    if (!body->failed) keep_text(d, sha, reader_bytes(body, reader_left(body)));
+    if (!body->failed) script_keep_text(d, sha, reader_bytes(body, reader_left(body)));
 }
 
 /* Body: SHA-1. Answer: the text (lp), once for each node that has it. */
 PEERS_ANSWER(script_answer_fetch)
 {
-    const struct row_node *found = find_text(d, reader_bytes(body, SCRIPT_SHA_TEXT));
+    const struct row_node *found = script_find_text(d, reader_bytes(body, SCRIPT_SHA_TEXT));
     if (found != NULL && out->n == 0) buf_put_lp(out, found->value);
 }
 
 /* Body: SHA-1s, lp each. Answer: a byte for each. */
 PEERS_ANSWER(script_answer_exists)
 {
-    while (reader_left(body) != 0) buf_put_u8(out, find_text(d, reader_lp(body)) != NULL);
+    while (reader_left(body) != 0) buf_put_u8(out, script_find_text(d, reader_lp(body)) != NULL);
 }
 
 PEERS_ANSWER(script_answer_flush)
@@ -206,22 +207,16 @@ void cmd_script_exists(struct resp_conn *c, const struct bytes *argv, size_t arg
     buf_deinit(&body);
 }
 
-static bool flush_options_valid(const struct bytes *argv, size_t argc)
+bool script_flush_options_valid(const struct bytes *argv, size_t argc)
 {
     return argc == 2 || (argc == 3 && (command_word(argv[2], "sync") || command_word(argv[2], "async")));
 }
 
 void cmd_script_flush(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    if (flush_options_valid(argv, argc)) resp_peers_command(c, PEERS_SCRIPT_FLUSH, BYTES_LIT(""), peers_reply_ok);
+    if (script_flush_options_valid(argv, argc))
+        resp_peers_command(c, PEERS_SCRIPT_FLUSH, BYTES_LIT(""), peers_reply_ok);
     else resp_put_errorf(resp_conn_out(c), "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-}
-
-/* There are no functions, so there are none to remove. */
-void cmd_function_flush(struct resp_conn *c, const struct bytes *argv, size_t argc)
-{
-    if (flush_options_valid(argv, argc)) resp_put_ok(resp_conn_out(c));
-    else resp_put_errorf(resp_conn_out(c), "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
 }
 
 static void reply_killed(struct resp_conn *c, struct bytes body, struct bytes answers, struct buf *out)
@@ -244,7 +239,8 @@ static enum status run(struct resp_program *p, const char *sha, struct bytes tex
 {
     uint64_t keys = 0;
     bytes_to_u64(argv[2], &keys);
-    struct script_call call = {bytes_str(sha), text, argv + 3, keys, argc - 3 - keys, is_read_only(argv[0])};
+    struct script_call call = {
+        bytes_str(sha), text, argv + 3, keys, argc - 3 - keys, is_read_only(argv[0]) ? SCRIPT_READ_ONLY : 0};
     return script_execute(p, &call, out);
 }
 
@@ -252,9 +248,9 @@ static enum status run_eval(struct resp_program *p, const struct bytes *argv, si
 {
     char sha[SCRIPT_SHA_TEXT + 1];
     script_sha(argv[1], sha);
-    if (find_text(p->door, bytes_str(sha)) == NULL && !script_compiles(p->door, bytes_str(sha), argv[1], out))
+    if (script_find_text(p->door, bytes_str(sha)) == NULL && !script_compiles(p->door, bytes_str(sha), argv[1], out))
         return ST_OK;
-    keep_text(p->door, bytes_str(sha), argv[1]);
+    script_keep_text(p->door, bytes_str(sha), argv[1]);
     return run(p, sha, argv[1], argv, argc, out);
 }
 
@@ -262,7 +258,7 @@ static enum status run_evalsha(struct resp_program *p, const struct bytes *argv,
 {
     char sha[SCRIPT_SHA_TEXT + 1] = {0};
     struct buf answers = {0}; /* a copy of the text, lp: the cache may change while the script waits */
-    const struct row_node *found = find_text(p->door, argv[1]);
+    const struct row_node *found = script_find_text(p->door, argv[1]);
     if (found != NULL) buf_put_lp(&answers, found->value);
     else if (argv[1].n == SCRIPT_SHA_TEXT) resp_peers_ask_waiting(p->door, PEERS_SCRIPT_FETCH, argv[1], &answers);
     struct reader r = reader_of(buf_view(&answers));
@@ -272,17 +268,48 @@ static enum status run_evalsha(struct resp_program *p, const struct bytes *argv,
         resp_put_errorf(out, "NOSCRIPT No matching script. Please use EVAL.");
     } else {
         for (size_t i = 0; i < SCRIPT_SHA_TEXT; i++) sha[i] = (char)tolower(argv[1].p[i]);
-        keep_text(p->door, bytes_str(sha), text);
+        script_keep_text(p->door, bytes_str(sha), text);
         st = run(p, sha, text, argv, argc, out);
     }
     buf_deinit(&answers);
     return st;
 }
 
+static enum status call_function(struct resp_program *p, struct function_store *store, const struct bytes *argv,
+                                 size_t argc, struct buf *out)
+{
+    struct function_library library;
+    struct function_entry function;
+    uint64_t keys = 0;
+    if (!function_find(store, argv[1], &library, &function)) {
+        resp_put_errorf(out, "ERR Function not found");
+        return ST_OK;
+    }
+    if (is_read_only(argv[0]) && !(function.flags & SCRIPT_READ_ONLY)) {
+        resp_put_errorf(out, "ERR Can not execute a script with write flag using *_ro command.");
+        return ST_OK;
+    }
+    bytes_to_u64(argv[2], &keys);
+    struct script_call call = {library.sha, .keys = argv + 3, keys, argc - 3 - keys, function.flags,
+                               true,        function.name};
+    enum status st = function_read_code(store, &library, &call.text);
+    return st == ST_OK ? script_execute(p, &call, out) : st;
+}
+
+static enum status run_fcall(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out)
+{
+    struct function_store store;
+    enum status st = function_store_open(&store, p, FUNCTIONS_READ);
+    if (st == ST_OK) st = call_function(p, &store, argv, argc, out);
+    function_store_close(&store);
+    return st;
+}
+
 static enum status build(const struct bytes *argv, size_t argc, struct command_op *out, command_program_run program)
 {
     int64_t keys;
-    if (command_i64(out, argv[2], &keys) != ST_OK) return ST_INVALID;
+    if (!bytes_to_i64(argv[2], &keys))
+        return command_fail(out, "%s", program == run_fcall ? "ERR Bad number of keys provided" : ERROR_INTEGER);
     if (keys < 0) return command_fail(out, "ERR Number of keys can't be negative");
     if ((uint64_t)keys > argc - 3) return command_fail(out, "ERR Number of keys can't be greater than number of args");
     return command_program(out, "a script", program, !is_read_only(argv[0]));
@@ -290,6 +317,7 @@ static enum status build(const struct bytes *argv, size_t argc, struct command_o
 
 BUILD(build_eval) { return build(argv, argc, out, run_eval); }
 BUILD(build_evalsha) { return build(argv, argc, out, run_evalsha); }
+BUILD(build_fcall) { return build(argv, argc, out, run_fcall); }
 
 #define SCRIPT    (COMMAND_VERSION_2 | COMMAND_KEY_COUNT_SECOND | COMMAND_NO_SCRIPT | COMMAND_RUNS_SCRIPT)
 #define ROW_GROUP GROUP_SCRIPTING
@@ -302,5 +330,9 @@ const struct command commands_script[] = {
              build_evalsha),
     DATA_ROW("evalsha_ro", -3, ONE_SLOT, SCRIPT | COMMAND_READONLY, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
              build_evalsha),
+    DATA_ROW("fcall", -3, ONE_SLOT, SCRIPT | COMMAND_WRITE, KEYS(0, 0, 0, RW | UPDATE), NO_EVENT, NO_PARTS,
+             build_fcall),
+    DATA_ROW("fcall_ro", -3, ONE_SLOT, SCRIPT | COMMAND_READONLY, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_fcall),
     {.name = NULL},
 };

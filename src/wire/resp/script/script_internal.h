@@ -30,7 +30,12 @@ struct resp_scripts {
 enum script_flags {
     SCRIPT_READ_ONLY = 1,
     SCRIPT_NO_CLUSTER = 2,
+    SCRIPT_ALLOW_OOM = 4, /* these three change nothing here. A function's flags are stored */
+    SCRIPT_ALLOW_STALE = 8,
+    SCRIPT_ALLOW_CROSS_SLOT = 16,
 };
+unsigned script_flag_named(struct bytes name); /* 0: there is none */
+const char *script_flag_name(unsigned flag);
 
 /* An interpreter, and the run that it is doing. */
 struct script {
@@ -49,7 +54,8 @@ struct script {
 
     struct resp_program *program; /* NULL: it only compiles */
     unsigned flags;
-    uint8_t proto; /* redis.setresp */
+    const struct script_call *registering; /* not NULL: a library's code is running, which registers its functions */
+    uint8_t proto;                         /* redis.setresp */
     struct rng rng;
     uint64_t began_ns, waited_ns; /* waited: what does not count against its time */
     uint64_t used_ns;             /* what did count, at the last tick */
@@ -87,14 +93,21 @@ static inline int64_t script_integer(lua_Number n) { return n >= -0x1p63 && n < 
 /* script_command.c */
 struct resp_scripts *script_all(struct resp_door *d);
 void script_sha(struct bytes text, char out[SCRIPT_SHA_TEXT + 1]);
+struct row_node *script_find_text(struct resp_door *d, struct bytes sha); /* valid until the fiber waits */
+void script_keep_text(struct resp_door *d, struct bytes sha, struct bytes text);
+bool script_flush_options_valid(const struct bytes *argv, size_t argc);
 
 /* script_run.c */
 struct script_call {
     struct bytes sha, text;
     const struct bytes *keys; /* the other arguments follow them */
     size_t key_count, argument_count;
-    bool read_only;
+    unsigned flags; /* enum script_flags, beside those of a script's first line */
+    bool is_library;
+    struct bytes function;   /* of a library: the one to call, … */
+    struct buf *out_entries; /* … or none, and this gets an entry for each that it registers (function_put_entry) */
 };
+struct bytes script_next_word(struct bytes *text, uint8_t separator);
 /* Appends the reply. Returns the status of the transaction. */
 enum status script_execute(struct resp_program *p, const struct script_call *call, struct buf *out);
 /* Returns false, and appends the error as a reply, if the text is no script. */
@@ -111,6 +124,13 @@ void script_tick(lua_State *lua);
 int script_end(lua_State *lua, const char *why);
 /* Ends the script if a buffer of its own has grown beyond its memory. */
 void script_check_size(lua_State *lua, size_t bytes);
+
+/* function_library.c: what a library's code does. */
+/* Takes the first line, such as "#!lua name=mine", off the code, all but its newline. False: the error is in out. */
+bool function_take_shebang(struct bytes *code, struct bytes *out_name, struct buf *out);
+int function_register(lua_State *lua); /* redis.register_function */
+/* Runs the library on top of the stack, and leaves the call's function in its place. */
+void function_open_library(lua_State *lua, const struct script_call *call);
 
 /* script_sandbox.c: makes the globals. script_set_global changes one from outside, to the value on top of the stack. */
 int script_open_sandbox(lua_State *lua);

@@ -327,6 +327,7 @@ static int redis_pcall(lua_State *lua)
 {
     struct script *s = script_of(lua);
     script_tick(lua);
+    if (s->registering != NULL) return luaL_error(lua, "a library cannot call commands while it is loaded");
     const char *error = gather_arguments(lua, &s->arguments);
     const struct bytes *argv = (const void *)s->arguments.p;
     size_t argc = s->arguments.n / sizeof *argv, bytes = 0;
@@ -440,6 +441,7 @@ void script_open_redis(lua_State *lua)
                                          {"setresp", redis_setresp},
                                          {"replicate_commands", redis_replicate_commands},
                                          {"set_repl", redis_set_repl},
+                                         {"register_function", function_register},
                                          {NULL, NULL}};
     static const struct {
         const char *name;

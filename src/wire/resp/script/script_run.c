@@ -224,7 +224,7 @@ int script_load(struct script *s, struct resp_door *d, struct bytes text, const 
     return LUA_ERRSYNTAX;
 }
 
-static struct bytes next_word(struct bytes *text, uint8_t separator)
+struct bytes script_next_word(struct bytes *text, uint8_t separator)
 {
     const uint8_t *end = text->n != 0 ? memchr(text->p, separator, text->n) : NULL;
     struct bytes word = bytes_of(text->p, end != NULL ? (size_t)(end - text->p) : text->n);
@@ -232,16 +232,24 @@ static struct bytes next_word(struct bytes *text, uint8_t separator)
     return word;
 }
 
+static const char *const flag_names[] = {"no-writes", "no-cluster", "allow-oom", "allow-stale",
+                                         "allow-cross-slot-keys"};
+
+unsigned script_flag_named(struct bytes name)
+{
+    for (size_t bit = 0; bit < ARRAY_COUNT(flag_names); bit++)
+        if (bytes_equal(name, bytes_str(flag_names[bit]))) return 1u << bit;
+    return 0;
+}
+
+const char *script_flag_name(unsigned flag) { return flag_names[__builtin_ctz(flag)]; }
+
 static bool parse_flags(struct bytes list, unsigned *flags, struct buf *out)
 {
     while (list.n != 0) {
-        struct bytes flag = next_word(&list, ',');
-        if (bytes_equal(flag, BYTES_LIT("no-writes"))) {
-            *flags |= SCRIPT_READ_ONLY;
-        } else if (bytes_equal(flag, BYTES_LIT("no-cluster"))) {
-            *flags |= SCRIPT_NO_CLUSTER;
-        } else if (!bytes_equal(flag, BYTES_LIT("allow-oom")) && !bytes_equal(flag, BYTES_LIT("allow-stale")) &&
-                   !bytes_equal(flag, BYTES_LIT("allow-cross-slot-keys"))) {
+        struct bytes flag = script_next_word(&list, ',');
+        *flags |= script_flag_named(flag);
+        if (script_flag_named(flag) == 0) {
             resp_put_errorf(out, "ERR Unexpected flag in script shebang: %.*s", (int)MIN(flag.n, 128),
                             (const char *)flag.p);
             return false;
@@ -254,22 +262,22 @@ static bool parse_flags(struct bytes list, unsigned *flags, struct buf *out)
 static bool parse_shebang(struct bytes *text, unsigned *flags, struct buf *out)
 {
     if (text->n < 2 || memcmp(text->p, "#!", 2) != 0) return true;
-    struct bytes rest = *text, line = next_word(&rest, '\n');
+    struct bytes rest = *text, line = script_next_word(&rest, '\n');
     if (line.n == text->n) {
         resp_put_errorf(out, "ERR Invalid script shebang");
         return false;
     }
     *text = bytes_of(text->p + line.n, text->n - line.n);
-    struct bytes engine = next_word(&line, ' ');
+    struct bytes engine = script_next_word(&line, ' ');
     if (!bytes_equal(engine, BYTES_LIT("#!lua"))) {
         resp_put_errorf(out, "ERR Unexpected engine in script shebang: %.*s", (int)MIN(engine.n, 128),
                         (const char *)engine.p);
         return false;
     }
     while (line.n != 0) {
-        struct bytes option = next_word(&line, ' '), value = option;
+        struct bytes option = script_next_word(&line, ' '), value = option;
         if (option.n == 0) continue;
-        if (!bytes_equal(next_word(&value, '='), BYTES_LIT("flags"))) {
+        if (!bytes_equal(script_next_word(&value, '='), BYTES_LIT("flags"))) {
             resp_put_errorf(out, "ERR Unknown lua shebang option: %.*s", (int)MIN(option.n, 128),
                             (const char *)option.p);
             return false;
@@ -279,23 +287,30 @@ static bool parse_shebang(struct bytes *text, unsigned *flags, struct buf *out)
     return true;
 }
 
+static const char *chunk_name(const struct script_call *call)
+{
+    return call->is_library ? "@user_function" : "@user_script";
+}
+
 /* Leaves the script's function on the stack, and sets s->flags. False: the error is in out. */
-static bool push_function(struct script *s, struct resp_door *d, struct bytes sha, struct bytes text, struct buf *out)
+static bool push_function(struct script *s, struct resp_door *d, const struct script_call *call, struct buf *out)
 {
     lua_State *lua = s->lua;
-    s->flags = 0;
+    struct bytes sha = call->sha, text = call->text, name;
+    s->flags = call->flags;
     if (text.n > SCRIPT_TEXT_MAX) {
         resp_put_errorf(out, "ERR a script may have at most %u bytes", SCRIPT_TEXT_MAX);
         return false;
     }
-    if (!parse_shebang(&text, &s->flags, out)) return false;
+    if (!(call->is_library ? function_take_shebang(&text, &name, out) : parse_shebang(&text, &s->flags, out)))
+        return false;
     script_push_bytes(lua, sha);
     lua_rawget(lua, LUA_REGISTRYINDEX);
     if (lua_isfunction(lua, -1)) return true;
     lua_pop(lua, 1);
     bool bytecode = text.n != 0 && text.p[0] == LUA_SIGNATURE[0];
-    if (bytecode || script_load(s, d, text, "@user_script") != 0) {
-        resp_put_errorf(out, "ERR Error compiling script (new function): %s",
+    if (bytecode || script_load(s, d, text, chunk_name(call)) != 0) {
+        resp_put_errorf(out, "ERR Error compiling %s: %s", call->is_library ? "function" : "script (new function)",
                         bytecode ? "bytecode is not allowed" : lua_tostring(lua, -1));
         return false;
     }
@@ -308,21 +323,20 @@ static bool push_function(struct script *s, struct resp_door *d, struct bytes sh
 bool script_compiles(struct resp_door *d, struct bytes sha, struct bytes text, struct buf *out)
 {
     struct script *s = script_take(d);
-    bool compiles = push_function(s, d, sha, text, out);
+    bool compiles = push_function(s, d, &(struct script_call){sha, text}, out);
     script_give(s);
     return compiles;
 }
 
 /* ---- running ---- */
 
-static void set_array(lua_State *lua, const char *name, const struct bytes *values, size_t count)
+static void push_array(lua_State *lua, const struct bytes *values, size_t count)
 {
     lua_createtable(lua, (int)count, 0);
     for (size_t i = 0; i < count; i++) {
         script_push_bytes(lua, values[i]);
         lua_rawseti(lua, -2, (int)i + 1);
     }
-    script_set_global(lua, name);
 }
 
 /* Runs where an error was raised: notes the script's line. */
@@ -341,17 +355,24 @@ static int run_protected(lua_State *lua)
 {
     const struct script_call *call = lua_touserdata(lua, 2);
     struct buf *out = lua_touserdata(lua, 3);
-    set_array(lua, "KEYS", call->keys, call->key_count);
-    set_array(lua, "ARGV", call->keys + call->key_count, call->argument_count);
     lua_settop(lua, 1);
-    lua_call(lua, 0, 1);
+    if (call->is_library) function_open_library(lua, call);
+    if (call->out_entries != NULL) return 0;
+    push_array(lua, call->keys, call->key_count);
+    push_array(lua, call->keys + call->key_count, call->argument_count);
+    if (!call->is_library) {
+        script_set_global(lua, "ARGV");
+        script_set_global(lua, "KEYS");
+    }
+    lua_call(lua, lua_gettop(lua) - 1, 1);
     script_put_value(lua, script_of(lua)->program->proto, out);
     return 0;
 }
 
 /* The error is on top of the stack. */
-static void put_error(struct script *s, struct bytes sha, struct buf *out)
+static void put_error(struct script *s, const struct script_call *call, struct buf *out)
 {
+    struct bytes name = call->is_library ? call->function : call->sha;
     lua_State *lua = s->lua;
     bool table = lua_istable(lua, -1);
     if (table) {
@@ -364,15 +385,17 @@ static void put_error(struct script *s, struct bytes sha, struct buf *out)
         return;
     }
     buf_clear(&s->scratch);
-    buf_printf(&s->scratch, "%s%s script: %.*s, on @user_script:%d.", table && text != NULL ? "" : "ERR ",
-               text != NULL ? text : "unknown error", (int)sha.n, (const char *)sha.p, s->error_line);
+    if (call->out_entries != NULL) buf_printf(&s->scratch, "ERR Error registering functions: ");
+    buf_printf(&s->scratch, "%s%s", table && text != NULL ? "" : "ERR ", text != NULL ? text : "unknown error");
+    if (call->out_entries == NULL)
+        buf_printf(&s->scratch, " script: %.*s, on %s:%d.", (int)name.n, (const char *)name.p, chunk_name(call),
+                   s->error_line);
     resp_put_error(out, buf_view(&s->scratch));
 }
 
-static void begin(struct script *s, struct resp_program *p, const struct script_call *call)
+static void begin(struct script *s, struct resp_program *p)
 {
     s->program = p;
-    s->flags |= call->read_only ? SCRIPT_READ_ONLY : 0;
     s->proto = 2;
     s->began_ns = env_now_ns(p->door->env);
     s->began_wall_us = s->used_ns = 0;
@@ -390,7 +413,7 @@ static enum status execute(struct script *s, struct resp_program *p, const struc
     lua_State *lua = s->lua;
     const struct resp_program before = *p;
     size_t reply_at = out->n;
-    begin(s, p, call);
+    begin(s, p);
     lua_pushcfunction(lua, note_error);
     lua_pushcfunction(lua, run_protected);
     lua_pushvalue(lua, 1);
@@ -399,11 +422,12 @@ static enum status execute(struct script *s, struct resp_program *p, const struc
     s->limited = true;
     int failed = lua_pcall(lua, 3, 0, 2);
     s->limited = false;
+    s->registering = NULL;
     link_remove(&s->link);
     p->table = before.table; /* SELECT holds for the script alone */
     p->context = before.context;
     if (failed != 0) out->n = reply_at;
-    if (failed != 0 && s->ended_by == NULL) put_error(s, call->sha, out);
+    if (failed != 0 && s->ended_by == NULL) put_error(s, call, out);
     if (s->ended_by == NULL || s->failure != ST_OK) return s->failure;
     if (!MUTATION("stopped_script_has_effects")) return error_set(&p->err, ST_DENIED, "%s", s->ended_by);
     resp_put_status(out, true, ST_DENIED, s->ended_by);
@@ -417,7 +441,7 @@ enum status script_execute(struct resp_program *p, const struct script_call *cal
                                           : ST_OK;
     if (st != ST_OK) return st;
     struct script *s = script_take(p->door);
-    if (push_function(s, p->door, call->sha, call->text, out)) {
+    if (push_function(s, p->door, call, out)) {
         if (s->flags & SCRIPT_NO_CLUSTER && p->context.cluster)
             resp_put_errorf(out, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
         else st = execute(s, p, call, out);
