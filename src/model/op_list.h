@@ -192,7 +192,9 @@
     X(KV_HSETNX_ORDERED, kv_op_hset,            GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \
     X(KV_HINCR_ORDERED,  kv_op_hincr,           GROWS,   FIRST,   ONE,     FIELDS,   YES,     5, 0) \
     X(KV_HINCR_FLOAT_ORDERED, NULL,             GROWS,   FIRST,   ONE,     HEADS,    YES,     5, 0) \
-    X(KV_HSETEX_ORDERED, kv_op_hsetex,          GROWS,   FIRST,   ONE,     HEADS,    YES,     5, OP_SETS_DEADLINES)
+    X(KV_HSETEX_ORDERED, kv_op_hsetex,          GROWS,   FIRST,   ONE,     HEADS,    YES,     5, OP_SETS_DEADLINES) \
+    X(KV_JSON_READ,      kv_op_json_read,       READS,   BODY,    ONE,     HEADS,    YES,     6, 0) \
+    X(KV_JSON_WRITE,     kv_op_json_write,      GROWS,   FIRST,   ONE,     HEADS,    YES,     6, 0)
 
 /* opcode, function (NULL: the leader answers from its memory), effect, timestamps, handover, version, traits */
 #define TXN_OPS(X) \

@@ -20,12 +20,12 @@ enum notify_class {
     NOTIFY_EXPIRED = 1 << 6,
     NOTIFY_EVICTED = 1 << 7,
     NOTIFY_STREAM = 1 << 8,
-    NOTIFY_MODULE = 1 << 9, /* there are none */
+    NOTIFY_MODULE = 1 << 9, /* of JSON commands */
     NOTIFY_NEW = 1 << 10,
     NOTIFY_KEYSPACE = 1 << 11,
     NOTIFY_KEYEVENT = 1 << 12,
     NOTIFY_ALL = NOTIFY_NEW - 1, /* the letter A */
-    NOTIFY_OF_COMMANDS = (NOTIFY_ALL | NOTIFY_NEW) & ~(NOTIFY_EXPIRED | NOTIFY_EVICTED | NOTIFY_MODULE),
+    NOTIFY_OF_COMMANDS = (NOTIFY_ALL | NOTIFY_NEW) & ~(NOTIFY_EXPIRED | NOTIFY_EVICTED),
 };
 
 /* What a partition removes without a command. */

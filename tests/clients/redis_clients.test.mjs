@@ -275,6 +275,25 @@ describe('node-redis, its own interface', { skip }, () => {
   });
 });
 
+// cairn: Redis 7.0 has JSON only with a module.
+describe('JSON through node-redis', { skip }, () => {
+  for (const RESP of [2, 3]) {
+    it(`works in RESP${RESP}`, async (t) => {
+      const client = await createClient({ socket: { port, host }, RESP }).connect();
+      t.after(() => client.close());
+      const key = k(`json${RESP}`);
+      assert.equal(await client.json.set(key, '$', { name: 'é', pets: [{ age: 3 }], n: 1 }), 'OK');
+      assert.deepEqual(await client.json.arrAppend(key, '$.pets', { age: 9 }), [2]);
+      assert.deepEqual(await client.json.numIncrBy(key, '$..age', 1), [4, 10]);
+      assert.equal(await client.json.merge(key, '$', { n: null }), 'OK');
+      assert.deepEqual(await client.json.get(key, { path: '$.pets[?(@.age > 5)]' }), [{ age: 10 }]);
+      assert.deepEqual(await client.json.mGet([key, k('absent')], '$.name'), [['é'], null]);
+      assert.deepEqual(await client.json.objKeys(key), ['name', 'pets']);
+      assert.equal(await client.json.del(key), 1);
+    });
+  }
+});
+
 // cairn: Redis answers CLUSTER only in cluster mode.
 describe('cluster clients', { skip }, () => {
   let known = false;

@@ -125,7 +125,7 @@ def dump_cluster(node: Node, _name: str) -> Items:
 # ---- keys ----
 
 VALUE_READS = {"string": "GET", "hash": "HGETALL", "set": "SMEMBERS", "list": "LRANGE 0 -1",
-               "zset": "ZRANGE 0 -1 WITHSCORES", "stream": "XRANGE - +"}
+               "zset": "ZRANGE 0 -1 WITHSCORES", "stream": "XRANGE - +", "ReJSON-RL": "JSON.GET"}
 TABLE_STATE = ("name", "id", "epoch")  # the other members of a table's description are its options
 
 

@@ -9,6 +9,7 @@
 #include "model/kv/move/kv_seal.h"
 #include "model/kv/multi/kv_merge.h"
 #include "model/kv/stream/kv_stream.h"
+#include "model/kv/types/kv_json.h"
 #include "model/kv/types/kv_type.h"
 #include "model/kv/types/kv_zset.h"
 #include "model/op_list.h"

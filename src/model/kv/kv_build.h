@@ -331,6 +331,9 @@ enum kv_opcode {
     KV_HINCR_FLOAT_ORDERED = OPCODE_KV + 196,
     KV_HSETEX_ORDERED = OPCODE_KV + 197,
     KV_WRITTEN = OPCODE_KV + 198, /* kv_written.h */
+    /* FEATURE_JSON_KEYS: types/kv_json.h */
+    KV_JSON_READ = OPCODE_KV + 199,
+    KV_JSON_WRITE = OPCODE_KV + 200,
 };
 
 /* The namesake of an op that creates ordered hashes; any other opcode as it is. */

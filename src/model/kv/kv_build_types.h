@@ -60,7 +60,7 @@
 #include "table/notify.h"
 
 /* These continue enum kv_type. */
-enum { KV_TYPE_LIST = 7, KV_TYPE_ZSET = 8 };
+enum { KV_TYPE_LIST = 7, KV_TYPE_ZSET = 8, KV_TYPE_JSON = 9 };
 /* The type that TYPE names so; UINT8_MAX: there is none. */
 uint8_t kv_type_named(struct bytes name);
 

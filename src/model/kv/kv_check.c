@@ -173,7 +173,7 @@ static void check_value(struct check *c, struct bytes key)
     if (st == ST_OK) st = (k.head.type == KV_HASH ? hash_check : kv_type_of(k.head.type)->check)(&run, &k, &rows);
     const struct owner *o = st == ST_OK ? map_get(&c->owners, owner_key(&k.at, k.head.incarnation)) : NULL;
     if (st == ST_CORRUPT || (o != NULL && o->elements != rows))
-        bad(c, "kv invariant 17: a list, sorted set or hash whose rows do not fit together", k.row);
+        bad(c, "kv invariant 17: a list, sorted set, hash or JSON document whose rows do not fit together", k.row);
     else c->status = st;
     kv_run_deinit(&run);
 }

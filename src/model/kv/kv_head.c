@@ -4,7 +4,7 @@
  * Head row value:
  *   type u8 | flags u8 (1: has expiry; 2, 4: enum kv_form; 8: sealed; 16: taking; 32, 64: sealed as a set, a stream; 128: extended) |
  *   version u64 | [expiry_ms u64, or seal u32] |
- *     string: the bytes to the end; lock: its holders (kv_lock.c); long string: incarnation u64, length u64; hash, set, list, sorted set: incarnation u64, elements u64;
+ *     string: the bytes to the end; lock: its holders (kv_lock.c); long string: incarnation u64, length u64; hash, set, list, sorted set, JSON: incarnation u64, elements u64;
  *     stream: incarnation u64, entries u64, last id, first id, highest deleted id (each ms u64, sequence u64), added u64
  *   if it is a hash with the flag 4, from cluster version 5: the last position of a field u64
  *   if extended, from cluster version 3:
@@ -14,7 +14,7 @@
  * Garbage row value: nothing, or (when history is kept) died u64: the timestamp of the op that made it garbage.
  * Expiry rows have no value.
  *
- * The types are 1 string, 2 long string (above 65,536 bytes), 3 hash, 4 stream, 5 set, 6 lock, 7 list and 8 sorted set.
+ * The types are 1 string, 2 long string (above 65,536 bytes), 3 hash, 4 stream, 5 set, 6 lock, 7 list, 8 sorted set and 9 JSON.
  * A sealed key has no expiry; without a value it is an empty string, and without the flags 32 and 64 it is sealed as a
  * counter. A lock has token u64, ttl_ms u64 and value lp for each holder, the longest holding first. Its expiry is 2^64
  * - 1, which gives it a row by which it is found, and never ends it. A stream without entries has the first id 0-0. */

@@ -234,7 +234,9 @@ enum status kv_op_copy(struct kv_run *run)
     struct kv_head h = from.head;
     if (h.type != KV_STRING) {
         uint64_t held;
-        st = h.type == KV_LONG ? kv_through(run, h.count) : kv_through_rows(run, h.count);
+        st = h.type == KV_LONG        ? kv_through(run, h.count)
+             : h.type == KV_TYPE_JSON ? kv_through(run, h.count * KV_PIECE)
+                                      : kv_through_rows(run, h.count);
         if (st == ST_OK) st = elements_size(run, &from, &held);
         if (st != ST_OK) return st;
         if (!kv_may_hold(run, held)) return ST_OK;

@@ -8,9 +8,9 @@
 #define TABLE_SLOTS    2048u /* a power of two, several times the number of commands */
 
 static const struct command *const arrays[] = {
-    commands_string, commands_bit,         commands_key,    commands_hash, commands_set,
-    commands_stream, commands_lock,        commands_list,   commands_zset, commands_hyperloglog,
-    commands_geo,    commands_conditional, commands_script, commands_door};
+    commands_string, commands_bit,         commands_key,  commands_hash,   commands_set,
+    commands_stream, commands_lock,        commands_list, commands_zset,   commands_hyperloglog,
+    commands_geo,    commands_conditional, commands_json, commands_script, commands_door};
 static const struct command *table[TABLE_SLOTS];
 static uint8_t lengths[TABLE_SLOTS];
 

@@ -65,6 +65,7 @@ enum command_group {
     GROUP_SORTED_SET,
     GROUP_HYPERLOGLOG,
     GROUP_GEO,
+    GROUP_JSON,
     GROUP_SCRIPTING,
     GROUP_PUBSUB,
     GROUP_TRANSACTIONS,
@@ -199,6 +200,6 @@ bool command_stream_keys(const struct bytes *argv, size_t argc, size_t *out_firs
 /* The data commands' rows, one array per file, ended by a row with name NULL. */
 extern const struct command commands_string[], commands_bit[], commands_key[], commands_hash[], commands_set[],
     commands_stream[], commands_lock[], commands_list[], commands_zset[], commands_hyperloglog[], commands_geo[],
-    commands_conditional[], commands_script[], commands_door[];
+    commands_conditional[], commands_json[], commands_script[], commands_door[];
 
 #endif

@@ -536,7 +536,8 @@ static void test_scripts_cover_all(void **state)
     for (size_t at = 0; command_each(&at, &c);) {
         bool own = c->group == GROUP_LOCK; /* Redis has no such command: cmd_lock_test.c */
         /* tests/redis compares programs, and with Valkey the commands on fields that expire. */
-        bool program = c->group == GROUP_GEO || c->group == GROUP_SCRIPTING || any_of(c->name, programs);
+        bool program = c->group == GROUP_GEO || c->group == GROUP_JSON || c->group == GROUP_SCRIPTING ||
+                       any_of(c->name, programs);
         bool newer = c->group == GROUP_HASH && c->flags & COMMAND_VERSION_2;
         if (c->build == NULL || own || program || newer || any_of(c->name, elsewhere)) continue;
         uint8_t wanted = COVERED_SUCCESS;

@@ -19,6 +19,8 @@ static const char *refusal_of(struct redis_import *im, const struct rdb_entry *e
     if (bytes_equal(entry->name, BYTES_LIT(RECORD_KEY)) || redis_begins(entry->name, PERMIT_PREFIX))
         return "the import keeps its own record under that name";
     if (*entry->module != 0) return "it has a module's type, ";
+    if (entry->outcome == RDB_UNSUPPORTED && entry->value.type == KV_TYPE_JSON)
+        return "the JSON document is nested too deeply, or has too many values";
     if (entry->outcome == RDB_UNSUPPORTED)
         return "the stream has idempotent producers, or entries that XNACK has returned";
     if (entry->outcome != RDB_OK)

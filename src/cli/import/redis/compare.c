@@ -219,19 +219,20 @@ static void ask_stream(struct comparison *c, struct bytes key, const struct rdb_
 static void ask_key(struct comparison *c, const struct rdb_entry *entry)
 {
     static const char *const formats[] = {
-        [KV_STRING] = "GET %b",     [KV_HASH] = "HLEN %b",      [KV_STREAM] = "XLEN %b",
-        [KV_TYPE_SET] = "SCARD %b", [KV_TYPE_LIST] = "LLEN %b", [KV_TYPE_ZSET] = "ZCARD %b"};
+        [KV_STRING] = "GET %b",        [KV_HASH] = "HLEN %b",      [KV_STREAM] = "XLEN %b",
+        [KV_TYPE_SET] = "SCARD %b",    [KV_TYPE_LIST] = "LLEN %b", [KV_TYPE_ZSET] = "ZCARD %b",
+        [KV_TYPE_JSON] = "JSON.GET %b"};
     const struct rdb_value *value = &entry->value;
     struct asked_key key = {entry->place, entry->deadline_ms, value->group_count != 0};
     uint64_t count = value->count_before + value->count;
     buf_put(&c->keys, &key, sizeof key);
     c->expiring = 0;
-    if (value->type != KV_STRING) rdb_file_pieces(&c->im->snapshot, &(struct rdb_pieces){ask_piece, c});
+    bool is_text = value->type == KV_STRING || value->type == KV_TYPE_JSON;
+    if (!is_text) rdb_file_pieces(&c->im->snapshot, &(struct rdb_pieces){ask_piece, c});
     if (value->type == KV_STREAM) ask_stream(c, entry->name, value);
     redis_put(&c->questions, formats[value->type], entry->name);
-    expected_put(&c->expected, value->type == KV_STRING
-                                   ? (struct expected){EXPECTED_STRING, buf_view(&value->items)}
-                                   : (struct expected){EXPECTED_COUNT, .number = count, .slack = c->expiring});
+    expected_put(&c->expected, is_text ? (struct expected){EXPECTED_STRING, buf_view(&value->items)}
+                                       : (struct expected){EXPECTED_COUNT, .number = count, .slack = c->expiring});
     end_question(c);
     redis_put(&c->questions, "PEXPIRETIME %b", entry->name);
     expect_number(c, count != 0 && c->expiring == count ? EXPECTED_ANYTHING : EXPECTED_DEADLINE, entry->deadline_ms);

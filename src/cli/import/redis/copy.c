@@ -114,6 +114,8 @@ bool redis_copy_entry(struct redis_import *im, bool replaces)
                      deadline_ms);
     if (replaces && !queue(&c, "DEL %b", c.key)) return false;
     if (entry->value.type == KV_STREAM) copy_stream(&c, &entry->value);
+    else if (entry->value.type == KV_TYPE_JSON)
+        c.ok = queue(&c, "JSON.SET %b $ %b", c.key, buf_view(&entry->value.items));
     else rdb_file_pieces(&im->snapshot, &(struct rdb_pieces){copy_members, &c});
     return c.ok && (deadline_ms == 0 || queue(&c, "PEXPIREAT %b %u", c.key, deadline_ms));
 }

@@ -121,7 +121,7 @@ static bool receive_payload(struct redis_import *im, struct scanner *scanner, st
         version[i] = data.p[0];
     }
     scanner->version = MAX(scanner->version, get_u16(version));
-    if (type != RDB_MODULE && !rdb_knows_type(type, scanner->version)) {
+    if (!rdb_knows_type(type, scanner->version)) {
         import_refuse(im->run, "the key \"%.*s\": Cairn lacks its type", SHOWN(key));
         if (fseeko(im->spool, -written, SEEK_CUR) != 0) return spool_failed(im);
     }

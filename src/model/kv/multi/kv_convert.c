@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "model/kv/kv_build_types.h"
 #include "model/kv/kv_once.h"
 #include "model/kv/multi/crdt.h"
 #include "model/kv/multi/kv_claim.h"
@@ -94,6 +95,7 @@ enum status kv_to_merged(struct kv_run *run, const struct kv_key *k, struct buf 
     if (type == KV_HASH || type == KV_TYPE_SET) return elements_to(run, k, &dot, out, out_refusal);
     *out_refusal = type == KV_STREAM      ? "it is a stream"
                    : type == KV_TYPE_LOCK ? "it is a lock"
+                   : type == KV_TYPE_JSON ? "it is a JSON document"
                                           : "it is a list or a sorted set";
     return ST_OK;
 }

@@ -5,6 +5,7 @@
  * missing piece, or the missing end of one, is zeros up to the length in the head: SETBIT far out costs one piece. */
 #include "model/kv/kv_internal.h"
 #include "model/kv/types/kv_patched.h"
+#include "model/kv/types/kv_type.h"
 
 static void piece_row(struct kv_run *run, const struct kv_key *k, uint64_t incarnation, uint64_t piece)
 {
@@ -19,6 +20,12 @@ void kv_put_piece(struct kv_run *run, const struct kv_key *k, uint64_t incarnati
     ASSERT(data.n <= KV_PIECE);
     piece_row(run, k, incarnation, piece);
     run->view->put(run->view->ctx, buf_view(&run->row), data);
+}
+
+void kv_delete_piece(struct kv_run *run, const struct kv_key *k, uint64_t piece)
+{
+    piece_row(run, k, k->head.incarnation, piece);
+    run->view->del(run->view->ctx, buf_view(&run->row));
 }
 
 struct parts {

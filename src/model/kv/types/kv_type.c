@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/kv/types/kv_type.h"
 
+#include <strings.h>
+
 static enum status hash_encoding(struct kv_run *run, struct kv_key *k, const char **out)
 {
     return kv_hash_encoding(run, k, out);
@@ -34,6 +36,7 @@ static const struct kv_value_type *const types[] = {
     [KV_TYPE_LOCK] = &(const struct kv_value_type){"lock"},
     [KV_TYPE_LIST] = &kv_list_type,
     [KV_TYPE_ZSET] = &kv_zset_type,
+    [KV_TYPE_JSON] = &kv_json_type,
 };
 
 const struct kv_value_type *kv_type_of(uint8_t type) { return type < ARRAY_COUNT(types) ? types[type] : NULL; }
@@ -47,7 +50,8 @@ const char *kv_type_name(uint8_t type)
 uint8_t kv_type_named(struct bytes name)
 {
     for (size_t type = KV_STRING; type < ARRAY_COUNT(types); type++)
-        if (bytes_equal_nocase(name, types[type]->name)) return (uint8_t)type;
+        if (name.n == strlen(types[type]->name) && strncasecmp((const char *)name.p, types[type]->name, name.n) == 0)
+            return (uint8_t)type;
     return UINT8_MAX;
 }
 

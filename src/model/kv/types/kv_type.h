@@ -25,12 +25,15 @@ struct kv_value_type {
     enum status (*check)(struct kv_run *run, struct kv_key *k, uint64_t *out_rows);
 };
 
-extern const struct kv_value_type kv_list_type, kv_zset_type;
+extern const struct kv_value_type kv_list_type, kv_zset_type, kv_json_type;
 
 const struct kv_value_type *kv_type_of(uint8_t type); /* NULL: KV_NONE, or no type of this build */
 
 /* About what the rows of a key take; kv_open has opened it. Of a large collection some elements are taken to be typical. */
 enum status kv_key_bytes(struct kv_run *run, struct kv_key *k, uint64_t *out);
+
+/* Deletes a piece of k that kv_put_piece has written (kv_long.c). */
+void kv_delete_piece(struct kv_run *run, const struct kv_key *k, uint64_t piece);
 
 /* Takes a list (varint count, lp …) off the body, and returns a reader that stands at its first item. */
 struct reader kv_take_list(struct reader *body, uint64_t *out_count);

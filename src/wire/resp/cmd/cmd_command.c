@@ -22,6 +22,7 @@ static const struct {
     [GROUP_SORTED_SET] = {"sorted-set", "@sortedset"},
     [GROUP_HYPERLOGLOG] = {"hyperloglog", "@hyperloglog"},
     [GROUP_GEO] = {"geo", "@geo"},
+    [GROUP_JSON] = {"json", "@json"},
     [GROUP_SCRIPTING] = {"scripting", "@scripting"},
     [GROUP_PUBSUB] = {"pubsub", "@pubsub"},
     [GROUP_TRANSACTIONS] = {"transactions", "@transaction"},

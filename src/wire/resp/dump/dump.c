@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/dump/dump.h"
 
+#include "model/kv/types/kv_json.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/dump/rdb.h"
 #include "wire/resp/resp_program.h"
@@ -120,6 +121,7 @@ static void make_payload(void *ctx)
 {
     struct dump *d = ctx;
     switch (d->value.type) {
+    case KV_TYPE_JSON:
     case KV_STRING: buf_put_bytes(&d->value.items, next(&d->result).bytes); break;
     case KV_HASH: take_hash(&d->result, reader_of(buf_view(&d->deadlines)), &d->value); break;
     case KV_STREAM: take_stream(&d->result, &d->value); break;
@@ -140,6 +142,7 @@ static enum status read_whole(struct resp_program *p, uint8_t type, struct bytes
         [KV_TYPE_LIST] = {"lrange", "0", "-1"},
         [KV_TYPE_ZSET] = {"zrange", "0", "-1", "withscores"},
     };
+    if (type == KV_TYPE_JSON) return resp_program_op(p, KV_JSON_READ, OP_READ, key, out);
     const struct command *command = command_find(bytes_str(commands[type][0]));
     struct bytes argv[6] = {0};
     struct buf body = {0};

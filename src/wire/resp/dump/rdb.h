@@ -12,7 +12,7 @@
 #include "model/kv/kv_build_types.h"
 
 /* Items, by type:
- *   KV_STRING                   the bytes; count is 1
+ *   KV_STRING, KV_TYPE_JSON     the bytes; count is 1
  *   KV_TYPE_LIST, KV_TYPE_SET   lp
  *   KV_TYPE_ZSET                score u64 (kv_score_encode), member lp
  *   KV_HASH                     field lp, value lp, deadline_ms u64 (0: none)
@@ -60,6 +60,9 @@ enum rdb_type {
     RDB_STREAM_PRODUCERS = 26, /* and with idempotent producers */
     RDB_STREAM_RETURNED = 27,  /* and with entries that consumers have given back */
 };
+/* A module's value begins with its type's name and version, here "ReJSON-RL" and 3. Tagged numbers and strings follow. */
+#define RDB_JSON_MODULE UINT64_C(0x45e25238df912c03)
+enum rdb_module_tag { RDB_TAG_END, RDB_TAG_SIGNED, RDB_TAG_UNSIGNED, RDB_TAG_FLOAT, RDB_TAG_DOUBLE, RDB_TAG_STRING };
 enum { RDB_FOOTER_BYTES = 10, RDB_ENTRY_DELETED = 1, RDB_ENTRY_SAME_FIELDS = 2 };
 
 enum rdb_outcome {

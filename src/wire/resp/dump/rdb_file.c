@@ -76,14 +76,13 @@ static struct bytes take_text(struct rdb_file *file, struct reader *in)
 /* A module's data is a series of tagged numbers and strings. Its id holds its name, six bits to a letter. */
 static void skip_module_data(struct rdb_file *file, struct reader *in, char out_name[10])
 {
-    enum { TAG_END, TAG_SIGNED, TAG_UNSIGNED, TAG_FLOAT, TAG_DOUBLE, TAG_STRING };
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     uint64_t id = rdb_take_length(in);
     for (unsigned i = 0; i < 9; i++) out_name[i] = letters[id >> (58 - 6 * i) & 63];
-    for (uint64_t tag; (tag = rdb_take_length(in)) != TAG_END;) {
-        if (tag <= TAG_UNSIGNED) rdb_take_length(in);
-        else if (tag <= TAG_DOUBLE) reader_bytes(in, tag == TAG_FLOAT ? sizeof(float) : sizeof(double));
-        else if (tag == TAG_STRING) take_text(file, in);
+    for (uint64_t tag; (tag = rdb_take_length(in)) != RDB_TAG_END;) {
+        if (tag <= RDB_TAG_UNSIGNED) rdb_take_length(in);
+        else if (tag <= RDB_TAG_DOUBLE) reader_bytes(in, tag == RDB_TAG_FLOAT ? sizeof(float) : sizeof(double));
+        else if (tag == RDB_TAG_STRING) take_text(file, in);
         else in->failed = true;
     }
 }
@@ -94,7 +93,8 @@ static enum status take_key(struct rdb_file *file, struct reader *in, uint8_t ty
     entry->name = rdb_take_string(in, file->limits.bytes_max, &file->name);
     file->value_type = type;
     file->value_at = *in;
-    if (type == RDB_MODULE) {
+    struct reader ahead = *in;
+    if (type == RDB_MODULE && rdb_take_length(&ahead) != RDB_JSON_MODULE) {
         skip_module_data(file, in, entry->module);
         entry->outcome = RDB_UNSUPPORTED;
         return ST_OK;

@@ -7,9 +7,11 @@
 
 #include "base/mem.h"
 #include "model/kv/stream/kv_build_stream.h"
+#include "model/kv/types/kv_json.h"
 #include "model/view/row_tree.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/dump/rdb.h"
+#include "wire/resp/json/json_apply.h"
 
 enum { REDIS_VERSION_MAX = 14, VALKEY_VERSION = 80, NUMBER_TEXT_MAX = 24 };
 
@@ -463,6 +465,18 @@ static void take_stream(struct parser *p, enum rdb_type type)
     take_length(p);
 }
 
+static void take_json(struct parser *p)
+{
+    if (take_length(p) != RDB_JSON_MODULE) fail(p, RDB_UNSUPPORTED);
+    require(p, take_length(p) == RDB_TAG_STRING);
+    struct bytes text = take_string(p);
+    uint64_t bytes_max = MIN(p->limits.value_bytes_max, KV_JSON_BYTES_MAX);
+    if (text.n > bytes_max) refuse(p, RDB_TOO_LARGE);
+    else if (going(p) && !json_normalize(text, bytes_max, &p->value->items)) refuse(p, RDB_UNSUPPORTED);
+    require(p, take_length(p) == RDB_TAG_END);
+    p->value->count = 1;
+}
+
 /* ---- the payload ---- */
 
 static const struct form {
@@ -470,6 +484,7 @@ static const struct form {
     enum packing packing;
 } forms[] = {
     [RDB_STRING] = {KV_STRING},
+    [RDB_MODULE] = {KV_TYPE_JSON},
     [RDB_LIST] = {KV_TYPE_LIST},
     [RDB_LIST_ZIPLIST] = {KV_TYPE_LIST, ZIPLIST},
     [RDB_LIST_ZIPLISTS] = {KV_TYPE_LIST, ZIPLIST},
@@ -513,6 +528,8 @@ static void take_value(struct parser *p, uint8_t type, uint16_t version)
     out->type = forms[type].type;
     if (out->type == KV_STREAM) {
         take_stream(p, type);
+    } else if (out->type == KV_TYPE_JSON) {
+        take_json(p);
     } else if (out->type != KV_STRING) {
         take_collection(p, type, forms[type].packing);
     } else {

@@ -228,6 +228,12 @@ void rdb_write(const struct rdb_value *value, struct buf *out)
     if (value->type == KV_STRING) {
         buf_put_u8(out, RDB_STRING);
         put_string(out, buf_view(&value->items));
+    } else if (value->type == KV_TYPE_JSON) {
+        buf_put_u8(out, RDB_MODULE);
+        rdb_put_length(out, RDB_JSON_MODULE);
+        rdb_put_length(out, RDB_TAG_STRING);
+        put_string(out, buf_view(&value->items));
+        rdb_put_length(out, RDB_TAG_END);
     } else {
         (value->type == KV_HASH ? put_hash : value->type == KV_STREAM ? put_stream : put_members)(value, out);
     }

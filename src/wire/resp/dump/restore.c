@@ -1,6 +1,7 @@
 /* restore.c - RESTORE: parses the whole payload, then writes the key with the ops that clients' commands become.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/kv/stream/kv_build_stream.h"
+#include "model/kv/types/kv_json.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/dump/dump.h"
 #include "wire/resp/dump/rdb.h"
@@ -176,7 +177,12 @@ static enum status write_key(struct restore *r)
         kv_build_set(&r->body, r->key, 0, r->expiry, buf_view(&r->value.items));
         return run_body(r, KV_SET);
     }
-    st = r->value.type == KV_STREAM ? write_stream(r) : write_collection(r);
+    if (r->value.type == KV_TYPE_JSON) {
+        kv_build_key_rest(&r->body, r->key, buf_view(&r->value.items));
+        st = run_body(r, KV_JSON_WRITE);
+    } else {
+        st = r->value.type == KV_STREAM ? write_stream(r) : write_collection(r);
+    }
     if (st != ST_OK || r->expiry.mode == KV_WHEN_NONE) return st;
     kv_build_expire(&r->body, r->key, 0, r->expiry);
     return run_body(r, KV_EXPIRE);
@@ -207,7 +213,7 @@ static const char *refusal_of(const struct restore *r)
     case RDB_TOO_LARGE:
         return "ERR not executed: the payload, or a name or value in it, is too large when it is unpacked";
     case RDB_UNSUPPORTED:
-        return "ERR Bad data format: Cairn restores strings, lists, sets, sorted sets, hashes, and streams without "
+        return "ERR Bad data format: Cairn restores strings, lists, sets, sorted sets, hashes, valid JSON as text, and streams without "
                "idempotent producers or returned entries";
     case RDB_OK: break;
     }
