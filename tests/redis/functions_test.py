@@ -26,7 +26,8 @@ BAD_LIBRARIES = [
     "#!lua name=a\nredis.register_function('a b', function() end)", "#!lua name=a\nredis.register_function()",
     "#!lua name=a\nredis.register_function{function_name='f', callback=function() end, flags={'x'}}",
     "#!lua name=a\nredis.register_function{function_name='f', callback=function() end, other=1}", READER]
-CALLS = """FCALL add 1 sum 5; FCALL ADD 1 sum 2; FCALL echo 2 a b c; FCALL echo 0; FCALL_RO peek 1 sum; FCALL peek 1 none
+CALLS = """FCALL add 1 sum 5; FCALL ADD 1 sum 2; FCALL echo 2 a b c; FCALL echo 0; FCALL_RO peek 1 sum
+FCALL peek 1 none
 FCALL_RO add 1 sum 1; FCALL cheat 1 sum 1; FCALL fail 1 text; GET text; FCALL globals 0; FCALL absent 0
 FCALL add x; FCALL add -1; FCALL add 3 a; MULTI; FCALL add 1 sum 1; FCALL peek 1 sum; EXEC
 FUNCTION LIST LIBRARYNAME rea* WITHCODE; FUNCTION LIST LIBRARYNAME none; FUNCTION LIST LIBRARYNAME; FUNCTION LIST x

@@ -21,8 +21,9 @@ CHOICES = {
     "saturate": ["", "SATURATE"], "expiry": ["", "PERSIST", "EXAT 4000000001", "EXAT 4000000002 ENX"],
     "bitop": ["DIFF", "DIFF1", "ANDOR", "ONE"], "refs": ["", "KEEPREF", "DELREF", "ACKED", "ACKED"],
     "group": ["g", "h"], "small": ["1", "2", "4"]}
-STRINGS = ["SET key value", "SET key value test get ttl", "DELEX key test", "DELEX b", "DELEX key IFDEQ short", "DIGEST key",
-           "MSETEX 2 a value b value nx ttl", "INCREX key by bounds saturate expiry", "BITOP bitop c a key b"]
+STRINGS = ["SET key value", "SET key value test get ttl", "DELEX key test", "DELEX b", "DELEX key IFDEQ short",
+           "DIGEST key", "MSETEX 2 a value b value nx ttl", "INCREX key by bounds saturate expiry",
+           "BITOP bitop c a key b"]
 STREAMS = ["XADD s next f v", "XADD s next f v", "XADD s refs MAXLEN small next f v", "XTRIM s MINID id refs",
            "XREADGROUP GROUP group c COUNT small STREAMS s >", "XDELEX s refs IDS 2 id id",
            "XACKDEL s group refs IDS 2 id id", "XACKDEL s group refs IDS 2 id id", "XTRIM s MAXLEN small refs"]
