@@ -428,7 +428,7 @@ enum visitor_flags {
     NIL_WITHOUT_PATH = 4, /* for a legacy path that matches nothing */
     NEEDS_KEY = 8,
 };
-enum { ANY_KIND = -1, TO_THE_END = -1 };
+enum { ANY_KIND = JSON_IS_NULL /* no command is for nulls alone */, TO_THE_END = -1 };
 
 static const struct visitor {
     const char *name;

@@ -22,7 +22,7 @@ struct json_call {
     enum json_change change;
 };
 
-void json_apply(void *call);
+void json_apply(void *ctx); /* a struct json_call */
 /* About how much work that is, in the items of resp_program_compute. */
 size_t json_call_items(const struct json_call *call);
 /* Appends a document's text in the form in which it is stored. False: it is not JSON, or beyond a limit. */
