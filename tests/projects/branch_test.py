@@ -145,7 +145,6 @@ def fill(project):
     sql(project, *SCHEMA)
     keys(project).set("k", "secret")
     keys(project, 3).rpush("list", 1, 2)
-    keys(project).function_load("#!lua name=lib\nredis.register_function('one', function() return 1 end)", replace=True)
     for table in KEY_TABLES:
         keys(project).execute_command("TABLE", "CREATE", table, "partitions", 1)
         sql(project, f"SELECT cairn.set_key('{table}', 'k', '{table}')")
@@ -169,7 +168,7 @@ def fill(project):
 def content(project):
     with mongo(project) as client:
         return [*(sql(project, query) for query in QUERIES), keys(project).get("k"),
-                keys(project, 3).lrange("list", 0, -1), keys(project).fcall("one", 0),
+                keys(project, 3).lrange("list", 0, -1),
                 list(client.app.items.find().hint("v_1")), cql(project, "SELECT * FROM wide.t"),
                 hash(aws(project, "s3").get_object(Bucket="uploads", Key="a")["Body"].read()),
                 aws(project, "dynamodb").scan(TableName="items")["Items"]]
@@ -290,10 +289,10 @@ def test_past_and_clones():
 
 with Cluster(sys.argv[1], 1, PATIENT, aged=False) as cluster:
     node = cluster.nodes[0]
+    test_past_and_clones()  # before any drop, whose compaction may rewrite a table that is shared at that moment
     shop = create_project(node, "shop")
     fill(shop)
     test_copy_and_reset()
     test_mask()
     test_branch_of_branch()
     test_failures()
-    test_past_and_clones()

@@ -1,10 +1,14 @@
 #!/usr/bin/python3
 """Functions answer as a real redis-server does, reach all nodes at once, outlive a restart, and keep no state."""
 # SPDX-License-Identifier: Apache-2.0
+import json
+import subprocess
 import sys
+from datetime import datetime, timezone
 
 from cluster import Cluster, wait_until
 from peer import Connection, redis_server
+from projects import Project, create_project
 
 SHOP = """#!lua name=shop
 local function price(keys, args) return redis.call('incrby', keys[1], args[1]) end
@@ -71,6 +75,26 @@ def limits(cairn):
     assert [cairn("FCALL", "count", 0) for _ in range(3)] == [1, 1, 1]
 
 
+def in_branches(node):
+    def connect(project):
+        client = Connection(node.port)
+        assert client("AUTH", project.user, project.password) == b"OK"
+        return client
+
+    parent = connect(create_project(node, "shop"))
+    assert parent("TABLE", "ALTER", "default", "RETENTION", "1h") == b"OK" and "not found" in parent("FCALL", "peek", 0)
+    assert parent("SET", "key", "before") == b"OK"
+    wait_until(lambda start=parent("TIME"): int(parent("TIME")[0]) > int(start[0]) + 1, "a second has passed")
+    then = datetime.fromtimestamp(int(parent("TIME")[0]), timezone.utc).isoformat()
+    assert parent("FUNCTION", "LOAD", READER) == b"reader" and parent("SET", "key", "after") == b"OK"
+    for name, options, wanted in ("past", ["--at", then], b"before"), ("now", [], b"after"):
+        answer = subprocess.check_output([node.binary, "branch", "create", name, "--project", "shop", "--json",
+                                          "--address", node.address, *options])
+        branch = connect(Project.from_answer(json.loads(answer)))
+        assert branch("FCALL", "peek", 1, "key") == wanted and branch("FUNCTION", "FLUSH") == b"OK"
+    assert parent("FCALL", "peek", 1, "key") == b"after"
+
+
 def on_all_nodes(cluster):
     clients = [Connection(node.port) for node in cluster.nodes]
     for version in range(9):
@@ -88,4 +112,5 @@ def on_all_nodes(cluster):
 with Cluster(sys.argv[1], nodes=3) as three, redis_server() as redis_port:
     as_redis(Connection(redis_port), Connection(three.port))
     limits(Connection(three.port))
+    in_branches(three.nodes[0])
     on_all_nodes(three)

@@ -295,15 +295,14 @@ static enum status choose_moment(struct branching *b, struct buf *out_parts)
 
 /* ---- all of it ---- */
 
-static enum status put_functions(struct data_session *publisher, void *branching, struct error *err)
+static enum status put_functions(struct data_session *publisher, void *reader, struct error *err)
 {
-    struct branching *b = branching;
     const struct data_row *rows = NULL;
     uint32_t source = 0, target = 0;
-    enum status st = data_internal_table_open(b->reader, FUNCTION_TABLE, &source, err);
+    enum status st = data_internal_table_open(reader, FUNCTION_TABLE, &source, err);
     if (st == ST_OK) st = data_internal_table(publisher, FUNCTION_TABLE, &target, err);
     if (st != ST_OK) return st;
-    struct data_cursor *cursor = data_scan(b->reader, source, (struct data_range){0}, 0, 0);
+    struct data_cursor *cursor = data_scan(reader, source, (struct data_range){0}, 0, 0);
     for (size_t count = 1; st == ST_OK && count != 0;) {
         st = data_next(cursor, &rows, &count, err);
         for (size_t i = 0; st == ST_OK && i < count; i++)
@@ -313,13 +312,16 @@ static enum status put_functions(struct data_session *publisher, void *branching
     return st;
 }
 
-/* Redis's libraries are few enough for one transaction. */
+/* Redis's libraries fit one transaction. They have no retention, so a copy of the past gets the present ones, as it does roles. */
 static enum status copy_functions(struct branching *b)
 {
     uint32_t table;
     if (data_internal_table_find(data_of(b->reader), FUNCTION_TABLE, &table) != ST_OK) return ST_OK;
-    enum status st = txn_run(b->publisher, TXN_READ_COMMITTED, put_functions, b, &b->work->err);
-    return st == ST_TOO_OLD ? error_set(&b->work->err, st, "that time is beyond the history of Redis's functions") : st;
+    struct data_session *reader = data_session_fork(b->reader);
+    data_see(reader, b->branch->moment);
+    enum status st = txn_run(b->publisher, TXN_READ_COMMITTED, put_functions, reader, &b->work->err);
+    data_session_close(reader);
+    return st;
 }
 
 static enum status copy_documents_and_topics(struct branching *b)
