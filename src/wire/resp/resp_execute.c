@@ -30,9 +30,9 @@ bool resp_command_keys(const struct command *command, const struct bytes *argv, 
         uint64_t count;
         size_t first = command->flags & COMMAND_KEY_COUNT ? 2 : 3;
         *out_first = first;
-        *out_step = 1;
-        if (!bytes_to_u64(argv[first - 1], &count) || count == 0 || count > argc - first) return false;
-        *out_last = first + (size_t)count - 1;
+        *out_step = (size_t)MAX(command->key_step, 1);
+        if (!bytes_to_u64(argv[first - 1], &count) || count == 0 || count > (argc - first) / *out_step) return false;
+        *out_last = first + ((size_t)count - 1) * *out_step;
         return true;
     }
     if (command->key_first <= 0 || (size_t)command->key_first >= argc) return false;
@@ -47,12 +47,19 @@ bool resp_command_keys(const struct command *command, const struct bytes *argv, 
 
 static void unknown_command(const struct bytes *argv, size_t argc, struct buf *out)
 {
-    static const char *const left_out[] = {"fcall", "fcall_ro", "migrate"};
+    static const struct {
+        const char *name, *why; /* a name that ends with a dot is the prefix of a module's commands */
+    } left_out[] = {{"migrate", "no MIGRATE; use DUMP and RESTORE"},
+                    {"ft.", "no Redis search; use SQL's or MongoDB's indexes"},
+                    {"ts.", "no Redis time series; use a stream, or SQL"}};
     struct buf text = {0};
     for (size_t i = 0; i < ARRAY_COUNT(left_out); i++) {
-        if (!bytes_equal_nocase(argv[0], left_out[i])) continue;
-        resp_put_errorf(out, "ERR unknown command '%s': Cairn has %s", left_out[i],
-                        i < 2 ? "no functions; use EVAL" : "no MIGRATE; use DUMP and RESTORE");
+        size_t length = strlen(left_out[i].name);
+        bool is_prefix = left_out[i].name[length - 1] == '.' && argv[0].n > length;
+        if (!bytes_equal_nocase(is_prefix ? bytes_of(argv[0].p, length) : argv[0], left_out[i].name)) continue;
+        struct bytes shown = is_prefix ? argv[0] : bytes_str(left_out[i].name);
+        resp_put_errorf(out, "ERR unknown command '%.*s': Cairn has %s", (int)MIN(shown.n, 128), (const char *)shown.p,
+                        left_out[i].why);
         return;
     }
     buf_put_bytes(&text, BYTES_LIT("ERR unknown command '"));
@@ -72,11 +79,6 @@ static void unknown_command(const struct bytes *argv, size_t argc, struct buf *o
 static void unknown_subcommand(const struct command *command, struct bytes sub, struct buf *out)
 {
     char upper[40];
-    if (strcmp(command->name, "function") == 0) {
-        resp_put_errorf(out, "ERR unknown subcommand '%.*s': Cairn has no functions; use EVAL", (int)MIN(sub.n, 128),
-                        (const char *)sub.p);
-        return;
-    }
     size_t n = strlen(command->name);
     for (size_t i = 0; i <= n; i++) {
         char ch = command->name[i];
@@ -314,6 +316,18 @@ static bool wants_transaction(const struct resp_conn *c, const struct command *c
     return command->flags & COMMAND_WRITE ? level.kind < LEVEL_WEAK : level.kind == LEVEL_STRONG && !c->readonly;
 }
 
+/* Of a command in parts: does it run as a program, for its events or because of an option? */
+static bool is_program(const struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
+{
+    struct buf body = {0}, error = {0};
+    struct command_op op = resp_conn_op(c, &body, &error);
+    op.takes_program = c->door->config.data != NULL && !op.version_1_only && resp_has_transactions(c);
+    bool is = op.takes_program && command->build(argv, argc, &op) == ST_OK && resp_program_needed(c, command, &op);
+    buf_deinit(&body);
+    buf_deinit(&error);
+    return is;
+}
+
 /* A command with keys, or on all of them. False: it comes again. */
 static bool execute_data(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
@@ -339,7 +353,8 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
     if (route != SALT_ROUTE_TABLE) return route == SALT_ROUTE_ANSWERED;
     if (command->scope != SCOPE_ALL && resp_command_keys(command, argv, argc, &first, &last, &step)) {
         if (one_slot(c, argv, first, last, step, &at)) {
-            if (!(command->flags & COMMAND_IN_PARTS)) return resp_execute_slot(c, command, argv, argc, &at);
+            if (!(command->flags & COMMAND_IN_PARTS) || is_program(c, command, argv, argc))
+                return resp_execute_slot(c, command, argv, argc, &at);
             if (!resp_conn_quiet(c)) return false;
             resp_job_parts(c, command, argv, argc, &at);
             return true;

@@ -19,6 +19,8 @@ static const char *refusal_of(struct redis_import *im, const struct rdb_entry *e
     if (bytes_equal(entry->name, BYTES_LIT(RECORD_KEY)) || redis_begins(entry->name, PERMIT_PREFIX))
         return "the import keeps its own record under that name";
     if (*entry->module != 0) return "it has a module's type, ";
+    if (entry->outcome == RDB_UNSUPPORTED && entry->value.type == KV_TYPE_JSON)
+        return "the JSON document is nested too deeply, or has too many values";
     if (entry->outcome == RDB_UNSUPPORTED)
         return "the stream has idempotent producers, or entries that XNACK has returned";
     if (entry->outcome != RDB_OK)
@@ -31,6 +33,12 @@ bool redis_takes_entry(struct redis_import *im)
 {
     const struct rdb_entry *entry = &im->snapshot.entry;
     return entry->kind == RDB_ENTRY_KEY && entry->database < TABLE_DATABASES && refusal_of(im, entry) == NULL;
+}
+
+bool redis_takes_library(const struct redis_import *im)
+{
+    enum { LIBRARY_BYTES_MAX = 1 << 20 };
+    return im->snapshot.entry.kind == RDB_ENTRY_FUNCTIONS && im->snapshot.entry.name.n <= LIBRARY_BYTES_MAX;
 }
 
 static bool check_room(struct redis_import *im, uint64_t wanted)
@@ -50,6 +58,7 @@ bool redis_check_snapshot(struct redis_import *im)
 {
     const struct rdb_entry *entry = &im->snapshot.entry;
     uint64_t wanted = 1, last_refused = 0;
+    bool has_libraries = false;
     struct error err;
     char count[32];
     im->key_count = 0;
@@ -60,7 +69,10 @@ bool redis_check_snapshot(struct redis_import *im)
         if (redis_takes_entry(im)) {
             wanted |= 1u << entry->database;
         } else if (entry->kind == RDB_ENTRY_FUNCTIONS) {
-            import_refuse(im->run, "the functions of \"%.*s\": Cairn has EVAL, but no FCALL", SHOWN(entry->name));
+            has_libraries = true;
+            if (!redis_takes_library(im))
+                import_refuse(im->run, "the library \"%.*s\": it is larger than 1 MiB",
+                              SHOWN(redis_library_title(entry->name)));
         } else if (entry->database < TABLE_DATABASES) {
             import_refuse(im->run, "the key \"%.*s\" of database %" PRIu64 ": %s%s", SHOWN(entry->name),
                           entry->database, refusal_of(im, entry), entry->module);
@@ -72,5 +84,11 @@ bool redis_check_snapshot(struct redis_import *im)
     }
     if (rdb_file_verify(&im->snapshot, &err) != ST_OK) return import_fail(im->run, "the RDB file: %s", err.text);
     say("Checked %s keys; %zu refused.", cli_thousands(im->key_count, count), im->run->refused);
+    if (has_libraries && im->run->stage == IMPORT_ABSENT) {
+        if (!redis_has_library(im, NULL, &has_libraries)) return false;
+        if (has_libraries)
+            return import_fail(im->run,
+                               "Cairn has functions already. Run FUNCTION FLUSH, or import into a new project");
+    }
     return check_room(im, wanted);
 }

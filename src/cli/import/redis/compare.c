@@ -219,19 +219,20 @@ static void ask_stream(struct comparison *c, struct bytes key, const struct rdb_
 static void ask_key(struct comparison *c, const struct rdb_entry *entry)
 {
     static const char *const formats[] = {
-        [KV_STRING] = "GET %b",     [KV_HASH] = "HLEN %b",      [KV_STREAM] = "XLEN %b",
-        [KV_TYPE_SET] = "SCARD %b", [KV_TYPE_LIST] = "LLEN %b", [KV_TYPE_ZSET] = "ZCARD %b"};
+        [KV_STRING] = "GET %b",        [KV_HASH] = "HLEN %b",      [KV_STREAM] = "XLEN %b",
+        [KV_TYPE_SET] = "SCARD %b",    [KV_TYPE_LIST] = "LLEN %b", [KV_TYPE_ZSET] = "ZCARD %b",
+        [KV_TYPE_JSON] = "JSON.GET %b"};
     const struct rdb_value *value = &entry->value;
     struct asked_key key = {entry->place, entry->deadline_ms, value->group_count != 0};
     uint64_t count = value->count_before + value->count;
     buf_put(&c->keys, &key, sizeof key);
     c->expiring = 0;
-    if (value->type != KV_STRING) rdb_file_pieces(&c->im->snapshot, &(struct rdb_pieces){ask_piece, c});
+    bool is_text = value->type == KV_STRING || value->type == KV_TYPE_JSON;
+    if (!is_text) rdb_file_pieces(&c->im->snapshot, &(struct rdb_pieces){ask_piece, c});
     if (value->type == KV_STREAM) ask_stream(c, entry->name, value);
     redis_put(&c->questions, formats[value->type], entry->name);
-    expected_put(&c->expected, value->type == KV_STRING
-                                   ? (struct expected){EXPECTED_STRING, buf_view(&value->items)}
-                                   : (struct expected){EXPECTED_COUNT, .number = count, .slack = c->expiring});
+    expected_put(&c->expected, is_text ? (struct expected){EXPECTED_STRING, buf_view(&value->items)}
+                                       : (struct expected){EXPECTED_COUNT, .number = count, .slack = c->expiring});
     end_question(c);
     redis_put(&c->questions, "PEXPIRETIME %b", entry->name);
     expect_number(c, count != 0 && c->expiring == count ? EXPECTED_ANYTHING : EXPECTED_DEADLINE, entry->deadline_ms);
@@ -289,6 +290,18 @@ static bool judge_keys(struct comparison *c)
     return c->ok && redis_next_entry(c->im);
 }
 
+/* A difference counts for database 0. */
+static bool judge_library(struct comparison *c, struct bytes code)
+{
+    bool is_equal;
+    if (!redis_has_library(c->im, &code, &is_equal)) return false;
+    if (is_equal) return true;
+    say("the library \"%.*s\" differs, or is missing in Cairn", SHOWN(redis_library_title(code)));
+    c->of[0].different++;
+    c->differences++;
+    return !c->repairs || redis_load_library(c->im, code);
+}
+
 static bool compare_snapshot(struct comparison *c)
 {
     struct redis_import *im = c->im;
@@ -297,6 +310,7 @@ static bool compare_snapshot(struct comparison *c)
     im->snapshot.next = (struct rdb_place){0};
     for (uint64_t count = 0; c->ok && redis_next_entry(im); count++) {
         if (entry->kind == RDB_ENTRY_END) return judge_keys(c) && redis_commit(im);
+        if (redis_takes_library(im) && !judge_library(c, entry->name)) return false;
         if (!redis_takes_entry(im)) continue;
         bool ends_round = entry->database != c->database || BUF_COUNT(c->keys, struct asked_key) == REDIS_PAGE_KEYS;
         if ((ends_round && !judge_keys(c)) || !redis_claim(im, entry->database)) return false;
@@ -315,8 +329,7 @@ static bool judge_page(struct comparison *c, struct redis_page *page)
 {
     struct redis_import *im = c->im;
     size_t kept = 0;
-    if (!redis_ask(&im->source, NULL, "SELECT %u", c->database) || !redis_page_ask(&im->source, page, "EXISTS %b"))
-        return false;
+    if (!redis_find_keys(im, c->database, page)) return false;
     for (size_t i = 0; i < page->count; i++)
         if (page->numbers[i] == 0 && !bytes_equal(page->names[i], BYTES_LIT(RECORD_KEY)))
             page->names[kept++] = page->names[i];

@@ -114,6 +114,8 @@ bool redis_copy_entry(struct redis_import *im, bool replaces)
                      deadline_ms);
     if (replaces && !queue(&c, "DEL %b", c.key)) return false;
     if (entry->value.type == KV_STREAM) copy_stream(&c, &entry->value);
+    else if (entry->value.type == KV_TYPE_JSON)
+        c.ok = queue(&c, "JSON.SET %b $ %b", c.key, buf_view(&entry->value.items));
     else rdb_file_pieces(&im->snapshot, &(struct rdb_pieces){copy_members, &c});
     return c.ok && (deadline_ms == 0 || queue(&c, "PEXPIREAT %b %u", c.key, deadline_ms));
 }
@@ -144,6 +146,7 @@ static bool copy_rest(struct redis_import *im, struct pass *pass)
             pass->keys_without_lanes = 0;
         }
         if (entry->kind == RDB_ENTRY_END) return true;
+        if (redis_takes_library(im) && !redis_load_library(im, entry->name)) return false;
         if (!redis_takes_entry(im)) continue;
         bool is_new = entry->place.offset >= pass->counted_to;
         pass->count += is_new;

@@ -39,6 +39,13 @@ struct redis_batch {
     struct redis_record stored;
 };
 
+/* A master of a Redis Cluster. */
+struct redis_master {
+    struct redis_server server;
+    struct redis_link link;
+    uint64_t id_hash;
+};
+
 struct redis_import {
     struct import_run *run;
     const char *path; /* NULL: the source is a server */
@@ -46,6 +53,9 @@ struct redis_import {
     struct env *env;
     struct env_loop *loop;
     struct redis_link source, replica, target;
+    struct redis_master *masters; /* NULL: the source is no cluster */
+    size_t master_count;
+    uint16_t *slot_masters; /* for each slot, an index into `masters` */
     struct env_timer acknowledger;
     uint64_t value_max; /* of Cairn */
     uint64_t writes;    /* the source's count of them when the cutover began */
@@ -112,6 +122,22 @@ bool redis_count_writes(struct redis_import *im, uint64_t *out);
 bool redis_has_lost_master(const char *info);
 bool redis_await_master(struct redis_import *im); /* fails for a replica that does not hear from its master */
 
+/* ---- cluster.c ---- */
+
+bool redis_open_masters(struct redis_import *im); /* of the cluster that im->source belongs to */
+void redis_close_masters(struct redis_import *im);
+/* The servers that have the source's keys: the masters of a cluster, or else the source itself. */
+static inline size_t redis_shard_count(const struct redis_import *im)
+{
+    return im->masters != NULL ? im->master_count : 1;
+}
+static inline struct redis_link *redis_shard(struct redis_import *im, size_t index)
+{
+    return im->masters != NULL ? &im->masters[index].link : &im->source;
+}
+bool redis_find_keys(struct redis_import *im, uint64_t database,
+                     struct redis_page *page); /* sets `numbers` as EXISTS does */
+
 /* ---- snapshot.c ---- */
 
 /* A server is asked as by a replica, if that is wanted and allowed; im->replica is then open. */
@@ -123,7 +149,8 @@ void redis_name_origin(struct redis_import *im); /* sets start.origin of a file'
 /* ---- check.c ---- */
 
 bool redis_check_snapshot(struct redis_import *im);
-bool redis_takes_entry(struct redis_import *im);
+bool redis_takes_entry(struct redis_import *im); /* a key */
+bool redis_takes_library(const struct redis_import *im);
 
 /* ---- copy.c ---- */
 
@@ -137,6 +164,13 @@ struct redis_item redis_take_item(struct reader *items, uint8_t type);
 void redis_stream_payload(const struct rdb_value *last_piece, struct buf *out);
 bool redis_copy_entry(struct redis_import *im, bool replaces);
 bool redis_copy_snapshot(struct redis_import *im);
+
+/* ---- functions.c ---- */
+
+struct bytes redis_library_title(struct bytes code); /* its first line */
+bool redis_load_library(struct redis_import *im, struct bytes code);
+bool redis_replay_function(struct redis_import *im, const struct bytes *argv, size_t argc);
+bool redis_has_library(struct redis_import *im, const struct bytes *code, bool *out); /* in Cairn; NULL: any */
 
 /* ---- lanes.c ---- */
 

@@ -72,6 +72,14 @@ static bool replay_set(struct replay *r)
     return queue(r);
 }
 
+static bool replay_msetex(struct replay *r)
+{
+    uint64_t keys;
+    if (bytes_to_u64(r->argv[1], &keys) && keys < r->argc)
+        hold_word(r, find_word(r, 2 + 2 * keys, "pxat") + 1, HOLDS_KEYS);
+    return queue(r);
+}
+
 static bool replay_expiry(struct replay *r)
 {
     hold_word(r, 2, HOLDS_KEYS);
@@ -117,7 +125,7 @@ static bool replay_trim(struct replay *r)
         if (has_word(r, at, "limit")) drop_words(r, at, 2);
         else if (has_word(r, at, "keepref")) drop_words(r, at, 1);
         else if (has_word(r, at, "maxlen") || has_word(r, at, "minid")) at += has_word(r, at + 1, "=") ? 3 : 2;
-        else if (has_word(r, at, "nomkstream")) at++;
+        else if (has_word(r, at, "nomkstream") || has_word(r, at, "delref") || has_word(r, at, "acked")) at++;
         else return queue(r);
     }
 }
@@ -159,6 +167,8 @@ static bool replay_copy(struct replay *r)
     return at < r->argc ? copy_across(r, r->argv[at], r->argv[2]) : queue(r);
 }
 
+static bool replay_function(struct replay *r) { return redis_replay_function(r->im, r->argv, r->argc); }
+
 /* ---- all commands ---- */
 
 static const struct rule {
@@ -167,6 +177,7 @@ static const struct rule {
     bool (*replay)(struct replay *r); /* NULL: it changes no data */
 } rules[] = {
     {"set", 3, replay_set},
+    {"msetex", 4, replay_msetex},
     {"pexpireat", 3, replay_expiry},
     {"hpexpireat", 3, replay_field_expiry},
     {"hsetex", 3, replay_hsetex},
@@ -177,6 +188,7 @@ static const struct rule {
     {"flushall", 1, replay_flush},
     {"move", 3, replay_move},
     {"copy", 3, replay_copy},
+    {"function", 2, replay_function},
     {"multi"},
     {"exec"},
     {"ping"},
@@ -197,7 +209,9 @@ static bool apply(struct replay *r)
     if (has_word(r, 0, "replconf")) im->is_asked_for_offset = true;
     if (replay == NULL) return true;
     if (r->database >= TABLE_DATABASES)
-        return has_word(r, 0, "flushall") ? replay(r) : pass_over(r, "Cairn has the databases 0 to 15");
+        return has_word(r, 0, "flushall") || replay == replay_function
+                   ? replay(r)
+                   : pass_over(r, "Cairn has the databases 0 to 15");
     return im->now.offset < im->batches[r->database].stored.applied || replay(r);
 }
 

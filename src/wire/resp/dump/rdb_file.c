@@ -76,14 +76,13 @@ static struct bytes take_text(struct rdb_file *file, struct reader *in)
 /* A module's data is a series of tagged numbers and strings. Its id holds its name, six bits to a letter. */
 static void skip_module_data(struct rdb_file *file, struct reader *in, char out_name[10])
 {
-    enum { TAG_END, TAG_SIGNED, TAG_UNSIGNED, TAG_FLOAT, TAG_DOUBLE, TAG_STRING };
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     uint64_t id = rdb_take_length(in);
     for (unsigned i = 0; i < 9; i++) out_name[i] = letters[id >> (58 - 6 * i) & 63];
-    for (uint64_t tag; (tag = rdb_take_length(in)) != TAG_END;) {
-        if (tag <= TAG_UNSIGNED) rdb_take_length(in);
-        else if (tag <= TAG_DOUBLE) reader_bytes(in, tag == TAG_FLOAT ? sizeof(float) : sizeof(double));
-        else if (tag == TAG_STRING) take_text(file, in);
+    for (uint64_t tag; (tag = rdb_take_length(in)) != RDB_TAG_END;) {
+        if (tag <= RDB_TAG_UNSIGNED) rdb_take_length(in);
+        else if (tag <= RDB_TAG_DOUBLE) reader_bytes(in, tag == RDB_TAG_FLOAT ? sizeof(float) : sizeof(double));
+        else if (tag == RDB_TAG_STRING) take_text(file, in);
         else in->failed = true;
     }
 }
@@ -94,7 +93,8 @@ static enum status take_key(struct rdb_file *file, struct reader *in, uint8_t ty
     entry->name = rdb_take_string(in, file->limits.bytes_max, &file->name);
     file->value_type = type;
     file->value_at = *in;
-    if (type == RDB_MODULE) {
+    struct reader ahead = *in;
+    if (type == RDB_MODULE && rdb_take_length(&ahead) != RDB_JSON_MODULE) {
         skip_module_data(file, in, entry->module);
         entry->outcome = RDB_UNSUPPORTED;
         return ST_OK;
@@ -154,13 +154,6 @@ static bool take_prefix(struct rdb_file *file, struct reader *in, uint8_t opcode
     return true;
 }
 
-static struct bytes first_line(struct bytes text)
-{
-    size_t length = 0;
-    while (length < text.n && text.p[length] != '\n') length++;
-    return bytes_of(text.p, length);
-}
-
 enum status rdb_file_next(struct rdb_file *file, struct error *err)
 {
     struct rdb_entry *entry = &file->entry;
@@ -177,7 +170,7 @@ enum status rdb_file_next(struct rdb_file *file, struct error *err)
     entry->kind = opcode == OPCODE_EOF         ? RDB_ENTRY_END
                   : opcode == OPCODE_FUNCTIONS ? RDB_ENTRY_FUNCTIONS
                                                : RDB_ENTRY_KEY;
-    if (opcode == OPCODE_FUNCTIONS) entry->name = first_line(take_text(file, &in));
+    if (opcode == OPCODE_FUNCTIONS) entry->name = take_text(file, &in);
     else if (opcode < OPCODE_FIRST) st = take_key(file, &in, opcode, err);
     else if (opcode != OPCODE_EOF)
         st = error_set(err, ST_UNSUPPORTED, "Cairn does not know the RDB opcode %u, after byte %llu", opcode, offset);
@@ -220,6 +213,20 @@ void rdb_file_put_key(struct buf *out, uint8_t type, struct bytes key, uint64_t 
     buf_put_u8(out, type);
     rdb_put_length(out, key.n);
     buf_put_bytes(out, key);
+}
+
+void rdb_file_put_library(struct buf *out, struct bytes code)
+{
+    buf_put_u8(out, OPCODE_FUNCTIONS);
+    rdb_put_length(out, code.n);
+    buf_put_bytes(out, code);
+}
+
+bool rdb_file_take_library(struct reader *in, uint64_t bytes_max, struct buf *room, struct bytes *out_code)
+{
+    if (reader_u8(in) != OPCODE_FUNCTIONS) return false;
+    *out_code = rdb_take_string(in, bytes_max, room);
+    return !in->failed;
 }
 
 void rdb_file_put_end(struct buf *out) { buf_put_u8(out, OPCODE_EOF); }

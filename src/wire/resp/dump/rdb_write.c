@@ -228,11 +228,23 @@ void rdb_write(const struct rdb_value *value, struct buf *out)
     if (value->type == KV_STRING) {
         buf_put_u8(out, RDB_STRING);
         put_string(out, buf_view(&value->items));
+    } else if (value->type == KV_TYPE_JSON) {
+        buf_put_u8(out, RDB_MODULE);
+        rdb_put_length(out, RDB_JSON_MODULE);
+        rdb_put_length(out, RDB_TAG_STRING);
+        put_string(out, buf_view(&value->items));
+        rdb_put_length(out, RDB_TAG_END);
     } else {
         (value->type == KV_HASH ? put_hash : value->type == KV_STREAM ? put_stream : put_members)(value, out);
     }
-    buf_put_u16(out, value->has_deadlines       ? VERSION_OF_REDIS_7_4
-                     : value->type == KV_STREAM ? VERSION_OF_REDIS_7_0
-                                                : VERSION_OF_REDIS_5);
+    rdb_put_footer(out, start,
+                   value->has_deadlines       ? VERSION_OF_REDIS_7_4
+                   : value->type == KV_STREAM ? VERSION_OF_REDIS_7_0
+                                              : VERSION_OF_REDIS_5);
+}
+
+void rdb_put_footer(struct buf *out, size_t start, uint16_t version)
+{
+    buf_put_u16(out, version);
     buf_put_u64(out, rdb_checksum(bytes_of(out->p + start, out->n - start)));
 }
