@@ -79,7 +79,7 @@ def check_rules(cairn):
         assert ask(cairn, sql).sqlstate == sqlstate, sql
     rows(cairn, "ANALYZE")
     for table, count in (("shop", 20), ("visit", 140)):
-        assert f"rows={count})" in rows(cairn, f"EXPLAIN SELECT * FROM {table}", True)[0][0]
+        assert f"rows={count} " in rows(cairn, f"EXPLAIN SELECT * FROM {table}", True)[0][0]
     rows(cairn, "CREATE TABLE stay (shop int, EXCLUDE USING btree (shop WITH =))"
                 "  WITH (key = 'shop', colocate_with = 'shop'); INSERT INTO stay VALUES (1)")
     assert ask(cairn, "INSERT INTO stay VALUES (1)").sqlstate == "23P01"

@@ -344,6 +344,7 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     options.run = &run;
     options.leaves_region = buf_view(&reach);
     options.times = &times;
+    options.result_count = query->statement.results.count;
     bool ok = plan_explain(&builder, &query->plan, &options, execution->counts, sql_txn_clock_ns(txn) - began_ns,
                            &text);
     for (size_t start = 0, end = 0; ok && end < text.n; end++) {

@@ -17,6 +17,8 @@ struct printer {
     struct buf *out;
     struct buf text; /* the title or property that is being put together */
     int indent;      /* of the current operator's properties */
+    /* "Outer" or "Inner", if the next operator is an input that PostgreSQL would call so; else NULL. */
+    const char *relationship;
 };
 
 static void put_json_string(struct buf *out, struct bytes text)
@@ -151,13 +153,30 @@ static void print_calls(struct printer *printer, const struct plan *plan)
     end_property(printer, "Functions");
 }
 
+/* In JSON it is a list, and that of the root has the statement's results in their order, as clients match the two. */
+static void print_output(struct printer *printer, const struct plan *plan, const struct finished_plan *whole)
+{
+    if (!printer->options->json) {
+        for (size_t i = 0; i < plan->layout.count; i++) {
+            add_item(printer, ", ", NULL);
+            expr_print_column(printer->builder, plan->layout.ids[i], &printer->text);
+        }
+        end_property(printer, "Output");
+        return;
+    }
+    size_t count = whole != NULL ? printer->options->result_count : plan->layout.count;
+    for (size_t i = 0; i < count; i++) {
+        buf_printf(printer->out, "%s", i == 0 ? ", \"Output\": [" : ", ");
+        expr_print_column(printer->builder, plan->layout.ids[whole != NULL ? (size_t)whole->result_slots[i] : i],
+                          &printer->text);
+        put_json_string(printer->out, buf_view(&printer->text));
+        buf_clear(&printer->text);
+    }
+    if (count != 0) buf_put_u8(printer->out, ']');
+}
+
 static void print_properties(struct printer *printer, const struct plan *plan)
 {
-    for (size_t i = 0; printer->options->verbose && i < plan->layout.count; i++) {
-        add_item(printer, ", ", NULL);
-        expr_print_column(printer->builder, plan->layout.ids[i], &printer->text);
-    }
-    end_property(printer, "Output");
     if (plan->kind == PLAN_SCAN && printer->options->put_partitions != NULL)
         printer->options->put_partitions(printer->builder->txn, printer->options->run, plan->scan, &printer->text);
     end_property(printer, "Partitions");
@@ -254,6 +273,41 @@ static const char *source_name(const struct plan *plan)
     return plan->target_count != 0 && plan->kind != PLAN_LOCK ? plan->targets[0].relation->name : NULL;
 }
 
+/* The bytes of a row. A value of varying length counts as it does in PostgreSQL without statistics. */
+static int row_width(const struct printer *printer, const struct plan *plan)
+{
+    enum { VARYING_BYTES = 32 };
+    int width = 0;
+    for (size_t i = 0; i < plan->layout.count; i++) {
+        const struct type_info *info = type_info(printer->builder->columns[plan->layout.ids[i]].type);
+        width += info != NULL && info->length > 0 ? info->length : VARYING_BYTES;
+    }
+    return width;
+}
+
+/* The planner has one cost for an operator. All of it comes before the first row if the operator must read its whole input. */
+static double startup_cost(const struct plan *plan)
+{
+    return (plan->kind == PLAN_SORT || plan->kind == PLAN_AGGREGATE) && plan->presorted.count == 0 ? plan->cost : 0;
+}
+
+/* PostgreSQL computes columns and filters within a join. So the operators that do so here show the type of the join below them. */
+static const char *join_type(const struct plan *plan)
+{
+    static const char *const types[] = {[JOIN_INNER] = "Inner", [JOIN_LEFT] = "Left", [JOIN_RIGHT] = "Right",
+                                        [JOIN_FULL] = "Full",   [JOIN_SEMI] = "Semi", [JOIN_ANTI] = "Anti"};
+    while (plan->kind == PLAN_MAP || plan->kind == PLAN_FILTER) plan = plan->inputs[0];
+    return plan->kind == PLAN_JOIN ? types[plan->join] : NULL;
+}
+
+/* The inner input of an outer join is the one whose row may be missing. */
+static const char *relationship_of(const struct plan *plan, size_t input)
+{
+    if (plan->kind == PLAN_APPEND) return "Member";
+    bool is_right = plan->kind == PLAN_JOIN && plan->join == JOIN_RIGHT;
+    return (input != 0) != is_right ? "Inner" : "Outer";
+}
+
 static void print_text_title(struct printer *printer, const struct plan *plan)
 {
     struct buf *out = printer->out;
@@ -266,7 +320,9 @@ static void print_text_title(struct printer *printer, const struct plan *plan)
     if (source != NULL) buf_printf(out, " on %s", source);
     if (plan->scan != NULL && strcmp(plan->scan->alias, plan->scan->relation->name) != 0)
         buf_printf(out, " %s", plan->scan->alias);
-    if (printer->options->costs) buf_printf(out, "  (cost=%.2f rows=%.0f)", plan->cost, plan->rows);
+    if (printer->options->costs)
+        buf_printf(out, "  (cost=%.2f..%.2f rows=%.0f width=%d)", startup_cost(plan), plan->cost, plan->rows,
+                   row_width(printer, plan));
     if (printer->options->analyze) {
         const struct operator_counts *counts = &printer->counts[plan->number];
         double runs = fmax(1, (double)counts->runs);
@@ -290,11 +346,15 @@ static void print_json_title(struct printer *printer, const struct plan *plan)
 {
     struct buf *out = printer->out;
     buf_printf(out, "{\"Node Type\": \"%s\"", operator_name(printer, plan));
+    print_json_field(printer, "Parent Relationship", printer->relationship);
+    print_json_field(printer, "Join Type", join_type(plan));
     print_json_field(printer, "Relation Name", source_name(plan));
     print_json_field(printer, "Alias", plan->scan != NULL ? plan->scan->alias : NULL);
     print_json_field(printer, "Index Name",
                      plan->scan != NULL && plan->scan->index != NULL ? plan->scan->index->name : NULL);
-    if (printer->options->costs) buf_printf(out, ", \"Total Cost\": %.2f, \"Plan Rows\": %.0f", plan->cost, plan->rows);
+    if (printer->options->costs)
+        buf_printf(out, ", \"Startup Cost\": %.2f, \"Total Cost\": %.2f, \"Plan Rows\": %.0f, \"Plan Width\": %d",
+                   startup_cost(plan), plan->cost, plan->rows, row_width(printer, plan));
     if (!printer->options->analyze) return;
     const struct operator_counts *counts = &printer->counts[plan->number];
     double runs = fmax(1, (double)counts->runs);
@@ -327,6 +387,7 @@ static void print_operator(struct printer *printer, const struct plan *plan, con
 static void print_child(struct printer *printer, const struct plan *child, const char *subplan_name, size_t *printed)
 {
     int indent = printer->indent;
+    if (subplan_name != NULL) printer->relationship = "SubPlan";
     if (printer->options->json) {
         buf_printf(printer->out, "%s", (*printed)++ == 0 ? ", \"Plans\": [" : ", ");
     } else {
@@ -351,10 +412,14 @@ static void print_operator(struct printer *printer, const struct plan *plan, con
     } else {
         print_text_title(printer, plan);
     }
+    if (printer->options->verbose) print_output(printer, plan, whole);
     print_properties(printer, plan);
     if (printer->options->analyze) print_traffic(printer, plan);
     size_t printed = 0;
-    for (size_t i = 0; i < plan->input_count; i++) print_child(printer, plan->inputs[i], NULL, &printed);
+    for (size_t i = 0; i < plan->input_count; i++) {
+        printer->relationship = relationship_of(plan, i);
+        print_child(printer, plan->inputs[i], NULL, &printed);
+    }
     for (size_t i = 0; whole != NULL && i < whole->cte_count; i++)
         print_child(printer, whole->ctes[i]->finished, arena_printf(arena, "CTE %s", whole->ctes[i]->name), &printed);
     for (size_t i = 0; whole != NULL && i < whole->subquery_count; i++)

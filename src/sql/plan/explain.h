@@ -15,6 +15,7 @@ struct explain_options {
     /* Appends the partitions that a scan of a table with PARTITION BY can read. May be NULL. */
     void (*put_partitions)(struct sql_txn *txn, const void *run, const struct scan *scan, struct buf *out);
     const void *run;
+    size_t result_count; /* of the statement */
 };
 
 /* What one operator did while the statement ran, in all its runs together. */
