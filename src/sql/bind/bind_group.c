@@ -3,6 +3,7 @@
 #include "scalar/value/array.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/catalog/system_keys.h"
 
 #define GROUPING_SETS_MAX 4096
 #define CUBE_ELEMENTS_MAX 12
@@ -158,12 +159,26 @@ static bool in_every_set(const struct grouper *grouper, int column)
     return key >= 0;
 }
 
+static bool is_grouped_catalog(const struct grouper *grouper, const struct from_item *item, int column)
+{
+    int key[CATALOG_KEY_COLUMNS_MAX];
+    size_t count = item->relation != NULL ? catalog_primary_key(item->relation, key) : 0;
+    for (size_t k = 0; k < count; k++) {
+        const struct expr *value = item->columns.items[key[k]].value;
+        if (value->kind != EXPR_COLUMN || !in_every_set(grouper, value->number)) return false;
+    }
+    for (size_t i = 0; count != 0 && i < item->columns.count; i++)
+        if (column_set_has(item->columns.items[i].value->columns, column)) return true;
+    return false;
+}
+
 /* The table whose grouped primary key determines the column, or NULL. */
 static const struct from_item *implied_by_primary_key(const struct grouper *grouper, int column)
 {
     const struct scope *scope = grouper->binder->scope;
     for (size_t i = 0; i < scope->item_count; i++) {
         const struct plan *scan = scope->items[i]->scan;
+        if (is_grouped_catalog(grouper, scope->items[i], column)) return scope->items[i];
         const struct index *primary = scan != NULL ? relation_primary(scan->scan->relation) : NULL;
         if (primary == NULL || !column_set_has(scan->outputs, column)) continue;
         for (size_t k = 0; k < primary->key_count; k++)

@@ -58,3 +58,27 @@ const struct system_key *system_keys_of(const struct relation *relation, size_t 
         ++*out_count;
     return keys + first;
 }
+
+size_t catalog_primary_key(const struct relation *relation, int out_positions[CATALOG_KEY_COLUMNS_MAX])
+{
+    enum { OID_FIRST_VIEW = 12000 };
+    static const struct {
+        uint32_t relation_oid;
+        const char *columns[CATALOG_KEY_COLUMNS_MAX];
+    } others[] = {{1249, {"attrelid", "attnum"}}, {1261, {"roleid", "member"}},
+                  {2224, {"seqrelid"}},           {2396, {"objoid", "classoid"}},
+                  {2600, {"aggfnoid"}},           {2609, {"objoid", "classoid", "objsubid"}},
+                  {2610, {"indexrelid"}},         {2611, {"inhrelid", "inhseqno"}},
+                  {2613, {"loid", "pageno"}},     {2964, {"setdatabase", "setrole"}},
+                  {3350, {"partrelid"}},          {3541, {"rngtypid"}},
+                  {6102, {"srrelid", "srsubid"}}};
+    if (relation->kind != OBJECT_VIRTUAL || relation->oid >= OID_FIRST_VIEW) return 0;
+    if ((out_positions[0] = relation_find_column(relation, "oid")) >= 0) return 1;
+    size_t count = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(others); i++)
+        for (; others[i].relation_oid == relation->oid && count < CATALOG_KEY_COLUMNS_MAX &&
+               others[i].columns[count] != NULL;
+             count++)
+            out_positions[count] = relation_find_column(relation, others[i].columns[count]);
+    return count;
+}

@@ -33,6 +33,10 @@ enum {
 /* The keys of a relation lie side by side. */
 const struct system_key *system_keys_of(const struct relation *relation, size_t *out_count);
 
+/* The columns that are the primary key of this catalog in PostgreSQL. Returns their count, or 0 for any other relation. */
+enum { CATALOG_KEY_COLUMNS_MAX = 3 };
+size_t catalog_primary_key(const struct relation *relation, int out_positions[CATALOG_KEY_COLUMNS_MAX]);
+
 struct system_lookup {
     const struct system_key *key;
     const struct value *values; /* none is NULL */

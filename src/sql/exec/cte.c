@@ -75,11 +75,25 @@ static bool keep_batch(struct exec_operator *root, const struct batch *in, const
     return row_table_check_memory(table) && check_recursion(root);
 }
 
+/* A reader may ask for more rows when the outer columns point at other memory, so the query always sees the snapshot's copies. */
+static void swap_outer_values(struct execution *execution, const struct cte *cte)
+{
+    const struct row_table *copies = run_of(execution, cte)->outer.values;
+    for (size_t i = 0; copies != NULL && i < cte->finished->outer.count; i++) {
+        struct value *outer = &execution->evaluator.outer[cte->finished->outer.ids[i]], other = *outer;
+        *outer = copies->rows[i][0];
+        copies->rows[i][0] = other;
+    }
+}
+
 static bool compute_more(struct execution *execution, const struct cte *cte, size_t wanted)
 {
     struct cte_run *run = run_of(execution, cte);
     struct batch in;
-    if (!exec_pull(execution, cte->finished, wanted, &in)) return false;
+    swap_outer_values(execution, cte);
+    bool ok = exec_pull(execution, cte->finished, wanted, &in);
+    swap_outer_values(execution, cte);
+    if (!ok) return false;
     run->complete = in.count == 0;
     return (cte->modifies && cte->references == 0) ||
            keep_batch(exec_operator_of(execution, cte->finished), &in, cte->result_slots);
@@ -106,8 +120,7 @@ static bool cte_scan_start(struct exec_operator *op)
         run->complete = false;
         exec_rewind(op->execution, cte->finished);
     }
-    /* One with outer columns is computed at once, while the values that it points at are still there. */
-    return (!cte->modifies && cte->finished->outer.count == 0) || exec_finish_cte(op->execution, cte);
+    return !cte->modifies || exec_finish_cte(op->execution, cte);
 }
 
 static bool give_spooled(struct reader_state *state, const struct cte_run *run, size_t wanted, struct batch *out)
