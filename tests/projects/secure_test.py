@@ -80,6 +80,12 @@ def open_session():
         return None
 
 
+def verifiers():
+    query = "SELECT rolname FROM pg_authid WHERE rolpassword IS NOT NULL OR pg_role_verifier('root') IS NOT NULL"
+    names = run(shop, "psql", "-XAtc", query).split()
+    assert len(names) == 1 and "root" not in names, names
+
+
 def lost_node():
     cluster.nodes[1].stop()
     with connect(shop) as connection:
@@ -98,6 +104,6 @@ with tempfile.TemporaryDirectory() as directory:
         shop = environment(cairn(root, "project", "create", "shop"))
         assert set(shop["CAIRN_NODES"].split(",")) == {node.address for node in cluster.nodes}
         assert run(shop, *APPLICATION, "first").split() == ["first"] * 7
-        for part in sizes_and_locks, masked_branch, visit, limit, lost_node:
+        for part in sizes_and_locks, verifiers, masked_branch, visit, limit, lost_node:
             print(part.__name__, flush=True)
             part()

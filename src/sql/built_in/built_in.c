@@ -40,7 +40,7 @@ extern const struct function session_functions[], privilege_functions[], partiti
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
     extension_script_functions[], key_read_functions[], topic_functions[];
 extern const struct function id_functions[], event_trigger_functions[];
-extern const struct function oversight_functions[];
+extern const struct function oversight_functions[], verifier_functions[];
 extern const struct function job_functions[]; /* of sql/schedule */
 
 /* The additions of those folders. */
@@ -135,6 +135,7 @@ static const struct function *tables[] = {
     event_trigger_functions,
     oversight_functions,
     job_functions,
+    verifier_functions,
 };
 
 static const struct extension extensions[] = {

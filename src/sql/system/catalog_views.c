@@ -15,7 +15,7 @@ static struct column pg_authid_columns[] = {
     C(10, rolconnlimit, INT4), C(11, rolpassword, TEXT), C(12, rolvaliduntil, TIMESTAMPTZ)};
 QUERY(1260, pg_authid, pg_authid_columns,
     "SELECT oid, rolname, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolreplication, "
-    "rolbypassrls, rolconnlimit, rolvaliduntil FROM pg_roles");
+    "rolbypassrls, rolconnlimit, pg_catalog.pg_role_verifier(rolname) rolpassword, rolvaliduntil FROM pg_roles");
 
 static struct column pg_backend_memory_contexts_columns[] = {
     C(1, name, TEXT), C(2, ident, TEXT), C(3, parent, TEXT), C(4, level, INT4), C(5, total_bytes, INT8),
@@ -128,7 +128,8 @@ static struct column pg_shadow_columns[] = {
     C(1, usename, NAME), C(2, usesysid, OID), C(3, usecreatedb, BOOL), C(4, usesuper, BOOL), C(5, userepl, BOOL),
     C(6, usebypassrls, BOOL), C(7, passwd, TEXT), C(8, valuntil, TIMESTAMPTZ), C(9, useconfig, TEXT_ARRAY)};
 QUERY(12221, pg_shadow, pg_shadow_columns,
-    "SELECT usename, usesysid, usecreatedb, usesuper, userepl, usebypassrls, valuntil, useconfig FROM pg_user");
+    "SELECT usename, usesysid, usecreatedb, usesuper, userepl, usebypassrls, "
+    "pg_catalog.pg_role_verifier(usename) passwd, valuntil, useconfig FROM pg_user");
 
 static struct column pg_shdepend_columns[] = {
     C(1, dbid, OID), C(2, classid, OID), C(3, objid, OID), C(4, objsubid, INT4), C(5, refclassid, OID),
