@@ -172,6 +172,7 @@ static bool bind_whole(struct builder *builder, const PgQuery__Node *node, const
     binder.inlining = options->inlining;
     binder.is_stored = options->variables != NULL && options->variables->of_stored_text;
     binder.enforces_policies = !options->describe_only;
+    if (options->gives_row_keys && NODE_IS(node, SELECT_STMT)) out->cursor_select = node->select_stmt;
     struct bound_query query;
     if (!bind_query(&binder, node, (struct select_options){0}, &query) || builder->failed) return false;
     for (size_t i = 0; i < out->description.parameter_count; i++)
@@ -179,6 +180,8 @@ static bool bind_whole(struct builder *builder, const PgQuery__Node *node, const
             return bind_false(&binder, -1, "42P18", "could not determine data type of parameter $%zu", i + 1);
     out->plan = query.plan;
     out->results = bind_result_ids(&binder, query.results);
+    column_list_add_all(builder->arena, &out->results, out->row_keys.ids, out->row_keys.count);
+    out->cursor_select = NULL;
     describe_results(&binder, query.results);
     out->description.returns_rows = out->description.kind == QUERY_SELECT || query.results.count != 0;
     if (out->description.procedure_oid != 0 && query.results.items[0].name[0] == 0) {

@@ -25,6 +25,11 @@ struct bound_statement {
     /* The arrays behind the description. */
     uint32_t *parameter_types;
     struct query_dependency *dependencies;
+
+    /* See current_of.h. The last `results` are row keys, one of each of these tables. */
+    const PgQuery__SelectStmt *cursor_select; /* while it is bound */
+    uint32_t *keyed_tables;
+    struct column_list row_keys;
 };
 
 bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,

@@ -485,7 +485,6 @@ static struct expr *bind_node(struct binder *binder, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_SQLVALUE_FUNCTION: return bind_value_function(binder, node->sqlvalue_function);
     case PG_QUERY__NODE__NODE_SET_TO_DEFAULT:
         return bind_fail(binder, node->set_to_default->location, "42601", "DEFAULT is not allowed in this context");
-    case PG_QUERY__NODE__NODE_CURRENT_OF_EXPR: return bind_unsupported(binder, -1, "WHERE CURRENT OF");
     case PG_QUERY__NODE__NODE_XML_EXPR:
     case PG_QUERY__NODE__NODE_XML_SERIALIZE: return bind_unsupported(binder, -1, "XML");
     default: return bind_unsupported(binder, -1, "this kind of expression");

@@ -7,6 +7,7 @@
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/bind_xmin.h"
+#include "sql/bind/current_of.h"
 #include "sql/bind/owned_calls.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
@@ -711,7 +712,10 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
     input = bind_from(binder, input, syntax->from_clause, syntax->n_from_clause);
     if (input == NULL) return false;
     if (syntax->where_clause != NULL) {
-        struct expr *where = bind_condition(binder, syntax->where_clause, "WHERE");
+        struct expr *where = NODE_IS(syntax->where_clause, CURRENT_OF_EXPR)
+                                 ? bind_current_of(binder, syntax->where_clause->current_of_expr, table,
+                                                   target.assigned)
+                                 : bind_condition(binder, syntax->where_clause, "WHERE");
         if (where == NULL) return false;
         input = plan_filter(builder, input, where);
         expr_list_add(builder, &scope->join_conditions, where);

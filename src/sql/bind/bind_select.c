@@ -4,6 +4,7 @@
 #include "sql/bind/bind_heirs.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/current_of.h"
 
 /* Sort keys, with the target that each refers to. */
 struct ordering {
@@ -545,6 +546,7 @@ static bool bind_in_scope(struct binder *binder, const PgQuery__SelectStmt *synt
     uint32_t *collations = ARENA_ARRAY(binder->arena, uint32_t, select.targets.count);
     for (size_t i = 0; i < select.targets.count; i++) collations[i] = select.targets.items[i].value->collation;
     if (!bind_locks(binder, syntax, select.plan, lock) || !bind_groups(binder, syntax, &select)) return false;
+    bind_cursor_keys(binder, syntax, lock);
     bool sets_last = sets_follow_distinct(binder->scope, syntax, &select, &order);
     select.plan = bind_plan_windows(binder, select.plan);
     if (!sets_last) select.plan = bind_plan_sets(binder, select.plan, binder->scope->sets, false);

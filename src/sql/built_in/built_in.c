@@ -16,6 +16,7 @@
 #include "scalar/geometry/shape_functions.h"
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
+#include "sql/bind/current_of.h"
 #include "sql/procedure/built_in_queries.h"
 #include "sql/procedure/runner.h"
 #include "sql/system/system.h"
@@ -40,7 +41,7 @@ extern const struct function session_functions[], privilege_functions[], partiti
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
     extension_script_functions[], key_read_functions[], topic_functions[];
 extern const struct function id_functions[], event_trigger_functions[];
-extern const struct function oversight_functions[], verifier_functions[];
+extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[];
 extern const struct function job_functions[]; /* of sql/schedule */
 
 /* The additions of those folders. */
@@ -136,6 +137,7 @@ static const struct function *tables[] = {
     oversight_functions,
     job_functions,
     verifier_functions,
+    cursor_row_functions,
 };
 
 static const struct extension extensions[] = {
@@ -194,5 +196,6 @@ void sql_register_built_ins(const struct function *front_end_functions)
     vector_functions_add();
     functions_derive();
     system_relations_register(system_defined_relation);
+    current_of_register(cursor_row_functions);
     routine_runner_register(&procedure_runner);
 }

@@ -257,6 +257,12 @@ bool query_is_worth_pausing(const struct query *query)
     return description->dependency_count != 0 && runs_here(&query->plan);
 }
 
+const uint32_t *query_keyed_tables(const struct query *query, size_t *out_count)
+{
+    *out_count = query->statement.row_keys.count;
+    return query->statement.keyed_tables;
+}
+
 size_t query_size_bytes(const struct query *query) { return sizeof *query + query->arena.bytes; }
 
 struct query *query_ref(struct query *query)
@@ -297,7 +303,8 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
         copies[i] = borrows ? parameters[i] : value_copy(&cursor->arena, parameters[i]);
     cursor->execution.evaluator.parameters = copies;
     cursor->execution.row_by_row = query->description.calls_volatile;
-    cursor->columns = ARENA_ARRAY(&cursor->arena, const struct value *, query->description.column_count);
+    cursor->columns = ARENA_ARRAY(&cursor->arena, const struct value *,
+                                  query->description.column_count + query->statement.row_keys.count);
     return cursor;
 }
 
@@ -408,7 +415,7 @@ bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql
     } else if (cursor->rows_left != 0) {
         if (!exec_pull(execution, query->plan.root, MIN(cursor->rows_left, BATCH_ROWS), &batch)) return false;
         cursor->rows_left -= batch.count;
-        for (size_t c = 0; c < description->column_count; c++)
+        for (size_t c = 0; c < description->column_count + query->statement.row_keys.count; c++)
             cursor->columns[c] = batch.columns[query->plan.result_slots[c]];
     }
     *out = (struct query_batch){cursor->columns, batch.count};

@@ -359,6 +359,7 @@ bool frame_open_rows(struct routine_frame *frame, const struct step *step, struc
     if (step->kind == STEP_FOR_CURSOR) options.locking = LOCKS_EACH_ROW;
     if (step->kind == STEP_FOR_ROWS) options.locking = LOCKS_IN_BATCHES;
     if (opens && !cursor_name(frame, step->variable, &options.cursor)) return false;
+    if (step->kind == STEP_FOR_CURSOR && !cursor_name(frame, step->variable, &options.loop_cursor)) return false;
     const struct declaration *declared = opens ? &frame->compiled->program.variables[step->variable] : NULL;
     if (opens && options.cursor == NULL && declared->constant)
         return sql_fail(frame->err, "22005", "variable \"%s\" is declared CONSTANT", declared->name);

@@ -59,6 +59,7 @@ struct nested_options {
     bool may_stop_early; /* it is planned as a cursor is, for its first rows; the same in each run of a statement */
     const char *cursor;  /* the name of a cursor that it is to be, or NULL */
     enum nested_locking locking;
+    const char *loop_cursor; /* the name by which WHERE CURRENT OF finds the portal of a loop over a cursor; or NULL */
 };
 
 bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_options options, struct portal **out,

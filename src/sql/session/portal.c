@@ -18,6 +18,7 @@
 #include "sql/continuous/stopped.h"
 #include "sql/exec/reach.h"
 #include "sql/exec/row_spool.h"
+#include "sql/session/cursor_row.h"
 #include "sql/session/definitions.h"
 #include "sql/session/parked_portal.h"
 #include "sql/session/session_internal.h"
@@ -35,6 +36,8 @@ static struct portal *portal_of(struct link *link)
 {
     return link != NULL ? CONTAINER_OF(link, struct portal, link) : NULL;
 }
+
+static size_t row_width(const struct portal *portal) { return portal->shape.column_count + portal->key_count; }
 
 struct portal *portal_find(struct sql_session *session, const char *name)
 {
@@ -73,6 +76,7 @@ void portal_rewind(struct portal *portal)
     portal->cursor = NULL;
     portal->batch.row_count = portal->batch_at = 0;
     buf_deinit(&portal->rows);
+    buf_deinit(&portal->current_keys);
     if (portal->spilled != NULL) {
         row_spool_clear(&portal->spilled->spool);
         spool_reader_clear(&portal->spilled->reader);
@@ -90,6 +94,7 @@ void portal_free(struct sql_session *session, struct portal *portal)
     portal->dropped = true;
     if (portal->in_use) return;
     portal_rewind(portal);
+    if (link_linked(&portal->in_loops)) link_remove(&portal->in_loops);
     if (link_linked(&portal->link)) {
         link_remove(&portal->link);
         session->portal_count--;
@@ -352,6 +357,7 @@ static bool next_batch(struct sql_session *session, struct portal *portal, struc
     if (portal->batch.row_count > 0) return true;
     enum query_kind kind = query_describe(portal->plan->query)->kind;
     portal->rows_changed = query_rows_changed(portal->cursor);
+    if (kind == QUERY_UPDATE) cursor_rows_note_moves(session);
     if (query_describe(portal->plan->query)->procedure_oid != 0) snprintf(portal->tag, sizeof portal->tag, "CALL");
     else if (kind == QUERY_EXPLAIN) snprintf(portal->tag, sizeof portal->tag, "EXPLAIN");
     else if (kind != QUERY_SELECT)
@@ -396,7 +402,8 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
         return false;
     struct query *query;
     if (!portal_query(session, portal, variables, &query, err)) return false;
-    portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
+    query_keyed_tables(portal->plan->query, &portal->key_count);
+    portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + portal->key_count + 1);
     /* A routine has copied the rows that it wants before it changes a variable, unless they are read as it fetches them. */
     portal->cursor = query_open(session->txn, query, portal->parameters, variables != NULL && !portal->parks);
     bool sampled = statement_stats_sample_plan(session, query, err);
@@ -420,7 +427,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
 
 void portal_add_row(struct portal *portal, const struct value *values)
 {
-    for (size_t i = 0; i < portal->shape.column_count; i++) {
+    for (size_t i = 0; i < row_width(portal); i++) {
         struct value copy = value_copy(&portal->arena, values[i]);
         buf_put(&portal->rows, &copy, sizeof copy);
     }
@@ -453,7 +460,7 @@ bool portal_keep_row(struct sql_session *session, struct portal *portal, const s
     }
     if (portal->spilled == NULL) {
         portal->spilled = mem_zalloc(sizeof *portal->spilled);
-        portal->spilled->spool = (struct row_spool){data_of(session->txn->data), portal->shape.column_count};
+        portal->spilled->spool = (struct row_spool){data_of(session->txn->data), row_width(portal)};
     }
     portal->stored_count++;
     spill_file_count_for(&portal->spilled->spool.file, session->txn->data);
@@ -462,8 +469,7 @@ bool portal_keep_row(struct sql_session *session, struct portal *portal, const s
 
 static void take_batch_row(struct portal *portal)
 {
-    for (size_t i = 0; i < portal->shape.column_count; i++)
-        portal->row_buffer[i] = portal->batch.columns[i][portal->batch_at];
+    for (size_t i = 0; i < row_width(portal); i++) portal->row_buffer[i] = portal->batch.columns[i][portal->batch_at];
     portal->batch_at++;
 }
 
@@ -503,7 +509,7 @@ bool portal_store(struct sql_session *session, struct portal *portal, struct sql
     return true;
 }
 
-bool portal_step(struct sql_session *session, struct portal *portal, bool forward, struct sql_error *err)
+static bool step(struct sql_session *session, struct portal *portal, bool forward, struct sql_error *err)
 {
     static const struct value no_columns;
     portal->row = NULL;
@@ -532,11 +538,18 @@ bool portal_step(struct sql_session *session, struct portal *portal, bool forwar
     if (spilled != NULL && portal->position > last_in_memory)
         return row_spool_read(&spilled->spool, &spilled->reader, portal->position - last_in_memory - 1, &portal->row,
                               err);
-    size_t width = portal->shape.column_count;
+    size_t width = row_width(portal);
     portal->row = width > 0
                       ? BUF_ITEMS(portal->rows, struct value) + (portal->position - portal->stored_from - 1) * width
                       : &no_columns;
     return true;
+}
+
+bool portal_step(struct sql_session *session, struct portal *portal, bool forward, struct sql_error *err)
+{
+    bool ok = step(session, portal, forward, err);
+    if (portal->key_count != 0) cursor_row_remember(portal);
+    return ok;
 }
 
 /* ---- all portals of a session ---- */

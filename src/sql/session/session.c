@@ -250,6 +250,7 @@ struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_
     session->txn->storage = storage_session_new();
     list_init(&session->portals);
     list_init(&session->parked_portals);
+    list_init(&session->loop_cursors);
     env_timer_init(engine->options.loop, &session->idle_timer, on_idle_timeout);
     env_timer_init(engine->options.loop, &session->transaction_timer, on_transaction_timeout);
     return session;

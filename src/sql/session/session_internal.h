@@ -26,9 +26,9 @@ struct statement {
     uint32_t *declared_types;
     size_t declared_count;
     bool no_parameters;
-    bool of_cursor;    /* as in query_options */
-    struct plan *plan; /* or NULL */
-    uint64_t query_id; /* statement_stats.c; 0 until it first runs */
+    bool of_cursor, gives_row_keys; /* as in query_options */
+    struct plan *plan;              /* or NULL */
+    uint64_t query_id;              /* statement_stats.c; 0 until it first runs */
 
     struct explanation *explanation; /* not NULL: it holds `node`; see statement_explaining */
 };
@@ -87,6 +87,11 @@ struct prepared {
     bool from_sql; /* PREPARE made it, and not a message of the protocol */
 };
 
+struct cursor_mark {
+    uint64_t position; /* 0: there is no such row */
+    uint32_t table_oid;
+};
+
 enum portal_state { PORTAL_READY, PORTAL_RUNNING, PORTAL_STORED, PORTAL_FAILED };
 
 /* A statement with its parameters, and how far its rows have been read. */
@@ -133,6 +138,13 @@ struct portal {
     int64_t created_us;
     struct spilled_rows *spilled; /* the last of the stored rows, once memory has been short; else NULL */
     struct schema_view *view;     /* with which a client's query that only reads has begun, and goes on; else NULL */
+
+    /* See cursor_row.h. Its rows have so many keys after their columns. */
+    size_t key_count;
+    struct buf current_keys; /* those of the row at `position`, each with its length; empty if there is no row */
+    struct cursor_mark moved, moving; /* the row whose key WHERE CURRENT OF has set last, and is setting */
+    const char *loop_name;
+    struct link in_loops;
 };
 
 /* What a transaction can go back to. */
@@ -197,6 +209,7 @@ struct sql_session {
     size_t portal_count;
     struct source *error_source;
     struct env_timer idle_timer;
+    struct list loop_cursors; /* cursor_row.h; the innermost is first */
 };
 
 static inline struct sql_session *session_of_txn(const struct sql_txn *txn)

@@ -305,6 +305,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
                                     .parameter_count = statement->declared_count,
                                     .no_parameters = statement->no_parameters,
                                     .of_cursor = statement->of_cursor,
+                                    .gives_row_keys = statement->gives_row_keys,
                                     .variables = variables};
     struct query *query;
     struct sql_names *names = &session->txn->names;
@@ -356,6 +357,7 @@ bool portal_query(struct sql_session *session, const struct portal *portal, stru
         struct query_options options = {.parameter_types = statement->declared_types,
                                         .parameter_count = statement->declared_count,
                                         .of_cursor = statement->of_cursor,
+                                        .gives_row_keys = statement->gives_row_keys,
                                         .variables = variables};
         struct query_values values = {query_describe(portal->plan->query), portal->parameters};
         struct sql_error error;

@@ -251,6 +251,7 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
     const PgQuery__Node *around = outer->statement->node;
     statement->of_cursor = around->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT &&
                            (around->declare_cursor_stmt->options & CURSOR_HOLD) == 0; /* that stores all rows */
+    statement->gives_row_keys = around->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT;
     struct portal *portal;
     bool ok = portal_new(session, name, statement, &portal, err);
     statement_unref(statement);
