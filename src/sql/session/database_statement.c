@@ -2,11 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/role_options.h"
 #include "document/collection.h"
+#include "router/gate/gate.h"
 #include "sql/catalog/defaults.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/ddl/ddl.h"
 #include "sql/ddl/listed_changes.h"
+#include "sql/session/database_rename.h"
 #include "sql/session/role_statement.h"
 
 /* The grantee "" is PUBLIC. */
@@ -182,6 +185,55 @@ bool database_statement_create(struct role_statement *statement, PgQuery__Node *
     statement->is_authorized = by_option;
     return sql_txn_restart(txn, statement->err) &&
            (by_option ? store_database_owner : database_statement_set_owner)(statement, create->dbname, owner);
+}
+
+/* The policy may change whenever the fiber waits, so this copies what it needs of the grants before it adds any change. */
+static bool move_grants(struct role_statement *statement, const char *from, const char *to)
+{
+    struct sql_txn *txn = statement->session->txn;
+    const struct policy *policy = grants_policy(txn);
+    struct policy_change *moved = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < policy->grant_count; i++) {
+        const struct grant *grant = &policy->grants[i];
+        if ((grant->type != ON_DATABASE && grant->type != ON_RELATION) || strcmp(grant->name, from) != 0) continue;
+        moved = arena_grow(&txn->arena, moved, count, sizeof *moved);
+        moved[count++] = (struct policy_change){
+            POLICY_GRANT, arena_strdup(&txn->arena, policy_role(policy, grant->role_id)->name),
+            .object = {grant->type, to, grant->object_id}, .label = arena_strdup(&txn->arena, grant->label),
+            .privileges = grant->privileges};
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct policy_change old = moved[i];
+        old.verb = POLICY_REVOKE;
+        old.object.name = from;
+        if (!role_statement_add(statement, old) || !role_statement_add(statement, moved[i])) return false;
+    }
+    return true;
+}
+
+bool database_statement_rename(struct role_statement *statement, const char *from, const char *to)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct sql_error *err = statement->err;
+    bool is_shared;
+    statement->tag = "ALTER DATABASE";
+    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_DATABASE_RENAMES,
+                                          "ALTER DATABASE RENAME", &txn->data_error);
+    if (!sql_txn_ok(txn, st, err) || !sql_txn_check_alone(txn, "ALTER DATABASE RENAME", err) ||
+        !sql_txn_check_writable(txn, statement->tag, err) || !role_statement_catch_up(statement) ||
+        !privileges_check(txn, (struct access_object){ON_DATABASE, from}, MAY_ADMINISTER, err) ||
+        (!user_has_role_option(txn, ROLE_OPTION_CREATEDB) &&
+         !privileges_check(txn, (struct access_object){ON_DATABASE, to}, MAY_ADMINISTER, err)))
+        return false;
+    if (strchr(to, '*') != NULL || strchr(from, '*') != NULL) /* a grant on it would be one on a prefix */
+        return sql_unsupported(err, "renaming a database from or to a name with an asterisk");
+    if (!check_name_is_free(txn, to, err) || !has_collections(txn, from, &is_shared, err)) return false;
+    if (is_shared)
+        return sql_fail(err, "55006", "database \"%s\" shares its name and its grants with MongoDB's collections",
+                        from);
+    statement->is_authorized = true; /* nobody gains a right on anything but this database */
+    return move_grants(statement, from, to) && database_rename(txn, from, to, err);
 }
 
 /* Tools drop a database before they create it. The statement keeps its refusal if the database exists. */

@@ -59,6 +59,8 @@ bool grant_statement_warn_of_databases(struct role_statement *statement, const P
 bool database_statement_grant(struct role_statement *statement, const PgQuery__GrantStmt *node, const char *name,
                               const PgQuery__RoleSpec *grantee, unsigned privileges);
 bool database_statement_set_owner(struct role_statement *statement, const char *name, const char *role);
+/* The grants that name the database follow it. */
+bool database_statement_rename(struct role_statement *statement, const char *from, const char *to);
 bool database_statement_create(struct role_statement *statement, PgQuery__Node *node);
 /* Grants on a database go by its name and outlast it, so that its administrator can create it again. An owner with CREATEDB
  * does not need that, and would gather a grant for each scratch database. Nor does an owner keep its grant when another user

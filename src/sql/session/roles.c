@@ -219,6 +219,12 @@ static bool drop_owned(struct role_statement *statement, PgQuery__Node *node)
 
 /* ---- dispatch ---- */
 
+static bool renames_database(const PgQuery__Node *node)
+{
+    return node->node_case == PG_QUERY__NODE__NODE_RENAME_STMT &&
+           node->rename_stmt->rename_type == OBJECT_TYPE(DATABASE);
+}
+
 static bool is_about_database(const PgQuery__Node *node)
 {
     return node->node_case == PG_QUERY__NODE__NODE_CREATEDB_STMT ||
@@ -236,6 +242,7 @@ bool roles_handles(const PgQuery__Node *node)
            node->node_case == PG_QUERY__NODE__NODE_GRANT_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_ALTER_DEFAULT_PRIVILEGES_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_DROP_OWNED_STMT || is_about_database(node) ||
+           renames_database(node) ||
            (node->node_case == PG_QUERY__NODE__NODE_GRANT_STMT &&
             !grant_is_on_routines(node->grant_stmt)); /* that is DDL */
 }
@@ -259,6 +266,8 @@ static bool read_statement(struct role_statement *statement, PgQuery__Node *node
     case PG_QUERY__NODE__NODE_DROP_OWNED_STMT: return drop_owned(statement, node);
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return database_statement_create(statement, node);
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return database_statement_drop(statement, node);
+    case PG_QUERY__NODE__NODE_RENAME_STMT:
+        return database_statement_rename(statement, node->rename_stmt->subname, node->rename_stmt->newname);
     case PG_QUERY__NODE__NODE_ALTER_OWNER_STMT:
         statement->tag = "ALTER DATABASE";
         return database_statement_set_owner(statement, node->alter_owner_stmt->object->string->sval,
@@ -283,13 +292,13 @@ static bool drafts_roles(const struct sql_txn *txn)
     return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ROLE_DRAFTS);
 }
 
-/* CREATE and DROP DATABASE take effect at once, with the grants that are part of them. So does a change of a role that is all of its
+/* CREATE, DROP and a rename of a database take effect at once, with the grants that are part of them. So does a change of a role that is all of its
  * transaction and sets no connection limit, and below FEATURE_ROLE_DRAFTS any. */
 static bool waits_for_commit(const struct role_statement *statement, const PgQuery__Node *node)
 {
     const struct policy_change *changes = BUF_ITEMS(statement->changes, struct policy_change);
     bool waits = statement->is_transactional && node->node_case != PG_QUERY__NODE__NODE_CREATEDB_STMT &&
-                 node->node_case != PG_QUERY__NODE__NODE_DROPDB_STMT;
+                 node->node_case != PG_QUERY__NODE__NODE_DROPDB_STMT && !renames_database(node);
     const struct sql_txn *txn = statement->session->txn;
     bool is_whole = txn->run->alone && txn->run->depth == 0 && statement->limited_role == NULL;
     if (!is_whole && drafts_roles(txn)) return waits;

@@ -496,6 +496,8 @@ bool utility_must_run_alone(const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_ALTER_DATABASE_STMT:
     case PG_QUERY__NODE__NODE_DROPDB_STMT:
     case PG_QUERY__NODE__NODE_DISCARD_STMT: return true;
+    case PG_QUERY__NODE__NODE_RENAME_STMT:
+        return node->rename_stmt->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
     case PG_QUERY__NODE__NODE_VACUUM_STMT: return node->vacuum_stmt->is_vacuumcmd;
     case PG_QUERY__NODE__NODE_INDEX_STMT: return node->index_stmt->concurrent;
     case PG_QUERY__NODE__NODE_REINDEX_STMT: /* but for one index or table without options */

@@ -1,0 +1,14 @@
+/* database_rename.h - gives a SQL database another name.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   rows, settings, slots and holds go by a database's oid, so only its row in the list of databases changes. Sessions, jobs
+ *            and branches keep its name, so it must have none. The caller checks the user, and moves the grants.
+ * Threading: the session's fiber, in a statement that runs alone. */
+#ifndef CAIRN_SQL_SESSION_DATABASE_RENAME_H
+#define CAIRN_SQL_SESSION_DATABASE_RENAME_H
+
+#include "sql/catalog/txn.h"
+
+bool database_rename(struct sql_txn *txn, const char *from, const char *to, struct sql_error *err);
+
+#endif

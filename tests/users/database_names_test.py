@@ -1,0 +1,68 @@
+#!/usr/bin/python3
+"""A renamed database takes its rows, settings and grants along. Only administrators read the verifiers of passwords."""
+# SPDX-License-Identifier: Apache-2.0
+import psycopg2
+from cluster import Cluster, wait_until
+from secure_cluster import CAIRN, Client, password_of, run
+
+AUTH_QUERY = "SELECT rolpassword FROM pg_authid WHERE rolname = 'app' AND rolcanlogin"  # PgBouncer's
+
+
+def has(part, text):
+    assert part in text, f"{text[:600]!r} lacks {part!r}"
+
+
+def check_verifiers(root, owner, app):
+    verifier = root.psql(AUTH_QUERY).strip()
+    assert root.psql("SELECT passwd FROM pg_shadow WHERE usename = 'app'").strip() == verifier
+    root.psql(f"CREATE USER twin PASSWORD '{verifier}'", "GRANT CONNECT ON DATABASE shop TO twin")
+    twin = Client(app.node, "twin", password=app.password)
+    wait_until(lambda: twin.psql("SELECT 1", database="shop") == "1\n", "the verifier is that of the password")
+    for client in (owner, app):
+        assert client.psql(AUTH_QUERY, "SELECT pg_role_verifier('root')", database="shop") == "\n\n"
+    for database, wanted in [("cairn", verifier), ("shop", "")]:  # the owner of shop could replace the function there
+        root.psql(f"CREATE FUNCTION look_up() RETURNS text SECURITY DEFINER LANGUAGE sql AS $${AUTH_QUERY}$$",
+                  database=database)
+        assert app.psql("SELECT look_up()", database=database) == wanted + "\n"
+
+
+def check_rename(root, owner, app):
+    rename = "ALTER DATABASE shop RENAME TO store"
+    owner.psql("CREATE TABLE t AS SELECT 7 AS n", "GRANT SELECT ON t TO app",
+               "ALTER DATABASE shop SET timezone = 'Japan'", database="shop")
+    has("42501", app.psql(rename))
+    has("0A000", owner.psql(rename, database="shop"))
+    has("42P04", owner.psql("ALTER DATABASE shop RENAME TO postgres"))
+    has("3D000", root.psql("ALTER DATABASE absent RENAME TO store"))
+    has("25001", root.psql("BEGIN", rename))
+    root.psql("CREATE DATABASE taken")
+    has("42P04", owner.psql("ALTER DATABASE shop RENAME TO taken"))
+    connected = psycopg2.connect(host=app.node.host, port=app.node.port, user="app", password=app.password,
+                                 dbname="shop")
+    has("is being accessed", owner.psql(rename))
+    connected.close()
+    root.psql("CREATE MATERIALIZED VIEW live WITH (continuous) AS SELECT n FROM t", database="shop")
+    has('continuous view "live"', owner.psql(rename))
+    root.psql("DROP MATERIALIZED VIEW live", database="shop")
+    assert owner.psql(rename) == "ALTER DATABASE\n"
+    wait_until(lambda: app.psql("TABLE t", "SHOW timezone", database="store") == "7\nJapan\n", "the grants follow")
+    has("does not exist", root.psql("SELECT", database="shop"))
+    root.psql("CREATE DATABASE shop")
+    for client in (owner, app):
+        has("permission denied", client.psql("SELECT", database="shop"))
+    assert owner.psql("DROP DATABASE store") == "DROP DATABASE\n"
+
+
+with Cluster(CAIRN, 3) as cluster:
+    first, second, third = cluster.nodes
+    run(CAIRN, "user", "create", "root", "--role", "admin", "--password-stdin", "--address", first.address,
+        stdin=password_of("root"))
+    administrator = Client(first, "root").wait_known()
+    administrator.psql(f"CREATE USER owner CREATEDB PASSWORD '{password_of('owner')}'",
+                       f"CREATE USER app PASSWORD '{password_of('app')}'", "CREATE DATABASE shop OWNER owner",
+                       "GRANT CONNECT ON DATABASE cairn TO owner, app", "GRANT CONNECT ON DATABASE shop TO app")
+    others = Client(second, "owner").wait_known(), Client(third, "app").wait_known()
+    for other in others:
+        wait_until(lambda: other.psql("SELECT 1", database="shop") == "1\n", "its node knows the grants")
+    check_verifiers(administrator, *others)
+    check_rename(administrator, *others)
