@@ -30,7 +30,7 @@ extern const struct function comparison_functions[], arithmetic_functions[], agg
     part_functions[], unicode_text_functions[], citext_functions[], hstore_functions[], vector_functions[],
     ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
 extern const struct function log_functions[];
-extern const struct function user_range_functions[], cube_functions[], earth_functions[];
+extern const struct function user_range_functions[], cube_functions[], earth_functions[], fuzzy_match_functions[];
 extern const char earth_script[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
 
@@ -159,6 +159,8 @@ static const struct extension extensions[] = {
      .cluster_version = FEATURE_MORE_SQL_OBJECTS},
     {"earthdistance", "1.1", "distances on the surface of the Earth", earth_functions,
      .cluster_version = FEATURE_MORE_SQL_OBJECTS, .required = "cube", .script = earth_script},
+    {"fuzzystrmatch", "1.1", "similarities and distances between strings", fuzzy_match_functions,
+     .cluster_version = FEATURE_USER_OPERATORS},
 };
 
 static void register_functions(const struct function *front_end_functions)
